@@ -117,41 +117,6 @@ func (s *Store) supersede(lh uint64, duid []byte, e *entry) {
 	}
 }
 
-// replaceMissing ends leases that the server may have lost, when their client gets another lease instead: e, in a newer transaction. That
-// transaction may also have renewed the missing leases, and the server may report this later. So they end like expired leases: such a
-// report then only has to be newer than the client's last transaction, not newer than the end.
-//
-// An IAID of 0 may mean that the feed does not know it, as with leasequery. Then e may be of another identity association, and ends nothing.
-// Behind relays with different link-addresses, there may be two devices with one DUID, and each keeps its lease.
-func (s *Store) replaceMissing(src *source, duid []byte, e *entry) {
-	if !s.judges || e.iaid == 0 || !slices.ContainsFunc(src.statements, func(x statement) bool { return x.lost && src.stated[x.gen] > 0 }) {
-		return
-	}
-	var missing []move
-	at, relayed := binding.Chain(e.chain).LinkAddress()
-	s.eachRecord(duid, s.hash.of(duid), order{kind: e.kind}, func(p *path) bool {
-		r := p.record()
-		for x := range r.all {
-			if x.state() != binding.Active || x.source() != src.number || x.kind() != e.kind || x.iaid() != e.iaid {
-				continue
-			}
-			if x.lt() > e.lt-halfSecond || x.stamp() == e.stamp && e.stamp != 0 {
-				continue
-			}
-			if a, ok := binding.Chain(r.text(x[2])).LinkAddress(); ok && relayed && a != at {
-				continue
-			}
-			if of := src.of(x.gen()); of != nil && of.lost && x.gen() != e.gen {
-				missing = append(missing, move{p.place(), duid, x.order()})
-			}
-		}
-		return true
-	})
-	for _, m := range missing {
-		s.finishAt(m, binding.Expired)
-	}
-}
-
 // Forget says what of a source an operator ends. The zero value is all that it has, its links too.
 type Forget struct {
 	Missing bool   // only what its servers had and may have lost: what their newest full statements lack

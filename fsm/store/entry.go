@@ -22,6 +22,7 @@ type entry struct {
 	lt        binding.Time
 	mark      uint64       // the change that made it as it is
 	own       bool         // of an end that no source reported: lt is the client's last transaction
+	replaced  bool         // of a lease in force: its client has got another since it was last stated; see replaceMissing
 	until     binding.Time // of an end: kept at least until then, however short the history
 	chain     []byte
 	name      []byte
@@ -30,7 +31,7 @@ type entry struct {
 
 // The encoding of an entry within a record:
 //
-//	 0 kind (2 bits), state (3 bits), own (1 bit)
+//	 0 kind (2 bits), state (3 bits), own (1 bit), replaced (1 bit)
 //	 1 length of the prefix, 128 for an address
 //	 2 chain, 3 name, 4 options: number of the octet string in the record, from 1; 0 for none
 //	 5 generation
@@ -47,7 +48,8 @@ const (
 	entryHead  = 38
 	entryUntil = 6
 
-	packedOwn = 1 << 5
+	packedOwn      = 1 << 5
+	packedReplaced = 1 << 6
 )
 
 func addressOctets(bits uint8) int { return (int(bits) + 7) / 8 }
@@ -140,6 +142,7 @@ type packed []byte
 func (p packed) kind() binding.Kind   { return binding.Kind(p[0] & 3) }
 func (p packed) state() binding.State { return binding.State(p[0] >> 2 & 7) }
 func (p packed) own() bool            { return p[0]&packedOwn != 0 }
+func (p packed) replaced() bool       { return p[0]&packedReplaced != 0 }
 func (p packed) bits() uint8          { return p[1] }
 func (p packed) gen() uint8           { return p[5] }
 func (p packed) source() uint16       { return binary.LittleEndian.Uint16(p[6:]) }
@@ -149,7 +152,12 @@ func (p packed) valid() uint32        { return binary.LittleEndian.Uint32(p[16:]
 func (p packed) stamp() uint32        { return binary.LittleEndian.Uint32(p[20:]) }
 func (p packed) lt() binding.Time     { return get48(p[24:]) }
 func (p packed) mark() uint64         { return binary.LittleEndian.Uint64(p[30:]) }
-func (p packed) setGen(g uint8)       { p[5] = g }
+
+// setGen notes in which generation the entry was stated last. A lease that is stated again has not been replaced.
+func (p packed) setGen(g uint8) {
+	p[0] &^= packedReplaced
+	p[5] = g
+}
 
 func (p packed) octets() (o [16]byte) {
 	copy(o[:], p[entryHead:entryHead+addressOctets(p[1])])
@@ -195,7 +203,7 @@ func (p packed) holds(a *address) bool {
 
 // renew overwrites in place what a renewal changes of the entry in its client's record in the store.
 func (p packed) renew(e *entry) {
-	p[5] = e.gen
+	p.setGen(e.gen)
 	binary.LittleEndian.PutUint16(p[6:], e.source)
 	binary.LittleEndian.PutUint32(p[8:], e.iaid)
 	binary.LittleEndian.PutUint32(p[12:], e.preferred)
@@ -215,6 +223,9 @@ func appendEntry(dst []byte, e *entry, chain, name, options uint8) []byte {
 	head[1] = e.bits
 	head[2], head[3], head[4] = chain, name, options
 	packed(head[:]).renew(e)
+	if e.replaced && !e.ended() {
+		head[0] |= packedReplaced
+	}
 	dst = append(dst, head[:]...)
 	dst = append(dst, e.octets[:addressOctets(e.bits)]...)
 	if e.ended() {

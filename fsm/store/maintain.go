@@ -101,24 +101,29 @@ func (s *Store) entryAt(m move) (e entry, ok bool) {
 
 // sweep removes bindings of the source that its newest full statements lack and have ended, and tells how many of limit it used.
 func (s *Store) sweep(src *source, limit int, c *Counts) int {
-	var stale []move
+	var stale, replaced []move
 	looked := 0
 	more := s.walk(&src.swept, func(lh uint64, r record, e packed) bool {
 		looked++
 		if e.state() == binding.Active && e.source() == src.number {
 			if src.over(e.gen(), e.stamp(), e.valid()) {
 				stale = append(stale, move{lh, bytes.Clone(r.duid()), e.order()})
+			} else if e.replaced() && src.lacks(e.gen()) {
+				replaced = append(replaced, move{lh, bytes.Clone(r.duid()), e.order()})
 			} else {
 				for _, c := range src.compared {
 					c.add(e)
 				}
 			}
 		}
-		return len(stale) < limit && looked < limit*sweepShare
+		return len(stale)+len(replaced) < limit && looked < limit*sweepShare
 	})
 	before := src.bindings
 	for _, m := range stale {
 		s.finishAt(m, binding.Swept) // and with an address the prefixes that were on its link
+	}
+	for _, m := range replaced {
+		s.finishAt(m, binding.Expired) // as in replaceMissing
 	}
 	c.Swept += before - src.bindings
 	src.sweeping = more
@@ -126,7 +131,7 @@ func (s *Store) sweep(src *source, limit int, c *Counts) int {
 		src.swept, src.sentences = position{}, nil
 		src.compareAll()
 	}
-	return max(len(stale), looked/sweepShare)
+	return max(len(stale)+len(replaced), looked/sweepShare)
 }
 
 // over reports whether the sweep under way ends a binding in force that has the generation, stamp and lifetime.
