@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/prefetch"
 )
 
 // Changes walks over the clients with a change behind a given one, in the one order of answers: link, then client. It is what
@@ -205,7 +206,7 @@ func (v *View) Oldest(after uint64, dst []binding.Mark) []binding.Mark {
 			ok = p.nextChanged(after)
 			continue
 		}
-		o.sum += p.touchNext()
+		prefetch.Octets(p.following())
 		for i := range p.page.count() {
 			o.look(p.page.place(i), p.page.record(i))
 		}
@@ -224,7 +225,6 @@ type oldest struct {
 	duid  []byte
 	chain []byte // of its binding in force that was looked at last
 	live  uint64 // the newest mark of those with that chain, since another was met
-	sum   uint32 // of touchNext
 }
 
 // look takes the marks of changes in a client's record in the store. A client's records come one behind the other.

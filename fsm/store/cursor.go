@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/prefetch"
 )
 
 // Cursor walks over the clients that a query selects. It allocates nothing from client to client.
@@ -19,10 +20,11 @@ type Cursor struct {
 	thing   uint32
 	place   uint64 // by index: the place that path is in
 	inPlace bool
-	link    int  // of query.Links: all before have been passed
-	page    page // that taken counts for
-	taken   int  // clients taken from page
-	sum     uint32
+	link    int    // of query.Links: all before have been passed
+	page    page   // that taken counts for
+	taken   int    // clients taken from page
+	ahead   []byte // what is still to be fetched of the page behind it
+	share   int    // octets of that for each client
 }
 
 var _ binding.Cursor = (*Cursor)(nil)
@@ -161,8 +163,8 @@ func (c *Cursor) nextPlace() (uint64, bool) {
 		if c.query.By == binding.ByClientID {
 			lh = place(binding.LinkID(q.link), c.thing)
 		}
-		if c.ready && lh == c.place {
-			c.pairs.i++
+		if c.ready && lh <= c.place {
+			c.passPlace()
 			continue
 		}
 		if c.query.Links != nil {
@@ -179,6 +181,16 @@ func (c *Cursor) nextPlace() (uint64, bool) {
 		return lh, true
 	}
 	return 0, false
+}
+
+// passPlace passes a pair of the index whose place the walk has been at. AppendPlain may have gone far ahead without the index.
+func (c *Cursor) passPlace() {
+	l, at := c.pairs.leaf, pairOf(c.thing, c.place)
+	if c.query.By != binding.ByClientID && l.p[l.n-1].less(at) {
+		c.pairs.seek(c.index.root, c.index.height, at)
+		return
+	}
+	c.pairs.i++
 }
 
 // goTo leads to the store's first record at a place that is not before the present one.
@@ -215,16 +227,21 @@ func (c *Cursor) fill(out *binding.Client) (matched bool) {
 	return matched && (c.query.By != binding.ByClientID || string(out.DUID) == string(c.query.Value))
 }
 
-// fetchNext fetches the next page of the store when the walk has come to a new one, and is likely to go on to the next.
+// fetchNext fetches the next page of the store if the walk is likely to go on there: a part with each client that it takes. The processor
+// fetches only some dozen lines of its cache at a time, and would wait if it were asked for a whole page.
 func (c *Cursor) fetchNext() {
-	p := &c.path
-	if len(c.page) == 0 || &p.page[0] != &c.page[0] {
-		if c.index.root == nil || c.taken >= dense {
-			c.sum += p.touchNext()
+	if p := &c.path; len(c.page) == 0 || &p.page[0] != &c.page[0] {
+		if c.ahead = nil; c.index.root == nil || c.taken >= dense {
+			c.ahead = p.following()
+			c.share = len(c.ahead) / max(1, min(c.taken, p.page.count())*3/4) // done early, so that the last part has come in time
 		}
 		c.page, c.taken = p.page, 0
 	}
 	c.taken++
+	if n := min(c.share, len(c.ahead)); n > 0 {
+		prefetch.Octets(c.ahead[:n])
+		c.ahead = c.ahead[n:]
+	}
 }
 
 // take takes the records of the client at path apart, moves on behind it, and reports whether one of its entries matches the query.

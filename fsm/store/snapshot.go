@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/prefetch"
 )
 
 // The snapshot of a store, all numbers little endian:
@@ -52,7 +53,6 @@ type snapshotWriter struct {
 	records uint64
 	encoder encoder
 	chunk   []entry
-	sum     uint32 // of touchNext
 }
 
 // ErrStale is returned by WriteTo for a view that View took, not Snapshot, after the store was written to.
@@ -142,7 +142,7 @@ func appendSource(b []byte, src *source) []byte {
 func (s *snapshotWriter) client(p *path) bool {
 	lh, r := p.place(), p.record()
 	if p.i == 0 {
-		s.sum += p.touchNext()
+		prefetch.Octets(p.following())
 	}
 	more := p.next()
 	if !more || p.place() != lh || !p.record().isOf(r.duid()) {

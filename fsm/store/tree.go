@@ -80,17 +80,12 @@ func (p *path) nextPage() bool {
 	return true
 }
 
-// touchNext fetches the page behind p's into the processor's caches, all lines side by side: a walk will want them one after
-// the other, and would wait for each. What it returns has no meaning but that the octets were read.
-func (p *path) touchNext() (sum uint32) {
-	n, i := p.nodes[p.depth-1], p.at[p.depth-1]+1
-	if i < n.n {
-		pg := n.pages[i]
-		for off := 0; off < len(pg); off += 64 {
-			sum += uint32(pg[off])
-		}
+// following is the page behind p's, for a walk to fetch it early; nil if that is below another node.
+func (p *path) following() page {
+	if n, i := p.nodes[p.depth-1], p.at[p.depth-1]+1; i < n.n {
+		return n.pages[i]
 	}
-	return sum
+	return nil
 }
 
 // next leads to the next client's record in the store's tree; false at the end.
