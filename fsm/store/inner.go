@@ -19,10 +19,10 @@ const (
 type inner struct {
 	epoch  uint64
 	n      int
+	rests  []rest // of the lower bounds; nil when the places alone part the children
 	place  [fan]uint64
 	due    [fan]binding.Time
 	newest [fan]uint64
-	rests  []rest // of the lower bounds; nil when the places alone part the children
 	kids   [fan]*inner
 	pages  [fan]page
 }

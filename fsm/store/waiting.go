@@ -1,5 +1,7 @@
 package store
 
+import "github.com/leasehold/leasehold/internal/prefetch"
+
 const (
 	// maxWaiting is the number of waiting pairs at which all are inserted into an index.
 	maxWaiting = 1024
@@ -91,7 +93,6 @@ type pairTouches struct {
 	ways   []way
 	inners []*pairInner
 	leaves []*pairLeaf
-	sum    uint32
 }
 
 // touch loads the leaves for into.pairs into the processor's caches, and notes the paths to them.
@@ -103,20 +104,24 @@ func (t *pairTree) touch(into *pairTouches) {
 	}
 	for d := range t.height {
 		for i, n := range into.inners {
-			j := n.find(into.pairs[i])
-			into.ways[i].at[d] = uint8(j)
-			if d < t.height-1 {
+			into.ways[i].at[d] = uint8(n.find(into.pairs[i]))
+		}
+		for i, n := range into.inners { // in a short loop of its own, many of these reads overlap
+			if j := into.ways[i].at[d]; d < t.height-1 {
 				into.inners[i] = n.kids[j]
 			} else {
 				into.leaves = append(into.leaves, n.leaves[j])
 			}
 		}
+		if d == t.height-2 { // nodes further up are few, and in the cache
+			for _, n := range into.inners {
+				prefetch.Value(&n.keys)
+			}
+		}
 	}
 	for _, l := range into.leaves {
 		if l != nil {
-			for i := 0; i < pairLeafSize; i += 64 / pairBytes {
-				into.sum += l.p[i].thing
-			}
+			prefetch.Value(l)
 		}
 	}
 }
