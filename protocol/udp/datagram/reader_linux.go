@@ -14,6 +14,9 @@ import (
 
 // The standard library has no call that receives many datagrams at once, and that of golang.org/x/net allocates an address for each. So
 // this package calls recvmmsg(2) and sendmmsg(2) itself, with memory that is prepared once.
+//
+// The calls are raw, because they never wait (MSG_DONTWAIT). With 64 datagrams they take so long that Go's scheduler would take them for
+// blocked, and wake another thread each time: that cost a sixth of the answers.
 
 // mmsghdr is struct mmsghdr of recvmmsg(2).
 type mmsghdr struct {
@@ -53,7 +56,7 @@ func NewReader(conn *net.UDPConn) (*Reader, error) {
 		h.SetIovlen(1)
 	}
 	in.receive = func(fd uintptr) bool {
-		n, _, errno := unix.Syscall6(unix.SYS_RECVMMSG, fd, uintptr(unsafe.Pointer(&in.messages[0])), Slots, unix.MSG_DONTWAIT, 0, 0)
+		n, _, errno := unix.RawSyscall6(unix.SYS_RECVMMSG, fd, uintptr(unsafe.Pointer(&in.messages[0])), Slots, unix.MSG_DONTWAIT, 0, 0)
 		in.got, in.errno = int(n), errno
 		return errno != unix.EAGAIN && errno != unix.EINTR
 	}

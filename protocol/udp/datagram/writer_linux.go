@@ -65,7 +65,7 @@ func newWriter(conn socket) (*Writer, error) {
 		c.SetLen(unix.CmsgLen(unix.SizeofInet6Pktinfo))
 	}
 	out.transmit = func(fd uintptr) bool {
-		n, _, errno := unix.Syscall6(unix.SYS_SENDMMSG, fd, uintptr(unsafe.Pointer(&out.messages[out.next])), uintptr(out.n-out.next), unix.MSG_DONTWAIT, 0, 0)
+		n, _, errno := unix.RawSyscall6(unix.SYS_SENDMMSG, fd, uintptr(unsafe.Pointer(&out.messages[out.next])), uintptr(out.n-out.next), unix.MSG_DONTWAIT, 0, 0)
 		out.sent, out.errno = int(n), errno
 		if errno == unix.EAGAIN && !out.full {
 			out.full = true
