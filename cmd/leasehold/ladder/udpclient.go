@@ -93,8 +93,8 @@ func udpFloodOne(ctx context.Context, server netip.AddrPort, queries [][]byte, s
 		return 0, err
 	}
 	defer c.conn.Close()
-	next, short := 0, 0
-	for more := udpWindow; time.Now().Before(end) && ctx.Err() == nil; {
+	next, short, more := 0, 0, udpWindow
+	for time.Now().Before(end) && ctx.Err() == nil {
 		for range more {
 			c.send(queries[next%len(queries)])
 			next++
@@ -117,6 +117,14 @@ func udpFloodOne(ctx context.Context, server netip.AddrPort, queries [][]byte, s
 		}
 		answers += int64(n)
 		more = n
+	}
+	// What is measured next must not wait behind the queries that are still under way. If they are lost, nothing is left to wait for.
+	for open := udpWindow - more; open > 0; {
+		n, err := c.read(udpPatience)
+		if err != nil {
+			break
+		}
+		answers, open = answers+int64(n), open-n
 	}
 	if short > 0 {
 		return answers, fmt.Errorf("%d answers over UDP are too short to tell of a client", short)
@@ -165,6 +173,7 @@ func udpPacedOne(ctx context.Context, server netip.AddrPort, queries [][]byte, r
 	if err != nil {
 		return nil, err
 	}
+	took = make([]time.Duration, 0, int(rate*during.Seconds())+udpWindow) // growing it would hold up the reading
 	begin := time.Now()
 	var sentAt [1 << 16]atomic.Int64 // by transaction-id, which is the place among the queries
 	read := make(chan error, 1)
