@@ -71,6 +71,9 @@ func (t *Table) Changes() uint64 { return t.changes }
 // Len returns how many links the table can look addresses up in.
 func (t *Table) Len() int { return t.links.n }
 
+// Configured reports whether a source defines the link.
+func (t *Table) Configured(id binding.LinkID) bool { return t.links.Configured(id) }
+
 // Acquire notes that a client record came to the link.
 func (t *Table) Acquire(id binding.LinkID) { *t.records.at(id)++ }
 

@@ -152,11 +152,12 @@ func (p packed) valid() uint32        { return binary.LittleEndian.Uint32(p[16:]
 func (p packed) stamp() uint32        { return binary.LittleEndian.Uint32(p[20:]) }
 func (p packed) lt() binding.Time     { return get48(p[24:]) }
 func (p packed) mark() uint64         { return binary.LittleEndian.Uint64(p[30:]) }
+func (p packed) setGen(g uint8)       { p[5] = g }
 
-// setGen notes in which generation the entry was stated last. A lease that is stated again has not been replaced.
-func (p packed) setGen(g uint8) {
+// restate notes that the entry was stated again, in a generation. So it has not been replaced.
+func (p packed) restate(gen uint8) {
 	p[0] &^= packedReplaced
-	p[5] = g
+	p.setGen(gen)
 }
 
 func (p packed) octets() (o [16]byte) {
@@ -203,7 +204,7 @@ func (p packed) holds(a *address) bool {
 
 // renew overwrites in place what a renewal changes of the entry in its client's record in the store.
 func (p packed) renew(e *entry) {
-	p.setGen(e.gen)
+	p.restate(e.gen)
 	binary.LittleEndian.PutUint16(p[6:], e.source)
 	binary.LittleEndian.PutUint32(p[8:], e.iaid)
 	binary.LittleEndian.PutUint32(p[12:], e.preferred)

@@ -10,9 +10,9 @@ import (
 // transaction may also have renewed the missing leases, and the server may report this later. So they end like expired leases: such a
 // report then only has to be newer than the client's last transaction, not newer than the end.
 //
-// Until a full statement has ended, it is not known which leases the server lacks. So long the client's older leases are only noted as
-// replaced. Any report of such a lease takes the note away; the sweep ends those that still have it and are missing.
-func (s *Store) replaceMissing(src *source, duid []byte, e *entry) {
+// Only the end of a full statement shows which leases the server lacks. Until then, the client's older leases are only noted as replaced. A
+// report of such a lease that takes effect removes the note; the sweep ends those that still have it and are missing.
+func (s *Store) replaceMissing(src *source, home binding.LinkID, duid []byte, e *entry) {
 	if !s.judges || e.iaid == 0 { // a feed that does not know IAIDs states 0, as leasequery does: e may be of another identity association
 		return
 	}
@@ -24,12 +24,12 @@ func (s *Store) replaceMissing(src *source, duid []byte, e *entry) {
 	s.eachRecord(duid, s.hash.of(duid), order{kind: e.kind}, func(p *path) bool {
 		r := p.record()
 		for x := range r.all {
-			if !e.replaces(r, x) {
+			if !e.succeeds(x) || s.apart(e, home, r.text(x[2]), placeLink(p.place())) {
 				continue
 			}
 			if src.lacks(x.gen()) {
 				missing = append(missing, move{p.place(), duid, x.order()})
-			} else if undecided && !x.replaced() {
+			} else if undecided && !src.hasListed(x.gen()) && s.outlasts(e, x) {
 				doubtful = append(doubtful, move{p.place(), duid, x.order()})
 			}
 		}
@@ -43,18 +43,36 @@ func (s *Store) replaceMissing(src *source, duid []byte, e *entry) {
 	}
 }
 
-// replaces reports whether a client may have got the new lease e instead of old, which is in its record r. Behind relays with different
-// link-addresses, there may be two devices with one DUID, and each keeps its lease.
-func (e *entry) replaces(r record, old packed) bool {
+// succeeds reports whether the new lease e is of the same identity association as its client's lease old, and of a later transaction.
+func (e *entry) succeeds(old packed) bool {
 	if old.state() != binding.Active || old.source() != e.source || old.kind() != e.kind || old.iaid() != e.iaid || old.gen() == e.gen {
 		return false
 	}
-	if old.lt() > e.lt-halfSecond || old.stamp() == e.stamp && e.stamp != 0 {
-		return false
+	return old.lt() <= e.lt-halfSecond && (old.stamp() != e.stamp || e.stamp == 0)
+}
+
+// apart reports whether the new lease e, on the link home, may be of another device than an old lease with the same DUID, which has the relay
+// chain and is on the link. It may if both came through different link-addresses or, without them, are on different links. A link that was
+// made up for a delegated prefix does not tell where its client is.
+func (s *Store) apart(e *entry, home binding.LinkID, chain binding.Chain, link binding.LinkID) bool {
+	was, wasRelayed := chain.LinkAddress()
+	if is, isRelayed := binding.Chain(e.chain).LinkAddress(); wasRelayed && isRelayed {
+		return was != is
 	}
-	was, wasRelayed := binding.Chain(r.text(old[2])).LinkAddress()
-	is, isRelayed := binding.Chain(e.chain).LinkAddress()
-	return !wasRelayed || !isRelayed || was == is
+	return home != link && (!e.delegated() || s.links.Configured(home) && s.links.Configured(link))
+}
+
+// outlasts reports whether the new lease e runs out later than old. If not, it may be from a restored backup although it seems to be newer:
+// dnsmasq writes only when a lease runs out, and its agent has to guess when it was given.
+func (s *Store) outlasts(e *entry, old packed) bool {
+	return e.due(s.history)-halfSecond > old.due(s.history)
+}
+
+// hasListed reports whether the leases of a generation were listed by the statement whose changes are applied. A statement has several
+// generations if others began meanwhile.
+func (src *source) hasListed(gen uint8) bool {
+	of, st := src.of(gen), src.speaker
+	return of != nil && st != nil && of.Epoch == st.Epoch && of.began == st.began && of.Memory == st.Memory
 }
 
 // undecided reports whether the session whose changes are applied has yet to tell what its server has: it is in a full statement, or before

@@ -3,10 +3,13 @@ package store
 import (
 	"bytes"
 	"fmt"
+	"net/netip"
 	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/leasehold/leasehold/fsm/binding"
 )
 
 // states makes a full statement of prefixes of client 1, each in a batch of its own.
@@ -64,10 +67,19 @@ func TestReplacedBeforeTheLossIsKnown(t *testing.T) {
 		{"and was renewed", func(s *told) { s.states(forgot, lease{prefix: 2, second: 900, link: two.link}) }, "[1@500 2@900]"},
 		{"and is on another link", func(s *told) { s.states(forgot, lease{prefix: 2, second: 900}) }, "[1@500 2@900]"},
 		{"a backup has an older prefix", func(s *told) { s.states(forgot, lease{prefix: 3, second: 100}) }, "[1@500 2@600 3@100]"},
+		{"a backup seems newer, but runs out sooner", func(s *told) { s.states(forgot, lease{prefix: 3, second: 900, valid: 6000}) }, "[1@500 2@600 3@900]"},
 		{"another device has the DUID", func(s *told) { s.states(forgot, lease{prefix: 3, second: 900, link: "2001:db8:6::1"}) }, "[1@500 2@600 3@900]"},
 		{"the server had all three before its loss", func(s *told) {
 			s.states(first, three, one, two)
 			s.states(forgot, three)
+		}, "[1@500 2@600 3@900]"},
+		{"and another agent began a statement between them", func(s *told) {
+			s.BeginStatement(s.index, s.clock, "kea", first)
+			s.tell(1, one, two)
+			s.BeginStatement(s.index, s.clock, "kea", Statement{Epoch: 3, Agent: "b", Memory: 20})
+			s.tell(1, three)
+			s.EndStatement(s.index, s.clock, "kea", 1, 0)
+			s.states(forgot)
 		}, "[1@500 2@600 3@900]"},
 		{"a renewal of the same transaction comes late", func(s *told) {
 			s.states(forgot, three)
@@ -84,6 +96,36 @@ func TestReplacedBeforeTheLossIsKnown(t *testing.T) {
 				t.Errorf("%s are there, want %s", got, tc.want)
 			}
 		})
+	}
+}
+
+// TestReplacedWithoutRelayData has a server that stores no relay data lose a lease, and state another with the same DUID and IAID. On another
+// link, that may be of another device: ISC dhcpd keeps only the newer of the two.
+func TestReplacedWithoutRelayData(t *testing.T) {
+	for _, tc := range []struct {
+		kind     binding.Kind
+		old, now string
+		want     uint64 // bindings
+	}{
+		{binding.NA, "2001:db8:7::1/128", "2001:db8:7::2/128", 1},
+		{binding.NA, "2001:db8:7::1/128", "2001:db8:8::1/128", 2},
+		{binding.PD, "2001:db8:0:100::/56", "2001:db8:0:200::/56", 1},
+		{binding.PD, "2001:db8:0:100::/56", "2001:db8:1:100::/56", 2},
+		{binding.PD, "2001:db8:7:100::/56", "2001:db8:8:100::/56", 1}, // no link is known of either
+	} {
+		s := newTold(t)
+		s.defines(1, "first", "second")
+		for i, prefix := range []string{tc.old, tc.now} {
+			st := Statement{Epoch: uint64(1 + i), Agent: "a", Memory: uint64(10 + i)}
+			s.BeginStatement(s.index, s.clock, "kea", st)
+			s.Apply(Batch{Index: s.index + 1, Clock: s.clock, Source: "kea", Epoch: st.Epoch, Changes: []binding.Change{{Event: binding.Upsert, Binding: binding.Binding{
+				Kind: tc.kind, Prefix: netip.MustParsePrefix(prefix), DUID: []byte("client 1"), IAID: 1, Valid: 7200, Stamp: uint32(500 + 100*i), LastTransaction: binding.Time(500+100*i) * 1000}}}})
+			s.EndStatement(s.index, s.clock, "kea", st.Epoch, 0)
+			s.settle()
+		}
+		if got := s.Sources()[0].Bindings; got != tc.want {
+			t.Errorf("%s, then %s: %d bindings, want %d", tc.old, tc.now, got, tc.want)
+		}
 	}
 }
 

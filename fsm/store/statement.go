@@ -188,14 +188,14 @@ func (src *source) outdated(p packed, old, e *entry) {
 	}
 	src.repeat(old, e)
 	src.stated[p.gen()]--
-	p.setGen(src.several())
+	p.restate(src.several())
 	src.stated[p.gen()]++
 }
 
 // restate makes the binding one that the source's session which speaks was the last to state.
 func (src *source) restate(p packed) {
 	src.stated[p.gen()]--
-	p.setGen(src.speaks)
+	p.restate(src.speaks)
 	src.stated[src.speaks]++
 }
 
