@@ -72,8 +72,7 @@ func (c *udpClient) read(patience time.Duration) (int, error) {
 func udpFlood(ctx context.Context, server netip.AddrPort, queries [][]byte, size int, during time.Duration) (rate float64, err error) {
 	var answers atomic.Int64
 	errs := make(chan error, udpSockets)
-	begin := time.Now()
-	end := begin.Add(during)
+	end := time.Now().Add(during)
 	for i := range udpSockets {
 		go func() {
 			n, err := udpFloodOne(ctx, server, queries[i*len(queries)/udpSockets:], size, end)
@@ -84,7 +83,7 @@ func udpFlood(ctx context.Context, server netip.AddrPort, queries [][]byte, size
 	for range udpSockets {
 		err = errors.Join(err, <-errs)
 	}
-	return float64(answers.Load()) / time.Since(begin).Seconds(), errors.Join(err, ctx.Err())
+	return float64(answers.Load()) / during.Seconds(), errors.Join(err, ctx.Err())
 }
 
 func udpFloodOne(ctx context.Context, server netip.AddrPort, queries [][]byte, size int, end time.Time) (answers int64, err error) {
@@ -124,7 +123,7 @@ func udpFloodOne(ctx context.Context, server netip.AddrPort, queries [][]byte, s
 		if err != nil {
 			break
 		}
-		answers, open = answers+int64(n), open-n
+		open -= n
 	}
 	if short > 0 {
 		return answers, fmt.Errorf("%d answers over UDP are too short to tell of a client", short)
