@@ -156,15 +156,27 @@ const (
 	finalSnapshotTimeout = 15 * time.Second // how long that may take, and one that is under way already
 )
 
+const noFinalSnapshot = "cannot take a last snapshot; the next start may take longer"
+
 // finalSnapshot takes a snapshot before a planned stop if the log has grown: the node restores that faster than it would replay the log.
 func (n *Node) finalSnapshot(r *raft.Raft) {
-	if n.stores.log.bytes.Load() < finalSnapshotEntries || n.stores.log.disk.told.Load() != nil {
+	if n.stores.log.disk.told.Load() != nil {
 		return
 	}
 	ctx, cancel := context.WithTimeoutCause(context.Background(), finalSnapshotTimeout, errors.New("snapshot takes too long"))
 	defer cancel()
+	// The log before a snapshot that is being written is no longer in log.bytes. If that snapshot were broken off, all of it would be replayed.
+	for n.stores.snapshots.covering.Load() >= finalSnapshotEntries {
+		if !pause(ctx, retryPause) {
+			n.log.Info(noFinalSnapshot, "error", context.Cause(ctx))
+			return
+		}
+	}
+	if n.stores.log.bytes.Load() < finalSnapshotEntries {
+		return
+	}
 	if err := await(ctx, func() error { return r.Snapshot().Error() }); err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
-		n.log.Info("cannot take a last snapshot; the next start may take longer", "error", err)
+		n.log.Info(noFinalSnapshot, "error", err)
 	}
 }
 

@@ -165,6 +165,7 @@ func (s *snapshotSink) Close() error {
 		s.uncount()
 		return errors.Join(fmt.Errorf("finish snapshot in %q: %w", s.store.dir, err), s.store.remove(s.ID()))
 	}
+	s.store.covering.Add(-s.counted)
 	s.counted = 0
 	s.store.damaged.Store(false)
 	st := s.store.stores
@@ -187,6 +188,7 @@ func (s *snapshotSink) Cancel() error {
 // until the log has grown as much again, and the disk may be nearly full.
 func (s *snapshotSink) uncount() {
 	s.store.stores.log.bytes.Add(s.counted)
+	s.store.covering.Add(-s.counted)
 	s.counted = 0
 }
 

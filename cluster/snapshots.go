@@ -43,6 +43,8 @@ type snapshotStore struct {
 	rest    func(time.Duration)
 	hurry   atomic.Bool // the node is about to stop, and writes a snapshot as fast as it can
 	ending  atomic.Bool // the node stops, and waits for no snapshot
+
+	covering atomic.Int64 // octets of log that the snapshots which are being written make needless
 }
 
 var errStopping = errors.New("the node is stopping")
@@ -201,9 +203,11 @@ func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 // finished, the count continues from its old value.
 func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, cIndex uint64, tr raft.Transport) (_ raft.SnapshotSink, err error) {
 	counted := s.stores.log.bytes.Swap(0)
+	s.covering.Add(counted)
 	defer func() {
 		if err != nil {
 			s.stores.log.bytes.Add(counted)
+			s.covering.Add(-counted)
 		}
 	}()
 	sink, err := s.SnapshotStore.Create(version, index, term, c, cIndex, tr)

@@ -47,6 +47,9 @@ func TestFailedSnapshotDoesNotCount(t *testing.T) {
 			if got := st.log.bytes.Load(); got != tc.want {
 				t.Errorf("%d octets of log count, want %d", got, tc.want)
 			}
+			if got := st.snapshots.covering.Load(); got != 0 {
+				t.Errorf("%d octets of log wait for a snapshot that has ended", got)
+			}
 		})
 	}
 }

@@ -57,6 +57,57 @@ func TestStopBreaksASnapshotOff(t *testing.T) {
 	}
 }
 
+// slowMachine is a state machine whose snapshots take two seconds longer.
+type slowMachine struct {
+	*fsm.FSM
+	begun chan struct{}
+}
+
+// Snapshot is a slow one.
+func (m slowMachine) Snapshot() (raft.FSMSnapshot, error) {
+	s, err := m.FSM.Snapshot()
+	return slowSnapshot{s, m.begun}, err
+}
+
+type slowSnapshot struct {
+	raft.FSMSnapshot
+	begun chan struct{}
+}
+
+// Persist begins late.
+func (s slowSnapshot) Persist(sink raft.SnapshotSink) error {
+	s.begun <- struct{}{}
+	<-time.After(2 * time.Second)
+	return s.FSMSnapshot.Persist(sink)
+}
+
+// TestStopFinishesASnapshotOfMuchLog stops a node while it writes a snapshot that spares it much log at the next start. It finishes that snapshot,
+// and takes no other.
+func TestStopFinishesASnapshotOfMuchLog(t *testing.T) {
+	const much = 9 << 20
+	begun := make(chan struct{}, 10)
+	c := clustertest.New(t, clustertest.Options{
+		Voters:  1,
+		Config:  func(_ int, c *cluster.Config) { c.SnapshotBytes = much },
+		Machine: func(_ *clustertest.Member, sm *fsm.FSM) cluster.StateMachine { return slowMachine{sm, begun} },
+	})
+	m := c.Leader()
+	for i, octets := uint64(1), 0; octets < much; i++ {
+		putLease(t, c, i, 1, 1000)
+		octets += len(lease(t, 1, i, 1, 1000, 3600))
+	}
+	select {
+	case <-begun:
+	case <-time.After(time.Minute):
+		t.Fatal("no snapshot was begun")
+	}
+	m.Stop()
+	left, err := filepath.Glob(filepath.Join(m.Dir, "snapshots", "*[0-9]"))
+	if err != nil || len(left) != 1 || len(begun) > 0 {
+		t.Errorf("finished snapshots: %v, %v; %d more were begun; want the first alone", left, err, len(begun))
+	}
+}
+
 // endlessRestore is a state machine whose restore reads for ever, as that of a large state on a slow disk nearly does.
 type endlessRestore struct {
 	*fsm.FSM
