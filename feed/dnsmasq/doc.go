@@ -22,8 +22,9 @@
 // the agent knows dnsmasq's DUID and leases after its own restart, but not their order in the file. So if leases of several clients are
 // missing then, they are kept too.
 //
-// If a lease ends earlier in the file than before, the file may be an older one as well. Then the cluster keeps the later end. But if the file has,
-// unchanged, another client's newer lease, it is no older file: this client has renewed, and its lease is shorter now.
+// If a lease ends earlier in the file than before, even for another client, the file may be an older one as well. Then the cluster keeps the
+// lease that ends later. But if the file has, unchanged, another client's newer lease, it is no older file: leases have become
+// shorter.
 //
 // The agent does not report that a lease has run out, even if dnsmasq has removed it: the cluster knows that by itself. If somebody has set
 // the clock forward, leases only seem to have run out.

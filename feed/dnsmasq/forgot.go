@@ -10,8 +10,9 @@ import (
 // forgot reports whether dnsmasq may have lost the leases that its file lacks, so that they must not end. These are the signs:
 //
 //   - dnsmasq has started without its leases, or more lines of the file are damaged than before (doubt).
-//   - The file is an older one: a lease expires earlier than was known, or the newest leases of several clients are missing at once,
-//     although dnsmasq writes the file after each client's message.
+//   - The file is an older one: a lease expires earlier than was known, also if another client has it now. Or the newest leases of several
+//     clients are missing at once, although dnsmasq writes the file after each client's message. Newest is by the time of the transaction, or
+//     by the expiry: the leases that the agent found at its start all seem to have the same age.
 //   - The file is a part of one: all missing leases were at its beginning or at its end (see cut). If they are of a single client, this
 //     counts only if the file was replaced, which dnsmasq itself never does.
 //   - Leases of several clients are missing, and the agent has just started: it does not know their order in the file before.
@@ -20,15 +21,26 @@ import (
 func (k *leaseTable) forgot(s *survey, now int64) bool {
 	lacking, oldest := map[string]bool{}, int64(math.MaxInt64)
 	newest, older := int64(0), false
+	firstLacking, lastLeft := int64(math.MaxInt64), int64(0) // expiries
 	for a, h := range k.held {
 		switch n, there := s.leases[a]; {
 		case there && n.sameClient(&h):
 			newest, older = max(newest, h.transaction), older || n.expires != 0 && n.expires < h.expires
-		case !there && !s.refused[a] && h.leased(now) && !k.released(&h):
-			lacking[h.duid], oldest = true, min(oldest, h.transaction)
+			lastLeft = max(lastLeft, h.expires)
+		case there:
+			older = older || k.displaces(&n, &h, now)
+		case !s.refused[a] && h.leased(now) && !k.released(&h):
+			lacking[h.duid], oldest, firstLacking = true, min(oldest, h.transaction), min(firstLacking, h.expires)
 		}
 	}
-	return len(lacking) > 0 && (k.doubt || older || len(lacking) > 1 && (k.order == nil || oldest > newest || k.cut(s) > 1))
+	lacksNewest := oldest > newest || firstLacking > lastLeft
+	return len(lacking) > 0 && (k.doubt || older || len(lacking) > 1 && (k.order == nil || lacksNewest || k.cut(s) > 1))
+}
+
+// displaces reports whether dnsmasq's file has the address of a known lease for another client, and with an earlier end, although that lease
+// runs and was not released. Usually this client had the address before, and the file is an older one.
+func (k *leaseTable) displaces(l, known *lease, now int64) bool {
+	return !l.sameClient(known) && l.expiresBefore(known) && known.leased(now) && !k.released(known)
 }
 
 // newest returns when the newest lease was given that dnsmasq's file has unchanged. The file is not older than that. So a client whose known
@@ -44,7 +56,12 @@ func (k *leaseTable) newest(s *survey) (given int64) {
 
 // endsBefore reports whether a client's lease in dnsmasq's file ends earlier than the known one.
 func (l *lease) endsBefore(known *lease) bool {
-	return l.sameClient(known) && l.expires != 0 && (known.expires == 0 || l.expires < known.expires)
+	return l.sameClient(known) && l.expiresBefore(known)
+}
+
+// expiresBefore reports whether the lease runs out earlier than another; 0 is never.
+func (l *lease) expiresBefore(other *lease) bool {
+	return l.expires != 0 && (other.expires == 0 || l.expires < other.expires)
 }
 
 // precede dates a lease of an older file before the known one, so that the cluster keeps that one's end.

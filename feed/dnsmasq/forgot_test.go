@@ -23,6 +23,9 @@ func TestWhatDnsmasqForgot(t *testing.T) {
 		return fmt.Sprintf("%d %d 2001:db8::%x * 00:02:00:0%x\n", expires, n, n, n)
 	}
 	one, two, later := lease(1, now+3600), lease(2, now+3600), lease(3, now+3700)+lease(4, now+3800)
+	former := func(left int64) string { // of the client that had the second address before
+		return strings.Replace(lease(2, now+left), "00:02:00", "00:02:01", 1)
+	}
 	inPlace := func(path, text string) error { return os.WriteFile(path, []byte(text), 0o600) }
 	replace := func(path, text string) error {
 		if err := os.WriteFile(path+".new", []byte(text), 0o600); err != nil {
@@ -55,6 +58,11 @@ func TestWhatDnsmasqForgot(t *testing.T) {
 		"a file without leases, removed":   {one, "", again, true, 1},
 		"all are gone at once":             {one + two, "", inPlace, true, 2},
 		"a backup in place":                {lease(1, now+5000) + two + lease(3, now+3600), one + two, inPlace, true, 3},
+		"a backup has an earlier client":   {one + two, one + former(3000), inPlace, true, 2},
+		"and lacks one":                    {lease(3, now+3700) + two + one, former(3000) + one, inPlace, true, 3},
+		"whose lease has run out":          {lease(3, now+3700) + two + one, former(-100) + one, inPlace, true, 3},
+		"a backup lacks two far apart":     {lease(4, now+3800) + two + lease(3, now+3700) + one, two + one, inPlace, true, 4},
+		"two far apart are released":       {lease(4, now+3500) + two + lease(3, now+3400) + one, two + one, inPlace, false, 2},
 		"a line taken out by an editor":    {one + two + lease(3, now+3600), one + lease(3, now+3600), replace, false, 2},
 		"the last line taken out":          {one + two, one, replace, true, 2},
 		"half a copy in place":             {one + two + later, one + two, inPlace, true, 4},

@@ -175,7 +175,7 @@ func (k *leaseTable) applyFile(s *survey, whole bool, asked, written time.Time) 
 		if o := k.over[a]; !held && o.kept {
 			known = o.lease
 		}
-		if n.endsBefore(&known) && newest <= known.transaction {
+		if (n.endsBefore(&known) || held && k.displaces(&n, &h, asked.Unix())) && newest <= known.transaction {
 			n.precede(&known)
 			d.forgot = true
 		}
