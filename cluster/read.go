@@ -48,9 +48,13 @@ func (n *Node) catchUp(ctx context.Context) error {
 	defer cancel()
 	var last error
 	for {
-		changed := n.changed.wait()
-		if last = n.proveFresh(hold); last == nil {
+		changed, over := n.changed.wait(), hold.Err() != nil
+		err := n.proveFresh(hold)
+		if err == nil {
 			return nil
+		}
+		if last == nil || !over { // a try without time only says that it had none
+			last = err
 		}
 		if err := n.divergence(); err != nil {
 			return fmt.Errorf("read: %w", err)

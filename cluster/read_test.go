@@ -118,6 +118,21 @@ func TestOneWayCutIsSeenAsStale(t *testing.T) {
 	c.RequireSameState()
 }
 
+// TestRefusedReadSaysWhy: a read that has waited in vain names what it waited for, and not only that its time is over.
+func TestRefusedReadSaysWhy(t *testing.T) {
+	c := clustertest.New(t, clustertest.Options{Config: func(_ int, c *cluster.Config) { c.MaxStaleness, c.ReadHold = 0, 275*time.Millisecond }})
+	c.Leader()
+	c.Members()[1].Kill()
+	c.Members()[2].Kill()
+	c.Until("the last node says that there is no leader", func() bool {
+		v, err := c.Members()[0].Node().View(deadline(t))
+		if err == nil {
+			v.Release()
+		}
+		return errors.Is(err, cluster.ErrNotFresh) && errors.Is(err, cluster.ErrNoLeader)
+	})
+}
+
 // TestReadsAreHeldDuringAnElection asks while there is no leader: the answer waits and then shows everything.
 func TestReadsAreHeldDuringAnElection(t *testing.T) {
 	c := clustertest.New(t, clustertest.Options{Config: func(_ int, c *cluster.Config) { c.MaxStaleness, c.ReadHold = 0, 30*time.Second }})
