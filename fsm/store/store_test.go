@@ -55,7 +55,10 @@ func (x *machine) resync(t *rapid.T) {
 	src := x.model.source(name)
 	if src.resyncing {
 		x.store.EndResync(x.index, x.model.clock, name)
+		// The model moves everything before the sweep begins. Only this test has reviews together with the sweeps of format level 5.
+		x.store.byName[name].sweeping = false
 		x.store.reviewAll(x.model.clock)
+		x.store.byName[name].sweeping = true
 		src.resyncing = false
 		if src.links {
 			src.links = false
