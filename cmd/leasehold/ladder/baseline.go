@@ -62,8 +62,7 @@ func Comparable(bindings int, baseline []Row) error {
 func Compare(rows, baseline []Row) (worse []Worse) {
 	for _, r := range rows {
 		b := figure(baseline, r.Key)
-		// Half of the subscribers hear of a change about when the feeder does. That p50 is near 0, and a ratio of it says nothing.
-		if r.At != 0 || b.Key == "" || r.Key == "subscriptions.p50" {
+		if r.At != 0 || b.Key == "" {
 			continue
 		}
 		if r.Unit == "octets a binding" {
