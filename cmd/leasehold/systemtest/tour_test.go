@@ -88,8 +88,7 @@ func TestTourOfTheReadme(t *testing.T) {
 	if !strings.Contains(said[4], "catch-up-complete") && !strings.Contains(said[4], "  address 2001:db8:100") {
 		t.Errorf("no change was seen:\n%s", said[4])
 	}
-	running, _, _ := strings.Cut(out.String(), "the server is about to stop") // at the end, watch may go on to a third before it sees its own signal
-	if n := strings.Count(running, "leasehold: following "); n != 2 {
+	if n := strings.Count(out.String(), "leasehold: following "); n != 2 {
 		t.Errorf("%d servers were followed, want one after another:\n%s", n, out.String())
 	}
 }
