@@ -63,7 +63,7 @@ func (s *Store) apart(e *entry, home binding.LinkID, chain binding.Chain, link b
 }
 
 // outlasts reports whether the new lease e runs out later than old. If not, it may be from a restored backup although it seems to be newer:
-// dnsmasq writes only when a lease runs out, and its agent has to guess when it was given.
+// dnsmasq's file has only the expiry of a lease, and its agent has to guess when it was given.
 func (s *Store) outlasts(e *entry, old packed) bool {
 	return e.due(s.history)-halfSecond > old.due(s.history)
 }
