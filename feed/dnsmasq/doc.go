@@ -17,10 +17,10 @@
 // A lease that the file lacks has ended, unless dnsmasq may have lost it: dnsmasq has a new DUID, the file is an older one, or the missing
 // leases were all at the beginning or at the end of the file, as in a copy that was cut short. Then the agent states all leases with a new
 // feed.Statement.Memory, and the cluster keeps the missing ones until they expire, or until dnsmasq's script reports their end. When the
-// agent has heard from the script, only the script ends leases. Without it, a file that lacks only the leases of one client looks as if
-// that client had released them, even if dnsmasq was started with an older copy: nothing on disk shows the difference. With Config.State
-// the agent knows dnsmasq's DUID and leases after its own restart, but not their order in the file. So if leases of several clients are
-// missing then, they are kept too.
+// agent has heard from the script, only the script ends leases. Without it, a backup that lacks only the newest client has the same text as
+// the file after that client's release. So the agent looks at who wrote it: dnsmasq neither replaces its file nor, while it runs, closes it
+// (only Linux reports that). With Config.State the agent knows dnsmasq's DUID and leases after its own restart, but neither the writer nor
+// the order in the file. So if leases of several clients are missing then, or those of the newest, they are kept too.
 //
 // If a lease ends earlier in the file than before, even for another client, the file may be an older one as well. Then the cluster keeps the
 // lease that ends later. But if the file has, unchanged, another client's newer lease, it is no older file: leases have become

@@ -35,7 +35,8 @@ type follower struct {
 	again     time.Duration // after which the file is to be read again; 0: when something happens
 
 	// open keeps the file that was believed open, so that another one cannot get its number when it is removed; nil: none.
-	open *os.File
+	open    *os.File
+	writers *writers // of that file
 }
 
 // run follows dnsmasq's lease file until ctx ends.
@@ -177,6 +178,7 @@ func (f *follower) checkFile(ctx context.Context) error {
 		return nil
 	}
 	now := time.Now()
+	f.writers.look()
 	c, err := readFile(path)
 	if err != nil {
 		f.source.troubles.Set(leaseFile, openError(err))
@@ -228,7 +230,8 @@ func (f *follower) acceptBusyFile(ctx context.Context, c *content) error {
 func (f *follower) acceptFile(ctx context.Context, c *content, whole bool) error {
 	f.source.troubles.Set(leaseFile, nil)
 	s := parseLeases(c.text)
-	s.replaced = f.hold(c)
+	copied := whole && f.writers.copied()
+	s.replaced = f.hold(c) || copied
 	if f.source.known.number == 0 {
 		f.source.known.number = feed.NewMemory()
 	}

@@ -14,8 +14,9 @@ import (
 //     clients are missing at once, although dnsmasq writes the file after each client's message. Newest is by the time of the transaction, or
 //     by the expiry: the leases that the agent found at its start all seem to have the same age.
 //   - The file is a part of one: all missing leases were at its beginning or at its end (see cut). If they are of a single client, this
-//     counts only if the file was replaced, which dnsmasq itself never does.
-//   - Leases of several clients are missing, and the agent has just started: it does not know their order in the file before.
+//     counts only if the file was replaced or copied over, which dnsmasq itself never does.
+//   - The agent has just started, so it knows neither who wrote the file nor the order in the file before, and leases of several clients are
+//     missing, or those of the newest.
 //
 // A lease whose end was reported by dnsmasq's script is not missing.
 func (k *leaseTable) forgot(s *survey, now int64) bool {
@@ -34,7 +35,15 @@ func (k *leaseTable) forgot(s *survey, now int64) bool {
 		}
 	}
 	lacksNewest := oldest > newest || firstLacking > lastLeft
-	return len(lacking) > 0 && (k.doubt || older || len(lacking) > 1 && (k.order == nil || lacksNewest || k.cut(s) > 1))
+	switch {
+	case len(lacking) == 0:
+		return false
+	case k.doubt || older:
+		return true
+	case len(lacking) == 1:
+		return !k.followed && lacksNewest
+	}
+	return k.order == nil || lacksNewest || k.cut(s) > 1
 }
 
 // displaces reports whether dnsmasq's file has the address of a known lease for another client, and with an earlier end, although that lease

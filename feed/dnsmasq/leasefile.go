@@ -96,10 +96,13 @@ func (f *follower) hold(c *content) (replaced bool) {
 	if f.open, err = os.Open(f.source.config.Leases); err != nil {
 		f.open = nil // it was read just now, and is looked for again
 	}
+	f.writers = watchWriters(f.source.config.Leases)
 	return before != nil && !os.SameFile(before, c.info)
 }
 
 func (f *follower) release() {
+	f.writers.close()
+	f.writers = nil
 	if f.open != nil {
 		_ = f.open.Close() // it was read only
 		f.open = nil
@@ -113,7 +116,7 @@ type survey struct {
 	unnamed  map[netip.Addr]LineError // leases without DUID: dnsmasq writes * when a client comes back whose lease it has lost
 	problems []LineError              // without the file
 	server   string                   // the server's DUID, as it is written
-	replaced bool                     // it is another file than the one before; parseLeases does not know
+	replaced bool                     // it is another file than the one before, or a copy written over it; parseLeases does not know
 	order    []netip.Addr             // the addresses in the order of the file
 	damage   int                      // how many lines are damaged so much that not even the address can be read
 }
