@@ -13,6 +13,7 @@ const (
 	followers      = 100  // over all nodes in turn
 	followedRelays = 90   // of whose leases a subscriber each is told; the other subscribers are told of all
 	windowBatches  = 1000 // in a window: 10 s
+	followTurns    = 5    // parts of a run, between which the noise of its figures is measured
 	// followPatience is how long subscribers may take to get the last change, after the cluster has acknowledged it.
 	followPatience = 2 * time.Minute
 )
@@ -22,13 +23,24 @@ var errTooLate = errors.New("it takes too long")
 // window is what subscribers saw in one part of a run.
 type window struct {
 	took    []time.Duration // from the acknowledgement of a change to each subscriber's socket, in order
+	sent    []time.Duration // the same from when the feeder sent the change, in order
+	acks    []time.Duration // from when the feeder sent a batch to its acknowledgement, in order
 	slowest time.Duration
 	at      time.Time // of the slowest
 	server  string    // of the slowest
-	acked   time.Duration
 }
 
-func (w *window) quantile(percent int) time.Duration { return w.took[(len(w.took)-1)*percent/100] }
+func (w *window) quantile(percent int) time.Duration { return percentile(w.took, percent) }
+
+func percentile(sorted []time.Duration, percent int) time.Duration {
+	return sorted[(len(sorted)-1)*percent/100]
+}
+
+func (w *window) sort() {
+	slices.Sort(w.took)
+	slices.Sort(w.sent)
+	slices.Sort(w.acks)
+}
 
 // active has subscribers on every node follow new leases at 5,000 a second, and measures how long after the acknowledgement of its
 // ingest each of them is told of a lease.
@@ -36,7 +48,8 @@ func (m *benchRun) active() error {
 	if err := m.fill(m.Bindings); err != nil {
 		return err
 	}
-	windows, resumed, err := m.follow(m.ctx, max(1, m.Windows), windowBatches)
+	windows := max(1, m.Windows)
+	parts, resumed, err := m.follow(m.ctx, windows*followTurns, windowBatches/followTurns)
 	if err != nil {
 		return err
 	}
@@ -44,13 +57,41 @@ func (m *benchRun) active() error {
 	if err != nil {
 		return err
 	}
-	name := fmt.Sprintf("active leasequery, %d subscribers on three nodes, 5,000 changes/s, acknowledgement to socket", followers)
-	all := together(windows)
-	m.note(row("subscriptions.p50", name+", p50", ms(all.quantile(50)), "ms", ms(echo.p50), "loopback echo, p50"))
+	name := fmt.Sprintf("active leasequery, %d subscribers on three nodes, 5,000 changes/s", followers)
+	all := together(parts)
+	for _, r := range medians(name, &all, regroup(parts, followTurns), echo.p50) {
+		m.note(r)
+	}
+	name += ", acknowledgement to socket"
 	m.note(row("subscriptions.p99", name+", p99", ms(all.quantile(99)), "ms", ms(echo.p99), "loopback echo, p99"))
 	m.note(row("subscriptions.max", name+", slowest", ms(all.slowest), "ms", 0, fmt.Sprintf("%s; %d subscriptions resumed after an end", all.describe(), resumed)))
-	m.noteWindows(windows)
+	m.noteWindows(regroup(parts, windows))
 	return nil
+}
+
+// medians are the two figures for the usual delay of subscribers. About half of them are told before the feeder has its acknowledgement, so the
+// median from the acknowledgement is near 0 and differs by factors from turn to turn. The median from the sending is steady.
+func medians(name string, all *window, turns []window, echo time.Duration) []Row {
+	var took, echoes, sent, acks samples
+	for _, t := range turns {
+		took, echoes = append(took, ms(t.quantile(50))), append(echoes, ms(echo))
+		sent, acks = append(sent, ms(percentile(t.sent, 50))), append(acks, ms(percentile(t.acks, 50)))
+	}
+	fromAck := row("subscriptions.p50", name+", acknowledgement to socket, p50", ms(all.quantile(50)), "ms", ms(echo), "loopback echo, p50")
+	if took.mean() > 0 {
+		fromAck.Noise = took.noise(echoes)
+	}
+	fromFeeder := row("subscriptions.sent", name+", feeder to socket, p50", ms(percentile(all.sent, 50)), "ms", ms(percentile(all.acks, 50)), "the acknowledgement, p50")
+	fromFeeder.Noise = sent.noise(acks)
+	return []Row{fromAck, fromFeeder}
+}
+
+// regroup joins parts of a run that follow each other, so that n are left.
+func regroup(parts []window, n int) (out []window) {
+	for group := range slices.Chunk(parts, len(parts)/n) {
+		out = append(out, together(group))
+	}
+	return out
 }
 
 // noteWindows adds the figures of each window, if there are several.
@@ -68,7 +109,7 @@ func (m *benchRun) noteWindows(windows []window) {
 }
 
 func (w *window) describe() string {
-	return fmt.Sprintf("at %s from %s; the slowest acknowledgement took %.0f ms", w.at.Format("15:04:05.000"), w.server, ms(w.acked))
+	return fmt.Sprintf("at %s from %s; the slowest acknowledgement took %.0f ms", w.at.Format("15:04:05.000"), w.server, ms(percentile(w.acks, 100)))
 }
 
 // follow has subscribers of the measured cluster follow so many windows of so many batches.
@@ -129,7 +170,7 @@ func cutWindows(all []*follower, batches []batchTimes, begin time.Time, n int) [
 		for _, t := range f.told {
 			w := &out[int(t.batch)/each]
 			took := max(0, t.at-time.Duration(batches[t.batch].acknowledged.Load())) // some are told before the feeder is
-			w.took = append(w.took, took)
+			w.took, w.sent = append(w.took, took), append(w.sent, t.at-time.Duration(batches[t.batch].sent.Load()))
 			if took >= w.slowest {
 				w.slowest, w.at, w.server = took, begin.Add(t.at), f.server
 			}
@@ -137,10 +178,10 @@ func cutWindows(all []*follower, batches []batchTimes, begin time.Time, n int) [
 	}
 	for i := range batches {
 		w := &out[i/each]
-		w.acked = max(w.acked, time.Duration(batches[i].acknowledged.Load()-batches[i].sent.Load()))
+		w.acks = append(w.acks, time.Duration(batches[i].acknowledged.Load()-batches[i].sent.Load()))
 	}
 	for i := range out {
-		slices.Sort(out[i].took)
+		out[i].sort()
 	}
 	return out
 }
@@ -149,12 +190,11 @@ func cutWindows(all []*follower, batches []batchTimes, begin time.Time, n int) [
 func together(windows []window) window {
 	all := window{}
 	for _, w := range windows {
-		all.took = append(all.took, w.took...)
-		all.acked = max(all.acked, w.acked)
+		all.took, all.sent, all.acks = append(all.took, w.took...), append(all.sent, w.sent...), append(all.acks, w.acks...)
 		if w.slowest >= all.slowest {
 			all.slowest, all.at, all.server = w.slowest, w.at, w.server
 		}
 	}
-	slices.Sort(all.took)
+	all.sort()
 	return all
 }

@@ -1,6 +1,7 @@
 package ladder
 
 import (
+	"path/filepath"
 	"testing"
 	"time"
 )
@@ -16,11 +17,39 @@ func TestWindows(t *testing.T) {
 	early := &follower{server: "a", told: []told{{at: 5, batch: 0}, {at: 115, batch: 1}}}
 	late := &follower{server: "b", told: []told{{at: 212, batch: 2}, {at: 390, batch: 3}}}
 	w := cutWindows([]*follower{early, late}, batches, begin, 2)
-	if len(w) != 2 || w[0].slowest != 5 || w[0].took[0] != 0 || w[1].slowest != 80 || w[1].server != "b" || !w[1].at.Equal(begin.Add(390)) || w[1].acked != 10 {
+	if len(w) != 2 || w[0].slowest != 5 || w[0].took[0] != 0 || w[1].slowest != 80 || w[1].server != "b" || !w[1].at.Equal(begin.Add(390)) || percentile(w[1].acks, 100) != 10 {
 		t.Errorf("%+v", w)
 	}
 	if all := together(w); all.slowest != 80 || len(all.took) != 4 || all.quantile(50) != 2 {
 		t.Errorf("together: %+v", all)
+	}
+}
+
+// TestLaterSubscribersAreWorse: the comparison with a baseline finds subscribers that are told later, also if the median from the
+// acknowledgement was 0 and so has no ratio. A slower disk makes the acknowledgement later too, and is not worse.
+func TestLaterSubscribersAreWorse(t *testing.T) {
+	measure := func(acknowledged, heard time.Duration) []Row {
+		batches, f := make([]batchTimes, followTurns), &follower{}
+		for i := range batches {
+			sent := time.Duration(i) * followPace
+			batches[i].sent.Store(int64(sent))
+			batches[i].acknowledged.Store(int64(sent + acknowledged))
+			f.told = append(f.told, told{at: sent + heard, batch: int32(i)})
+		}
+		turns := cutWindows([]*follower{f}, batches, time.Now(), followTurns)
+		all := together(turns)
+		return medians("", &all, turns, 20*time.Microsecond)
+	}
+	const disk = 2 * time.Millisecond
+	baseline := measure(disk, disk)
+	if err := Write(filepath.Join(t.TempDir(), "figures.json"), baseline); err != nil {
+		t.Errorf("a median of 0: %v", err)
+	}
+	if worse := Compare(measure(2*disk, 2*disk), baseline); len(worse) != 0 {
+		t.Errorf("with a slower disk: %+v", worse)
+	}
+	if worse := Compare(measure(disk, disk+disk/4), baseline); len(worse) != 1 || worse[0].Key != "subscriptions.sent" {
+		t.Errorf("told later: %+v", worse)
 	}
 }
 
