@@ -32,10 +32,6 @@ type window struct {
 
 func (w *window) quantile(percent int) time.Duration { return percentile(w.took, percent) }
 
-func percentile(sorted []time.Duration, percent int) time.Duration {
-	return sorted[(len(sorted)-1)*percent/100]
-}
-
 func (w *window) sort() {
 	slices.Sort(w.took)
 	slices.Sort(w.sent)

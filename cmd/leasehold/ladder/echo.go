@@ -43,6 +43,10 @@ func echoLatency(n int) (quantiles, error) {
 // quantiles of how long something took.
 type quantiles struct{ p50, p99 time.Duration }
 
+func percentile(sorted []time.Duration, percent int) time.Duration {
+	return sorted[(len(sorted)-1)*percent/100]
+}
+
 func ms(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
 // measure times f n times, after as many tenths to warm up, and gives the latencies for the benchmark.
@@ -61,5 +65,5 @@ func measure(n int, f func() error) (quantiles, error) {
 		took[i] = time.Since(begin)
 	}
 	slices.Sort(took)
-	return quantiles{p50: took[n/2], p99: took[n*99/100]}, nil
+	return quantiles{p50: percentile(took, 50), p99: percentile(took, 99)}, nil
 }

@@ -29,10 +29,12 @@ func (m *benchRun) everything() error {
 	if err != nil {
 		return err
 	}
-	quiet := load{}
-	if quiet.bulk, err = asker.bulk(); err != nil {
+	renewed, err := asker.bulkUnderRenewals()
+	if err != nil {
 		return err
 	}
+	m.note(renewed)
+	quiet := load{bulk: renewed.Reference}
 	rate, err := udpFlood(m.ctx, asker.server, asker.queries, asker.size, togetherTime)
 	if err != nil {
 		return err
@@ -50,18 +52,17 @@ func (m *benchRun) everything() error {
 	if err != nil {
 		return err
 	}
-	renewed, busy, err := asker.underRenewals()
+	busy, err := asker.atOnce()
 	acknowledged, errStop := stop()
 	if err = errors.Join(err, errStop); err != nil {
 		return err
 	}
 	const alone = "the same alone, in this run"
-	m.note(row("together.bulk-renewals", fmt.Sprintf("bulk answer under %d renewals/s, messages", renewalRate), renewed, "messages/s", quiet.bulk, alone))
 	const all = "everything at once: "
 	m.note(row("together.renewals", all+"renewals, acknowledged", acknowledged, "bindings/s", renewalRate, "what was sent"))
 	m.note(row("together.bulk", all+"bulk answer on one connection, messages", busy.bulk, "messages/s", quiet.bulk, alone))
 	m.note(row("together.udp", all+"UDP, by address, answered", (1-busy.udp.lost)*asker.rate, "queries/s", (1-quiet.udp.lost)*asker.rate, alone))
-	m.note(row("together.udp-p99", all+"UDP, by address, p99", ms(busy.udp.p99), "ms", ms(quiet.udp.p99), alone))
+	m.note(row("together.udp-p99", all+"UDP, by address, p99", busy.udp.ms(99), "ms", quiet.udp.ms(99), alone))
 	m.note(row("together.subscriptions", all+"subscribers, acknowledgement to socket, p99", ms(busy.told.quantile(99)), "ms", ms(quiet.told.quantile(99)), alone))
 	return nil
 }
@@ -131,16 +132,38 @@ func (a *asker) subscriptions() (window, error) {
 	return windows[0], nil
 }
 
-// underRenewals measures, while renewals go on, first bulk answers and then everything.
-func (a *asker) underRenewals() (bulk float64, all load, err error) {
-	if bulk, err = a.bulk(); err != nil {
-		return 0, all, err
+// bulkUnderRenewals measures bulk answers with and without renewals, in turns.
+func (a *asker) bulkUnderRenewals() (Row, error) {
+	var quiet, busy, renewals samples
+	for range turns {
+		without, err := a.bulk()
+		if err != nil {
+			return Row{}, err
+		}
+		stop, err := a.run.renew()
+		if err != nil {
+			return Row{}, err
+		}
+		with, err := a.bulk()
+		acknowledged, errStop := stop()
+		if err = errors.Join(err, errStop); err != nil {
+			return Row{}, err
+		}
+		quiet, busy, renewals = append(quiet, without), append(busy, with), append(renewals, acknowledged)
 	}
+	r := row("together.bulk-renewals", fmt.Sprintf("bulk answer under %d renewals/s, messages", renewalRate), busy.mean(), "messages/s", quiet.mean(),
+		fmt.Sprintf("the same alone, in turns; %.0f renewals/s were acknowledged", renewals.mean()))
+	r.Noise = busy.noise(quiet)
+	return r, nil
+}
+
+// atOnce asks in all ways at the same time.
+func (a *asker) atOnce() (all load, err error) {
 	var errs [3]error
 	var running sync.WaitGroup
 	running.Go(func() { all.bulk, errs[0] = a.bulk() })
 	running.Go(func() { all.udp, errs[1] = a.udp() })
 	running.Go(func() { all.told, errs[2] = a.subscriptions() })
 	running.Wait()
-	return bulk, all, errors.Join(errs[:]...)
+	return all, errors.Join(errs[:]...)
 }

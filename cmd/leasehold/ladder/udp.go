@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -71,18 +72,50 @@ func (m *benchRun) udp() error {
 	r := row("udp", "UDP, by address, one node of three", ours, "queries/s", echoed.mean(), udpEchoNote)
 	r.Noise = rates.noise(echoed)
 	m.note(r.costing(each, m.step))
-	q, err := udpPaced(m.ctx, server, queries, ours/2, referenceTime)
-	if err != nil {
-		return err
+	return m.udpLatency(server, echo.addr, queries, ours/2)
+}
+
+// udpLatency measures how long queries over UDP take at a steady rate, in turns with the echo.
+func (m *benchRun) udpLatency(server, echo netip.AddrPort, queries [][]byte, rate float64) error {
+	var ours, echoed pacedTurns
+	for range turns {
+		q, err := udpPaced(m.ctx, server, queries, rate, referenceTime/2)
+		if err != nil {
+			return err
+		}
+		e, err := udpPaced(m.ctx, echo, queries, rate, referenceTime/2)
+		if err != nil {
+			return err
+		}
+		ours, echoed = append(ours, q), append(echoed, e)
 	}
-	e, err := udpPaced(m.ctx, echo.addr, queries, ours/2, referenceTime)
-	if err != nil {
-		return err
-	}
+	q, e := ours.all(), echoed.all()
 	note := fmt.Sprintf("UDP echo at the same rate; %.2f %% of the queries lost, %.2f %% of the echoes", 100*q.lost, 100*e.lost)
-	m.note(row("udp.p50", fmt.Sprintf("UDP, by address, at half load (%s queries/s), p50", number(ours/2)), ms(q.p50), "ms", ms(e.p50), note))
-	m.note(row("udp.p99", fmt.Sprintf("UDP, by address, at half load (%s queries/s), p99", number(ours/2)), ms(q.p99), "ms", ms(e.p99), note))
+	for _, percent := range []int{50, 99} {
+		name := fmt.Sprintf("UDP, by address, at half load (%s queries/s), p%d", number(rate), percent)
+		r := row(fmt.Sprint("udp.p", percent), name, q.ms(percent), "ms", e.ms(percent), note)
+		r.Noise = ours.each(percent).noise(echoed.each(percent))
+		m.note(r)
+	}
 	return nil
+}
+
+// pacedTurns are several measurements of latency at the same rate, each as long as the others.
+type pacedTurns []paced
+
+func (t pacedTurns) all() (all paced) {
+	for _, p := range t {
+		all.took, all.lost = append(all.took, p.took...), all.lost+p.lost/float64(len(t))
+	}
+	slices.Sort(all.took)
+	return all
+}
+
+func (t pacedTurns) each(percent int) (s samples) {
+	for _, p := range t {
+		s = append(s, p.ms(percent))
+	}
+	return s
 }
 
 // udpQueries are the benchmark's queries for many of the generated leases, each with a transaction-id of its own: its place.

@@ -133,9 +133,12 @@ func udpFloodOne(ctx context.Context, server netip.AddrPort, queries [][]byte, s
 
 // paced is what queries at a steady rate took.
 type paced struct {
-	quantiles
-	lost float64 // share
+	took []time.Duration // in order
+	lost float64         // share
 }
+
+// ms is the time in milliseconds within which so many percent were answered.
+func (p paced) ms(percent int) float64 { return ms(percentile(p.took, percent)) }
 
 // udpPaced measures latency: it sends queries at a steady rate, whatever comes back, and measures each from its sending to
 // the reading of its answer.
@@ -164,7 +167,7 @@ func udpPaced(ctx context.Context, server netip.AddrPort, queries [][]byte, rate
 		return p, err
 	}
 	slices.Sort(all)
-	return paced{quantiles{all[len(all)/2], all[len(all)*99/100]}, lost.share()}, ctx.Err()
+	return paced{all, lost.share()}, ctx.Err()
 }
 
 func udpPacedOne(ctx context.Context, server netip.AddrPort, queries [][]byte, rate float64, during time.Duration, lost *lossCount) (took []time.Duration, err error) {
