@@ -1,7 +1,6 @@
 package store
 
 import (
-	"net/netip"
 	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -227,6 +226,9 @@ func (c *Cursor) fill(out *binding.Client) (matched bool) {
 	return matched && (c.query.By != binding.ByClientID || string(out.DUID) == string(c.query.Value))
 }
 
+// dense is how many clients a walk by index has to take from a page for the next page to be worth fetching early.
+const dense = 4
+
 // fetchNext fetches the next page of the store if the walk is likely to go on there: a part with each client that it takes. The processor
 // fetches only some dozen lines of its cache at a time, and would wait if it were asked for a whole page.
 func (c *Cursor) fetchNext() {
@@ -242,68 +244,4 @@ func (c *Cursor) fetchNext() {
 		prefetch.Octets(c.ahead[:n])
 		c.ahead = c.ahead[n:]
 	}
-}
-
-// take takes the records of the client at path apart, moves on behind it, and reports whether one of its entries matches the query.
-func (c *Cursor) take(out *binding.Client) (matched bool) {
-	p := &c.path
-	lh, r := p.place(), p.record()
-	duid := r.duid()
-	out.Link, out.DUID, out.Entries = placeLink(lh), duid, out.Entries[:0]
-	for {
-		if c.unpack(r, out) {
-			matched = true
-		}
-		if p.i++; !p.settle() || p.place() != lh {
-			break
-		}
-		if r = p.record(); !r.isOf(duid) {
-			break
-		}
-	}
-	return matched
-}
-
-// dense is how many clients a walk by index has to take from a page for the next page to be worth fetching early.
-const dense = 4
-
-// unpack appends the entries of one of the client's records and reports whether one that is in force, or ended if the query wants that,
-// matches it.
-func (c *Cursor) unpack(r record, out *binding.Client) (matched bool) {
-	b := r.first()
-	var chain []byte
-	var last uint8
-	for range r.entries() {
-		p := packed(b)
-		b = b[p.size():]
-		if n := p[2]; n != last {
-			chain, last = r.text(n), n
-		}
-		out.Entries = append(out.Entries, binding.Entry{})
-		e := &out.Entries[len(out.Entries)-1]
-		e.Kind, e.State, e.IAID, e.Preferred, e.Valid = p.kind(), p.state(), p.iaid(), p.preferred(), p.valid()
-		e.Prefix = netip.PrefixFrom(netip.AddrFrom16(p.octets()), int(p.bits()))
-		e.LastTransaction, e.Change, e.Changed, e.Source = p.lt(), p.mark(), markTime(p.mark()), p.source()
-		e.Chain = chain
-		if n := p[4]; n != 0 {
-			e.Options = r.text(n)
-		}
-		if !matched && (c.query.Ended || e.State == binding.Active) {
-			matched = c.matches(p, e)
-		}
-	}
-	return matched
-}
-
-// matches reports whether an entry of a client's record in the store is one that the query asks for.
-func (c *Cursor) matches(p packed, e *binding.Entry) bool {
-	switch c.query.By {
-	case binding.ByAddress:
-		return p.holds(&c.address)
-	case binding.ByRelayID:
-		return e.Chain.HasRelayID(c.query.Value)
-	case binding.ByRemoteID:
-		return e.Chain.HasRemoteID(c.query.Value)
-	}
-	return true
 }

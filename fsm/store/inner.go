@@ -175,3 +175,66 @@ func (n *inner) copyFrom(old *inner) {
 	n.epoch = epoch
 	n.rests = slices.Clone(old.rests)
 }
+
+// removeChild takes the page or node that p passes at depth d out of the tree of records. Everything along p is owned; p is no longer
+// valid.
+func (t *tree) removeChild(p *path, d int) {
+	n := p.nodes[d]
+	n.remove(p.at[d])
+	if d == 0 {
+		for t.height > 1 && t.root.n == 1 {
+			old := t.root
+			t.root = old.kids[0]
+			t.height--
+			t.epochs.dropInner(old)
+		}
+		if t.root.n == 0 {
+			t.height = 1
+		}
+		return
+	}
+	if n.n == 0 {
+		t.epochs.dropInner(n)
+		t.removeChild(p, d-1)
+		return
+	}
+	for e := d; e > 0; e-- { // up to the root: an old bound would lead seekDue down to a node with nothing due, and it cannot go back
+		up, i := p.nodes[e-1], p.at[e-1]
+		up.due[i], up.newest[i] = p.nodes[e].bounds()
+	}
+	if n.n < fan/4 {
+		t.joinInner(p, d)
+	}
+}
+
+// joinInner moves the children of a thinly filled node and of a neighbour together, in the tree of records.
+func (t *tree) joinInner(p *path, d int) {
+	up, i := p.nodes[d-1], p.at[d-1]
+	if i+1 == up.n {
+		i--
+	}
+	if i < 0 || up.kids[i].n+up.kids[i+1].n > fan*3/4 {
+		return
+	}
+	for j := i; j <= i+1; j++ {
+		if n := up.kids[j]; t.epochs.shared(n.epoch) {
+			c := t.epochs.newInner()
+			c.copyFrom(n)
+			up.kids[j] = c
+			t.epochs.dropInner(n)
+		}
+	}
+	left, right := up.kids[i], up.kids[i+1]
+	edge := left.n
+	bound := up.get(i + 1)
+	right.moveTail(0, left)
+	left.place[edge] = bound.place
+	left.setRest(edge, bound.rest)
+	if bound.rest.duid == "" && left.rests != nil {
+		left.rests[edge] = rest{}
+	}
+	up.due[i], up.newest[i] = left.bounds()
+	t.epochs.dropInner(right)
+	p.at[d-1] = i + 1
+	t.removeChild(p, d-1)
+}

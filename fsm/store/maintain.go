@@ -106,11 +106,12 @@ func (s *Store) sweep(src *source, limit int, c *Counts) int {
 	more := s.walk(&src.swept, func(lh uint64, r record, e packed) bool {
 		looked++
 		if e.state() == binding.Active && e.source() == src.number {
-			if src.over(e.gen(), e.stamp(), e.valid()) {
+			switch src.stateAfterSweep(e.gen(), e.stamp(), e.valid(), e.replaced()) {
+			case binding.Swept:
 				stale = append(stale, move{lh, bytes.Clone(r.duid()), e.order()})
-			} else if e.replaced() && src.lacks(e.gen()) {
+			case binding.Expired:
 				replaced = append(replaced, move{lh, bytes.Clone(r.duid()), e.order()})
-			} else {
+			default:
 				for _, c := range src.compared {
 					c.add(e)
 				}
@@ -123,7 +124,7 @@ func (s *Store) sweep(src *source, limit int, c *Counts) int {
 		s.finishAt(m, binding.Swept) // and with an address the prefixes that were on its link
 	}
 	for _, m := range replaced {
-		s.finishAt(m, binding.Expired) // as in replaceMissing
+		s.finishAt(m, binding.Expired)
 	}
 	c.Swept += before - src.bindings
 	src.sweeping = more
@@ -132,6 +133,17 @@ func (s *Store) sweep(src *source, limit int, c *Counts) int {
 		src.compareAll()
 	}
 	return max(len(stale)+len(replaced), looked/sweepShare)
+}
+
+// stateAfterSweep is what the sweep under way makes of a binding in force: Swept, Expired (see replaceMissing), or still Active.
+func (src *source) stateAfterSweep(gen uint8, stamp, valid uint32, replaced bool) binding.State {
+	switch {
+	case src.over(gen, stamp, valid):
+		return binding.Swept
+	case replaced && src.lacks(gen):
+		return binding.Expired
+	}
+	return binding.Active
 }
 
 // over reports whether the sweep under way ends a binding in force that has the generation, stamp and lifetime.
@@ -173,69 +185,6 @@ func (t *tree) retime() {
 		t.own(&p)
 		t.tighten(&p)
 	}
-}
-
-// removeChild takes the page or node that p passes at depth d out of the tree of records. Everything along p is owned; p is no longer
-// valid.
-func (t *tree) removeChild(p *path, d int) {
-	n := p.nodes[d]
-	n.remove(p.at[d])
-	if d == 0 {
-		for t.height > 1 && t.root.n == 1 {
-			old := t.root
-			t.root = old.kids[0]
-			t.height--
-			t.epochs.dropInner(old)
-		}
-		if t.root.n == 0 {
-			t.height = 1
-		}
-		return
-	}
-	if n.n == 0 {
-		t.epochs.dropInner(n)
-		t.removeChild(p, d-1)
-		return
-	}
-	for e := d; e > 0; e-- { // up to the root: an old bound would lead seekDue down to a node with nothing due, and it cannot go back
-		up, i := p.nodes[e-1], p.at[e-1]
-		up.due[i], up.newest[i] = p.nodes[e].bounds()
-	}
-	if n.n < fan/4 {
-		t.joinInner(p, d)
-	}
-}
-
-// joinInner moves the children of a thinly filled node and of a neighbour together, in the tree of records.
-func (t *tree) joinInner(p *path, d int) {
-	up, i := p.nodes[d-1], p.at[d-1]
-	if i+1 == up.n {
-		i--
-	}
-	if i < 0 || up.kids[i].n+up.kids[i+1].n > fan*3/4 {
-		return
-	}
-	for j := i; j <= i+1; j++ {
-		if n := up.kids[j]; t.epochs.shared(n.epoch) {
-			c := t.epochs.newInner()
-			c.copyFrom(n)
-			up.kids[j] = c
-			t.epochs.dropInner(n)
-		}
-	}
-	left, right := up.kids[i], up.kids[i+1]
-	edge := left.n
-	bound := up.get(i + 1)
-	right.moveTail(0, left)
-	left.place[edge] = bound.place
-	left.setRest(edge, bound.rest)
-	if bound.rest.duid == "" && left.rests != nil {
-		left.rests[edge] = rest{}
-	}
-	up.due[i], up.newest[i] = left.bounds()
-	t.epochs.dropInner(right)
-	p.at[d-1] = i + 1
-	t.removeChild(p, d-1)
 }
 
 // joinPage moves the clients' records of a thinly filled page and of a neighbour below the same node together.

@@ -3,6 +3,7 @@ package store
 import (
 	"bytes"
 	"encoding/binary"
+	"net/netip"
 
 	"github.com/leasehold/leasehold/fsm/binding"
 )
@@ -102,6 +103,67 @@ func (r record) appendEntries(dst []entry) []entry {
 		dst = append(dst, r.unpack(p))
 	}
 	return dst
+}
+
+// take takes the records of the client at path apart, moves on behind it, and reports whether one of its entries matches the query.
+func (c *Cursor) take(out *binding.Client) (matched bool) {
+	p := &c.path
+	lh, r := p.place(), p.record()
+	duid := r.duid()
+	out.Link, out.DUID, out.Entries = placeLink(lh), duid, out.Entries[:0]
+	for {
+		if c.unpack(r, out) {
+			matched = true
+		}
+		if p.i++; !p.settle() || p.place() != lh {
+			break
+		}
+		if r = p.record(); !r.isOf(duid) {
+			break
+		}
+	}
+	return matched
+}
+
+// unpack appends the entries of one of the client's records and reports whether one that is in force, or ended if the query wants that,
+// matches it.
+func (c *Cursor) unpack(r record, out *binding.Client) (matched bool) {
+	b := r.first()
+	var chain []byte
+	var last uint8
+	for range r.entries() {
+		p := packed(b)
+		b = b[p.size():]
+		if n := p[2]; n != last {
+			chain, last = r.text(n), n
+		}
+		out.Entries = append(out.Entries, binding.Entry{})
+		e := &out.Entries[len(out.Entries)-1]
+		e.Kind, e.State, e.IAID, e.Preferred, e.Valid = p.kind(), p.state(), p.iaid(), p.preferred(), p.valid()
+		e.Prefix = netip.PrefixFrom(netip.AddrFrom16(p.octets()), int(p.bits()))
+		e.LastTransaction, e.Change, e.Changed, e.Source = p.lt(), p.mark(), markTime(p.mark()), p.source()
+		e.Chain = chain
+		if n := p[4]; n != 0 {
+			e.Options = r.text(n)
+		}
+		if !matched && (c.query.Ended || e.State == binding.Active) {
+			matched = c.matches(p, e)
+		}
+	}
+	return matched
+}
+
+// matches reports whether an entry of a client's record in the store is one that the query asks for.
+func (c *Cursor) matches(p packed, e *binding.Entry) bool {
+	switch c.query.By {
+	case binding.ByAddress:
+		return p.holds(&c.address)
+	case binding.ByRelayID:
+		return e.Chain.HasRelayID(c.query.Value)
+	case binding.ByRemoteID:
+		return e.Chain.HasRemoteID(c.query.Value)
+	}
+	return true
 }
 
 // encoder builds records. It is used again and again.
