@@ -18,9 +18,11 @@
 // leases were all at the beginning or at the end of the file, as in a copy that was cut short. Then the agent states all leases with a new
 // feed.Statement.Memory, and the cluster keeps the missing ones until they expire, or until dnsmasq's script reports their end. When the
 // agent has heard from the script, only the script ends leases. Without it, a backup that lacks only the newest client has the same text as
-// the file after that client's release. So the agent looks at who wrote it: dnsmasq neither replaces its file nor, while it runs, closes it
-// (only Linux reports that). With Config.State the agent knows dnsmasq's DUID and leases after its own restart, but neither the writer nor
-// the order in the file. So if leases of several clients are missing then, or those of the newest, they are kept too.
+// the file after that client's release. So the agent looks at who wrote it: dnsmasq never replaces its file, and keeps it open while it
+// runs. A program that copies closes it; only Linux reports this. It counts once the agent has seen dnsmasq itself write or stop, because
+// some agents get nothing but copies. With Config.State the agent remembers that after its own restart, and dnsmasq's DUID and leases. But it
+// does not know who wrote the file meanwhile, nor the order in it. So if leases of several clients are missing then, or those of the newest,
+// they are kept too.
 //
 // If a lease ends earlier in the file than before, even for another client, the file may be an older one as well. Then the cluster keeps the
 // lease that ends later. But if the file has, unchanged, another client's newer lease, it is no older file: leases have become

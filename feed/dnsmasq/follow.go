@@ -35,14 +35,14 @@ type follower struct {
 	again     time.Duration // after which the file is to be read again; 0: when something happens
 
 	// open keeps the file that was believed open, so that another one cannot get its number when it is removed; nil: none.
-	open    *os.File
-	writers *writers // of that file
+	open   *os.File
+	writes *writeWatch // of that file
 }
 
 // run follows dnsmasq's lease file until ctx ends.
 func (f *follower) run(ctx context.Context) (err error) {
 	f.remember()
-	f.source.known.heard = false // events since the last Run may be lost
+	f.source.known.heard, f.source.known.followed = false, false // events and writes since the last Run may be lost
 	defer func() { f.source.troubles.Set(stateFile, f.source.known.memory.close()) }()
 	defer f.release()
 	ctx, cancel := context.WithCancel(ctx)
@@ -85,7 +85,8 @@ func (f *follower) remember() {
 	if m != nil {
 		k.memory = m
 		maps.Copy(held, k.held)
-		k.held, k.server = held, cmp.Or(k.server, m.server)
+		k.held, k.server = held, cmp.Or(k.server, m.server.duid)
+		k.writers.keptOpen = k.writers.keptOpen || m.server.keptOpen
 	}
 }
 
@@ -178,7 +179,8 @@ func (f *follower) checkFile(ctx context.Context) error {
 		return nil
 	}
 	now := time.Now()
-	f.writers.look()
+	writers := &f.source.known.writers
+	f.writes.tell(writers)
 	c, err := readFile(path)
 	if err != nil {
 		f.source.troubles.Set(leaseFile, openError(err))
@@ -186,6 +188,7 @@ func (f *follower) checkFile(ctx context.Context) error {
 	}
 	if f.candidate == nil && f.believed != nil && f.believed.same(c) {
 		f.asked = now
+		writers.copied() // it makes no difference who wrote the same text again
 		f.source.troubles.Set(leaseFile, nil)
 		return nil
 	}
@@ -197,6 +200,10 @@ func (f *follower) checkFile(ctx context.Context) error {
 	}
 	if f.waiting.IsZero() {
 		f.waiting = now
+	}
+	if writers.unsure() && now.Sub(f.waiting) < closeTimeout {
+		f.again = settleTime
+		return nil
 	}
 	lacks := c.missingPart()
 	if f.again = settleTime - now.Sub(f.asked); f.again > 0 {
@@ -230,7 +237,7 @@ func (f *follower) acceptBusyFile(ctx context.Context, c *content) error {
 func (f *follower) acceptFile(ctx context.Context, c *content, whole bool) error {
 	f.source.troubles.Set(leaseFile, nil)
 	s := parseLeases(c.text)
-	copied := whole && f.writers.copied()
+	copied := whole && f.source.known.writers.copied()
 	s.replaced = f.hold(c) || copied
 	if f.source.known.number == 0 {
 		f.source.known.number = feed.NewMemory()

@@ -118,7 +118,7 @@ func TestAgentAndDnsmasqBeginAgain(t *testing.T) {
 		m, held, err := openJournal(path)
 		must(t, err)
 		k := newLeaseTable(func(err error) { must(t, err) })
-		k.memory, k.held, k.server = m, held, m.server
+		k.memory, k.held, k.server = m, held, m.server.duid
 		s := parseLeases(fmt.Appendf(nil, "duid %s\n0 7 %v * 00:02\n", server, knownAddress))
 		k.applyFile(&s, true, at(int64(i)), at(int64(i)))
 		if got, want := k.held[knownAddress].transaction, int64(knownStart); (got == want) != same {

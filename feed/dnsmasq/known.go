@@ -36,7 +36,8 @@ type leaseTable struct {
 	lacked   map[netip.Addr]bool         // what the file that was believed last lacked, if it was not surely whole
 	memory   *journal                    // nil: none
 	read     bool                        // the lease file was
-	followed bool                        // and one of those reads was surely whole
+	followed bool                        // a file that was surely whole was read in this Run
+	writers  writers                     // of the lease file
 	server   string                      // dnsmasq's own DUID, as it is written; empty: not known
 	doubt    bool                        // dnsmasq may have lost leases since a complete file was used last: see applyFile
 	order    []netip.Addr                // the order of the leases in the complete file that was used last; nil: not known
@@ -161,7 +162,7 @@ func (k *leaseTable) applyFile(s *survey, whole bool, asked, written time.Time) 
 	k.doubt = k.doubt || begun || s.replaced && k.cut(s) > 0 || s.damage > k.damage
 	forgot, newest := k.forgot(s, asked.Unix()), k.newest(s)
 	if k.server = s.server; k.memory != nil {
-		k.memory.server = s.server
+		k.memory.server = serverFacts{s.server, k.writers.keptOpen}
 	}
 	maps.DeleteFunc(k.over, func(_ netip.Addr, o missingLease) bool {
 		return asked.Sub(o.noticed) > missingLeaseTimeout && !(o.kept && o.lease.leased(asked.Unix()))

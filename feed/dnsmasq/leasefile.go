@@ -96,13 +96,16 @@ func (f *follower) hold(c *content) (replaced bool) {
 	if f.open, err = os.Open(f.source.config.Leases); err != nil {
 		f.open = nil // it was read just now, and is looked for again
 	}
-	f.writers = watchWriters(f.source.config.Leases)
+	if f.writes, err = watchWrites(f.source.config.Leases); err != nil {
+		f.source.config.Logger.Warn("cannot see who writes dnsmasq's lease file; a backup that lacks one client will look like its release",
+			"file", f.source.config.Leases, "error", err)
+	}
 	return before != nil && !os.SameFile(before, c.info)
 }
 
 func (f *follower) release() {
-	f.writers.close()
-	f.writers = nil
+	f.writes.close()
+	f.writes = nil
 	if f.open != nil {
 		_ = f.open.Close() // it was read only
 		f.open = nil

@@ -23,15 +23,22 @@ import (
 // seconds' leases their relays, until these clients get new leases.
 type journal struct {
 	path   string
-	server string // dnsmasq's own DUID
-	noted  string // the one that is in the journal
+	server serverFacts
+	noted  serverFacts // those that are in the journal
 	file   *os.File
 	lines  int
 }
 
-// entry is a line of it.
+// serverFacts are what the journal knows of dnsmasq itself.
+type serverFacts struct {
+	duid     string
+	keptOpen bool // see writers
+}
+
+// entry is a line of the journal.
 type entry struct {
-	Server      string       `json:"server,omitempty"` // dnsmasq's own DUID from here on
+	Server      string       `json:"server,omitempty"`    // dnsmasq's own DUID from here on
+	KeptOpen    bool         `json:"kept_open,omitempty"` // beside Server
 	Address     netip.Addr   `json:"address"`
 	Gone        bool         `json:"gone,omitempty"`
 	Kind        binding.Kind `json:"kind,omitempty"`
@@ -101,7 +108,7 @@ func (m *journal) remember(line []byte, leases map[netip.Addr]lease) {
 		return
 	}
 	duid, err := hex.DecodeString(e.DUID)
-	m.server = cmp.Or(e.Server, m.server)
+	m.server = cmp.Or(serverFacts{e.Server, e.KeptOpen}, m.server)
 	switch {
 	case err != nil || !e.Address.Is6() || len(duid) > binding.MaxDUID || e.Kind > binding.TA:
 	case e.Gone:
@@ -132,7 +139,7 @@ func (m *journal) rewrite(leases map[netip.Addr]lease) error {
 		return fmt.Errorf("create state file: %w", err)
 	}
 	w := bufio.NewWriter(next)
-	m.noted = ""
+	m.noted = serverFacts{}
 	for _, a := range slices.SortedFunc(maps.Keys(leases), netip.Addr.Compare) {
 		l := leases[a]
 		line, err := m.line(entryOf(&l))
@@ -153,10 +160,10 @@ func (m *journal) rewrite(leases map[netip.Addr]lease) error {
 	return nil
 }
 
-// line is an entry's line in the journal, with dnsmasq's own DUID if the lines before have another.
+// line is an entry's line in the journal, with the facts of dnsmasq itself if the lines before have others.
 func (m *journal) line(e entry) ([]byte, error) {
 	if m.server != m.noted {
-		e.Server, m.noted = m.server, m.server
+		e.Server, e.KeptOpen, m.noted = m.server.duid, m.server.keptOpen, m.server
 	}
 	return json.Marshal(&e)
 }

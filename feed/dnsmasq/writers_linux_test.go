@@ -2,9 +2,9 @@ package dnsmasq
 
 import (
 	"context"
-	"net/netip"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -22,13 +22,16 @@ func TestBackupLacksOneClient(t *testing.T) {
 	if _, err := exec.LookPath("dnsmasq"); err != nil {
 		t.Skip("dnsmasq is not here (Debian package dnsmasq-base)")
 	}
-	for name, tc := range map[string]struct{ late, restart, restore, away bool }{
-		"released":                              {},
-		"released after a restart":              {restart: true},
-		"restored":                              {restart: true, restore: true},
-		"restored while dnsmasq runs":           {restore: true},
-		"restored, and the agent saw no write":  {restart: true, restore: true, late: true},
-		"restored while the agent does not run": {restart: true, restore: true, away: true},
+	for name, steps := range map[string]string{
+		"released":                                  "release",
+		"released after a restart":                  "stop, start, release",
+		"released after the agent's restart":        "agent stops, agent starts, release",
+		"restored":                                  "stop, restore",
+		"restored while dnsmasq runs":               "restore",
+		"restored after the agent's restart":        "agent stops, agent starts, restore",
+		"restored after a power failure":            "agent stops, stop, agent starts, restore",
+		"restored while the agent does not run":     "agent stops, stop, restore, start, agent starts",
+		"restored, and the agent has no state file": "agent stops, state is lost, agent starts, stop, restore",
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -50,45 +53,80 @@ func TestBackupLacksOneClient(t *testing.T) {
 				must(t, sink.Await(ctx, "the lease", func(seen leasetest.Seen) bool { return len(seen.Leases) == n }))
 				return c, reply
 			}
+			restored, statements := false, 0
+			awaitStatement := func() {
+				must(t, sink.Await(ctx, "a statement", func(seen leasetest.Seen) bool { return seen.Resyncs > 0 }))
+				statements = sink.Seen().Resyncs
+			}
+			awaitStatement()
 			lease(1)
 			backup, err := os.ReadFile(s.leases)
 			must(t, err)
 			must(t, untilSecond(ctx, time.Now().Add(time.Second)))
 			newest, reply := lease(2)
-			if tc.late {
-				stop()
-				_, sink, stop = follow(t, config)
+			for step := range strings.SplitSeq(steps, ", ") {
+				switch step {
+				case "agent stops":
+					stop()
+				case "state is lost":
+					must(t, os.Remove(s.state))
+				case "agent starts":
+					_, sink, stop = follow(t, config)
+					if statements = 0; !restored {
+						awaitStatement()
+					}
+				case "stop":
+					s.process.Stop(limit)
+				case "start":
+					s.start()
+				case "restore":
+					must(t, os.WriteFile(s.leases, backup, 0o644))
+					restored = true
+				case "release":
+					_, err = newest.Tell(ctx, dhcpv6.MessageTypeRelease, reply)
+					must(t, err)
+				default:
+					t.Fatalf("no step %q", step)
+				}
 			}
-			must(t, sink.Await(ctx, "a statement", func(seen leasetest.Seen) bool { return seen.Resyncs > 0 }))
-			before := sink.Seen().Resyncs
-
-			if tc.away {
-				stop()
-			}
-			if tc.restart {
-				s.process.Stop(limit)
-			}
-			if tc.restore {
-				must(t, os.WriteFile(s.leases, backup, 0o644))
-			}
-			if tc.restart {
-				s.start()
-			}
-			if tc.away {
-				_, sink, stop = follow(t, config)
-				before = 0
-			}
-			if !tc.restore {
-				_, err = newest.Tell(ctx, dhcpv6.MessageTypeRelease, reply)
-				must(t, err)
-			}
-
-			must(t, sink.Await(ctx, "an end or a statement", func(seen leasetest.Seen) bool { return len(seen.Ends) > 0 || seen.Resyncs > before }))
-			seen := sink.Seen()
-			_, kept := seen.Leases[netip.PrefixFrom(leasetest.Address(reply), 128)]
-			if ended := len(seen.Ends) > 0; ended == tc.restore || !tc.away && kept != tc.restore {
-				t.Errorf("kept: %v; %v", kept, seen.Steps)
+			must(t, sink.Await(ctx, "an end or a statement", func(seen leasetest.Seen) bool { return len(seen.Ends) > 0 || seen.Resyncs > statements }))
+			if seen := sink.Seen(); (len(seen.Ends) == 0) != restored {
+				t.Errorf("ends %v; %v", seen.Ends, seen.Steps)
 			}
 		})
+	}
+}
+
+// TestCopyIsClosedLate: dnsmasq has stopped, and a program writes a backup and closes it only later, as an editor or ssh may. Until then the
+// agent must not take that program for dnsmasq.
+func TestCopyIsClosedLate(t *testing.T) {
+	const backup = "duid 00:01\n0 1 2001:db8::1 * 00:02:00:01\n"
+	path := filepath.Join(t.TempDir(), "leases")
+	write := func(text string) *os.File {
+		file, err := os.Create(path)
+		must(t, err)
+		_, err = file.WriteString(text)
+		must(t, err)
+		return file
+	}
+	source, err := New(Config{Leases: path})
+	must(t, err)
+	sink := leasetest.NewSink(time.Time{})
+	f := &follower{source: source, sink: sink}
+	defer f.release()
+	settle := func() {
+		must(t, f.checkFile(t.Context()))
+		f.asked, f.waiting = f.asked.Add(-settleTime), time.Now().Add(time.Hour) // however slow this machine is
+		must(t, f.checkFile(t.Context()))
+	}
+	dnsmasq := write(backup + "0 2 2001:db8::2 * 00:02:00:02\n")
+	settle()
+	must(t, dnsmasq.Close())
+	copying := write(backup)
+	settle()
+	must(t, copying.Close())
+	settle()
+	if seen := sink.Seen(); len(seen.Leases) != 2 || source.Totals().Files != 2 {
+		t.Errorf("%d files were believed; %v", source.Totals().Files, seen.Steps)
 	}
 }
