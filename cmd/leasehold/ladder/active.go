@@ -14,6 +14,7 @@ const (
 	followedRelays = 90   // of whose leases a subscriber each is told; the other subscribers are told of all
 	windowBatches  = 1000 // in a window: 10 s
 	followTurns    = 5    // parts of a run, between which the noise of its figures is measured
+	followName     = "active leasequery, 100 subscribers on three nodes, 5,000 changes/s, "
 	// followPatience is how long subscribers may take to get the last change, after the cluster has acknowledged it.
 	followPatience = 2 * time.Minute
 )
@@ -22,9 +23,9 @@ var errTooLate = errors.New("it takes too long")
 
 // window is what subscribers saw in one part of a run.
 type window struct {
-	took    []time.Duration // from the acknowledgement of a change to each subscriber's socket, in order
-	sent    []time.Duration // the same from when the feeder sent the change, in order
-	acks    []time.Duration // from when the feeder sent a batch to its acknowledgement, in order
+	took    []time.Duration // from the acknowledgement of a change to each subscriber's socket, sorted
+	sent    []time.Duration // the same from when the feeder sent the change, sorted
+	acks    []time.Duration // from when the feeder sent a batch to its acknowledgement, sorted
 	slowest time.Duration
 	at      time.Time // of the slowest
 	server  string    // of the slowest
@@ -53,33 +54,36 @@ func (m *benchRun) active() error {
 	if err != nil {
 		return err
 	}
-	name := fmt.Sprintf("active leasequery, %d subscribers on three nodes, 5,000 changes/s", followers)
 	all := together(parts)
-	for _, r := range medians(name, &all, regroup(parts, followTurns), echo.p50) {
+	for _, r := range delays(&all, regroup(parts, followTurns), echo) {
 		m.note(r)
 	}
-	name += ", acknowledgement to socket"
-	m.note(row("subscriptions.p99", name+", p99", ms(all.quantile(99)), "ms", ms(echo.p99), "loopback echo, p99"))
-	m.note(row("subscriptions.max", name+", slowest", ms(all.slowest), "ms", 0, fmt.Sprintf("%s; %d subscriptions resumed after an end", all.describe(), resumed)))
+	m.note(row("subscriptions.max", followName+"acknowledgement to socket, slowest", ms(all.slowest), "ms", 0, fmt.Sprintf("%s; %d subscriptions resumed after an end", all.describe(), resumed)))
 	m.noteWindows(regroup(parts, windows))
 	return nil
 }
 
-// medians are the two figures for the usual delay of subscribers. About half of them are told before the feeder has its acknowledgement, so the
-// median from the acknowledgement is near 0 and differs by factors from turn to turn. The median from the sending is steady.
-func medians(name string, all *window, turns []window, echo time.Duration) []Row {
-	var took, echoes, sent, acks samples
-	for _, t := range turns {
-		took, echoes = append(took, ms(t.quantile(50))), append(echoes, ms(echo))
-		sent, acks = append(sent, ms(percentile(t.sent, 50))), append(acks, ms(percentile(t.acks, 50)))
+// delays are the figures of a whole run of subscribers, with the noise between its parts.
+func delays(all *window, parts []window, echo quantiles) []Row {
+	var each [][]Row
+	for _, p := range parts {
+		each = append(each, p.figures(echo))
 	}
-	fromAck := row("subscriptions.p50", name+", acknowledgement to socket, p50", ms(all.quantile(50)), "ms", ms(echo), "loopback echo, p50")
-	if took.mean() > 0 {
-		fromAck.Noise = took.noise(echoes)
+	rows := all.figures(echo)
+	for i, r := range means(each) {
+		rows[i].Noise = r.Noise
 	}
-	fromFeeder := row("subscriptions.sent", name+", feeder to socket, p50", ms(percentile(all.sent, 50)), "ms", ms(percentile(all.acks, 50)), "the acknowledgement, p50")
-	fromFeeder.Noise = sent.noise(acks)
-	return []Row{fromAck, fromFeeder}
+	return rows
+}
+
+// figures has two medians. About half of the subscribers are told before the feeder has its acknowledgement, so the median from the
+// acknowledgement is near 0 and differs by factors between runs. The median from the sending is steady.
+func (w *window) figures(echo quantiles) []Row {
+	return []Row{
+		row("subscriptions.p50", followName+"acknowledgement to socket, p50", ms(w.quantile(50)), "ms", ms(echo.p50), "loopback echo, p50"),
+		row("subscriptions.sent", followName+"feeder to socket, p50", ms(percentile(w.sent, 50)), "ms", ms(percentile(w.acks, 50)), "the acknowledgement, p50"),
+		row("subscriptions.p99", followName+"acknowledgement to socket, p99", ms(w.quantile(99)), "ms", ms(echo.p99), "loopback echo, p99"),
+	}
 }
 
 // regroup joins parts of a run that follow each other, so that n are left.

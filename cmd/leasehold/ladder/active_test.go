@@ -36,9 +36,9 @@ func TestLaterSubscribersAreWorse(t *testing.T) {
 			batches[i].acknowledged.Store(int64(sent + acknowledged))
 			f.told = append(f.told, told{at: sent + heard, batch: int32(i)})
 		}
-		turns := cutWindows([]*follower{f}, batches, time.Now(), followTurns)
-		all := together(turns)
-		return medians("", &all, turns, 20*time.Microsecond)
+		parts := cutWindows([]*follower{f}, batches, time.Now(), followTurns)
+		all := together(parts)
+		return delays(&all, parts, quantiles{p50: 20 * time.Microsecond, p99: 50 * time.Microsecond})
 	}
 	const disk = 2 * time.Millisecond
 	baseline := measure(disk, disk)

@@ -47,6 +47,18 @@ func TestCompare(t *testing.T) {
 	}
 }
 
+// TestMeansOfTurns: a figure has the means of its turns, and the noise of their ratios; one without a reference has none.
+func TestMeansOfTurns(t *testing.T) {
+	got := means([][]Row{
+		{row("udp", "", 30, "queries/s", 10, "first").costing(2, 1), row("size", "", 1, "octets", 0, "")},
+		{row("udp", "", 30, "queries/s", 30, "last").costing(4, 1), row("size", "", 3, "octets", 0, "")},
+	})
+	want := []Row{row("udp", "", 30, "queries/s", 20, "last").costing(3, 1), row("size", "", 2, "octets", 0, "")}
+	if want[0].Noise = 0.5; !slices.Equal(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
 // TestBothRuns: only figures that are worse in both runs are reported, and parts have the names that --only takes.
 func TestBothRuns(t *testing.T) {
 	first := []Worse{{Row: Row{Key: "udp.p50"}, What: "ratio"}, {Row: Row{Key: "udp"}, What: "ratio"}, {Row: Row{Key: "tls"}, What: "ratio"}}

@@ -133,9 +133,6 @@ func (m *benchRun) relayIDs() ([][]byte, error) {
 	return ids, nil
 }
 
-// turns is how often what is measured and its reference take turns, so that what the machine does besides weighs on both.
-const turns = 3
-
 // stream measures bulk answers of whole relays on one connection: long ones of few relays, and short ones of many.
 func (m *benchRun) stream() error {
 	if err := m.fill(m.Bindings); err != nil {
@@ -223,24 +220,26 @@ func (m *benchRun) latency() error {
 	if err != nil {
 		return err
 	}
+	return m.inTurns(func() ([]Row, error) { return m.latencyTurn(source.Client(1).Address) })
+}
+
+func (m *benchRun) latencyTurn(address netip.Addr) ([]Row, error) {
 	echo, err := echoLatency(echoes)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	server := m.cluster.Nodes[0]
 	processor, err := newMeter(server)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	q, err := oneLease(m.ctx, server.LeasequeryTCP, source.Client(1).Address, echoes)
+	q, err := oneLease(m.ctx, server.LeasequeryTCP, address, echoes)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	each, err := processor.each(echoes + echoes/10)
-	if err != nil {
-		return err
-	}
-	m.note(row("latency.p50", "bulk answer to one lease, connection open, p50", ms(q.p50), "ms", ms(echo.p50), "loopback echo, p50").costing(each, m.step))
-	m.note(row("latency.p99", "bulk answer to one lease, connection open, p99", ms(q.p99), "ms", ms(echo.p99), "loopback echo, p99"))
-	return nil
+	return []Row{
+		row("latency.p50", "bulk answer to one lease, connection open, p50", ms(q.p50), "ms", ms(echo.p50), "loopback echo, p50").costing(each, m.step),
+		row("latency.p99", "bulk answer to one lease, connection open, p99", ms(q.p99), "ms", ms(echo.p99), "loopback echo, p99"),
+	}, err
 }

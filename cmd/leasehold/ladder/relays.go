@@ -25,12 +25,12 @@ const crowdRelays = 900
 
 // restarted is what a crowd of relays that restarted together saw.
 type restarted struct {
-	took    []time.Duration // until each had its whole answer, in order
+	took    []time.Duration // until each had its whole answer, sorted
 	refused int             // connections that a server closed without an answer, and that the relay tried again
 	gaveUp  int             // relays that had no answer after all their attempts
 }
 
-func (r *restarted) quantile(percent int) time.Duration { return r.took[(len(r.took)-1)*percent/100] }
+func (r *restarted) quantile(percent int) time.Duration { return percentile(r.took, percent) }
 
 // relays has many relays ask for their leases at the same moment, each on a new connection, and waits until the last has them.
 func (m *benchRun) relays() error {
@@ -47,8 +47,7 @@ func (m *benchRun) relays() error {
 			return err
 		}
 	}
-	servers := m.cluster.Leasequery()
-	prepared, err := recordAnswer(m.ctx, servers[0], queries[0])
+	prepared, err := recordAnswer(m.ctx, m.cluster.Nodes[0].LeasequeryTCP, queries[0])
 	if err != nil {
 		return err
 	}
@@ -57,44 +56,50 @@ func (m *benchRun) relays() error {
 		return err
 	}
 	defer reference.stop()
-	theirs, err := restartTogether(m.ctx, []string{reference.listener.Addr().String()}, queries, m.crowd.clients)
+	return m.inTurns(func() ([]Row, error) { return m.relaysTurn(reference.listener.Addr().String(), queries) })
+}
+
+// relaysTurn lets the relays restart once against the reference, a server's address, and once against the nodes.
+func (m *benchRun) relaysTurn(reference string, queries [][]byte) ([]Row, error) {
+	theirs, err := restartTogether(m.ctx, []string{reference}, queries, m.crowd.clients)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	ownBefore, err := processorTime(os.Getpid())
 	if err != nil {
-		return err
+		return nil, err
 	}
 	processor, err := newMeter(m.cluster.Nodes...)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	ours, err := restartTogether(m.ctx, servers, queries, m.crowd.clients)
+	ours, err := restartTogether(m.ctx, m.cluster.Leasequery(), queries, m.crowd.clients)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	each, err := processor.each(float64(len(queries)))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	own, err := processorTime(os.Getpid())
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if ours.gaveUp > 0 {
-		return fmt.Errorf("%d of %d relays had no answer after %d rounds through all nodes", ours.gaveUp, len(queries), requestor.DefaultRounds)
+		return nil, fmt.Errorf("%d of %d relays had no answer after %d rounds through all nodes", ours.gaveUp, len(queries), requestor.DefaultRounds)
 	}
 	note := fmt.Sprintf("a server that sends a prepared answer; %d connections to the nodes were closed without an answer and tried again", ours.refused)
 	name := fmt.Sprintf("%d relays of %d clients restart at once", len(queries), m.crowd.clients)
-	m.note(row("relays.last", name+", until the last has its answer", ms(ours.quantile(100)), "ms", ms(theirs.quantile(100)), note).costing(each, m.step))
-	m.note(row("relays.p50", name+", p50", ms(ours.quantile(50)), "ms", ms(theirs.quantile(50)), note))
-	m.note(row("relays.p99", name+", p99", ms(ours.quantile(99)), "ms", ms(theirs.quantile(99)), note))
 	// Here the relays share the processors with the nodes. And they need as long to begin as with prepared answers.
 	work := microseconds(each) + (own-ownBefore)/time.Duration(len(queries))
 	model := growth.Outage{Relays: len(queries), Nodes: benchNodes, Connections: benchConnections, Cores: float64(runtime.NumCPU()) / benchNodes, Work: work, Spread: theirs.quantile(100), Patience: relayPatience()}
 	reckoned := model.Simulate()
-	m.note(row("relays.model", "the same, as the model of outages calculates it", ms(reckoned.Last), "ms", ms(ours.quantile(100)), fmt.Sprintf("what was measured, with %v of processor time each", work.Round(time.Microsecond))))
-	return nil
+	return []Row{
+		row("relays.last", name+", until the last has its answer", ms(ours.quantile(100)), "ms", ms(theirs.quantile(100)), note).costing(each, m.step),
+		row("relays.p50", name+", p50", ms(ours.quantile(50)), "ms", ms(theirs.quantile(50)), note),
+		row("relays.p99", name+", p99", ms(ours.quantile(99)), "ms", ms(theirs.quantile(99)), note),
+		row("relays.model", "the same, as the model of outages calculates it", ms(reckoned.Last), "ms", ms(ours.quantile(100)), fmt.Sprintf("what was measured, with %v of processor time each", work.Round(time.Microsecond))),
+	}, nil
 }
 
 // restartTogether sends each query of the benchmark on a connection of its own, all at the same moment, the first to the first server, the next

@@ -49,26 +49,6 @@ func figure(rows []Row, key string) Row {
 	return Row{}
 }
 
-// samples are what several turns of one measurement of the benchmark came to.
-type samples []float64
-
-func (s samples) mean() float64 {
-	sum := 0.0
-	for _, v := range s {
-		sum += v
-	}
-	return sum / float64(max(1, len(s)))
-}
-
-// noise is how far the ratio to a reference of the benchmark, taken in the same turns, went from its mean, as a share of that.
-func (s samples) noise(reference samples) float64 {
-	ratios := make(samples, len(s))
-	for i := range s {
-		ratios[i] = s[i] / reference[i]
-	}
-	return (slices.Max(ratios) - slices.Min(ratios)) / 2 / ratios.mean()
-}
-
 // Print writes the benchmark's figures as a table.
 func Print(w io.Writer, rows []Row) error {
 	t := tabwriter.NewWriter(w, 0, 4, 2, ' ', 0)

@@ -29,42 +29,46 @@ func (m *benchRun) everything() error {
 	if err != nil {
 		return err
 	}
-	renewed, err := asker.bulkUnderRenewals()
-	if err != nil {
-		return err
-	}
-	m.note(renewed)
-	quiet := load{bulk: renewed.Reference}
 	rate, err := udpFlood(m.ctx, asker.server, asker.queries, asker.size, togetherTime)
 	if err != nil {
 		return err
 	}
 	asker.rate = rate / 4
-	m.Say("alone: bulk answer %s messages/s, UDP up to %s queries/s", number(quiet.bulk), number(rate))
-	if quiet.udp, err = asker.udp(); err != nil {
-		return err
+	m.Say("alone: UDP up to %s queries/s", number(rate))
+	return m.inTurns(asker.turn)
+}
+
+// turn measures each way of asking alone, and then under renewals.
+func (a *asker) turn() (_ []Row, err error) {
+	quiet := load{}
+	if quiet.udp, err = a.udp(); err != nil {
+		return nil, err
 	}
-	if quiet.told, err = asker.subscriptions(); err != nil {
-		return err
+	if quiet.told, err = a.subscriptions(); err != nil {
+		return nil, err
 	}
-	m.Say("alone: subscribers, p99 %s ms; renewals begin", number(ms(quiet.told.quantile(99))))
-	stop, err := m.renew()
+	if quiet.bulk, err = a.bulk(); err != nil {
+		return nil, err
+	}
+	a.run.Say("alone: bulk answer %s messages/s; subscribers, p99 %s ms; renewals begin", number(quiet.bulk), number(ms(quiet.told.quantile(99))))
+	stop, err := a.run.renew()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	busy, err := asker.atOnce()
+	renewed, busy, err := a.underRenewals()
 	acknowledged, errStop := stop()
 	if err = errors.Join(err, errStop); err != nil {
-		return err
+		return nil, err
 	}
-	const alone = "the same alone, in this run"
-	const all = "everything at once: "
-	m.note(row("together.renewals", all+"renewals, acknowledged", acknowledged, "bindings/s", renewalRate, "what was sent"))
-	m.note(row("together.bulk", all+"bulk answer on one connection, messages", busy.bulk, "messages/s", quiet.bulk, alone))
-	m.note(row("together.udp", all+"UDP, by address, answered", (1-busy.udp.lost)*asker.rate, "queries/s", (1-quiet.udp.lost)*asker.rate, alone))
-	m.note(row("together.udp-p99", all+"UDP, by address, p99", busy.udp.ms(99), "ms", quiet.udp.ms(99), alone))
-	m.note(row("together.subscriptions", all+"subscribers, acknowledgement to socket, p99", ms(busy.told.quantile(99)), "ms", ms(quiet.told.quantile(99)), alone))
-	return nil
+	const alone, all = "the same alone, in this run", "everything at once: "
+	return []Row{
+		row("together.bulk-renewals", fmt.Sprintf("bulk answer under %d renewals/s, messages", renewalRate), renewed, "messages/s", quiet.bulk, alone),
+		row("together.renewals", all+"renewals, acknowledged", acknowledged, "bindings/s", renewalRate, "what was sent"),
+		row("together.bulk", all+"bulk answer on one connection, messages", busy.bulk, "messages/s", quiet.bulk, alone),
+		row("together.udp", all+"UDP, by address, answered", (1-busy.udp.lost)*a.rate, "queries/s", (1-quiet.udp.lost)*a.rate, alone),
+		row("together.udp-p99", all+"UDP, by address, p99", busy.udp.ms(99), "ms", quiet.udp.ms(99), alone),
+		row("together.subscriptions", all+"subscribers, acknowledgement to socket, p99", ms(busy.told.quantile(99)), "ms", ms(quiet.told.quantile(99)), alone),
+	}, nil
 }
 
 // renew has the leases of the measured cluster renewed at renewalRate until stop is called, which tells how many were acknowledged a second.
@@ -132,38 +136,16 @@ func (a *asker) subscriptions() (window, error) {
 	return windows[0], nil
 }
 
-// bulkUnderRenewals measures bulk answers with and without renewals, in turns.
-func (a *asker) bulkUnderRenewals() (Row, error) {
-	var quiet, busy, renewals samples
-	for range turns {
-		without, err := a.bulk()
-		if err != nil {
-			return Row{}, err
-		}
-		stop, err := a.run.renew()
-		if err != nil {
-			return Row{}, err
-		}
-		with, err := a.bulk()
-		acknowledged, errStop := stop()
-		if err = errors.Join(err, errStop); err != nil {
-			return Row{}, err
-		}
-		quiet, busy, renewals = append(quiet, without), append(busy, with), append(renewals, acknowledged)
+// underRenewals measures, while renewals go on, first bulk answers and then everything.
+func (a *asker) underRenewals() (bulk float64, all load, err error) {
+	if bulk, err = a.bulk(); err != nil {
+		return 0, all, err
 	}
-	r := row("together.bulk-renewals", fmt.Sprintf("bulk answer under %d renewals/s, messages", renewalRate), busy.mean(), "messages/s", quiet.mean(),
-		fmt.Sprintf("the same alone, in turns; %.0f renewals/s were acknowledged", renewals.mean()))
-	r.Noise = busy.noise(quiet)
-	return r, nil
-}
-
-// atOnce asks in all ways at the same time.
-func (a *asker) atOnce() (all load, err error) {
 	var errs [3]error
 	var running sync.WaitGroup
 	running.Go(func() { all.bulk, errs[0] = a.bulk() })
 	running.Go(func() { all.udp, errs[1] = a.udp() })
 	running.Go(func() { all.told, errs[2] = a.subscriptions() })
 	running.Wait()
-	return all, errors.Join(errs[:]...)
+	return bulk, all, errors.Join(errs[:]...)
 }

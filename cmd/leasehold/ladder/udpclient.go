@@ -133,7 +133,7 @@ func udpFloodOne(ctx context.Context, server netip.AddrPort, queries [][]byte, s
 
 // paced is what queries at a steady rate took.
 type paced struct {
-	took []time.Duration // in order
+	took []time.Duration // sorted
 	lost float64         // share
 }
 
