@@ -13,7 +13,6 @@ const (
 	followers      = 100  // over all nodes in turn
 	followedRelays = 90   // of whose leases a subscriber each is told; the other subscribers are told of all
 	windowBatches  = 1000 // in a window: 10 s
-	followTurns    = 5    // parts of a run, between which the noise of its figures is measured
 	followName     = "active leasequery, 100 subscribers on three nodes, 5,000 changes/s, "
 	// followPatience is how long subscribers may take to get the last change, after the cluster has acknowledged it.
 	followPatience = 2 * time.Minute
@@ -45,8 +44,7 @@ func (m *benchRun) active() error {
 	if err := m.fill(m.Bindings); err != nil {
 		return err
 	}
-	windows := max(1, m.Windows)
-	parts, resumed, err := m.follow(m.ctx, windows*followTurns, windowBatches/followTurns)
+	windows, resumed, err := m.follow(m.ctx, max(1, m.Windows), windowBatches)
 	if err != nil {
 		return err
 	}
@@ -54,26 +52,13 @@ func (m *benchRun) active() error {
 	if err != nil {
 		return err
 	}
-	all := together(parts)
-	for _, r := range delays(&all, regroup(parts, followTurns), echo) {
+	all := together(windows)
+	for _, r := range all.figures(echo) {
 		m.note(r)
 	}
 	m.note(row("subscriptions.max", followName+"acknowledgement to socket, slowest", ms(all.slowest), "ms", 0, fmt.Sprintf("%s; %d subscriptions resumed after an end", all.describe(), resumed)))
-	m.noteWindows(regroup(parts, windows))
+	m.noteWindows(windows)
 	return nil
-}
-
-// delays are the figures of a whole run of subscribers, with the noise between its parts.
-func delays(all *window, parts []window, echo quantiles) []Row {
-	var each [][]Row
-	for _, p := range parts {
-		each = append(each, p.figures(echo))
-	}
-	rows := all.figures(echo)
-	for i, r := range means(each) {
-		rows[i].Noise = r.Noise
-	}
-	return rows
 }
 
 // figures has two medians. About half of the subscribers are told before the feeder has its acknowledgement, so the median from the
@@ -84,14 +69,6 @@ func (w *window) figures(echo quantiles) []Row {
 		row("subscriptions.sent", followName+"feeder to socket, p50", ms(percentile(w.sent, 50)), "ms", ms(percentile(w.acks, 50)), "the acknowledgement, p50"),
 		row("subscriptions.p99", followName+"acknowledgement to socket, p99", ms(w.quantile(99)), "ms", ms(echo.p99), "loopback echo, p99"),
 	}
-}
-
-// regroup joins parts of a run that follow each other, so that n are left.
-func regroup(parts []window, n int) (out []window) {
-	for group := range slices.Chunk(parts, len(parts)/n) {
-		out = append(out, together(group))
-	}
-	return out
 }
 
 // noteWindows adds the figures of each window, if there are several.

@@ -29,16 +29,10 @@ func TestWindows(t *testing.T) {
 // acknowledgement was 0 and so has no ratio. A slower disk makes the acknowledgement later too, and is not worse.
 func TestLaterSubscribersAreWorse(t *testing.T) {
 	measure := func(acknowledged, heard time.Duration) []Row {
-		batches, f := make([]batchTimes, followTurns), &follower{}
-		for i := range batches {
-			sent := time.Duration(i) * followPace
-			batches[i].sent.Store(int64(sent))
-			batches[i].acknowledged.Store(int64(sent + acknowledged))
-			f.told = append(f.told, told{at: sent + heard, batch: int32(i)})
-		}
-		parts := cutWindows([]*follower{f}, batches, time.Now(), followTurns)
-		all := together(parts)
-		return delays(&all, parts, quantiles{p50: 20 * time.Microsecond, p99: 50 * time.Microsecond})
+		batches := make([]batchTimes, 1)
+		batches[0].acknowledged.Store(int64(acknowledged))
+		all := cutWindows([]*follower{{told: []told{{at: heard}}}}, batches, time.Now(), 1)[0]
+		return all.figures(quantiles{p50: 20 * time.Microsecond, p99: 50 * time.Microsecond})
 	}
 	const disk = 2 * time.Millisecond
 	baseline := measure(disk, disk)

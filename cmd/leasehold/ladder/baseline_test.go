@@ -47,14 +47,14 @@ func TestCompare(t *testing.T) {
 	}
 }
 
-// TestMeansOfTurns: a figure has the means of its turns, and the noise of their ratios; one without a reference has none.
+// TestMeansOfTurns: a figure has the means of its turns, and no noise, which would widen its limit.
 func TestMeansOfTurns(t *testing.T) {
 	got := means([][]Row{
 		{row("udp", "", 30, "queries/s", 10, "first").costing(2, 1), row("size", "", 1, "octets", 0, "")},
 		{row("udp", "", 30, "queries/s", 30, "last").costing(4, 1), row("size", "", 3, "octets", 0, "")},
 	})
 	want := []Row{row("udp", "", 30, "queries/s", 20, "last").costing(3, 1), row("size", "", 2, "octets", 0, "")}
-	if want[0].Noise = 0.5; !slices.Equal(got, want) {
+	if !slices.Equal(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

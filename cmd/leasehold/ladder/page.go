@@ -86,7 +86,6 @@ func pageLines() []pageLine {
 		{"the same at half that rate: p50, p99", []string{"udp.p50", "udp.p99"}, "the echo at that rate"},
 		{"900 relays restart at once: p50, last", []string{"relays.p50", "relays.last"}, "prepared answers"},
 		{"100 subscribers, 5,000 changes/s, from acknowledgement to socket: p50, p99, slowest", []string{"subscriptions.p50", "subscriptions.p99", "subscriptions.max"}, "loopback echo"},
-		{"the same from the feeder: p50", []string{"subscriptions.sent"}, "the acknowledgement"},
 		{"bulk answer under 14,000 renewals/s", []string{"together.bulk-renewals"}, "without renewals"},
 	}
 }

@@ -5,7 +5,8 @@ import "slices"
 // turns is how often what is measured and its reference take turns, so that what the machine does besides weighs on both.
 const turns = 3
 
-// inTurns repeats a measurement, which gives the same figures each time, and notes their means with the noise between the turns.
+// inTurns repeats a measurement, which gives the same figures each time, and notes their means. They get no Noise: that would
+// widen their limits, and a p99 may differ by factors between turns.
 func (m *benchRun) inTurns(measure func() ([]Row, error)) error {
 	all := make([][]Row, turns)
 	for i := range all {
@@ -30,7 +31,7 @@ func means(all [][]Row) (out []Row) {
 			processor, processorRatio = append(processor, r.Processor), append(processorRatio, r.ProcessorRatio)
 		}
 		r := row(last.Key, last.Name, values.mean(), last.Unit, references.mean(), last.Note)
-		r.Noise, r.Processor, r.ProcessorRatio = values.noise(references), processor.mean(), processorRatio.mean()
+		r.Processor, r.ProcessorRatio = processor.mean(), processorRatio.mean()
 		out = append(out, r)
 	}
 	return out
@@ -49,9 +50,6 @@ func (s samples) mean() float64 {
 
 // noise is how far the ratio to a reference of the benchmark, taken in the same turns, went from its mean, as a share of that.
 func (s samples) noise(reference samples) float64 {
-	if slices.Max(s) == 0 || slices.Min(reference) == 0 {
-		return 0 // there is no ratio
-	}
 	ratios := make(samples, len(s))
 	for i := range s {
 		ratios[i] = s[i] / reference[i]

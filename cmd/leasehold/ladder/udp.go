@@ -93,9 +93,7 @@ func (m *benchRun) udpLatency(server, echo netip.AddrPort, queries [][]byte, rat
 	note := fmt.Sprintf("UDP echo at the same rate; %.2f %% of the queries lost, %.2f %% of the echoes", 100*q.lost, 100*e.lost)
 	for _, percent := range []int{50, 99} {
 		name := fmt.Sprintf("UDP, by address, at half load (%s queries/s), p%d", number(rate), percent)
-		r := row(fmt.Sprint("udp.p", percent), name, q.ms(percent), "ms", e.ms(percent), note)
-		r.Noise = ours.each(percent).noise(echoed.each(percent))
-		m.note(r)
+		m.note(row(fmt.Sprint("udp.p", percent), name, q.ms(percent), "ms", e.ms(percent), note))
 	}
 	return nil
 }
@@ -109,13 +107,6 @@ func (t pacedTurns) all() (all paced) {
 	}
 	slices.Sort(all.took)
 	return all
-}
-
-func (t pacedTurns) each(percent int) (s samples) {
-	for _, p := range t {
-		s = append(s, p.ms(percent))
-	}
-	return s
 }
 
 // udpQueries are the benchmark's queries for many of the generated leases, each with a transaction-id of its own: its place.
