@@ -42,7 +42,7 @@ type follower struct {
 // run follows dnsmasq's lease file until ctx ends.
 func (f *follower) run(ctx context.Context) (err error) {
 	f.remember()
-	f.source.known.heard, f.source.known.followed = false, false // events and writes since the last Run may be lost
+	f.source.known.heard = false // events since the last Run may be lost
 	defer func() { f.source.troubles.Set(stateFile, f.source.known.memory.close()) }()
 	defer f.release()
 	ctx, cancel := context.WithCancel(ctx)
@@ -238,13 +238,13 @@ func (f *follower) acceptFile(ctx context.Context, c *content, whole bool) error
 	f.source.troubles.Set(leaseFile, nil)
 	s := parseLeases(c.text)
 	copied := whole && f.source.known.writers.copied()
-	s.replaced = f.hold(c) || copied
+	s.replaced, s.first = f.hold(c) || copied, !f.canResync()
 	if f.source.known.number == 0 {
 		f.source.known.number = feed.NewMemory()
 	}
 	d := f.source.known.applyFile(&s, whole, f.asked, c.modified)
 	f.source.report(s.problems)
-	d.missed = !f.canResync() // for the first whole file of a Run it is not known when leases ended: nobody followed dnsmasq before
+	d.missed = s.first // for the first whole file of a Run it is not known when leases ended: nobody followed dnsmasq before
 	f.hurried = !whole && f.believed == nil
 	f.believed, f.candidate, f.waiting = c, nil, time.Time{}
 	f.source.count(func(t *Totals) { t.Files++ })

@@ -41,7 +41,7 @@ func (k *leaseTable) forgot(s *survey, now int64) bool {
 	case k.doubt || older:
 		return true
 	case len(lacking) == 1:
-		return !k.followed && lacksNewest
+		return s.first && lacksNewest
 	}
 	// The order is also unknown after a file in which no lease could be read.
 	return k.order == nil || lacksNewest || k.cut(s) > 1

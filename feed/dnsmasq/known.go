@@ -29,26 +29,25 @@ const missingLeaseTimeout = 90 * time.Second
 
 // leaseTable is what is known of dnsmasq's leases: what was read last, and what events have told.
 type leaseTable struct {
-	held     map[netip.Addr]lease
-	hints    map[netip.Addr]pendingEvent
-	gone     map[netip.Addr]pendingEvent // leases whose end dnsmasq's script has reported, but the file does not show yet
-	over     map[netip.Addr]missingLease // what ended not long ago
-	lacked   map[netip.Addr]bool         // what the file that was believed last lacked, if it was not surely whole
-	memory   *journal                    // nil: none
-	read     bool                        // the lease file was
-	followed bool                        // a file that was surely whole was read in this Run
-	writers  writers                     // of the lease file
-	server   string                      // dnsmasq's own DUID, as it is written; empty: not known
-	doubt    bool                        // dnsmasq may have lost leases since a complete file was used last: see applyFile
-	order    []netip.Addr                // the order of the leases in the complete file that was used last; nil: not known
-	damage   int                         // how many lines of the file that was used last are damaged so much that not even the address can be read
-	number   uint64                      // see feed.Statement.Memory
-	stated   int64                       // when everything was stated last, in seconds since 1970; 0: never
-	heard    bool                        // dnsmasq's script works and will report each end, so the file alone ends no lease
-	event    time.Time                   // when the script reported something last
-	unheard  time.Time                   // when the file had a new lease first of which the script has not reported anything; zero: none
-	losses   uint32                      // how often dnsmasq may have forgotten leases
-	failed   func(error)                 // is told when the memory fails, and nil when it works
+	held    map[netip.Addr]lease
+	hints   map[netip.Addr]pendingEvent
+	gone    map[netip.Addr]pendingEvent // leases whose end dnsmasq's script has reported, but the file does not show yet
+	over    map[netip.Addr]missingLease // what ended not long ago
+	lacked  map[netip.Addr]bool         // what the file that was believed last lacked, if it was not surely whole
+	memory  *journal                    // nil: none
+	read    bool                        // the lease file was
+	writers writers                     // of the lease file
+	server  string                      // dnsmasq's own DUID, as it is written; empty: not known
+	doubt   bool                        // dnsmasq may have lost leases since a complete file was used last: see applyFile
+	order   []netip.Addr                // the order of the leases in the complete file that was used last; nil: not known
+	damage  int                         // how many lines of the file that was used last are damaged so much that not even the address can be read
+	number  uint64                      // see feed.Statement.Memory
+	stated  int64                       // when everything was stated last, in seconds since 1970; 0: never
+	heard   bool                        // dnsmasq's script works and will report each end, so the file alone ends no lease
+	event   time.Time                   // when the script reported something last
+	unheard time.Time                   // when the file had a new lease first of which the script has not reported anything; zero: none
+	losses  uint32                      // how often dnsmasq may have forgotten leases
+	failed  func(error)                 // is told when the memory fails, and nil when it works
 }
 
 func newLeaseTable(failed func(error)) *leaseTable {
@@ -225,7 +224,7 @@ func (k *leaseTable) applyFile(s *survey, whole bool, asked, written time.Time) 
 	})
 	k.read, k.lacked, k.doubt, k.damage = true, lacked, k.doubt && !whole, s.damage
 	if whole {
-		k.order, k.followed = s.order, true
+		k.order = s.order
 	}
 	if d.forgot {
 		k.number = feed.NewMemory()

@@ -120,6 +120,7 @@ type survey struct {
 	problems []LineError              // without the file
 	server   string                   // the server's DUID, as it is written
 	replaced bool                     // it is another file than the one before, or a copy written over it; parseLeases does not know
+	first    bool                     // the first whole file of a Run: nobody saw who wrote it; parseLeases does not know
 	order    []netip.Addr             // the addresses in the order of the file
 	damage   int                      // how many lines are damaged so much that not even the address can be read
 }

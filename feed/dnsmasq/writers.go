@@ -9,8 +9,8 @@ const closeTimeout = 500 * time.Millisecond
 // and a program that copies closes it.
 type writers struct {
 	keptOpen bool // a writer has kept the file open, so dnsmasq writes it itself. Otherwise the agent may always get copies of it
-	stopped  bool // that writer has closed the file since the file was believed last
-	written  bool // since then
+	stopped  bool // that writer has closed the file, or another has copied over it, and dnsmasq has not written since
+	written  bool // since the file was believed last
 	closed   bool // after such a write
 }
 
