@@ -67,7 +67,7 @@ verify: packages ## formatting, vet, lint, the shape of the tree, what was relea
 	$(GO) vet ./...
 	$(MAKE) lint
 	$(GO) test -vet=off -count=1 .
-	$(GO) test -vet=off -count=1 -run TestReleased ./cmd/leasehold
+	$(GO) test -vet=off -count=1 -run '^(TestReleased.*|TestNewerFilesAreNotDamaged|TestRollingUpgrade)$$' ./cmd/leasehold ./cluster ./cmd/leasehold/systemtest
 	@$(MAKE) proto && git diff --exit-code -- proto || { echo "generated code is out of date: make proto"; exit 1; }
 	$(GO) mod tidy -diff
 	$(GO) mod verify
