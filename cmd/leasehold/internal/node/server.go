@@ -60,6 +60,9 @@ func runServer(ctx context.Context, cfg config.Config, from *origin, version str
 	hangup := make(chan os.Signal, 1)
 	signal.Notify(hangup, syscall.SIGHUP)
 	defer signal.Stop(hangup)
+	if err := relaxTimers(); err != nil {
+		log.Debug("the node needs more processor time than it could", "error", err)
+	}
 	n, err := assemble(cfg, version, log)
 	if err != nil {
 		return err

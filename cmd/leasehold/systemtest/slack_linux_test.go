@@ -1,0 +1,35 @@
+package systemtest
+
+import (
+	"fmt"
+	"os"
+	"runtime"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+// TestTimerSlack starts a node with Linux's default, and with a timer slack that an operator has chosen, and looks at each of its threads.
+func TestTimerSlack(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("only root can read the timer slack of another process")
+	}
+	for inherited, want := range map[uintptr]string{50_000: "1000000\n", 70_000: "70000\n"} {
+		t.Run(fmt.Sprint(inherited), func(t *testing.T) {
+			runtime.LockOSThread() // for good: the thread ends with this test, and its slack too
+			if err := unix.Prctl(unix.PR_SET_TIMERSLACK, inherited, 0, 0, 0); err != nil {
+				t.Fatal(err)
+			}
+			dev, _ := startDev(t, "--nodes", "1")
+			threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", dev.Nodes[0].PID))
+			if err != nil || len(threads) < 2 {
+				t.Fatalf("%d threads: %v", len(threads), err)
+			}
+			for _, thread := range threads {
+				if got, err := os.ReadFile("/proc/" + thread.Name() + "/timerslack_ns"); string(got) != want {
+					t.Errorf("thread %s: %q ns, want %q; %v", thread.Name(), got, want, err)
+				}
+			}
+		})
+	}
+}
