@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/leasehold/leasehold/internal/hugepages"
+	"github.com/leasehold/leasehold/internal/slab"
 )
 
 // epochs decides which nodes a write may change in place. Time is cut into epochs: a new one begins with each view taken of a
@@ -15,8 +16,15 @@ type epochs struct {
 	pinned uint64 // the epoch of the newest view held, 0 for none
 	pins   []*pin // the views held, oldest first
 
-	free nodes            // nodes that nobody sees, to be used again
-	huge *hugepages.Pages // while the store is restored
+	free nodes // nodes that nobody sees, to be used again
+	*memory
+}
+
+// memory is where new pages and leaves come from. There are about a hundred thousand for each million bindings.
+type memory struct {
+	pages  slab.Pool[[pageSize]byte]
+	leaves slab.Pool[pairLeaf]
+	huge   *hugepages.Pages // while the store is restored
 }
 
 // pin is one state that readers hold. Readers of one moment share it.
@@ -37,10 +45,10 @@ type nodes struct {
 	pairs  []*pairInner
 }
 
-// maxFree bounds, for each sort, the nodes kept for use again; the rest goes to the garbage collector.
+// maxFree bounds, for each sort, the nodes kept for use again; the rest goes back to its pool, or to the garbage collector.
 const maxFree = 4096
 
-func newEpochs() epochs { return epochs{now: 1} }
+func newEpochs() epochs { return epochs{now: 1, memory: &memory{}} }
 
 // shared reports whether a view sees a page or node of the store's trees that was made in the given epoch.
 func (e *epochs) shared(epoch uint64) bool { return epoch <= e.pinned }
@@ -181,8 +189,12 @@ func (e *epochs) dropPair(n *pairInner) {
 }
 
 func (e *epochs) freePage(n page) {
-	if len(n) == pageSize && len(e.free.pages) < maxFree {
+	switch {
+	case len(n) != pageSize:
+	case len(e.free.pages) < maxFree:
 		e.free.pages = append(e.free.pages, n)
+	default:
+		e.pages.Put((*[pageSize]byte)(n))
 	}
 }
 
@@ -196,6 +208,8 @@ func (e *epochs) freeInner(n *inner) {
 func (e *epochs) freeLeaf(n *pairLeaf) {
 	if len(e.free.leaves) < maxFree {
 		e.free.leaves = append(e.free.leaves, n)
+	} else {
+		e.leaves.Put(n)
 	}
 }
 
@@ -222,13 +236,10 @@ func pop[N any](free *[]N) (n N, ok bool) {
 // newPage is an empty page for clients' records, of at least pageSize octets.
 func (e *epochs) newPage(size int) page {
 	var n page
-	ok := false
-	if size <= pageSize {
-		size = pageSize
-		n, ok = pop(&e.free.pages)
-	}
-	if !ok {
+	if size > pageSize {
 		n = make(page, size)
+	} else if n, _ = pop(&e.free.pages); n == nil {
+		n = e.pages.Get()[:]
 		e.huge.Expect(&n[0])
 	}
 	n.reset(e.now)
@@ -247,7 +258,7 @@ func (e *epochs) newInner() *inner {
 func (e *epochs) newLeaf() *pairLeaf {
 	n, ok := pop(&e.free.leaves)
 	if !ok {
-		n = new(pairLeaf)
+		n = e.leaves.Get()
 		e.huge.Expect(n)
 	}
 	n.epoch, n.n = e.now, 0

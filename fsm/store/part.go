@@ -104,11 +104,10 @@ type partBuilder struct {
 // parallel.
 func newPartBuilder(s *Store, links *link.Links) *partBuilder {
 	b := &partBuilder{links: links, counts: newStore(s.hash)}
-	b.counts.epochs.huge = s.epochs.huge
 	for _, src := range s.sources {
 		b.counts.source(src.name)
 	}
-	b.pages = b.counts.clients
+	b.pages = newTree(&epochs{now: s.epochs.now, memory: s.epochs.memory})
 	b.pages.history = s.history
 	return b
 }
@@ -134,7 +133,7 @@ func (b *partBuilder) build(p *part) {
 	}
 	b.close(p)
 	for i, pairs := range b.pairs {
-		p.pairs[i], b.pairs[i] = inBuckets(pairs, b.counts.epochs.huge), pairs[:0]
+		p.pairs[i], b.pairs[i] = inBuckets(pairs, b.pages.epochs.huge), pairs[:0]
 	}
 }
 

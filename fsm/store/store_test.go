@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"testing"
@@ -218,7 +219,7 @@ func (x *machine) compare(t *rapid.T, everything bool) {
 	if everything {
 		compare = check
 	}
-	if err := compare(v, x.model); err != nil {
+	if err := cmp.Or(compare(v, x.model), checkMemory(x.store)); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -11,7 +11,7 @@ import (
 
 const (
 	heapHeadroom  = 64 << 20 // octets that may be allocated between two garbage collections, however small the heap is
-	leastHeadroom = 10       // percent of the heap, however large it is
+	leastHeadroom = 7        // percent of the heap, however large it is
 	headroomEvery = 2 * time.Second
 )
 
