@@ -35,6 +35,9 @@ func TestRestoreInParts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if err := checkMemory(s); err != nil {
+		t.Error(err)
+	}
 	before, v := old.View(), s.Snapshot()
 	defer before.Release()
 	defer v.Release()

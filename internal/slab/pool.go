@@ -8,11 +8,11 @@ import (
 	"unsafe"
 )
 
-// A step of Trim sorts stepValues values into their slabs, or returns the unused memory of one slab. It takes less than a millisecond.
+// A step of Trim sorts stepValues values into their slabs, or returns the unused memory of one slab, with at most 128 system calls.
 const (
 	stepValues = 1024
 	stepEvery  = 10 * time.Millisecond
-	mostSteps  = 8 // in one call, after a long pause
+	mostSteps  = 4 // in one call, after a long pause
 )
 
 // Pool hands out values of a type that has no pointers. The zero Pool is ready for use, by any number of goroutines.
@@ -21,7 +21,7 @@ type Pool[T any] struct {
 	slabs   []*slab[T] // by address
 	open    int        // the slabs before this one have no free value
 	back    []*T       // put back, and not yet marked as free in their slabs
-	untidy  int        // how many slabs are
+	untidy  int        // how many slabs have untidy set
 	used    int
 	trimmed time.Time
 }
@@ -47,7 +47,7 @@ func (p *Pool[T]) Get() *T {
 	return p.slabs[p.open].take()
 }
 
-// Put takes back a value that Get returned. Nobody may read it afterwards: its content can change at any time.
+// Put takes back a value that Get returned, once. Nobody may read it afterwards: its content can change at any time.
 func (p *Pool[T]) Put(v *T) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -62,7 +62,8 @@ func (p *Pool[T]) Used() int {
 	return p.used
 }
 
-// Trim returns some memory of the values that were put back, more if its last call was long before now. Call it often: it is never slow.
+// Trim returns some memory of the values that were put back, more if its last call was long before now. Call it often: one call does a
+// few steps at most, however much is left.
 func (p *Pool[T]) Trim(now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -76,7 +77,7 @@ func (p *Pool[T]) Trim(now time.Time) {
 	}
 }
 
-// sortBack marks some of the values that were put back as free. It leaves slabs without a used value to the garbage collector.
+// sortBack marks some of the values that were put back as free.
 func (p *Pool[T]) sortBack() {
 	rest := max(0, len(p.back)-stepValues)
 	for _, v := range p.back[rest:] {
@@ -89,10 +90,7 @@ func (p *Pool[T]) sortBack() {
 			s.untidy = true
 			p.untidy++
 		}
-		if s.give(v); s.empty() {
-			p.slabs = slices.Delete(p.slabs, i, i+1)
-			p.untidy--
-		}
+		s.give(v)
 		p.open = min(p.open, i)
 	}
 	if p.shorten(rest); rest == 0 {
@@ -106,14 +104,16 @@ func (p *Pool[T]) shorten(n int) {
 	p.back = p.back[:n]
 }
 
-// tidyOne returns the free memory of one slab to the system: of the one that Get would use last.
+// tidyOne returns the free memory of one slab to the system: of the one that Get would use last. If no value of that slab is used, the
+// garbage collector gets it.
 func (p *Pool[T]) tidyOne() {
-	for _, s := range slices.Backward(p.slabs) {
-		if s.untidy {
-			s.tidy()
-			p.untidy--
-			return
-		}
+	i := len(p.slabs) - 1
+	for !p.slabs[i].untidy {
+		i--
+	}
+	p.untidy--
+	if p.slabs[i].tidy(); p.slabs[i].empty() {
+		p.slabs = slices.Delete(p.slabs, i, i+1)
 	}
 }
 

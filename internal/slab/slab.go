@@ -40,7 +40,7 @@ func (s *slab[T]) take() *T {
 	return &s.values[word*64+bit]
 }
 
-// give marks a value as free. It panics if this slab has not handed it out: going on could give one value to two users.
+// give marks a value as free. It panics if the value is free already, or of another slab: then a user of the pool has a defect.
 func (s *slab[T]) give(v *T) {
 	i := int((address(v) - s.begin) / s.size())
 	if i >= slabValues || !s.isUsed(i) {
