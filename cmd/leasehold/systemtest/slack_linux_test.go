@@ -1,7 +1,9 @@
 package systemtest
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"runtime"
 	"testing"
@@ -11,9 +13,6 @@ import (
 
 // TestTimerSlack starts a node with Linux's default, and with a timer slack that an operator has chosen, and looks at each of its threads.
 func TestTimerSlack(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root can read the timer slack of another process")
-	}
 	for inherited, want := range map[uintptr]string{50_000: "1000000\n", 70_000: "70000\n"} {
 		t.Run(fmt.Sprint(inherited), func(t *testing.T) {
 			runtime.LockOSThread() // for good: the thread ends with this test, and its slack too
@@ -26,7 +25,11 @@ func TestTimerSlack(t *testing.T) {
 				t.Fatalf("%d threads: %v", len(threads), err)
 			}
 			for _, thread := range threads {
-				if got, err := os.ReadFile("/proc/" + thread.Name() + "/timerslack_ns"); string(got) != want {
+				got, err := os.ReadFile("/proc/" + thread.Name() + "/timerslack_ns")
+				if errors.Is(err, fs.ErrPermission) {
+					t.Skip("the timer slack of another process can only be read with CAP_SYS_NICE")
+				}
+				if string(got) != want {
 					t.Errorf("thread %s: %q ns, want %q; %v", thread.Name(), got, want, err)
 				}
 			}

@@ -11,7 +11,7 @@ import (
 
 const (
 	heapHeadroom  = 64 << 20 // octets that may be allocated between two garbage collections, however small the heap is
-	leastHeadroom = 7        // percent of the heap, however large it is
+	leastHeadroom = 7        // percent of the heap, however large it is; the heap includes returned parts of the store's slabs
 	headroomEvery = 2 * time.Second
 )
 

@@ -61,7 +61,7 @@ func runServer(ctx context.Context, cfg config.Config, from *origin, version str
 	signal.Notify(hangup, syscall.SIGHUP)
 	defer signal.Stop(hangup)
 	if err := relaxTimers(); err != nil {
-		log.Debug("the node needs more processor time than it could", "error", err)
+		log.Debug("cannot set the timer slack; the node will use more processor time", "error", err)
 	}
 	n, err := assemble(cfg, version, log)
 	if err != nil {

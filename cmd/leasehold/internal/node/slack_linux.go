@@ -11,14 +11,15 @@ import (
 // Timer slack is how much later than asked Linux may end a thread's sleep, so that it can serve several timers with one interrupt.
 const (
 	usualSlack = 50 * time.Microsecond // Linux's default
-	nodeSlack  = time.Millisecond      // Go's timers are no more exact than this on an idle node
+	nodeSlack  = time.Millisecond      // small beside a node's timers, of which the shortest has 2 ms
 )
 
-// relaxTimers sets the timer slack of all threads, unless the operator has chosen one (TimerSlackNSec of systemd).
+// relaxTimers sets the timer slack of all threads, unless the operator has chosen another than the default (TimerSlackNSec of systemd).
 //
 // After a system call, the monitor thread of Go's runtime wakes every 20 µs for a while. A node makes many short calls with pauses between
-// them, so that thread would wake thousands of times a second, and each time interrupt an answer. Messages wake a node at once, whatever
-// the slack is. In a program that is built with cgo, the error wraps syscall.ENOTSUP.
+// them, so that thread would wake thousands of times a second, and each time interrupt an answer. The price: the runtime may notice
+// later that a thread waits for the disk, or that it can move a goroutine to an idle processor. In a program that is built with cgo, the
+// error wraps syscall.ENOTSUP.
 func relaxTimers() error {
 	slack, err := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)
 	if err != nil {
