@@ -11,7 +11,7 @@ import (
 // Timer slack is how much later than asked Linux may end a thread's sleep, so that it can serve several timers with one interrupt.
 const (
 	usualSlack = 50 * time.Microsecond // Linux's default
-	nodeSlack  = time.Millisecond      // small beside a node's timers, of which the shortest has 2 ms
+	nodeSlack  = time.Millisecond      // less than a node's shortest timer, the 2 ms between writes to subscribers
 )
 
 // relaxTimers sets the timer slack of all threads, unless the operator has chosen another than the default (TimerSlackNSec of systemd).
