@@ -239,8 +239,10 @@ func (e *epochs) newPage(size int) page {
 	if size > pageSize {
 		n = make(page, size)
 	} else if n, _ = pop(&e.free.pages); n == nil {
-		n = e.pages.Get()[:]
-		e.huge.Expect(&n[0])
+		fresh := e.pages.Get()
+		e.huge.Expect(fresh)
+		fresh[0] = 0 // Go's check for nil would read first. Linux would then map its page of zeros, and copy that at the first write
+		n = fresh[:]
 	}
 	n.reset(e.now)
 	return n
