@@ -57,7 +57,7 @@ func (f *FSM) applyLog(l *raft.Log) Result {
 		f.store.Load().Advance(l.Index, f.Clock())
 		return Result{Index: l.Index, Clock: f.Clock()}
 	}
-	e, err := open(l.Data)
+	e, err := open(l.Data, f.unpacked)
 	if err != nil {
 		f.halt(l, e.kind, err)
 	}

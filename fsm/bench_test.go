@@ -54,7 +54,7 @@ func BenchmarkDecode(b *testing.B) {
 	var room []binding.Change
 	b.ReportAllocs()
 	for b.Loop() {
-		e, err := open(log.logs[0].Data)
+		e, err := open(log.logs[0].Data, nil)
 		if err != nil {
 			b.Fatal(err)
 		}

@@ -150,7 +150,7 @@ func FuzzEntry(f *testing.F) {
 		if len(data) >= entryHeader {
 			data = reseal(data)
 		}
-		e, err := open(data)
+		e, err := open(data, nil)
 		if err != nil {
 			if !errors.Is(err, ErrCorrupt) && !errors.Is(err, ErrVersion) {
 				t.Fatalf("open: error %v", err)

@@ -102,8 +102,9 @@ type opened struct {
 	payload   []byte
 }
 
-// open reads the header of a log entry. The error wraps ErrCorrupt or ErrVersion.
-func open(entry []byte) (opened, error) {
+// open reads the header of a log entry. Compressed changes are unpacked into room, if that is large enough. The error wraps ErrCorrupt or
+// ErrVersion.
+func open(entry, room []byte) (opened, error) {
 	switch {
 	case len(entry) < entryHeader:
 		return opened{}, fmt.Errorf("%w: %d octets, a header has %d", ErrCorrupt, len(entry), entryHeader)
@@ -130,9 +131,12 @@ func open(entry []byte) (opened, error) {
 	case e.clock < 0 || e.clock > maxClock:
 		return e, fmt.Errorf("%w: clock %d", ErrCorrupt, e.clock)
 	}
+	if e.kind != TypeChanges {
+		room = nil // the state may keep parts of other entries
+	}
 	var err error
 	if entry[offFlags]&flagPacked != 0 {
-		e.payload, err = unpack(e.payload)
+		e.payload, err = unpack(room, e.payload)
 	}
 	return e, err
 }

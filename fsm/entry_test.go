@@ -189,7 +189,7 @@ func TestSealKeepsTheClockInBounds(t *testing.T) {
 	for clock, want := range map[binding.Time]binding.Time{-5: 0, 7: 7, maxClock + 5: maxClock} {
 		e := AppendTick(nil, 1)
 		Seal(e, clock)
-		if got, err := open(e); err != nil || got.clock != want {
+		if got, err := open(e, nil); err != nil || got.clock != want {
 			t.Errorf("sealed at %d: %d, %v, want %d", clock, got.clock, err, want)
 		}
 	}

@@ -41,10 +41,11 @@ type FSM struct {
 	feed   *watch.Feed
 
 	// Of Raft's goroutine alone.
-	term    uint64
-	applied uint64           // index of the newest entry in the state
-	changes []binding.Change // reused by every entry
-	chain   uint64           // the rolling hash of the commands applied; 0 at a level without
+	term     uint64
+	applied  uint64           // index of the newest entry in the state
+	changes  []binding.Change // reused by every entry
+	unpacked []byte           // the same, for the payload of compressed changes
+	chain    uint64           // the rolling hash of the commands applied; 0 at a level without
 
 	mu       sync.Mutex // held to write what follows, and to read it elsewhere than on Raft's goroutine
 	settings Settings
@@ -67,7 +68,7 @@ func New(config Config) *FSM {
 	if config.Logger == nil {
 		config.Logger = slog.New(slog.DiscardHandler)
 	}
-	f := &FSM{config: config, sources: sources{}, feed: watch.New(config.FeedSize)}
+	f := &FSM{config: config, sources: sources{}, feed: watch.New(config.FeedSize), unpacked: make([]byte, MaxEntry)}
 	f.level.Store(FirstLevel)
 	s := store.New()
 	s.SetHistory(DefaultCatchUp)

@@ -30,15 +30,15 @@ func AppendPacked(dst, entry []byte) []byte {
 	return append(dst, packed...) // where it is already
 }
 
-// unpack decompresses the payload of a log entry. The error wraps ErrCorrupt.
-func unpack(packed []byte) ([]byte, error) {
+// unpack decompresses the payload of a log entry into room, or into new memory if that is too small. The error wraps ErrCorrupt.
+func unpack(room, packed []byte) ([]byte, error) {
 	switch n, err := s2.DecodedLen(packed); {
 	case err != nil:
 		return nil, fmt.Errorf("%w: packed payload: %w", ErrCorrupt, err)
 	case n > MaxEntry-entryHeader:
 		return nil, fmt.Errorf("%w: packed payload of %d octets, more than %d", ErrCorrupt, n, MaxEntry-entryHeader)
 	}
-	payload, err := s2.Decode(nil, packed)
+	payload, err := s2.Decode(room, packed)
 	if err != nil {
 		return nil, fmt.Errorf("%w: packed payload: %w", ErrCorrupt, err)
 	}

@@ -4,9 +4,12 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"reflect"
 	"testing"
 
 	"github.com/hashicorp/raft"
+	"github.com/klauspost/compress/s2"
+	"pgregory.net/rapid"
 )
 
 // leaseEntry is a sealed log entry with so many leases.
@@ -61,7 +64,7 @@ func TestWhatDoesNotBecomeShorterStays(t *testing.T) {
 func TestDamagedPackedEntry(t *testing.T) {
 	packed := AppendPacked(nil, leaseEntry(t, 20))
 	for n := entryHeader; n < len(packed); n++ {
-		if _, err := open(reseal(bytes.Clone(packed[:n]))); !errors.Is(err, ErrCorrupt) {
+		if _, err := open(reseal(bytes.Clone(packed[:n])), nil); !errors.Is(err, ErrCorrupt) {
 			t.Fatalf("the first %d of %d octets: %v, want ErrCorrupt", n, len(packed), err)
 		}
 	}
@@ -70,8 +73,40 @@ func TestDamagedPackedEntry(t *testing.T) {
 		"more than can be": binary.AppendUvarint(nil, MaxEntry),
 		"all of memory":    binary.AppendUvarint(nil, 1<<32-1),
 	} {
-		if _, err := open(reseal(append(bytes.Clone(packed[:entryHeader]), payload...))); !errors.Is(err, ErrCorrupt) {
+		if _, err := open(reseal(append(bytes.Clone(packed[:entryHeader]), payload...)), nil); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("%s: %v, want ErrCorrupt", name, err)
 		}
+	}
+}
+
+// TestStateKeepsNothingOfUnpackedEntries packs every entry of a log, and overwrites the room for unpacking after each. The state must be that of the
+// plain log.
+func TestStateKeepsNothingOfUnpackedEntries(t *testing.T) {
+	used := false
+	rapid.Check(t, func(t *rapid.T) {
+		logs := drawLog(t)
+		if rapid.Bool().Draw(t, "moves") {
+			logs = drawMoves(t).logs
+		}
+		plain, packed := newFSM(t), newFSM(t)
+		for _, l := range logs {
+			plain.Apply(l)
+			other := *l
+			if l.Type == raft.LogCommand {
+				other.Data = append(bytes.Clone(l.Data[:entryHeader]), s2.Encode(nil, l.Data[entryHeader:])...)
+				other.Data[offFlags] |= flagPacked
+				reseal(other.Data)
+			}
+			packed.Apply(&other)
+			used = used || packed.unpacked[0] != 0
+			clear(packed.unpacked[:len(l.Data)])
+		}
+		packed.chain = plain.chain // the rolling hash is of the entries' octets
+		if !bytes.Equal(snapshotOf(t, plain), snapshotOf(t, packed)) || !reflect.DeepEqual(plain.Conflicts(), packed.Conflicts()) {
+			t.Fatal("the states differ")
+		}
+	})
+	if !used {
+		t.Error("no entry was unpacked into the room")
 	}
 }
