@@ -218,7 +218,8 @@ func (c *Cursor) goTo(lh uint64) {
 
 // fill takes the records of the client at path apart, moves on behind it, and reports whether the client matches the query.
 func (c *Cursor) fill(out *binding.Client) (matched bool) {
-	c.fetchNext()
+	c.planFetch()
+	c.taken, c.ahead = c.taken+1, fetchPart(c.ahead, c.share)
 	if c.query.Only && !c.path.alone() {
 		return c.takeOnly(out)
 	}
@@ -229,9 +230,9 @@ func (c *Cursor) fill(out *binding.Client) (matched bool) {
 // dense is how many clients a walk by index has to take from a page for the next page to be worth fetching early.
 const dense = 4
 
-// fetchNext fetches the next page of the store if the walk is likely to go on there: a part with each client that it takes. The processor
+// planFetch decides, once for each page, to fetch the next one if the walk is likely to go on there: a part with each client. The processor
 // fetches only some dozen lines of its cache at a time, and would wait if it were asked for a whole page.
-func (c *Cursor) fetchNext() {
+func (c *Cursor) planFetch() {
 	if p := &c.path; len(c.page) == 0 || &p.page[0] != &c.page[0] {
 		if c.ahead = nil; c.index.root == nil || c.taken >= dense {
 			c.ahead = p.following()
@@ -239,9 +240,12 @@ func (c *Cursor) fetchNext() {
 		}
 		c.page, c.taken = p.page, 0
 	}
-	c.taken++
-	if n := min(c.share, len(c.ahead)); n > 0 {
-		prefetch.Octets(c.ahead[:n])
-		c.ahead = c.ahead[n:]
+}
+
+// fetchPart begins to fetch the first n octets, and returns the others.
+func fetchPart(ahead []byte, n int) []byte {
+	if n = min(n, len(ahead)); n > 0 {
+		prefetch.Octets(ahead[:n])
 	}
+	return ahead[n:]
 }

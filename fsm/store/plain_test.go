@@ -1,7 +1,9 @@
 package store
 
 import (
+	"bytes"
 	"encoding/binary"
+	"net/netip"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -59,5 +61,18 @@ func TestPlainClientsAreThoseOfNext(t *testing.T) {
 	})
 	if plain == 0 {
 		t.Error("nobody was plain")
+	}
+}
+
+// TestPrefixOfEveryLength writes OPTION_IAPREFIX (RFC 8415 21.22). Nothing of the octets in front of the prefix may get into it.
+func TestPrefixOfEveryLength(t *testing.T) {
+	for bits := range uint8(129) {
+		prefix := netip.PrefixFrom(netip.MustParseAddr("a1a3:a5a7:a9ab:adaf:b1b3:b5b7:b9bb:bdbf"), int(bits)).Masked().Addr().AsSlice()
+		entry := append(bytes.Repeat([]byte{0xff}, entryHead), prefix[:addressOctets(bits)]...)
+		var got [prefixOption]byte
+		putPrefix(&got, (*[16]byte)(entry[len(entry)-16:]), bits, 1<<32|2)
+		if want := append([]byte{0, 26, 0, 25, 0, 0, 0, 1, 0, 0, 0, 2, bits}, prefix...); !bytes.Equal(got[:], want) {
+			t.Errorf("length %d: %x, want %x", bits, got, want)
+		}
 	}
 }

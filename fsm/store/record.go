@@ -33,11 +33,12 @@ type key struct {
 	order *order // nil is before every entry
 }
 
+func (r record) firstAt() int { return int(binary.LittleEndian.Uint16(r)) }
 func (r record) entries() int { return int(binary.LittleEndian.Uint16(r[2:])) }
 func (r record) duid() []byte { return r[recordHead : recordHead+int(r[4]) : recordHead+int(r[4])] }
 
 // first is the octets of the client's record in the store from its first entry on.
-func (r record) first() []byte { return r[binary.LittleEndian.Uint16(r):] }
+func (r record) first() []byte { return r[r.firstAt():] }
 
 func (r record) isOf(duid []byte) bool { return string(r.duid()) == string(duid) }
 
@@ -82,8 +83,10 @@ func (r record) all(yield func(packed) bool) {
 // bounds is the earliest due and the newest change of the entries in the client's record in the store.
 func (r record) bounds(history binding.Time) (due binding.Time, newest uint64) {
 	due = never
-	for p := range r.all {
+	p := packed(r.first())
+	for range r.entries() { // without the iterator: this is done for every record of a page that is divided
 		due, newest = min(due, p.due(history)), max(newest, p.mark())
+		p = p[p.size():]
 	}
 	return due, newest
 }
