@@ -67,6 +67,17 @@ func (n *Node) prove(ctx context.Context) {
 	}
 }
 
+// idleAfter is how long after its last read a node without subscribers is idle. The next read then waits for one more message of the leader.
+const idleAfter = time.Second
+
+// noteRead notes that somebody reads from this node.
+func (n *Node) noteRead() { n.busyUntil.Store(int64(n.instant() + idleAfter)) }
+
+// idle reports whether nobody has read from this node for a while, and no subscriber waits for changes.
+func (n *Node) idle() bool {
+	return int64(n.instant()) > n.busyUntil.Load() && !n.sm.Feed().Awaited()
+}
+
 // pendingMembership is a membership that is yet to be confirmed: this node's configuration listed it, and all of its log, the
 // configuration's entry included, was at or below the index.
 type pendingMembership struct {

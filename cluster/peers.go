@@ -39,6 +39,7 @@ type WitnessPeers interface {
 type Reader struct {
 	NodeID    string
 	LastIndex uint64 // of its log
+	Idle      bool   // nobody reads from it, so it need not hear of later commits immediately; said only on Raft's port
 }
 
 // Discovery is how a node finds others: *membership.Gossip. All of it is advice.
@@ -147,7 +148,7 @@ func (n *Node) askIndex(ctx context.Context) (ReadIndex, error) {
 // askLeader asks the leader for a read index. If proven is false, this node must confirm the leader's term.
 func (n *Node) askLeader(ctx context.Context, id raft.ServerID, addr raft.ServerAddress) (ri ReadIndex, proven bool, err error) {
 	last := n.raft.Load().LastIndex()
-	if a, ok := n.askByRaftPort(ctx, id, addr, transport.IndexRequest{LastIndex: last}); ok {
+	if a, ok := n.askByRaftPort(ctx, id, addr, transport.IndexRequest{LastIndex: last, Idle: n.idle()}); ok {
 		return ReadIndex{Index: a.Index, Term: a.Term}, !a.Unproven, nil
 	}
 	peer, err := n.grpcAddress(string(id))
@@ -180,7 +181,7 @@ func (n *Node) serveIndex(ctx context.Context, r transport.IndexRequest) (transp
 		t, err := n.ServeTerm(r.ClusterID)
 		return transport.IndexAnswer{Term: t.Term}, err
 	}
-	ri, proven, err := n.ServeReadIndexFor(ctx, r.ClusterID, Reader{NodeID: r.NodeID, LastIndex: r.LastIndex})
+	ri, proven, err := n.ServeReadIndexFor(ctx, r.ClusterID, Reader{NodeID: r.NodeID, LastIndex: r.LastIndex, Idle: r.Idle})
 	return transport.IndexAnswer{Index: ri.Index, Term: ri.Term, Unproven: !proven}, err
 }
 

@@ -26,6 +26,7 @@ func (n *Node) View(ctx context.Context) (binding.View, error) { return n.Histor
 
 // History is View, for readers of the order of changes.
 func (n *Node) History(ctx context.Context) (binding.History, error) {
+	n.noteRead()
 	if err := n.catchUp(ctx); err != nil {
 		return nil, err
 	}
@@ -37,7 +38,10 @@ func (n *Node) History(ctx context.Context) (binding.History, error) {
 func (n *Node) Latest() binding.History { return n.sm.View() }
 
 // Feed reports the changes of leases as this node applies them. It has a change only once a new view shows it.
-func (n *Node) Feed() binding.Feed { return n.sm.Feed() }
+func (n *Node) Feed() binding.Feed {
+	n.noteRead()
+	return n.sm.Feed()
+}
 
 // StaleView is the state as this node has it, however old. The caller releases it.
 func (n *Node) StaleView() *store.View { return n.sm.View() }
@@ -107,7 +111,7 @@ func (n *Node) ServeReadIndex(ctx context.Context, clusterID string) (ReadIndex,
 	return n.proofs.join(ctx)
 }
 
-// ServeReadIndexFor is ServeReadIndex for a node that says in by who it is. From now on this node also hears of commits immediately.
+// ServeReadIndexFor is ServeReadIndex for a node that says in by who it is. That node then hears of commits immediately.
 //
 // If the asking node and the leader together are a majority of the voters, the leader asks no other voter and returns proven false: the
 // index is then valid only if the asking node, when it has the answer, is in no newer term. That is as good as asking it first, because it
@@ -124,7 +128,7 @@ func (n *Node) ServeReadIndexFor(ctx context.Context, clusterID string, by Reade
 		return ReadIndex{}, false, err
 	}
 	if s, ok := find(servers, by.NodeID); ok && by.NodeID != n.ID() {
-		n.proposer.tellOf(s, by.LastIndex)
+		defer n.proposer.tellOf(s, by) // last: it has to hear of the index that it gets
 		if s.Suffrage == raft.Voter && majorityOfTwo(servers, n.ID()) && n.Term() == ri.Term {
 			return ri, false, nil
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"math"
 	"net"
 	"sync"
 
@@ -38,9 +39,10 @@ type Leader struct {
 
 // follower is a server that a Herald reports commits to.
 type follower struct {
-	addr raft.ServerAddress
-	told uint64 // up to where it knows that the log is committed
-	busy bool   // it is being told
+	addr  raft.ServerAddress
+	told  uint64 // up to where it knows that the log is committed
+	wants uint64 // up to where it wants to know
+	busy  bool   // it is being told
 }
 
 // NewHerald makes a Herald, which tells nobody before Run. committed returns how far the leader's log is committed. Tests use intercept to put faults
@@ -61,9 +63,10 @@ func NewHerald(l Leader, committed func() uint64, intercept func(raft.Transport)
 	return h, nil
 }
 
-// Follow makes the Herald tell a server of commits from now on, until that fails once. It does nothing if the server's log, with the entries on their
-// way to it (reaches), ends before the newest commit.
-func (h *Herald) Follow(id raft.ServerID, addr raft.ServerAddress, reaches uint64) {
+// Follow makes the Herald tell a server of commits from now on, until that fails once. An idle server only hears of the commits until now: a
+// message for each commit costs it a fifth of its work. Follow does nothing if the server's log, with the entries on their way to it (reaches), ends
+// before the newest commit.
+func (h *Herald) Follow(id raft.ServerID, addr raft.ServerAddress, reaches uint64, idle bool) {
 	index := h.committed()
 	if reaches < index {
 		return
@@ -73,6 +76,9 @@ func (h *Herald) Follow(id raft.ServerID, addr raft.ServerAddress, reaches uint6
 	if f == nil || f.addr != addr {
 		f = &follower{addr: addr}
 		h.followers[id] = f
+	}
+	if f.wants = math.MaxUint64; idle {
+		f.wants = index
 	}
 	behind := !f.busy && f.told < index
 	h.mu.Unlock()
@@ -101,7 +107,7 @@ func (h *Herald) Run(ctx context.Context) error {
 		index := h.committed()
 		h.mu.Lock()
 		for id, f := range h.followers {
-			if !f.busy && f.told < index {
+			if !f.busy && f.told < min(index, f.wants) {
 				f.busy = true
 				telling.Go(func() { h.tell(id, f, index) })
 			}
@@ -130,7 +136,7 @@ func (h *Herald) tell(id raft.ServerID, f *follower, index uint64) {
 		}
 		return
 	}
-	if f.told = index; h.committed() > index {
+	if f.told = index; min(h.committed(), f.wants) > index {
 		h.Tell()
 	}
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestHeraldTellsOfCommits tells a follower of one commit after the other, until it refuses one.
+// TestHeraldTellsOfCommits tells a follower of one commit after the other, until it refuses one, or is idle.
 func TestHeraldTellsOfCommits(t *testing.T) {
-	to := newTestTransport(t, "c", "b")
+	to, busy := newTestTransport(t, "c", "b"), newTestTransport(t, "c", "c")
 	var committed atomic.Uint64
 	committed.Store(10)
 	h, err := NewHerald(Leader{Cluster: "c", ID: "a", Address: "a:1/a:2/name", Term: 7}, committed.Load, nil, slog.New(slog.DiscardHandler), hclog.NewNullLogger())
@@ -34,9 +34,9 @@ func TestHeraldTellsOfCommits(t *testing.T) {
 			return nil
 		}
 	}
-	h.Follow("b", to.LocalAddr(), 9) // lacks too much
+	h.Follow("b", to.LocalAddr(), 9, false) // lacks too much
 	h.Tell()
-	h.Follow("b", to.LocalAddr(), 10)
+	h.Follow("b", to.LocalAddr(), 10, false)
 	r := next(true)
 	if r.LeaderCommitIndex != 10 || r.PrevLogEntry != 10 || r.PrevLogTerm != 7 || r.Term != 7 || len(r.Entries) != 0 ||
 		string(r.ID) != "a" || string(r.Addr) != "a:1/a:2/name" {
@@ -55,9 +55,24 @@ func TestHeraldTellsOfCommits(t *testing.T) {
 	committed.Store(13)
 	h.Tell()
 	committed.Store(14)
-	h.Follow("b", to.LocalAddr(), 14)
+	h.Follow("b", to.LocalAddr(), 14, false)
 	if r := next(true); r.LeaderCommitIndex != 14 {
 		t.Errorf("the follower was told of %d after it had refused, want 14", r.LeaderCommitIndex)
+	}
+	for answered := false; !answered; {
+		h.mu.Lock()
+		answered = !h.followers["b"].busy
+		h.mu.Unlock()
+	}
+	h.Follow("b", to.LocalAddr(), 14, true)
+	committed.Store(15)
+	h.Follow("c", busy.LocalAddr(), 15, false)
+	rpc := <-busy.Consumer() // so the Herald has seen this commit
+	rpc.Respond(&raft.AppendEntriesResponse{Term: 7}, nil)
+	committed.Store(16)
+	h.Follow("b", to.LocalAddr(), 16, true)
+	if r := next(true); r.LeaderCommitIndex != 16 {
+		t.Errorf("the idle follower was told of %d, want only 16, when it asked", r.LeaderCommitIndex)
 	}
 	cancel()
 	if err := <-ended; err != nil {

@@ -24,6 +24,7 @@ type IndexRequest struct {
 	ClusterID string // as that node knows it; at most 255 octets
 	TermOnly  bool
 	LastIndex uint64 // of the asking node's log
+	Idle      bool   // nobody reads from the asking node: see Herald.Follow
 }
 
 // IndexAnswer is the answer to an IndexRequest.
@@ -51,6 +52,7 @@ var (
 const (
 	askTerm  byte = 1
 	askIndex byte = 2
+	askIdle  byte = 3 // askIndex from an idle node
 
 	answerNone     byte = 0 // no read index: the node does not lead, or cannot answer
 	answerProven   byte = 1
@@ -81,7 +83,7 @@ func (l *Layer) answerIndexes(c net.Conn, r IndexRequest) {
 		if _, err := io.ReadFull(c, question[:]); err != nil {
 			return // the other node has closed the connection, or is gone
 		}
-		r.TermOnly, r.LastIndex = question[0] == askTerm, binary.BigEndian.Uint64(question[1:])
+		r.TermOnly, r.Idle, r.LastIndex = question[0] == askTerm, question[0] == askIdle, binary.BigEndian.Uint64(question[1:])
 		a, err := (*answer)(l.dialing, r)
 		switch {
 		case err != nil:
@@ -183,9 +185,13 @@ func (l *indexLine) hangUp() {
 // ask sends one question and waits for its answer. It closes the connection after an error, and when there has been no answer for a while.
 func (l *indexLine) ask(r IndexRequest) (a IndexAnswer, err error) {
 	var question [questionOctets]byte
-	question[0] = askIndex
-	if r.TermOnly {
+	switch {
+	case r.TermOnly:
 		question[0] = askTerm
+	case r.Idle:
+		question[0] = askIdle
+	default:
+		question[0] = askIndex
 	}
 	binary.BigEndian.PutUint64(question[1:], r.LastIndex)
 	if l.open == 0 {

@@ -26,6 +26,9 @@ func leads(_ context.Context, r IndexRequest) (IndexAnswer, error) {
 	if r.LastIndex == 0 {
 		return IndexAnswer{}, errNoLeader
 	}
+	if r.Idle {
+		r.LastIndex *= 2 // so that the test sees it
+	}
 	return IndexAnswer{Index: r.LastIndex + 1, Term: 7, Unproven: r.NodeID == "a"}, nil
 }
 
@@ -64,6 +67,7 @@ func TestAskIndex(t *testing.T) {
 			err  error
 		}{
 			{IndexRequest{NodeID: "a", ClusterID: "id", LastIndex: 41}, IndexAnswer{Index: 42, Term: 7, Unproven: true}, nil},
+			{IndexRequest{NodeID: "a", ClusterID: "id", LastIndex: 41, Idle: true}, IndexAnswer{Index: 83, Term: 7, Unproven: true}, nil},
 			{IndexRequest{NodeID: "a", ClusterID: "id"}, IndexAnswer{}, errNoIndex},
 			{IndexRequest{NodeID: "a", ClusterID: "id", TermOnly: true}, IndexAnswer{Term: 7}, nil},
 		} {

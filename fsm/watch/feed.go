@@ -145,6 +145,13 @@ func (f *Feed) Changed() <-chan struct{} {
 	return f.changed
 }
 
+// Awaited reports whether a reader has called Changed since the newest change.
+func (f *Feed) Awaited() bool {
+	f.wait.Lock()
+	defer f.wait.Unlock()
+	return f.changed != nil
+}
+
 // wake wakes the readers that wait for applied changes.
 func (f *Feed) wake() {
 	f.wait.Lock()

@@ -134,14 +134,14 @@ func TestChangedTellsOfEveryPublication(t *testing.T) {
 		"restart": func() { f.Restart(5) },
 	} {
 		c := f.Changed()
-		if closed(c) || c != f.Changed() {
+		if closed(c) || c != f.Changed() || !f.Awaited() {
 			t.Errorf("%s: told before it", name)
 		}
 		f.Publish(nil, 0)
 		if closed(c) {
 			t.Errorf("%s: told of nothing", name)
 		}
-		if tell(); !closed(c) {
+		if tell(); !closed(c) || f.Awaited() {
 			t.Errorf("%s: not told", name)
 		}
 		if closed(f.Changed()) {
