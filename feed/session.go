@@ -17,6 +17,14 @@ import (
 // errSilent is why a node is left that owes an answer.
 var errSilent = errors.New("no answer in time")
 
+// answerWindow is how many octets of answers a node may send before the agent has read them.
+const answerWindow = 64 << 10
+
+// dialOptions are those of every session. Without a fixed window, gRPC pings the node after each acknowledgement, to measure the line.
+func dialOptions() []grpc.DialOption {
+	return []grpc.DialOption{grpc.WithDisableRetry(), grpc.WithStaticStreamWindowSize(answerWindow)}
+}
+
 // session is one stream to one node: it sends what the window gives and takes the answers.
 type session struct {
 	config Config
@@ -36,7 +44,7 @@ type session struct {
 // run feeds the node at the address until everything is acknowledged (nil) or the stream breaks. The error is a gRPC status, or
 // wraps errEpochLost, errProtocol or errSilent.
 func (s *session) run(ctx context.Context, address string) error {
-	conn, err := grpc.NewClient(address, append([]grpc.DialOption{grpc.WithDisableRetry()}, s.config.DialOptions...)...)
+	conn, err := grpc.NewClient(address, append(dialOptions(), s.config.DialOptions...)...)
 	if err != nil {
 		return fmt.Errorf("connect to %s: %w", address, err)
 	}
