@@ -67,7 +67,8 @@ func (n *Node) prove(ctx context.Context) {
 	}
 }
 
-// idleAfter is how long after its last read a node without subscribers is idle. The next read then waits for one more message of the leader.
+// idleAfter is how long after its last read a node without subscribers is idle. The next read may then wait for one more message of the
+// leader, or for Raft's next one if this node is far behind.
 const idleAfter = time.Second
 
 // noteRead notes that somebody reads from this node.

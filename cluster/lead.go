@@ -80,7 +80,7 @@ func (n *Node) lead(ctx context.Context) {
 	work.Wait()
 }
 
-// tellCommits tells the followers of each commit of the term immediately, until ctx ends.
+// tellCommits tells followers that have readers of each commit of the term immediately, until ctx ends.
 func (n *Node) tellCommits(ctx context.Context, term uint64) {
 	r := n.raft.Load()
 	addr, _ := r.LeaderWithID()

@@ -60,7 +60,7 @@ type Node struct {
 	leadTerm     atomic.Uint64 // the term in which this node leads and has applied all that came before; 0: none
 	readyTerm    atomic.Uint64 // leadTerm, once the first entry of the term is applied: see lead
 	freshAt      atomic.Int64  // instant of the newest proof of freshness; negative: none
-	busyUntil    atomic.Int64  // instant from which on nobody has read for idleAfter
+	busyUntil    atomic.Int64  // the last read's instant plus idleAfter
 	carried      atomic.Pointer[carried]
 	clockOpen    atomic.Bool // this node leads, and where its term's clock begins is not settled
 	jump         atomic.Pointer[jump]

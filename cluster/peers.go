@@ -39,7 +39,7 @@ type WitnessPeers interface {
 type Reader struct {
 	NodeID    string
 	LastIndex uint64 // of its log
-	Idle      bool   // nobody reads from it, so it need not hear of later commits immediately; said only on Raft's port
+	Idle      bool   // nobody reads from it, so it need not hear of later commits immediately; gRPC does not carry this field
 }
 
 // Discovery is how a node finds others: *membership.Gossip. All of it is advice.

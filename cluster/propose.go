@@ -195,7 +195,7 @@ func (pr *proposer) finish(p *Pending) {
 // nearlyAll is how many entries a follower may lack and still hear of commits immediately: about as many as are usually on their way to it.
 const nearlyAll = 64
 
-// tellOf adds a server to those that hear of commits immediately, if its log is nearly complete.
+// tellOf adds a server to those that hear of commits immediately, if its log is nearly complete: see Herald.Follow.
 func (pr *proposer) tellOf(s raft.Server, by Reader) {
 	if h := pr.herald.Load(); h != nil {
 		h.Follow(s.ID, s.Address, by.LastIndex+nearlyAll, by.Idle)

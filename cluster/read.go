@@ -111,7 +111,7 @@ func (n *Node) ServeReadIndex(ctx context.Context, clusterID string) (ReadIndex,
 	return n.proofs.join(ctx)
 }
 
-// ServeReadIndexFor is ServeReadIndex for a node that says in by who it is. That node then hears of commits immediately.
+// ServeReadIndexFor is ServeReadIndex for a node that says in by who it is. Unless it is idle, it then hears of commits immediately.
 //
 // If the asking node and the leader together are a majority of the voters, the leader asks no other voter and returns proven false: the
 // index is then valid only if the asking node, when it has the answer, is in no newer term. That is as good as asking it first, because it
@@ -128,7 +128,11 @@ func (n *Node) ServeReadIndexFor(ctx context.Context, clusterID string, by Reade
 		return ReadIndex{}, false, err
 	}
 	if s, ok := find(servers, by.NodeID); ok && by.NodeID != n.ID() {
-		defer n.proposer.tellOf(s, by) // last: it has to hear of the index that it gets
+		if by.Idle {
+			defer n.proposer.tellOf(s, by) // at the end, so that it is told of at least the index that this call returns
+		} else {
+			n.proposer.tellOf(s, by)
+		}
 		if s.Suffrage == raft.Voter && majorityOfTwo(servers, n.ID()) && n.Term() == ri.Term {
 			return ri, false, nil
 		}

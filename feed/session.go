@@ -20,7 +20,7 @@ var errSilent = errors.New("no answer in time")
 // answerWindow is how many octets of answers a node may send before the agent has read them.
 const answerWindow = 64 << 10
 
-// dialOptions are those of every session. Without a fixed window, gRPC pings the node after each acknowledgement, to measure the line.
+// dialOptions are those of every session. Without a fixed window, gRPC pings the node after each acknowledgement, to estimate the bandwidth.
 func dialOptions() []grpc.DialOption {
 	return []grpc.DialOption{grpc.WithDisableRetry(), grpc.WithStaticStreamWindowSize(answerWindow)}
 }

@@ -132,7 +132,7 @@ func open(entry, room []byte) (opened, error) {
 		return e, fmt.Errorf("%w: clock %d", ErrCorrupt, e.clock)
 	}
 	if e.kind != TypeChanges {
-		room = nil // the state may keep parts of other entries
+		room = nil // the state may keep slices of the other types of entry
 	}
 	var err error
 	if entry[offFlags]&flagPacked != 0 {

@@ -40,7 +40,7 @@ func NewPool() *Pool { return NewPoolWith(nil) }
 // NewPoolWith is an empty pool of gRPC connections to other nodes, with the credentials, and with further options; in clear
 // text if the credentials are nil.
 func NewPoolWith(c *mtls.Credentials, more ...grpc.DialOption) *Pool {
-	// Without fixed windows, gRPC pings the other node after each answer, to measure the line.
+	// Without fixed windows, gRPC pings the other node after each answer, to estimate the bandwidth.
 	options := append(DialOptions(), grpc.WithStaticStreamWindowSize(streamWindow), grpc.WithStaticConnWindowSize(connWindow))
 	if c != nil {
 		options = append(options, grpc.WithTransportCredentials(c.Transport()))

@@ -14,7 +14,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/mtls"
 )
 
-// Herald tells the followers of one leader immediately how far the log is committed. Raft tells them with its next message, up to 20 ms later, and
+// Herald tells those followers of one leader that have readers immediately how far the log is committed. Raft tells them with its next message, up to 20 ms later, and
 // until then they do not apply the entries. It sends a message that Raft itself could send: AppendEntries without entries, after the newest committed
 // one. A follower that lacks this entry, or is in another term, refuses the message.
 type Herald struct {
@@ -63,26 +63,24 @@ func NewHerald(l Leader, committed func() uint64, intercept func(raft.Transport)
 	return h, nil
 }
 
-// Follow makes the Herald tell a server of commits from now on, until that fails once. An idle server only hears of the commits until now: a
-// message for each commit costs it a fifth of its work. Follow does nothing if the server's log, with the entries on their way to it (reaches), ends
-// before the newest commit.
+// Follow makes the Herald tell a server of commits from now on, until that fails once. An idle server is told only of what is committed now: a message
+// for each commit would be a tenth of its work. A server is not added if its log, with the entries on their way to it (reaches), ends before the
+// newest commit.
 func (h *Herald) Follow(id raft.ServerID, addr raft.ServerAddress, reaches uint64, idle bool) {
-	index := h.committed()
-	if reaches < index {
-		return
-	}
 	h.mu.Lock()
-	f := h.followers[id]
+	defer h.mu.Unlock()
+	index, f := h.committed(), h.followers[id]
 	if f == nil || f.addr != addr {
+		if reaches < index {
+			return
+		}
 		f = &follower{addr: addr}
 		h.followers[id] = f
 	}
 	if f.wants = math.MaxUint64; idle {
 		f.wants = index
 	}
-	behind := !f.busy && f.told < index
-	h.mu.Unlock()
-	if behind {
+	if !f.busy && f.told < index {
 		h.Tell()
 	}
 }
@@ -104,8 +102,8 @@ func (h *Herald) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			continue
 		}
-		index := h.committed()
 		h.mu.Lock()
+		index := h.committed()
 		for id, f := range h.followers {
 			if !f.busy && f.told < min(index, f.wants) {
 				f.busy = true

@@ -23,7 +23,7 @@ func TestHeraldTellsOfCommits(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- h.Run(ctx) }()
-	next := func(success bool) *raft.AppendEntriesRequest {
+	nextOf := func(to *Transport, success bool) *raft.AppendEntriesRequest {
 		t.Helper()
 		select {
 		case rpc := <-to.Consumer():
@@ -34,6 +34,7 @@ func TestHeraldTellsOfCommits(t *testing.T) {
 			return nil
 		}
 	}
+	next := func(success bool) *raft.AppendEntriesRequest { return nextOf(to, success) }
 	h.Follow("b", to.LocalAddr(), 9, false) // lacks too much
 	h.Tell()
 	h.Follow("b", to.LocalAddr(), 10, false)
@@ -59,20 +60,20 @@ func TestHeraldTellsOfCommits(t *testing.T) {
 	if r := next(true); r.LeaderCommitIndex != 14 {
 		t.Errorf("the follower was told of %d after it had refused, want 14", r.LeaderCommitIndex)
 	}
-	for answered := false; !answered; {
-		h.mu.Lock()
-		answered = !h.followers["b"].busy
-		h.mu.Unlock()
-	}
 	h.Follow("b", to.LocalAddr(), 14, true)
 	committed.Store(15)
 	h.Follow("c", busy.LocalAddr(), 15, false)
-	rpc := <-busy.Consumer() // so the Herald has seen this commit
-	rpc.Respond(&raft.AppendEntriesResponse{Term: 7}, nil)
+	nextOf(busy, false) // so the Herald has seen this commit
 	committed.Store(16)
 	h.Follow("b", to.LocalAddr(), 16, true)
 	if r := next(true); r.LeaderCommitIndex != 16 {
 		t.Errorf("the idle follower was told of %d, want only 16, when it asked", r.LeaderCommitIndex)
+	}
+	h.Follow("b", to.LocalAddr(), 1, false) // it is known, so its log does not matter
+	committed.Store(17)
+	h.Tell()
+	if r := next(true); r.LeaderCommitIndex != 17 {
+		t.Errorf("the follower that has a reader again was told of %d, want 17", r.LeaderCommitIndex)
 	}
 	cancel()
 	if err := <-ended; err != nil {

@@ -242,7 +242,7 @@ func (c *Cursor) planFetch() {
 	}
 }
 
-// fetchPart begins to fetch the first n octets, and returns the others.
+// fetchPart begins to fetch the first n octets, and returns the rest.
 func fetchPart(ahead []byte, n int) []byte {
 	if n = min(n, len(ahead)); n > 0 {
 		prefetch.Octets(ahead[:n])

@@ -241,7 +241,7 @@ func (e *epochs) newPage(size int) page {
 	} else if n, _ = pop(&e.free.pages); n == nil {
 		fresh := e.pages.Get()
 		e.huge.Expect(fresh)
-		fresh[0] = 0 // Go's check for nil would read first. Linux would then map its page of zeros, and copy that at the first write
+		fresh[0] = 0 // before Go's check for nil reads it: after a read, Linux needs a second page fault for the first write
 		n = fresh[:]
 	}
 	n.reset(e.now)
