@@ -88,6 +88,7 @@ func TestStateKeepsNothingOfUnpackedEntries(t *testing.T) {
 		if rapid.Bool().Draw(t, "moves") {
 			logs = drawMoves(t).logs
 		}
+		overwrite := rapid.Bool().Draw(t, "overwrite") // if not, a slice that was kept shows the next entry, and may look valid
 		plain, packed := newFSM(t), newFSM(t)
 		for _, l := range logs {
 			plain.Apply(l)
@@ -98,8 +99,9 @@ func TestStateKeepsNothingOfUnpackedEntries(t *testing.T) {
 				reseal(other.Data)
 			}
 			packed.Apply(&other)
-			used = used || packed.unpacked[0] != 0
-			clear(packed.unpacked[:len(l.Data)])
+			if used = used || packed.unpacked[0] != 0; overwrite {
+				clear(packed.unpacked[:len(l.Data)])
+			}
 		}
 		packed.chain = plain.chain // the rolling hash is of the entries' octets
 		if !bytes.Equal(snapshotOf(t, plain), snapshotOf(t, packed)) || !reflect.DeepEqual(plain.Conflicts(), packed.Conflicts()) {
