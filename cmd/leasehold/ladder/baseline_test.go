@@ -74,13 +74,20 @@ func TestBothRuns(t *testing.T) {
 	}
 }
 
-// TestPageHasTheBaseline: docs/performance.md shows the figures that are committed beside it, and the drawings that it names are there.
-func TestPageHasTheBaseline(t *testing.T) {
-	rows, err := Read("baseline.json")
+// TestPageHasItsFigures: docs/performance.md shows the figures that are committed beside it, and the drawings that it names are there.
+func TestPageHasItsFigures(t *testing.T) {
+	const docs = "../../../docs"
+	rows, err := Read(filepath.Join(docs, "performance", "figures.json"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	const docs = "../../../docs"
+	baseline, err := Read("baseline.json")
+	if err == nil {
+		err = Comparable(int(figure(rows, "bindings").Value), baseline)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
 	page, err := os.ReadFile(filepath.Join(docs, "performance.md"))
 	if err != nil {
 		t.Fatal(err)
@@ -90,7 +97,7 @@ func TestPageHasTheBaseline(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(page, want) {
-		t.Error("docs/performance.md has other tables than baseline.json: write both with leasehold bench --growth --windows 10 --out … --page … --plot …")
+		t.Error("docs/performance.md has other tables than figures.json: write both with leasehold bench --growth --windows 10 --out … --page … --plot …")
 	}
 	dir := t.TempDir()
 	if err := Plot(dir, rows); err != nil {
@@ -103,7 +110,7 @@ func TestPageHasTheBaseline(t *testing.T) {
 		}
 		committed, err := os.ReadFile(filepath.Join(docs, "performance", name))
 		if err != nil || !bytes.Equal(now, committed) || !strings.Contains(string(page), "(performance/"+name+")") {
-			t.Errorf("docs/performance/%s does not show baseline.json, or the page does not show it: %v", name, err)
+			t.Errorf("docs/performance/%s does not show figures.json, or the page does not show it: %v", name, err)
 		}
 	}
 }
