@@ -39,7 +39,7 @@ func (n *Node) Latest() binding.History { return n.sm.View() }
 
 // Feed reports the changes of leases as this node applies them. It has a change only once a new view shows it.
 func (n *Node) Feed() binding.Feed {
-	n.noteRead()
+	n.noteRead() // for the moments in which subscribers work, and none waits
 	return n.sm.Feed()
 }
 

@@ -14,9 +14,9 @@ import (
 	"github.com/leasehold/leasehold/cluster/mtls"
 )
 
-// Herald tells those followers of one leader that have readers immediately how far the log is committed. Raft tells them with its next message, up to 20 ms later, and
-// until then they do not apply the entries. It sends a message that Raft itself could send: AppendEntries without entries, after the newest committed
-// one. A follower that lacks this entry, or is in another term, refuses the message.
+// Herald tells those followers of one leader that have readers immediately how far the log is committed. Raft tells them with its next
+// message, up to 20 ms later, and until then they do not apply the entries. It sends a message that Raft itself could send: AppendEntries without
+// entries, after the newest committed one. A follower that lacks this entry, or is in another term, refuses the message.
 type Herald struct {
 	leader    Leader
 	sender    *Transport

@@ -8,7 +8,7 @@ TEXT ·octets(SB), NOSPLIT, $0-24
 	ANDQ $~63, AX // a line of the cache has 64 octets
 
 line:
-	PREFETCHT1 (AX) // to the second cache: the first is too small for a batch, and with it new bindings took a tenth longer
+	PREFETCHT1 (AX) // to the second cache: the first is too small for a batch of changes
 	ADDQ       $64, AX
 	CMPQ       AX, CX
 	JB         line
