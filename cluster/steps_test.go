@@ -1,7 +1,9 @@
 package cluster
 
 import (
+	"errors"
 	"log/slog"
+	"slices"
 	"testing"
 	"time"
 
@@ -38,4 +40,41 @@ func TestSnapshotRestsBetweenSteps(t *testing.T) {
 			t.Errorf("%d rests, want 3, in a hurry: %v", rests, hurry)
 		}
 	}
+}
+
+// TestDeletionRestsForWrites: deleting old entries rests after a step during which a new entry came, and after no other.
+func TestDeletionRestsForWrites(t *testing.T) {
+	st := openTestStores(t, t.TempDir())
+	defer st.bolt.Close()
+	const old = 4 * deleteChunk
+	var logs []*raft.Log
+	for i := range uint64(old + 1) {
+		logs = append(logs, &raft.Log{Index: i + 1, Term: 1})
+	}
+	if err := st.log.StoreLogs(logs); err != nil {
+		t.Fatal(err)
+	}
+	steps, rested := 0, []int{}
+	st.log.rest = func(time.Duration) { rested = append(rested, steps) }
+	st.log.LogStore = &besideDeletion{st.bolt, func() error {
+		if steps++; steps != 2 {
+			return nil
+		}
+		return st.log.StoreLog(&raft.Log{Index: old + 2, Term: 1, Data: []byte("new")})
+	}}
+	st.log.noteSnapshot(old, 1)
+	if err := st.log.DeleteRange(1, old); err != nil || steps != 4 || !slices.Equal(rested, []int{2}) {
+		t.Errorf("rested after steps %v of %d, want [2] of 4: %v", rested, steps, err)
+	}
+}
+
+// besideDeletion is a log that does something more in each deletion.
+type besideDeletion struct {
+	raft.LogStore
+	do func() error
+}
+
+// DeleteRange does that, and deletes.
+func (s *besideDeletion) DeleteRange(first, last uint64) error {
+	return errors.Join(s.do(), s.LogStore.DeleteRange(first, last))
 }

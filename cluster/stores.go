@@ -116,7 +116,7 @@ func (s *stores) open(dir string, logger *slog.Logger, broken func(error)) error
 		}
 		return err
 	}}
-	s.log = &logStore{LogStore: s.bolt, disk: disk}
+	s.log = &logStore{LogStore: s.bolt, disk: disk, rest: time.Sleep}
 	s.stable = &stableStore{StableStore: &voteStore{StableStore: s.bolt}, disk: disk}
 	var err error
 	if s.cached, err = raft.NewLogCache(logCacheEntries, s.log); err != nil {
@@ -201,6 +201,7 @@ func (s *stores) snapshotDue(most int64) (bool, error) {
 type logStore struct {
 	raft.LogStore
 	disk  *disk
+	rest  func(time.Duration)
 	bytes atomic.Int64 // written since the newest snapshot was begun
 
 	written  atomic.Int64             // octets, since the node began
@@ -313,7 +314,7 @@ func (s *logStore) DeleteRange(first, last uint64) error {
 		} else if n > deleteChunk {
 			end = first + deleteChunk - 1
 		}
-		if err := s.disk.do("delete from raft log", func() error { return s.LogStore.DeleteRange(begin, end) }); err != nil {
+		if err := s.deleteStep(begin, end); err != nil {
 			return err
 		}
 		if fromEnd {
@@ -323,6 +324,17 @@ func (s *logStore) DeleteRange(first, last uint64) error {
 		}
 	}
 	return nil
+}
+
+// deleteStep deletes entries in one transaction. If new ones came meanwhile, it then leaves the disk and the processor to such writes for
+// as long as it took. So it never rests on Raft's main goroutine, which writes them.
+func (s *logStore) deleteStep(first, last uint64) error {
+	begun, written := time.Now(), s.written.Load()
+	err := s.disk.do("delete from raft log", func() error { return s.LogStore.DeleteRange(first, last) })
+	if err == nil && s.written.Load() != written {
+		s.rest(min(time.Since(begun), longestRest))
+	}
+	return err
 }
 
 // stableStore ends the node when a term or vote cannot be written: Raft would go on with what it only remembers.

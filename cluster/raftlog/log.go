@@ -218,28 +218,6 @@ func (l *Log) StoreLogs(entries []*raft.Log) error {
 	})
 }
 
-// DeleteRange deletes the Raft log's entries from first to last.
-func (l *Log) DeleteRange(first, last uint64) error {
-	return l.update("delete from", func(tx *bbolt.Tx, e *extent) error {
-		b := tx.Bucket(bucketLogs)
-		c := b.Cursor()
-		for k, _ := c.Seek(indexKey(first)); k != nil && binary.BigEndian.Uint64(k) <= last; k, _ = c.Next() {
-			if err := c.Delete(); err != nil {
-				return err
-			}
-		}
-		head, tail := ends(b)
-		if first > e.first {
-			head = e.first // where it was
-		}
-		if last < e.last {
-			tail = e.last
-		}
-		e.first, e.last = head, tail
-		return l.compare(b, e)
-	})
-}
-
 // ends are the first and the last index of the Raft log in the bucket.
 func ends(b *bbolt.Bucket) (first, last uint64) {
 	c := b.Cursor()
