@@ -139,13 +139,13 @@ func TestEveryFlippedBitOfADirectoryIsFoundOrHarmless(t *testing.T) {
 	}
 }
 
-// cut halves a file.
+// cut halves a file. Zeros at its end do not count: bbolt doubles its file, so the second half may hold nothing yet.
 func cut(path string) error {
-	info, err := os.Stat(path)
+	b, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}
-	return os.Truncate(path, info.Size()/2)
+	return os.Truncate(path, int64(len(bytes.TrimRight(b, "\x00"))/2))
 }
 
 func flip(path string, at int64) error {
