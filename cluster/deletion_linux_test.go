@@ -15,7 +15,7 @@ import (
 )
 
 // BenchmarkWriteWhileDeleting writes an entry every 5 ms, as the leader of a busy cluster does: first while old entries are deleted that
-// are no longer in the system's cache, then as many alone. It reports the p90 of both, and their ratio.
+// are no longer in the system's cache, then as many alone. It reports the p90 of both, and their ratio. TMPDIR must be on a disk.
 func BenchmarkWriteWhileDeleting(b *testing.B) {
 	const old = 128 * deleteChunk
 	var deleting, alone []time.Duration
@@ -73,7 +73,7 @@ func uncachedLog(b *testing.B, old uint64) *stores {
 	return st
 }
 
-// uncache takes a file out of this process's memory map, and then out of the system's cache.
+// uncache takes the file of a log out of this process's memory map, and then out of the system's cache.
 func uncache(path string) error {
 	maps, err := os.ReadFile("/proc/self/maps")
 	if err != nil {
@@ -81,7 +81,7 @@ func uncache(path string) error {
 	}
 	for line := range strings.Lines(string(maps)) {
 		var from, to uintptr
-		if n, _ := fmt.Sscanf(line, "%x-%x", &from, &to); n == 2 && strings.Contains(line, path) {
+		if n, _ := fmt.Sscanf(line, "%x-%x", &from, &to); n == 2 && strings.HasSuffix(line, "/"+logFile+"\n") {
 			if _, _, errno := unix.Syscall(unix.SYS_MADVISE, from, to-from, unix.MADV_DONTNEED); errno != 0 {
 				return errno
 			}

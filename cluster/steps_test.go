@@ -42,25 +42,29 @@ func TestSnapshotRestsBetweenSteps(t *testing.T) {
 	}
 }
 
-// TestDeletionRestsForWrites: deleting old entries rests after a step during which a new entry came, and after no other.
+// TestDeletionRestsForWrites: deleting old entries rests after a step during which a few new entries came; not after none, nor after many.
 func TestDeletionRestsForWrites(t *testing.T) {
 	st := openTestStores(t, t.TempDir())
 	defer st.bolt.Close()
-	const old = 4 * deleteChunk
-	var logs []*raft.Log
-	for i := range uint64(old + 1) {
-		logs = append(logs, &raft.Log{Index: i + 1, Term: 1})
+	last := uint64(0)
+	write := func(n int) error {
+		var logs []*raft.Log
+		for range n {
+			last++
+			logs = append(logs, &raft.Log{Index: last, Term: 1})
+		}
+		return st.log.StoreLogs(logs)
 	}
-	if err := st.log.StoreLogs(logs); err != nil {
+	const old = 4 * deleteChunk
+	if err := write(old + 1); err != nil {
 		t.Fatal(err)
 	}
+	came := []int{0, 1, deleteChunk / 2, 0} // during each step
 	steps, rested := 0, []int{}
 	st.log.rest = func(time.Duration) { rested = append(rested, steps) }
 	st.log.LogStore = &besideDeletion{st.bolt, func() error {
-		if steps++; steps != 2 {
-			return nil
-		}
-		return st.log.StoreLog(&raft.Log{Index: old + 2, Term: 1, Data: []byte("new")})
+		steps++
+		return write(came[steps-1])
 	}}
 	st.log.noteSnapshot(old, 1)
 	if err := st.log.DeleteRange(1, old); err != nil || steps != 4 || !slices.Equal(rested, []int{2}) {

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -326,15 +327,21 @@ func (s *logStore) DeleteRange(first, last uint64) error {
 	return nil
 }
 
-// deleteStep deletes entries in one transaction. If new ones came meanwhile, it then leaves the disk and the processor to such writes for
-// as long as it took. So it never rests on Raft's main goroutine, which writes them.
+// deleteStep deletes entries in one transaction. If new entries came meanwhile, it then rests for as long as it took, and leaves the disk and
+// the processor to them. It does not rest if so many came that the deletion could fall behind. Only Raft's main goroutine writes entries,
+// so a deletion on that goroutine never rests.
 func (s *logStore) deleteStep(first, last uint64) error {
-	begun, written := time.Now(), s.written.Load()
+	begun := time.Now()
+	before, berr := s.LogStore.LastIndex()
 	err := s.disk.do("delete from raft log", func() error { return s.LogStore.DeleteRange(first, last) })
-	if err == nil && s.written.Load() != written {
+	after, aerr := s.LogStore.LastIndex()
+	if err := cmp.Or(err, berr, aerr); err != nil {
+		return err
+	}
+	if after > before && after-before <= deleteChunk/4 {
 		s.rest(min(time.Since(begun), longestRest))
 	}
-	return err
+	return nil
 }
 
 // stableStore ends the node when a term or vote cannot be written: Raft would go on with what it only remembers.

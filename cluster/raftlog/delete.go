@@ -2,14 +2,18 @@ package raftlog
 
 import (
 	"encoding/binary"
+	"errors"
+	"fmt"
 
 	"go.etcd.io/bbolt"
 )
 
 // DeleteRange deletes the Raft log's entries from first to last.
 func (l *Log) DeleteRange(first, last uint64) error {
-	if err := l.fetch(first, last); err != nil {
+	if err := l.fetch(first, last); errors.Is(err, ErrDamaged) {
 		return err
+	} else if err != nil {
+		return fmt.Errorf("delete from raft log %q: %w", l.path, err)
 	}
 	return l.update("delete from", func(tx *bbolt.Tx, e *extent) error {
 		b := tx.Bucket(bucketLogs)
@@ -31,7 +35,7 @@ func (l *Log) DeleteRange(first, last uint64) error {
 	})
 }
 
-// fetch brings the pages with the keys from first to last into memory, without holding up writes. bbolt reads each page that it frees,
+// fetch brings the pages with the keys from first to last into memory, without the lock of writes. bbolt reads each page that it frees,
 // and old entries have usually left the system's cache. In the transaction that deletes, new entries would wait for all these reads of
 // the disk, one after the other.
 func (l *Log) fetch(first, last uint64) error {
