@@ -52,7 +52,7 @@ faults: packages ## what lasts too long for make test: the path to relays interr
 	LEASEHOLD_OUTAGE=2m $(GO) test -count=1 -timeout 10m -run '^TestPairCutApart$$' -v ./feed/feedtest
 	@mkdir -p .tools
 	$(GO) build -modfile=tools/grpcurl/go.mod -o .tools/ github.com/fullstorydev/grpcurl/cmd/grpcurl
-	PATH="$(CURDIR)/.tools:$$PATH" LEASEHOLD_LONG=1 $(GO) test -count=1 -timeout 20m -run '^(TestIngestPageWorks|TestCoredhcpExample|TestKubernetes|TestCompose|TestPullAlone|TestDelay|TestRate|TestRejoinUnderLoad)$$' -v ./cmd/leasehold/systemtest ./feed/feedtest
+	PATH="$(CURDIR)/.tools:$$PATH" LEASEHOLD_LONG=1 $(GO) test -count=1 -timeout 20m -run '^(TestIngestPageWorks|TestCoredhcpExample|TestKubernetes|TestCompose|TestPullAlone|TestDelay|TestRate|TestRejoinUnderLoad|TestBenchTellsWhatNodesDid)$$' -v ./cmd/leasehold/systemtest ./feed/feedtest
 
 fuzz: ## each fuzz target for FUZZTIME
 	@set -e; grep -rlE '^func Fuzz' --include='*_test.go' . | while read -r f; do \

@@ -27,6 +27,7 @@ const fullGrowth = 10_000_000
 type bench struct {
 	ladder.Config
 	out, baseline, plot, page string
+	against                   string
 	growth                    int
 }
 
@@ -68,6 +69,7 @@ Exit status: 3 a figure is worse than the baseline, also when measured again.`,
 	cmd.Flags().IntVar(&b.Bindings, "bindings", 2_000_000, "number of bindings for measuring memory; half as many for ingest and restart")
 	cmd.Flags().IntVar(&b.Relays, "relays", 10, "number of relays that the bindings are spread over")
 	cmd.Flags().StringVar(&b.baseline, "baseline", "", "compare ratios with those in this file, which --out wrote with the same --bindings")
+	cmd.Flags().StringVar(&b.against, "against", "", "also measure ingest and renewals in turns with this other build of leasehold, for example the version in production")
 	cmd.Flags().StringVar(&b.plot, "plot", "", "draw the figures of --growth and --windows as SVG in this folder")
 	cmd.Flags().StringVar(&b.page, "page", "", "fill the tables of this Markdown page with the figures")
 	cmd.Flags().IntVar(&b.growth, "growth", 0, "also measure how costs grow, up to this many bindings; --windows then applies to the largest number")
@@ -87,6 +89,12 @@ func (b *bench) run(cmd *cobra.Command) error {
 			baseline = nil
 		}
 	}
+	var compared []ladder.Row
+	if b.against != "" { // first, so that a wrong program costs no other figures
+		if compared, err = ladder.Against(cmd.Context(), b.Config, b.against); err != nil {
+			return err
+		}
+	}
 	first := b.Config
 	if b.growth > 0 {
 		first.Windows = 1
@@ -99,6 +107,7 @@ func (b *bench) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+	rows = append(rows, compared...)
 	if b.growth > 0 {
 		large := b.Config
 		large.Bindings = b.growth

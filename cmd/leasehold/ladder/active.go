@@ -22,12 +22,13 @@ var errTooLate = errors.New("it takes too long")
 
 // window is what subscribers saw in one part of a run.
 type window struct {
-	took    []time.Duration // from the acknowledgement of a change to each subscriber's socket, sorted
-	sent    []time.Duration // the same from when the feeder sent the change, sorted
-	acks    []time.Duration // from when the feeder sent a batch to its acknowledgement, sorted
-	slowest time.Duration
-	at      time.Time // of the slowest
-	server  string    // of the slowest
+	took     []time.Duration // from the acknowledgement of a change to each subscriber's socket, sorted
+	sent     []time.Duration // the same from when the feeder sent the change, sorted
+	acks     []time.Duration // from when the feeder sent a batch to its acknowledgement, sorted
+	slowest  time.Duration
+	at       time.Time // of the slowest
+	server   string    // of the slowest
+	from, to time.Time // when its first batch was sent, and its last one acknowledged
 }
 
 func (w *window) quantile(percent int) time.Duration { return percentile(w.took, percent) }
@@ -44,7 +45,7 @@ func (m *benchRun) active() error {
 	if err := m.fill(m.Bindings); err != nil {
 		return err
 	}
-	windows, resumed, err := m.follow(m.ctx, max(1, m.Windows), windowBatches)
+	windows, resumed, beside, err := m.followRecorded(max(1, m.Windows), windowBatches)
 	if err != nil {
 		return err
 	}
@@ -56,8 +57,8 @@ func (m *benchRun) active() error {
 	for _, r := range all.figures(echo) {
 		m.note(r)
 	}
-	m.note(row("subscriptions.max", followName+"acknowledgement to socket, slowest", ms(all.slowest), "ms", 0, fmt.Sprintf("%s; %d subscriptions resumed after an end", all.describe(), resumed)))
-	m.noteWindows(windows)
+	m.note(row("subscriptions.max", followName+"acknowledgement to socket, slowest", ms(all.slowest), "ms", 0, fmt.Sprintf("%s; %d subscriptions resumed after an end", all.describe(beside), resumed)))
+	m.noteWindows(windows, beside)
 	return nil
 }
 
@@ -72,7 +73,7 @@ func (w *window) figures(echo quantiles) []Row {
 }
 
 // noteWindows adds the figures of each window, if there are several.
-func (m *benchRun) noteWindows(windows []window) {
+func (m *benchRun) noteWindows(windows []window, beside timeline) {
 	if len(windows) == 1 {
 		return
 	}
@@ -80,13 +81,24 @@ func (m *benchRun) noteWindows(windows []window) {
 		part := fmt.Sprintf("subscriptions, window %d of %d, ", i+1, len(windows))
 		key := fmt.Sprintf("subscriptions.window%d.", i+1)
 		m.note(row(key+"p50", part+"p50", ms(w.quantile(50)), "ms", 0, ""))
-		m.note(row(key+"p99", part+"p99", ms(w.quantile(99)), "ms", 0, ""))
-		m.note(row(key+"max", part+"slowest", ms(w.slowest), "ms", 0, w.describe()))
+		m.note(row(key+"p99", part+"p99", ms(w.quantile(99)), "ms", 0, "in this window: "+beside.during(w.from, w.to)))
+		m.note(row(key+"max", part+"slowest", ms(w.slowest), "ms", 0, w.describe(beside)))
 	}
 }
 
-func (w *window) describe() string {
-	return fmt.Sprintf("at %s from %s; the slowest acknowledgement took %.0f ms", w.at.Format("15:04:05.000"), w.server, ms(percentile(w.acks, 100)))
+// describe says what happened while the slowest change was on its way.
+func (w *window) describe(beside timeline) string {
+	return fmt.Sprintf("at %s from %s; around that time: %s; the slowest acknowledgement took %.0f ms", w.at.Format("15:04:05.000"), w.server,
+		beside.during(w.at.Add(-w.slowest), w.at), ms(percentile(w.acks, 100)))
+}
+
+// followRecorded is follow, with what the nodes and the machine did meanwhile.
+func (m *benchRun) followRecorded(windows, batchesEach int) (told []window, resumed int, beside timeline, err error) {
+	beside, err = record(m.ctx, m.cluster.Nodes, func(ctx context.Context) (err error) {
+		told, resumed, err = m.follow(ctx, windows, batchesEach)
+		return err
+	})
+	return told, resumed, beside, err
 }
 
 // follow has subscribers of the measured cluster follow so many windows of so many batches.
@@ -104,12 +116,13 @@ func (m *benchRun) follow(ctx context.Context, windows, batchesEach int) (_ []wi
 	defer running.Wait()
 	defer cancel(nil)
 	for i := range all {
-		f := &follower{server: m.cluster.Nodes[i%len(m.cluster.Nodes)].LeasequeryTCP, begin: begin, run: m.followed, want: len(batches) * followBatch,
-			heard: make([]uint64, len(batches)*followBatch/64+1)}
+		node := m.cluster.Nodes[i%len(m.cluster.Nodes)]
+		f := &follower{server: node.LeasequeryTCP, name: node.Name, begin: begin, run: m.followed, want: len(batches) * followBatch}
 		if i < followedRelays {
 			f.relay = followedRelay(i)
 			f.want = (f.want + followedRelays - 1 - i) / followedRelays
 		}
+		f.reserve(len(batches) * followBatch)
 		all[i] = f
 		running.Go(func() { ended <- f.follow(ctx, func() { subscribed <- struct{}{} }) })
 	}
@@ -149,7 +162,7 @@ func cutWindows(all []*follower, batches []batchTimes, begin time.Time, n int) [
 			took := max(0, t.at-time.Duration(batches[t.batch].acknowledged.Load())) // some are told before the feeder is
 			w.took, w.sent = append(w.took, took), append(w.sent, t.at-time.Duration(batches[t.batch].sent.Load()))
 			if took >= w.slowest {
-				w.slowest, w.at, w.server = took, begin.Add(t.at), f.server
+				w.slowest, w.at, w.server = took, begin.Add(t.at), f.name
 			}
 		}
 	}
@@ -158,6 +171,8 @@ func cutWindows(all []*follower, batches []batchTimes, begin time.Time, n int) [
 		w.acks = append(w.acks, time.Duration(batches[i].acknowledged.Load()-batches[i].sent.Load()))
 	}
 	for i := range out {
+		out[i].from = begin.Add(time.Duration(batches[i*each].sent.Load()))
+		out[i].to = begin.Add(time.Duration(batches[(i+1)*each-1].acknowledged.Load()))
 		out[i].sort()
 	}
 	return out

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
@@ -17,6 +18,7 @@ import (
 // would else weigh on the nodes, which share the machine.
 type follower struct {
 	server string
+	name   string // of the node
 	relay  []byte // relay-id whose leases it follows; nil: all
 	begin  time.Time
 	want   int    // clients that it is to be told of
@@ -35,6 +37,13 @@ type follower struct {
 type told struct {
 	at    time.Duration // since the begin
 	batch int32
+}
+
+// reserve allocates in advance what the follower notes while a number of changes are fed. If that memory grew meanwhile, all followers would
+// copy theirs at the same moment and read nothing for up to a quarter of a second, which would look like a stall of the nodes.
+func (f *follower) reserve(changes int) {
+	f.heard = make([]uint64, changes/64+1)
+	f.told = slices.Repeat([]told{{}}, f.want)[:0] // writing makes the system map the pages now
 }
 
 // readFrame reads one message of the benchmark as it comes over TCP (RFC 5460 5.1), into b if there is room.

@@ -82,13 +82,13 @@ func (m *benchRun) growBindings() error {
 		if tenths == 10 && m.Windows > 1 {
 			windows, batches = m.Windows, windowBatches
 		}
-		told, _, err := m.follow(m.ctx, windows, batches)
+		told, _, beside, err := m.followRecorded(windows, batches)
 		if err != nil {
 			return err
 		}
 		all := together(told)
-		m.noteAt(n, row("growth.bindings.subscriptions", "subscribers, p99", ms(all.quantile(99)), "ms", 0, all.describe()))
-		m.noteWindows(told)
+		m.noteAt(n, row("growth.bindings.subscriptions", "subscribers, p99", ms(all.quantile(99)), "ms", 0, all.describe(beside)))
+		m.noteWindows(told, beside)
 	}
 	return nil
 }

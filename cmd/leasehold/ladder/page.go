@@ -76,6 +76,8 @@ func pageLines() []pageLine {
 	return []pageLine{
 		{"new bindings into three nodes, acknowledged by a majority", []string{"ingest"}, "Raft alone, 200 octets a binding"},
 		{"renewals", []string{"renewals"}, "Raft alone, the same entries"},
+		{"new bindings, renewals, in new clusters", []string{"against.ingest", "against.renewals"}, "the build of `--against`"},
+		{"changes of a client that has had 16,000 addresses", []string{"addresses"}, "clients with 16 each"},
 		{"ready after a planned restart of all nodes, with half of the bindings", []string{"restart"}, "Raft alone has a leader"},
 		{"memory of a node", []string{"memory.smallest", "memory.largest"}, ""},
 		{"bulk answer, one connection", []string{"bulk"}, "prepared frames of the same size"},

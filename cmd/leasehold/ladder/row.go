@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"text/tabwriter"
 )
 
@@ -24,6 +25,7 @@ type Row struct {
 	Noise          float64 `json:"noise,omitempty"`           // how far the ratio went from its mean between turns of this run, as a share
 	Processor      float64 `json:"processor_us,omitempty"`    // processor time of the nodes' processes for one binding, message or query, in µs
 	ProcessorRatio float64 `json:"processor_ratio,omitempty"` // that, to one step of the fixed piece of work that was timed in the same run
+	Stolen         float64 `json:"stolen_percent,omitempty"`  // how much of the processors the host of a virtual machine took during this part
 }
 
 // row makes a Row, a figure of the benchmark beside its reference, and works out its ratio.
@@ -49,6 +51,9 @@ func figure(rows []Row, key string) Row {
 	return Row{}
 }
 
+// muchStolen is the CPU steal, in percent, above which a p99 gets worse.
+const muchStolen = 1
+
 // Print writes the benchmark's figures as a table.
 func Print(w io.Writer, rows []Row) error {
 	t := tabwriter.NewWriter(w, 0, 4, 2, ' ', 0)
@@ -61,7 +66,11 @@ func Print(w io.Writer, rows []Row) error {
 		if r.Reference != 0 {
 			reference, ratio = number(r.Reference), fmt.Sprintf("%.2f", r.Ratio)
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", r.Name, number(r.Value), r.Unit, processor, reference, ratio, r.Note)
+		note := r.Note
+		if r.Stolen >= muchStolen {
+			note = strings.TrimPrefix(fmt.Sprintf("%s; CPU steal %.0f %% in this part", note, r.Stolen), "; ")
+		}
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", r.Name, number(r.Value), r.Unit, processor, reference, ratio, note)
 	}
 	return t.Flush()
 }

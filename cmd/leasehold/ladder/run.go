@@ -62,11 +62,31 @@ func Run(ctx context.Context, c Config) (rows []Row, err error) {
 	m.note(row("bindings", "number of bindings", float64(c.Bindings), "bindings", 0, ""))
 	for _, r := range chosen {
 		m.step = yardstick()
-		if err := r.measure(m); err != nil {
+		if err := m.take(r); err != nil {
 			return m.rows, fmt.Errorf("%s: %w", r.name, err)
 		}
 	}
 	return m.rows, nil
+}
+
+// take measures one part, and notes beside its figures how much of the processors the host took meanwhile.
+func (m *benchRun) take(r rung) error {
+	first := len(m.rows)
+	before, err := readHostTime()
+	if err != nil {
+		return err
+	}
+	if err := r.measure(m); err != nil {
+		return err
+	}
+	after, err := readHostTime()
+	if err != nil {
+		return err
+	}
+	for i := first; i < len(m.rows); i++ {
+		m.rows[i].Stolen, _ = after.since(before)
+	}
+	return nil
 }
 
 // start starts an empty cluster to measure, in a folder of c.Dir.

@@ -26,6 +26,7 @@ func rungs() []rung {
 		{"relays", "many relays that restart at once, each on a connection of its own", (*benchRun).relays},
 		{"subscriptions", "active leasequery: how soon subscribers hear of a change", (*benchRun).active},
 		{"together", "renewals, bulk answers, UDP and subscriptions at once, as shares of what each is alone", (*benchRun).everything},
+		{"addresses", "changes of a client that has had very many addresses", (*benchRun).addresses},
 	}
 }
 
