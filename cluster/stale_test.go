@@ -49,6 +49,7 @@ func testStaleLog(t *testing.T, stale int) {
 	}
 	c.Heal()
 	c.WaitReady(old)
+	c.RequireSameState()                   // it may have been ready all the time; and a snapshot that came later would include the next entry
 	putLease(t, c, next, int(next)*50, 50) // what is after the snapshot goes only when the leader sends something else in its place
 	c.RequireSameState()
 	old.Stop()
