@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -92,12 +93,20 @@ func (l *laboratory) mend() {
 // recall waits until a node is ready, or has it join anew if it finds itself removed: of a removal under faults nobody may have been told.
 func (l *laboratory) recall(m *clustertest.Member) {
 	removed := func() bool { return m.Node().State() == "removed" }
-	l.c.Until("the spare node is ready, or removed", func() bool { return removed() || len(m.Node().Reasons()) == 0 })
+	l.c.Until("the spare node is ready, or removed", func() bool { return removed() || len(m.Node().Reasons()) == 0 && l.staysMember(m) })
 	if removed() {
 		m.Kill()
 		m.Wipe()
 		m.Start()
 	}
+}
+
+// staysMember reports whether a leader that a majority confirms has a node in its newest membership. A node may still be ready while its
+// removal waits in a log, to be committed after the faults.
+func (l *laboratory) staysMember(m *clustertest.Member) bool {
+	leader := l.c.Member(l.leader()).Node()
+	_, err := leader.ServeReadIndex(deadline(l.t), "")
+	return err == nil && slices.ContainsFunc(leader.Members(), func(other cluster.Member) bool { return other.ID == m.Node().ID() })
 }
 
 // requireExpected records a last read of everything on every node, which must be the same, waits until short leases have ended
@@ -138,4 +147,21 @@ func (l *laboratory) requireExpected(c *clients) {
 			l.t.Errorf("cluster time is off by %v on node %d", off, m.Index)
 		}
 	}
+}
+
+// TestMendingAfterALateRemoval: a leader that is cut off takes the removal of the spare node, and commits it when the cut is healed. Until
+// then that node is ready.
+func TestMendingAfterALateRemoval(t *testing.T) {
+	t.Parallel()
+	l := newLaboratory(t, 1)
+	leader := l.c.Leader()
+	l.c.Partition(l.without(leader.Index))
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+	defer cancel()
+	t.Log(leader.Node().Remove(ctx, l.c.Member(spare).Node().ID()))
+	l.mend()
+	for seq := range uint64(3) { // the last entry that a removed node may get is that of its removal
+		putLease(t, l.c, seq+1, int(seq), 1)
+	}
+	l.c.RequireSameState()
 }
