@@ -8,7 +8,8 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// DeleteRange deletes the Raft log's entries from first to last.
+// DeleteRange deletes the Raft log's entries from first to last, both included, in one transaction. An error about damage wraps
+// ErrDamaged.
 func (l *Log) DeleteRange(first, last uint64) error {
 	if err := l.fetch(first, last); errors.Is(err, ErrDamaged) {
 		return err

@@ -9,7 +9,8 @@ import (
 )
 
 // Against measures ingest and renewals with half of c.Bindings, in turns with the nodes of another build of the program, which is
-// the reference. Each turn has a new cluster, and the feeder is this program's for both.
+// the reference; other is its file. Both figures are in bindings/s. Each turn has a new cluster, and the feeder is this program's for both.
+// The error names the build whose cluster did not start or could not be fed.
 func Against(ctx context.Context, c Config, other string) ([]Row, error) {
 	var ingest, renewals [2]samples // of this build and of the other
 	for i := range 2 * turns {

@@ -97,7 +97,7 @@ func TestPageHasItsFigures(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(page, want) {
-		t.Error("docs/performance.md has other tables than figures.json: write both with leasehold bench --growth --windows 10 --out … --page … --plot …")
+		t.Error("docs/performance.md has other tables than figures.json: write both with leasehold bench --growth --windows 10 --against … --out … --page … --plot …")
 	}
 	dir := t.TempDir()
 	if err := Plot(dir, rows); err != nil {

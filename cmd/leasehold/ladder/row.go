@@ -25,7 +25,7 @@ type Row struct {
 	Noise          float64 `json:"noise,omitempty"`           // how far the ratio went from its mean between turns of this run, as a share
 	Processor      float64 `json:"processor_us,omitempty"`    // processor time of the nodes' processes for one binding, message or query, in µs
 	ProcessorRatio float64 `json:"processor_ratio,omitempty"` // that, to one step of the fixed piece of work that was timed in the same run
-	Stolen         float64 `json:"stolen_percent,omitempty"`  // how much of the processors the host of a virtual machine took during this part
+	Stolen         float64 `json:"stolen_percent,omitempty"`  // CPU steal during this part, in percent of the processors' time; not set by Against and Grow
 }
 
 // row makes a Row, a figure of the benchmark beside its reference, and works out its ratio.
