@@ -66,6 +66,7 @@ type Control struct {
 	service bool // a control agent wants to know for whom a command is; whoever is not one does not mind
 
 	clock     DateClock
+	reloads   reloadCounter
 	Last      atomic.Pointer[Health] // as Kea told it last; nil: never
 	PairState atomic.Pointer[string] // as Kea told it last; nil or empty: it did not, or has no partner
 }

@@ -40,7 +40,7 @@ type LinkReader struct {
 // Of gives the links of Kea's subnets as Read does, for a Kea that has just said how it is.
 func (s *LinkReader) Of(ctx context.Context, h Health) (links []binding.Link, known bool, err error) {
 	l := &s.Last
-	same := h.Process && l.of.Process && h.Pid == l.of.Pid && !h.Reloaded.After(l.of.Reloaded)
+	same := h.Process && l.of.Process && !h.loaded(l.of)
 	if same && time.Since(l.at) < configRest*l.Took {
 		return l.links, true, nil
 	}

@@ -58,5 +58,5 @@ func (h *Health) restarted(before Health) bool {
 
 // loaded tells whether Kea has loaded its leases since it was seen before.
 func (h *Health) loaded(before Health) bool {
-	return h.restarted(before) || h.Process && before.Process && h.Reloaded.After(before.Reloaded)
+	return h.restarted(before) || h.Process && before.Process && (h.reloads != before.reloads || h.Reloaded.After(before.Reloaded))
 }
