@@ -5,6 +5,8 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -47,13 +49,25 @@ func TestWhatHAStatesLack(t *testing.T) {
 }
 
 // statusKea answers status-get and ha-heartbeat with texts that a test sets; an empty one is forbidden, "-" is not known.
-type statusKea struct{ status, heartbeat atomic.Value }
+type statusKea struct {
+	status, heartbeat atomic.Value
+	began             time.Time // the ages in status grow from then on; zero: they stay
+}
+
+var ages = regexp.MustCompile(`"(uptime|reload)":\d+`)
 
 func (s *statusKea) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	text, _ := s.status.Load().(string)
 	if strings.Contains(string(body), "ha-heartbeat") {
 		text, _ = s.heartbeat.Load().(string)
+	}
+	if !s.began.IsZero() {
+		text = ages.ReplaceAllStringFunc(text, func(member string) string {
+			name, age, _ := strings.Cut(member, ":")
+			seconds, _ := strconv.ParseInt(age, 10, 64)
+			return fmt.Sprintf("%s:%d", name, seconds+uptime(s.began))
+		})
 	}
 	switch text {
 	case "":
@@ -69,7 +83,7 @@ func (s *statusKea) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func uptime(began time.Time) int64 { return int64(time.Since(began) / time.Second) }
 
 func TestVigil(t *testing.T) {
-	kea := &statusKea{}
+	kea := &statusKea{began: time.Now()}
 	server := httptest.NewServer(kea)
 	defer server.Close()
 	v := control.NewHAMonitor(newTestControl(t, control.ControlConfig{URL: server.URL}))

@@ -15,7 +15,7 @@ type Health struct {
 	Pid      int64
 	Started  timeRange        // when the process began
 	Reloaded timeRange        // when its configuration was read
-	reloads  uint64           // of reloadCounter
+	reloads  uint64           // how often the Control has seen it read its configuration
 	Pairs    []HARelationship // of the HA hook; none without it
 	Leases   string           // the lease file that it writes; empty: it does not say (before 3.0), or has none
 }
@@ -136,7 +136,7 @@ func (c *Control) status(ctx context.Context) (Health, error) {
 		up, loaded := min(max(*content.Uptime, 0), maxSeconds), min(max(*content.Reload, 0), maxSeconds)
 		h.Process, h.Pid = true, *content.PID
 		h.Started, h.Reloaded = TimeRangeOf(r.asked, r.received, up), TimeRangeOf(r.asked, r.received, loaded)
-		h.reloads = c.reloads.note(h.Pid, h.Reloaded, r.received)
+		h.reloads = c.reloads.note(h.Pid, r.asked, r.received, loaded)
 	}
 	for _, p := range content.HA {
 		h.Pairs = append(h.Pairs, HARelationship{p.Servers.Local.State, p.Servers.Remote.Interrupted || p.Servers.Remote.LastState == "unavailable"})

@@ -27,7 +27,8 @@ func (m *Memory) Begin(b *record.ResyncStart, h Health, load func() uint64) (kno
 		if !m.doubted || !same {
 			before := m.loaded
 			m.loaded = load()
-			m.doubted = m.doubted && !told && (m.loaded == 0 || m.loaded == before)
+			// The same number proves that Kea has not loaded its leases again, also if a step of its clock looks like a reload.
+			m.doubted = m.doubted && (m.loaded == 0 && !told || m.loaded != 0 && m.loaded == before)
 		}
 		m.number = 0
 		if !m.doubted {

@@ -24,3 +24,25 @@ func TestDoubtWithoutAProcess(t *testing.T) {
 		}
 	}
 }
+
+// A reload that only seems to be one does not end the doubt: Kea still lacks the leases that it has lost.
+func TestDoubtOutlastsASeemingReload(t *testing.T) {
+	var m Memory
+	begin := func(reloads, loaded uint64) uint64 {
+		var b record.ResyncStart
+		m.Begin(&b, Health{Process: true, reloads: reloads}, func() uint64 { return loaded })
+		return b.Memory
+	}
+	begin(1, 7)
+	m.Doubt()
+	if memory := begin(2, 7); !m.Doubted() || memory == 7 {
+		t.Errorf("with the same load: doubted %v, memory %d", m.Doubted(), memory)
+	}
+	if memory := begin(3, 8); m.Doubted() || memory != 8 {
+		t.Errorf("after a real reload: doubted %v, memory %d", m.Doubted(), memory)
+	}
+	m.Doubt()
+	if begin(4, 0); m.Doubted() {
+		t.Error("doubted after a reload of a Kea that tells no number")
+	}
+}

@@ -24,7 +24,7 @@ func TestReloadCounter(t *testing.T) {
 		asked := now
 		answered := asked.Add(upTo(delay))
 		now = answered.Add(upTo(delay))
-		return c.note(7, TimeRangeOf(asked, now, answered.Unix()-loaded.Unix()), now)
+		return c.note(7, asked, now, answered.Unix()-loaded.Unix())
 	}
 	for want := uint64(1); want < 1000; want++ {
 		var got uint64
@@ -40,23 +40,23 @@ func TestReloadCounter(t *testing.T) {
 		loaded = now.Add(time.Second) // while the next command waits
 		asked := now
 		now = loaded.Add(upTo(3 * time.Second))
-		c.note(7, TimeRangeOf(asked, now, now.Unix()-loaded.Unix()), now)
+		c.note(7, asked, now, now.Unix()-loaded.Unix())
 	}
 }
 
-// TestSlowClockIsNoReload: for a day, Kea's clock loses as much as NTP can correct.
+// TestSlowClockIsNoReload: for a day, Kea's clock loses half a millisecond each second.
 func TestSlowClockIsNoReload(t *testing.T) {
 	var c reloadCounter
 	begin := time.Unix(1_000_000, 0)
 	for passed := time.Duration(0); passed < 24*time.Hour; passed += IdlePoll + 37*time.Millisecond {
 		now := begin.Add(passed)
-		if got := c.note(7, TimeRangeOf(now, now, int64((passed-passed/2000)/time.Second)), now); got != 1 {
+		if got := c.note(7, now, now, int64((passed-passed/2000)/time.Second)); got != 1 {
 			t.Fatalf("a reload after %v", passed)
 		}
 	}
 }
 
-// TestReloadsAfterSlowAnswers: what a slow answer leaves open, a quick one decides.
+// TestReloadsAfterSlowAnswers: a slow answer neither hides a later reload nor adds one.
 func TestReloadsAfterSlowAnswers(t *testing.T) {
 	var c reloadCounter
 	at := func(seconds int64) time.Time { return time.Unix(1_000_000+seconds, 0) }
@@ -69,8 +69,10 @@ func TestReloadsAfterSlowAnswers(t *testing.T) {
 		{"a slow answer of a new process", 8, 1, 9, 1, 2},
 		{"a quick one, which adds no reload", 8, 9, 9, 5, 2},
 		{"a later reload, within the time that the slow one left open", 8, 10, 10, 2, 3},
+		{"a late answer from before that reload", 8, 9, 11, 5, 3},
+		{"the next answer, which adds no reload", 8, 12, 12, 4, 3},
 	} {
-		if got := c.note(step.pid, TimeRangeOf(at(step.asked), at(step.received), step.ago), at(step.received)); got != step.want {
+		if got := c.note(step.pid, at(step.asked), at(step.received), step.ago); got != step.want {
 			t.Errorf("%s: %d, want %d", step.what, got, step.want)
 		}
 	}
