@@ -49,6 +49,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	}
 	tr := transport.New(layer, n.raftLogger())
 	tr.Hold(func() bool { return st.log.disk.stalled() > diskPatience*n.cfg.ElectionTimeout })
+	tr.KnowTerm(n.Term)
 	tr.KnowLog(func(index, leads uint64) (uint64, bool) {
 		term, ok := st.term(index)
 		r := n.raft.Load()

@@ -63,6 +63,10 @@ func (p *paced) receive(from <-chan raft.RPC) {
 		case rpc := <-from:
 			switch req := rpc.Command.(type) {
 			case *raft.AppendEntriesRequest:
+				if fromDeposed(req) {
+					rpc.Respond(&raft.AppendEntriesResponse{}, errDeposed)
+					continue
+				}
 				req.LeaderCommitIndex = min(req.LeaderCommitIndex, shownLast(req), p.Commits())
 			case *raft.TimeoutNowRequest: // Raft would stand for election without asking for pre-votes; leaders of older versions may choose this node
 				if !p.MayLead() {

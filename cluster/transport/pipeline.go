@@ -42,6 +42,9 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.Appe
 	if p.transport.held() {
 		return nil, ErrHeld
 	}
+	if p.transport.deposed(req.Term) {
+		return nil, errDeposed
+	}
 	return p.AppendPipeline.AppendEntries(req, resp)
 }
 

@@ -29,6 +29,7 @@ type Transport struct {
 	layer   *Layer
 	loops   *snapshotLoops
 	hold    atomic.Pointer[func() bool]
+	current atomic.Pointer[func() uint64]
 	term    atomic.Pointer[func(index, leads uint64) (uint64, bool)]
 	reaches atomic.Pointer[func(index uint64) bool]
 	lines   sync.Map // by raft.ServerID: the *indexLine to each server that was asked
@@ -90,6 +91,9 @@ func (t *Transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, req
 	if t.held() {
 		return ErrHeld
 	}
+	if t.deposed(req.Term) {
+		return errDeposed
+	}
 	err := t.NetworkTransport.AppendEntries(id, target(id, addr), req, resp)
 	if err == nil && !resp.Success {
 		resp.Success = t.takes(id, addr, req, resp)
@@ -115,6 +119,9 @@ func (t *Transport) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, re
 // InstallSnapshot streams a Raft snapshot to the server with the id, unless that has everything in it. Its error is ErrReplaced if the leader's log no
 // longer reaches back to the snapshot.
 func (t *Transport) InstallSnapshot(id raft.ServerID, addr raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	if t.deposed(req.Term) {
+		return errDeposed
+	}
 	t.loops.need(id, needed{index: req.LastLogIndex})
 	if reaches := t.reaches.Load(); reaches != nil && !(*reaches)(req.LastLogIndex) {
 		t.loops.needless(id)
