@@ -57,7 +57,7 @@ func (n *Node) planned(msg string, args []any) bool {
 		planned := false
 		switch a := a.(type) {
 		case error:
-			planned = errors.Is(a, transport.ErrReplaced) || errors.Is(a, transport.ErrRestoring) ||
+			planned = errors.Is(a, transport.ErrReplaced) || errors.Is(a, transport.ErrRestoring) || errors.Is(a, transport.ErrDeposed) ||
 				(msg == "failed to decode incoming command" || msg == "failed to flush response") && hungUp(a)
 		case raft.Server:
 			planned = n.leaves(a.Address)

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/leasehold/leasehold/cluster/transport"
 )
 
 // TestRaftWarnsOnlyOfTrouble: what belongs to a healthy start is no warning, and what lasts is one.
@@ -62,6 +64,13 @@ func TestSilentMemberIsOneWarning(t *testing.T) {
 			t.Errorf("want another warning after %v:\n%s", unansweredPause, got)
 		}
 	})
+}
+
+// TestOldLeaderBlamesNoMember: a message that is not sent because its term is over says nothing about the member that it was for.
+func TestOldLeaderBlamesNoMember(t *testing.T) {
+	if !new(Node).planned("failed to appendEntries to", []any{"error", transport.ErrDeposed}) {
+		t.Error("it is logged as trouble")
+	}
 }
 
 // TestFoundingIsNoWarning: a node tells what it waits for, and warns when that takes too long.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/cluster/transport"
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
@@ -53,6 +54,29 @@ func TestOldLeaderTellsOfNoLaterCommits(t *testing.T) {
 	c.Until("the old leader has what another has committed", func() bool { return bindings(t, old) == 2 })
 	if index := committed(); index != 0 {
 		t.Errorf("the old leader tells of entry %d, which a later term has committed", index)
+	}
+}
+
+// TestOldLeaderSendsNothing: the test sends as a goroutine of Raft does that has run longer than its node leads.
+func TestOldLeaderSendsNothing(t *testing.T) {
+	var links sync.Map // the transport of each member
+	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections, Deps: func(m *clustertest.Member, d *cluster.Deps) {
+		wire := d.Intercept
+		d.Intercept = func(tr raft.Transport) raft.Transport {
+			links.LoadOrStore(m, tr) // the first is Raft's own
+			return wire(tr)
+		}
+	}})
+	putLease(t, c, 1, 0, 1)
+	old := c.Leader()
+	term := old.Node().Term()
+	next := handOver(t, c)
+	c.Until("the old leader knows of the new term", func() bool { return old.Node().Term() > term })
+	link, _ := links.Load(old)
+	err := link.(raft.Transport).AppendEntries(raft.ServerID(next.Node().ID()), raft.ServerAddress(next.RaftAddress()),
+		&raft.AppendEntriesRequest{Term: term}, &raft.AppendEntriesResponse{})
+	if !errors.Is(err, transport.ErrDeposed) {
+		t.Errorf("a message of term %d: %v, want %v", term, err, transport.ErrDeposed)
 	}
 }
 

@@ -12,8 +12,8 @@ import (
 // log at the next start. Raft raises its term before it takes anything from a successor. So a message is sound if the term is still the
 // same after the message was made.
 
-// errDeposed is what Raft gets for a message of a leader whose term is over.
-var errDeposed = errors.New("the sender no longer leads: it knows of a later term")
+// ErrDeposed is what Raft gets for a message of a leader whose term is over.
+var ErrDeposed = errors.New("the sender no longer leads: it knows of a later term")
 
 // KnowTerm gives the transport a function that returns this node's Raft term; 0 if it is not known yet. Entries, heartbeats and snapshots
 // of an earlier term are then not sent. current is called from many goroutines.

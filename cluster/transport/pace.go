@@ -64,7 +64,7 @@ func (p *paced) receive(from <-chan raft.RPC) {
 			switch req := rpc.Command.(type) {
 			case *raft.AppendEntriesRequest:
 				if fromDeposed(req) {
-					rpc.Respond(&raft.AppendEntriesResponse{}, errDeposed)
+					rpc.Respond(&raft.AppendEntriesResponse{}, ErrDeposed)
 					continue
 				}
 				req.LeaderCommitIndex = min(req.LeaderCommitIndex, shownLast(req), p.Commits())

@@ -43,7 +43,7 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.Appe
 		return nil, ErrHeld
 	}
 	if p.transport.deposed(req.Term) {
-		return nil, errDeposed
+		return nil, ErrDeposed
 	}
 	return p.AppendPipeline.AppendEntries(req, resp)
 }

@@ -86,13 +86,13 @@ func splitTarget(to raft.ServerAddress) (id, addr string) {
 	return id, addr
 }
 
-// AppendEntries sends Raft's entries, or a heartbeat, to the server with the id.
+// AppendEntries sends Raft's entries, or a heartbeat, to the server with the id. It sends nothing if its error is ErrHeld or ErrDeposed.
 func (t *Transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if t.held() {
 		return ErrHeld
 	}
 	if t.deposed(req.Term) {
-		return errDeposed
+		return ErrDeposed
 	}
 	err := t.NetworkTransport.AppendEntries(id, target(id, addr), req, resp)
 	if err == nil && !resp.Success {
@@ -117,10 +117,10 @@ func (t *Transport) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, re
 }
 
 // InstallSnapshot streams a Raft snapshot to the server with the id, unless that has everything in it. Its error is ErrReplaced if the leader's log no
-// longer reaches back to the snapshot.
+// longer reaches back to the snapshot, and ErrDeposed if its term is over.
 func (t *Transport) InstallSnapshot(id raft.ServerID, addr raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	if t.deposed(req.Term) {
-		return errDeposed
+		return ErrDeposed
 	}
 	t.loops.need(id, needed{index: req.LastLogIndex})
 	if reaches := t.reaches.Load(); reaches != nil && !(*reaches)(req.LastLogIndex) {
