@@ -21,7 +21,13 @@ func TestSnapshotOnFullDisk(t *testing.T) {
 	}
 	var told lines
 	small := 2
-	c := clustertest.New(t, clustertest.Options{Config: smallSnapshots, Deps: func(m *clustertest.Member, d *cluster.Deps) {
+	config := func(i int, c *cluster.Config) {
+		smallSnapshots(i, c)
+		if i != small {
+			c.TrailingLogs = 1 << 20 // else a slow follower needs the leader's snapshot, and has no space for that either
+		}
+	}
+	c := clustertest.New(t, clustertest.Options{Config: config, Deps: func(m *clustertest.Member, d *cluster.Deps) {
 		if m.Index == small {
 			d.Logger = slog.New(slog.NewTextHandler(&told, nil))
 		}
