@@ -11,11 +11,14 @@ import (
 	hclog "github.com/hashicorp/go-hclog"
 	raft "github.com/hashicorp/raft"
 	cluster "github.com/leasehold/leasehold/cluster"
+	access "github.com/leasehold/leasehold/cluster/access"
 	admin "github.com/leasehold/leasehold/cluster/admin"
+	audit "github.com/leasehold/leasehold/cluster/audit"
 	forward "github.com/leasehold/leasehold/cluster/forward"
 	health "github.com/leasehold/leasehold/cluster/health"
 	ingest "github.com/leasehold/leasehold/cluster/ingest"
 	membership "github.com/leasehold/leasehold/cluster/membership"
+	mtls "github.com/leasehold/leasehold/cluster/mtls"
 	raftlog "github.com/leasehold/leasehold/cluster/raftlog"
 	rpc "github.com/leasehold/leasehold/cluster/rpc"
 	transport "github.com/leasehold/leasehold/cluster/transport"
@@ -26,6 +29,7 @@ import (
 	jsonlines "github.com/leasehold/leasehold/feed/jsonlines"
 	kea "github.com/leasehold/leasehold/feed/kea"
 	synthetic "github.com/leasehold/leasehold/feed/synthetic"
+	text "github.com/leasehold/leasehold/feed/text"
 	upstream "github.com/leasehold/leasehold/feed/upstream"
 	fsm "github.com/leasehold/leasehold/fsm"
 	binding "github.com/leasehold/leasehold/fsm/binding"
@@ -46,6 +50,7 @@ import (
 	datagram "github.com/leasehold/leasehold/protocol/udp/datagram"
 	prometheus "github.com/prometheus/client_golang/prometheus"
 	grpc "google.golang.org/grpc"
+	credentials "google.golang.org/grpc/credentials"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	io "io"
 	iter "iter"
@@ -53,217 +58,267 @@ import (
 	net "net"
 	http "net/http"
 	netip "net/netip"
+	url "net/url"
+	os "os"
+	atomic "sync/atomic"
+	syscall "syscall"
 	time "time"
 )
 
 // cluster
 var (
+	_ *cluster.Clock
 	_ func(*cluster.Clock, uint64, binding.Time) = (*cluster.Clock).Applied
 	_ func(*cluster.Clock) binding.Time          = (*cluster.Clock).Now
-	_                                            = func(v *cluster.Config) *string { return &v.Name }
-	_                                            = func(v *cluster.Config) *string { return &v.DataDir }
-	_                                            = func(v *cluster.Config) *string { return &v.ClusterName }
-	_                                            = func(v *cluster.Config) *int { return &v.BootstrapExpect }
-	_                                            = func(v *cluster.Config) *bool { return &v.NonVoter }
-	_                                            = func(v *cluster.Config) *string { return &v.RaftAddress }
-	_                                            = func(v *cluster.Config) *string { return &v.GRPCAddress }
-	_                                            = func(v *cluster.Config) *string { return &v.Version }
-	_                                            = func(v *cluster.Config) *time.Duration { return &v.HeartbeatTimeout }
-	_                                            = func(v *cluster.Config) *time.Duration { return &v.ElectionTimeout }
-	_                                            = func(v *cluster.Config) *time.Duration { return &v.LeaderLease }
-	_                                            = func(v *cluster.Config) *uint64 { return &v.SnapshotThreshold }
-	_                                            = func(v *cluster.Config) *int64 { return &v.SnapshotBytes }
-	_                                            = func(v *cluster.Config) *time.Duration { return &v.SnapshotInterval }
-	_                                            = func(v *cluster.Config) *uint64 { return &v.TrailingLogs }
-	_                                            = func(v *cluster.Config) *int { return &v.MaxAppendEntries }
-	_                                            = func(v *cluster.Config) *time.Duration { return &v.ReadHold }
-	_                                            = func(v *cluster.Config) *time.Duration { return &v.MaxStaleness }
-	_                                            = func(v *cluster.Config) *time.Duration { return &v.ProofInterval }
-	_                                            = func(v *cluster.Config) *time.Duration { return &v.ClockMaxStep }
-	_                                            = func(v *cluster.Config) *time.Duration { return &v.TickInterval }
-	_                                            = func(v *cluster.Config) *uint32 { return &v.MaintainLimit }
-	_                                            = func(v *cluster.Config) *int64 { return &v.MaxInFlight }
-	_                                            = func(v *cluster.Config) *int { return &v.MaxEntry }
-	_                                            = func(v *cluster.Config) *time.Duration { return &v.JoinInterval }
-	_                                            = func(v *cluster.Config) *time.Duration { return &v.AdmitInterval }
-	_                                            = func(v *cluster.Config) *time.Duration { return &v.PromoteAfter }
-	_                                            = func(v *cluster.Config) *time.Duration { return &v.CheckpointInterval }
-	_                                            = func(v *cluster.Config) *time.Duration { return &v.ShutdownTimeout }
-	_                                            = func(v *cluster.Config) *time.Duration { return &v.RaftStallTimeout }
-	_                                            = func(v *cluster.Config) *[]byte { return &v.ServerDUID }
-	_                                            = func(v *cluster.Config) *time.Duration { return &v.CatchUp }
-	_ func() cluster.Config                      = cluster.DefaultConfig
-	_                                            = func(v *cluster.Deps) **slog.Logger { return &v.Logger }
-	_                                            = func(v *cluster.Deps) **cluster.Clock { return &v.Clock }
-	_                                            = func(v *cluster.Deps) *net.Listener { return &v.Listener }
-	_                                            = func(v *cluster.Deps) *cluster.Peers { return &v.Peers }
-	_                                            = func(v *cluster.Deps) *cluster.Discovery { return &v.Discovery }
-	_                                            = func(v *cluster.Deps) *func() time.Time { return &v.Wall }
-	_                                            = func(v *cluster.Deps) *func(raft.Transport) raft.Transport { return &v.Intercept }
-	_                                            = func(v *cluster.Description) *string { return &v.NodeID }
-	_                                            = func(v *cluster.Description) *string { return &v.Name }
-	_                                            = func(v *cluster.Description) *string { return &v.ClusterID }
-	_                                            = func(v *cluster.Description) *string { return &v.State }
-	_                                            = func(v *cluster.Description) *bool { return &v.Voter }
-	_                                            = func(v *cluster.Description) *uint64 { return &v.AppliedIndex }
-	_                                            = func(v *cluster.Description) *time.Duration { return &v.Fresh }
-	_                                            = func(v *cluster.Description) *uint64 { return &v.Bindings }
-	_                                            = func(v *cluster.Description) *bool { return &v.Ready }
-	_                                            = func(v *cluster.Description) *[]string { return &v.Reasons }
-	_                                            = func(v *cluster.Description) *string { return &v.Version }
-	_                                            = func(v *cluster.Description) *string { return &v.StateHash }
-	_                                            = func(v *cluster.Description) *int { return &v.BootstrapExpect }
-	_                                            = func(v *cluster.Description) *string { return &v.RaftAddress }
-	_                                            = func(v *cluster.Description) *string { return &v.GRPCAddress }
-	_                                            = func(v *cluster.Description) *bool { return &v.HasState }
-	_                                            = func(v *cluster.Description) *string { return &v.Founders }
-	_                                            = func(v *cluster.Description) *uint32 { return &v.Level }
-	_                                            = func(v *cluster.Description) *uint32 { return &v.MaxLevel }
-	_                                            = func(v *cluster.Description) *fsm.Checkpoint { return &v.Checkpoint }
-	_                                            = cluster.Discovery.Announce
-	_                                            = cluster.Discovery.Learn
-	_                                            = cluster.Discovery.Peers
-	_                                            = cluster.Discovery.Run
-	_                                            = cluster.Discovery.Settled
-	_ cluster.Discovery                          = (interface {
+	_ *cluster.Config
+	_                       = func(v *cluster.Config) *string { return &v.Name }
+	_                       = func(v *cluster.Config) *string { return &v.DataDir }
+	_                       = func(v *cluster.Config) *string { return &v.ClusterName }
+	_                       = func(v *cluster.Config) *int { return &v.BootstrapExpect }
+	_                       = func(v *cluster.Config) *bool { return &v.NonVoter }
+	_                       = func(v *cluster.Config) *string { return &v.RaftAddress }
+	_                       = func(v *cluster.Config) *string { return &v.GRPCAddress }
+	_                       = func(v *cluster.Config) *string { return &v.Version }
+	_                       = func(v *cluster.Config) *time.Duration { return &v.HeartbeatTimeout }
+	_                       = func(v *cluster.Config) *time.Duration { return &v.ElectionTimeout }
+	_                       = func(v *cluster.Config) *time.Duration { return &v.LeaderLease }
+	_                       = func(v *cluster.Config) *uint64 { return &v.SnapshotThreshold }
+	_                       = func(v *cluster.Config) *int64 { return &v.SnapshotBytes }
+	_                       = func(v *cluster.Config) *time.Duration { return &v.SnapshotInterval }
+	_                       = func(v *cluster.Config) *uint64 { return &v.TrailingLogs }
+	_                       = func(v *cluster.Config) *int { return &v.MaxAppendEntries }
+	_                       = func(v *cluster.Config) *time.Duration { return &v.ReadHold }
+	_                       = func(v *cluster.Config) *time.Duration { return &v.MaxStaleness }
+	_                       = func(v *cluster.Config) *time.Duration { return &v.ProofInterval }
+	_                       = func(v *cluster.Config) *time.Duration { return &v.ClockMaxStep }
+	_                       = func(v *cluster.Config) *time.Duration { return &v.TickInterval }
+	_                       = func(v *cluster.Config) *time.Duration { return &v.OutageGap }
+	_                       = func(v *cluster.Config) *time.Duration { return &v.AwaitAgents }
+	_                       = func(v *cluster.Config) *time.Duration { return &v.AwaitBatch }
+	_                       = func(v *cluster.Config) *time.Duration { return &v.AwaitNews }
+	_                       = func(v *cluster.Config) *uint32 { return &v.MaintainLimit }
+	_                       = func(v *cluster.Config) *int64 { return &v.MaxInFlight }
+	_                       = func(v *cluster.Config) *int { return &v.MaxEntry }
+	_                       = func(v *cluster.Config) *time.Duration { return &v.FoundAlone }
+	_                       = func(v *cluster.Config) *time.Duration { return &v.JoinInterval }
+	_                       = func(v *cluster.Config) *time.Duration { return &v.AdmitInterval }
+	_                       = func(v *cluster.Config) *time.Duration { return &v.PromoteAfter }
+	_                       = func(v *cluster.Config) *time.Duration { return &v.CheckpointInterval }
+	_                       = func(v *cluster.Config) *time.Duration { return &v.ShutdownTimeout }
+	_                       = func(v *cluster.Config) *time.Duration { return &v.RaftStallTimeout }
+	_                       = func(v *cluster.Config) *[]byte { return &v.ServerDUID }
+	_                       = func(v *cluster.Config) *time.Duration { return &v.CatchUp }
+	_ func() cluster.Config = cluster.DefaultConfig
+	_ *cluster.Deps
+	_ = func(v *cluster.Deps) **slog.Logger { return &v.Logger }
+	_ = func(v *cluster.Deps) **cluster.Clock { return &v.Clock }
+	_ = func(v *cluster.Deps) *net.Listener { return &v.Listener }
+	_ = func(v *cluster.Deps) **mtls.Credentials { return &v.TLS }
+	_ = func(v *cluster.Deps) *cluster.Peers { return &v.Peers }
+	_ = func(v *cluster.Deps) *cluster.Discovery { return &v.Discovery }
+	_ = func(v *cluster.Deps) *func() time.Time { return &v.Wall }
+	_ = func(v *cluster.Deps) *func(source string) (connected bool, current bool) { return &v.Feeds }
+	_ = func(v *cluster.Deps) *func() string { return &v.Policy }
+	_ = func(v *cluster.Deps) *func(raft.Transport) raft.Transport { return &v.Intercept }
+	_ *cluster.Description
+	_ = func(v *cluster.Description) *string { return &v.NodeID }
+	_ = func(v *cluster.Description) *string { return &v.Name }
+	_ = func(v *cluster.Description) *string { return &v.ClusterID }
+	_ = func(v *cluster.Description) *string { return &v.State }
+	_ = func(v *cluster.Description) *bool { return &v.Voter }
+	_ = func(v *cluster.Description) *uint64 { return &v.AppliedIndex }
+	_ = func(v *cluster.Description) *time.Duration { return &v.Fresh }
+	_ = func(v *cluster.Description) *uint64 { return &v.Bindings }
+	_ = func(v *cluster.Description) *bool { return &v.Ready }
+	_ = func(v *cluster.Description) *[]string { return &v.Reasons }
+	_ = func(v *cluster.Description) *string { return &v.Version }
+	_ = func(v *cluster.Description) *string { return &v.StateHash }
+	_ = func(v *cluster.Description) *int { return &v.BootstrapExpect }
+	_ = func(v *cluster.Description) *string { return &v.RaftAddress }
+	_ = func(v *cluster.Description) *string { return &v.GRPCAddress }
+	_ = func(v *cluster.Description) *bool { return &v.HasState }
+	_ = func(v *cluster.Description) *string { return &v.Founders }
+	_ = func(v *cluster.Description) *uint32 { return &v.Level }
+	_ = func(v *cluster.Description) *uint32 { return &v.MaxLevel }
+	_ = func(v *cluster.Description) *fsm.Checkpoint { return &v.Checkpoint }
+	_ = func(v *cluster.Description) *time.Duration { return &v.WallOffset }
+	_ = func(v *cluster.Description) *mtls.Mode { return &v.TLSMode }
+	_ = func(v *cluster.Description) *time.Time { return &v.TLSNotAfter }
+	_ = func(v *cluster.Description) *string { return &v.Policy }
+	_ *cluster.Discovery
+	_                   = cluster.Discovery.Announce
+	_                   = cluster.Discovery.Learn
+	_                   = cluster.Discovery.Peers
+	_                   = cluster.Discovery.Run
+	_                   = cluster.Discovery.Settled
+	_ cluster.Discovery = (interface {
 		Announce(self membership.Peer) error
 		Learn(peers ...membership.Peer)
 		Peers() []membership.Peer
 		Run(ctx context.Context) error
 		Settled() bool
 	})(nil)
-	_ *error                                                                                      = &cluster.ErrBusy
-	_ *error                                                                                      = &cluster.ErrInvalid
-	_ *error                                                                                      = &cluster.ErrLastVoter
-	_ *error                                                                                      = &cluster.ErrNoLeader
-	_ *error                                                                                      = &cluster.ErrNoMember
-	_ *error                                                                                      = &cluster.ErrNotFresh
-	_ *error                                                                                      = &cluster.ErrNotLeader
-	_ *error                                                                                      = &cluster.ErrNotRunning
-	_ *error                                                                                      = &cluster.ErrQuorum
-	_ *error                                                                                      = &cluster.ErrRemoved
-	_ *error                                                                                      = &cluster.ErrTooOld
-	_ *error                                                                                      = &cluster.ErrUnknown
-	_ *error                                                                                      = &cluster.ErrWrongCluster
-	_                                                                                             = func(v *cluster.Identity) *string { return &v.NodeID }
-	_                                                                                             = func(v *cluster.Identity) *string { return &v.ClusterID }
-	_                                                                                             = func(v *cluster.Identity) *bool { return &v.HasLog }
-	_ func(dir string, logger *slog.Logger) (_ cluster.Inspection, err error)                     = cluster.Inspect
-	_                                                                                             = func(v *cluster.Inspection) *string { return &v.NodeID }
-	_                                                                                             = func(v *cluster.Inspection) *string { return &v.ClusterID }
-	_                                                                                             = func(v *cluster.Inspection) *uint64 { return &v.Term }
-	_                                                                                             = func(v *cluster.Inspection) *uint64 { return &v.LastIndex }
-	_                                                                                             = func(v *cluster.Inspection) *uint64 { return &v.LastTerm }
-	_                                                                                             = func(v *cluster.Inspection) *uint64 { return &v.SnapshotIndex }
-	_                                                                                             = func(v *cluster.Inspection) *[]cluster.Member { return &v.Members }
-	_                                                                                             = func(v *cluster.Inspection) *uint64 { return &v.MembersIndex }
-	_                                                                                             = func(v *cluster.Inspection) *bool { return &v.BrokenOff }
-	_                                                                                             = func(v *cluster.Inspection) *bool { return &v.Diverged }
-	_                                                                                             = func(v *cluster.JoinRequest) *string { return &v.ID }
-	_                                                                                             = func(v *cluster.JoinRequest) *string { return &v.Name }
-	_                                                                                             = func(v *cluster.JoinRequest) *string { return &v.RaftAddress }
-	_                                                                                             = func(v *cluster.JoinRequest) *string { return &v.GRPCAddress }
-	_                                                                                             = func(v *cluster.JoinRequest) *bool { return &v.Voter }
-	_                                                                                             = func(v *cluster.JoinRequest) *string { return &v.ClusterID }
-	_                                                                                             = func(v *cluster.JoinRequest) *uint32 { return &v.MaxLevel }
-	_                                                                                             = func(v *cluster.Member) *string { return &v.ID }
-	_                                                                                             = func(v *cluster.Member) *string { return &v.Name }
-	_                                                                                             = func(v *cluster.Member) *string { return &v.RaftAddress }
-	_                                                                                             = func(v *cluster.Member) *string { return &v.GRPCAddress }
-	_                                                                                             = func(v *cluster.Member) *bool { return &v.Voter }
-	_                                                                                             = func(v *cluster.Member) *bool { return &v.Leader }
-	_                                                                                             = func(v *cluster.Member) *string { return &v.Gossip }
-	_ func() *cluster.Clock                                                                       = cluster.NewClock
-	_ func(*cluster.Node) string                                                                  = (*cluster.Node).ClusterID
-	_ func(*cluster.Node, context.Context, bool) (cluster.Description, error)                     = (*cluster.Node).Describe
-	_ func(*cluster.Node, error)                                                                  = (*cluster.Node).Diverged
-	_ func(*cluster.Node)                                                                         = (*cluster.Node).Drain
-	_ func(*cluster.Node) binding.Feed                                                            = (*cluster.Node).Feed
-	_ func(*cluster.Node) (time.Duration, bool)                                                   = (*cluster.Node).Fresh
-	_ func(*cluster.Node, context.Context) (binding.History, error)                               = (*cluster.Node).History
-	_ func(*cluster.Node) string                                                                  = (*cluster.Node).ID
-	_ func(*cluster.Node) bool                                                                    = (*cluster.Node).IsLeader
-	_ func(*cluster.Node, context.Context, cluster.JoinRequest) (string, error)                   = (*cluster.Node).Join
-	_ func(*cluster.Node) binding.History                                                         = (*cluster.Node).Latest
-	_ func(*cluster.Node) (cluster.Member, bool)                                                  = (*cluster.Node).Leader
-	_ func(*cluster.Node) <-chan struct{}                                                         = (*cluster.Node).LeaderChanged
-	_ func(*cluster.Node) []cluster.Member                                                        = (*cluster.Node).Members
-	_ func(*cluster.Node) string                                                                  = (*cluster.Node).Name
-	_ func(*cluster.Node) binding.Time                                                            = (*cluster.Node).Now
-	_ func(*cluster.Node, context.Context, []byte) (*cluster.Pending, error)                      = (*cluster.Node).Propose
-	_ func(*cluster.Node, context.Context) (cluster.ReadIndex, error)                             = (*cluster.Node).ReadIndex
-	_ func(*cluster.Node) <-chan struct{}                                                         = (*cluster.Node).ReadinessChanged
-	_ func(*cluster.Node) <-chan struct{}                                                         = (*cluster.Node).Ready
-	_ func(*cluster.Node) []string                                                                = (*cluster.Node).Reasons
-	_ func(*cluster.Node, context.Context, string) error                                          = (*cluster.Node).Remove
-	_ func(*cluster.Node, context.Context) error                                                  = (*cluster.Node).Run
-	_ func(*cluster.Node, context.Context, string) (cluster.ReadIndex, error)                     = (*cluster.Node).ServeReadIndex
-	_ func(*cluster.Node, string) (cluster.TermReport, error)                                     = (*cluster.Node).ServeTerm
-	_ func(*cluster.Node) []byte                                                                  = (*cluster.Node).ServerDUID
-	_ func(*cluster.Node, context.Context, bool) (io.ReadCloser, error)                           = (*cluster.Node).Snapshot
-	_ func(*cluster.Node) *store.View                                                             = (*cluster.Node).StaleView
-	_ func(*cluster.Node) string                                                                  = (*cluster.Node).State
-	_ func(*cluster.Node) uint64                                                                  = (*cluster.Node).Term
-	_ func(*cluster.Node, context.Context, string) (cluster.Member, error)                        = (*cluster.Node).TransferLeadership
-	_ func(*cluster.Node, context.Context) (binding.View, error)                                  = (*cluster.Node).View
-	_ func(cfg cluster.Config, sm cluster.StateMachine, deps cluster.Deps) (*cluster.Node, error) = cluster.Open
-	_                                                                                             = cluster.Peers.Describe
-	_                                                                                             = cluster.Peers.Join
-	_                                                                                             = cluster.Peers.ReadIndex
-	_                                                                                             = cluster.Peers.Term
-	_ cluster.Peers                                                                               = (interface {
+	_ *error = &cluster.ErrBusy
+	_ *error = &cluster.ErrInvalid
+	_ *error = &cluster.ErrLastVoter
+	_ *error = &cluster.ErrNoLeader
+	_ *error = &cluster.ErrNoMember
+	_ *error = &cluster.ErrNotFresh
+	_ *error = &cluster.ErrNotLeader
+	_ *error = &cluster.ErrNotRunning
+	_ *error = &cluster.ErrQuorum
+	_ *error = &cluster.ErrRemoved
+	_ *error = &cluster.ErrTooOld
+	_ *error = &cluster.ErrUnknown
+	_ *error = &cluster.ErrWrongCluster
+	_ *cluster.Founding
+	_ = func(v *cluster.Founding) *int { return &v.Expect }
+	_ = func(v *cluster.Founding) *[]cluster.Member { return &v.Nodes }
+	_ *cluster.Identity
+	_                                                                         = func(v *cluster.Identity) *string { return &v.NodeID }
+	_                                                                         = func(v *cluster.Identity) *string { return &v.ClusterID }
+	_                                                                         = func(v *cluster.Identity) *bool { return &v.HasLog }
+	_ func(dir string, logger *slog.Logger) (_ cluster.Inspection, err error) = cluster.Inspect
+	_ *cluster.Inspection
+	_ = func(v *cluster.Inspection) *string { return &v.NodeID }
+	_ = func(v *cluster.Inspection) *string { return &v.ClusterID }
+	_ = func(v *cluster.Inspection) *uint64 { return &v.Term }
+	_ = func(v *cluster.Inspection) *uint64 { return &v.LastIndex }
+	_ = func(v *cluster.Inspection) *uint64 { return &v.LastTerm }
+	_ = func(v *cluster.Inspection) *uint64 { return &v.SnapshotIndex }
+	_ = func(v *cluster.Inspection) *[]cluster.Member { return &v.Members }
+	_ = func(v *cluster.Inspection) *uint64 { return &v.MembersIndex }
+	_ = func(v *cluster.Inspection) *bool { return &v.BrokenOff }
+	_ = func(v *cluster.Inspection) *bool { return &v.Diverged }
+	_ *cluster.JoinRequest
+	_ = func(v *cluster.JoinRequest) *string { return &v.ID }
+	_ = func(v *cluster.JoinRequest) *string { return &v.Name }
+	_ = func(v *cluster.JoinRequest) *string { return &v.RaftAddress }
+	_ = func(v *cluster.JoinRequest) *string { return &v.GRPCAddress }
+	_ = func(v *cluster.JoinRequest) *bool { return &v.Voter }
+	_ = func(v *cluster.JoinRequest) *string { return &v.ClusterID }
+	_ = func(v *cluster.JoinRequest) *uint32 { return &v.MaxLevel }
+	_ *cluster.Member
+	_                       = func(v *cluster.Member) *string { return &v.ID }
+	_                       = func(v *cluster.Member) *string { return &v.Name }
+	_                       = func(v *cluster.Member) *string { return &v.RaftAddress }
+	_                       = func(v *cluster.Member) *string { return &v.GRPCAddress }
+	_                       = func(v *cluster.Member) *bool { return &v.Voter }
+	_                       = func(v *cluster.Member) *bool { return &v.Leader }
+	_                       = func(v *cluster.Member) *string { return &v.Gossip }
+	_ func() *cluster.Clock = cluster.NewClock
+	_ *cluster.Node
+	_ func(*cluster.Node) bool                                                                      = (*cluster.Node).AwaitsAgents
+	_ func(*cluster.Node) bool                                                                      = (*cluster.Node).AwaitsNews
+	_ func(*cluster.Node) string                                                                    = (*cluster.Node).ClusterID
+	_ func(*cluster.Node, context.Context, bool) (cluster.Description, error)                       = (*cluster.Node).Describe
+	_ func(*cluster.Node, error)                                                                    = (*cluster.Node).Diverged
+	_ func(*cluster.Node)                                                                           = (*cluster.Node).Drain
+	_ func(*cluster.Node) binding.Feed                                                              = (*cluster.Node).Feed
+	_ func(*cluster.Node) (cluster.Founding, bool)                                                  = (*cluster.Node).Founding
+	_ func(*cluster.Node) (time.Duration, bool)                                                     = (*cluster.Node).Fresh
+	_ func(*cluster.Node, context.Context) (binding.History, error)                                 = (*cluster.Node).History
+	_ func(*cluster.Node) string                                                                    = (*cluster.Node).ID
+	_ func(*cluster.Node) bool                                                                      = (*cluster.Node).IsLeader
+	_ func(*cluster.Node, context.Context, cluster.JoinRequest) (string, error)                     = (*cluster.Node).Join
+	_ func(*cluster.Node) binding.History                                                           = (*cluster.Node).Latest
+	_ func(*cluster.Node) (cluster.Member, bool)                                                    = (*cluster.Node).Leader
+	_ func(*cluster.Node) <-chan struct{}                                                           = (*cluster.Node).LeaderChanged
+	_ func(*cluster.Node) []cluster.Member                                                          = (*cluster.Node).Members
+	_ func(*cluster.Node) string                                                                    = (*cluster.Node).Name
+	_ func(*cluster.Node) binding.Time                                                              = (*cluster.Node).Now
+	_ func(*cluster.Node) []cluster.OtherCluster                                                    = (*cluster.Node).OtherClusters
+	_ func(*cluster.Node, context.Context, []byte) (*cluster.Pending, error)                        = (*cluster.Node).Propose
+	_ func(*cluster.Node, context.Context) (cluster.ReadIndex, error)                               = (*cluster.Node).ReadIndex
+	_ func(*cluster.Node) <-chan struct{}                                                           = (*cluster.Node).ReadinessChanged
+	_ func(*cluster.Node) <-chan struct{}                                                           = (*cluster.Node).Ready
+	_ func(*cluster.Node) []string                                                                  = (*cluster.Node).Reasons
+	_ func(*cluster.Node, context.Context, string) error                                            = (*cluster.Node).Remove
+	_ func(*cluster.Node, context.Context) error                                                    = (*cluster.Node).Run
+	_ func(*cluster.Node, context.Context, string) (cluster.ReadIndex, error)                       = (*cluster.Node).ServeReadIndex
+	_ func(*cluster.Node, context.Context, string, cluster.Reader) (cluster.ReadIndex, bool, error) = (*cluster.Node).ServeReadIndexFor
+	_ func(*cluster.Node, string) (cluster.TermReport, error)                                       = (*cluster.Node).ServeTerm
+	_ func(*cluster.Node) []byte                                                                    = (*cluster.Node).ServerDUID
+	_ func(*cluster.Node, context.Context, bool) (io.ReadCloser, error)                             = (*cluster.Node).Snapshot
+	_ func(*cluster.Node) *store.View                                                               = (*cluster.Node).StaleView
+	_ func(*cluster.Node) string                                                                    = (*cluster.Node).State
+	_ func(*cluster.Node) uint64                                                                    = (*cluster.Node).Term
+	_ func(*cluster.Node, context.Context, string) (cluster.Member, error)                          = (*cluster.Node).TransferLeadership
+	_ func(*cluster.Node, context.Context) (binding.View, error)                                    = (*cluster.Node).View
+	_ func(*cluster.Node) time.Duration                                                             = (*cluster.Node).WallOffset
+	_ func(cfg cluster.Config, sm cluster.StateMachine, deps cluster.Deps) (*cluster.Node, error)   = cluster.Open
+	_ *cluster.OtherCluster
+	_ = func(v *cluster.OtherCluster) *string { return &v.ID }
+	_ = func(v *cluster.OtherCluster) *[]cluster.Member { return &v.Nodes }
+	_ *cluster.Peers
+	_               = cluster.Peers.Describe
+	_               = cluster.Peers.Join
+	_               = cluster.Peers.ReadIndex
+	_               = cluster.Peers.Term
+	_ cluster.Peers = (interface {
 		Describe(ctx context.Context, addr string, stateHash bool) (cluster.Description, error)
 		Join(ctx context.Context, addr string, r cluster.JoinRequest) (clusterID string, err error)
 		ReadIndex(ctx context.Context, addr string, clusterID string) (cluster.ReadIndex, error)
 		Term(ctx context.Context, addr string, clusterID string) (cluster.TermReport, error)
 	})(nil)
-	_                                                                                                                       = cluster.PeersFile
-	_ func(*cluster.Pending) <-chan struct{}                                                                                = (*cluster.Pending).Done
-	_ func(*cluster.Pending, context.Context) (fsm.Result, error)                                                           = (*cluster.Pending).Wait
-	_                                                                                                                       = func(v *cluster.ReadIndex) *uint64 { return &v.Index }
-	_                                                                                                                       = func(v *cluster.ReadIndex) *uint64 { return &v.Term }
-	_ func(ctx context.Context, r cluster.Recovery, logger *slog.Logger) (_ cluster.Recovered, err error)                   = cluster.Recover
-	_                                                                                                                       = func(v *cluster.Recovered) *string { return &v.OldID }
-	_                                                                                                                       = func(v *cluster.Recovered) *string { return &v.NewID }
-	_                                                                                                                       = func(v *cluster.Recovered) *string { return &v.Backup }
-	_                                                                                                                       = func(v *cluster.Recovered) *uint64 { return &v.LastIndex }
-	_                                                                                                                       = func(v *cluster.Recovered) *binding.Time { return &v.HistorySince }
-	_                                                                                                                       = func(v *cluster.Recovered) *[]cluster.Member { return &v.Members }
-	_                                                                                                                       = func(v *cluster.Recovery) *string { return &v.DataDir }
-	_                                                                                                                       = func(v *cluster.Recovery) *string { return &v.Name }
-	_                                                                                                                       = func(v *cluster.Recovery) *string { return &v.RaftAddress }
-	_                                                                                                                       = func(v *cluster.Recovery) *string { return &v.GRPCAddress }
-	_                                                                                                                       = func(v *cluster.Recovery) *[]string { return &v.Lost }
-	_                                                                                                                       = func(v *cluster.Recovery) *cluster.Peers { return &v.Peers }
+	_ = cluster.PeersFile
+	_ *cluster.Pending
+	_ func(*cluster.Pending) <-chan struct{}                      = (*cluster.Pending).Done
+	_ func(*cluster.Pending, context.Context) (fsm.Result, error) = (*cluster.Pending).Wait
+	_ *cluster.ReadIndex
+	_ = func(v *cluster.ReadIndex) *uint64 { return &v.Index }
+	_ = func(v *cluster.ReadIndex) *uint64 { return &v.Term }
+	_ *cluster.Reader
+	_                                                                                                     = func(v *cluster.Reader) *string { return &v.NodeID }
+	_                                                                                                     = func(v *cluster.Reader) *uint64 { return &v.LastIndex }
+	_                                                                                                     = func(v *cluster.Reader) *bool { return &v.Idle }
+	_ func(ctx context.Context, r cluster.Recovery, logger *slog.Logger) (_ cluster.Recovered, err error) = cluster.Recover
+	_ *cluster.Recovered
+	_ = func(v *cluster.Recovered) *string { return &v.OldID }
+	_ = func(v *cluster.Recovered) *string { return &v.NewID }
+	_ = func(v *cluster.Recovered) *string { return &v.Backup }
+	_ = func(v *cluster.Recovered) *uint64 { return &v.LastIndex }
+	_ = func(v *cluster.Recovered) *binding.Time { return &v.HistorySince }
+	_ = func(v *cluster.Recovered) *[]cluster.Member { return &v.Members }
+	_ *cluster.Recovery
+	_ = func(v *cluster.Recovery) *string { return &v.DataDir }
+	_ = func(v *cluster.Recovery) *string { return &v.Name }
+	_ = func(v *cluster.Recovery) *string { return &v.RaftAddress }
+	_ = func(v *cluster.Recovery) *string { return &v.GRPCAddress }
+	_ = func(v *cluster.Recovery) *[]string { return &v.Lost }
+	_ = func(v *cluster.Recovery) *cluster.Peers { return &v.Peers }
+	_ *cluster.Restoration
 	_                                                                                                                       = func(v *cluster.Restoration) *string { return &v.DataDir }
 	_                                                                                                                       = func(v *cluster.Restoration) *string { return &v.Name }
 	_                                                                                                                       = func(v *cluster.Restoration) *string { return &v.RaftAddress }
 	_                                                                                                                       = func(v *cluster.Restoration) *string { return &v.GRPCAddress }
 	_ func(ctx context.Context, r cluster.Restoration, from io.Reader, logger *slog.Logger) (_ cluster.Restored, err error) = cluster.Restore
-	_                                                                                                                       = func(v *cluster.Restored) *string { return &v.NodeID }
-	_                                                                                                                       = func(v *cluster.Restored) *string { return &v.ClusterID }
-	_                                                                                                                       = func(v *cluster.Restored) *string { return &v.SavedCluster }
-	_                                                                                                                       = func(v *cluster.Restored) *uint64 { return &v.Index }
-	_                                                                                                                       = func(v *cluster.Restored) *uint32 { return &v.Level }
-	_                                                                                                                       = func(v *cluster.Restored) *binding.Time { return &v.Saved }
-	_                                                                                                                       = func(v *cluster.Restored) *binding.Time { return &v.HistorySince }
-	_                                                                                                                       = func(v *cluster.Restored) *uint64 { return &v.Bindings }
-	_                                                                                                                       = func(v *cluster.Restored) *[]cluster.Member { return &v.Members }
-	_                                                                                                                       = cluster.StateMachine.Applied
-	_                                                                                                                       = cluster.StateMachine.Apply
-	_                                                                                                                       = cluster.StateMachine.ApplyBatch
-	_                                                                                                                       = cluster.StateMachine.Checkpoint
-	_                                                                                                                       = cluster.StateMachine.Clock
-	_                                                                                                                       = cluster.StateMachine.Feed
-	_                                                                                                                       = cluster.StateMachine.Level
-	_                                                                                                                       = cluster.StateMachine.MaintenanceDue
-	_                                                                                                                       = cluster.StateMachine.MaxLevel
-	_                                                                                                                       = cluster.StateMachine.Restore
-	_                                                                                                                       = cluster.StateMachine.Settings
-	_                                                                                                                       = cluster.StateMachine.Snapshot
-	_                                                                                                                       = cluster.StateMachine.View
-	_                                                                                                                       = cluster.StateMachine.Wait
-	_ cluster.StateMachine                                                                                                  = (interface {
+	_ *cluster.Restored
+	_ = func(v *cluster.Restored) *string { return &v.NodeID }
+	_ = func(v *cluster.Restored) *string { return &v.ClusterID }
+	_ = func(v *cluster.Restored) *string { return &v.SavedCluster }
+	_ = func(v *cluster.Restored) *uint64 { return &v.Index }
+	_ = func(v *cluster.Restored) *uint32 { return &v.Level }
+	_ = func(v *cluster.Restored) *binding.Time { return &v.Saved }
+	_ = func(v *cluster.Restored) *binding.Time { return &v.HistorySince }
+	_ = func(v *cluster.Restored) *uint64 { return &v.Bindings }
+	_ = func(v *cluster.Restored) *[]cluster.Member { return &v.Members }
+	_ *cluster.StateMachine
+	_                      = cluster.StateMachine.Applied
+	_                      = cluster.StateMachine.Apply
+	_                      = cluster.StateMachine.ApplyBatch
+	_                      = cluster.StateMachine.Checkpoint
+	_                      = cluster.StateMachine.Clock
+	_                      = cluster.StateMachine.Feed
+	_                      = cluster.StateMachine.Level
+	_                      = cluster.StateMachine.MaintenanceDue
+	_                      = cluster.StateMachine.MaxLevel
+	_                      = cluster.StateMachine.Restore
+	_                      = cluster.StateMachine.Settings
+	_                      = cluster.StateMachine.Snapshot
+	_                      = cluster.StateMachine.View
+	_                      = cluster.StateMachine.Wait
+	_ cluster.StateMachine = (interface {
 		Applied() uint64
 		Checkpoint() (c fsm.Checkpoint, due bool)
 		Clock() binding.Time
@@ -276,36 +331,66 @@ var (
 		Wait(ctx context.Context, index uint64) error
 		raft.BatchingFSM
 	})(nil)
+	_ *cluster.TermReport
 	_ = func(v *cluster.TermReport) *string { return &v.NodeID }
 	_ = func(v *cluster.TermReport) *uint64 { return &v.Term }
 	_ = func(v *cluster.TermReport) *time.Time { return &v.Wall }
+	_ = func(v *cluster.TermReport) *binding.Time { return &v.Clock }
+	_ *cluster.WitnessPeers
+	_                      = cluster.WitnessPeers.Describe
+	_                      = cluster.WitnessPeers.Join
+	_                      = cluster.WitnessPeers.ReadIndex
+	_                      = cluster.WitnessPeers.ReadIndexFor
+	_                      = cluster.WitnessPeers.Term
+	_ cluster.WitnessPeers = (interface {
+		ReadIndexFor(ctx context.Context, addr string, clusterID string, by cluster.Reader) (ri cluster.ReadIndex, proven bool, err error)
+		cluster.Peers
+	})(nil)
+)
+
+// cluster/access
+var (
+	_ *access.Config
+	_ = func(v *access.Config) **mtls.Credentials { return &v.Credentials }
+	_ = func(v *access.Config) **audit.Log { return &v.Audit }
+	_ = func(v *access.Config) *string { return &v.Node }
+	_ = func(v *access.Config) **slog.Logger { return &v.Logger }
+	_ *access.Guard
+	_ func(*access.Guard) []grpc.DialOption                                                            = (*access.Guard).DialOptions
+	_ func(*access.Guard, http.Handler, func(*http.Request) *mtls.Conn) http.Handler                   = (*access.Guard).HTTP
+	_ func(*access.Guard, mtls.Port, net.Addr, error)                                                  = (*access.Guard).RefusedConnection
+	_ func(*access.Guard, any, grpc.ServerStream, *grpc.StreamServerInfo, grpc.StreamHandler) error    = (*access.Guard).Stream
+	_ func(*access.Guard, context.Context, any, *grpc.UnaryServerInfo, grpc.UnaryHandler) (any, error) = (*access.Guard).Unary
+	_ func(cfg access.Config) *access.Guard                                                            = access.New
 )
 
 // cluster/admin
 var (
+	_ *admin.Dialer
 	_              = admin.Dialer.Conn
 	_ admin.Dialer = (interface {
 		Conn(addr string) (*grpc.ClientConn, error)
 	})(nil)
 	_ func(node admin.Node, sources admin.Sources, reports admin.Reports, peers cluster.Peers, dialer admin.Dialer, log *slog.Logger) *admin.Service = admin.New
-	_                                                                                                                                                = admin.Node.ClusterID
-	_                                                                                                                                                = admin.Node.Describe
-	_                                                                                                                                                = admin.Node.ID
-	_                                                                                                                                                = admin.Node.IsLeader
-	_                                                                                                                                                = admin.Node.Join
-	_                                                                                                                                                = admin.Node.Leader
-	_                                                                                                                                                = admin.Node.LeaderChanged
-	_                                                                                                                                                = admin.Node.Members
-	_                                                                                                                                                = admin.Node.Name
-	_                                                                                                                                                = admin.Node.Now
-	_                                                                                                                                                = admin.Node.Remove
-	_                                                                                                                                                = admin.Node.ServerDUID
-	_                                                                                                                                                = admin.Node.Snapshot
-	_                                                                                                                                                = admin.Node.StaleView
-	_                                                                                                                                                = admin.Node.Term
-	_                                                                                                                                                = admin.Node.TransferLeadership
-	_                                                                                                                                                = admin.Node.View
-	_ admin.Node                                                                                                                                     = (interface {
+	_ *admin.Node
+	_            = admin.Node.ClusterID
+	_            = admin.Node.Describe
+	_            = admin.Node.ID
+	_            = admin.Node.IsLeader
+	_            = admin.Node.Join
+	_            = admin.Node.Leader
+	_            = admin.Node.LeaderChanged
+	_            = admin.Node.Members
+	_            = admin.Node.Name
+	_            = admin.Node.Now
+	_            = admin.Node.Remove
+	_            = admin.Node.ServerDUID
+	_            = admin.Node.Snapshot
+	_            = admin.Node.StaleView
+	_            = admin.Node.Term
+	_            = admin.Node.TransferLeadership
+	_            = admin.Node.View
+	_ admin.Node = (interface {
 		ClusterID() string
 		Describe(ctx context.Context, stateHash bool) (cluster.Description, error)
 		Join(ctx context.Context, r cluster.JoinRequest) (clusterID string, err error)
@@ -321,9 +406,14 @@ var (
 		View(ctx context.Context) (binding.View, error)
 		forward.Node
 	})(nil)
-	_                                                                                                                        = admin.Reports.Reports
-	_ admin.Reports                                                                                                          = (interface{ Reports() []ingest.Report })(nil)
+	_ *admin.Reports
+	_               = admin.Reports.Reports
+	_ admin.Reports = (interface{ Reports() []ingest.Report })(nil)
+	_ *admin.Service
 	_                                                                                                                        = func(v *admin.Service) *adminv1.UnimplementedAdminServer { return &v.UnimplementedAdminServer }
+	_                                                                                                                        = func(v *admin.Service) *adminv1.UnimplementedSourcesServer { return &v.UnimplementedSourcesServer }
+	_ func(*admin.Service, context.Context)                                                                                  = (*admin.Service).FollowLeadership
+	_ func(*admin.Service, context.Context, *adminv1.ForgetRequest) (*adminv1.ForgetResponse, error)                         = (*admin.Service).Forget
 	_ func(*admin.Service, context.Context, *adminv1.JoinRequest) (*adminv1.JoinResponse, error)                             = (*admin.Service).Join
 	_ func(*admin.Service, context.Context, *adminv1.LeaveRequest) (*adminv1.LeaveResponse, error)                           = (*admin.Service).Leave
 	_ func(*admin.Service, context.Context, *adminv1.LinksRequest) (*adminv1.LinksResponse, error)                           = (*admin.Service).Links
@@ -335,23 +425,60 @@ var (
 	_ func(*admin.Service, context.Context, *adminv1.SourcesRequest) (*adminv1.SourcesResponse, error)                       = (*admin.Service).Sources
 	_ func(*admin.Service, context.Context, *adminv1.StatusRequest) (*adminv1.StatusResponse, error)                         = (*admin.Service).Status
 	_ func(*admin.Service, context.Context, *adminv1.TransferLeadershipRequest) (*adminv1.TransferLeadershipResponse, error) = (*admin.Service).TransferLeadership
-	_                                                                                                                        = admin.Sources.Conflicts
-	_                                                                                                                        = admin.Sources.Sources
-	_ admin.Sources                                                                                                          = (interface {
+	_ *admin.Sources
+	_               = admin.Sources.Conflicts
+	_               = admin.Sources.Sources
+	_ admin.Sources = (interface {
 		Conflicts() store.Conflicts
 		Sources() []fsm.SourceState
 	})(nil)
+)
+
+// cluster/audit
+var (
+	_ *audit.Action
+	_              = func(v audit.Action) string { return (string)(v) }
+	_ audit.Action = audit.Connect
+	_ audit.Action = audit.Feed
+	_ audit.Action = audit.ForgetSource
+	_ audit.Action = audit.Join
+	_ audit.Action = audit.Leave
+	_ audit.Action = audit.ListBindings
+	_ audit.Action = audit.ListConflicts
+	_ *audit.Log
+	_ func(*audit.Log) error                                  = (*audit.Log).Close
+	_ func(*audit.Log) error                                  = (*audit.Log).Reopen
+	_ func(*audit.Log, audit.Record)                          = (*audit.Log).Write
+	_ func(path string, log *slog.Logger) (*audit.Log, error) = audit.Open
+	_ *audit.Record
+	_              = func(v *audit.Record) *string { return &v.Node }
+	_              = func(v *audit.Record) *audit.Who { return &v.Who }
+	_              = func(v *audit.Record) *audit.Action { return &v.Action }
+	_              = func(v *audit.Record) *string { return &v.On }
+	_              = func(v *audit.Record) *int { return &v.Times }
+	_              = func(v *audit.Record) *error { return &v.Err }
+	_              = func(v *audit.Record) *bool { return &v.Refused }
+	_ audit.Action = audit.Reload
+	_ audit.Action = audit.Remove
+	_ audit.Action = audit.SaveSnapshot
+	_ audit.Action = audit.TransferLeadership
+	_ *audit.Who
+	_ = func(v *audit.Who) *string { return &v.Role }
+	_ = func(v *audit.Who) *string { return &v.Name }
+	_ = func(v *audit.Who) *string { return &v.From }
+	_ = func(v *audit.Who) *string { return &v.Through }
 )
 
 // cluster/forward
 var (
 	_ func(ctx context.Context, n forward.Node, forwarded bool, hold time.Duration) (addr string, err error) = forward.Await
 	_ func(n forward.Node) (addr string, ok bool)                                                            = forward.Leader
-	_                                                                                                        = forward.Node.ID
-	_                                                                                                        = forward.Node.IsLeader
-	_                                                                                                        = forward.Node.Leader
-	_                                                                                                        = forward.Node.LeaderChanged
-	_ forward.Node                                                                                           = (interface {
+	_ *forward.Node
+	_              = forward.Node.ID
+	_              = forward.Node.IsLeader
+	_              = forward.Node.Leader
+	_              = forward.Node.LeaderChanged
+	_ forward.Node = (interface {
 		ID() string
 		IsLeader() bool
 		Leader() (cluster.Member, bool)
@@ -363,92 +490,225 @@ var (
 var (
 	_ time.Duration                                                                                                               = health.Heartbeat
 	_ func(reasons func() []string, changed func() <-chan struct{}, metrics prometheus.Gatherer, log *slog.Logger) *health.Server = health.New
-	_ func(*health.Server) <-chan struct{}                                                                                        = (*health.Server).Ready
-	_ func(*health.Server, context.Context, net.Listener) error                                                                   = (*health.Server).Run
-	_ func(*health.Server)                                                                                                        = (*health.Server).ServeProfiles
+	_ *health.Server
+	_ func(*health.Server) <-chan struct{}                                     = (*health.Server).Ready
+	_ func(*health.Server, context.Context, net.Listener) error                = (*health.Server).Run
+	_ func(*health.Server, *mtls.Credentials, func(http.Handler) http.Handler) = (*health.Server).Secure
+	_ func(*health.Server)                                                     = (*health.Server).ServeProfiles
 )
 
 // cluster/ingest
 var (
+	_ *ingest.Dialer
 	_               = ingest.Dialer.Conn
 	_ ingest.Dialer = (interface {
 		Conn(addr string) (*grpc.ClientConn, error)
 	})(nil)
-	_                                                                                                                                   = ingest.MetricAcks
-	_                                                                                                                                   = ingest.MetricChainless
-	_                                                                                                                                   = ingest.MetricChanges
-	_                                                                                                                                   = ingest.MetricForwarded
-	_                                                                                                                                   = ingest.MetricInvalid
-	_                                                                                                                                   = ingest.MetricRefused
-	_                                                                                                                                   = ingest.MetricRewinds
-	_                                                                                                                                   = ingest.MetricSessions
+	_ = ingest.LostLeases
+	_ = ingest.MetricAcks
+	_ = ingest.MetricChainless
+	_ = ingest.MetricChanges
+	_ = ingest.MetricForwarded
+	_ = ingest.MetricInvalid
+	_ = ingest.MetricRefused
+	_ = ingest.MetricRewinds
+	_ = ingest.MetricSessions
+	_ = ingest.MetricTroubled
+	_ *ingest.Metrics
 	_ func(node ingest.Node, sessions ingest.Sessions, dialer ingest.Dialer, log *slog.Logger, metrics *ingest.Metrics) *ingest.Service = ingest.New
 	_ func(r prometheus.Registerer) *ingest.Metrics                                                                                     = ingest.NewMetrics
-	_                                                                                                                                   = ingest.Node.ID
-	_                                                                                                                                   = ingest.Node.IsLeader
-	_                                                                                                                                   = ingest.Node.Leader
-	_                                                                                                                                   = ingest.Node.LeaderChanged
-	_                                                                                                                                   = ingest.Node.Propose
-	_ ingest.Node                                                                                                                       = (interface {
+	_                                                                                                                                   = ingest.NoAgent
+	_ *ingest.Node
+	_             = ingest.Node.ID
+	_             = ingest.Node.IsLeader
+	_             = ingest.Node.Leader
+	_             = ingest.Node.LeaderChanged
+	_             = ingest.Node.Propose
+	_ ingest.Node = (interface {
 		Propose(ctx context.Context, entry []byte) (*cluster.Pending, error)
 		forward.Node
 	})(nil)
-	_                                                         = func(v *ingest.Report) *string { return &v.Source }
-	_                                                         = func(v *ingest.Report) **ingestv1.Report { return &v.Report }
-	_                                                         = func(v *ingest.Report) *time.Time { return &v.Received }
-	_                                                         = func(v *ingest.Report) *bool { return &v.Connected }
+	_ = ingest.PairCut
+	_ *ingest.Report
+	_ = func(v *ingest.Report) *string { return &v.Source }
+	_ = func(v *ingest.Report) **ingestv1.Report { return &v.Report }
+	_ = func(v *ingest.Report) *time.Time { return &v.Received }
+	_ = func(v *ingest.Report) *bool { return &v.Connected }
+	_ = ingest.SameAgent
+	_ *ingest.Service
 	_                                                         = func(v *ingest.Service) *ingestv1.UnimplementedIngestServer { return &v.UnimplementedIngestServer }
 	_ func(*ingest.Service, ingestv1.Ingest_FeedServer) error = (*ingest.Service).Feed
+	_ func(*ingest.Service, string) (bool, bool)              = (*ingest.Service).Feeds
+	_ func(*ingest.Service, context.Context)                  = (*ingest.Service).FollowAgents
+	_ func(*ingest.Service, string, string)                   = (*ingest.Service).Forgot
 	_ func(*ingest.Service) []ingest.Report                   = (*ingest.Service).Reports
+	_ func(*ingest.Service)                                   = (*ingest.Service).StartAgain
 	_ func(*ingest.Service)                                   = (*ingest.Service).Stop
-	_                                                         = ingest.Sessions.Session
-	_                                                         = ingest.Sessions.Sources
-	_ ingest.Sessions                                         = (interface {
+	_ *ingest.Sessions
+	_                 = ingest.Sessions.Session
+	_                 = ingest.Sessions.Sources
+	_ ingest.Sessions = (interface {
 		Session(source string, epoch uint64) (applied uint64, known bool)
 		Sources() []fsm.SourceState
 	})(nil)
+	_ = ingest.SharedName
 )
 
 // cluster/membership
 var (
-	_                                                         = membership.Alive
-	_                                                         = func(v *membership.Config) *string { return &v.Cluster }
-	_                                                         = func(v *membership.Config) *string { return &v.Bind }
-	_                                                         = func(v *membership.Config) *string { return &v.Advertise }
-	_                                                         = func(v *membership.Config) *[]string { return &v.Join }
-	_                                                         = func(v *membership.Config) *string { return &v.PeersFile }
-	_                                                         = func(v *membership.Config) *time.Duration { return &v.RejoinInterval }
-	_                                                         = func(v *membership.Config) *time.Duration { return &v.ProbeInterval }
-	_                                                         = func(v *membership.Config) *[]byte { return &v.SecretKey }
-	_                                                         = func(v *membership.Config) **slog.Logger { return &v.Logger }
-	_                                                         = membership.Dead
+	_ = membership.Alive
+	_ *membership.Config
+	_ = func(v *membership.Config) *string { return &v.Cluster }
+	_ = func(v *membership.Config) *string { return &v.Bind }
+	_ = func(v *membership.Config) *string { return &v.Advertise }
+	_ = func(v *membership.Config) *[]string { return &v.Join }
+	_ = func(v *membership.Config) *string { return &v.PeersFile }
+	_ = func(v *membership.Config) *time.Duration { return &v.RejoinInterval }
+	_ = func(v *membership.Config) *time.Duration { return &v.ProbeInterval }
+	_ = func(v *membership.Config) *membership.Encryption { return &v.Encryption }
+	_ = func(v *membership.Config) **slog.Logger { return &v.Logger }
+	_ = func(v *membership.Config) *func(from net.Addr) { return &v.Clear }
+	_ = func(v *membership.Config) *[]byte { return &v.SecretKey }
+	_ = membership.Dead
+	_ *membership.Encryption
+	_ = func(v *membership.Encryption) *[][]byte { return &v.Keys }
+	_ = func(v *membership.Encryption) *bool { return &v.Seal }
+	_ = func(v *membership.Encryption) *bool { return &v.TakeClear }
+	_ *membership.Gossip
 	_ func(*membership.Gossip) string                         = (*membership.Gossip).Addr
 	_ func(*membership.Gossip, membership.Peer) error         = (*membership.Gossip).Announce
+	_ func(*membership.Gossip) uint64                         = (*membership.Gossip).Dropped
+	_ func(*membership.Gossip) []membership.Peer              = (*membership.Gossip).Foreign
 	_ func(*membership.Gossip, ...membership.Peer)            = (*membership.Gossip).Learn
 	_ func(*membership.Gossip) []membership.Peer              = (*membership.Gossip).Peers
 	_ func(*membership.Gossip, context.Context) error         = (*membership.Gossip).Run
+	_ func(*membership.Gossip) []membership.Seed              = (*membership.Gossip).Seeds
+	_ func(*membership.Gossip, membership.Encryption) error   = (*membership.Gossip).SetEncryption
 	_ func(*membership.Gossip) bool                           = (*membership.Gossip).Settled
 	_                                                         = membership.Left
 	_ func(cfg membership.Config) (*membership.Gossip, error) = membership.New
-	_                                                         = func(v *membership.Peer) *string { return &v.ID }
-	_                                                         = func(v *membership.Peer) *string { return &v.Name }
-	_                                                         = func(v *membership.Peer) *string { return &v.RaftAddress }
-	_                                                         = func(v *membership.Peer) *string { return &v.GRPCAddress }
-	_                                                         = func(v *membership.Peer) *int { return &v.Expect }
-	_                                                         = func(v *membership.Peer) *bool { return &v.Voter }
-	_                                                         = func(v *membership.Peer) *bool { return &v.HasState }
-	_                                                         = func(v *membership.Peer) *string { return &v.ClusterID }
-	_                                                         = func(v *membership.Peer) *string { return &v.GossipAddress }
-	_                                                         = func(v *membership.Peer) *int64 { return &v.Heard }
-	_                                                         = func(v *membership.Peer) *string { return &v.State }
-	_                                                         = membership.Unknown
+	_ func() string                                           = membership.NewKey
+	_ *membership.Peer
+	_                                         = func(v *membership.Peer) *string { return &v.ID }
+	_                                         = func(v *membership.Peer) *string { return &v.Name }
+	_                                         = func(v *membership.Peer) *string { return &v.RaftAddress }
+	_                                         = func(v *membership.Peer) *string { return &v.GRPCAddress }
+	_                                         = func(v *membership.Peer) *int { return &v.Expect }
+	_                                         = func(v *membership.Peer) *bool { return &v.Voter }
+	_                                         = func(v *membership.Peer) *bool { return &v.HasState }
+	_                                         = func(v *membership.Peer) *string { return &v.ClusterID }
+	_                                         = func(v *membership.Peer) *bool { return &v.Stopping }
+	_                                         = func(v *membership.Peer) *string { return &v.GossipAddress }
+	_                                         = func(v *membership.Peer) *int64 { return &v.Heard }
+	_                                         = func(v *membership.Peer) *string { return &v.State }
+	_ func(path string) (_ [][]byte, _ error) = membership.ReadKeys
+	_ *membership.Seed
+	_ = func(v *membership.Seed) *string { return &v.Address }
+	_ = func(v *membership.Seed) *[]string { return &v.Peers }
+	_ = func(v *membership.Seed) *bool { return &v.Self }
+	_ = func(v *membership.Seed) *bool { return &v.Hidden }
+	_ = membership.Unknown
+)
+
+// cluster/mtls
+var (
+	_ mtls.Mode = mtls.Accept
+	_ *mtls.AuthInfo
+	_                                                = func(v *mtls.AuthInfo) *credentials.CommonAuthInfo { return &v.CommonAuthInfo }
+	_                                                = func(v *mtls.AuthInfo) **mtls.Conn { return &v.Conn }
+	_ func(mtls.AuthInfo) string                     = (mtls.AuthInfo).AuthType
+	_ func(mtls.AuthInfo) credentials.CommonAuthInfo = (mtls.AuthInfo).GetCommonAuthInfo
+	_ *mtls.Config
+	_ = func(v *mtls.Config) *string { return &v.Certificate }
+	_ = func(v *mtls.Config) *string { return &v.Key }
+	_ = func(v *mtls.Config) *string { return &v.CA }
+	_ = func(v *mtls.Config) *string { return &v.Cluster }
+	_ = func(v *mtls.Config) *mtls.Mode { return &v.Mode }
+	_ = func(v *mtls.Config) *[]mtls.Grant { return &v.Grants }
+	_ = func(v *mtls.Config) **slog.Logger { return &v.Logger }
+	_ = func(v *mtls.Config) **mtls.Metrics { return &v.Metrics }
+	_ = func(v *mtls.Config) *func(port mtls.Port, peer net.Addr, why error) { return &v.Refused }
+	_ *mtls.Conn
+	_                                                       = func(v *mtls.Conn) *net.Conn { return &v.Conn }
+	_ func(*mtls.Conn) bool                                 = (*mtls.Conn).Clear
+	_ func(*mtls.Conn) error                                = (*mtls.Conn).Close
+	_ func(*mtls.Conn, context.Context) error               = (*mtls.Conn).Handshake
+	_ func(*mtls.Conn) (mtls.Identity, bool)                = (*mtls.Conn).Identity
+	_ func(mtls.Conn) net.Addr                              = (mtls.Conn).LocalAddr
+	_ func(*mtls.Conn) net.Conn                             = (*mtls.Conn).NetConn
+	_ func(*mtls.Conn, []byte) (int, error)                 = (*mtls.Conn).Read
+	_ func(mtls.Conn) net.Addr                              = (mtls.Conn).RemoteAddr
+	_ func(mtls.Conn, time.Time) error                      = (mtls.Conn).SetDeadline
+	_ func(mtls.Conn, time.Time) error                      = (mtls.Conn).SetReadDeadline
+	_ func(mtls.Conn, time.Time) error                      = (mtls.Conn).SetWriteDeadline
+	_ func(*mtls.Conn, []byte) (int, error)                 = (*mtls.Conn).Write
+	_ func(ctx context.Context, c net.Conn) context.Context = mtls.ConnContext
+	_ *mtls.Credentials
+	_ func(*mtls.Credentials, net.Conn, mtls.Port, string) *mtls.Conn = (*mtls.Credentials).Client
+	_ func(*mtls.Credentials, mtls.Port, net.Addr)                    = (*mtls.Credentials).CountClear
+	_ func(*mtls.Credentials, net.Listener, mtls.Port) net.Listener   = (*mtls.Credentials).Listener
+	_ func(*mtls.Credentials) mtls.Mode                               = (*mtls.Credentials).Mode
+	_ func(*mtls.Credentials) time.Time                               = (*mtls.Credentials).NotAfter
+	_ func(*mtls.Credentials) (mtls.Identity, error)                  = (*mtls.Credentials).Own
+	_ func(*mtls.Credentials, mtls.Mode, []mtls.Grant)                = (*mtls.Credentials).Reconfigure
+	_ func(*mtls.Credentials, mtls.Port, net.Addr, error)             = (*mtls.Credentials).Refused
+	_ func(*mtls.Credentials) error                                   = (*mtls.Credentials).Reload
+	_ func(*mtls.Credentials, context.Context) error                  = (*mtls.Credentials).Run
+	_ func(*mtls.Credentials, net.Conn, mtls.Port) *mtls.Conn         = (*mtls.Credentials).Server
+	_ func(*mtls.Credentials) *mtls.Credentials                       = (*mtls.Credentials).Strict
+	_ func(*mtls.Credentials) credentials.TransportCredentials        = (*mtls.Credentials).Transport
+	_ *error                                                          = &mtls.ErrClear
+	_ *error                                                          = &mtls.ErrRole
+	_ mtls.Role                                                       = mtls.Feeder
+	_ func(ctx context.Context) *mtls.Conn                            = mtls.FromContext
+	_ func(r *http.Request) *mtls.Conn                                = mtls.FromRequest
+	_ mtls.Port                                                       = mtls.GRPC
+	_ mtls.Port                                                       = mtls.Gossip
+	_ *mtls.Grant
+	_           = func(v *mtls.Grant) *mtls.Role { return &v.Role }
+	_           = func(v *mtls.Grant) *[]string { return &v.Names }
+	_           = func(v *mtls.Grant) *[]string { return &v.Sources }
+	_ mtls.Port = mtls.HTTP
+	_ *mtls.Identity
+	_                                                  = func(v *mtls.Identity) *string { return &v.Cluster }
+	_                                                  = func(v *mtls.Identity) *mtls.Role { return &v.Role }
+	_                                                  = func(v *mtls.Identity) *string { return &v.Name }
+	_                                                  = func(v *mtls.Identity) *[]string { return &v.Sources }
+	_ func(mtls.Identity, string) bool                 = (mtls.Identity).MayFeed
+	_ func(mtls.Identity) string                       = (mtls.Identity).String
+	_ func(mtls.Identity) string                       = (mtls.Identity).URI
+	_ func(cfg mtls.Config) (*mtls.Credentials, error) = mtls.Load
+	_                                                  = mtls.MetricClear
+	_                                                  = mtls.MetricNotAfter
+	_                                                  = mtls.MetricRefused
+	_ *mtls.Metrics
+	_ *mtls.Mode
+	_                                             = func(v mtls.Mode) string { return (string)(v) }
+	_ func(mtls.Mode) bool                        = (mtls.Mode).TakesTLS
+	_ func(r prometheus.Registerer) *mtls.Metrics = mtls.NewMetrics
+	_ mtls.Role                                   = mtls.Node
+	_ mtls.Mode                                   = mtls.Off
+	_ mtls.Role                                   = mtls.Operator
+	_ func(u *url.URL) (mtls.Identity, error)     = mtls.ParseIdentity
+	_ func(s string) (mtls.Mode, error)           = mtls.ParseMode
+	_ *mtls.Port
+	_           = func(v mtls.Port) string { return (string)(v) }
+	_ mtls.Mode = mtls.Prefer
+	_ mtls.Port = mtls.Raft
+	_ mtls.Role = mtls.Reader
+	_ mtls.Mode = mtls.Required
+	_ *mtls.Role
+	_ = func(v mtls.Role) string { return (string)(v) }
+	_ = mtls.Scheme
 )
 
 // cluster/raftlog
 var (
-	_ *error                                      = &raftlog.ErrDamaged
-	_ *error                                      = &raftlog.ErrInUse
-	_ *error                                      = &raftlog.ErrKeyNotFound
+	_ *error = &raftlog.ErrDamaged
+	_ *error = &raftlog.ErrInUse
+	_ *error = &raftlog.ErrKeyNotFound
+	_ *error = &raftlog.ErrNewer
+	_ *raftlog.Log
 	_ func(*raftlog.Log, uint64)                  = (*raftlog.Log).Advance
 	_ func(*raftlog.Log) error                    = (*raftlog.Log).Close
 	_ func(*raftlog.Log, uint64, uint64) error    = (*raftlog.Log).DeleteRange
@@ -471,66 +731,120 @@ var (
 
 // cluster/rpc
 var (
-	_ func() []grpc.DialOption                                 = rpc.DialOptions
-	_ func() net.Dialer                                        = rpc.Dialer
-	_ *error                                                   = &rpc.ErrPoolClosed
-	_ func(err error) error                                    = rpc.FromStatus
-	_                                                          = rpc.MetricCalls
-	_                                                          = rpc.MetricRunning
-	_ func(r prometheus.Registerer) *rpc.Metrics               = rpc.NewMetrics
-	_ func(n rpc.Node) *rpc.PeerService                        = rpc.NewPeerService
-	_ func(p *rpc.Pool) *rpc.Peers                             = rpc.NewPeers
-	_ func() *rpc.Pool                                         = rpc.NewPool
-	_ func(log *slog.Logger, metrics *rpc.Metrics) *rpc.Server = rpc.NewServer
-	_                                                          = rpc.Node.Describe
-	_                                                          = rpc.Node.ServeReadIndex
-	_                                                          = rpc.Node.ServeTerm
-	_ rpc.Node                                                 = (interface {
+	_ func() []grpc.DialOption = rpc.DialOptions
+	_ func() net.Dialer        = rpc.Dialer
+	_ *error                   = &rpc.ErrPoolClosed
+	_ func(err error) error    = rpc.FromStatus
+	_ *rpc.Guard
+	_           = rpc.Guard.Stream
+	_           = rpc.Guard.Unary
+	_ rpc.Guard = (interface {
+		Stream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error
+		Unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error)
+	})(nil)
+	_ = rpc.MetricCalls
+	_ = rpc.MetricRunning
+	_ *rpc.Metrics
+	_ func(r prometheus.Registerer) *rpc.Metrics                                                     = rpc.NewMetrics
+	_ func(n rpc.Node) *rpc.PeerService                                                              = rpc.NewPeerService
+	_ func(p *rpc.Pool) *rpc.Peers                                                                   = rpc.NewPeers
+	_ func() *rpc.Pool                                                                               = rpc.NewPool
+	_ func(c *mtls.Credentials, more ...grpc.DialOption) *rpc.Pool                                   = rpc.NewPoolWith
+	_ func(log *slog.Logger, metrics *rpc.Metrics) *rpc.Server                                       = rpc.NewServer
+	_ func(log *slog.Logger, metrics *rpc.Metrics, c *mtls.Credentials, guard rpc.Guard) *rpc.Server = rpc.NewServerWith
+	_ *rpc.Node
+	_          = rpc.Node.Describe
+	_          = rpc.Node.ServeReadIndex
+	_          = rpc.Node.ServeTerm
+	_ rpc.Node = (interface {
 		Describe(ctx context.Context, stateHash bool) (cluster.Description, error)
 		ServeReadIndex(ctx context.Context, clusterID string) (cluster.ReadIndex, error)
 		ServeTerm(clusterID string) (cluster.TermReport, error)
 	})(nil)
+	_ *rpc.PeerService
 	_                                                                                                      = func(v *rpc.PeerService) *peerv1.UnimplementedPeerServer { return &v.UnimplementedPeerServer }
 	_ func(*rpc.PeerService, context.Context, *peerv1.DescribeRequest) (*peerv1.DescribeResponse, error)   = (*rpc.PeerService).Describe
 	_ func(*rpc.PeerService, context.Context, *peerv1.ReadIndexRequest) (*peerv1.ReadIndexResponse, error) = (*rpc.PeerService).ReadIndex
 	_ func(*rpc.PeerService, context.Context, *peerv1.TermRequest) (*peerv1.TermResponse, error)           = (*rpc.PeerService).Term
-	_ func(*rpc.Peers, context.Context, string, bool) (cluster.Description, error)                         = (*rpc.Peers).Describe
-	_ func(*rpc.Peers, context.Context, string, cluster.JoinRequest) (string, error)                       = (*rpc.Peers).Join
-	_ func(*rpc.Peers, context.Context, string, string) (cluster.ReadIndex, error)                         = (*rpc.Peers).ReadIndex
-	_ func(*rpc.Peers, context.Context, string, string) (cluster.TermReport, error)                        = (*rpc.Peers).Term
-	_ func(*rpc.Pool) error                                                                                = (*rpc.Pool).Close
-	_ func(*rpc.Pool, string) (*grpc.ClientConn, error)                                                    = (*rpc.Pool).Conn
-	_                                                                                                      = func(v *rpc.Server) **grpc.Server { return &v.Server }
-	_ func(rpc.Server) map[string]grpc.ServiceInfo                                                         = (rpc.Server).GetServiceInfo
-	_ func(rpc.Server)                                                                                     = (rpc.Server).GracefulStop
-	_ func(*rpc.Server) <-chan struct{}                                                                    = (*rpc.Server).Ready
-	_ func(rpc.Server, *grpc.ServiceDesc, any)                                                             = (rpc.Server).RegisterService
-	_ func(*rpc.Server, context.Context, net.Listener) error                                               = (*rpc.Server).Run
-	_ func(rpc.Server, net.Listener) error                                                                 = (rpc.Server).Serve
-	_ func(rpc.Server, http.ResponseWriter, *http.Request)                                                 = (rpc.Server).ServeHTTP
-	_ func(*rpc.Server, bool)                                                                              = (*rpc.Server).SetServing
-	_ func(rpc.Server)                                                                                     = (rpc.Server).Stop
-	_ func(err error) error                                                                                = rpc.ToStatus
-	_ func() []grpc.DialOption                                                                             = rpc.Vigilant
+	_ *rpc.Peers
+	_ func(*rpc.Peers, context.Context, string, bool) (cluster.Description, error)                       = (*rpc.Peers).Describe
+	_ func(*rpc.Peers, context.Context, string, cluster.JoinRequest) (string, error)                     = (*rpc.Peers).Join
+	_ func(*rpc.Peers, context.Context, string) ([]cluster.Member, error)                                = (*rpc.Peers).Members
+	_ func(*rpc.Peers, context.Context, string, string) (cluster.ReadIndex, error)                       = (*rpc.Peers).ReadIndex
+	_ func(*rpc.Peers, context.Context, string, string, cluster.Reader) (cluster.ReadIndex, bool, error) = (*rpc.Peers).ReadIndexFor
+	_ func(*rpc.Peers, context.Context, string, string) (cluster.TermReport, error)                      = (*rpc.Peers).Term
+	_ *rpc.Pool
+	_ func(*rpc.Pool) error                             = (*rpc.Pool).Close
+	_ func(*rpc.Pool, string) (*grpc.ClientConn, error) = (*rpc.Pool).Conn
+	_ *rpc.Server
+	_                                                        = func(v *rpc.Server) **grpc.Server { return &v.Server }
+	_ func(rpc.Server) map[string]grpc.ServiceInfo           = (rpc.Server).GetServiceInfo
+	_ func(rpc.Server)                                       = (rpc.Server).GracefulStop
+	_ func(*rpc.Server) <-chan struct{}                      = (*rpc.Server).Ready
+	_ func(rpc.Server, *grpc.ServiceDesc, any)               = (rpc.Server).RegisterService
+	_ func(*rpc.Server, context.Context, net.Listener) error = (*rpc.Server).Run
+	_ func(rpc.Server, net.Listener) error                   = (rpc.Server).Serve
+	_ func(rpc.Server, http.ResponseWriter, *http.Request)   = (rpc.Server).ServeHTTP
+	_ func(*rpc.Server, bool)                                = (*rpc.Server).SetServing
+	_ func(rpc.Server)                                       = (rpc.Server).Stop
+	_ func(err error) error                                  = rpc.ToStatus
+	_ func() []grpc.DialOption                               = rpc.Vigilant
 )
 
 // cluster/transport
 var (
-	_                                                                                                                                             = transport.AddressEnd
-	_ *error                                                                                                                                      = &transport.ErrHeld
-	_ *error                                                                                                                                      = &transport.ErrPreamble
-	_ *error                                                                                                                                      = &transport.ErrStalled
-	_ func(*transport.Layer) (net.Conn, error)                                                                                                    = (*transport.Layer).Accept
-	_ func(*transport.Layer) net.Addr                                                                                                             = (*transport.Layer).Addr
-	_ func(*transport.Layer) error                                                                                                                = (*transport.Layer).Close
-	_ func(*transport.Layer, raft.ServerAddress, time.Duration) (net.Conn, error)                                                                 = (*transport.Layer).Dial
-	_ func(*transport.Layer)                                                                                                                      = (*transport.Layer).HangUp
-	_                                                                                                                                             = transport.MaxConns
-	_ func(layer *transport.Layer, logger hclog.Logger) *transport.Transport                                                                      = transport.New
-	_ func(ln net.Listener, advertise string, cluster string, id string, logger *slog.Logger) (*transport.Layer, error)                           = transport.NewLayer
+	_        = transport.AddressEnd
+	_ *error = &transport.ErrDeposed
+	_ *error = &transport.ErrHeld
+	_ *error = &transport.ErrPreamble
+	_ *error = &transport.ErrReplaced
+	_ *error = &transport.ErrRestoring
+	_ *error = &transport.ErrStalled
+	_ *transport.Herald
+	_ func(*transport.Herald, raft.ServerID, raft.ServerAddress, uint64, bool) = (*transport.Herald).Follow
+	_ func(*transport.Herald, context.Context) error                           = (*transport.Herald).Run
+	_ func(*transport.Herald)                                                  = (*transport.Herald).Tell
+	_ *transport.IndexAnswer
+	_ = func(v *transport.IndexAnswer) *uint64 { return &v.Index }
+	_ = func(v *transport.IndexAnswer) *uint64 { return &v.Term }
+	_ = func(v *transport.IndexAnswer) *bool { return &v.Unproven }
+	_ *transport.IndexAsker
+	_                      = transport.IndexAsker.AskIndex
+	_ transport.IndexAsker = (interface {
+		AskIndex(ctx context.Context, id raft.ServerID, addr raft.ServerAddress, r transport.IndexRequest) (transport.IndexAnswer, error)
+	})(nil)
+	_ *transport.IndexRequest
+	_ = func(v *transport.IndexRequest) *string { return &v.NodeID }
+	_ = func(v *transport.IndexRequest) *string { return &v.ClusterID }
+	_ = func(v *transport.IndexRequest) *bool { return &v.TermOnly }
+	_ = func(v *transport.IndexRequest) *uint64 { return &v.LastIndex }
+	_ = func(v *transport.IndexRequest) *bool { return &v.Idle }
+	_ *transport.Layer
+	_ func(*transport.Layer) (net.Conn, error)                                    = (*transport.Layer).Accept
+	_ func(*transport.Layer) net.Addr                                             = (*transport.Layer).Addr
+	_ func(*transport.Layer) error                                                = (*transport.Layer).Close
+	_ func(*transport.Layer, raft.ServerAddress, time.Duration) (net.Conn, error) = (*transport.Layer).Dial
+	_ func(*transport.Layer)                                                      = (*transport.Layer).HangUp
+	_ func(*transport.Layer, *mtls.Credentials)                                   = (*transport.Layer).Secure
+	_ *transport.Leader
+	_                                                                                                                                                                     = func(v *transport.Leader) *string { return &v.Cluster }
+	_                                                                                                                                                                     = func(v *transport.Leader) *raft.ServerID { return &v.ID }
+	_                                                                                                                                                                     = func(v *transport.Leader) *raft.ServerAddress { return &v.Address }
+	_                                                                                                                                                                     = func(v *transport.Leader) *uint64 { return &v.Term }
+	_                                                                                                                                                                     = func(v *transport.Leader) **mtls.Credentials { return &v.TLS }
+	_                                                                                                                                                                     = transport.MaxConns
+	_ func(layer *transport.Layer, logger hclog.Logger) *transport.Transport                                                                                              = transport.New
+	_ func(l transport.Leader, committed func() uint64, intercept func(raft.Transport) raft.Transport, log *slog.Logger, raftLog hclog.Logger) (*transport.Herald, error) = transport.NewHerald
+	_ func(ln net.Listener, advertise string, cluster string, id string, logger *slog.Logger) (*transport.Layer, error)                                                   = transport.NewLayer
+	_ *transport.Pacing
+	_ = func(v *transport.Pacing) *func() uint64 { return &v.Commits }
+	_ = func(v *transport.Pacing) *func() bool { return &v.MayLead }
+	_ *transport.Transport
 	_                                                                                                                                             = func(v *transport.Transport) **raft.NetworkTransport { return &v.NetworkTransport }
+	_ func(*transport.Transport, func(context.Context, transport.IndexRequest) (transport.IndexAnswer, error))                                    = (*transport.Transport).AnswerIndexes
 	_ func(*transport.Transport, raft.ServerID, raft.ServerAddress, *raft.AppendEntriesRequest, *raft.AppendEntriesResponse) error                = (*transport.Transport).AppendEntries
 	_ func(*transport.Transport, raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error)                                                  = (*transport.Transport).AppendEntriesPipeline
+	_ func(*transport.Transport, context.Context, raft.ServerID, raft.ServerAddress, transport.IndexRequest) (transport.IndexAnswer, error)       = (*transport.Transport).AskIndex
 	_ func(*transport.Transport) error                                                                                                            = (*transport.Transport).Close
 	_ func(transport.Transport)                                                                                                                   = (transport.Transport).CloseStreams
 	_ func(transport.Transport) <-chan raft.RPC                                                                                                   = (transport.Transport).Consumer
@@ -540,7 +854,12 @@ var (
 	_ func(*transport.Transport, func() bool)                                                                                                     = (*transport.Transport).Hold
 	_ func(*transport.Transport, raft.ServerID, raft.ServerAddress, *raft.InstallSnapshotRequest, *raft.InstallSnapshotResponse, io.Reader) error = (*transport.Transport).InstallSnapshot
 	_ func(transport.Transport) bool                                                                                                              = (transport.Transport).IsShutdown
+	_ func(*transport.Transport, func(index uint64) bool)                                                                                         = (*transport.Transport).KeepLog
+	_ func(*transport.Transport, func(index uint64, leads uint64) (term uint64, ok bool))                                                         = (*transport.Transport).KnowLog
+	_ func(*transport.Transport, func() uint64)                                                                                                   = (*transport.Transport).KnowTerm
 	_ func(transport.Transport) raft.ServerAddress                                                                                                = (transport.Transport).LocalAddr
+	_ func(*transport.Transport) (uint64, bool)                                                                                                   = (*transport.Transport).Needed
+	_ func(*transport.Transport, raft.Transport, transport.Pacing) raft.Transport                                                                 = (*transport.Transport).Pace
 	_ func(*transport.Transport, raft.ServerID, raft.ServerAddress, *raft.RequestPreVoteRequest, *raft.RequestPreVoteResponse) error              = (*transport.Transport).RequestPreVote
 	_ func(*transport.Transport, raft.ServerID, raft.ServerAddress, *raft.RequestVoteRequest, *raft.RequestVoteResponse) error                    = (*transport.Transport).RequestVote
 	_ func(*transport.Transport, func(raft.RPC))                                                                                                  = (*transport.Transport).SetHeartbeatHandler
@@ -549,77 +868,94 @@ var (
 
 // feed
 var (
+	_ *feed.Agent
 	_ func(*feed.Agent) <-chan struct{}                                 = (*feed.Agent).ReadinessChanged
 	_ func(*feed.Agent) []string                                        = (*feed.Agent).Reasons
 	_ func(*feed.Agent, context.Context) error                          = (*feed.Agent).Run
 	_ func(*feed.Agent) feed.Status                                     = (*feed.Agent).Status
 	_ func(*feed.Agent) feed.Totals                                     = (*feed.Agent).Totals
-	_                                                                   = func(v *feed.Condition) *uint64 { return &v.Refused }
-	_                                                                   = func(v *feed.Condition) *time.Duration { return &v.Skew }
-	_                                                                   = func(v *feed.Condition) *bool { return &v.Measured }
-	_                                                                   = func(v *feed.Condition) *string { return &v.Trouble }
-	_                                                                   = func(v *feed.Config) *string { return &v.Source }
-	_                                                                   = func(v *feed.Config) *[]string { return &v.Cluster }
-	_                                                                   = func(v *feed.Config) *[]grpc.DialOption { return &v.DialOptions }
-	_                                                                   = func(v *feed.Config) *string { return &v.Instance }
-	_                                                                   = func(v *feed.Config) **slog.Logger { return &v.Logger }
-	_                                                                   = func(v *feed.Config) *feed.Progress { return &v.Progress }
-	_                                                                   = func(v *feed.Config) **feed.Metrics { return &v.Metrics }
-	_                                                                   = func(v *feed.Config) *int { return &v.BatchChanges }
-	_                                                                   = func(v *feed.Config) *int { return &v.BatchOctets }
-	_                                                                   = func(v *feed.Config) *int { return &v.MaxPending }
-	_                                                                   = func(v *feed.Config) *time.Duration { return &v.AnswerTimeout }
-	_                                                                   = func(v *feed.Config) *time.Duration { return &v.BackoffMin }
-	_                                                                   = func(v *feed.Config) *time.Duration { return &v.BackoffMax }
-	_                                                                   = func(v *feed.Config) *time.Duration { return &v.Linger }
-	_                                                                   = func(v *feed.Config) *time.Duration { return &v.ReportEvery }
-	_                                                                   = func(v *feed.Config) *time.Duration { return &v.GiveUp }
-	_                                                                   = func(v *feed.Config) *func() uint64 { return &v.Epoch }
-	_                                                                   = func(v *feed.Counts) *uint64 { return &v.Changed }
-	_                                                                   = func(v *feed.Counts) *uint64 { return &v.Unchanged }
-	_                                                                   = func(v *feed.Counts) *uint64 { return &v.Ignored }
-	_                                                                   = func(v *feed.Counts) *uint64 { return &v.Swept }
-	_ func() feed.Config                                                = feed.DefaultConfig
-	_ func(link *binding.Link) *ingestv1.Change                         = feed.DefineLink
-	_ *error                                                            = &feed.ErrConfig
-	_ *error                                                            = &feed.ErrGaveUp
-	_ *error                                                            = &feed.ErrRefused
-	_                                                                   = feed.MaxBatchChanges
-	_                                                                   = feed.MaxBatchOctets
-	_                                                                   = feed.MetricBatches
-	_                                                                   = feed.MetricChanges
-	_                                                                   = feed.MetricConnected
-	_                                                                   = feed.MetricEpochs
-	_                                                                   = feed.MetricLag
-	_                                                                   = feed.MetricLastChange
-	_                                                                   = feed.MetricLastResync
-	_                                                                   = feed.MetricReady
-	_                                                                   = feed.MetricRefused
-	_                                                                   = feed.MetricResyncs
-	_                                                                   = feed.MetricSessions
-	_                                                                   = feed.MetricSkew
-	_                                                                   = feed.MetricTrouble
+	_ func(ctx context.Context, sink feed.Sink, s feed.Statement) error = feed.BeginStatement
+	_ func(sink feed.Sink)                                              = feed.ClockSetForward
+	_ *feed.Condition
+	_ = func(v *feed.Condition) *uint64 { return &v.Refused }
+	_ = func(v *feed.Condition) *time.Duration { return &v.Skew }
+	_ = func(v *feed.Condition) *bool { return &v.Measured }
+	_ = func(v *feed.Condition) *string { return &v.Trouble }
+	_ = func(v *feed.Condition) *bool { return &v.Away }
+	_ = func(v *feed.Condition) *string { return &v.Notice }
+	_ = func(v *feed.Condition) *string { return &v.PairState }
+	_ *feed.Config
+	_ = func(v *feed.Config) *string { return &v.Source }
+	_ = func(v *feed.Config) *[]string { return &v.Cluster }
+	_ = func(v *feed.Config) *[]grpc.DialOption { return &v.DialOptions }
+	_ = func(v *feed.Config) *string { return &v.Instance }
+	_ = func(v *feed.Config) **slog.Logger { return &v.Logger }
+	_ = func(v *feed.Config) *feed.Progress { return &v.Progress }
+	_ = func(v *feed.Config) **feed.Metrics { return &v.Metrics }
+	_ = func(v *feed.Config) *string { return &v.Advice }
+	_ = func(v *feed.Config) *int { return &v.BatchChanges }
+	_ = func(v *feed.Config) *int { return &v.BatchOctets }
+	_ = func(v *feed.Config) *int { return &v.MaxPending }
+	_ = func(v *feed.Config) *time.Duration { return &v.AnswerTimeout }
+	_ = func(v *feed.Config) *time.Duration { return &v.BackoffMin }
+	_ = func(v *feed.Config) *time.Duration { return &v.BackoffMax }
+	_ = func(v *feed.Config) *time.Duration { return &v.Linger }
+	_ = func(v *feed.Config) *time.Duration { return &v.ReportEvery }
+	_ = func(v *feed.Config) *time.Duration { return &v.GiveUp }
+	_ = func(v *feed.Config) *func() uint64 { return &v.Epoch }
+	_ *feed.Counts
+	_                                           = func(v *feed.Counts) *uint64 { return &v.Changed }
+	_                                           = func(v *feed.Counts) *uint64 { return &v.Unchanged }
+	_                                           = func(v *feed.Counts) *uint64 { return &v.Ignored }
+	_                                           = func(v *feed.Counts) *uint64 { return &v.Swept }
+	_ func() feed.Config                        = feed.DefaultConfig
+	_ func(link *binding.Link) *ingestv1.Change = feed.DefineLink
+	_ *error                                    = &feed.ErrConfig
+	_ *error                                    = &feed.ErrGaveUp
+	_ *error                                    = &feed.ErrRefused
+	_                                           = feed.MaxBatchChanges
+	_                                           = feed.MaxBatchOctets
+	_                                           = feed.MetricBatches
+	_                                           = feed.MetricChanges
+	_                                           = feed.MetricConnected
+	_                                           = feed.MetricEpochs
+	_                                           = feed.MetricLag
+	_                                           = feed.MetricLastChange
+	_                                           = feed.MetricLastResync
+	_                                           = feed.MetricReady
+	_                                           = feed.MetricRefused
+	_                                           = feed.MetricResyncs
+	_                                           = feed.MetricSessions
+	_                                           = feed.MetricSkew
+	_                                           = feed.MetricTrouble
+	_ *feed.Metrics
 	_ func(*feed.Metrics, chan<- prometheus.Metric)                     = (*feed.Metrics).Collect
 	_ func(*feed.Metrics, chan<- *prometheus.Desc)                      = (*feed.Metrics).Describe
 	_ func(config feed.Config, source feed.Source) (*feed.Agent, error) = feed.New
+	_ func() uint64                                                     = feed.NewMemory
 	_ func(r prometheus.Registerer) *feed.Metrics                       = feed.NewMetrics
 	_ func(log *slog.Logger) *feed.Troubles                             = feed.NewTroubles
+	_ func(s feed.Reporter) feed.Reporter                               = feed.Once
 	_ func(source feed.Source, log *slog.Logger) *feed.PersistentSource = feed.Persistent
-	_ func(*feed.PersistentSource)                                      = (*feed.PersistentSource).Again
-	_ func(*feed.PersistentSource) feed.Condition                       = (*feed.PersistentSource).Condition
-	_ func(*feed.PersistentSource, context.Context, feed.Sink) error    = (*feed.PersistentSource).Run
-	_                                                                   = feed.Progress.Add
-	_                                                                   = feed.Progress.Stage
-	_ feed.Progress                                                     = (interface {
+	_ *feed.PersistentSource
+	_ func(*feed.PersistentSource)                                   = (*feed.PersistentSource).Again
+	_ func(*feed.PersistentSource) feed.Condition                    = (*feed.PersistentSource).Condition
+	_ func(*feed.PersistentSource, context.Context, feed.Sink) error = (*feed.PersistentSource).Run
+	_ *feed.Progress
+	_               = feed.Progress.Add
+	_               = feed.Progress.Stage
+	_ feed.Progress = (interface {
 		Add(n int64)
 		Stage(name string, unit string, total int64)
 	})(nil)
+	_ *feed.Reporter
 	_               = feed.Reporter.Condition
 	_               = feed.Reporter.Run
 	_ feed.Reporter = (interface {
 		Condition() feed.Condition
 		feed.Source
 	})(nil)
+	_ *feed.Sink
 	_           = feed.Sink.BeginResync
 	_           = feed.Sink.Change
 	_           = feed.Sink.EndResync
@@ -636,53 +972,66 @@ var (
 		Now() time.Time
 		Receipt(ctx context.Context) (<-chan struct{}, error)
 	})(nil)
+	_ *feed.Source
 	_             = feed.Source.Run
 	_ feed.Source = (interface {
 		Run(ctx context.Context, sink feed.Sink) error
 	})(nil)
-	_                                     = func(v *feed.Status) *string { return &v.Node }
-	_                                     = func(v *feed.Status) *time.Duration { return &v.Lag }
-	_                                     = func(v *feed.Status) *time.Time { return &v.LastChange }
-	_                                     = func(v *feed.Status) *time.Time { return &v.LastResync }
-	_                                     = func(v *feed.Status) *feed.Condition { return &v.Condition }
-	_                                     = func(v *feed.Totals) *uint64 { return &v.Leases }
-	_                                     = func(v *feed.Totals) *uint64 { return &v.Ends }
-	_                                     = func(v *feed.Totals) *uint64 { return &v.Links }
-	_                                     = func(v *feed.Totals) *uint64 { return &v.Resyncs }
-	_                                     = func(v *feed.Totals) *uint64 { return &v.Refused }
-	_                                     = func(v *feed.Totals) *uint64 { return &v.Batches }
-	_                                     = func(v *feed.Totals) *uint64 { return &v.Octets }
-	_                                     = func(v *feed.Totals) *uint64 { return &v.Sessions }
-	_                                     = func(v *feed.Totals) *uint64 { return &v.Epochs }
-	_                                     = func(v *feed.Totals) *uint64 { return &v.Rewinds }
-	_                                     = func(v *feed.Totals) *feed.Counts { return &v.Counts }
-	_                                     = func(v *feed.Totals) *uint64 { return &v.Index }
-	_                                     = func(v *feed.Totals) *time.Duration { return &v.Duration }
-	_ func(feed.Totals) float64           = (feed.Totals).Rate
+	_ *feed.Statement
+	_ = func(v *feed.Statement) *bool { return &v.Links }
+	_ = func(v *feed.Statement) *uint64 { return &v.Memory }
+	_ = func(v *feed.Statement) *bool { return &v.All }
+	_ = func(v *feed.Statement) *bool { return &v.Clock }
+	_ = func(v *feed.Statement) *time.Duration { return &v.Skew }
+	_ *feed.Status
+	_ = func(v *feed.Status) *string { return &v.Node }
+	_ = func(v *feed.Status) *time.Duration { return &v.Lag }
+	_ = func(v *feed.Status) *time.Time { return &v.LastChange }
+	_ = func(v *feed.Status) *time.Time { return &v.LastResync }
+	_ = func(v *feed.Status) *feed.Condition { return &v.Condition }
+	_ *feed.Totals
+	_                           = func(v *feed.Totals) *uint64 { return &v.Leases }
+	_                           = func(v *feed.Totals) *uint64 { return &v.Ends }
+	_                           = func(v *feed.Totals) *uint64 { return &v.Links }
+	_                           = func(v *feed.Totals) *uint64 { return &v.Resyncs }
+	_                           = func(v *feed.Totals) *uint64 { return &v.Refused }
+	_                           = func(v *feed.Totals) *uint64 { return &v.Batches }
+	_                           = func(v *feed.Totals) *uint64 { return &v.Octets }
+	_                           = func(v *feed.Totals) *uint64 { return &v.Sessions }
+	_                           = func(v *feed.Totals) *uint64 { return &v.Epochs }
+	_                           = func(v *feed.Totals) *uint64 { return &v.Rewinds }
+	_                           = func(v *feed.Totals) *feed.Counts { return &v.Counts }
+	_                           = func(v *feed.Totals) *uint64 { return &v.Index }
+	_                           = func(v *feed.Totals) *time.Duration { return &v.Duration }
+	_ func(feed.Totals) float64 = (feed.Totals).Rate
+	_ *feed.Troubles
+	_ func(*feed.Troubles, string) bool   = (*feed.Troubles).Has
 	_ func(*feed.Troubles, string, error) = (*feed.Troubles).Set
 	_ func(*feed.Troubles) string         = (*feed.Troubles).String
 )
 
 // feed/dnsmasq
 var (
-	_                                                                                     = func(v *dnsmasq.Config) *string { return &v.Leases }
-	_                                                                                     = func(v *dnsmasq.Config) *string { return &v.Socket }
-	_                                                                                     = func(v *dnsmasq.Config) *string { return &v.State }
-	_                                                                                     = func(v *dnsmasq.Config) *[]binding.Link { return &v.Links }
-	_                                                                                     = func(v *dnsmasq.Config) *time.Duration { return &v.Resync }
-	_                                                                                     = func(v *dnsmasq.Config) **slog.Logger { return &v.Logger }
-	_                                                                                     = func(v *dnsmasq.Config) *func(dnsmasq.LineError) { return &v.Report }
-	_ time.Duration                                                                       = dnsmasq.DefaultResync
-	_ *error                                                                              = &dnsmasq.ErrAddress
-	_ *error                                                                              = &dnsmasq.ErrConfig
-	_ *error                                                                              = &dnsmasq.ErrDUID
-	_ *error                                                                              = &dnsmasq.ErrEvent
-	_ *error                                                                              = &dnsmasq.ErrFields
-	_ *error                                                                              = &dnsmasq.ErrLarge
-	_ *error                                                                              = &dnsmasq.ErrLength
-	_ *error                                                                              = &dnsmasq.ErrNoDUID
-	_ *error                                                                              = &dnsmasq.ErrNumber
-	_ *error                                                                              = &dnsmasq.ErrTorn
+	_ *dnsmasq.Config
+	_               = func(v *dnsmasq.Config) *string { return &v.Leases }
+	_               = func(v *dnsmasq.Config) *string { return &v.Socket }
+	_               = func(v *dnsmasq.Config) *string { return &v.State }
+	_               = func(v *dnsmasq.Config) *[]binding.Link { return &v.Links }
+	_               = func(v *dnsmasq.Config) *time.Duration { return &v.Resync }
+	_               = func(v *dnsmasq.Config) **slog.Logger { return &v.Logger }
+	_               = func(v *dnsmasq.Config) *func(dnsmasq.LineError) { return &v.Report }
+	_ time.Duration = dnsmasq.DefaultResync
+	_ *error        = &dnsmasq.ErrAddress
+	_ *error        = &dnsmasq.ErrConfig
+	_ *error        = &dnsmasq.ErrDUID
+	_ *error        = &dnsmasq.ErrEvent
+	_ *error        = &dnsmasq.ErrFields
+	_ *error        = &dnsmasq.ErrLarge
+	_ *error        = &dnsmasq.ErrLength
+	_ *error        = &dnsmasq.ErrNoDUID
+	_ *error        = &dnsmasq.ErrNumber
+	_ *error        = &dnsmasq.ErrTorn
+	_ *dnsmasq.LineError
 	_                                                                                     = func(v *dnsmasq.LineError) *string { return &v.File }
 	_                                                                                     = func(v *dnsmasq.LineError) *int { return &v.Line }
 	_                                                                                     = func(v *dnsmasq.LineError) *error { return &v.Err }
@@ -690,269 +1039,336 @@ var (
 	_ func(*dnsmasq.LineError) error                                                      = (*dnsmasq.LineError).Unwrap
 	_ func(config dnsmasq.Config) (*dnsmasq.Source, error)                                = dnsmasq.New
 	_ func(ctx context.Context, socket string, args []string, environment []string) error = dnsmasq.SendEvent
-	_ func(*dnsmasq.Source) feed.Condition                                                = (*dnsmasq.Source).Condition
-	_ func(*dnsmasq.Source, context.Context, feed.Sink) error                             = (*dnsmasq.Source).Run
-	_ func(*dnsmasq.Source) dnsmasq.Totals                                                = (*dnsmasq.Source).Totals
-	_                                                                                     = func(v *dnsmasq.Totals) *uint64 { return &v.Files }
-	_                                                                                     = func(v *dnsmasq.Totals) *uint64 { return &v.Unstable }
-	_                                                                                     = func(v *dnsmasq.Totals) *uint64 { return &v.Events }
-	_                                                                                     = func(v *dnsmasq.Totals) *uint64 { return &v.BadEvents }
-	_                                                                                     = func(v *dnsmasq.Totals) *uint64 { return &v.Refused }
-	_                                                                                     = func(v *dnsmasq.Totals) *uint64 { return &v.Statements }
+	_ *dnsmasq.Source
+	_ func(*dnsmasq.Source) feed.Condition                    = (*dnsmasq.Source).Condition
+	_ func(*dnsmasq.Source, string) error                     = (*dnsmasq.Source).Recall
+	_ func(*dnsmasq.Source, context.Context, feed.Sink) error = (*dnsmasq.Source).Run
+	_ func(*dnsmasq.Source) dnsmasq.Totals                    = (*dnsmasq.Source).Totals
+	_ *dnsmasq.Totals
+	_ = func(v *dnsmasq.Totals) *uint64 { return &v.Files }
+	_ = func(v *dnsmasq.Totals) *uint64 { return &v.Unstable }
+	_ = func(v *dnsmasq.Totals) *uint64 { return &v.Events }
+	_ = func(v *dnsmasq.Totals) *uint64 { return &v.BadEvents }
+	_ = func(v *dnsmasq.Totals) *uint64 { return &v.Refused }
+	_ = func(v *dnsmasq.Totals) *uint64 { return &v.Statements }
 )
 
 // feed/doorbell
 var (
+	_ *doorbell.Bell
 	_ func(*doorbell.Bell) error                                                                     = (*doorbell.Bell).Close
 	_ func(*doorbell.Bell, context.Context, <-chan struct{}, time.Duration) (doorbell.Wakeup, error) = (*doorbell.Bell).Wait
 	_ doorbell.Wakeup                                                                                = doorbell.Changed
 	_ doorbell.Wakeup                                                                                = doorbell.Late
 	_ func(path string, logger *slog.Logger) *doorbell.Bell                                          = doorbell.New
 	_ doorbell.Wakeup                                                                                = doorbell.Rung
-	_                                                                                                = func(v doorbell.Wakeup) int { return (int)(v) }
+	_ *doorbell.Wakeup
+	_ = func(v doorbell.Wakeup) int { return (int)(v) }
 )
 
 // feed/iscdhcp
 var (
-	_                                                         = func(v *iscdhcp.Config) *string { return &v.Leases }
-	_                                                         = func(v *iscdhcp.Config) *string { return &v.Config }
-	_                                                         = func(v *iscdhcp.Config) *[]binding.Link { return &v.Links }
-	_                                                         = func(v *iscdhcp.Config) *[]iscdhcp.Variable { return &v.Variables }
-	_                                                         = func(v *iscdhcp.Config) *time.Duration { return &v.Resync }
-	_                                                         = func(v *iscdhcp.Config) **slog.Logger { return &v.Logger }
-	_                                                         = func(v *iscdhcp.Config) *func(*iscdhcp.RecordError) { return &v.Report }
-	_ time.Duration                                           = iscdhcp.DefaultResync
-	_ func() []iscdhcp.Variable                               = iscdhcp.DefaultVariables
-	_ *error                                                  = &iscdhcp.ErrAddress
-	_ *error                                                  = &iscdhcp.ErrConfig
-	_ *error                                                  = &iscdhcp.ErrKey
-	_ *error                                                  = &iscdhcp.ErrLong
-	_ *error                                                  = &iscdhcp.ErrMeaning
-	_ *error                                                  = &iscdhcp.ErrMissing
-	_ *error                                                  = &iscdhcp.ErrNumber
-	_ *error                                                  = &iscdhcp.ErrRelays
-	_ *error                                                  = &iscdhcp.ErrString
-	_ *error                                                  = &iscdhcp.ErrSyntax
-	_ *error                                                  = &iscdhcp.ErrTime
-	_ *error                                                  = &iscdhcp.ErrTorn
-	_                                                         = func(v iscdhcp.Holds) uint8 { return (uint8)(v) }
-	_ iscdhcp.Holds                                           = iscdhcp.HopCount
-	_ iscdhcp.Holds                                           = iscdhcp.InterfaceID
-	_ iscdhcp.Holds                                           = iscdhcp.LinkAddress
-	_                                                         = iscdhcp.MaxRelays
-	_ func(config iscdhcp.Config) (*iscdhcp.Source, error)    = iscdhcp.New
-	_ iscdhcp.Holds                                           = iscdhcp.PeerAddress
-	_ func(path string) ([]binding.Link, error)               = iscdhcp.ReadConfig
-	_                                                         = func(v *iscdhcp.RecordError) *string { return &v.File }
-	_                                                         = func(v *iscdhcp.RecordError) *int { return &v.Line }
-	_                                                         = func(v *iscdhcp.RecordError) *bool { return &v.Kept }
-	_                                                         = func(v *iscdhcp.RecordError) *error { return &v.Err }
-	_ func(*iscdhcp.RecordError) string                       = (*iscdhcp.RecordError).Error
-	_ func(*iscdhcp.RecordError) error                        = (*iscdhcp.RecordError).Unwrap
-	_ iscdhcp.Holds                                           = iscdhcp.RelayID
-	_ iscdhcp.Holds                                           = iscdhcp.RemoteID
+	_ func(path string) error = iscdhcp.CheckHosts
+	_ *iscdhcp.Config
+	_                           = func(v *iscdhcp.Config) *string { return &v.Leases }
+	_                           = func(v *iscdhcp.Config) *string { return &v.Config }
+	_                           = func(v *iscdhcp.Config) *[]binding.Link { return &v.Links }
+	_                           = func(v *iscdhcp.Config) *[]iscdhcp.Variable { return &v.Variables }
+	_                           = func(v *iscdhcp.Config) *time.Duration { return &v.Resync }
+	_                           = func(v *iscdhcp.Config) **slog.Logger { return &v.Logger }
+	_                           = func(v *iscdhcp.Config) *func(*iscdhcp.RecordError) { return &v.Report }
+	_ time.Duration             = iscdhcp.DefaultResync
+	_ func() []iscdhcp.Variable = iscdhcp.DefaultVariables
+	_ *error                    = &iscdhcp.ErrAddress
+	_ *error                    = &iscdhcp.ErrChanged
+	_ *error                    = &iscdhcp.ErrConfig
+	_ *error                    = &iscdhcp.ErrCut
+	_ *error                    = &iscdhcp.ErrEmpty
+	_ *error                    = &iscdhcp.ErrFixedHosts
+	_ *error                    = &iscdhcp.ErrHeader
+	_ *error                    = &iscdhcp.ErrIPv4
+	_ *error                    = &iscdhcp.ErrKey
+	_ *error                    = &iscdhcp.ErrLong
+	_ *error                    = &iscdhcp.ErrMeaning
+	_ *error                    = &iscdhcp.ErrMissing
+	_ *error                    = &iscdhcp.ErrNumber
+	_ *error                    = &iscdhcp.ErrRelays
+	_ *error                    = &iscdhcp.ErrString
+	_ *error                    = &iscdhcp.ErrSyntax
+	_ *error                    = &iscdhcp.ErrTime
+	_ *error                    = &iscdhcp.ErrTorn
+	_ *error                    = &iscdhcp.ErrZeroes
+	_ *iscdhcp.Holds
+	_                                                      = func(v iscdhcp.Holds) uint8 { return (uint8)(v) }
+	_ iscdhcp.Holds                                        = iscdhcp.HopCount
+	_ iscdhcp.Holds                                        = iscdhcp.InterfaceID
+	_ iscdhcp.Holds                                        = iscdhcp.LinkAddress
+	_                                                      = iscdhcp.MaxRelays
+	_ func(config iscdhcp.Config) (*iscdhcp.Source, error) = iscdhcp.New
+	_ iscdhcp.Holds                                        = iscdhcp.PeerAddress
+	_ func(path string) ([]binding.Link, error)            = iscdhcp.ReadConfig
+	_ *iscdhcp.RecordError
+	_                                   = func(v *iscdhcp.RecordError) *string { return &v.File }
+	_                                   = func(v *iscdhcp.RecordError) *int { return &v.Line }
+	_                                   = func(v *iscdhcp.RecordError) *bool { return &v.Kept }
+	_                                   = func(v *iscdhcp.RecordError) *error { return &v.Err }
+	_ func(*iscdhcp.RecordError) string = (*iscdhcp.RecordError).Error
+	_ func(*iscdhcp.RecordError) error  = (*iscdhcp.RecordError).Unwrap
+	_ iscdhcp.Holds                     = iscdhcp.RelayID
+	_ iscdhcp.Holds                     = iscdhcp.RemoteID
+	_ *iscdhcp.Source
 	_ func(*iscdhcp.Source) feed.Condition                    = (*iscdhcp.Source).Condition
 	_ func(*iscdhcp.Source, context.Context, feed.Sink) error = (*iscdhcp.Source).Run
 	_ func(*iscdhcp.Source) iscdhcp.Totals                    = (*iscdhcp.Source).Totals
 	_ iscdhcp.Holds                                           = iscdhcp.SubscriberID
-	_                                                         = func(v *iscdhcp.Totals) *uint64 { return &v.Records }
-	_                                                         = func(v *iscdhcp.Totals) *uint64 { return &v.Refused }
-	_                                                         = func(v *iscdhcp.Totals) *uint64 { return &v.Degraded }
-	_                                                         = func(v *iscdhcp.Totals) *uint64 { return &v.Statements }
-	_                                                         = func(v *iscdhcp.Totals) *uint64 { return &v.Rewrites }
-	_                                                         = func(v *iscdhcp.Variable) *string { return &v.Name }
-	_                                                         = func(v *iscdhcp.Variable) *iscdhcp.Holds { return &v.Holds }
-	_                                                         = func(v *iscdhcp.Variable) *int { return &v.Relay }
-	_                                                         = func(v *iscdhcp.Variable) *bool { return &v.Hex }
+	_ *iscdhcp.Totals
+	_ = func(v *iscdhcp.Totals) *uint64 { return &v.Records }
+	_ = func(v *iscdhcp.Totals) *uint64 { return &v.Refused }
+	_ = func(v *iscdhcp.Totals) *uint64 { return &v.Degraded }
+	_ = func(v *iscdhcp.Totals) *uint64 { return &v.Statements }
+	_ = func(v *iscdhcp.Totals) *uint64 { return &v.Rewrites }
+	_ *iscdhcp.Variable
+	_ = func(v *iscdhcp.Variable) *string { return &v.Name }
+	_ = func(v *iscdhcp.Variable) *iscdhcp.Holds { return &v.Holds }
+	_ = func(v *iscdhcp.Variable) *int { return &v.Relay }
+	_ = func(v *iscdhcp.Variable) *bool { return &v.Hex }
 )
 
 // feed/jsonlines
 var (
-	_                                                           = func(v *jsonlines.Config) *io.Reader { return &v.Input }
-	_                                                           = func(v *jsonlines.Config) *bool { return &v.Resync }
-	_                                                           = func(v *jsonlines.Config) *bool { return &v.Links }
-	_                                                           = func(v *jsonlines.Config) *func(line int) { return &v.Acknowledged }
-	_                                                           = func(v *jsonlines.Config) *func(*jsonlines.LineError) { return &v.Report }
-	_                                                           = func(v *jsonlines.Config) **slog.Logger { return &v.Logger }
-	_ *error                                                    = &jsonlines.ErrInput
-	_ *error                                                    = &jsonlines.ErrLine
-	_ *error                                                    = &jsonlines.ErrStatementLost
-	_                                                           = func(v *jsonlines.LineError) *int { return &v.Line }
-	_                                                           = func(v *jsonlines.LineError) *string { return &v.Field }
-	_                                                           = func(v *jsonlines.LineError) *error { return &v.Err }
-	_ func(*jsonlines.LineError) string                         = (*jsonlines.LineError).Error
-	_ func(*jsonlines.LineError) error                          = (*jsonlines.LineError).Unwrap
-	_                                                           = jsonlines.MaxLine
-	_ func(config jsonlines.Config) *jsonlines.Source           = jsonlines.New
+	_ *jsonlines.Config
+	_        = func(v *jsonlines.Config) *io.Reader { return &v.Input }
+	_        = func(v *jsonlines.Config) *bool { return &v.Resync }
+	_        = func(v *jsonlines.Config) *bool { return &v.Links }
+	_        = func(v *jsonlines.Config) *func(line int) { return &v.Acknowledged }
+	_        = func(v *jsonlines.Config) *func(*jsonlines.LineError) { return &v.Report }
+	_        = func(v *jsonlines.Config) **slog.Logger { return &v.Logger }
+	_ *error = &jsonlines.ErrInput
+	_ *error = &jsonlines.ErrLine
+	_ *error = &jsonlines.ErrStatementLost
+	_ *jsonlines.LineError
+	_                                                 = func(v *jsonlines.LineError) *int { return &v.Line }
+	_                                                 = func(v *jsonlines.LineError) *string { return &v.Field }
+	_                                                 = func(v *jsonlines.LineError) *error { return &v.Err }
+	_ func(*jsonlines.LineError) string               = (*jsonlines.LineError).Error
+	_ func(*jsonlines.LineError) error                = (*jsonlines.LineError).Unwrap
+	_                                                 = jsonlines.MaxLine
+	_ func(config jsonlines.Config) *jsonlines.Source = jsonlines.New
+	_ *jsonlines.Source
 	_ func(*jsonlines.Source)                                   = (*jsonlines.Source).Close
 	_ func(*jsonlines.Source) feed.Condition                    = (*jsonlines.Source).Condition
 	_ func(*jsonlines.Source, context.Context, feed.Sink) error = (*jsonlines.Source).Run
 	_ func(*jsonlines.Source) jsonlines.Totals                  = (*jsonlines.Source).Totals
-	_                                                           = func(v *jsonlines.Totals) *uint64 { return &v.Lines }
-	_                                                           = func(v *jsonlines.Totals) *uint64 { return &v.Refused }
-	_                                                           = func(v *jsonlines.Totals) *uint64 { return &v.Incomplete }
+	_ *jsonlines.Totals
+	_ = func(v *jsonlines.Totals) *uint64 { return &v.Lines }
+	_ = func(v *jsonlines.Totals) *uint64 { return &v.Refused }
+	_ = func(v *jsonlines.Totals) *uint64 { return &v.Incomplete }
+	_ = func(v *jsonlines.Totals) *bool { return &v.Cut }
 )
 
 // feed/kea
 var (
-	_                                                          = func(v *kea.CommandError) *string { return &v.Command }
-	_                                                          = func(v *kea.CommandError) *int { return &v.Status }
-	_                                                          = func(v *kea.CommandError) *int { return &v.Result }
-	_                                                          = func(v *kea.CommandError) *string { return &v.Text }
-	_                                                          = func(v *kea.CommandError) *string { return &v.Hint }
-	_ func(*kea.CommandError) string                           = (*kea.CommandError).Error
-	_ func(*kea.CommandError, error) bool                      = (*kea.CommandError).Is
-	_                                                          = func(v *kea.Config) *[]string { return &v.Files }
-	_                                                          = func(v *kea.Config) *string { return &v.KeaConfig }
-	_                                                          = func(v *kea.Config) *bool { return &v.ShiftTimes }
-	_                                                          = func(v *kea.Config) **slog.Logger { return &v.Logger }
-	_                                                          = func(v *kea.Config) *feed.Progress { return &v.Progress }
-	_                                                          = func(v *kea.Config) *func(*kea.LineError) { return &v.Report }
-	_                                                          = func(v *kea.ConfigError) *kea.Place { return &v.Place }
-	_                                                          = func(v *kea.ConfigError) *error { return &v.Err }
-	_ func(*kea.ConfigError) string                            = (*kea.ConfigError).Error
-	_ func(*kea.ConfigError) error                             = (*kea.ConfigError).Unwrap
-	_ func(*kea.Control)                                       = (*kea.Control).Close
-	_ func(*kea.Control) (time.Duration, bool)                 = (*kea.Control).Skew
-	_                                                          = func(v *kea.ControlConfig) *string { return &v.URL }
-	_                                                          = func(v *kea.ControlConfig) *string { return &v.User }
-	_                                                          = func(v *kea.ControlConfig) *string { return &v.Password }
-	_                                                          = func(v *kea.ControlConfig) *string { return &v.PasswordFile }
-	_                                                          = func(v *kea.ControlConfig) *string { return &v.CA }
-	_                                                          = func(v *kea.ControlConfig) *string { return &v.Certificate }
-	_                                                          = func(v *kea.ControlConfig) *string { return &v.Key }
-	_                                                          = func(v *kea.ControlConfig) *string { return &v.ServerName }
-	_                                                          = func(v *kea.ControlConfig) *time.Duration { return &v.Timeout }
-	_                                                          = func(v *kea.ControlConfig) **slog.Logger { return &v.Logger }
-	_ time.Duration                                            = kea.DefaultPoll
-	_ time.Duration                                            = kea.DefaultResync
-	_ time.Duration                                            = kea.DefaultTimeout
-	_ *error                                                   = &kea.ErrAddress
-	_ *error                                                   = &kea.ErrColumns
-	_ *error                                                   = &kea.ErrComment
-	_ *error                                                   = &kea.ErrConfig
-	_ *error                                                   = &kea.ErrDUID
-	_ *error                                                   = &kea.ErrEscape
-	_ *error                                                   = &kea.ErrForbidden
-	_ *error                                                   = &kea.ErrHeader
-	_ *error                                                   = &kea.ErrHostBits
-	_ *error                                                   = &kea.ErrInclude
-	_ *error                                                   = &kea.ErrMeaning
-	_ *error                                                   = &kea.ErrMissing
-	_ *error                                                   = &kea.ErrNumber
-	_ *error                                                   = &kea.ErrOrphan
-	_ *error                                                   = &kea.ErrRelays
-	_ *error                                                   = &kea.ErrReply
-	_ *error                                                   = &kea.ErrRotating
-	_ *error                                                   = &kea.ErrTooLong
-	_ *error                                                   = &kea.ErrTorn
-	_ *error                                                   = &kea.ErrUnauthorized
-	_ *error                                                   = &kea.ErrUnsupported
-	_                                                          = func(v *kea.LineError) *string { return &v.File }
-	_                                                          = func(v *kea.LineError) *int { return &v.Line }
-	_                                                          = func(v *kea.LineError) *string { return &v.Field }
-	_                                                          = func(v *kea.LineError) *bool { return &v.Kept }
-	_                                                          = func(v *kea.LineError) *error { return &v.Err }
-	_ func(*kea.LineError) string                              = (*kea.LineError).Error
-	_ func(*kea.LineError) error                               = (*kea.LineError).Unwrap
-	_ func(*kea.Memfile, context.Context, feed.Sink) error     = (*kea.Memfile).Run
-	_ func(*kea.Memfile) kea.Totals                            = (*kea.Memfile).Totals
-	_                                                          = kea.MetricAskedLeases
-	_                                                          = kea.MetricDegradedLeases
-	_                                                          = kea.MetricLeftOut
-	_                                                          = kea.MetricPossibleGaps
-	_                                                          = kea.MetricPushLate
-	_                                                          = kea.MetricPushRequests
-	_                                                          = kea.MetricPushTurned
-	_                                                          = kea.MetricPushUnread
-	_                                                          = kea.MetricPushedLeases
-	_ func(*kea.Metrics, chan<- prometheus.Metric)             = (*kea.Metrics).Collect
-	_ func(*kea.Metrics, chan<- *prometheus.Desc)              = (*kea.Metrics).Describe
-	_ func(*kea.Metrics, string, *kea.Server)                  = (*kea.Metrics).Follow
-	_ func(config kea.ControlConfig) (*kea.Control, error)     = kea.NewControl
-	_ func(config kea.Config) (*kea.Memfile, error)            = kea.NewMemfile
-	_ func(r prometheus.Registerer) *kea.Metrics               = kea.NewMetrics
-	_ func(config kea.ServerConfig) (*kea.Server, error)       = kea.NewServer
-	_                                                          = func(v *kea.Place) *string { return &v.File }
-	_                                                          = func(v *kea.Place) *int { return &v.Line }
-	_                                                          = func(v *kea.Place) *int { return &v.Column }
-	_ func(kea.Place) string                                   = (kea.Place).String
+	_ func(leases string, keaConfig string) error = kea.CheckLeases
+	_ *kea.CommandError
+	_                                     = func(v *kea.CommandError) *string { return &v.Command }
+	_                                     = func(v *kea.CommandError) *int { return &v.Status }
+	_                                     = func(v *kea.CommandError) *int { return &v.Result }
+	_                                     = func(v *kea.CommandError) *string { return &v.Text }
+	_                                     = func(v *kea.CommandError) *string { return &v.Hint }
+	_ func(*kea.CommandError) string      = (*kea.CommandError).Error
+	_ func(*kea.CommandError, error) bool = (*kea.CommandError).Is
+	_ *kea.Config
+	_ = func(v *kea.Config) *[]string { return &v.Files }
+	_ = func(v *kea.Config) *string { return &v.KeaConfig }
+	_ = func(v *kea.Config) *bool { return &v.ShiftTimes }
+	_ = func(v *kea.Config) **slog.Logger { return &v.Logger }
+	_ = func(v *kea.Config) *feed.Progress { return &v.Progress }
+	_ = func(v *kea.Config) *func(*kea.LineError) { return &v.Report }
+	_ *kea.ConfigError
+	_                               = func(v *kea.ConfigError) *kea.Place { return &v.Place }
+	_                               = func(v *kea.ConfigError) *error { return &v.Err }
+	_ func(*kea.ConfigError) string = (*kea.ConfigError).Error
+	_ func(*kea.ConfigError) error  = (*kea.ConfigError).Unwrap
+	_ *kea.Control
+	_                                                            = func(v *kea.Control) *kea.ControlConfig { return &v.Config }
+	_                                                            = func(v *kea.Control) any { return &v.Last }
+	_                                                            = func(v *kea.Control) *atomic.Pointer[string] { return &v.PairState }
+	_                                                            = (*kea.Control).Ask
+	_ func(*kea.Control, context.Context) (int64, int64, error)  = (*kea.Control).Assigned
+	_ func(*kea.Control)                                         = (*kea.Control).Close
+	_ func(*kea.Control, context.Context) ([]string, error)      = (*kea.Control).Commands
+	_                                                            = (*kea.Control).Configuration
+	_                                                            = (*kea.Control).Forgot
+	_ func(*kea.Control, context.Context) (int64, error)         = (*kea.Control).Granted
+	_                                                            = (*kea.Control).Health
+	_ func(*kea.Control) bool                                    = (*kea.Control).Informed
+	_                                                            = (*kea.Control).Lease
+	_ func(*kea.Control, context.Context, []binding.Link) uint64 = (*kea.Control).LoadMemory
+	_                                                            = (*kea.Control).NextLease
+	_                                                            = (*kea.Control).Page
+	_ func(*kea.Control, context.Context) (int64, error)         = (*kea.Control).Received
+	_ func(*kea.Control) (time.Duration, bool)                   = (*kea.Control).Skew
+	_ func(*kea.Control, context.Context) (string, error)        = (*kea.Control).Version
+	_ *kea.ControlConfig
+	_               = func(v *kea.ControlConfig) *string { return &v.URL }
+	_               = func(v *kea.ControlConfig) *string { return &v.User }
+	_               = func(v *kea.ControlConfig) *string { return &v.Password }
+	_               = func(v *kea.ControlConfig) *string { return &v.PasswordFile }
+	_               = func(v *kea.ControlConfig) *string { return &v.CA }
+	_               = func(v *kea.ControlConfig) *string { return &v.Certificate }
+	_               = func(v *kea.ControlConfig) *string { return &v.Key }
+	_               = func(v *kea.ControlConfig) *string { return &v.ServerName }
+	_               = func(v *kea.ControlConfig) *time.Duration { return &v.Timeout }
+	_               = func(v *kea.ControlConfig) **slog.Logger { return &v.Logger }
+	_               = func(v *kea.ControlConfig) *int { return &v.Longest }
+	_ time.Duration = kea.DefaultPoll
+	_ time.Duration = kea.DefaultResync
+	_ time.Duration = kea.DefaultTimeout
+	_ *error        = &kea.ErrAddress
+	_ *error        = &kea.ErrColumns
+	_ *error        = &kea.ErrComment
+	_ *error        = &kea.ErrConfig
+	_ *error        = &kea.ErrDUID
+	_ *error        = &kea.ErrEscape
+	_ *error        = &kea.ErrForbidden
+	_ *error        = &kea.ErrHeader
+	_ *error        = &kea.ErrHostBits
+	_ *error        = &kea.ErrInclude
+	_ *error        = &kea.ErrMeaning
+	_ *error        = &kea.ErrMissing
+	_ *error        = &kea.ErrNumber
+	_ *error        = &kea.ErrOrphan
+	_ *error        = &kea.ErrRelays
+	_ *error        = &kea.ErrReply
+	_ *error        = &kea.ErrRotating
+	_ *error        = &kea.ErrShared
+	_ *error        = &kea.ErrTooLong
+	_ *error        = &kea.ErrTorn
+	_ *error        = &kea.ErrUnauthorized
+	_ *error        = &kea.ErrUnsupported
+	_ *kea.LineError
+	_                             = func(v *kea.LineError) *string { return &v.File }
+	_                             = func(v *kea.LineError) *int { return &v.Line }
+	_                             = func(v *kea.LineError) *string { return &v.Field }
+	_                             = func(v *kea.LineError) *bool { return &v.Kept }
+	_                             = func(v *kea.LineError) *error { return &v.Err }
+	_ func(*kea.LineError) string = (*kea.LineError).Error
+	_ func(*kea.LineError) string = (*kea.LineError).Outcome
+	_ func(*kea.LineError) error  = (*kea.LineError).Unwrap
+	_ *kea.Memfile
+	_ func(*kea.Memfile) feed.Condition                    = (*kea.Memfile).Condition
+	_ func(*kea.Memfile, context.Context, feed.Sink) error = (*kea.Memfile).Run
+	_ func(*kea.Memfile) kea.Totals                        = (*kea.Memfile).Totals
+	_                                                      = kea.MetricAskedLeases
+	_                                                      = kea.MetricDegradedLeases
+	_                                                      = kea.MetricLeftOut
+	_                                                      = kea.MetricPossibleGaps
+	_                                                      = kea.MetricPushLate
+	_                                                      = kea.MetricPushRequests
+	_                                                      = kea.MetricPushTurned
+	_                                                      = kea.MetricPushUnread
+	_                                                      = kea.MetricPushedLeases
+	_ *kea.Metrics
+	_ func(*kea.Metrics, chan<- prometheus.Metric)         = (*kea.Metrics).Collect
+	_ func(*kea.Metrics, chan<- *prometheus.Desc)          = (*kea.Metrics).Describe
+	_ func(*kea.Metrics, string, *kea.Server)              = (*kea.Metrics).Follow
+	_ func(config kea.ControlConfig) (*kea.Control, error) = kea.NewControl
+	_ func(config kea.Config) (*kea.Memfile, error)        = kea.NewMemfile
+	_ func(r prometheus.Registerer) *kea.Metrics           = kea.NewMetrics
+	_ func(config kea.ServerConfig) (*kea.Server, error)   = kea.NewServer
+	_ *kea.Place
+	_                        = func(v *kea.Place) *string { return &v.File }
+	_                        = func(v *kea.Place) *int { return &v.Line }
+	_                        = func(v *kea.Place) *int { return &v.Column }
+	_ func(kea.Place) string = (kea.Place).String
+	_ *kea.PushFiles
 	_                                                          = func(v *kea.PushFiles) *string { return &v.Certificate }
 	_                                                          = func(v *kea.PushFiles) *string { return &v.Key }
 	_                                                          = func(v *kea.PushFiles) *string { return &v.ClientCA }
 	_ func(kea.PushFiles, *slog.Logger) (*tls.Config, error)   = (kea.PushFiles).TLS
 	_ func(path string) ([]binding.Link, []kea.Warning, error) = kea.ReadConfig
-	_                                                          = func(v *kea.RecordError) *string { return &v.Place }
-	_                                                          = func(v *kea.RecordError) *string { return &v.Field }
-	_                                                          = func(v *kea.RecordError) *bool { return &v.Kept }
-	_                                                          = func(v *kea.RecordError) *error { return &v.Err }
-	_ func(*kea.RecordError) string                            = (*kea.RecordError).Error
-	_ func(*kea.RecordError) error                             = (*kea.RecordError).Unwrap
-	_ func(*kea.Server) feed.Condition                         = (*kea.Server).Condition
-	_ func(*kea.Server, context.Context, feed.Sink) error      = (*kea.Server).Run
-	_ func(*kea.Server, context.Context) error                 = (*kea.Server).Serve
-	_ func(*kea.Server) kea.ServerTotals                       = (*kea.Server).Totals
-	_                                                          = func(v *kea.ServerConfig) *string { return &v.Leases }
-	_                                                          = func(v *kea.ServerConfig) *string { return &v.KeaConfig }
-	_                                                          = func(v *kea.ServerConfig) **kea.Control { return &v.Control }
-	_                                                          = func(v *kea.ServerConfig) *net.Listener { return &v.Push }
-	_                                                          = func(v *kea.ServerConfig) *string { return &v.PushUser }
-	_                                                          = func(v *kea.ServerConfig) *string { return &v.PushPassword }
-	_                                                          = func(v *kea.ServerConfig) **tls.Config { return &v.PushTLS }
-	_                                                          = func(v *kea.ServerConfig) *bool { return &v.PushEarly }
-	_                                                          = func(v *kea.ServerConfig) *time.Duration { return &v.Resync }
-	_                                                          = func(v *kea.ServerConfig) *int { return &v.Page }
-	_                                                          = func(v *kea.ServerConfig) **slog.Logger { return &v.Logger }
-	_                                                          = func(v *kea.ServerTotals) *uint64 { return &v.Requests }
-	_                                                          = func(v *kea.ServerTotals) *uint64 { return &v.Unread }
-	_                                                          = func(v *kea.ServerTotals) *uint64 { return &v.Turned }
-	_                                                          = func(v *kea.ServerTotals) *uint64 { return &v.Pushed }
-	_                                                          = func(v *kea.ServerTotals) *uint64 { return &v.Refused }
-	_                                                          = func(v *kea.ServerTotals) *uint64 { return &v.Degraded }
-	_                                                          = func(v *kea.ServerTotals) *uint64 { return &v.Late }
-	_                                                          = func(v *kea.ServerTotals) *uint64 { return &v.LeftOut }
-	_                                                          = func(v *kea.ServerTotals) *uint64 { return &v.Asked }
-	_                                                          = func(v *kea.ServerTotals) *uint64 { return &v.Resyncs }
-	_                                                          = func(v *kea.ServerTotals) *uint64 { return &v.Gaps }
-	_                                                          = func(v *kea.Totals) *uint64 { return &v.Files }
-	_                                                          = func(v *kea.Totals) *uint64 { return &v.Octets }
-	_                                                          = func(v *kea.Totals) *uint64 { return &v.Rows }
-	_                                                          = func(v *kea.Totals) *uint64 { return &v.Skipped }
-	_                                                          = func(v *kea.Totals) *uint64 { return &v.Partial }
-	_                                                          = func(v *kea.Totals) *uint64 { return &v.Superseded }
-	_                                                          = func(v *kea.Totals) *uint64 { return &v.Ended }
-	_                                                          = func(v *kea.Totals) *uint64 { return &v.Expired }
-	_                                                          = func(v *kea.Totals) *uint64 { return &v.Leases }
-	_                                                          = func(v *kea.Totals) *uint64 { return &v.Links }
-	_                                                          = func(v *kea.Totals) *uint64 { return &v.WithoutRelays }
-	_                                                          = func(v *kea.Totals) *uint64 { return &v.WithoutName }
-	_                                                          = func(v *kea.Totals) *int64 { return &v.Newest }
-	_                                                          = func(v *kea.Totals) *int64 { return &v.Shift }
-	_                                                          = func(v *kea.Warning) *kea.Place { return &v.Place }
-	_                                                          = func(v *kea.Warning) *string { return &v.Reason }
+	_ *kea.RecordError
+	_                               = func(v *kea.RecordError) *string { return &v.Place }
+	_                               = func(v *kea.RecordError) *string { return &v.Field }
+	_                               = func(v *kea.RecordError) *bool { return &v.Kept }
+	_                               = func(v *kea.RecordError) *error { return &v.Err }
+	_ func(*kea.RecordError) string = (*kea.RecordError).Error
+	_ func(*kea.RecordError) error  = (*kea.RecordError).Unwrap
+	_ *kea.Server
+	_ func(*kea.Server) feed.Condition                    = (*kea.Server).Condition
+	_ func(*kea.Server, context.Context, feed.Sink) error = (*kea.Server).Run
+	_ func(*kea.Server, context.Context) error            = (*kea.Server).Serve
+	_ func(*kea.Server) kea.ServerTotals                  = (*kea.Server).Totals
+	_ *kea.ServerConfig
+	_ = func(v *kea.ServerConfig) *string { return &v.Leases }
+	_ = func(v *kea.ServerConfig) *string { return &v.KeaConfig }
+	_ = func(v *kea.ServerConfig) **kea.Control { return &v.Control }
+	_ = func(v *kea.ServerConfig) *net.Listener { return &v.Push }
+	_ = func(v *kea.ServerConfig) *string { return &v.PushUser }
+	_ = func(v *kea.ServerConfig) *string { return &v.PushPassword }
+	_ = func(v *kea.ServerConfig) **tls.Config { return &v.PushTLS }
+	_ = func(v *kea.ServerConfig) *bool { return &v.PushEarly }
+	_ = func(v *kea.ServerConfig) *time.Duration { return &v.Resync }
+	_ = func(v *kea.ServerConfig) *int { return &v.Page }
+	_ = func(v *kea.ServerConfig) **slog.Logger { return &v.Logger }
+	_ *kea.ServerTotals
+	_ = func(v *kea.ServerTotals) *uint64 { return &v.Requests }
+	_ = func(v *kea.ServerTotals) *uint64 { return &v.Unread }
+	_ = func(v *kea.ServerTotals) *uint64 { return &v.Turned }
+	_ = func(v *kea.ServerTotals) *uint64 { return &v.Pushed }
+	_ = func(v *kea.ServerTotals) *uint64 { return &v.Refused }
+	_ = func(v *kea.ServerTotals) *uint64 { return &v.Degraded }
+	_ = func(v *kea.ServerTotals) *uint64 { return &v.Late }
+	_ = func(v *kea.ServerTotals) *uint64 { return &v.LeftOut }
+	_ = func(v *kea.ServerTotals) *uint64 { return &v.Asked }
+	_ = func(v *kea.ServerTotals) *uint64 { return &v.Resyncs }
+	_ = func(v *kea.ServerTotals) *uint64 { return &v.Gaps }
+	_ *kea.Totals
+	_ = func(v *kea.Totals) *uint64 { return &v.Files }
+	_ = func(v *kea.Totals) *uint64 { return &v.Octets }
+	_ = func(v *kea.Totals) *uint64 { return &v.Rows }
+	_ = func(v *kea.Totals) *uint64 { return &v.Skipped }
+	_ = func(v *kea.Totals) *uint64 { return &v.Partial }
+	_ = func(v *kea.Totals) *uint64 { return &v.Superseded }
+	_ = func(v *kea.Totals) *uint64 { return &v.Ended }
+	_ = func(v *kea.Totals) *uint64 { return &v.Expired }
+	_ = func(v *kea.Totals) *uint64 { return &v.Leases }
+	_ = func(v *kea.Totals) *uint64 { return &v.Links }
+	_ = func(v *kea.Totals) *uint64 { return &v.WithoutRelays }
+	_ = func(v *kea.Totals) *uint64 { return &v.WithoutName }
+	_ = func(v *kea.Totals) *int64 { return &v.Newest }
+	_ = func(v *kea.Totals) *int64 { return &v.Shift }
+	_ *kea.Warning
+	_                                                               = func(v *kea.Warning) *kea.Place { return &v.Place }
+	_                                                               = func(v *kea.Warning) *string { return &v.Reason }
+	_ func(folder string) (leases string, config string, err error) = kea.WriteRecorded
 )
 
 // feed/synthetic
 var (
-	_                                                           = func(v *synthetic.Client) *[]byte { return &v.DUID }
-	_                                                           = func(v *synthetic.Client) *uint32 { return &v.IAID }
-	_                                                           = func(v *synthetic.Client) *netip.Addr { return &v.Address }
-	_                                                           = func(v *synthetic.Client) *netip.Prefix { return &v.Prefix }
-	_                                                           = func(v *synthetic.Client) *int { return &v.Relay }
-	_                                                           = func(v *synthetic.Client) *netip.Addr { return &v.Peer }
-	_                                                           = func(v *synthetic.Client) *[]byte { return &v.InterfaceID }
-	_                                                           = func(v *synthetic.Client) *[]byte { return &v.RemoteID }
-	_                                                           = func(v *synthetic.Config) *int { return &v.Leases }
-	_                                                           = func(v *synthetic.Config) *int { return &v.Relays }
-	_                                                           = func(v *synthetic.Config) *uint64 { return &v.Seed }
-	_                                                           = func(v *synthetic.Config) *uint32 { return &v.Preferred }
-	_                                                           = func(v *synthetic.Config) *uint32 { return &v.Valid }
-	_                                                           = func(v *synthetic.Config) *bool { return &v.Links }
-	_ *error                                                    = &synthetic.ErrConfig
-	_ func(config synthetic.Config) (*synthetic.Source, error)  = synthetic.New
-	_                                                           = func(v *synthetic.Relay) *[]byte { return &v.ID }
-	_                                                           = func(v *synthetic.Relay) *netip.Addr { return &v.Link }
-	_                                                           = func(v *synthetic.Relay) *netip.Prefix { return &v.Prefix }
+	_ *synthetic.Client
+	_ = func(v *synthetic.Client) *[]byte { return &v.DUID }
+	_ = func(v *synthetic.Client) *uint32 { return &v.IAID }
+	_ = func(v *synthetic.Client) *netip.Addr { return &v.Address }
+	_ = func(v *synthetic.Client) *netip.Prefix { return &v.Prefix }
+	_ = func(v *synthetic.Client) *int { return &v.Relay }
+	_ = func(v *synthetic.Client) *netip.Addr { return &v.Peer }
+	_ = func(v *synthetic.Client) *[]byte { return &v.InterfaceID }
+	_ = func(v *synthetic.Client) *[]byte { return &v.RemoteID }
+	_ *synthetic.Config
+	_                                                          = func(v *synthetic.Config) *int { return &v.Leases }
+	_                                                          = func(v *synthetic.Config) *int { return &v.Relays }
+	_                                                          = func(v *synthetic.Config) *uint64 { return &v.Seed }
+	_                                                          = func(v *synthetic.Config) *uint32 { return &v.Preferred }
+	_                                                          = func(v *synthetic.Config) *uint32 { return &v.Valid }
+	_                                                          = func(v *synthetic.Config) *bool { return &v.Links }
+	_ *error                                                   = &synthetic.ErrConfig
+	_ func(config synthetic.Config) (*synthetic.Source, error) = synthetic.New
+	_ *synthetic.Relay
+	_ = func(v *synthetic.Relay) *[]byte { return &v.ID }
+	_ = func(v *synthetic.Relay) *netip.Addr { return &v.Link }
+	_ = func(v *synthetic.Relay) *netip.Prefix { return &v.Prefix }
+	_ *synthetic.Source
 	_ func(*synthetic.Source, int) synthetic.Client             = (*synthetic.Source).Client
 	_ func(*synthetic.Source) int                               = (*synthetic.Source).Clients
 	_ func(*synthetic.Source, int) string                       = (*synthetic.Source).LinkName
@@ -960,31 +1376,72 @@ var (
 	_ func(*synthetic.Source, context.Context, feed.Sink) error = (*synthetic.Source).Run
 )
 
+// feed/text
+var (
+	_ *error = &text.ErrEncoding
+	_ *text.File
+	_                                                       = func(v *text.File) **os.File { return &v.File }
+	_ func(text.File) error                                 = (text.File).Chdir
+	_ func(text.File, os.FileMode) error                    = (text.File).Chmod
+	_ func(text.File, int, int) error                       = (text.File).Chown
+	_ func(text.File) error                                 = (text.File).Close
+	_ func(text.File) uintptr                               = (text.File).Fd
+	_ func(text.File) string                                = (text.File).Name
+	_ func(text.File, []byte) (int, error)                  = (text.File).Read
+	_ func(*text.File, []byte, int64) (int, error)          = (*text.File).ReadAt
+	_ func(text.File, int) ([]os.DirEntry, error)           = (text.File).ReadDir
+	_ func(text.File, io.Reader) (int64, error)             = (text.File).ReadFrom
+	_ func(text.File, int) ([]os.FileInfo, error)           = (text.File).Readdir
+	_ func(text.File, int) ([]string, error)                = (text.File).Readdirnames
+	_ func(text.File, int64, int) (int64, error)            = (text.File).Seek
+	_ func(text.File, time.Time) error                      = (text.File).SetDeadline
+	_ func(text.File, time.Time) error                      = (text.File).SetReadDeadline
+	_ func(text.File, time.Time) error                      = (text.File).SetWriteDeadline
+	_ func(text.File) (os.FileInfo, error)                  = (text.File).Stat
+	_ func(text.File) error                                 = (text.File).Sync
+	_ func(text.File) (syscall.RawConn, error)              = (text.File).SyscallConn
+	_ func(text.File, int64) error                          = (text.File).Truncate
+	_ func(text.File, []byte) (int, error)                  = (text.File).Write
+	_ func(text.File, []byte, int64) (int, error)           = (text.File).WriteAt
+	_ func(text.File, string) (int, error)                  = (text.File).WriteString
+	_ func(text.File, io.Writer) (int64, error)             = (text.File).WriteTo
+	_                                                       = text.Mark
+	_ func(r io.Reader) io.Reader                           = text.NewReader
+	_ func(name string) (*text.File, error)                 = text.Open
+	_ func(err error, server string, setting string) string = text.OpenAdvice
+	_ func(name string) (_ []byte, err error)               = text.ReadFile
+	_ func(name []byte) string                              = text.UTF8
+)
+
 // feed/upstream
 var (
-	_                                                          = func(v *upstream.Config) *[]string { return &v.Servers }
-	_                                                          = func(v *upstream.Config) *requestor.Config { return &v.Requestor }
-	_                                                          = func(v *upstream.Config) *[]upstream.Link { return &v.Links }
-	_                                                          = func(v *upstream.Config) *[][]byte { return &v.RelayIDs }
-	_                                                          = func(v *upstream.Config) *[]dhcpv6.RemoteID { return &v.RemoteIDs }
-	_                                                          = func(v *upstream.Config) *[][]byte { return &v.ClientIDs }
-	_                                                          = func(v *upstream.Config) *[]netip.Addr { return &v.Addresses }
-	_                                                          = func(v *upstream.Config) *[]dhcpv6.OptionCode { return &v.Options }
-	_                                                          = func(v *upstream.Config) *bool { return &v.Active }
-	_                                                          = func(v *upstream.Config) *bool { return &v.Everything }
-	_                                                          = func(v *upstream.Config) *time.Duration { return &v.Every }
-	_                                                          = func(v *upstream.Config) *int { return &v.MaxBindings }
-	_                                                          = func(v *upstream.Config) *func(context.Context) ([]byte, error) { return &v.Own }
-	_                                                          = func(v *upstream.Config) **slog.Logger { return &v.Logger }
-	_ time.Duration                                            = upstream.DefaultActiveEvery
-	_ time.Duration                                            = upstream.DefaultEvery
-	_                                                          = upstream.DefaultMaxBindings
-	_ *error                                                   = &upstream.ErrConfig
-	_                                                          = func(v *upstream.Link) *string { return &v.Name }
-	_                                                          = func(v *upstream.Link) *[]netip.Prefix { return &v.Prefixes }
-	_                                                          = func(v *upstream.Link) *[]netip.Addr { return &v.Relays }
-	_                                                          = func(v *upstream.Link) *[]netip.Addr { return &v.Ask }
-	_ func(config upstream.Config) (*upstream.Source, error)   = upstream.New
+	_ *upstream.Config
+	_                             = func(v *upstream.Config) *[]string { return &v.Servers }
+	_                             = func(v *upstream.Config) *requestor.Config { return &v.Requestor }
+	_                             = func(v *upstream.Config) *[]upstream.Link { return &v.Links }
+	_                             = func(v *upstream.Config) *[][]byte { return &v.RelayIDs }
+	_                             = func(v *upstream.Config) *[]dhcpv6.RemoteID { return &v.RemoteIDs }
+	_                             = func(v *upstream.Config) *[][]byte { return &v.ClientIDs }
+	_                             = func(v *upstream.Config) *[]netip.Addr { return &v.Addresses }
+	_                             = func(v *upstream.Config) *[]dhcpv6.OptionCode { return &v.Options }
+	_                             = func(v *upstream.Config) *bool { return &v.Active }
+	_                             = func(v *upstream.Config) *bool { return &v.Everything }
+	_                             = func(v *upstream.Config) *time.Duration { return &v.Every }
+	_                             = func(v *upstream.Config) *int { return &v.MaxBindings }
+	_                             = func(v *upstream.Config) *func(context.Context) ([]byte, error) { return &v.Own }
+	_                             = func(v *upstream.Config) **slog.Logger { return &v.Logger }
+	_ func(upstream.Config) error = (upstream.Config).Check
+	_ time.Duration               = upstream.DefaultActiveEvery
+	_ time.Duration               = upstream.DefaultEvery
+	_                             = upstream.DefaultMaxBindings
+	_ *error                      = &upstream.ErrConfig
+	_ *upstream.Link
+	_                                                        = func(v *upstream.Link) *string { return &v.Name }
+	_                                                        = func(v *upstream.Link) *[]netip.Prefix { return &v.Prefixes }
+	_                                                        = func(v *upstream.Link) *[]netip.Addr { return &v.Relays }
+	_                                                        = func(v *upstream.Link) *[]netip.Addr { return &v.Ask }
+	_ func(config upstream.Config) (*upstream.Source, error) = upstream.New
+	_ *upstream.Source
 	_ func(*upstream.Source) feed.Condition                    = (*upstream.Source).Condition
 	_ func(*upstream.Source, context.Context, feed.Sink) error = (*upstream.Source).Run
 )
@@ -993,226 +1450,271 @@ var (
 var (
 	_ func(dst []byte, s fsm.Session, changes []fsm.Change) ([]byte, error) = fsm.AppendChanges
 	_ func(dst []byte, agreed fsm.Checkpoint) []byte                        = fsm.AppendCheckpoint
+	_ func(dst []byte, source string, what store.Forget) ([]byte, error)    = fsm.AppendForget
 	_ func(dst []byte, level uint32) []byte                                 = fsm.AppendLevel
+	_ func(dst []byte, entry []byte) []byte                                 = fsm.AppendPacked
 	_ func(dst []byte, s fsm.Session, links bool) ([]byte, error)           = fsm.AppendResyncBegin
 	_ func(dst []byte, s fsm.Session) ([]byte, error)                       = fsm.AppendResyncEnd
 	_ func(dst []byte, s fsm.Settings) ([]byte, error)                      = fsm.AppendSettings
+	_ func(dst []byte, s fsm.Session, st store.Statement) ([]byte, error)   = fsm.AppendStatementBegin
+	_ func(dst []byte, s fsm.Session, now uint32) ([]byte, error)           = fsm.AppendStatementEnd
 	_ func(dst []byte, limit uint32) []byte                                 = fsm.AppendTick
-	_                                                                       = func(v *fsm.Change) *binding.Change { return &v.Change }
-	_                                                                       = func(v *fsm.Change) *int64 { return &v.AgeMS }
-	_ func(*fsm.Change) error                                               = (*fsm.Change).Validate
-	_                                                                       = func(v *fsm.Checkpoint) *uint64 { return &v.Index }
-	_                                                                       = func(v *fsm.Checkpoint) *uint64 { return &v.Hash }
-	_ func(fsm.Checkpoint, fsm.Checkpoint) error                            = (fsm.Checkpoint).Check
-	_ func(fsm.Checkpoint) string                                           = (fsm.Checkpoint).String
-	_                                                                       = func(v *fsm.Config) **slog.Logger { return &v.Logger }
-	_                                                                       = func(v *fsm.Config) *func(index uint64, clock binding.Time) { return &v.Applied }
-	_                                                                       = func(v *fsm.Config) *func(error) { return &v.Halt }
-	_                                                                       = func(v *fsm.Config) *func(error) { return &v.Diverged }
-	_                                                                       = func(v *fsm.Config) *int { return &v.FeedSize }
-	_ time.Duration                                                         = fsm.DefaultCatchUp
-	_                                                                       = func(v *fsm.DivergedError) *fsm.Checkpoint { return &v.Own }
-	_                                                                       = func(v *fsm.DivergedError) *fsm.Checkpoint { return &v.Agreed }
-	_ func(*fsm.DivergedError) string                                       = (*fsm.DivergedError).Error
-	_ func(*fsm.DivergedError) error                                        = (*fsm.DivergedError).Unwrap
-	_                                                                       = func(v *fsm.EntryError) *uint64 { return &v.Index }
-	_                                                                       = func(v *fsm.EntryError) *fsm.Type { return &v.Type }
-	_                                                                       = func(v *fsm.EntryError) *error { return &v.Err }
-	_ func(*fsm.EntryError) string                                          = (*fsm.EntryError).Error
-	_ func(*fsm.EntryError) error                                           = (*fsm.EntryError).Unwrap
-	_                                                                       = func(v *fsm.EpochState) *uint64 { return &v.Epoch }
-	_                                                                       = func(v *fsm.EpochState) *uint64 { return &v.Applied }
-	_ *error                                                                = &fsm.ErrCorrupt
-	_ *error                                                                = &fsm.ErrDiverged
-	_ *error                                                                = &fsm.ErrSettled
-	_ *error                                                                = &fsm.ErrTooManySources
-	_ *error                                                                = &fsm.ErrVersion
-	_ func(*fsm.FSM) uint64                                                 = (*fsm.FSM).Applied
-	_ func(*fsm.FSM, *raft.Log) any                                         = (*fsm.FSM).Apply
-	_ func(*fsm.FSM, []*raft.Log) []any                                     = (*fsm.FSM).ApplyBatch
-	_ func(*fsm.FSM) (fsm.Checkpoint, bool)                                 = (*fsm.FSM).Checkpoint
-	_ func(*fsm.FSM) binding.Time                                           = (*fsm.FSM).Clock
-	_ func(*fsm.FSM) map[binding.ConflictKind]uint64                        = (*fsm.FSM).ConflictTotals
-	_ func(*fsm.FSM) store.Conflicts                                        = (*fsm.FSM).Conflicts
-	_ func(*fsm.FSM) *watch.Feed                                            = (*fsm.FSM).Feed
-	_ func(*fsm.FSM) uint32                                                 = (*fsm.FSM).Level
-	_ func(*fsm.FSM) bool                                                   = (*fsm.FSM).MaintenanceDue
-	_ func(*fsm.FSM) uint32                                                 = (*fsm.FSM).MaxLevel
-	_ func(*fsm.FSM, io.ReadCloser) error                                   = (*fsm.FSM).Restore
-	_ func(*fsm.FSM, string, uint64) (uint64, bool)                         = (*fsm.FSM).Session
-	_ func(*fsm.FSM) fsm.Settings                                           = (*fsm.FSM).Settings
-	_ func(*fsm.FSM) (raft.FSMSnapshot, error)                              = (*fsm.FSM).Snapshot
-	_ func(*fsm.FSM) []fsm.SourceState                                      = (*fsm.FSM).Sources
-	_ func(*fsm.FSM, binding.Time, string) (fsm.Succession, error)          = (*fsm.FSM).Succeed
-	_ func(*fsm.FSM) *store.View                                            = (*fsm.FSM).View
-	_ func(*fsm.FSM, context.Context, uint64) error                         = (*fsm.FSM).Wait
-	_ uint32                                                                = fsm.FirstLevel
-	_ time.Duration                                                         = fsm.MaxCatchUp
-	_                                                                       = fsm.MaxChanges
-	_                                                                       = fsm.MaxEntry
-	_                                                                       = fsm.MaxEpochs
-	_ uint32                                                                = fsm.MaxLevel
-	_                                                                       = fsm.MaxSource
-	_                                                                       = fsm.MaxSources
-	_ time.Duration                                                         = fsm.MinCatchUp
-	_ func(config fsm.Config) *fsm.FSM                                      = fsm.New
-	_                                                                       = func(v *fsm.Result) *uint64 { return &v.Index }
-	_                                                                       = func(v *fsm.Result) *binding.Time { return &v.Clock }
-	_                                                                       = func(v *fsm.Result) *store.Counts { return &v.Counts }
-	_                                                                       = func(v *fsm.Result) *bool { return &v.Duplicate }
-	_                                                                       = func(v *fsm.Result) *uint64 { return &v.Expected }
-	_                                                                       = func(v *fsm.Result) *bool { return &v.UnknownEpoch }
-	_                                                                       = func(v *fsm.Result) *bool { return &v.Superseded }
-	_                                                                       = func(v *fsm.Result) *bool { return &v.More }
-	_                                                                       = func(v *fsm.Result) *error { return &v.Err }
-	_ func(entry []byte, clock binding.Time)                                = fsm.Seal
-	_                                                                       = func(v *fsm.Session) *string { return &v.Source }
-	_                                                                       = func(v *fsm.Session) *uint64 { return &v.Epoch }
-	_                                                                       = func(v *fsm.Session) *uint64 { return &v.Sequence }
-	_ func(fsm.Session) error                                               = (fsm.Session).Validate
-	_                                                                       = func(v *fsm.Settings) *string { return &v.ClusterID }
-	_                                                                       = func(v *fsm.Settings) *[]byte { return &v.ServerDUID }
-	_                                                                       = func(v *fsm.Settings) *time.Duration { return &v.CatchUp }
-	_ func(fsm.Settings) error                                              = (fsm.Settings).Validate
-	_                                                                       = func(v *fsm.SnapshotInfo) *string { return &v.ClusterID }
-	_                                                                       = func(v *fsm.SnapshotInfo) *uint32 { return &v.Level }
-	_                                                                       = func(v *fsm.SnapshotInfo) *uint64 { return &v.Index }
-	_                                                                       = func(v *fsm.SnapshotInfo) *uint64 { return &v.Term }
-	_                                                                       = func(v *fsm.SnapshotInfo) *binding.Time { return &v.Clock }
-	_                                                                       = func(v *fsm.SnapshotInfo) *uint64 { return &v.Size }
-	_                                                                       = func(v *fsm.SourceState) *string { return &v.Name }
-	_                                                                       = func(v *fsm.SourceState) *uint64 { return &v.Bindings }
-	_                                                                       = func(v *fsm.SourceState) *bool { return &v.Resyncing }
-	_                                                                       = func(v *fsm.SourceState) *bool { return &v.Sweeping }
-	_                                                                       = func(v *fsm.SourceState) *binding.Time { return &v.LastBatch }
-	_                                                                       = func(v *fsm.SourceState) *binding.Time { return &v.LastResync }
-	_                                                                       = func(v *fsm.SourceState) *[]fsm.EpochState { return &v.Epochs }
-	_                                                                       = func(v *fsm.Succession) *uint64 { return &v.Index }
-	_                                                                       = func(v *fsm.Succession) *uint64 { return &v.Term }
-	_                                                                       = func(v *fsm.Succession) *binding.Time { return &v.HistorySince }
-	_                                                                       = func(v fsm.Type) uint8 { return (uint8)(v) }
-	_ func(fsm.Type) string                                                 = (fsm.Type).String
-	_ fsm.Type                                                              = fsm.TypeChanges
-	_ fsm.Type                                                              = fsm.TypeCheckpoint
-	_ fsm.Type                                                              = fsm.TypeLevel
-	_ fsm.Type                                                              = fsm.TypeResyncBegin
-	_ fsm.Type                                                              = fsm.TypeResyncEnd
-	_ fsm.Type                                                              = fsm.TypeSettings
-	_ fsm.Type                                                              = fsm.TypeTick
-	_ func(r io.Reader) (fsm.SnapshotInfo, error)                           = fsm.VerifySnapshot
+	_ *fsm.Change
+	_                         = func(v *fsm.Change) *binding.Change { return &v.Change }
+	_                         = func(v *fsm.Change) *int64 { return &v.AgeMS }
+	_ func(*fsm.Change) error = (*fsm.Change).Validate
+	_ *fsm.Checkpoint
+	_                                            = func(v *fsm.Checkpoint) *uint64 { return &v.Index }
+	_                                            = func(v *fsm.Checkpoint) *uint64 { return &v.Hash }
+	_ func(fsm.Checkpoint, fsm.Checkpoint) error = (fsm.Checkpoint).Check
+	_ func(fsm.Checkpoint) string                = (fsm.Checkpoint).String
+	_ *fsm.Config
+	_               = func(v *fsm.Config) **slog.Logger { return &v.Logger }
+	_               = func(v *fsm.Config) *func(index uint64, clock binding.Time) { return &v.Applied }
+	_               = func(v *fsm.Config) *func(error) { return &v.Halt }
+	_               = func(v *fsm.Config) *func(error) { return &v.Diverged }
+	_               = func(v *fsm.Config) *int { return &v.FeedSize }
+	_ time.Duration = fsm.DefaultCatchUp
+	_ *fsm.DivergedError
+	_                                 = func(v *fsm.DivergedError) *fsm.Checkpoint { return &v.Own }
+	_                                 = func(v *fsm.DivergedError) *fsm.Checkpoint { return &v.Agreed }
+	_ func(*fsm.DivergedError) string = (*fsm.DivergedError).Error
+	_ func(*fsm.DivergedError) error  = (*fsm.DivergedError).Unwrap
+	_ *fsm.EntryError
+	_                              = func(v *fsm.EntryError) *uint64 { return &v.Index }
+	_                              = func(v *fsm.EntryError) *fsm.Type { return &v.Type }
+	_                              = func(v *fsm.EntryError) *error { return &v.Err }
+	_ func(*fsm.EntryError) string = (*fsm.EntryError).Error
+	_ func(*fsm.EntryError) error  = (*fsm.EntryError).Unwrap
+	_ *fsm.EpochState
+	_        = func(v *fsm.EpochState) *uint64 { return &v.Epoch }
+	_        = func(v *fsm.EpochState) *uint64 { return &v.Applied }
+	_ *error = &fsm.ErrCorrupt
+	_ *error = &fsm.ErrDiverged
+	_ *error = &fsm.ErrSettled
+	_ *error = &fsm.ErrTooManySources
+	_ *error = &fsm.ErrVersion
+	_ *fsm.FSM
+	_ func(*fsm.FSM) uint64                                        = (*fsm.FSM).Applied
+	_ func(*fsm.FSM, *raft.Log) any                                = (*fsm.FSM).Apply
+	_ func(*fsm.FSM, []*raft.Log) []any                            = (*fsm.FSM).ApplyBatch
+	_ func(*fsm.FSM) (fsm.Checkpoint, bool)                        = (*fsm.FSM).Checkpoint
+	_ func(*fsm.FSM) binding.Time                                  = (*fsm.FSM).Clock
+	_ func(*fsm.FSM, string) []store.Comparison                    = (*fsm.FSM).Comparisons
+	_ func(*fsm.FSM) map[binding.ConflictKind]uint64               = (*fsm.FSM).ConflictTotals
+	_ func(*fsm.FSM) store.Conflicts                               = (*fsm.FSM).Conflicts
+	_ func(*fsm.FSM) binding.Time                                  = (*fsm.FSM).Ended
+	_ func(*fsm.FSM) *watch.Feed                                   = (*fsm.FSM).Feed
+	_ func(*fsm.FSM) uint32                                        = (*fsm.FSM).Level
+	_ func(*fsm.FSM) bool                                          = (*fsm.FSM).MaintenanceDue
+	_ func(*fsm.FSM) uint32                                        = (*fsm.FSM).MaxLevel
+	_ func(*fsm.FSM, io.ReadCloser) error                          = (*fsm.FSM).Restore
+	_ func(*fsm.FSM, string, uint64) (uint64, bool)                = (*fsm.FSM).Session
+	_ func(*fsm.FSM) fsm.Settings                                  = (*fsm.FSM).Settings
+	_ func(*fsm.FSM) (raft.FSMSnapshot, error)                     = (*fsm.FSM).Snapshot
+	_ func(*fsm.FSM) []fsm.SourceState                             = (*fsm.FSM).Sources
+	_ func(*fsm.FSM, binding.Time, string) (fsm.Succession, error) = (*fsm.FSM).Succeed
+	_ func(*fsm.FSM) bool                                          = (*fsm.FSM).TakesPools
+	_ func(*fsm.FSM) *store.View                                   = (*fsm.FSM).View
+	_ func(*fsm.FSM, context.Context, uint64) error                = (*fsm.FSM).Wait
+	_ uint32                                                       = fsm.FirstLevel
+	_ time.Duration                                                = fsm.MaxCatchUp
+	_                                                              = fsm.MaxChanges
+	_                                                              = fsm.MaxEntry
+	_                                                              = fsm.MaxEpochs
+	_ uint32                                                       = fsm.MaxLevel
+	_                                                              = fsm.MaxSource
+	_                                                              = fsm.MaxSources
+	_ time.Duration                                                = fsm.MinCatchUp
+	_ func(config fsm.Config) *fsm.FSM                             = fsm.New
+	_ uint32                                                       = fsm.PackedLevel
+	_ *fsm.Result
+	_                                        = func(v *fsm.Result) *uint64 { return &v.Index }
+	_                                        = func(v *fsm.Result) *binding.Time { return &v.Clock }
+	_                                        = func(v *fsm.Result) *store.Counts { return &v.Counts }
+	_                                        = func(v *fsm.Result) *bool { return &v.Duplicate }
+	_                                        = func(v *fsm.Result) *uint64 { return &v.Expected }
+	_                                        = func(v *fsm.Result) *bool { return &v.UnknownEpoch }
+	_                                        = func(v *fsm.Result) *bool { return &v.Superseded }
+	_                                        = func(v *fsm.Result) *bool { return &v.Void }
+	_                                        = func(v *fsm.Result) *bool { return &v.More }
+	_                                        = func(v *fsm.Result) *error { return &v.Err }
+	_ func(entry []byte, clock binding.Time) = fsm.Seal
+	_ *fsm.Session
+	_                         = func(v *fsm.Session) *string { return &v.Source }
+	_                         = func(v *fsm.Session) *uint64 { return &v.Epoch }
+	_                         = func(v *fsm.Session) *uint64 { return &v.Sequence }
+	_ func(fsm.Session) error = (fsm.Session).Validate
+	_ *fsm.Settings
+	_                          = func(v *fsm.Settings) *string { return &v.ClusterID }
+	_                          = func(v *fsm.Settings) *[]byte { return &v.ServerDUID }
+	_                          = func(v *fsm.Settings) *time.Duration { return &v.CatchUp }
+	_ func(fsm.Settings) error = (fsm.Settings).Validate
+	_ *fsm.SnapshotInfo
+	_ = func(v *fsm.SnapshotInfo) *string { return &v.ClusterID }
+	_ = func(v *fsm.SnapshotInfo) *uint32 { return &v.Level }
+	_ = func(v *fsm.SnapshotInfo) *uint64 { return &v.Index }
+	_ = func(v *fsm.SnapshotInfo) *uint64 { return &v.Term }
+	_ = func(v *fsm.SnapshotInfo) *binding.Time { return &v.Clock }
+	_ = func(v *fsm.SnapshotInfo) *uint64 { return &v.Size }
+	_ *fsm.SourceState
+	_        = func(v *fsm.SourceState) *string { return &v.Name }
+	_        = func(v *fsm.SourceState) *uint64 { return &v.Bindings }
+	_        = func(v *fsm.SourceState) *bool { return &v.Resyncing }
+	_        = func(v *fsm.SourceState) *bool { return &v.Sweeping }
+	_        = func(v *fsm.SourceState) *binding.Time { return &v.LastBatch }
+	_        = func(v *fsm.SourceState) *binding.Time { return &v.LastResync }
+	_        = func(v *fsm.SourceState) *[]fsm.EpochState { return &v.Epochs }
+	_ uint32 = fsm.StatementLevel
+	_ *fsm.Succession
+	_ = func(v *fsm.Succession) *uint64 { return &v.Index }
+	_ = func(v *fsm.Succession) *uint64 { return &v.Term }
+	_ = func(v *fsm.Succession) *binding.Time { return &v.HistorySince }
+	_ *fsm.Type
+	_                                             = func(v fsm.Type) uint8 { return (uint8)(v) }
+	_ func(fsm.Type) string                       = (fsm.Type).String
+	_ fsm.Type                                    = fsm.TypeChanges
+	_ fsm.Type                                    = fsm.TypeCheckpoint
+	_ fsm.Type                                    = fsm.TypeForget
+	_ fsm.Type                                    = fsm.TypeLevel
+	_ fsm.Type                                    = fsm.TypeResyncBegin
+	_ fsm.Type                                    = fsm.TypeResyncEnd
+	_ fsm.Type                                    = fsm.TypeSettings
+	_ fsm.Type                                    = fsm.TypeTick
+	_ func(r io.Reader) (fsm.SnapshotInfo, error) = fsm.VerifySnapshot
 )
 
 // fsm/binding
 var (
-	_ binding.State                                                             = binding.Active
+	_ binding.State = binding.Active
+	_ *binding.Age
 	_                                                                           = func(v binding.Age) uint8 { return (uint8)(v) }
 	_ func(dst []byte, sender netip.Addr, levels []binding.Level) binding.Chain = binding.AppendChain
-	_                                                                           = func(v *binding.Binding) *binding.Kind { return &v.Kind }
-	_                                                                           = func(v *binding.Binding) *netip.Prefix { return &v.Prefix }
-	_                                                                           = func(v *binding.Binding) *[]byte { return &v.DUID }
-	_                                                                           = func(v *binding.Binding) *uint32 { return &v.IAID }
-	_                                                                           = func(v *binding.Binding) *uint32 { return &v.Preferred }
-	_                                                                           = func(v *binding.Binding) *uint32 { return &v.Valid }
-	_                                                                           = func(v *binding.Binding) *binding.Time { return &v.LastTransaction }
-	_                                                                           = func(v *binding.Binding) *uint32 { return &v.Stamp }
-	_                                                                           = func(v *binding.Binding) *[]byte { return &v.LinkName }
-	_                                                                           = func(v *binding.Binding) *binding.Chain { return &v.Chain }
-	_                                                                           = func(v *binding.Binding) *[]byte { return &v.Options }
-	_ func(*binding.Binding) binding.Key                                        = (*binding.Binding).Key
-	_ func(*binding.Binding) error                                              = (*binding.Binding).Validate
-	_                                                                           = func(v binding.By) uint8 { return (uint8)(v) }
-	_ binding.By                                                                = binding.ByAddress
-	_ binding.By                                                                = binding.ByClientID
-	_ binding.By                                                                = binding.ByEverything
-	_ binding.By                                                                = binding.ByLinkAddress
-	_ binding.By                                                                = binding.ByRelayID
-	_ binding.By                                                                = binding.ByRemoteID
-	_                                                                           = func(v binding.Chain) []byte { return ([]byte)(v) }
-	_ func(binding.Chain, []byte) bool                                          = (binding.Chain).HasRelayID
-	_ func(binding.Chain, []byte) bool                                          = (binding.Chain).HasRemoteID
-	_ func(binding.Chain, func(binding.Level) bool)                             = (binding.Chain).Levels
-	_ func(binding.Chain) (netip.Addr, bool)                                    = (binding.Chain).LinkAddress
-	_ func(binding.Chain, func([]byte) bool)                                    = (binding.Chain).RelayIDs
-	_ func(binding.Chain, func([]byte) bool)                                    = (binding.Chain).RemoteIDs
-	_ func(binding.Chain) netip.Addr                                            = (binding.Chain).Sender
-	_ func(binding.Chain) error                                                 = (binding.Chain).Validate
-	_                                                                           = func(v *binding.Change) *binding.Event { return &v.Event }
-	_                                                                           = func(v *binding.Change) *binding.State { return &v.Reason }
-	_                                                                           = func(v *binding.Change) *binding.Binding { return &v.Binding }
-	_                                                                           = func(v *binding.Change) **binding.Link { return &v.Link }
-	_ func(*binding.Change) error                                               = (*binding.Change).Validate
-	_ func(change uint64) binding.Time                                          = binding.ChangeTime
-	_ func(t binding.Time) uint64                                               = binding.ChangesFrom
-	_                                                                           = func(v *binding.Claim) *string { return &v.Source }
-	_                                                                           = func(v *binding.Claim) *[]byte { return &v.DUID }
-	_                                                                           = func(v *binding.Claim) *uint32 { return &v.IAID }
-	_                                                                           = func(v *binding.Claim) *uint32 { return &v.Valid }
-	_                                                                           = func(v *binding.Claim) *binding.Time { return &v.LastTransaction }
-	_                                                                           = func(v *binding.Claim) *binding.State { return &v.State }
-	_                                                                           = func(v *binding.Client) *binding.LinkID { return &v.Link }
-	_                                                                           = func(v *binding.Client) *[]byte { return &v.DUID }
-	_                                                                           = func(v *binding.Client) *[]binding.Entry { return &v.Entries }
-	_ binding.ConflictKind                                                      = binding.ClientKind
-	_ func(t binding.Time, known binding.Time) binding.Age                      = binding.CompareAge
-	_                                                                           = func(v *binding.Conflict) *binding.Key { return &v.Key }
-	_                                                                           = func(v *binding.Conflict) *binding.ConflictKind { return &v.Kind }
-	_                                                                           = func(v *binding.Conflict) *binding.Claim { return &v.Lost }
-	_                                                                           = func(v *binding.Conflict) *binding.Claim { return &v.Won }
-	_                                                                           = func(v *binding.Conflict) *bool { return &v.Tie }
-	_                                                                           = func(v *binding.Conflict) *binding.Time { return &v.First }
-	_                                                                           = func(v *binding.Conflict) *binding.Time { return &v.Last }
-	_                                                                           = func(v binding.ConflictKind) uint8 { return (uint8)(v) }
-	_ func(binding.ConflictKind) string                                         = (binding.ConflictKind).String
-	_                                                                           = binding.Cursor.Next
-	_ binding.Cursor                                                            = (interface{ Next(c *binding.Client) bool })(nil)
-	_ binding.State                                                             = binding.Declined
-	_ binding.Event                                                             = binding.DefineLink
-	_ binding.State                                                             = binding.Deleted
-	_ binding.Event                                                             = binding.End
-	_ binding.ConflictKind                                                      = binding.EndedKind
-	_                                                                           = func(v *binding.Entry) *binding.Kind { return &v.Kind }
-	_                                                                           = func(v *binding.Entry) *binding.State { return &v.State }
-	_                                                                           = func(v *binding.Entry) *netip.Prefix { return &v.Prefix }
-	_                                                                           = func(v *binding.Entry) *uint32 { return &v.IAID }
-	_                                                                           = func(v *binding.Entry) *uint32 { return &v.Preferred }
-	_                                                                           = func(v *binding.Entry) *uint32 { return &v.Valid }
-	_                                                                           = func(v *binding.Entry) *binding.Time { return &v.LastTransaction }
-	_                                                                           = func(v *binding.Entry) *binding.Time { return &v.Changed }
-	_                                                                           = func(v *binding.Entry) *uint64 { return &v.Change }
-	_                                                                           = func(v *binding.Entry) *uint16 { return &v.Source }
-	_                                                                           = func(v *binding.Entry) *binding.Chain { return &v.Chain }
-	_                                                                           = func(v *binding.Entry) *[]byte { return &v.Options }
-	_ binding.Age                                                               = binding.Equal
-	_ *error                                                                    = &binding.ErrInvalid
-	_                                                                           = func(v binding.Event) uint8 { return (uint8)(v) }
-	_ func(binding.Event) string                                                = (binding.Event).String
-	_ binding.State                                                             = binding.Expired
-	_ func(lifetime uint32, lt binding.Time) (at binding.Time, ok bool)         = binding.Expiry
-	_                                                                           = binding.Feed.After
-	_                                                                           = binding.Feed.Changed
-	_ binding.Feed                                                              = (interface {
+	_ func(dst []byte, text string) (out []byte, ok bool)                       = binding.AppendHex[string]
+	_ func(dst []byte, text []byte) (out []byte, ok bool)                       = binding.AppendHex[[]byte]
+	_ *binding.Binding
+	_                                    = func(v *binding.Binding) *binding.Kind { return &v.Kind }
+	_                                    = func(v *binding.Binding) *netip.Prefix { return &v.Prefix }
+	_                                    = func(v *binding.Binding) *[]byte { return &v.DUID }
+	_                                    = func(v *binding.Binding) *uint32 { return &v.IAID }
+	_                                    = func(v *binding.Binding) *uint32 { return &v.Preferred }
+	_                                    = func(v *binding.Binding) *uint32 { return &v.Valid }
+	_                                    = func(v *binding.Binding) *binding.Time { return &v.LastTransaction }
+	_                                    = func(v *binding.Binding) *uint32 { return &v.Stamp }
+	_                                    = func(v *binding.Binding) *[]byte { return &v.LinkName }
+	_                                    = func(v *binding.Binding) *binding.Chain { return &v.Chain }
+	_                                    = func(v *binding.Binding) *[]byte { return &v.Options }
+	_ func(*binding.Binding) binding.Key = (*binding.Binding).Key
+	_ func(*binding.Binding) error       = (*binding.Binding).Validate
+	_ *binding.By
+	_            = func(v binding.By) uint8 { return (uint8)(v) }
+	_ binding.By = binding.ByAddress
+	_ binding.By = binding.ByClientID
+	_ binding.By = binding.ByEverything
+	_ binding.By = binding.ByLinkAddress
+	_ binding.By = binding.ByRelayID
+	_ binding.By = binding.ByRemoteID
+	_ *binding.Chain
+	_                                               = func(v binding.Chain) []byte { return ([]byte)(v) }
+	_ func(binding.Chain, []byte) bool              = (binding.Chain).HasRelayID
+	_ func(binding.Chain, []byte) bool              = (binding.Chain).HasRemoteID
+	_ func(binding.Chain, func(binding.Level) bool) = (binding.Chain).Levels
+	_ func(binding.Chain) (netip.Addr, bool)        = (binding.Chain).LinkAddress
+	_ func(binding.Chain, func([]byte) bool)        = (binding.Chain).RelayIDs
+	_ func(binding.Chain, func([]byte) bool)        = (binding.Chain).RemoteIDs
+	_ func(binding.Chain) netip.Addr                = (binding.Chain).Sender
+	_ func(binding.Chain) error                     = (binding.Chain).Validate
+	_ *binding.Change
+	_                                  = func(v *binding.Change) *binding.Event { return &v.Event }
+	_                                  = func(v *binding.Change) *binding.State { return &v.Reason }
+	_                                  = func(v *binding.Change) *binding.Binding { return &v.Binding }
+	_                                  = func(v *binding.Change) **binding.Link { return &v.Link }
+	_ func(*binding.Change) error      = (*binding.Change).Validate
+	_ func(change uint64) binding.Time = binding.ChangeTime
+	_ func(t binding.Time) uint64      = binding.ChangesFrom
+	_ *binding.Claim
+	_ = func(v *binding.Claim) *string { return &v.Source }
+	_ = func(v *binding.Claim) *string { return &v.Agent }
+	_ = func(v *binding.Claim) *[]byte { return &v.DUID }
+	_ = func(v *binding.Claim) *uint32 { return &v.IAID }
+	_ = func(v *binding.Claim) *uint32 { return &v.Valid }
+	_ = func(v *binding.Claim) *binding.Time { return &v.LastTransaction }
+	_ = func(v *binding.Claim) *binding.State { return &v.State }
+	_ *binding.Client
+	_                                                      = func(v *binding.Client) *binding.LinkID { return &v.Link }
+	_                                                      = func(v *binding.Client) *[]byte { return &v.DUID }
+	_                                                      = func(v *binding.Client) *[]binding.Entry { return &v.Entries }
+	_ binding.ConflictKind                                 = binding.ClientKind
+	_ func(t binding.Time, known binding.Time) binding.Age = binding.CompareAge
+	_ *binding.Conflict
+	_ = func(v *binding.Conflict) *binding.Key { return &v.Key }
+	_ = func(v *binding.Conflict) *binding.ConflictKind { return &v.Kind }
+	_ = func(v *binding.Conflict) *binding.Claim { return &v.Lost }
+	_ = func(v *binding.Conflict) *binding.Claim { return &v.Won }
+	_ = func(v *binding.Conflict) *bool { return &v.Tie }
+	_ = func(v *binding.Conflict) *binding.Time { return &v.First }
+	_ = func(v *binding.Conflict) *binding.Time { return &v.Last }
+	_ *binding.ConflictKind
+	_                                   = func(v binding.ConflictKind) uint8 { return (uint8)(v) }
+	_ func(binding.ConflictKind) string = (binding.ConflictKind).String
+	_ *binding.Cursor
+	_                      = binding.Cursor.Next
+	_ binding.Cursor       = (interface{ Next(c *binding.Client) bool })(nil)
+	_ binding.State        = binding.Declined
+	_ binding.Event        = binding.DefineLink
+	_ binding.State        = binding.Deleted
+	_ binding.Event        = binding.End
+	_ binding.ConflictKind = binding.EndedKind
+	_ *binding.Entry
+	_             = func(v *binding.Entry) *binding.Kind { return &v.Kind }
+	_             = func(v *binding.Entry) *binding.State { return &v.State }
+	_             = func(v *binding.Entry) *netip.Prefix { return &v.Prefix }
+	_             = func(v *binding.Entry) *uint32 { return &v.IAID }
+	_             = func(v *binding.Entry) *uint32 { return &v.Preferred }
+	_             = func(v *binding.Entry) *uint32 { return &v.Valid }
+	_             = func(v *binding.Entry) *binding.Time { return &v.LastTransaction }
+	_             = func(v *binding.Entry) *binding.Time { return &v.Changed }
+	_             = func(v *binding.Entry) *uint64 { return &v.Change }
+	_             = func(v *binding.Entry) *uint16 { return &v.Source }
+	_             = func(v *binding.Entry) *binding.Chain { return &v.Chain }
+	_             = func(v *binding.Entry) *[]byte { return &v.Options }
+	_ binding.Age = binding.Equal
+	_ *error      = &binding.ErrInvalid
+	_ *binding.Event
+	_                                                                   = func(v binding.Event) uint8 { return (uint8)(v) }
+	_ func(binding.Event) string                                        = (binding.Event).String
+	_ binding.State                                                     = binding.Expired
+	_ func(lifetime uint32, lt binding.Time) (at binding.Time, ok bool) = binding.Expiry
+	_ *binding.Feed
+	_              = binding.Feed.After
+	_              = binding.Feed.Changed
+	_ binding.Feed = (interface {
 		After(after uint64, dst []binding.Mark) (marks []binding.Mark, ok bool)
 		Changed() <-chan struct{}
 	})(nil)
-	_ func(duid []byte) string       = binding.FormatDUID
-	_ func(w time.Time) binding.Time = binding.FromWall
-	_                                = binding.History.At
-	_                                = binding.History.Change
-	_                                = binding.History.Clock
-	_                                = binding.History.FindAddress
-	_                                = binding.History.FindDelegated
-	_                                = binding.History.HistoryAfter
-	_                                = binding.History.HistorySince
-	_                                = binding.History.Index
-	_                                = binding.History.LinkHolding
-	_                                = binding.History.LinkPrefixes
-	_                                = binding.History.LinksChanged
-	_                                = binding.History.Oldest
-	_                                = binding.History.Release
-	_                                = binding.History.Representative
-	_                                = binding.History.Select
-	_                                = binding.History.SelectLinks
-	_ binding.History                = (interface {
+	_ func(n int, one string, many string) string    = binding.FormatCount[int]
+	_ func(n int64, one string, many string) string  = binding.FormatCount[int64]
+	_ func(n uint64, one string, many string) string = binding.FormatCount[uint64]
+	_ func(duid []byte) string                       = binding.FormatDUID
+	_ func(w time.Time) binding.Time                 = binding.FromWall
+	_ *binding.History
+	_                 = binding.History.At
+	_                 = binding.History.Change
+	_                 = binding.History.Clock
+	_                 = binding.History.FindAddress
+	_                 = binding.History.FindDelegated
+	_                 = binding.History.HistoryAfter
+	_                 = binding.History.HistorySince
+	_                 = binding.History.Index
+	_                 = binding.History.LinkHolding
+	_                 = binding.History.LinkPrefixes
+	_                 = binding.History.LinksChanged
+	_                 = binding.History.Oldest
+	_                 = binding.History.Release
+	_                 = binding.History.Representative
+	_                 = binding.History.Select
+	_                 = binding.History.SelectLinks
+	_ binding.History = (interface {
 		At(m binding.Mark, out *binding.Client) bool
 		Change() uint64
 		HistoryAfter() uint64
@@ -1221,78 +1723,117 @@ var (
 		Oldest(after uint64, dst []binding.Mark) []binding.Mark
 		binding.View
 	})(nil)
-	_ uint32                                                          = binding.Infinity
-	_                                                                 = func(v *binding.Key) *netip.Prefix { return &v.Prefix }
-	_                                                                 = func(v *binding.Key) *bool { return &v.Delegated }
-	_ func(binding.Key) string                                        = (binding.Key).String
-	_                                                                 = func(v binding.Kind) uint8 { return (uint8)(v) }
-	_ func(binding.Kind) string                                       = (binding.Kind).String
-	_                                                                 = func(v *binding.Level) *uint8 { return &v.HopCount }
-	_                                                                 = func(v *binding.Level) *netip.Addr { return &v.Link }
-	_                                                                 = func(v *binding.Level) *netip.Addr { return &v.Peer }
-	_                                                                 = func(v *binding.Level) *[]byte { return &v.Options }
-	_ binding.ConflictKind                                            = binding.LifetimeKind
-	_                                                                 = func(v *binding.Link) *string { return &v.Label }
-	_                                                                 = func(v *binding.Link) *[]string { return &v.Names }
-	_                                                                 = func(v *binding.Link) *[]netip.Prefix { return &v.Prefixes }
-	_                                                                 = func(v *binding.Link) *[]netip.Addr { return &v.Relays }
-	_ func(*binding.Link) error                                       = (*binding.Link).Validate
-	_                                                                 = func(v binding.LinkID) uint32 { return (uint32)(v) }
-	_                                                                 = func(v *binding.Mark) *uint64 { return &v.Change }
-	_                                                                 = func(v *binding.Mark) *uint64 { return &v.Place }
-	_                                                                 = binding.MaxChain
-	_                                                                 = binding.MaxDUID
-	_                                                                 = binding.MaxHops
-	_                                                                 = binding.MaxLinkName
-	_                                                                 = binding.MaxLinkNames
-	_                                                                 = binding.MaxLinkPrefixes
-	_                                                                 = binding.MaxLinkRelays
-	_                                                                 = binding.MaxOptions
-	_ binding.State                                                   = binding.Moved
-	_ binding.Kind                                                    = binding.NA
-	_ binding.Age                                                     = binding.Newer
-	_                                                                 = func(v *binding.News) *binding.Event { return &v.Event }
-	_                                                                 = func(v *binding.News) *bool { return &v.SameSource }
-	_                                                                 = func(v *binding.News) *binding.Age { return &v.Age }
-	_                                                                 = func(v *binding.News) *bool { return &v.Ended }
-	_                                                                 = func(v *binding.News) *bool { return &v.Expiry }
-	_                                                                 = func(v *binding.News) *bool { return &v.Swept }
-	_                                                                 = func(v *binding.News) *bool { return &v.Higher }
-	_ func(binding.News) bool                                         = (binding.News).Wins
-	_ binding.Age                                                     = binding.Older
-	_ func(b []byte) iter.Seq2[uint16, []byte]                        = binding.Options
-	_ binding.Kind                                                    = binding.PD
-	_ func(s string) (_ []byte, _ error)                              = binding.ParseHex
+	_ uint32 = binding.Infinity
+	_ *binding.Key
+	_                          = func(v *binding.Key) *netip.Prefix { return &v.Prefix }
+	_                          = func(v *binding.Key) *bool { return &v.Delegated }
+	_ func(binding.Key) string = (binding.Key).String
+	_ *binding.Kind
+	_                           = func(v binding.Kind) uint8 { return (uint8)(v) }
+	_ func(binding.Kind) string = (binding.Kind).String
+	_ *binding.Level
+	_                      = func(v *binding.Level) *uint8 { return &v.HopCount }
+	_                      = func(v *binding.Level) *netip.Addr { return &v.Link }
+	_                      = func(v *binding.Level) *netip.Addr { return &v.Peer }
+	_                      = func(v *binding.Level) *[]byte { return &v.Options }
+	_ binding.ConflictKind = binding.LifetimeKind
+	_ *binding.Link
+	_                           = func(v *binding.Link) *string { return &v.Label }
+	_                           = func(v *binding.Link) *[]string { return &v.Names }
+	_                           = func(v *binding.Link) *[]netip.Prefix { return &v.Prefixes }
+	_                           = func(v *binding.Link) *[]netip.Addr { return &v.Relays }
+	_                           = func(v *binding.Link) *[]netip.Prefix { return &v.Pools }
+	_                           = func(v *binding.Link) *bool { return &v.Complete }
+	_ func(*binding.Link) error = (*binding.Link).Validate
+	_ *binding.LinkID
+	_ = func(v binding.LinkID) uint32 { return (uint32)(v) }
+	_ *binding.Mark
+	_               = func(v *binding.Mark) *uint64 { return &v.Change }
+	_               = func(v *binding.Mark) *uint64 { return &v.Place }
+	_               = binding.MaxChain
+	_               = binding.MaxDUID
+	_               = binding.MaxHops
+	_               = binding.MaxLinkName
+	_               = binding.MaxLinkNames
+	_               = binding.MaxLinkPools
+	_               = binding.MaxLinkPrefixes
+	_               = binding.MaxLinkRelays
+	_               = binding.MaxOptions
+	_ binding.State = binding.Moved
+	_ binding.Kind  = binding.NA
+	_ binding.Age   = binding.Newer
+	_ *binding.News
+	_                                          = func(v *binding.News) *binding.Event { return &v.Event }
+	_                                          = func(v *binding.News) *bool { return &v.SameSource }
+	_                                          = func(v *binding.News) *binding.Age { return &v.Age }
+	_                                          = func(v *binding.News) *bool { return &v.Ended }
+	_                                          = func(v *binding.News) *bool { return &v.Expiry }
+	_                                          = func(v *binding.News) *bool { return &v.Swept }
+	_                                          = func(v *binding.News) *bool { return &v.Higher }
+	_ func(binding.News) bool                  = (binding.News).Wins
+	_ binding.Age                              = binding.Older
+	_ func(b []byte) iter.Seq2[uint16, []byte] = binding.Options
+	_ binding.Kind                             = binding.PD
+	_ func(s string) ([]byte, error)           = binding.ParseHex
+	_ *binding.Query
 	_                                                                 = func(v *binding.Query) *binding.By { return &v.By }
 	_                                                                 = func(v *binding.Query) *binding.Key { return &v.Key }
 	_                                                                 = func(v *binding.Query) *[]byte { return &v.Value }
 	_                                                                 = func(v *binding.Query) *[]binding.LinkID { return &v.Links }
 	_                                                                 = func(v *binding.Query) *bool { return &v.Ended }
+	_                                                                 = func(v *binding.Query) *bool { return &v.Only }
 	_ binding.State                                                   = binding.Reassigned
 	_ binding.State                                                   = binding.Released
 	_ func(lifetime uint32, lt binding.Time, now binding.Time) uint32 = binding.Remaining
 	_ binding.Event                                                   = binding.RemoveLink
-	_                                                                 = func(v binding.State) uint8 { return (uint8)(v) }
-	_ func(binding.State) string                                      = (binding.State).String
-	_ binding.State                                                   = binding.Swept
-	_ binding.Kind                                                    = binding.TA
-	_                                                                 = func(v binding.Time) int64 { return (int64)(v) }
-	_ func(binding.Time, time.Duration) binding.Time                  = (binding.Time).Add
-	_ func(binding.Time) uint32                                       = (binding.Time).BaseTime
-	_ func(binding.Time) int64                                        = (binding.Time).Seconds
-	_ func(binding.Time, binding.Time) time.Duration                  = (binding.Time).Sub
-	_ binding.Event                                                   = binding.Upsert
-	_                                                                 = binding.View.Clock
-	_                                                                 = binding.View.FindAddress
-	_                                                                 = binding.View.FindDelegated
-	_                                                                 = binding.View.Index
-	_                                                                 = binding.View.LinkHolding
-	_                                                                 = binding.View.LinkPrefixes
-	_                                                                 = binding.View.Release
-	_                                                                 = binding.View.Representative
-	_                                                                 = binding.View.Select
-	_                                                                 = binding.View.SelectLinks
-	_ binding.View                                                    = (interface {
+	_ *binding.State
+	_                            = func(v binding.State) uint8 { return (uint8)(v) }
+	_ func(binding.State) string = (binding.State).String
+	_ binding.State              = binding.Swept
+	_ binding.Kind               = binding.TA
+	_ *binding.Time
+	_                                                = func(v binding.Time) int64 { return (int64)(v) }
+	_ func(binding.Time, time.Duration) binding.Time = (binding.Time).Add
+	_ func(binding.Time) uint32                      = (binding.Time).BaseTime
+	_ func(binding.Time) int64                       = (binding.Time).Seconds
+	_ func(binding.Time, binding.Time) time.Duration = (binding.Time).Sub
+	_ *binding.Tracker
+	_                 = binding.Tracker.At
+	_                 = binding.Tracker.Change
+	_                 = binding.Tracker.Clock
+	_                 = binding.Tracker.FindAddress
+	_                 = binding.Tracker.FindDelegated
+	_                 = binding.Tracker.HistoryAfter
+	_                 = binding.Tracker.HistorySince
+	_                 = binding.Tracker.Index
+	_                 = binding.Tracker.Keeps
+	_                 = binding.Tracker.LinkHolding
+	_                 = binding.Tracker.LinkPrefixes
+	_                 = binding.Tracker.LinksChanged
+	_                 = binding.Tracker.Oldest
+	_                 = binding.Tracker.Release
+	_                 = binding.Tracker.Representative
+	_                 = binding.Tracker.Select
+	_                 = binding.Tracker.SelectLinks
+	_                 = binding.Tracker.Since
+	_ binding.Tracker = (interface {
+		Keeps(place uint64, c *binding.Client, end *binding.Entry) bool
+		Since(m binding.Mark, c *binding.Client) (alone bool)
+		binding.History
+	})(nil)
+	_ binding.Event = binding.Upsert
+	_ *binding.View
+	_              = binding.View.Clock
+	_              = binding.View.FindAddress
+	_              = binding.View.FindDelegated
+	_              = binding.View.Index
+	_              = binding.View.LinkHolding
+	_              = binding.View.LinkPrefixes
+	_              = binding.View.Release
+	_              = binding.View.Representative
+	_              = binding.View.Select
+	_              = binding.View.SelectLinks
+	_ binding.View = (interface {
 		Clock() binding.Time
 		FindAddress(a netip.Addr) (binding.Key, binding.LinkID, bool)
 		FindDelegated(a netip.Addr) (binding.Key, binding.LinkID, bool)
@@ -1308,19 +1849,23 @@ var (
 
 // fsm/link
 var (
-	_                                                                  = func(v *link.Effect) *string { return &v.Source }
-	_                                                                  = func(v *link.Effect) *[]string { return &v.Names }
-	_                                                                  = func(v *link.Effect) *[]netip.Prefix { return &v.Prefixes }
-	_                                                                  = func(v *link.Effect) *[]netip.Addr { return &v.Relays }
-	_                                                                  = func(v *link.Effect) *bool { return &v.Changed }
-	_ func(link.Effect) bool                                           = (link.Effect).None
-	_ *error                                                           = &link.ErrCorrupt
-	_                                                                  = func(v *link.Facts) *string { return &v.Source }
-	_                                                                  = func(v *link.Facts) *[]byte { return &v.Name }
-	_                                                                  = func(v *link.Facts) *netip.Addr { return &v.LinkAddress }
-	_                                                                  = func(v *link.Facts) *netip.Prefix { return &v.Prefix }
-	_                                                                  = func(v *link.Facts) *bool { return &v.Delegated }
-	_                                                                  = func(v *link.Facts) *binding.LinkID { return &v.Anchor }
+	_ *link.Effect
+	_                        = func(v *link.Effect) *string { return &v.Source }
+	_                        = func(v *link.Effect) *[]string { return &v.Names }
+	_                        = func(v *link.Effect) *[]netip.Prefix { return &v.Prefixes }
+	_                        = func(v *link.Effect) *[]netip.Addr { return &v.Relays }
+	_                        = func(v *link.Effect) *[]netip.Prefix { return &v.Pools }
+	_                        = func(v *link.Effect) *bool { return &v.Changed }
+	_ func(link.Effect) bool = (link.Effect).None
+	_ *error                 = &link.ErrCorrupt
+	_ *link.Facts
+	_ = func(v *link.Facts) *string { return &v.Source }
+	_ = func(v *link.Facts) *[]byte { return &v.Name }
+	_ = func(v *link.Facts) *netip.Addr { return &v.LinkAddress }
+	_ = func(v *link.Facts) *netip.Prefix { return &v.Prefix }
+	_ = func(v *link.Facts) *bool { return &v.Delegated }
+	_ = func(v *link.Facts) *binding.LinkID { return &v.Anchor }
+	_ *link.Links
 	_ func(*link.Links) iter.Seq[binding.LinkID]                       = (*link.Links).All
 	_ func(*link.Links, binding.LinkID) bool                           = (*link.Links).Configured
 	_ func(*link.Links, netip.Addr) (binding.LinkID, bool)             = (*link.Links).Holding
@@ -1333,104 +1878,154 @@ var (
 	_ func(*link.Links, []binding.LinkID, netip.Addr) []binding.LinkID = (*link.Links).Select
 	_ func() *link.Table                                               = link.New
 	_ func(b []byte) (*link.Table, error)                              = link.ParseTable
-	_ func(*link.Table, binding.LinkID)                                = (*link.Table).Acquire
-	_ func(*link.Table, []byte) []byte                                 = (*link.Table).AppendBinary
-	_ func(*link.Table, string)                                        = (*link.Table).BeginSweep
-	_ func(*link.Table) uint64                                         = (*link.Table).Changes
-	_ func(*link.Table, string, *binding.Link) link.Effect             = (*link.Table).Define
-	_ func(*link.Table, string) link.Effect                            = (*link.Table).EndSweep
-	_ func(*link.Table, link.Facts) binding.LinkID                     = (*link.Table).Home
-	_ func(*link.Table) int                                            = (*link.Table).Len
-	_ func(*link.Table, binding.LinkID)                                = (*link.Table).Release
-	_ func(*link.Table, string, string) link.Effect                    = (*link.Table).Remove
-	_ func(*link.Table) *link.Links                                    = (*link.Table).Snapshot
+	_ *link.Table
+	_ func(*link.Table, binding.LinkID)                    = (*link.Table).Acquire
+	_ func(*link.Table, []byte) []byte                     = (*link.Table).AppendBinary
+	_ func(*link.Table, string)                            = (*link.Table).BeginSweep
+	_ func(*link.Table) uint64                             = (*link.Table).Changes
+	_ func(*link.Table, binding.LinkID) bool               = (*link.Table).Configured
+	_ func(*link.Table, string, *binding.Link) link.Effect = (*link.Table).Define
+	_ func(*link.Table, string) link.Effect                = (*link.Table).EndSweep
+	_ func(*link.Table, netip.Prefix) []binding.LinkID     = (*link.Table).Having
+	_ func(*link.Table, link.Facts) binding.LinkID         = (*link.Table).Home
+	_ func(*link.Table, link.Facts) binding.LinkID         = (*link.Table).Known
+	_ func(*link.Table) int                                = (*link.Table).Len
+	_ func(*link.Table)                                    = (*link.Table).PreferProof
+	_ func(*link.Table, binding.LinkID)                    = (*link.Table).Release
+	_ func(*link.Table, string, string) link.Effect        = (*link.Table).Remove
+	_ func(*link.Table) (uint64, bool)                     = (*link.Table).Review
+	_ func(*link.Table)                                    = (*link.Table).ReviewAgain
+	_ func(*link.Table, uint64, bool)                      = (*link.Table).Reviewed
+	_ func(*link.Table) *link.Links                        = (*link.Table).Snapshot
 )
 
 // fsm/store
 var (
-	_                                                                    = func(v *store.Batch) *uint64 { return &v.Index }
-	_                                                                    = func(v *store.Batch) *binding.Time { return &v.Clock }
-	_                                                                    = func(v *store.Batch) *string { return &v.Source }
-	_                                                                    = func(v *store.Batch) *[]binding.Change { return &v.Changes }
-	_ func(t binding.Time) uint64                                        = store.ChangeAt
-	_ func(*store.Changes) uint64                                        = (*store.Changes).Newest
-	_ func(*store.Changes, *binding.Client) bool                         = (*store.Changes).Next
-	_                                                                    = func(v *store.Conflicts) *[]binding.Conflict { return &v.Rows }
-	_                                                                    = func(v *store.Conflicts) *binding.Time { return &v.Since }
-	_                                                                    = func(v *store.Conflicts) *uint64 { return &v.Dropped }
-	_                                                                    = func(v *store.Conflicts) *map[binding.ConflictKind]uint64 { return &v.Total }
-	_                                                                    = func(v *store.Counts) *uint64 { return &v.Changed }
-	_                                                                    = func(v *store.Counts) *uint64 { return &v.Unchanged }
-	_                                                                    = func(v *store.Counts) *uint64 { return &v.Ignored }
-	_                                                                    = func(v *store.Counts) *uint64 { return &v.Swept }
-	_                                                                    = func(v *store.Counts) *uint64 { return &v.Expired }
-	_                                                                    = func(v *store.Counts) *uint64 { return &v.Pruned }
-	_ func(*store.Counts, store.Counts)                                  = (*store.Counts).Add
-	_ func(*store.Cursor, *binding.Client) bool                          = (*store.Cursor).Next
-	_ *error                                                             = &store.ErrSnapshot
-	_ *error                                                             = &store.ErrStale
-	_ func() *store.Store                                                = store.New
-	_ func(r io.Reader) (*store.Store, error)                            = store.Restore
-	_                                                                    = func(v *store.Source) *string { return &v.Name }
-	_                                                                    = func(v *store.Source) *uint16 { return &v.Number }
-	_                                                                    = func(v *store.Source) *uint64 { return &v.Bindings }
-	_                                                                    = func(v *store.Source) *bool { return &v.Resyncing }
-	_                                                                    = func(v *store.Source) *bool { return &v.Sweeping }
-	_                                                                    = func(v *store.Source) *binding.Time { return &v.LastResync }
-	_ func(*store.Store, uint64, binding.Time)                           = (*store.Store).Advance
-	_ func(*store.Store, store.Batch) store.Counts                       = (*store.Store).Apply
-	_ func(*store.Store, binding.Time)                                   = (*store.Store).BeginHistory
-	_ func(*store.Store, uint64, binding.Time, string, bool)             = (*store.Store).BeginResync
-	_ func(*store.Store) uint64                                          = (*store.Store).Change
-	_ func(*store.Store, int)                                            = (*store.Store).CollectMarks
-	_ func(*store.Store) map[binding.ConflictKind]uint64                 = (*store.Store).ConflictTotals
-	_ func(*store.Store) store.Conflicts                                 = (*store.Store).Conflicts
-	_ func(*store.Store, *store.Store)                                   = (*store.Store).Continue
-	_ func(*store.Store, uint64, binding.Time, string)                   = (*store.Store).EndResync
-	_ func(*store.Store)                                                 = (*store.Store).KeepLastTransaction
-	_ func(*store.Store) uint64                                          = (*store.Store).Len
-	_ func(*store.Store, uint64, binding.Time, int) (store.Counts, bool) = (*store.Store).Maintain
-	_ func(*store.Store)                                                 = (*store.Store).ReviveSwept
-	_ func(*store.Store, time.Duration)                                  = (*store.Store).SetHistory
-	_ func(*store.Store) *store.View                                     = (*store.Store).Snapshot
-	_ func(*store.Store) []store.Source                                  = (*store.Store).Sources
-	_ func(*store.Store) []string                                        = (*store.Store).Sweeping
-	_ func(*store.Store)                                                 = (*store.Store).TakeExpiryForSilence
-	_ func(*store.Store) ([]binding.Mark, uint64)                        = (*store.Store).TakeMarks
-	_ func(*store.Store) *store.View                                     = (*store.Store).View
-	_ func(*store.View, binding.Mark, *binding.Client) bool              = (*store.View).At
-	_ func(*store.View) uint64                                           = (*store.View).Change
-	_ func(*store.View, uint64) *store.Changes                           = (*store.View).Changes
-	_ func(*store.View) binding.Time                                     = (*store.View).Clock
-	_ func(*store.View, netip.Addr) (binding.Key, binding.LinkID, bool)  = (*store.View).FindAddress
-	_ func(*store.View, netip.Addr) (binding.Key, binding.LinkID, bool)  = (*store.View).FindDelegated
-	_ func(*store.View) [32]byte                                         = (*store.View).Hash
-	_ func(*store.View) uint64                                           = (*store.View).HistoryAfter
-	_ func(*store.View) binding.Time                                     = (*store.View).HistorySince
-	_ func(*store.View) uint64                                           = (*store.View).Index
-	_ func(*store.View) int64                                            = (*store.View).Kept
-	_ func(*store.View) uint64                                           = (*store.View).Len
-	_ func(*store.View, netip.Addr) (binding.LinkID, bool)               = (*store.View).LinkHolding
-	_ func(*store.View, binding.LinkID) []netip.Prefix                   = (*store.View).LinkPrefixes
-	_ func(*store.View) *link.Links                                      = (*store.View).Links
-	_ func(*store.View) uint64                                           = (*store.View).LinksChanged
-	_ func(*store.View, uint64, []binding.Mark) []binding.Mark           = (*store.View).Oldest
-	_ func(*store.View) int64                                            = (*store.View).Pinned
-	_ func(*store.View)                                                  = (*store.View).Release
-	_ func(*store.View, binding.LinkID) netip.Addr                       = (*store.View).Representative
-	_ func(*store.View, binding.Cursor, binding.Query) binding.Cursor    = (*store.View).Reselect
-	_ func(*store.View, binding.Query) binding.Cursor                    = (*store.View).Select
-	_ func(*store.View, []binding.LinkID, netip.Addr) []binding.LinkID   = (*store.View).SelectLinks
-	_ func(*store.View, uint16) string                                   = (*store.View).SourceName
-	_ func(*store.View) []store.Source                                   = (*store.View).Sources
-	_ func(*store.View, binding.Query) *store.Cursor                     = (*store.View).Walk
-	_ func(*store.View, io.Writer) (int64, error)                        = (*store.View).WriteTo
+	_ *store.Batch
+	_                             = func(v *store.Batch) *uint64 { return &v.Index }
+	_                             = func(v *store.Batch) *binding.Time { return &v.Clock }
+	_                             = func(v *store.Batch) *string { return &v.Source }
+	_                             = func(v *store.Batch) *uint64 { return &v.Epoch }
+	_                             = func(v *store.Batch) *[]binding.Change { return &v.Changes }
+	_ func(t binding.Time) uint64 = store.ChangeAt
+	_ *store.Changes
+	_ func(*store.Changes) uint64                = (*store.Changes).Newest
+	_ func(*store.Changes, *binding.Client) bool = (*store.Changes).Next
+	_ *store.Comparison
+	_ = func(v *store.Comparison) *string { return &v.Agent }
+	_ = func(v *store.Comparison) *uint64 { return &v.Missing }
+	_ = func(v *store.Comparison) *binding.Time { return &v.Until }
+	_ = func(v *store.Comparison) *[]store.Others { return &v.Others }
+	_ *store.Conflicts
+	_ = func(v *store.Conflicts) *[]binding.Conflict { return &v.Rows }
+	_ = func(v *store.Conflicts) *binding.Time { return &v.Since }
+	_ = func(v *store.Conflicts) *uint64 { return &v.Dropped }
+	_ = func(v *store.Conflicts) *map[binding.ConflictKind]uint64 { return &v.Total }
+	_ *store.Counts
+	_                                   = func(v *store.Counts) *uint64 { return &v.Changed }
+	_                                   = func(v *store.Counts) *uint64 { return &v.Unchanged }
+	_                                   = func(v *store.Counts) *uint64 { return &v.Ignored }
+	_                                   = func(v *store.Counts) *uint64 { return &v.Swept }
+	_                                   = func(v *store.Counts) *uint64 { return &v.Expired }
+	_                                   = func(v *store.Counts) *uint64 { return &v.Pruned }
+	_ func(*store.Counts, store.Counts) = (*store.Counts).Add
+	_ *store.Cursor
+	_ func(*store.Cursor, []byte, int, []byte, binding.Time) ([]byte, int, int) = (*store.Cursor).AppendPlain
+	_ func(*store.Cursor, *binding.Client) bool                                 = (*store.Cursor).Next
+	_ *error                                                                    = &store.ErrSnapshot
+	_ *error                                                                    = &store.ErrStale
+	_ *store.Forget
+	_                     = func(v *store.Forget) *bool { return &v.Missing }
+	_                     = func(v *store.Forget) *string { return &v.Agent }
+	_ func() *store.Store = store.New
+	_ *store.Others
+	_                                         = func(v *store.Others) *string { return &v.Agent }
+	_                                         = func(v *store.Others) *uint64 { return &v.Bindings }
+	_ func(r io.Reader) (*store.Store, error) = store.Restore
+	_ *store.Source
+	_ = func(v *store.Source) *string { return &v.Name }
+	_ = func(v *store.Source) *uint16 { return &v.Number }
+	_ = func(v *store.Source) *uint64 { return &v.Bindings }
+	_ = func(v *store.Source) *bool { return &v.Resyncing }
+	_ = func(v *store.Source) *bool { return &v.Sweeping }
+	_ = func(v *store.Source) *binding.Time { return &v.LastResync }
+	_ *store.Statement
+	_ = func(v *store.Statement) *uint64 { return &v.Epoch }
+	_ = func(v *store.Statement) *string { return &v.Agent }
+	_ = func(v *store.Statement) *uint64 { return &v.Memory }
+	_ = func(v *store.Statement) *bool { return &v.Links }
+	_ = func(v *store.Statement) *bool { return &v.All }
+	_ *store.Store
+	_ func(*store.Store, uint64, binding.Time)                              = (*store.Store).Advance
+	_ func(*store.Store, store.Batch) store.Counts                          = (*store.Store).Apply
+	_ func(*store.Store, binding.Time)                                      = (*store.Store).BeginHistory
+	_ func(*store.Store, uint64, binding.Time, string, bool)                = (*store.Store).BeginResync
+	_ func(*store.Store, uint64, binding.Time, string, store.Statement)     = (*store.Store).BeginStatement
+	_ func(*store.Store) uint64                                             = (*store.Store).Change
+	_ func(*store.Store, int)                                               = (*store.Store).CollectMarks
+	_ func(*store.Store, string) []store.Comparison                         = (*store.Store).Comparisons
+	_ func(*store.Store) map[binding.ConflictKind]uint64                    = (*store.Store).ConflictTotals
+	_ func(*store.Store) store.Conflicts                                    = (*store.Store).Conflicts
+	_ func(*store.Store, *store.Store)                                      = (*store.Store).Continue
+	_ func(*store.Store, uint64, binding.Time, string)                      = (*store.Store).EndResync
+	_ func(*store.Store, uint64, binding.Time, string, uint64, uint32) bool = (*store.Store).EndStatement
+	_ func(*store.Store, uint64, binding.Time, string, store.Forget)        = (*store.Store).Forget
+	_ func(*store.Store)                                                    = (*store.Store).JudgeSilence
+	_ func(*store.Store)                                                    = (*store.Store).KeepLastTransaction
+	_ func(*store.Store) uint64                                             = (*store.Store).Len
+	_ func(*store.Store, uint64, binding.Time, int) (store.Counts, bool)    = (*store.Store).Maintain
+	_ func(*store.Store)                                                    = (*store.Store).PreferProof
+	_ func(*store.Store)                                                    = (*store.Store).ReviveSwept
+	_ func(*store.Store, time.Duration)                                     = (*store.Store).SetHistory
+	_ func(*store.Store) *store.View                                        = (*store.Store).Snapshot
+	_ func(*store.Store) []store.Source                                     = (*store.Store).Sources
+	_ func(*store.Store) []string                                           = (*store.Store).Sweeping
+	_ func(*store.Store)                                                    = (*store.Store).TakeExpiryForSilence
+	_ func(*store.Store) ([]binding.Mark, uint64)                           = (*store.Store).TakeMarks
+	_ func(*store.Store) *store.View                                        = (*store.Store).View
+	_ *store.View
+	_ func(*store.View, string) []string                                                                = (*store.View).Agents
+	_ func(*store.View, binding.Mark, *binding.Client) bool                                             = (*store.View).At
+	_ func(*store.View) uint64                                                                          = (*store.View).Change
+	_ func(*store.View, uint64) *store.Changes                                                          = (*store.View).Changes
+	_ func(*store.View) binding.Time                                                                    = (*store.View).Clock
+	_ func(*store.View, []netip.Addr)                                                                   = (*store.View).FetchAddresses
+	_ func(*store.View, netip.Addr) (binding.Key, binding.LinkID, bool)                                 = (*store.View).FindAddress
+	_ func(*store.View, netip.Addr) (binding.Key, binding.LinkID, bool)                                 = (*store.View).FindDelegated
+	_ func(*store.View) [32]byte                                                                        = (*store.View).Hash
+	_ func(*store.View) uint64                                                                          = (*store.View).HistoryAfter
+	_ func(*store.View) binding.Time                                                                    = (*store.View).HistorySince
+	_ func(*store.View) uint64                                                                          = (*store.View).Index
+	_ func(*store.View, uint64, *binding.Client, *binding.Entry) bool                                   = (*store.View).Keeps
+	_ func(*store.View) int64                                                                           = (*store.View).Kept
+	_ func(*store.View) uint64                                                                          = (*store.View).Len
+	_ func(*store.View, netip.Addr) (binding.LinkID, bool)                                              = (*store.View).LinkHolding
+	_ func(*store.View, binding.LinkID) []netip.Prefix                                                  = (*store.View).LinkPrefixes
+	_ func(*store.View) *link.Links                                                                     = (*store.View).Links
+	_ func(*store.View) uint64                                                                          = (*store.View).LinksChanged
+	_ func(*store.View, uint64, []binding.Mark) []binding.Mark                                          = (*store.View).Oldest
+	_ func(*store.View, binding.Time, binding.Time, func(source string) binding.Time) map[string]uint64 = (*store.View).Overdue
+	_ func(*store.View) int64                                                                           = (*store.View).Pinned
+	_ func(*store.View)                                                                                 = (*store.View).Release
+	_ func(*store.View, binding.LinkID) netip.Addr                                                      = (*store.View).Representative
+	_ func(*store.View, binding.Cursor, binding.Query) binding.Cursor                                   = (*store.View).Reselect
+	_ func(*store.View, binding.Query) binding.Cursor                                                   = (*store.View).Select
+	_ func(*store.View, []binding.LinkID, netip.Addr) []binding.LinkID                                  = (*store.View).SelectEnded
+	_ func(*store.View, []binding.LinkID, netip.Addr) []binding.LinkID                                  = (*store.View).SelectLinks
+	_ func(*store.View, binding.Mark, *binding.Client) bool                                             = (*store.View).Since
+	_ func(*store.View, uint16) string                                                                  = (*store.View).SourceName
+	_ func(*store.View) []store.Source                                                                  = (*store.View).Sources
+	_ func(*store.View, string, uint64, time.Duration) bool                                             = (*store.View).Stating
+	_ func(*store.View, binding.Query) *store.Cursor                                                    = (*store.View).Walk
+	_ func(*store.View, io.Writer) (int64, error)                                                       = (*store.View).WriteTo
 )
 
 // fsm/watch
 var (
-	_                                                                  = watch.DefaultSize
+	_ = watch.DefaultSize
+	_ *watch.Feed
 	_ func(*watch.Feed, uint64, []binding.Mark) ([]binding.Mark, bool) = (*watch.Feed).After
+	_ func(*watch.Feed) bool                                           = (*watch.Feed).Awaited
 	_ func(*watch.Feed) <-chan struct{}                                = (*watch.Feed).Changed
 	_ func(*watch.Feed, []binding.Mark, uint64)                        = (*watch.Feed).Publish
 	_ func(*watch.Feed, uint64)                                        = (*watch.Feed).Restart
@@ -1440,6 +2035,7 @@ var (
 
 // proto/admin/v1
 var (
+	_ *adminv1.AdminClient
 	_                     = adminv1.AdminClient.Join
 	_                     = adminv1.AdminClient.Leave
 	_                     = adminv1.AdminClient.Links
@@ -1464,20 +2060,22 @@ var (
 		Status(ctx context.Context, in *adminv1.StatusRequest, opts ...grpc.CallOption) (*adminv1.StatusResponse, error)
 		TransferLeadership(ctx context.Context, in *adminv1.TransferLeadershipRequest, opts ...grpc.CallOption) (*adminv1.TransferLeadershipResponse, error)
 	})(nil)
-	_                                  = adminv1.AdminServer.Join
-	_                                  = adminv1.AdminServer.Leave
-	_                                  = adminv1.AdminServer.Links
-	_                                  = adminv1.AdminServer.ListBindings
-	_                                  = adminv1.AdminServer.ListConflicts
-	_                                  = adminv1.AdminServer.Members
-	_                                  = adminv1.AdminServer.Remove
-	_                                  = adminv1.AdminServer.SaveSnapshot
-	_                                  = adminv1.AdminServer.Sources
-	_                                  = adminv1.AdminServer.Status
-	_                                  = adminv1.AdminServer.TransferLeadership
-	_                                  = adminv1.Admin_Join_FullMethodName
-	_                                  = adminv1.Admin_Leave_FullMethodName
-	_                                  = adminv1.Admin_Links_FullMethodName
+	_ *adminv1.AdminServer
+	_ = adminv1.AdminServer.Join
+	_ = adminv1.AdminServer.Leave
+	_ = adminv1.AdminServer.Links
+	_ = adminv1.AdminServer.ListBindings
+	_ = adminv1.AdminServer.ListConflicts
+	_ = adminv1.AdminServer.Members
+	_ = adminv1.AdminServer.Remove
+	_ = adminv1.AdminServer.SaveSnapshot
+	_ = adminv1.AdminServer.Sources
+	_ = adminv1.AdminServer.Status
+	_ = adminv1.AdminServer.TransferLeadership
+	_ = adminv1.Admin_Join_FullMethodName
+	_ = adminv1.Admin_Leave_FullMethodName
+	_ = adminv1.Admin_Links_FullMethodName
+	_ *adminv1.Admin_ListBindingsClient
 	_                                  = adminv1.Admin_ListBindingsClient.CloseSend
 	_                                  = adminv1.Admin_ListBindingsClient.Context
 	_                                  = adminv1.Admin_ListBindingsClient.Header
@@ -1489,6 +2087,7 @@ var (
 		Recv() (*adminv1.ListBindingsResponse, error)
 		grpc.ClientStream
 	})(nil)
+	_ *adminv1.Admin_ListBindingsServer
 	_                                  = adminv1.Admin_ListBindingsServer.Context
 	_                                  = adminv1.Admin_ListBindingsServer.RecvMsg
 	_                                  = adminv1.Admin_ListBindingsServer.Send
@@ -1500,10 +2099,11 @@ var (
 		Send(*adminv1.ListBindingsResponse) error
 		grpc.ServerStream
 	})(nil)
-	_                                  = adminv1.Admin_ListBindings_FullMethodName
-	_                                  = adminv1.Admin_ListConflicts_FullMethodName
-	_                                  = adminv1.Admin_Members_FullMethodName
-	_                                  = adminv1.Admin_Remove_FullMethodName
+	_ = adminv1.Admin_ListBindings_FullMethodName
+	_ = adminv1.Admin_ListConflicts_FullMethodName
+	_ = adminv1.Admin_Members_FullMethodName
+	_ = adminv1.Admin_Remove_FullMethodName
+	_ *adminv1.Admin_SaveSnapshotClient
 	_                                  = adminv1.Admin_SaveSnapshotClient.CloseSend
 	_                                  = adminv1.Admin_SaveSnapshotClient.Context
 	_                                  = adminv1.Admin_SaveSnapshotClient.Header
@@ -1515,6 +2115,7 @@ var (
 		Recv() (*adminv1.SaveSnapshotResponse, error)
 		grpc.ClientStream
 	})(nil)
+	_ *adminv1.Admin_SaveSnapshotServer
 	_                                  = adminv1.Admin_SaveSnapshotServer.Context
 	_                                  = adminv1.Admin_SaveSnapshotServer.RecvMsg
 	_                                  = adminv1.Admin_SaveSnapshotServer.Send
@@ -1526,396 +2127,494 @@ var (
 		Send(*adminv1.SaveSnapshotResponse) error
 		grpc.ServerStream
 	})(nil)
-	_                                                                                                                                          = adminv1.Admin_SaveSnapshot_FullMethodName
-	_ *grpc.ServiceDesc                                                                                                                        = &adminv1.Admin_ServiceDesc
-	_                                                                                                                                          = adminv1.Admin_Sources_FullMethodName
-	_                                                                                                                                          = adminv1.Admin_Status_FullMethodName
-	_                                                                                                                                          = adminv1.Admin_TransferLeadership_FullMethodName
-	_                                                                                                                                          = func(v *adminv1.Agent) *string { return &v.Instance }
-	_                                                                                                                                          = func(v *adminv1.Agent) *bool { return &v.Connected }
-	_                                                                                                                                          = func(v *adminv1.Agent) *uint64 { return &v.ReportAgeMs }
-	_                                                                                                                                          = func(v *adminv1.Agent) *uint64 { return &v.LagMs }
-	_                                                                                                                                          = func(v *adminv1.Agent) **uint64 { return &v.ChangeAgeMs }
-	_                                                                                                                                          = func(v *adminv1.Agent) **uint64 { return &v.ResyncAgeMs }
-	_                                                                                                                                          = func(v *adminv1.Agent) *uint64 { return &v.RefusedChanges }
-	_                                                                                                                                          = func(v *adminv1.Agent) *uint64 { return &v.RefusedRecords }
-	_                                                                                                                                          = func(v *adminv1.Agent) *int64 { return &v.AgentSkewMs }
-	_                                                                                                                                          = func(v *adminv1.Agent) **int64 { return &v.ServerSkewMs }
-	_                                                                                                                                          = func(v *adminv1.Agent) *string { return &v.Trouble }
-	_ func(*adminv1.Agent) ([]byte, []int)                                                                                                     = (*adminv1.Agent).Descriptor
-	_ func(*adminv1.Agent) int64                                                                                                               = (*adminv1.Agent).GetAgentSkewMs
-	_ func(*adminv1.Agent) uint64                                                                                                              = (*adminv1.Agent).GetChangeAgeMs
-	_ func(*adminv1.Agent) bool                                                                                                                = (*adminv1.Agent).GetConnected
-	_ func(*adminv1.Agent) string                                                                                                              = (*adminv1.Agent).GetInstance
-	_ func(*adminv1.Agent) uint64                                                                                                              = (*adminv1.Agent).GetLagMs
-	_ func(*adminv1.Agent) uint64                                                                                                              = (*adminv1.Agent).GetRefusedChanges
-	_ func(*adminv1.Agent) uint64                                                                                                              = (*adminv1.Agent).GetRefusedRecords
-	_ func(*adminv1.Agent) uint64                                                                                                              = (*adminv1.Agent).GetReportAgeMs
-	_ func(*adminv1.Agent) uint64                                                                                                              = (*adminv1.Agent).GetResyncAgeMs
-	_ func(*adminv1.Agent) int64                                                                                                               = (*adminv1.Agent).GetServerSkewMs
-	_ func(*adminv1.Agent) string                                                                                                              = (*adminv1.Agent).GetTrouble
-	_ func(*adminv1.Agent)                                                                                                                     = (*adminv1.Agent).ProtoMessage
-	_ func(*adminv1.Agent) protoreflect.Message                                                                                                = (*adminv1.Agent).ProtoReflect
-	_ func(*adminv1.Agent)                                                                                                                     = (*adminv1.Agent).Reset
-	_ func(*adminv1.Agent) string                                                                                                              = (*adminv1.Agent).String
-	_                                                                                                                                          = func(v *adminv1.Binding) *string { return &v.Address }
-	_                                                                                                                                          = func(v *adminv1.Binding) *string { return &v.Prefix }
-	_                                                                                                                                          = func(v *adminv1.Binding) *[]byte { return &v.Duid }
-	_                                                                                                                                          = func(v *adminv1.Binding) *uint32 { return &v.Iaid }
-	_                                                                                                                                          = func(v *adminv1.Binding) *string { return &v.Link }
-	_                                                                                                                                          = func(v *adminv1.Binding) *uint32 { return &v.Preferred }
-	_                                                                                                                                          = func(v *adminv1.Binding) *uint32 { return &v.Valid }
-	_                                                                                                                                          = func(v *adminv1.Binding) *int64 { return &v.LastTransactionMs }
-	_                                                                                                                                          = func(v *adminv1.Binding) *string { return &v.State }
-	_                                                                                                                                          = func(v *adminv1.Binding) *string { return &v.Source }
-	_                                                                                                                                          = func(v *adminv1.Binding) *bool { return &v.Temporary }
-	_                                                                                                                                          = func(v *adminv1.Binding) *uint32 { return &v.RemainingPreferred }
-	_                                                                                                                                          = func(v *adminv1.Binding) *uint32 { return &v.RemainingValid }
-	_ func(*adminv1.Binding) ([]byte, []int)                                                                                                   = (*adminv1.Binding).Descriptor
-	_ func(*adminv1.Binding) string                                                                                                            = (*adminv1.Binding).GetAddress
-	_ func(*adminv1.Binding) []byte                                                                                                            = (*adminv1.Binding).GetDuid
-	_ func(*adminv1.Binding) uint32                                                                                                            = (*adminv1.Binding).GetIaid
-	_ func(*adminv1.Binding) int64                                                                                                             = (*adminv1.Binding).GetLastTransactionMs
-	_ func(*adminv1.Binding) string                                                                                                            = (*adminv1.Binding).GetLink
-	_ func(*adminv1.Binding) uint32                                                                                                            = (*adminv1.Binding).GetPreferred
-	_ func(*adminv1.Binding) string                                                                                                            = (*adminv1.Binding).GetPrefix
-	_ func(*adminv1.Binding) uint32                                                                                                            = (*adminv1.Binding).GetRemainingPreferred
-	_ func(*adminv1.Binding) uint32                                                                                                            = (*adminv1.Binding).GetRemainingValid
-	_ func(*adminv1.Binding) string                                                                                                            = (*adminv1.Binding).GetSource
-	_ func(*adminv1.Binding) string                                                                                                            = (*adminv1.Binding).GetState
-	_ func(*adminv1.Binding) bool                                                                                                              = (*adminv1.Binding).GetTemporary
-	_ func(*adminv1.Binding) uint32                                                                                                            = (*adminv1.Binding).GetValid
-	_ func(*adminv1.Binding)                                                                                                                   = (*adminv1.Binding).ProtoMessage
-	_ func(*adminv1.Binding) protoreflect.Message                                                                                              = (*adminv1.Binding).ProtoReflect
-	_ func(*adminv1.Binding)                                                                                                                   = (*adminv1.Binding).Reset
-	_ func(*adminv1.Binding) string                                                                                                            = (*adminv1.Binding).String
-	_                                                                                                                                          = func(v *adminv1.Claim) *string { return &v.Source }
-	_                                                                                                                                          = func(v *adminv1.Claim) *[]byte { return &v.Duid }
-	_                                                                                                                                          = func(v *adminv1.Claim) *uint32 { return &v.Iaid }
-	_                                                                                                                                          = func(v *adminv1.Claim) *uint32 { return &v.Valid }
-	_                                                                                                                                          = func(v *adminv1.Claim) *int64 { return &v.LastTransactionMs }
-	_                                                                                                                                          = func(v *adminv1.Claim) *string { return &v.State }
-	_ func(*adminv1.Claim) ([]byte, []int)                                                                                                     = (*adminv1.Claim).Descriptor
-	_ func(*adminv1.Claim) []byte                                                                                                              = (*adminv1.Claim).GetDuid
-	_ func(*adminv1.Claim) uint32                                                                                                              = (*adminv1.Claim).GetIaid
-	_ func(*adminv1.Claim) int64                                                                                                               = (*adminv1.Claim).GetLastTransactionMs
-	_ func(*adminv1.Claim) string                                                                                                              = (*adminv1.Claim).GetSource
-	_ func(*adminv1.Claim) string                                                                                                              = (*adminv1.Claim).GetState
-	_ func(*adminv1.Claim) uint32                                                                                                              = (*adminv1.Claim).GetValid
-	_ func(*adminv1.Claim)                                                                                                                     = (*adminv1.Claim).ProtoMessage
-	_ func(*adminv1.Claim) protoreflect.Message                                                                                                = (*adminv1.Claim).ProtoReflect
-	_ func(*adminv1.Claim)                                                                                                                     = (*adminv1.Claim).Reset
-	_ func(*adminv1.Claim) string                                                                                                              = (*adminv1.Claim).String
-	_                                                                                                                                          = func(v *adminv1.Conflict) *string { return &v.Address }
-	_                                                                                                                                          = func(v *adminv1.Conflict) *string { return &v.Prefix }
-	_                                                                                                                                          = func(v *adminv1.Conflict) *string { return &v.Kind }
-	_                                                                                                                                          = func(v *adminv1.Conflict) *string { return &v.Why }
-	_                                                                                                                                          = func(v *adminv1.Conflict) **adminv1.Claim { return &v.Lost }
-	_                                                                                                                                          = func(v *adminv1.Conflict) **adminv1.Claim { return &v.Won }
-	_                                                                                                                                          = func(v *adminv1.Conflict) *int64 { return &v.FirstMs }
-	_                                                                                                                                          = func(v *adminv1.Conflict) *int64 { return &v.LastMs }
-	_ func(*adminv1.Conflict) ([]byte, []int)                                                                                                  = (*adminv1.Conflict).Descriptor
-	_ func(*adminv1.Conflict) string                                                                                                           = (*adminv1.Conflict).GetAddress
-	_ func(*adminv1.Conflict) int64                                                                                                            = (*adminv1.Conflict).GetFirstMs
-	_ func(*adminv1.Conflict) string                                                                                                           = (*adminv1.Conflict).GetKind
-	_ func(*adminv1.Conflict) int64                                                                                                            = (*adminv1.Conflict).GetLastMs
-	_ func(*adminv1.Conflict) *adminv1.Claim                                                                                                   = (*adminv1.Conflict).GetLost
-	_ func(*adminv1.Conflict) string                                                                                                           = (*adminv1.Conflict).GetPrefix
-	_ func(*adminv1.Conflict) string                                                                                                           = (*adminv1.Conflict).GetWhy
-	_ func(*adminv1.Conflict) *adminv1.Claim                                                                                                   = (*adminv1.Conflict).GetWon
-	_ func(*adminv1.Conflict)                                                                                                                  = (*adminv1.Conflict).ProtoMessage
-	_ func(*adminv1.Conflict) protoreflect.Message                                                                                             = (*adminv1.Conflict).ProtoReflect
-	_ func(*adminv1.Conflict)                                                                                                                  = (*adminv1.Conflict).Reset
-	_ func(*adminv1.Conflict) string                                                                                                           = (*adminv1.Conflict).String
-	_ *protoreflect.FileDescriptor                                                                                                             = &adminv1.File_admin_v1_admin_proto
-	_                                                                                                                                          = func(v *adminv1.JoinRequest) *string { return &v.Id }
-	_                                                                                                                                          = func(v *adminv1.JoinRequest) *string { return &v.Name }
-	_                                                                                                                                          = func(v *adminv1.JoinRequest) *string { return &v.RaftAddress }
-	_                                                                                                                                          = func(v *adminv1.JoinRequest) *string { return &v.GrpcAddress }
-	_                                                                                                                                          = func(v *adminv1.JoinRequest) *bool { return &v.Voter }
-	_                                                                                                                                          = func(v *adminv1.JoinRequest) *string { return &v.ClusterId }
-	_                                                                                                                                          = func(v *adminv1.JoinRequest) *bool { return &v.Forwarded }
-	_                                                                                                                                          = func(v *adminv1.JoinRequest) *uint32 { return &v.MaxFormatLevel }
-	_ func(*adminv1.JoinRequest) ([]byte, []int)                                                                                               = (*adminv1.JoinRequest).Descriptor
-	_ func(*adminv1.JoinRequest) string                                                                                                        = (*adminv1.JoinRequest).GetClusterId
-	_ func(*adminv1.JoinRequest) bool                                                                                                          = (*adminv1.JoinRequest).GetForwarded
-	_ func(*adminv1.JoinRequest) string                                                                                                        = (*adminv1.JoinRequest).GetGrpcAddress
-	_ func(*adminv1.JoinRequest) string                                                                                                        = (*adminv1.JoinRequest).GetId
-	_ func(*adminv1.JoinRequest) uint32                                                                                                        = (*adminv1.JoinRequest).GetMaxFormatLevel
-	_ func(*adminv1.JoinRequest) string                                                                                                        = (*adminv1.JoinRequest).GetName
-	_ func(*adminv1.JoinRequest) string                                                                                                        = (*adminv1.JoinRequest).GetRaftAddress
-	_ func(*adminv1.JoinRequest) bool                                                                                                          = (*adminv1.JoinRequest).GetVoter
-	_ func(*adminv1.JoinRequest)                                                                                                               = (*adminv1.JoinRequest).ProtoMessage
-	_ func(*adminv1.JoinRequest) protoreflect.Message                                                                                          = (*adminv1.JoinRequest).ProtoReflect
-	_ func(*adminv1.JoinRequest)                                                                                                               = (*adminv1.JoinRequest).Reset
-	_ func(*adminv1.JoinRequest) string                                                                                                        = (*adminv1.JoinRequest).String
-	_                                                                                                                                          = func(v *adminv1.JoinResponse) *string { return &v.ClusterId }
-	_ func(*adminv1.JoinResponse) ([]byte, []int)                                                                                              = (*adminv1.JoinResponse).Descriptor
-	_ func(*adminv1.JoinResponse) string                                                                                                       = (*adminv1.JoinResponse).GetClusterId
-	_ func(*adminv1.JoinResponse)                                                                                                              = (*adminv1.JoinResponse).ProtoMessage
-	_ func(*adminv1.JoinResponse) protoreflect.Message                                                                                         = (*adminv1.JoinResponse).ProtoReflect
-	_ func(*adminv1.JoinResponse)                                                                                                              = (*adminv1.JoinResponse).Reset
-	_ func(*adminv1.JoinResponse) string                                                                                                       = (*adminv1.JoinResponse).String
-	_ func(*adminv1.LeaveRequest) ([]byte, []int)                                                                                              = (*adminv1.LeaveRequest).Descriptor
-	_ func(*adminv1.LeaveRequest)                                                                                                              = (*adminv1.LeaveRequest).ProtoMessage
-	_ func(*adminv1.LeaveRequest) protoreflect.Message                                                                                         = (*adminv1.LeaveRequest).ProtoReflect
-	_ func(*adminv1.LeaveRequest)                                                                                                              = (*adminv1.LeaveRequest).Reset
-	_ func(*adminv1.LeaveRequest) string                                                                                                       = (*adminv1.LeaveRequest).String
-	_ func(*adminv1.LeaveResponse) ([]byte, []int)                                                                                             = (*adminv1.LeaveResponse).Descriptor
-	_ func(*adminv1.LeaveResponse)                                                                                                             = (*adminv1.LeaveResponse).ProtoMessage
-	_ func(*adminv1.LeaveResponse) protoreflect.Message                                                                                        = (*adminv1.LeaveResponse).ProtoReflect
-	_ func(*adminv1.LeaveResponse)                                                                                                             = (*adminv1.LeaveResponse).Reset
-	_ func(*adminv1.LeaveResponse) string                                                                                                      = (*adminv1.LeaveResponse).String
-	_                                                                                                                                          = func(v *adminv1.Link) *string { return &v.Representative }
-	_                                                                                                                                          = func(v *adminv1.Link) *[]string { return &v.Prefixes }
-	_                                                                                                                                          = func(v *adminv1.Link) *[]string { return &v.Relays }
-	_                                                                                                                                          = func(v *adminv1.Link) *[]string { return &v.Labels }
-	_                                                                                                                                          = func(v *adminv1.Link) *uint64 { return &v.Clients }
-	_ func(*adminv1.Link) ([]byte, []int)                                                                                                      = (*adminv1.Link).Descriptor
-	_ func(*adminv1.Link) uint64                                                                                                               = (*adminv1.Link).GetClients
-	_ func(*adminv1.Link) []string                                                                                                             = (*adminv1.Link).GetLabels
-	_ func(*adminv1.Link) []string                                                                                                             = (*adminv1.Link).GetPrefixes
-	_ func(*adminv1.Link) []string                                                                                                             = (*adminv1.Link).GetRelays
-	_ func(*adminv1.Link) string                                                                                                               = (*adminv1.Link).GetRepresentative
-	_ func(*adminv1.Link)                                                                                                                      = (*adminv1.Link).ProtoMessage
-	_ func(*adminv1.Link) protoreflect.Message                                                                                                 = (*adminv1.Link).ProtoReflect
-	_ func(*adminv1.Link)                                                                                                                      = (*adminv1.Link).Reset
-	_ func(*adminv1.Link) string                                                                                                               = (*adminv1.Link).String
-	_ func(*adminv1.LinksRequest) ([]byte, []int)                                                                                              = (*adminv1.LinksRequest).Descriptor
-	_ func(*adminv1.LinksRequest)                                                                                                              = (*adminv1.LinksRequest).ProtoMessage
-	_ func(*adminv1.LinksRequest) protoreflect.Message                                                                                         = (*adminv1.LinksRequest).ProtoReflect
-	_ func(*adminv1.LinksRequest)                                                                                                              = (*adminv1.LinksRequest).Reset
-	_ func(*adminv1.LinksRequest) string                                                                                                       = (*adminv1.LinksRequest).String
-	_                                                                                                                                          = func(v *adminv1.LinksResponse) *[]*adminv1.Link { return &v.Links }
-	_ func(*adminv1.LinksResponse) ([]byte, []int)                                                                                             = (*adminv1.LinksResponse).Descriptor
-	_ func(*adminv1.LinksResponse) []*adminv1.Link                                                                                             = (*adminv1.LinksResponse).GetLinks
-	_ func(*adminv1.LinksResponse)                                                                                                             = (*adminv1.LinksResponse).ProtoMessage
-	_ func(*adminv1.LinksResponse) protoreflect.Message                                                                                        = (*adminv1.LinksResponse).ProtoReflect
-	_ func(*adminv1.LinksResponse)                                                                                                             = (*adminv1.LinksResponse).Reset
-	_ func(*adminv1.LinksResponse) string                                                                                                      = (*adminv1.LinksResponse).String
-	_                                                                                                                                          = func(v *adminv1.ListBindingsRequest) *[]byte { return &v.Address }
-	_                                                                                                                                          = func(v *adminv1.ListBindingsRequest) *[]byte { return &v.Duid }
-	_                                                                                                                                          = func(v *adminv1.ListBindingsRequest) *[]byte { return &v.RelayId }
-	_                                                                                                                                          = func(v *adminv1.ListBindingsRequest) *[]byte { return &v.RemoteId }
-	_                                                                                                                                          = func(v *adminv1.ListBindingsRequest) *string { return &v.Link }
-	_                                                                                                                                          = func(v *adminv1.ListBindingsRequest) *string { return &v.Source }
-	_                                                                                                                                          = func(v *adminv1.ListBindingsRequest) *bool { return &v.Consistent }
-	_ func(*adminv1.ListBindingsRequest) ([]byte, []int)                                                                                       = (*adminv1.ListBindingsRequest).Descriptor
-	_ func(*adminv1.ListBindingsRequest) []byte                                                                                                = (*adminv1.ListBindingsRequest).GetAddress
-	_ func(*adminv1.ListBindingsRequest) bool                                                                                                  = (*adminv1.ListBindingsRequest).GetConsistent
-	_ func(*adminv1.ListBindingsRequest) []byte                                                                                                = (*adminv1.ListBindingsRequest).GetDuid
-	_ func(*adminv1.ListBindingsRequest) string                                                                                                = (*adminv1.ListBindingsRequest).GetLink
-	_ func(*adminv1.ListBindingsRequest) []byte                                                                                                = (*adminv1.ListBindingsRequest).GetRelayId
-	_ func(*adminv1.ListBindingsRequest) []byte                                                                                                = (*adminv1.ListBindingsRequest).GetRemoteId
-	_ func(*adminv1.ListBindingsRequest) string                                                                                                = (*adminv1.ListBindingsRequest).GetSource
-	_ func(*adminv1.ListBindingsRequest)                                                                                                       = (*adminv1.ListBindingsRequest).ProtoMessage
-	_ func(*adminv1.ListBindingsRequest) protoreflect.Message                                                                                  = (*adminv1.ListBindingsRequest).ProtoReflect
-	_ func(*adminv1.ListBindingsRequest)                                                                                                       = (*adminv1.ListBindingsRequest).Reset
-	_ func(*adminv1.ListBindingsRequest) string                                                                                                = (*adminv1.ListBindingsRequest).String
-	_                                                                                                                                          = func(v *adminv1.ListBindingsResponse) *uint64 { return &v.Index }
-	_                                                                                                                                          = func(v *adminv1.ListBindingsResponse) *[]*adminv1.Binding { return &v.Bindings }
-	_ func(*adminv1.ListBindingsResponse) ([]byte, []int)                                                                                      = (*adminv1.ListBindingsResponse).Descriptor
-	_ func(*adminv1.ListBindingsResponse) []*adminv1.Binding                                                                                   = (*adminv1.ListBindingsResponse).GetBindings
-	_ func(*adminv1.ListBindingsResponse) uint64                                                                                               = (*adminv1.ListBindingsResponse).GetIndex
-	_ func(*adminv1.ListBindingsResponse)                                                                                                      = (*adminv1.ListBindingsResponse).ProtoMessage
-	_ func(*adminv1.ListBindingsResponse) protoreflect.Message                                                                                 = (*adminv1.ListBindingsResponse).ProtoReflect
-	_ func(*adminv1.ListBindingsResponse)                                                                                                      = (*adminv1.ListBindingsResponse).Reset
-	_ func(*adminv1.ListBindingsResponse) string                                                                                               = (*adminv1.ListBindingsResponse).String
-	_                                                                                                                                          = func(v *adminv1.ListConflictsRequest) *bool { return &v.Consistent }
-	_ func(*adminv1.ListConflictsRequest) ([]byte, []int)                                                                                      = (*adminv1.ListConflictsRequest).Descriptor
-	_ func(*adminv1.ListConflictsRequest) bool                                                                                                 = (*adminv1.ListConflictsRequest).GetConsistent
-	_ func(*adminv1.ListConflictsRequest)                                                                                                      = (*adminv1.ListConflictsRequest).ProtoMessage
-	_ func(*adminv1.ListConflictsRequest) protoreflect.Message                                                                                 = (*adminv1.ListConflictsRequest).ProtoReflect
-	_ func(*adminv1.ListConflictsRequest)                                                                                                      = (*adminv1.ListConflictsRequest).Reset
-	_ func(*adminv1.ListConflictsRequest) string                                                                                               = (*adminv1.ListConflictsRequest).String
-	_                                                                                                                                          = func(v *adminv1.ListConflictsResponse) *[]*adminv1.Conflict { return &v.Conflicts }
-	_                                                                                                                                          = func(v *adminv1.ListConflictsResponse) *int64 { return &v.SinceMs }
-	_                                                                                                                                          = func(v *adminv1.ListConflictsResponse) *uint64 { return &v.Dropped }
-	_ func(*adminv1.ListConflictsResponse) ([]byte, []int)                                                                                     = (*adminv1.ListConflictsResponse).Descriptor
-	_ func(*adminv1.ListConflictsResponse) []*adminv1.Conflict                                                                                 = (*adminv1.ListConflictsResponse).GetConflicts
-	_ func(*adminv1.ListConflictsResponse) uint64                                                                                              = (*adminv1.ListConflictsResponse).GetDropped
-	_ func(*adminv1.ListConflictsResponse) int64                                                                                               = (*adminv1.ListConflictsResponse).GetSinceMs
-	_ func(*adminv1.ListConflictsResponse)                                                                                                     = (*adminv1.ListConflictsResponse).ProtoMessage
-	_ func(*adminv1.ListConflictsResponse) protoreflect.Message                                                                                = (*adminv1.ListConflictsResponse).ProtoReflect
-	_ func(*adminv1.ListConflictsResponse)                                                                                                     = (*adminv1.ListConflictsResponse).Reset
-	_ func(*adminv1.ListConflictsResponse) string                                                                                              = (*adminv1.ListConflictsResponse).String
-	_                                                                                                                                          = func(v *adminv1.Member) *string { return &v.Id }
-	_                                                                                                                                          = func(v *adminv1.Member) *string { return &v.Name }
-	_                                                                                                                                          = func(v *adminv1.Member) *string { return &v.RaftAddress }
-	_                                                                                                                                          = func(v *adminv1.Member) *string { return &v.GrpcAddress }
-	_                                                                                                                                          = func(v *adminv1.Member) *bool { return &v.Voter }
-	_                                                                                                                                          = func(v *adminv1.Member) *bool { return &v.Leader }
-	_                                                                                                                                          = func(v *adminv1.Member) *string { return &v.Gossip }
-	_ func(*adminv1.Member) ([]byte, []int)                                                                                                    = (*adminv1.Member).Descriptor
-	_ func(*adminv1.Member) string                                                                                                             = (*adminv1.Member).GetGossip
-	_ func(*adminv1.Member) string                                                                                                             = (*adminv1.Member).GetGrpcAddress
-	_ func(*adminv1.Member) string                                                                                                             = (*adminv1.Member).GetId
-	_ func(*adminv1.Member) bool                                                                                                               = (*adminv1.Member).GetLeader
-	_ func(*adminv1.Member) string                                                                                                             = (*adminv1.Member).GetName
-	_ func(*adminv1.Member) string                                                                                                             = (*adminv1.Member).GetRaftAddress
-	_ func(*adminv1.Member) bool                                                                                                               = (*adminv1.Member).GetVoter
-	_ func(*adminv1.Member)                                                                                                                    = (*adminv1.Member).ProtoMessage
-	_ func(*adminv1.Member) protoreflect.Message                                                                                               = (*adminv1.Member).ProtoReflect
-	_ func(*adminv1.Member)                                                                                                                    = (*adminv1.Member).Reset
-	_ func(*adminv1.Member) string                                                                                                             = (*adminv1.Member).String
-	_ func(*adminv1.MembersRequest) ([]byte, []int)                                                                                            = (*adminv1.MembersRequest).Descriptor
-	_ func(*adminv1.MembersRequest)                                                                                                            = (*adminv1.MembersRequest).ProtoMessage
-	_ func(*adminv1.MembersRequest) protoreflect.Message                                                                                       = (*adminv1.MembersRequest).ProtoReflect
-	_ func(*adminv1.MembersRequest)                                                                                                            = (*adminv1.MembersRequest).Reset
-	_ func(*adminv1.MembersRequest) string                                                                                                     = (*adminv1.MembersRequest).String
-	_                                                                                                                                          = func(v *adminv1.MembersResponse) *[]*adminv1.Member { return &v.Members }
-	_ func(*adminv1.MembersResponse) ([]byte, []int)                                                                                           = (*adminv1.MembersResponse).Descriptor
-	_ func(*adminv1.MembersResponse) []*adminv1.Member                                                                                         = (*adminv1.MembersResponse).GetMembers
-	_ func(*adminv1.MembersResponse)                                                                                                           = (*adminv1.MembersResponse).ProtoMessage
-	_ func(*adminv1.MembersResponse) protoreflect.Message                                                                                      = (*adminv1.MembersResponse).ProtoReflect
-	_ func(*adminv1.MembersResponse)                                                                                                           = (*adminv1.MembersResponse).Reset
-	_ func(*adminv1.MembersResponse) string                                                                                                    = (*adminv1.MembersResponse).String
-	_ func(cc grpc.ClientConnInterface) adminv1.AdminClient                                                                                    = adminv1.NewAdminClient
-	_                                                                                                                                          = func(v *adminv1.NodeStatus) *string { return &v.Id }
-	_                                                                                                                                          = func(v *adminv1.NodeStatus) *string { return &v.Name }
-	_                                                                                                                                          = func(v *adminv1.NodeStatus) *string { return &v.State }
-	_                                                                                                                                          = func(v *adminv1.NodeStatus) *bool { return &v.Voter }
-	_                                                                                                                                          = func(v *adminv1.NodeStatus) *uint64 { return &v.AppliedIndex }
-	_                                                                                                                                          = func(v *adminv1.NodeStatus) *uint64 { return &v.FreshMs }
-	_                                                                                                                                          = func(v *adminv1.NodeStatus) *uint64 { return &v.Bindings }
-	_                                                                                                                                          = func(v *adminv1.NodeStatus) *bool { return &v.Ready }
-	_                                                                                                                                          = func(v *adminv1.NodeStatus) *string { return &v.Version }
-	_                                                                                                                                          = func(v *adminv1.NodeStatus) *string { return &v.RaftAddress }
-	_                                                                                                                                          = func(v *adminv1.NodeStatus) *string { return &v.GrpcAddress }
-	_                                                                                                                                          = func(v *adminv1.NodeStatus) *string { return &v.StateHash }
-	_                                                                                                                                          = func(v *adminv1.NodeStatus) *[]string { return &v.Reasons }
-	_                                                                                                                                          = func(v *adminv1.NodeStatus) *uint32 { return &v.FormatLevel }
-	_                                                                                                                                          = func(v *adminv1.NodeStatus) *uint32 { return &v.MaxFormatLevel }
-	_ func(*adminv1.NodeStatus) ([]byte, []int)                                                                                                = (*adminv1.NodeStatus).Descriptor
-	_ func(*adminv1.NodeStatus) uint64                                                                                                         = (*adminv1.NodeStatus).GetAppliedIndex
-	_ func(*adminv1.NodeStatus) uint64                                                                                                         = (*adminv1.NodeStatus).GetBindings
-	_ func(*adminv1.NodeStatus) uint32                                                                                                         = (*adminv1.NodeStatus).GetFormatLevel
-	_ func(*adminv1.NodeStatus) uint64                                                                                                         = (*adminv1.NodeStatus).GetFreshMs
-	_ func(*adminv1.NodeStatus) string                                                                                                         = (*adminv1.NodeStatus).GetGrpcAddress
-	_ func(*adminv1.NodeStatus) string                                                                                                         = (*adminv1.NodeStatus).GetId
-	_ func(*adminv1.NodeStatus) uint32                                                                                                         = (*adminv1.NodeStatus).GetMaxFormatLevel
-	_ func(*adminv1.NodeStatus) string                                                                                                         = (*adminv1.NodeStatus).GetName
-	_ func(*adminv1.NodeStatus) string                                                                                                         = (*adminv1.NodeStatus).GetRaftAddress
-	_ func(*adminv1.NodeStatus) bool                                                                                                           = (*adminv1.NodeStatus).GetReady
-	_ func(*adminv1.NodeStatus) []string                                                                                                       = (*adminv1.NodeStatus).GetReasons
-	_ func(*adminv1.NodeStatus) string                                                                                                         = (*adminv1.NodeStatus).GetState
-	_ func(*adminv1.NodeStatus) string                                                                                                         = (*adminv1.NodeStatus).GetStateHash
-	_ func(*adminv1.NodeStatus) string                                                                                                         = (*adminv1.NodeStatus).GetVersion
-	_ func(*adminv1.NodeStatus) bool                                                                                                           = (*adminv1.NodeStatus).GetVoter
-	_ func(*adminv1.NodeStatus)                                                                                                                = (*adminv1.NodeStatus).ProtoMessage
-	_ func(*adminv1.NodeStatus) protoreflect.Message                                                                                           = (*adminv1.NodeStatus).ProtoReflect
-	_ func(*adminv1.NodeStatus)                                                                                                                = (*adminv1.NodeStatus).Reset
-	_ func(*adminv1.NodeStatus) string                                                                                                         = (*adminv1.NodeStatus).String
-	_ func(s grpc.ServiceRegistrar, srv adminv1.AdminServer)                                                                                   = adminv1.RegisterAdminServer
-	_                                                                                                                                          = func(v *adminv1.RemoveRequest) *string { return &v.Id }
-	_                                                                                                                                          = func(v *adminv1.RemoveRequest) *bool { return &v.Forwarded }
-	_ func(*adminv1.RemoveRequest) ([]byte, []int)                                                                                             = (*adminv1.RemoveRequest).Descriptor
-	_ func(*adminv1.RemoveRequest) bool                                                                                                        = (*adminv1.RemoveRequest).GetForwarded
-	_ func(*adminv1.RemoveRequest) string                                                                                                      = (*adminv1.RemoveRequest).GetId
-	_ func(*adminv1.RemoveRequest)                                                                                                             = (*adminv1.RemoveRequest).ProtoMessage
-	_ func(*adminv1.RemoveRequest) protoreflect.Message                                                                                        = (*adminv1.RemoveRequest).ProtoReflect
-	_ func(*adminv1.RemoveRequest)                                                                                                             = (*adminv1.RemoveRequest).Reset
-	_ func(*adminv1.RemoveRequest) string                                                                                                      = (*adminv1.RemoveRequest).String
-	_ func(*adminv1.RemoveResponse) ([]byte, []int)                                                                                            = (*adminv1.RemoveResponse).Descriptor
-	_ func(*adminv1.RemoveResponse)                                                                                                            = (*adminv1.RemoveResponse).ProtoMessage
-	_ func(*adminv1.RemoveResponse) protoreflect.Message                                                                                       = (*adminv1.RemoveResponse).ProtoReflect
-	_ func(*adminv1.RemoveResponse)                                                                                                            = (*adminv1.RemoveResponse).Reset
-	_ func(*adminv1.RemoveResponse) string                                                                                                     = (*adminv1.RemoveResponse).String
-	_                                                                                                                                          = func(v *adminv1.SaveSnapshotRequest) *bool { return &v.Consistent }
-	_ func(*adminv1.SaveSnapshotRequest) ([]byte, []int)                                                                                       = (*adminv1.SaveSnapshotRequest).Descriptor
-	_ func(*adminv1.SaveSnapshotRequest) bool                                                                                                  = (*adminv1.SaveSnapshotRequest).GetConsistent
-	_ func(*adminv1.SaveSnapshotRequest)                                                                                                       = (*adminv1.SaveSnapshotRequest).ProtoMessage
-	_ func(*adminv1.SaveSnapshotRequest) protoreflect.Message                                                                                  = (*adminv1.SaveSnapshotRequest).ProtoReflect
-	_ func(*adminv1.SaveSnapshotRequest)                                                                                                       = (*adminv1.SaveSnapshotRequest).Reset
-	_ func(*adminv1.SaveSnapshotRequest) string                                                                                                = (*adminv1.SaveSnapshotRequest).String
-	_                                                                                                                                          = func(v *adminv1.SaveSnapshotResponse) *[]byte { return &v.Data }
-	_ func(*adminv1.SaveSnapshotResponse) ([]byte, []int)                                                                                      = (*adminv1.SaveSnapshotResponse).Descriptor
-	_ func(*adminv1.SaveSnapshotResponse) []byte                                                                                               = (*adminv1.SaveSnapshotResponse).GetData
-	_ func(*adminv1.SaveSnapshotResponse)                                                                                                      = (*adminv1.SaveSnapshotResponse).ProtoMessage
-	_ func(*adminv1.SaveSnapshotResponse) protoreflect.Message                                                                                 = (*adminv1.SaveSnapshotResponse).ProtoReflect
-	_ func(*adminv1.SaveSnapshotResponse)                                                                                                      = (*adminv1.SaveSnapshotResponse).Reset
-	_ func(*adminv1.SaveSnapshotResponse) string                                                                                               = (*adminv1.SaveSnapshotResponse).String
-	_                                                                                                                                          = func(v *adminv1.Source) *string { return &v.Name }
-	_                                                                                                                                          = func(v *adminv1.Source) *uint64 { return &v.Bindings }
-	_                                                                                                                                          = func(v *adminv1.Source) *uint64 { return &v.Epoch }
-	_                                                                                                                                          = func(v *adminv1.Source) *uint64 { return &v.Sequence }
-	_                                                                                                                                          = func(v *adminv1.Source) *int64 { return &v.LastBatchMs }
-	_                                                                                                                                          = func(v *adminv1.Source) *int64 { return &v.LastResyncMs }
-	_                                                                                                                                          = func(v *adminv1.Source) *bool { return &v.Resyncing }
-	_                                                                                                                                          = func(v *adminv1.Source) *[]*adminv1.Agent { return &v.Agents }
-	_ func(*adminv1.Source) ([]byte, []int)                                                                                                    = (*adminv1.Source).Descriptor
-	_ func(*adminv1.Source) []*adminv1.Agent                                                                                                   = (*adminv1.Source).GetAgents
-	_ func(*adminv1.Source) uint64                                                                                                             = (*adminv1.Source).GetBindings
-	_ func(*adminv1.Source) uint64                                                                                                             = (*adminv1.Source).GetEpoch
-	_ func(*adminv1.Source) int64                                                                                                              = (*adminv1.Source).GetLastBatchMs
-	_ func(*adminv1.Source) int64                                                                                                              = (*adminv1.Source).GetLastResyncMs
-	_ func(*adminv1.Source) string                                                                                                             = (*adminv1.Source).GetName
-	_ func(*adminv1.Source) bool                                                                                                               = (*adminv1.Source).GetResyncing
-	_ func(*adminv1.Source) uint64                                                                                                             = (*adminv1.Source).GetSequence
-	_ func(*adminv1.Source)                                                                                                                    = (*adminv1.Source).ProtoMessage
-	_ func(*adminv1.Source) protoreflect.Message                                                                                               = (*adminv1.Source).ProtoReflect
-	_ func(*adminv1.Source)                                                                                                                    = (*adminv1.Source).Reset
-	_ func(*adminv1.Source) string                                                                                                             = (*adminv1.Source).String
-	_                                                                                                                                          = func(v *adminv1.SourcesRequest) *bool { return &v.Forwarded }
-	_ func(*adminv1.SourcesRequest) ([]byte, []int)                                                                                            = (*adminv1.SourcesRequest).Descriptor
-	_ func(*adminv1.SourcesRequest) bool                                                                                                       = (*adminv1.SourcesRequest).GetForwarded
-	_ func(*adminv1.SourcesRequest)                                                                                                            = (*adminv1.SourcesRequest).ProtoMessage
-	_ func(*adminv1.SourcesRequest) protoreflect.Message                                                                                       = (*adminv1.SourcesRequest).ProtoReflect
-	_ func(*adminv1.SourcesRequest)                                                                                                            = (*adminv1.SourcesRequest).Reset
-	_ func(*adminv1.SourcesRequest) string                                                                                                     = (*adminv1.SourcesRequest).String
-	_                                                                                                                                          = func(v *adminv1.SourcesResponse) *[]*adminv1.Source { return &v.Sources }
-	_                                                                                                                                          = func(v *adminv1.SourcesResponse) *string { return &v.AgentsMissing }
-	_ func(*adminv1.SourcesResponse) ([]byte, []int)                                                                                           = (*adminv1.SourcesResponse).Descriptor
-	_ func(*adminv1.SourcesResponse) string                                                                                                    = (*adminv1.SourcesResponse).GetAgentsMissing
-	_ func(*adminv1.SourcesResponse) []*adminv1.Source                                                                                         = (*adminv1.SourcesResponse).GetSources
-	_ func(*adminv1.SourcesResponse)                                                                                                           = (*adminv1.SourcesResponse).ProtoMessage
-	_ func(*adminv1.SourcesResponse) protoreflect.Message                                                                                      = (*adminv1.SourcesResponse).ProtoReflect
-	_ func(*adminv1.SourcesResponse)                                                                                                           = (*adminv1.SourcesResponse).Reset
-	_ func(*adminv1.SourcesResponse) string                                                                                                    = (*adminv1.SourcesResponse).String
-	_                                                                                                                                          = func(v *adminv1.StatusRequest) *bool { return &v.StateHash }
-	_ func(*adminv1.StatusRequest) ([]byte, []int)                                                                                             = (*adminv1.StatusRequest).Descriptor
-	_ func(*adminv1.StatusRequest) bool                                                                                                        = (*adminv1.StatusRequest).GetStateHash
-	_ func(*adminv1.StatusRequest)                                                                                                             = (*adminv1.StatusRequest).ProtoMessage
-	_ func(*adminv1.StatusRequest) protoreflect.Message                                                                                        = (*adminv1.StatusRequest).ProtoReflect
-	_ func(*adminv1.StatusRequest)                                                                                                             = (*adminv1.StatusRequest).Reset
-	_ func(*adminv1.StatusRequest) string                                                                                                      = (*adminv1.StatusRequest).String
-	_                                                                                                                                          = func(v *adminv1.StatusResponse) *string { return &v.ClusterId }
-	_                                                                                                                                          = func(v *adminv1.StatusResponse) *string { return &v.Leader }
-	_                                                                                                                                          = func(v *adminv1.StatusResponse) *uint64 { return &v.Term }
-	_                                                                                                                                          = func(v *adminv1.StatusResponse) *[]*adminv1.NodeStatus { return &v.Nodes }
-	_                                                                                                                                          = func(v *adminv1.StatusResponse) *[]byte { return &v.ServerDuid }
-	_                                                                                                                                          = func(v *adminv1.StatusResponse) *int64 { return &v.ClockMs }
-	_                                                                                                                                          = func(v *adminv1.StatusResponse) *string { return &v.StateHash }
-	_                                                                                                                                          = func(v *adminv1.StatusResponse) *int64 { return &v.HistorySinceMs }
-	_ func(*adminv1.StatusResponse) ([]byte, []int)                                                                                            = (*adminv1.StatusResponse).Descriptor
-	_ func(*adminv1.StatusResponse) int64                                                                                                      = (*adminv1.StatusResponse).GetClockMs
-	_ func(*adminv1.StatusResponse) string                                                                                                     = (*adminv1.StatusResponse).GetClusterId
-	_ func(*adminv1.StatusResponse) int64                                                                                                      = (*adminv1.StatusResponse).GetHistorySinceMs
-	_ func(*adminv1.StatusResponse) string                                                                                                     = (*adminv1.StatusResponse).GetLeader
-	_ func(*adminv1.StatusResponse) []*adminv1.NodeStatus                                                                                      = (*adminv1.StatusResponse).GetNodes
-	_ func(*adminv1.StatusResponse) []byte                                                                                                     = (*adminv1.StatusResponse).GetServerDuid
-	_ func(*adminv1.StatusResponse) string                                                                                                     = (*adminv1.StatusResponse).GetStateHash
-	_ func(*adminv1.StatusResponse) uint64                                                                                                     = (*adminv1.StatusResponse).GetTerm
-	_ func(*adminv1.StatusResponse)                                                                                                            = (*adminv1.StatusResponse).ProtoMessage
-	_ func(*adminv1.StatusResponse) protoreflect.Message                                                                                       = (*adminv1.StatusResponse).ProtoReflect
-	_ func(*adminv1.StatusResponse)                                                                                                            = (*adminv1.StatusResponse).Reset
-	_ func(*adminv1.StatusResponse) string                                                                                                     = (*adminv1.StatusResponse).String
-	_                                                                                                                                          = func(v *adminv1.TransferLeadershipRequest) *string { return &v.To }
-	_                                                                                                                                          = func(v *adminv1.TransferLeadershipRequest) *bool { return &v.Forwarded }
-	_ func(*adminv1.TransferLeadershipRequest) ([]byte, []int)                                                                                 = (*adminv1.TransferLeadershipRequest).Descriptor
-	_ func(*adminv1.TransferLeadershipRequest) bool                                                                                            = (*adminv1.TransferLeadershipRequest).GetForwarded
-	_ func(*adminv1.TransferLeadershipRequest) string                                                                                          = (*adminv1.TransferLeadershipRequest).GetTo
-	_ func(*adminv1.TransferLeadershipRequest)                                                                                                 = (*adminv1.TransferLeadershipRequest).ProtoMessage
-	_ func(*adminv1.TransferLeadershipRequest) protoreflect.Message                                                                            = (*adminv1.TransferLeadershipRequest).ProtoReflect
-	_ func(*adminv1.TransferLeadershipRequest)                                                                                                 = (*adminv1.TransferLeadershipRequest).Reset
-	_ func(*adminv1.TransferLeadershipRequest) string                                                                                          = (*adminv1.TransferLeadershipRequest).String
-	_                                                                                                                                          = func(v *adminv1.TransferLeadershipResponse) *string { return &v.Leader }
-	_ func(*adminv1.TransferLeadershipResponse) ([]byte, []int)                                                                                = (*adminv1.TransferLeadershipResponse).Descriptor
-	_ func(*adminv1.TransferLeadershipResponse) string                                                                                         = (*adminv1.TransferLeadershipResponse).GetLeader
-	_ func(*adminv1.TransferLeadershipResponse)                                                                                                = (*adminv1.TransferLeadershipResponse).ProtoMessage
-	_ func(*adminv1.TransferLeadershipResponse) protoreflect.Message                                                                           = (*adminv1.TransferLeadershipResponse).ProtoReflect
-	_ func(*adminv1.TransferLeadershipResponse)                                                                                                = (*adminv1.TransferLeadershipResponse).Reset
-	_ func(*adminv1.TransferLeadershipResponse) string                                                                                         = (*adminv1.TransferLeadershipResponse).String
+	_                   = adminv1.Admin_SaveSnapshot_FullMethodName
+	_ *grpc.ServiceDesc = &adminv1.Admin_ServiceDesc
+	_                   = adminv1.Admin_Sources_FullMethodName
+	_                   = adminv1.Admin_Status_FullMethodName
+	_                   = adminv1.Admin_TransferLeadership_FullMethodName
+	_ *adminv1.Agent
+	_                                           = func(v *adminv1.Agent) *string { return &v.Instance }
+	_                                           = func(v *adminv1.Agent) *bool { return &v.Connected }
+	_                                           = func(v *adminv1.Agent) *uint64 { return &v.ReportAgeMs }
+	_                                           = func(v *adminv1.Agent) *uint64 { return &v.LagMs }
+	_                                           = func(v *adminv1.Agent) **uint64 { return &v.ChangeAgeMs }
+	_                                           = func(v *adminv1.Agent) **uint64 { return &v.ResyncAgeMs }
+	_                                           = func(v *adminv1.Agent) *uint64 { return &v.RefusedChanges }
+	_                                           = func(v *adminv1.Agent) *uint64 { return &v.RefusedRecords }
+	_                                           = func(v *adminv1.Agent) *int64 { return &v.AgentSkewMs }
+	_                                           = func(v *adminv1.Agent) **int64 { return &v.ServerSkewMs }
+	_                                           = func(v *adminv1.Agent) *string { return &v.Trouble }
+	_ func(*adminv1.Agent) ([]byte, []int)      = (*adminv1.Agent).Descriptor
+	_ func(*adminv1.Agent) int64                = (*adminv1.Agent).GetAgentSkewMs
+	_ func(*adminv1.Agent) uint64               = (*adminv1.Agent).GetChangeAgeMs
+	_ func(*adminv1.Agent) bool                 = (*adminv1.Agent).GetConnected
+	_ func(*adminv1.Agent) string               = (*adminv1.Agent).GetInstance
+	_ func(*adminv1.Agent) uint64               = (*adminv1.Agent).GetLagMs
+	_ func(*adminv1.Agent) uint64               = (*adminv1.Agent).GetRefusedChanges
+	_ func(*adminv1.Agent) uint64               = (*adminv1.Agent).GetRefusedRecords
+	_ func(*adminv1.Agent) uint64               = (*adminv1.Agent).GetReportAgeMs
+	_ func(*adminv1.Agent) uint64               = (*adminv1.Agent).GetResyncAgeMs
+	_ func(*adminv1.Agent) int64                = (*adminv1.Agent).GetServerSkewMs
+	_ func(*adminv1.Agent) string               = (*adminv1.Agent).GetTrouble
+	_ func(*adminv1.Agent)                      = (*adminv1.Agent).ProtoMessage
+	_ func(*adminv1.Agent) protoreflect.Message = (*adminv1.Agent).ProtoReflect
+	_ func(*adminv1.Agent)                      = (*adminv1.Agent).Reset
+	_ func(*adminv1.Agent) string               = (*adminv1.Agent).String
+	_ *adminv1.Binding
+	_                                             = func(v *adminv1.Binding) *string { return &v.Address }
+	_                                             = func(v *adminv1.Binding) *string { return &v.Prefix }
+	_                                             = func(v *adminv1.Binding) *[]byte { return &v.Duid }
+	_                                             = func(v *adminv1.Binding) *uint32 { return &v.Iaid }
+	_                                             = func(v *adminv1.Binding) *string { return &v.Link }
+	_                                             = func(v *adminv1.Binding) *uint32 { return &v.Preferred }
+	_                                             = func(v *adminv1.Binding) *uint32 { return &v.Valid }
+	_                                             = func(v *adminv1.Binding) *int64 { return &v.LastTransactionMs }
+	_                                             = func(v *adminv1.Binding) *string { return &v.State }
+	_                                             = func(v *adminv1.Binding) *string { return &v.Source }
+	_                                             = func(v *adminv1.Binding) *bool { return &v.Temporary }
+	_                                             = func(v *adminv1.Binding) *uint32 { return &v.RemainingPreferred }
+	_                                             = func(v *adminv1.Binding) *uint32 { return &v.RemainingValid }
+	_ func(*adminv1.Binding) ([]byte, []int)      = (*adminv1.Binding).Descriptor
+	_ func(*adminv1.Binding) string               = (*adminv1.Binding).GetAddress
+	_ func(*adminv1.Binding) []byte               = (*adminv1.Binding).GetDuid
+	_ func(*adminv1.Binding) uint32               = (*adminv1.Binding).GetIaid
+	_ func(*adminv1.Binding) int64                = (*adminv1.Binding).GetLastTransactionMs
+	_ func(*adminv1.Binding) string               = (*adminv1.Binding).GetLink
+	_ func(*adminv1.Binding) uint32               = (*adminv1.Binding).GetPreferred
+	_ func(*adminv1.Binding) string               = (*adminv1.Binding).GetPrefix
+	_ func(*adminv1.Binding) uint32               = (*adminv1.Binding).GetRemainingPreferred
+	_ func(*adminv1.Binding) uint32               = (*adminv1.Binding).GetRemainingValid
+	_ func(*adminv1.Binding) string               = (*adminv1.Binding).GetSource
+	_ func(*adminv1.Binding) string               = (*adminv1.Binding).GetState
+	_ func(*adminv1.Binding) bool                 = (*adminv1.Binding).GetTemporary
+	_ func(*adminv1.Binding) uint32               = (*adminv1.Binding).GetValid
+	_ func(*adminv1.Binding)                      = (*adminv1.Binding).ProtoMessage
+	_ func(*adminv1.Binding) protoreflect.Message = (*adminv1.Binding).ProtoReflect
+	_ func(*adminv1.Binding)                      = (*adminv1.Binding).Reset
+	_ func(*adminv1.Binding) string               = (*adminv1.Binding).String
+	_ *adminv1.Claim
+	_                                           = func(v *adminv1.Claim) *string { return &v.Source }
+	_                                           = func(v *adminv1.Claim) *[]byte { return &v.Duid }
+	_                                           = func(v *adminv1.Claim) *uint32 { return &v.Iaid }
+	_                                           = func(v *adminv1.Claim) *uint32 { return &v.Valid }
+	_                                           = func(v *adminv1.Claim) *int64 { return &v.LastTransactionMs }
+	_                                           = func(v *adminv1.Claim) *string { return &v.State }
+	_ func(*adminv1.Claim) ([]byte, []int)      = (*adminv1.Claim).Descriptor
+	_ func(*adminv1.Claim) []byte               = (*adminv1.Claim).GetDuid
+	_ func(*adminv1.Claim) uint32               = (*adminv1.Claim).GetIaid
+	_ func(*adminv1.Claim) int64                = (*adminv1.Claim).GetLastTransactionMs
+	_ func(*adminv1.Claim) string               = (*adminv1.Claim).GetSource
+	_ func(*adminv1.Claim) string               = (*adminv1.Claim).GetState
+	_ func(*adminv1.Claim) uint32               = (*adminv1.Claim).GetValid
+	_ func(*adminv1.Claim)                      = (*adminv1.Claim).ProtoMessage
+	_ func(*adminv1.Claim) protoreflect.Message = (*adminv1.Claim).ProtoReflect
+	_ func(*adminv1.Claim)                      = (*adminv1.Claim).Reset
+	_ func(*adminv1.Claim) string               = (*adminv1.Claim).String
+	_ *adminv1.Conflict
+	_                                              = func(v *adminv1.Conflict) *string { return &v.Address }
+	_                                              = func(v *adminv1.Conflict) *string { return &v.Prefix }
+	_                                              = func(v *adminv1.Conflict) *string { return &v.Kind }
+	_                                              = func(v *adminv1.Conflict) *string { return &v.Why }
+	_                                              = func(v *adminv1.Conflict) **adminv1.Claim { return &v.Lost }
+	_                                              = func(v *adminv1.Conflict) **adminv1.Claim { return &v.Won }
+	_                                              = func(v *adminv1.Conflict) *int64 { return &v.FirstMs }
+	_                                              = func(v *adminv1.Conflict) *int64 { return &v.LastMs }
+	_ func(*adminv1.Conflict) ([]byte, []int)      = (*adminv1.Conflict).Descriptor
+	_ func(*adminv1.Conflict) string               = (*adminv1.Conflict).GetAddress
+	_ func(*adminv1.Conflict) int64                = (*adminv1.Conflict).GetFirstMs
+	_ func(*adminv1.Conflict) string               = (*adminv1.Conflict).GetKind
+	_ func(*adminv1.Conflict) int64                = (*adminv1.Conflict).GetLastMs
+	_ func(*adminv1.Conflict) *adminv1.Claim       = (*adminv1.Conflict).GetLost
+	_ func(*adminv1.Conflict) string               = (*adminv1.Conflict).GetPrefix
+	_ func(*adminv1.Conflict) string               = (*adminv1.Conflict).GetWhy
+	_ func(*adminv1.Conflict) *adminv1.Claim       = (*adminv1.Conflict).GetWon
+	_ func(*adminv1.Conflict)                      = (*adminv1.Conflict).ProtoMessage
+	_ func(*adminv1.Conflict) protoreflect.Message = (*adminv1.Conflict).ProtoReflect
+	_ func(*adminv1.Conflict)                      = (*adminv1.Conflict).Reset
+	_ func(*adminv1.Conflict) string               = (*adminv1.Conflict).String
+	_ *protoreflect.FileDescriptor                 = &adminv1.File_admin_v1_admin_proto
+	_ *adminv1.ForgetRequest
+	_                                                   = func(v *adminv1.ForgetRequest) *string { return &v.Source }
+	_                                                   = func(v *adminv1.ForgetRequest) *bool { return &v.Missing }
+	_                                                   = func(v *adminv1.ForgetRequest) *string { return &v.Instance }
+	_                                                   = func(v *adminv1.ForgetRequest) *bool { return &v.Forwarded }
+	_ func(*adminv1.ForgetRequest) ([]byte, []int)      = (*adminv1.ForgetRequest).Descriptor
+	_ func(*adminv1.ForgetRequest) bool                 = (*adminv1.ForgetRequest).GetForwarded
+	_ func(*adminv1.ForgetRequest) string               = (*adminv1.ForgetRequest).GetInstance
+	_ func(*adminv1.ForgetRequest) bool                 = (*adminv1.ForgetRequest).GetMissing
+	_ func(*adminv1.ForgetRequest) string               = (*adminv1.ForgetRequest).GetSource
+	_ func(*adminv1.ForgetRequest)                      = (*adminv1.ForgetRequest).ProtoMessage
+	_ func(*adminv1.ForgetRequest) protoreflect.Message = (*adminv1.ForgetRequest).ProtoReflect
+	_ func(*adminv1.ForgetRequest)                      = (*adminv1.ForgetRequest).Reset
+	_ func(*adminv1.ForgetRequest) string               = (*adminv1.ForgetRequest).String
+	_ *adminv1.ForgetResponse
+	_                                                    = func(v *adminv1.ForgetResponse) *uint64 { return &v.Ended }
+	_ func(*adminv1.ForgetResponse) ([]byte, []int)      = (*adminv1.ForgetResponse).Descriptor
+	_ func(*adminv1.ForgetResponse) uint64               = (*adminv1.ForgetResponse).GetEnded
+	_ func(*adminv1.ForgetResponse)                      = (*adminv1.ForgetResponse).ProtoMessage
+	_ func(*adminv1.ForgetResponse) protoreflect.Message = (*adminv1.ForgetResponse).ProtoReflect
+	_ func(*adminv1.ForgetResponse)                      = (*adminv1.ForgetResponse).Reset
+	_ func(*adminv1.ForgetResponse) string               = (*adminv1.ForgetResponse).String
+	_ *adminv1.Founding
+	_                                               = func(v *adminv1.Founding) *uint32 { return &v.Expected }
+	_                                               = func(v *adminv1.Founding) *[]*adminv1.NodeStatus { return &v.Nodes }
+	_ func(*adminv1.Founding) ([]byte, []int)       = (*adminv1.Founding).Descriptor
+	_ func(*adminv1.Founding) uint32                = (*adminv1.Founding).GetExpected
+	_ func(*adminv1.Founding) []*adminv1.NodeStatus = (*adminv1.Founding).GetNodes
+	_ func(*adminv1.Founding)                       = (*adminv1.Founding).ProtoMessage
+	_ func(*adminv1.Founding) protoreflect.Message  = (*adminv1.Founding).ProtoReflect
+	_ func(*adminv1.Founding)                       = (*adminv1.Founding).Reset
+	_ func(*adminv1.Founding) string                = (*adminv1.Founding).String
+	_ *adminv1.JoinRequest
+	_                                                 = func(v *adminv1.JoinRequest) *string { return &v.Id }
+	_                                                 = func(v *adminv1.JoinRequest) *string { return &v.Name }
+	_                                                 = func(v *adminv1.JoinRequest) *string { return &v.RaftAddress }
+	_                                                 = func(v *adminv1.JoinRequest) *string { return &v.GrpcAddress }
+	_                                                 = func(v *adminv1.JoinRequest) *bool { return &v.Voter }
+	_                                                 = func(v *adminv1.JoinRequest) *string { return &v.ClusterId }
+	_                                                 = func(v *adminv1.JoinRequest) *bool { return &v.Forwarded }
+	_                                                 = func(v *adminv1.JoinRequest) *uint32 { return &v.MaxFormatLevel }
+	_ func(*adminv1.JoinRequest) ([]byte, []int)      = (*adminv1.JoinRequest).Descriptor
+	_ func(*adminv1.JoinRequest) string               = (*adminv1.JoinRequest).GetClusterId
+	_ func(*adminv1.JoinRequest) bool                 = (*adminv1.JoinRequest).GetForwarded
+	_ func(*adminv1.JoinRequest) string               = (*adminv1.JoinRequest).GetGrpcAddress
+	_ func(*adminv1.JoinRequest) string               = (*adminv1.JoinRequest).GetId
+	_ func(*adminv1.JoinRequest) uint32               = (*adminv1.JoinRequest).GetMaxFormatLevel
+	_ func(*adminv1.JoinRequest) string               = (*adminv1.JoinRequest).GetName
+	_ func(*adminv1.JoinRequest) string               = (*adminv1.JoinRequest).GetRaftAddress
+	_ func(*adminv1.JoinRequest) bool                 = (*adminv1.JoinRequest).GetVoter
+	_ func(*adminv1.JoinRequest)                      = (*adminv1.JoinRequest).ProtoMessage
+	_ func(*adminv1.JoinRequest) protoreflect.Message = (*adminv1.JoinRequest).ProtoReflect
+	_ func(*adminv1.JoinRequest)                      = (*adminv1.JoinRequest).Reset
+	_ func(*adminv1.JoinRequest) string               = (*adminv1.JoinRequest).String
+	_ *adminv1.JoinResponse
+	_                                                  = func(v *adminv1.JoinResponse) *string { return &v.ClusterId }
+	_ func(*adminv1.JoinResponse) ([]byte, []int)      = (*adminv1.JoinResponse).Descriptor
+	_ func(*adminv1.JoinResponse) string               = (*adminv1.JoinResponse).GetClusterId
+	_ func(*adminv1.JoinResponse)                      = (*adminv1.JoinResponse).ProtoMessage
+	_ func(*adminv1.JoinResponse) protoreflect.Message = (*adminv1.JoinResponse).ProtoReflect
+	_ func(*adminv1.JoinResponse)                      = (*adminv1.JoinResponse).Reset
+	_ func(*adminv1.JoinResponse) string               = (*adminv1.JoinResponse).String
+	_ *adminv1.LeaveRequest
+	_ func(*adminv1.LeaveRequest) ([]byte, []int)      = (*adminv1.LeaveRequest).Descriptor
+	_ func(*adminv1.LeaveRequest)                      = (*adminv1.LeaveRequest).ProtoMessage
+	_ func(*adminv1.LeaveRequest) protoreflect.Message = (*adminv1.LeaveRequest).ProtoReflect
+	_ func(*adminv1.LeaveRequest)                      = (*adminv1.LeaveRequest).Reset
+	_ func(*adminv1.LeaveRequest) string               = (*adminv1.LeaveRequest).String
+	_ *adminv1.LeaveResponse
+	_ func(*adminv1.LeaveResponse) ([]byte, []int)      = (*adminv1.LeaveResponse).Descriptor
+	_ func(*adminv1.LeaveResponse)                      = (*adminv1.LeaveResponse).ProtoMessage
+	_ func(*adminv1.LeaveResponse) protoreflect.Message = (*adminv1.LeaveResponse).ProtoReflect
+	_ func(*adminv1.LeaveResponse)                      = (*adminv1.LeaveResponse).Reset
+	_ func(*adminv1.LeaveResponse) string               = (*adminv1.LeaveResponse).String
+	_ *adminv1.Link
+	_                                          = func(v *adminv1.Link) *string { return &v.Representative }
+	_                                          = func(v *adminv1.Link) *[]string { return &v.Prefixes }
+	_                                          = func(v *adminv1.Link) *[]string { return &v.Relays }
+	_                                          = func(v *adminv1.Link) *[]string { return &v.Labels }
+	_                                          = func(v *adminv1.Link) *uint64 { return &v.Clients }
+	_ func(*adminv1.Link) ([]byte, []int)      = (*adminv1.Link).Descriptor
+	_ func(*adminv1.Link) uint64               = (*adminv1.Link).GetClients
+	_ func(*adminv1.Link) []string             = (*adminv1.Link).GetLabels
+	_ func(*adminv1.Link) []string             = (*adminv1.Link).GetPrefixes
+	_ func(*adminv1.Link) []string             = (*adminv1.Link).GetRelays
+	_ func(*adminv1.Link) string               = (*adminv1.Link).GetRepresentative
+	_ func(*adminv1.Link)                      = (*adminv1.Link).ProtoMessage
+	_ func(*adminv1.Link) protoreflect.Message = (*adminv1.Link).ProtoReflect
+	_ func(*adminv1.Link)                      = (*adminv1.Link).Reset
+	_ func(*adminv1.Link) string               = (*adminv1.Link).String
+	_ *adminv1.LinksRequest
+	_ func(*adminv1.LinksRequest) ([]byte, []int)      = (*adminv1.LinksRequest).Descriptor
+	_ func(*adminv1.LinksRequest)                      = (*adminv1.LinksRequest).ProtoMessage
+	_ func(*adminv1.LinksRequest) protoreflect.Message = (*adminv1.LinksRequest).ProtoReflect
+	_ func(*adminv1.LinksRequest)                      = (*adminv1.LinksRequest).Reset
+	_ func(*adminv1.LinksRequest) string               = (*adminv1.LinksRequest).String
+	_ *adminv1.LinksResponse
+	_                                                   = func(v *adminv1.LinksResponse) *[]*adminv1.Link { return &v.Links }
+	_ func(*adminv1.LinksResponse) ([]byte, []int)      = (*adminv1.LinksResponse).Descriptor
+	_ func(*adminv1.LinksResponse) []*adminv1.Link      = (*adminv1.LinksResponse).GetLinks
+	_ func(*adminv1.LinksResponse)                      = (*adminv1.LinksResponse).ProtoMessage
+	_ func(*adminv1.LinksResponse) protoreflect.Message = (*adminv1.LinksResponse).ProtoReflect
+	_ func(*adminv1.LinksResponse)                      = (*adminv1.LinksResponse).Reset
+	_ func(*adminv1.LinksResponse) string               = (*adminv1.LinksResponse).String
+	_ *adminv1.ListBindingsRequest
+	_                                                         = func(v *adminv1.ListBindingsRequest) *[]byte { return &v.Address }
+	_                                                         = func(v *adminv1.ListBindingsRequest) *[]byte { return &v.Duid }
+	_                                                         = func(v *adminv1.ListBindingsRequest) *[]byte { return &v.RelayId }
+	_                                                         = func(v *adminv1.ListBindingsRequest) *[]byte { return &v.RemoteId }
+	_                                                         = func(v *adminv1.ListBindingsRequest) *string { return &v.Link }
+	_                                                         = func(v *adminv1.ListBindingsRequest) *string { return &v.Source }
+	_                                                         = func(v *adminv1.ListBindingsRequest) *bool { return &v.Consistent }
+	_ func(*adminv1.ListBindingsRequest) ([]byte, []int)      = (*adminv1.ListBindingsRequest).Descriptor
+	_ func(*adminv1.ListBindingsRequest) []byte               = (*adminv1.ListBindingsRequest).GetAddress
+	_ func(*adminv1.ListBindingsRequest) bool                 = (*adminv1.ListBindingsRequest).GetConsistent
+	_ func(*adminv1.ListBindingsRequest) []byte               = (*adminv1.ListBindingsRequest).GetDuid
+	_ func(*adminv1.ListBindingsRequest) string               = (*adminv1.ListBindingsRequest).GetLink
+	_ func(*adminv1.ListBindingsRequest) []byte               = (*adminv1.ListBindingsRequest).GetRelayId
+	_ func(*adminv1.ListBindingsRequest) []byte               = (*adminv1.ListBindingsRequest).GetRemoteId
+	_ func(*adminv1.ListBindingsRequest) string               = (*adminv1.ListBindingsRequest).GetSource
+	_ func(*adminv1.ListBindingsRequest)                      = (*adminv1.ListBindingsRequest).ProtoMessage
+	_ func(*adminv1.ListBindingsRequest) protoreflect.Message = (*adminv1.ListBindingsRequest).ProtoReflect
+	_ func(*adminv1.ListBindingsRequest)                      = (*adminv1.ListBindingsRequest).Reset
+	_ func(*adminv1.ListBindingsRequest) string               = (*adminv1.ListBindingsRequest).String
+	_ *adminv1.ListBindingsResponse
+	_                                                          = func(v *adminv1.ListBindingsResponse) *uint64 { return &v.Index }
+	_                                                          = func(v *adminv1.ListBindingsResponse) *[]*adminv1.Binding { return &v.Bindings }
+	_ func(*adminv1.ListBindingsResponse) ([]byte, []int)      = (*adminv1.ListBindingsResponse).Descriptor
+	_ func(*adminv1.ListBindingsResponse) []*adminv1.Binding   = (*adminv1.ListBindingsResponse).GetBindings
+	_ func(*adminv1.ListBindingsResponse) uint64               = (*adminv1.ListBindingsResponse).GetIndex
+	_ func(*adminv1.ListBindingsResponse)                      = (*adminv1.ListBindingsResponse).ProtoMessage
+	_ func(*adminv1.ListBindingsResponse) protoreflect.Message = (*adminv1.ListBindingsResponse).ProtoReflect
+	_ func(*adminv1.ListBindingsResponse)                      = (*adminv1.ListBindingsResponse).Reset
+	_ func(*adminv1.ListBindingsResponse) string               = (*adminv1.ListBindingsResponse).String
+	_ *adminv1.ListConflictsRequest
+	_                                                          = func(v *adminv1.ListConflictsRequest) *bool { return &v.Consistent }
+	_ func(*adminv1.ListConflictsRequest) ([]byte, []int)      = (*adminv1.ListConflictsRequest).Descriptor
+	_ func(*adminv1.ListConflictsRequest) bool                 = (*adminv1.ListConflictsRequest).GetConsistent
+	_ func(*adminv1.ListConflictsRequest)                      = (*adminv1.ListConflictsRequest).ProtoMessage
+	_ func(*adminv1.ListConflictsRequest) protoreflect.Message = (*adminv1.ListConflictsRequest).ProtoReflect
+	_ func(*adminv1.ListConflictsRequest)                      = (*adminv1.ListConflictsRequest).Reset
+	_ func(*adminv1.ListConflictsRequest) string               = (*adminv1.ListConflictsRequest).String
+	_ *adminv1.ListConflictsResponse
+	_                                                           = func(v *adminv1.ListConflictsResponse) *[]*adminv1.Conflict { return &v.Conflicts }
+	_                                                           = func(v *adminv1.ListConflictsResponse) *int64 { return &v.SinceMs }
+	_                                                           = func(v *adminv1.ListConflictsResponse) *uint64 { return &v.Dropped }
+	_ func(*adminv1.ListConflictsResponse) ([]byte, []int)      = (*adminv1.ListConflictsResponse).Descriptor
+	_ func(*adminv1.ListConflictsResponse) []*adminv1.Conflict  = (*adminv1.ListConflictsResponse).GetConflicts
+	_ func(*adminv1.ListConflictsResponse) uint64               = (*adminv1.ListConflictsResponse).GetDropped
+	_ func(*adminv1.ListConflictsResponse) int64                = (*adminv1.ListConflictsResponse).GetSinceMs
+	_ func(*adminv1.ListConflictsResponse)                      = (*adminv1.ListConflictsResponse).ProtoMessage
+	_ func(*adminv1.ListConflictsResponse) protoreflect.Message = (*adminv1.ListConflictsResponse).ProtoReflect
+	_ func(*adminv1.ListConflictsResponse)                      = (*adminv1.ListConflictsResponse).Reset
+	_ func(*adminv1.ListConflictsResponse) string               = (*adminv1.ListConflictsResponse).String
+	_ *adminv1.Member
+	_                                            = func(v *adminv1.Member) *string { return &v.Id }
+	_                                            = func(v *adminv1.Member) *string { return &v.Name }
+	_                                            = func(v *adminv1.Member) *string { return &v.RaftAddress }
+	_                                            = func(v *adminv1.Member) *string { return &v.GrpcAddress }
+	_                                            = func(v *adminv1.Member) *bool { return &v.Voter }
+	_                                            = func(v *adminv1.Member) *bool { return &v.Leader }
+	_                                            = func(v *adminv1.Member) *string { return &v.Gossip }
+	_ func(*adminv1.Member) ([]byte, []int)      = (*adminv1.Member).Descriptor
+	_ func(*adminv1.Member) string               = (*adminv1.Member).GetGossip
+	_ func(*adminv1.Member) string               = (*adminv1.Member).GetGrpcAddress
+	_ func(*adminv1.Member) string               = (*adminv1.Member).GetId
+	_ func(*adminv1.Member) bool                 = (*adminv1.Member).GetLeader
+	_ func(*adminv1.Member) string               = (*adminv1.Member).GetName
+	_ func(*adminv1.Member) string               = (*adminv1.Member).GetRaftAddress
+	_ func(*adminv1.Member) bool                 = (*adminv1.Member).GetVoter
+	_ func(*adminv1.Member)                      = (*adminv1.Member).ProtoMessage
+	_ func(*adminv1.Member) protoreflect.Message = (*adminv1.Member).ProtoReflect
+	_ func(*adminv1.Member)                      = (*adminv1.Member).Reset
+	_ func(*adminv1.Member) string               = (*adminv1.Member).String
+	_ *adminv1.MembersRequest
+	_ func(*adminv1.MembersRequest) ([]byte, []int)      = (*adminv1.MembersRequest).Descriptor
+	_ func(*adminv1.MembersRequest)                      = (*adminv1.MembersRequest).ProtoMessage
+	_ func(*adminv1.MembersRequest) protoreflect.Message = (*adminv1.MembersRequest).ProtoReflect
+	_ func(*adminv1.MembersRequest)                      = (*adminv1.MembersRequest).Reset
+	_ func(*adminv1.MembersRequest) string               = (*adminv1.MembersRequest).String
+	_ *adminv1.MembersResponse
+	_                                                         = func(v *adminv1.MembersResponse) *[]*adminv1.Member { return &v.Members }
+	_ func(*adminv1.MembersResponse) ([]byte, []int)          = (*adminv1.MembersResponse).Descriptor
+	_ func(*adminv1.MembersResponse) []*adminv1.Member        = (*adminv1.MembersResponse).GetMembers
+	_ func(*adminv1.MembersResponse)                          = (*adminv1.MembersResponse).ProtoMessage
+	_ func(*adminv1.MembersResponse) protoreflect.Message     = (*adminv1.MembersResponse).ProtoReflect
+	_ func(*adminv1.MembersResponse)                          = (*adminv1.MembersResponse).Reset
+	_ func(*adminv1.MembersResponse) string                   = (*adminv1.MembersResponse).String
+	_ func(cc grpc.ClientConnInterface) adminv1.AdminClient   = adminv1.NewAdminClient
+	_ func(cc grpc.ClientConnInterface) adminv1.SourcesClient = adminv1.NewSourcesClient
+	_ *adminv1.NodeStatus
+	_                                                = func(v *adminv1.NodeStatus) *string { return &v.Id }
+	_                                                = func(v *adminv1.NodeStatus) *string { return &v.Name }
+	_                                                = func(v *adminv1.NodeStatus) *string { return &v.State }
+	_                                                = func(v *adminv1.NodeStatus) *bool { return &v.Voter }
+	_                                                = func(v *adminv1.NodeStatus) *uint64 { return &v.AppliedIndex }
+	_                                                = func(v *adminv1.NodeStatus) *uint64 { return &v.FreshMs }
+	_                                                = func(v *adminv1.NodeStatus) *uint64 { return &v.Bindings }
+	_                                                = func(v *adminv1.NodeStatus) *bool { return &v.Ready }
+	_                                                = func(v *adminv1.NodeStatus) *string { return &v.Version }
+	_                                                = func(v *adminv1.NodeStatus) *string { return &v.RaftAddress }
+	_                                                = func(v *adminv1.NodeStatus) *string { return &v.GrpcAddress }
+	_                                                = func(v *adminv1.NodeStatus) *string { return &v.StateHash }
+	_                                                = func(v *adminv1.NodeStatus) *[]string { return &v.Reasons }
+	_                                                = func(v *adminv1.NodeStatus) *uint32 { return &v.FormatLevel }
+	_                                                = func(v *adminv1.NodeStatus) *uint32 { return &v.MaxFormatLevel }
+	_                                                = func(v *adminv1.NodeStatus) *int64 { return &v.WallOffsetMs }
+	_                                                = func(v *adminv1.NodeStatus) *string { return &v.TlsMode }
+	_                                                = func(v *adminv1.NodeStatus) *int64 { return &v.TlsNotAfter }
+	_                                                = func(v *adminv1.NodeStatus) *string { return &v.Policy }
+	_ func(*adminv1.NodeStatus) ([]byte, []int)      = (*adminv1.NodeStatus).Descriptor
+	_ func(*adminv1.NodeStatus) uint64               = (*adminv1.NodeStatus).GetAppliedIndex
+	_ func(*adminv1.NodeStatus) uint64               = (*adminv1.NodeStatus).GetBindings
+	_ func(*adminv1.NodeStatus) uint32               = (*adminv1.NodeStatus).GetFormatLevel
+	_ func(*adminv1.NodeStatus) uint64               = (*adminv1.NodeStatus).GetFreshMs
+	_ func(*adminv1.NodeStatus) string               = (*adminv1.NodeStatus).GetGrpcAddress
+	_ func(*adminv1.NodeStatus) string               = (*adminv1.NodeStatus).GetId
+	_ func(*adminv1.NodeStatus) uint32               = (*adminv1.NodeStatus).GetMaxFormatLevel
+	_ func(*adminv1.NodeStatus) string               = (*adminv1.NodeStatus).GetName
+	_ func(*adminv1.NodeStatus) string               = (*adminv1.NodeStatus).GetPolicy
+	_ func(*adminv1.NodeStatus) string               = (*adminv1.NodeStatus).GetRaftAddress
+	_ func(*adminv1.NodeStatus) bool                 = (*adminv1.NodeStatus).GetReady
+	_ func(*adminv1.NodeStatus) []string             = (*adminv1.NodeStatus).GetReasons
+	_ func(*adminv1.NodeStatus) string               = (*adminv1.NodeStatus).GetState
+	_ func(*adminv1.NodeStatus) string               = (*adminv1.NodeStatus).GetStateHash
+	_ func(*adminv1.NodeStatus) string               = (*adminv1.NodeStatus).GetTlsMode
+	_ func(*adminv1.NodeStatus) int64                = (*adminv1.NodeStatus).GetTlsNotAfter
+	_ func(*adminv1.NodeStatus) string               = (*adminv1.NodeStatus).GetVersion
+	_ func(*adminv1.NodeStatus) bool                 = (*adminv1.NodeStatus).GetVoter
+	_ func(*adminv1.NodeStatus) int64                = (*adminv1.NodeStatus).GetWallOffsetMs
+	_ func(*adminv1.NodeStatus)                      = (*adminv1.NodeStatus).ProtoMessage
+	_ func(*adminv1.NodeStatus) protoreflect.Message = (*adminv1.NodeStatus).ProtoReflect
+	_ func(*adminv1.NodeStatus)                      = (*adminv1.NodeStatus).Reset
+	_ func(*adminv1.NodeStatus) string               = (*adminv1.NodeStatus).String
+	_ *adminv1.OtherCluster
+	_                                                          = func(v *adminv1.OtherCluster) *string { return &v.ClusterId }
+	_                                                          = func(v *adminv1.OtherCluster) *[]*adminv1.Member { return &v.Nodes }
+	_ func(*adminv1.OtherCluster) ([]byte, []int)              = (*adminv1.OtherCluster).Descriptor
+	_ func(*adminv1.OtherCluster) string                       = (*adminv1.OtherCluster).GetClusterId
+	_ func(*adminv1.OtherCluster) []*adminv1.Member            = (*adminv1.OtherCluster).GetNodes
+	_ func(*adminv1.OtherCluster)                              = (*adminv1.OtherCluster).ProtoMessage
+	_ func(*adminv1.OtherCluster) protoreflect.Message         = (*adminv1.OtherCluster).ProtoReflect
+	_ func(*adminv1.OtherCluster)                              = (*adminv1.OtherCluster).Reset
+	_ func(*adminv1.OtherCluster) string                       = (*adminv1.OtherCluster).String
+	_ func(s grpc.ServiceRegistrar, srv adminv1.AdminServer)   = adminv1.RegisterAdminServer
+	_ func(s grpc.ServiceRegistrar, srv adminv1.SourcesServer) = adminv1.RegisterSourcesServer
+	_ *adminv1.RemoveRequest
+	_                                                   = func(v *adminv1.RemoveRequest) *string { return &v.Id }
+	_                                                   = func(v *adminv1.RemoveRequest) *bool { return &v.Forwarded }
+	_ func(*adminv1.RemoveRequest) ([]byte, []int)      = (*adminv1.RemoveRequest).Descriptor
+	_ func(*adminv1.RemoveRequest) bool                 = (*adminv1.RemoveRequest).GetForwarded
+	_ func(*adminv1.RemoveRequest) string               = (*adminv1.RemoveRequest).GetId
+	_ func(*adminv1.RemoveRequest)                      = (*adminv1.RemoveRequest).ProtoMessage
+	_ func(*adminv1.RemoveRequest) protoreflect.Message = (*adminv1.RemoveRequest).ProtoReflect
+	_ func(*adminv1.RemoveRequest)                      = (*adminv1.RemoveRequest).Reset
+	_ func(*adminv1.RemoveRequest) string               = (*adminv1.RemoveRequest).String
+	_ *adminv1.RemoveResponse
+	_ func(*adminv1.RemoveResponse) ([]byte, []int)      = (*adminv1.RemoveResponse).Descriptor
+	_ func(*adminv1.RemoveResponse)                      = (*adminv1.RemoveResponse).ProtoMessage
+	_ func(*adminv1.RemoveResponse) protoreflect.Message = (*adminv1.RemoveResponse).ProtoReflect
+	_ func(*adminv1.RemoveResponse)                      = (*adminv1.RemoveResponse).Reset
+	_ func(*adminv1.RemoveResponse) string               = (*adminv1.RemoveResponse).String
+	_ *adminv1.SaveSnapshotRequest
+	_                                                         = func(v *adminv1.SaveSnapshotRequest) *bool { return &v.Consistent }
+	_ func(*adminv1.SaveSnapshotRequest) ([]byte, []int)      = (*adminv1.SaveSnapshotRequest).Descriptor
+	_ func(*adminv1.SaveSnapshotRequest) bool                 = (*adminv1.SaveSnapshotRequest).GetConsistent
+	_ func(*adminv1.SaveSnapshotRequest)                      = (*adminv1.SaveSnapshotRequest).ProtoMessage
+	_ func(*adminv1.SaveSnapshotRequest) protoreflect.Message = (*adminv1.SaveSnapshotRequest).ProtoReflect
+	_ func(*adminv1.SaveSnapshotRequest)                      = (*adminv1.SaveSnapshotRequest).Reset
+	_ func(*adminv1.SaveSnapshotRequest) string               = (*adminv1.SaveSnapshotRequest).String
+	_ *adminv1.SaveSnapshotResponse
+	_                                                          = func(v *adminv1.SaveSnapshotResponse) *[]byte { return &v.Data }
+	_ func(*adminv1.SaveSnapshotResponse) ([]byte, []int)      = (*adminv1.SaveSnapshotResponse).Descriptor
+	_ func(*adminv1.SaveSnapshotResponse) []byte               = (*adminv1.SaveSnapshotResponse).GetData
+	_ func(*adminv1.SaveSnapshotResponse)                      = (*adminv1.SaveSnapshotResponse).ProtoMessage
+	_ func(*adminv1.SaveSnapshotResponse) protoreflect.Message = (*adminv1.SaveSnapshotResponse).ProtoReflect
+	_ func(*adminv1.SaveSnapshotResponse)                      = (*adminv1.SaveSnapshotResponse).Reset
+	_ func(*adminv1.SaveSnapshotResponse) string               = (*adminv1.SaveSnapshotResponse).String
+	_ *adminv1.Source
+	_                                            = func(v *adminv1.Source) *string { return &v.Name }
+	_                                            = func(v *adminv1.Source) *uint64 { return &v.Bindings }
+	_                                            = func(v *adminv1.Source) *uint64 { return &v.Epoch }
+	_                                            = func(v *adminv1.Source) *uint64 { return &v.Sequence }
+	_                                            = func(v *adminv1.Source) *int64 { return &v.LastBatchMs }
+	_                                            = func(v *adminv1.Source) *int64 { return &v.LastResyncMs }
+	_                                            = func(v *adminv1.Source) *bool { return &v.Resyncing }
+	_                                            = func(v *adminv1.Source) *[]*adminv1.Agent { return &v.Agents }
+	_ func(*adminv1.Source) ([]byte, []int)      = (*adminv1.Source).Descriptor
+	_ func(*adminv1.Source) []*adminv1.Agent     = (*adminv1.Source).GetAgents
+	_ func(*adminv1.Source) uint64               = (*adminv1.Source).GetBindings
+	_ func(*adminv1.Source) uint64               = (*adminv1.Source).GetEpoch
+	_ func(*adminv1.Source) int64                = (*adminv1.Source).GetLastBatchMs
+	_ func(*adminv1.Source) int64                = (*adminv1.Source).GetLastResyncMs
+	_ func(*adminv1.Source) string               = (*adminv1.Source).GetName
+	_ func(*adminv1.Source) bool                 = (*adminv1.Source).GetResyncing
+	_ func(*adminv1.Source) uint64               = (*adminv1.Source).GetSequence
+	_ func(*adminv1.Source)                      = (*adminv1.Source).ProtoMessage
+	_ func(*adminv1.Source) protoreflect.Message = (*adminv1.Source).ProtoReflect
+	_ func(*adminv1.Source)                      = (*adminv1.Source).Reset
+	_ func(*adminv1.Source) string               = (*adminv1.Source).String
+	_ *adminv1.SourcesClient
+	_                       = adminv1.SourcesClient.Forget
+	_ adminv1.SourcesClient = (interface {
+		Forget(ctx context.Context, in *adminv1.ForgetRequest, opts ...grpc.CallOption) (*adminv1.ForgetResponse, error)
+	})(nil)
+	_ *adminv1.SourcesRequest
+	_                                                    = func(v *adminv1.SourcesRequest) *bool { return &v.Forwarded }
+	_ func(*adminv1.SourcesRequest) ([]byte, []int)      = (*adminv1.SourcesRequest).Descriptor
+	_ func(*adminv1.SourcesRequest) bool                 = (*adminv1.SourcesRequest).GetForwarded
+	_ func(*adminv1.SourcesRequest)                      = (*adminv1.SourcesRequest).ProtoMessage
+	_ func(*adminv1.SourcesRequest) protoreflect.Message = (*adminv1.SourcesRequest).ProtoReflect
+	_ func(*adminv1.SourcesRequest)                      = (*adminv1.SourcesRequest).Reset
+	_ func(*adminv1.SourcesRequest) string               = (*adminv1.SourcesRequest).String
+	_ *adminv1.SourcesResponse
+	_                                                     = func(v *adminv1.SourcesResponse) *[]*adminv1.Source { return &v.Sources }
+	_                                                     = func(v *adminv1.SourcesResponse) *string { return &v.AgentsMissing }
+	_                                                     = func(v *adminv1.SourcesResponse) *uint64 { return &v.LeadingMs }
+	_ func(*adminv1.SourcesResponse) ([]byte, []int)      = (*adminv1.SourcesResponse).Descriptor
+	_ func(*adminv1.SourcesResponse) string               = (*adminv1.SourcesResponse).GetAgentsMissing
+	_ func(*adminv1.SourcesResponse) uint64               = (*adminv1.SourcesResponse).GetLeadingMs
+	_ func(*adminv1.SourcesResponse) []*adminv1.Source    = (*adminv1.SourcesResponse).GetSources
+	_ func(*adminv1.SourcesResponse)                      = (*adminv1.SourcesResponse).ProtoMessage
+	_ func(*adminv1.SourcesResponse) protoreflect.Message = (*adminv1.SourcesResponse).ProtoReflect
+	_ func(*adminv1.SourcesResponse)                      = (*adminv1.SourcesResponse).Reset
+	_ func(*adminv1.SourcesResponse) string               = (*adminv1.SourcesResponse).String
+	_ *adminv1.SourcesServer
+	_                   = adminv1.SourcesServer.Forget
+	_                   = adminv1.Sources_Forget_FullMethodName
+	_ *grpc.ServiceDesc = &adminv1.Sources_ServiceDesc
+	_ *adminv1.StatusRequest
+	_                                                   = func(v *adminv1.StatusRequest) *bool { return &v.StateHash }
+	_ func(*adminv1.StatusRequest) ([]byte, []int)      = (*adminv1.StatusRequest).Descriptor
+	_ func(*adminv1.StatusRequest) bool                 = (*adminv1.StatusRequest).GetStateHash
+	_ func(*adminv1.StatusRequest)                      = (*adminv1.StatusRequest).ProtoMessage
+	_ func(*adminv1.StatusRequest) protoreflect.Message = (*adminv1.StatusRequest).ProtoReflect
+	_ func(*adminv1.StatusRequest)                      = (*adminv1.StatusRequest).Reset
+	_ func(*adminv1.StatusRequest) string               = (*adminv1.StatusRequest).String
+	_ *adminv1.StatusResponse
+	_                                                       = func(v *adminv1.StatusResponse) *string { return &v.ClusterId }
+	_                                                       = func(v *adminv1.StatusResponse) *string { return &v.Leader }
+	_                                                       = func(v *adminv1.StatusResponse) *uint64 { return &v.Term }
+	_                                                       = func(v *adminv1.StatusResponse) *[]*adminv1.NodeStatus { return &v.Nodes }
+	_                                                       = func(v *adminv1.StatusResponse) *[]byte { return &v.ServerDuid }
+	_                                                       = func(v *adminv1.StatusResponse) *int64 { return &v.ClockMs }
+	_                                                       = func(v *adminv1.StatusResponse) *string { return &v.StateHash }
+	_                                                       = func(v *adminv1.StatusResponse) *int64 { return &v.HistorySinceMs }
+	_                                                       = func(v *adminv1.StatusResponse) *[]*adminv1.OtherCluster { return &v.OtherClusters }
+	_                                                       = func(v *adminv1.StatusResponse) **adminv1.Founding { return &v.Founding }
+	_ func(*adminv1.StatusResponse) ([]byte, []int)         = (*adminv1.StatusResponse).Descriptor
+	_ func(*adminv1.StatusResponse) int64                   = (*adminv1.StatusResponse).GetClockMs
+	_ func(*adminv1.StatusResponse) string                  = (*adminv1.StatusResponse).GetClusterId
+	_ func(*adminv1.StatusResponse) *adminv1.Founding       = (*adminv1.StatusResponse).GetFounding
+	_ func(*adminv1.StatusResponse) int64                   = (*adminv1.StatusResponse).GetHistorySinceMs
+	_ func(*adminv1.StatusResponse) string                  = (*adminv1.StatusResponse).GetLeader
+	_ func(*adminv1.StatusResponse) []*adminv1.NodeStatus   = (*adminv1.StatusResponse).GetNodes
+	_ func(*adminv1.StatusResponse) []*adminv1.OtherCluster = (*adminv1.StatusResponse).GetOtherClusters
+	_ func(*adminv1.StatusResponse) []byte                  = (*adminv1.StatusResponse).GetServerDuid
+	_ func(*adminv1.StatusResponse) string                  = (*adminv1.StatusResponse).GetStateHash
+	_ func(*adminv1.StatusResponse) uint64                  = (*adminv1.StatusResponse).GetTerm
+	_ func(*adminv1.StatusResponse)                         = (*adminv1.StatusResponse).ProtoMessage
+	_ func(*adminv1.StatusResponse) protoreflect.Message    = (*adminv1.StatusResponse).ProtoReflect
+	_ func(*adminv1.StatusResponse)                         = (*adminv1.StatusResponse).Reset
+	_ func(*adminv1.StatusResponse) string                  = (*adminv1.StatusResponse).String
+	_ *adminv1.TransferLeadershipRequest
+	_                                                               = func(v *adminv1.TransferLeadershipRequest) *string { return &v.To }
+	_                                                               = func(v *adminv1.TransferLeadershipRequest) *bool { return &v.Forwarded }
+	_ func(*adminv1.TransferLeadershipRequest) ([]byte, []int)      = (*adminv1.TransferLeadershipRequest).Descriptor
+	_ func(*adminv1.TransferLeadershipRequest) bool                 = (*adminv1.TransferLeadershipRequest).GetForwarded
+	_ func(*adminv1.TransferLeadershipRequest) string               = (*adminv1.TransferLeadershipRequest).GetTo
+	_ func(*adminv1.TransferLeadershipRequest)                      = (*adminv1.TransferLeadershipRequest).ProtoMessage
+	_ func(*adminv1.TransferLeadershipRequest) protoreflect.Message = (*adminv1.TransferLeadershipRequest).ProtoReflect
+	_ func(*adminv1.TransferLeadershipRequest)                      = (*adminv1.TransferLeadershipRequest).Reset
+	_ func(*adminv1.TransferLeadershipRequest) string               = (*adminv1.TransferLeadershipRequest).String
+	_ *adminv1.TransferLeadershipResponse
+	_                                                                = func(v *adminv1.TransferLeadershipResponse) *string { return &v.Leader }
+	_ func(*adminv1.TransferLeadershipResponse) ([]byte, []int)      = (*adminv1.TransferLeadershipResponse).Descriptor
+	_ func(*adminv1.TransferLeadershipResponse) string               = (*adminv1.TransferLeadershipResponse).GetLeader
+	_ func(*adminv1.TransferLeadershipResponse)                      = (*adminv1.TransferLeadershipResponse).ProtoMessage
+	_ func(*adminv1.TransferLeadershipResponse) protoreflect.Message = (*adminv1.TransferLeadershipResponse).ProtoReflect
+	_ func(*adminv1.TransferLeadershipResponse)                      = (*adminv1.TransferLeadershipResponse).Reset
+	_ func(*adminv1.TransferLeadershipResponse) string               = (*adminv1.TransferLeadershipResponse).String
+	_ *adminv1.UnimplementedAdminServer
 	_ func(adminv1.UnimplementedAdminServer, context.Context, *adminv1.JoinRequest) (*adminv1.JoinResponse, error)                             = (adminv1.UnimplementedAdminServer).Join
 	_ func(adminv1.UnimplementedAdminServer, context.Context, *adminv1.LeaveRequest) (*adminv1.LeaveResponse, error)                           = (adminv1.UnimplementedAdminServer).Leave
 	_ func(adminv1.UnimplementedAdminServer, context.Context, *adminv1.LinksRequest) (*adminv1.LinksResponse, error)                           = (adminv1.UnimplementedAdminServer).Links
@@ -1927,105 +2626,130 @@ var (
 	_ func(adminv1.UnimplementedAdminServer, context.Context, *adminv1.SourcesRequest) (*adminv1.SourcesResponse, error)                       = (adminv1.UnimplementedAdminServer).Sources
 	_ func(adminv1.UnimplementedAdminServer, context.Context, *adminv1.StatusRequest) (*adminv1.StatusResponse, error)                         = (adminv1.UnimplementedAdminServer).Status
 	_ func(adminv1.UnimplementedAdminServer, context.Context, *adminv1.TransferLeadershipRequest) (*adminv1.TransferLeadershipResponse, error) = (adminv1.UnimplementedAdminServer).TransferLeadership
+	_ *adminv1.UnimplementedSourcesServer
+	_ func(adminv1.UnimplementedSourcesServer, context.Context, *adminv1.ForgetRequest) (*adminv1.ForgetResponse, error) = (adminv1.UnimplementedSourcesServer).Forget
+	_ *adminv1.UnsafeAdminServer
+	_ *adminv1.UnsafeSourcesServer
 )
 
 // proto/ingest/v1
 var (
-	_                                                   = func(v *ingestv1.Ack) *uint64 { return &v.Sequence }
-	_                                                   = func(v *ingestv1.Ack) *uint64 { return &v.Index }
-	_                                                   = func(v *ingestv1.Ack) **ingestv1.Counts { return &v.Counts }
-	_ func(*ingestv1.Ack) ([]byte, []int)               = (*ingestv1.Ack).Descriptor
-	_ func(*ingestv1.Ack) *ingestv1.Counts              = (*ingestv1.Ack).GetCounts
-	_ func(*ingestv1.Ack) uint64                        = (*ingestv1.Ack).GetIndex
-	_ func(*ingestv1.Ack) uint64                        = (*ingestv1.Ack).GetSequence
-	_ func(*ingestv1.Ack)                               = (*ingestv1.Ack).ProtoMessage
-	_ func(*ingestv1.Ack) protoreflect.Message          = (*ingestv1.Ack).ProtoReflect
-	_ func(*ingestv1.Ack)                               = (*ingestv1.Ack).Reset
-	_ func(*ingestv1.Ack) string                        = (*ingestv1.Ack).String
-	_                                                   = func(v *ingestv1.Batch) *uint64 { return &v.Sequence }
-	_                                                   = func(v *ingestv1.Batch) *uint32 { return &v.HeldMs }
-	_                                                   = func(v *ingestv1.Batch) any { return &v.Content }
-	_ func(*ingestv1.Batch) ([]byte, []int)             = (*ingestv1.Batch).Descriptor
-	_ func(*ingestv1.Batch) *ingestv1.Changes           = (*ingestv1.Batch).GetChanges
-	_                                                   = (*ingestv1.Batch).GetContent
-	_ func(*ingestv1.Batch) uint32                      = (*ingestv1.Batch).GetHeldMs
-	_ func(*ingestv1.Batch) *ingestv1.ResyncBegin       = (*ingestv1.Batch).GetResyncBegin
-	_ func(*ingestv1.Batch) *ingestv1.ResyncEnd         = (*ingestv1.Batch).GetResyncEnd
-	_ func(*ingestv1.Batch) uint64                      = (*ingestv1.Batch).GetSequence
-	_ func(*ingestv1.Batch)                             = (*ingestv1.Batch).ProtoMessage
-	_ func(*ingestv1.Batch) protoreflect.Message        = (*ingestv1.Batch).ProtoReflect
-	_ func(*ingestv1.Batch)                             = (*ingestv1.Batch).Reset
-	_ func(*ingestv1.Batch) string                      = (*ingestv1.Batch).String
-	_                                                   = func(v *ingestv1.Batch_Changes) **ingestv1.Changes { return &v.Changes }
-	_                                                   = func(v *ingestv1.Batch_ResyncBegin) **ingestv1.ResyncBegin { return &v.ResyncBegin }
-	_                                                   = func(v *ingestv1.Batch_ResyncEnd) **ingestv1.ResyncEnd { return &v.ResyncEnd }
-	_                                                   = func(v *ingestv1.Change) any { return &v.Change }
-	_ func(*ingestv1.Change) ([]byte, []int)            = (*ingestv1.Change).Descriptor
-	_                                                   = (*ingestv1.Change).GetChange
-	_ func(*ingestv1.Change) *ingestv1.Link             = (*ingestv1.Change).GetDefineLink
-	_ func(*ingestv1.Change) *ingestv1.End              = (*ingestv1.Change).GetEnd
-	_ func(*ingestv1.Change) string                     = (*ingestv1.Change).GetRemoveLink
-	_ func(*ingestv1.Change) *ingestv1.Lease            = (*ingestv1.Change).GetUpsert
-	_ func(*ingestv1.Change)                            = (*ingestv1.Change).ProtoMessage
-	_ func(*ingestv1.Change) protoreflect.Message       = (*ingestv1.Change).ProtoReflect
-	_ func(*ingestv1.Change)                            = (*ingestv1.Change).Reset
-	_ func(*ingestv1.Change) string                     = (*ingestv1.Change).String
-	_                                                   = func(v *ingestv1.Change_DefineLink) **ingestv1.Link { return &v.DefineLink }
-	_                                                   = func(v *ingestv1.Change_End) **ingestv1.End { return &v.End }
-	_                                                   = func(v *ingestv1.Change_RemoveLink) *string { return &v.RemoveLink }
-	_                                                   = func(v *ingestv1.Change_Upsert) **ingestv1.Lease { return &v.Upsert }
-	_                                                   = func(v *ingestv1.Changes) *[]*ingestv1.Change { return &v.Changes }
-	_ func(*ingestv1.Changes) ([]byte, []int)           = (*ingestv1.Changes).Descriptor
-	_ func(*ingestv1.Changes) []*ingestv1.Change        = (*ingestv1.Changes).GetChanges
-	_ func(*ingestv1.Changes)                           = (*ingestv1.Changes).ProtoMessage
-	_ func(*ingestv1.Changes) protoreflect.Message      = (*ingestv1.Changes).ProtoReflect
-	_ func(*ingestv1.Changes)                           = (*ingestv1.Changes).Reset
-	_ func(*ingestv1.Changes) string                    = (*ingestv1.Changes).String
-	_                                                   = func(v *ingestv1.Counts) *uint64 { return &v.Changed }
-	_                                                   = func(v *ingestv1.Counts) *uint64 { return &v.Unchanged }
-	_                                                   = func(v *ingestv1.Counts) *uint64 { return &v.Ignored }
-	_                                                   = func(v *ingestv1.Counts) *uint64 { return &v.Swept }
-	_ func(*ingestv1.Counts) ([]byte, []int)            = (*ingestv1.Counts).Descriptor
-	_ func(*ingestv1.Counts) uint64                     = (*ingestv1.Counts).GetChanged
-	_ func(*ingestv1.Counts) uint64                     = (*ingestv1.Counts).GetIgnored
-	_ func(*ingestv1.Counts) uint64                     = (*ingestv1.Counts).GetSwept
-	_ func(*ingestv1.Counts) uint64                     = (*ingestv1.Counts).GetUnchanged
-	_ func(*ingestv1.Counts)                            = (*ingestv1.Counts).ProtoMessage
-	_ func(*ingestv1.Counts) protoreflect.Message       = (*ingestv1.Counts).ProtoReflect
-	_ func(*ingestv1.Counts)                            = (*ingestv1.Counts).Reset
-	_ func(*ingestv1.Counts) string                     = (*ingestv1.Counts).String
-	_                                                   = func(v *ingestv1.End) *ingestv1.Kind { return &v.Kind }
-	_                                                   = func(v *ingestv1.End) *[]byte { return &v.Address }
-	_                                                   = func(v *ingestv1.End) *uint32 { return &v.PrefixLength }
-	_                                                   = func(v *ingestv1.End) *[]byte { return &v.Duid }
-	_                                                   = func(v *ingestv1.End) *uint32 { return &v.Iaid }
-	_                                                   = func(v *ingestv1.End) *ingestv1.Reason { return &v.Reason }
-	_                                                   = func(v *ingestv1.End) *int64 { return &v.AgeMs }
-	_ func(*ingestv1.End) ([]byte, []int)               = (*ingestv1.End).Descriptor
-	_ func(*ingestv1.End) []byte                        = (*ingestv1.End).GetAddress
-	_ func(*ingestv1.End) int64                         = (*ingestv1.End).GetAgeMs
-	_ func(*ingestv1.End) []byte                        = (*ingestv1.End).GetDuid
-	_ func(*ingestv1.End) uint32                        = (*ingestv1.End).GetIaid
-	_ func(*ingestv1.End) ingestv1.Kind                 = (*ingestv1.End).GetKind
-	_ func(*ingestv1.End) uint32                        = (*ingestv1.End).GetPrefixLength
-	_ func(*ingestv1.End) ingestv1.Reason               = (*ingestv1.End).GetReason
-	_ func(*ingestv1.End)                               = (*ingestv1.End).ProtoMessage
-	_ func(*ingestv1.End) protoreflect.Message          = (*ingestv1.End).ProtoReflect
-	_ func(*ingestv1.End)                               = (*ingestv1.End).Reset
-	_ func(*ingestv1.End) string                        = (*ingestv1.End).String
-	_                                                   = func(v *ingestv1.FeedRequest) any { return &v.Request }
-	_ func(*ingestv1.FeedRequest) ([]byte, []int)       = (*ingestv1.FeedRequest).Descriptor
-	_ func(*ingestv1.FeedRequest) *ingestv1.Batch       = (*ingestv1.FeedRequest).GetBatch
-	_ func(*ingestv1.FeedRequest) *ingestv1.Hello       = (*ingestv1.FeedRequest).GetHello
-	_ func(*ingestv1.FeedRequest) *ingestv1.Report      = (*ingestv1.FeedRequest).GetReport
-	_                                                   = (*ingestv1.FeedRequest).GetRequest
-	_ func(*ingestv1.FeedRequest)                       = (*ingestv1.FeedRequest).ProtoMessage
-	_ func(*ingestv1.FeedRequest) protoreflect.Message  = (*ingestv1.FeedRequest).ProtoReflect
-	_ func(*ingestv1.FeedRequest)                       = (*ingestv1.FeedRequest).Reset
-	_ func(*ingestv1.FeedRequest) string                = (*ingestv1.FeedRequest).String
-	_                                                   = func(v *ingestv1.FeedRequest_Batch) **ingestv1.Batch { return &v.Batch }
-	_                                                   = func(v *ingestv1.FeedRequest_Hello) **ingestv1.Hello { return &v.Hello }
-	_                                                   = func(v *ingestv1.FeedRequest_Report) **ingestv1.Report { return &v.Report }
+	_ *ingestv1.Ack
+	_                                            = func(v *ingestv1.Ack) *uint64 { return &v.Sequence }
+	_                                            = func(v *ingestv1.Ack) *uint64 { return &v.Index }
+	_                                            = func(v *ingestv1.Ack) **ingestv1.Counts { return &v.Counts }
+	_ func(*ingestv1.Ack) ([]byte, []int)        = (*ingestv1.Ack).Descriptor
+	_ func(*ingestv1.Ack) *ingestv1.Counts       = (*ingestv1.Ack).GetCounts
+	_ func(*ingestv1.Ack) uint64                 = (*ingestv1.Ack).GetIndex
+	_ func(*ingestv1.Ack) uint64                 = (*ingestv1.Ack).GetSequence
+	_ func(*ingestv1.Ack)                        = (*ingestv1.Ack).ProtoMessage
+	_ func(*ingestv1.Ack) protoreflect.Message   = (*ingestv1.Ack).ProtoReflect
+	_ func(*ingestv1.Ack)                        = (*ingestv1.Ack).Reset
+	_ func(*ingestv1.Ack) string                 = (*ingestv1.Ack).String
+	_ func(random uint64) uint64                 = ingestv1.AgentEpoch
+	_ func(dst []byte, l *ingestv1.Lease) []byte = ingestv1.AppendUpsert
+	_ *ingestv1.Batch
+	_                                             = func(v *ingestv1.Batch) *uint64 { return &v.Sequence }
+	_                                             = func(v *ingestv1.Batch) *uint32 { return &v.HeldMs }
+	_                                             = func(v *ingestv1.Batch) any { return &v.Content }
+	_ func(*ingestv1.Batch) ([]byte, []int)       = (*ingestv1.Batch).Descriptor
+	_ func(*ingestv1.Batch) *ingestv1.Changes     = (*ingestv1.Batch).GetChanges
+	_                                             = (*ingestv1.Batch).GetContent
+	_ func(*ingestv1.Batch) uint32                = (*ingestv1.Batch).GetHeldMs
+	_ func(*ingestv1.Batch) *ingestv1.ResyncBegin = (*ingestv1.Batch).GetResyncBegin
+	_ func(*ingestv1.Batch) *ingestv1.ResyncEnd   = (*ingestv1.Batch).GetResyncEnd
+	_ func(*ingestv1.Batch) uint64                = (*ingestv1.Batch).GetSequence
+	_ func(*ingestv1.Batch)                       = (*ingestv1.Batch).ProtoMessage
+	_ func(*ingestv1.Batch) protoreflect.Message  = (*ingestv1.Batch).ProtoReflect
+	_ func(*ingestv1.Batch)                       = (*ingestv1.Batch).Reset
+	_ func(*ingestv1.Batch) string                = (*ingestv1.Batch).String
+	_ *ingestv1.Batch_Changes
+	_ = func(v *ingestv1.Batch_Changes) **ingestv1.Changes { return &v.Changes }
+	_ *ingestv1.Batch_ResyncBegin
+	_ = func(v *ingestv1.Batch_ResyncBegin) **ingestv1.ResyncBegin { return &v.ResyncBegin }
+	_ *ingestv1.Batch_ResyncEnd
+	_ = func(v *ingestv1.Batch_ResyncEnd) **ingestv1.ResyncEnd { return &v.ResyncEnd }
+	_ *ingestv1.Change
+	_                                             = func(v *ingestv1.Change) any { return &v.Change }
+	_ func(*ingestv1.Change) ([]byte, []int)      = (*ingestv1.Change).Descriptor
+	_                                             = (*ingestv1.Change).GetChange
+	_ func(*ingestv1.Change) *ingestv1.Link       = (*ingestv1.Change).GetDefineLink
+	_ func(*ingestv1.Change) *ingestv1.End        = (*ingestv1.Change).GetEnd
+	_ func(*ingestv1.Change) string               = (*ingestv1.Change).GetRemoveLink
+	_ func(*ingestv1.Change) *ingestv1.Lease      = (*ingestv1.Change).GetUpsert
+	_ func(*ingestv1.Change)                      = (*ingestv1.Change).ProtoMessage
+	_ func(*ingestv1.Change) protoreflect.Message = (*ingestv1.Change).ProtoReflect
+	_ func(*ingestv1.Change)                      = (*ingestv1.Change).Reset
+	_ func(*ingestv1.Change) string               = (*ingestv1.Change).String
+	_ *ingestv1.Change_DefineLink
+	_ = func(v *ingestv1.Change_DefineLink) **ingestv1.Link { return &v.DefineLink }
+	_ *ingestv1.Change_End
+	_ = func(v *ingestv1.Change_End) **ingestv1.End { return &v.End }
+	_ *ingestv1.Change_RemoveLink
+	_ = func(v *ingestv1.Change_RemoveLink) *string { return &v.RemoveLink }
+	_ *ingestv1.Change_Upsert
+	_ = func(v *ingestv1.Change_Upsert) **ingestv1.Lease { return &v.Upsert }
+	_ *ingestv1.Changes
+	_                                              = func(v *ingestv1.Changes) *[]*ingestv1.Change { return &v.Changes }
+	_ func(*ingestv1.Changes) ([]byte, []int)      = (*ingestv1.Changes).Descriptor
+	_ func(*ingestv1.Changes) []*ingestv1.Change   = (*ingestv1.Changes).GetChanges
+	_ func(*ingestv1.Changes)                      = (*ingestv1.Changes).ProtoMessage
+	_ func(*ingestv1.Changes) protoreflect.Message = (*ingestv1.Changes).ProtoReflect
+	_ func(*ingestv1.Changes)                      = (*ingestv1.Changes).Reset
+	_ func(*ingestv1.Changes) string               = (*ingestv1.Changes).String
+	_ func(random uint64) uint64                   = ingestv1.CommandEpoch
+	_ *ingestv1.Counts
+	_                                             = func(v *ingestv1.Counts) *uint64 { return &v.Changed }
+	_                                             = func(v *ingestv1.Counts) *uint64 { return &v.Unchanged }
+	_                                             = func(v *ingestv1.Counts) *uint64 { return &v.Ignored }
+	_                                             = func(v *ingestv1.Counts) *uint64 { return &v.Swept }
+	_ func(*ingestv1.Counts) ([]byte, []int)      = (*ingestv1.Counts).Descriptor
+	_ func(*ingestv1.Counts) uint64               = (*ingestv1.Counts).GetChanged
+	_ func(*ingestv1.Counts) uint64               = (*ingestv1.Counts).GetIgnored
+	_ func(*ingestv1.Counts) uint64               = (*ingestv1.Counts).GetSwept
+	_ func(*ingestv1.Counts) uint64               = (*ingestv1.Counts).GetUnchanged
+	_ func(*ingestv1.Counts)                      = (*ingestv1.Counts).ProtoMessage
+	_ func(*ingestv1.Counts) protoreflect.Message = (*ingestv1.Counts).ProtoReflect
+	_ func(*ingestv1.Counts)                      = (*ingestv1.Counts).Reset
+	_ func(*ingestv1.Counts) string               = (*ingestv1.Counts).String
+	_ *ingestv1.End
+	_                                          = func(v *ingestv1.End) *ingestv1.Kind { return &v.Kind }
+	_                                          = func(v *ingestv1.End) *[]byte { return &v.Address }
+	_                                          = func(v *ingestv1.End) *uint32 { return &v.PrefixLength }
+	_                                          = func(v *ingestv1.End) *[]byte { return &v.Duid }
+	_                                          = func(v *ingestv1.End) *uint32 { return &v.Iaid }
+	_                                          = func(v *ingestv1.End) *ingestv1.Reason { return &v.Reason }
+	_                                          = func(v *ingestv1.End) *int64 { return &v.AgeMs }
+	_ func(*ingestv1.End) ([]byte, []int)      = (*ingestv1.End).Descriptor
+	_ func(*ingestv1.End) []byte               = (*ingestv1.End).GetAddress
+	_ func(*ingestv1.End) int64                = (*ingestv1.End).GetAgeMs
+	_ func(*ingestv1.End) []byte               = (*ingestv1.End).GetDuid
+	_ func(*ingestv1.End) uint32               = (*ingestv1.End).GetIaid
+	_ func(*ingestv1.End) ingestv1.Kind        = (*ingestv1.End).GetKind
+	_ func(*ingestv1.End) uint32               = (*ingestv1.End).GetPrefixLength
+	_ func(*ingestv1.End) ingestv1.Reason      = (*ingestv1.End).GetReason
+	_ func(*ingestv1.End)                      = (*ingestv1.End).ProtoMessage
+	_ func(*ingestv1.End) protoreflect.Message = (*ingestv1.End).ProtoReflect
+	_ func(*ingestv1.End)                      = (*ingestv1.End).Reset
+	_ func(*ingestv1.End) string               = (*ingestv1.End).String
+	_ *ingestv1.FeedRequest
+	_                                                  = func(v *ingestv1.FeedRequest) any { return &v.Request }
+	_ func(*ingestv1.FeedRequest) ([]byte, []int)      = (*ingestv1.FeedRequest).Descriptor
+	_ func(*ingestv1.FeedRequest) *ingestv1.Batch      = (*ingestv1.FeedRequest).GetBatch
+	_ func(*ingestv1.FeedRequest) *ingestv1.Hello      = (*ingestv1.FeedRequest).GetHello
+	_ func(*ingestv1.FeedRequest) *ingestv1.Report     = (*ingestv1.FeedRequest).GetReport
+	_                                                  = (*ingestv1.FeedRequest).GetRequest
+	_ func(*ingestv1.FeedRequest)                      = (*ingestv1.FeedRequest).ProtoMessage
+	_ func(*ingestv1.FeedRequest) protoreflect.Message = (*ingestv1.FeedRequest).ProtoReflect
+	_ func(*ingestv1.FeedRequest)                      = (*ingestv1.FeedRequest).Reset
+	_ func(*ingestv1.FeedRequest) string               = (*ingestv1.FeedRequest).String
+	_ *ingestv1.FeedRequest_Batch
+	_ = func(v *ingestv1.FeedRequest_Batch) **ingestv1.Batch { return &v.Batch }
+	_ *ingestv1.FeedRequest_Hello
+	_ = func(v *ingestv1.FeedRequest_Hello) **ingestv1.Hello { return &v.Hello }
+	_ *ingestv1.FeedRequest_Report
+	_ = func(v *ingestv1.FeedRequest_Report) **ingestv1.Report { return &v.Report }
+	_ *ingestv1.FeedResponse
 	_                                                   = func(v *ingestv1.FeedResponse) any { return &v.Response }
 	_ func(*ingestv1.FeedResponse) ([]byte, []int)      = (*ingestv1.FeedResponse).Descriptor
 	_ func(*ingestv1.FeedResponse) *ingestv1.Ack        = (*ingestv1.FeedResponse).GetAck
@@ -2036,26 +2760,36 @@ var (
 	_ func(*ingestv1.FeedResponse) protoreflect.Message = (*ingestv1.FeedResponse).ProtoReflect
 	_ func(*ingestv1.FeedResponse)                      = (*ingestv1.FeedResponse).Reset
 	_ func(*ingestv1.FeedResponse) string               = (*ingestv1.FeedResponse).String
-	_                                                   = func(v *ingestv1.FeedResponse_Ack) **ingestv1.Ack { return &v.Ack }
-	_                                                   = func(v *ingestv1.FeedResponse_Rewind) **ingestv1.Rewind { return &v.Rewind }
-	_                                                   = func(v *ingestv1.FeedResponse_Welcome) **ingestv1.Welcome { return &v.Welcome }
-	_ *protoreflect.FileDescriptor                      = &ingestv1.File_ingest_v1_ingest_proto
-	_                                                   = func(v *ingestv1.Hello) *string { return &v.Source }
-	_                                                   = func(v *ingestv1.Hello) *uint64 { return &v.Epoch }
-	_                                                   = func(v *ingestv1.Hello) *bool { return &v.Forwarded }
-	_ func(*ingestv1.Hello) ([]byte, []int)             = (*ingestv1.Hello).Descriptor
-	_ func(*ingestv1.Hello) uint64                      = (*ingestv1.Hello).GetEpoch
-	_ func(*ingestv1.Hello) bool                        = (*ingestv1.Hello).GetForwarded
-	_ func(*ingestv1.Hello) string                      = (*ingestv1.Hello).GetSource
-	_ func(*ingestv1.Hello)                             = (*ingestv1.Hello).ProtoMessage
-	_ func(*ingestv1.Hello) protoreflect.Message        = (*ingestv1.Hello).ProtoReflect
-	_ func(*ingestv1.Hello)                             = (*ingestv1.Hello).Reset
-	_ func(*ingestv1.Hello) string                      = (*ingestv1.Hello).String
-	_                                                   = ingestv1.IngestClient.Feed
-	_ ingestv1.IngestClient                             = (interface {
+	_ *ingestv1.FeedResponse_Ack
+	_ = func(v *ingestv1.FeedResponse_Ack) **ingestv1.Ack { return &v.Ack }
+	_ *ingestv1.FeedResponse_Rewind
+	_ = func(v *ingestv1.FeedResponse_Rewind) **ingestv1.Rewind { return &v.Rewind }
+	_ *ingestv1.FeedResponse_Welcome
+	_                              = func(v *ingestv1.FeedResponse_Welcome) **ingestv1.Welcome { return &v.Welcome }
+	_ *protoreflect.FileDescriptor = &ingestv1.File_ingest_v1_ingest_proto
+	_ *protoreflect.FileDescriptor = &ingestv1.File_ingest_v1_raw_proto
+	_ *ingestv1.Hello
+	_                                            = func(v *ingestv1.Hello) *string { return &v.Source }
+	_                                            = func(v *ingestv1.Hello) *uint64 { return &v.Epoch }
+	_                                            = func(v *ingestv1.Hello) *bool { return &v.Forwarded }
+	_                                            = func(v *ingestv1.Hello) *string { return &v.Instance }
+	_ func(*ingestv1.Hello) ([]byte, []int)      = (*ingestv1.Hello).Descriptor
+	_ func(*ingestv1.Hello) uint64               = (*ingestv1.Hello).GetEpoch
+	_ func(*ingestv1.Hello) bool                 = (*ingestv1.Hello).GetForwarded
+	_ func(*ingestv1.Hello) string               = (*ingestv1.Hello).GetInstance
+	_ func(*ingestv1.Hello) string               = (*ingestv1.Hello).GetSource
+	_ func(*ingestv1.Hello)                      = (*ingestv1.Hello).ProtoMessage
+	_ func(*ingestv1.Hello) protoreflect.Message = (*ingestv1.Hello).ProtoReflect
+	_ func(*ingestv1.Hello)                      = (*ingestv1.Hello).Reset
+	_ func(*ingestv1.Hello) string               = (*ingestv1.Hello).String
+	_ *ingestv1.IngestClient
+	_                       = ingestv1.IngestClient.Feed
+	_ ingestv1.IngestClient = (interface {
 		Feed(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ingestv1.FeedRequest, ingestv1.FeedResponse], error)
 	})(nil)
-	_                            = ingestv1.IngestServer.Feed
+	_ *ingestv1.IngestServer
+	_ = ingestv1.IngestServer.Feed
+	_ *ingestv1.Ingest_FeedClient
 	_                            = ingestv1.Ingest_FeedClient.CloseSend
 	_                            = ingestv1.Ingest_FeedClient.Context
 	_                            = ingestv1.Ingest_FeedClient.Header
@@ -2069,6 +2803,7 @@ var (
 		Send(*ingestv1.FeedRequest) error
 		grpc.ClientStream
 	})(nil)
+	_ *ingestv1.Ingest_FeedServer
 	_                            = ingestv1.Ingest_FeedServer.Context
 	_                            = ingestv1.Ingest_FeedServer.Recv
 	_                            = ingestv1.Ingest_FeedServer.RecvMsg
@@ -2082,157 +2817,227 @@ var (
 		Send(*ingestv1.FeedResponse) error
 		grpc.ServerStream
 	})(nil)
-	_                                                                                                                       = ingestv1.Ingest_Feed_FullMethodName
-	_ *grpc.ServiceDesc                                                                                                     = &ingestv1.Ingest_ServiceDesc
-	_                                                                                                                       = func(v ingestv1.Kind) int32 { return (int32)(v) }
-	_ func(ingestv1.Kind) protoreflect.EnumDescriptor                                                                       = (ingestv1.Kind).Descriptor
-	_ func(ingestv1.Kind) *ingestv1.Kind                                                                                    = (ingestv1.Kind).Enum
-	_ func(ingestv1.Kind) ([]byte, []int)                                                                                   = (ingestv1.Kind).EnumDescriptor
-	_ func(ingestv1.Kind) protoreflect.EnumNumber                                                                           = (ingestv1.Kind).Number
-	_ func(ingestv1.Kind) string                                                                                            = (ingestv1.Kind).String
-	_ func(ingestv1.Kind) protoreflect.EnumType                                                                             = (ingestv1.Kind).Type
-	_ ingestv1.Kind                                                                                                         = ingestv1.Kind_KIND_NA
-	_ ingestv1.Kind                                                                                                         = ingestv1.Kind_KIND_PD
-	_ ingestv1.Kind                                                                                                         = ingestv1.Kind_KIND_TA
-	_ *map[int32]string                                                                                                     = &ingestv1.Kind_name
-	_ *map[string]int32                                                                                                     = &ingestv1.Kind_value
-	_                                                                                                                       = func(v *ingestv1.Lease) *ingestv1.Kind { return &v.Kind }
-	_                                                                                                                       = func(v *ingestv1.Lease) *[]byte { return &v.Address }
-	_                                                                                                                       = func(v *ingestv1.Lease) *uint32 { return &v.PrefixLength }
-	_                                                                                                                       = func(v *ingestv1.Lease) *[]byte { return &v.Duid }
-	_                                                                                                                       = func(v *ingestv1.Lease) *uint32 { return &v.Iaid }
-	_                                                                                                                       = func(v *ingestv1.Lease) *uint32 { return &v.Preferred }
-	_                                                                                                                       = func(v *ingestv1.Lease) *uint32 { return &v.Valid }
-	_                                                                                                                       = func(v *ingestv1.Lease) *int64 { return &v.AgeMs }
-	_                                                                                                                       = func(v *ingestv1.Lease) *uint32 { return &v.Stamp }
-	_                                                                                                                       = func(v *ingestv1.Lease) *string { return &v.LinkName }
-	_                                                                                                                       = func(v *ingestv1.Lease) *[]byte { return &v.RelaySender }
-	_                                                                                                                       = func(v *ingestv1.Lease) *[]*ingestv1.RelayLevel { return &v.Relays }
-	_                                                                                                                       = func(v *ingestv1.Lease) *[]byte { return &v.Options }
-	_ func(*ingestv1.Lease) ([]byte, []int)                                                                                 = (*ingestv1.Lease).Descriptor
-	_ func(*ingestv1.Lease) []byte                                                                                          = (*ingestv1.Lease).GetAddress
-	_ func(*ingestv1.Lease) int64                                                                                           = (*ingestv1.Lease).GetAgeMs
-	_ func(*ingestv1.Lease) []byte                                                                                          = (*ingestv1.Lease).GetDuid
-	_ func(*ingestv1.Lease) uint32                                                                                          = (*ingestv1.Lease).GetIaid
-	_ func(*ingestv1.Lease) ingestv1.Kind                                                                                   = (*ingestv1.Lease).GetKind
-	_ func(*ingestv1.Lease) string                                                                                          = (*ingestv1.Lease).GetLinkName
-	_ func(*ingestv1.Lease) []byte                                                                                          = (*ingestv1.Lease).GetOptions
-	_ func(*ingestv1.Lease) uint32                                                                                          = (*ingestv1.Lease).GetPreferred
-	_ func(*ingestv1.Lease) uint32                                                                                          = (*ingestv1.Lease).GetPrefixLength
-	_ func(*ingestv1.Lease) []byte                                                                                          = (*ingestv1.Lease).GetRelaySender
-	_ func(*ingestv1.Lease) []*ingestv1.RelayLevel                                                                          = (*ingestv1.Lease).GetRelays
-	_ func(*ingestv1.Lease) uint32                                                                                          = (*ingestv1.Lease).GetStamp
-	_ func(*ingestv1.Lease) uint32                                                                                          = (*ingestv1.Lease).GetValid
-	_ func(*ingestv1.Lease)                                                                                                 = (*ingestv1.Lease).ProtoMessage
-	_ func(*ingestv1.Lease) protoreflect.Message                                                                            = (*ingestv1.Lease).ProtoReflect
-	_ func(*ingestv1.Lease)                                                                                                 = (*ingestv1.Lease).Reset
-	_ func(*ingestv1.Lease) string                                                                                          = (*ingestv1.Lease).String
-	_                                                                                                                       = func(v *ingestv1.Link) *string { return &v.Label }
-	_                                                                                                                       = func(v *ingestv1.Link) *[]string { return &v.Names }
-	_                                                                                                                       = func(v *ingestv1.Link) *[]string { return &v.Prefixes }
-	_                                                                                                                       = func(v *ingestv1.Link) *[]string { return &v.Relays }
-	_ func(*ingestv1.Link) ([]byte, []int)                                                                                  = (*ingestv1.Link).Descriptor
-	_ func(*ingestv1.Link) string                                                                                           = (*ingestv1.Link).GetLabel
-	_ func(*ingestv1.Link) []string                                                                                         = (*ingestv1.Link).GetNames
-	_ func(*ingestv1.Link) []string                                                                                         = (*ingestv1.Link).GetPrefixes
-	_ func(*ingestv1.Link) []string                                                                                         = (*ingestv1.Link).GetRelays
-	_ func(*ingestv1.Link)                                                                                                  = (*ingestv1.Link).ProtoMessage
-	_ func(*ingestv1.Link) protoreflect.Message                                                                             = (*ingestv1.Link).ProtoReflect
-	_ func(*ingestv1.Link)                                                                                                  = (*ingestv1.Link).Reset
-	_ func(*ingestv1.Link) string                                                                                           = (*ingestv1.Link).String
-	_ func(cc grpc.ClientConnInterface) ingestv1.IngestClient                                                               = ingestv1.NewIngestClient
-	_                                                                                                                       = func(v ingestv1.Reason) int32 { return (int32)(v) }
-	_ func(ingestv1.Reason) protoreflect.EnumDescriptor                                                                     = (ingestv1.Reason).Descriptor
-	_ func(ingestv1.Reason) *ingestv1.Reason                                                                                = (ingestv1.Reason).Enum
-	_ func(ingestv1.Reason) ([]byte, []int)                                                                                 = (ingestv1.Reason).EnumDescriptor
-	_ func(ingestv1.Reason) protoreflect.EnumNumber                                                                         = (ingestv1.Reason).Number
-	_ func(ingestv1.Reason) string                                                                                          = (ingestv1.Reason).String
-	_ func(ingestv1.Reason) protoreflect.EnumType                                                                           = (ingestv1.Reason).Type
-	_ ingestv1.Reason                                                                                                       = ingestv1.Reason_REASON_DECLINED
-	_ ingestv1.Reason                                                                                                       = ingestv1.Reason_REASON_DELETED
-	_ ingestv1.Reason                                                                                                       = ingestv1.Reason_REASON_EXPIRED
-	_ ingestv1.Reason                                                                                                       = ingestv1.Reason_REASON_RELEASED
-	_ *map[int32]string                                                                                                     = &ingestv1.Reason_name
-	_ *map[string]int32                                                                                                     = &ingestv1.Reason_value
-	_ func(s grpc.ServiceRegistrar, srv ingestv1.IngestServer)                                                              = ingestv1.RegisterIngestServer
-	_                                                                                                                       = func(v *ingestv1.RelayLevel) *uint32 { return &v.HopCount }
-	_                                                                                                                       = func(v *ingestv1.RelayLevel) *[]byte { return &v.LinkAddress }
-	_                                                                                                                       = func(v *ingestv1.RelayLevel) *[]byte { return &v.PeerAddress }
-	_                                                                                                                       = func(v *ingestv1.RelayLevel) *[]byte { return &v.Options }
-	_ func(*ingestv1.RelayLevel) ([]byte, []int)                                                                            = (*ingestv1.RelayLevel).Descriptor
-	_ func(*ingestv1.RelayLevel) uint32                                                                                     = (*ingestv1.RelayLevel).GetHopCount
-	_ func(*ingestv1.RelayLevel) []byte                                                                                     = (*ingestv1.RelayLevel).GetLinkAddress
-	_ func(*ingestv1.RelayLevel) []byte                                                                                     = (*ingestv1.RelayLevel).GetOptions
-	_ func(*ingestv1.RelayLevel) []byte                                                                                     = (*ingestv1.RelayLevel).GetPeerAddress
-	_ func(*ingestv1.RelayLevel)                                                                                            = (*ingestv1.RelayLevel).ProtoMessage
-	_ func(*ingestv1.RelayLevel) protoreflect.Message                                                                       = (*ingestv1.RelayLevel).ProtoReflect
-	_ func(*ingestv1.RelayLevel)                                                                                            = (*ingestv1.RelayLevel).Reset
-	_ func(*ingestv1.RelayLevel) string                                                                                     = (*ingestv1.RelayLevel).String
-	_                                                                                                                       = func(v *ingestv1.Report) *string { return &v.Instance }
-	_                                                                                                                       = func(v *ingestv1.Report) *int64 { return &v.ClockMs }
-	_                                                                                                                       = func(v *ingestv1.Report) **int64 { return &v.SkewMs }
-	_                                                                                                                       = func(v *ingestv1.Report) *uint64 { return &v.LagMs }
-	_                                                                                                                       = func(v *ingestv1.Report) **uint64 { return &v.ChangeAgeMs }
-	_                                                                                                                       = func(v *ingestv1.Report) **uint64 { return &v.ResyncAgeMs }
-	_                                                                                                                       = func(v *ingestv1.Report) *uint64 { return &v.RefusedChanges }
-	_                                                                                                                       = func(v *ingestv1.Report) *uint64 { return &v.RefusedRecords }
-	_                                                                                                                       = func(v *ingestv1.Report) *string { return &v.Trouble }
-	_ func(*ingestv1.Report) ([]byte, []int)                                                                                = (*ingestv1.Report).Descriptor
-	_ func(*ingestv1.Report) uint64                                                                                         = (*ingestv1.Report).GetChangeAgeMs
-	_ func(*ingestv1.Report) int64                                                                                          = (*ingestv1.Report).GetClockMs
-	_ func(*ingestv1.Report) string                                                                                         = (*ingestv1.Report).GetInstance
-	_ func(*ingestv1.Report) uint64                                                                                         = (*ingestv1.Report).GetLagMs
-	_ func(*ingestv1.Report) uint64                                                                                         = (*ingestv1.Report).GetRefusedChanges
-	_ func(*ingestv1.Report) uint64                                                                                         = (*ingestv1.Report).GetRefusedRecords
-	_ func(*ingestv1.Report) uint64                                                                                         = (*ingestv1.Report).GetResyncAgeMs
-	_ func(*ingestv1.Report) int64                                                                                          = (*ingestv1.Report).GetSkewMs
-	_ func(*ingestv1.Report) string                                                                                         = (*ingestv1.Report).GetTrouble
-	_ func(*ingestv1.Report)                                                                                                = (*ingestv1.Report).ProtoMessage
-	_ func(*ingestv1.Report) protoreflect.Message                                                                           = (*ingestv1.Report).ProtoReflect
-	_ func(*ingestv1.Report)                                                                                                = (*ingestv1.Report).Reset
-	_ func(*ingestv1.Report) string                                                                                         = (*ingestv1.Report).String
-	_                                                                                                                       = func(v *ingestv1.ResyncBegin) *bool { return &v.Links }
-	_ func(*ingestv1.ResyncBegin) ([]byte, []int)                                                                           = (*ingestv1.ResyncBegin).Descriptor
-	_ func(*ingestv1.ResyncBegin) bool                                                                                      = (*ingestv1.ResyncBegin).GetLinks
-	_ func(*ingestv1.ResyncBegin)                                                                                           = (*ingestv1.ResyncBegin).ProtoMessage
-	_ func(*ingestv1.ResyncBegin) protoreflect.Message                                                                      = (*ingestv1.ResyncBegin).ProtoReflect
-	_ func(*ingestv1.ResyncBegin)                                                                                           = (*ingestv1.ResyncBegin).Reset
-	_ func(*ingestv1.ResyncBegin) string                                                                                    = (*ingestv1.ResyncBegin).String
-	_ func(*ingestv1.ResyncEnd) ([]byte, []int)                                                                             = (*ingestv1.ResyncEnd).Descriptor
-	_ func(*ingestv1.ResyncEnd)                                                                                             = (*ingestv1.ResyncEnd).ProtoMessage
-	_ func(*ingestv1.ResyncEnd) protoreflect.Message                                                                        = (*ingestv1.ResyncEnd).ProtoReflect
-	_ func(*ingestv1.ResyncEnd)                                                                                             = (*ingestv1.ResyncEnd).Reset
-	_ func(*ingestv1.ResyncEnd) string                                                                                      = (*ingestv1.ResyncEnd).String
-	_                                                                                                                       = func(v *ingestv1.Rewind) *uint64 { return &v.NextSequence }
-	_ func(*ingestv1.Rewind) ([]byte, []int)                                                                                = (*ingestv1.Rewind).Descriptor
-	_ func(*ingestv1.Rewind) uint64                                                                                         = (*ingestv1.Rewind).GetNextSequence
-	_ func(*ingestv1.Rewind)                                                                                                = (*ingestv1.Rewind).ProtoMessage
-	_ func(*ingestv1.Rewind) protoreflect.Message                                                                           = (*ingestv1.Rewind).ProtoReflect
-	_ func(*ingestv1.Rewind)                                                                                                = (*ingestv1.Rewind).Reset
-	_ func(*ingestv1.Rewind) string                                                                                         = (*ingestv1.Rewind).String
+	_                   = ingestv1.Ingest_Feed_FullMethodName
+	_ *grpc.ServiceDesc = &ingestv1.Ingest_ServiceDesc
+	_ *ingestv1.Kind
+	_                                                 = func(v ingestv1.Kind) int32 { return (int32)(v) }
+	_ func(ingestv1.Kind) protoreflect.EnumDescriptor = (ingestv1.Kind).Descriptor
+	_ func(ingestv1.Kind) *ingestv1.Kind              = (ingestv1.Kind).Enum
+	_ func(ingestv1.Kind) ([]byte, []int)             = (ingestv1.Kind).EnumDescriptor
+	_ func(ingestv1.Kind) protoreflect.EnumNumber     = (ingestv1.Kind).Number
+	_ func(ingestv1.Kind) string                      = (ingestv1.Kind).String
+	_ func(ingestv1.Kind) protoreflect.EnumType       = (ingestv1.Kind).Type
+	_ ingestv1.Kind                                   = ingestv1.Kind_KIND_NA
+	_ ingestv1.Kind                                   = ingestv1.Kind_KIND_PD
+	_ ingestv1.Kind                                   = ingestv1.Kind_KIND_TA
+	_ *map[int32]string                               = &ingestv1.Kind_name
+	_ *map[string]int32                               = &ingestv1.Kind_value
+	_ *ingestv1.Lease
+	_                                              = func(v *ingestv1.Lease) *ingestv1.Kind { return &v.Kind }
+	_                                              = func(v *ingestv1.Lease) *[]byte { return &v.Address }
+	_                                              = func(v *ingestv1.Lease) *uint32 { return &v.PrefixLength }
+	_                                              = func(v *ingestv1.Lease) *[]byte { return &v.Duid }
+	_                                              = func(v *ingestv1.Lease) *uint32 { return &v.Iaid }
+	_                                              = func(v *ingestv1.Lease) *uint32 { return &v.Preferred }
+	_                                              = func(v *ingestv1.Lease) *uint32 { return &v.Valid }
+	_                                              = func(v *ingestv1.Lease) *int64 { return &v.AgeMs }
+	_                                              = func(v *ingestv1.Lease) *uint32 { return &v.Stamp }
+	_                                              = func(v *ingestv1.Lease) *string { return &v.LinkName }
+	_                                              = func(v *ingestv1.Lease) *[]byte { return &v.RelaySender }
+	_                                              = func(v *ingestv1.Lease) *[]*ingestv1.RelayLevel { return &v.Relays }
+	_                                              = func(v *ingestv1.Lease) *[]byte { return &v.Options }
+	_ func(*ingestv1.Lease) ([]byte, []int)        = (*ingestv1.Lease).Descriptor
+	_ func(*ingestv1.Lease) []byte                 = (*ingestv1.Lease).GetAddress
+	_ func(*ingestv1.Lease) int64                  = (*ingestv1.Lease).GetAgeMs
+	_ func(*ingestv1.Lease) []byte                 = (*ingestv1.Lease).GetDuid
+	_ func(*ingestv1.Lease) uint32                 = (*ingestv1.Lease).GetIaid
+	_ func(*ingestv1.Lease) ingestv1.Kind          = (*ingestv1.Lease).GetKind
+	_ func(*ingestv1.Lease) string                 = (*ingestv1.Lease).GetLinkName
+	_ func(*ingestv1.Lease) []byte                 = (*ingestv1.Lease).GetOptions
+	_ func(*ingestv1.Lease) uint32                 = (*ingestv1.Lease).GetPreferred
+	_ func(*ingestv1.Lease) uint32                 = (*ingestv1.Lease).GetPrefixLength
+	_ func(*ingestv1.Lease) []byte                 = (*ingestv1.Lease).GetRelaySender
+	_ func(*ingestv1.Lease) []*ingestv1.RelayLevel = (*ingestv1.Lease).GetRelays
+	_ func(*ingestv1.Lease) uint32                 = (*ingestv1.Lease).GetStamp
+	_ func(*ingestv1.Lease) uint32                 = (*ingestv1.Lease).GetValid
+	_ func(*ingestv1.Lease)                        = (*ingestv1.Lease).ProtoMessage
+	_ func(*ingestv1.Lease) protoreflect.Message   = (*ingestv1.Lease).ProtoReflect
+	_ func(*ingestv1.Lease)                        = (*ingestv1.Lease).Reset
+	_ func(*ingestv1.Lease) string                 = (*ingestv1.Lease).String
+	_ *ingestv1.LeaseReader
+	_ func(*ingestv1.LeaseReader, []byte) *ingestv1.Lease = (*ingestv1.LeaseReader).Read
+	_ *ingestv1.Link
+	_                                                         = func(v *ingestv1.Link) *string { return &v.Label }
+	_                                                         = func(v *ingestv1.Link) *[]string { return &v.Names }
+	_                                                         = func(v *ingestv1.Link) *[]string { return &v.Prefixes }
+	_                                                         = func(v *ingestv1.Link) *[]string { return &v.Relays }
+	_                                                         = func(v *ingestv1.Link) *[]string { return &v.Pools }
+	_                                                         = func(v *ingestv1.Link) *bool { return &v.Complete }
+	_ func(*ingestv1.Link) ([]byte, []int)                    = (*ingestv1.Link).Descriptor
+	_ func(*ingestv1.Link) bool                               = (*ingestv1.Link).GetComplete
+	_ func(*ingestv1.Link) string                             = (*ingestv1.Link).GetLabel
+	_ func(*ingestv1.Link) []string                           = (*ingestv1.Link).GetNames
+	_ func(*ingestv1.Link) []string                           = (*ingestv1.Link).GetPools
+	_ func(*ingestv1.Link) []string                           = (*ingestv1.Link).GetPrefixes
+	_ func(*ingestv1.Link) []string                           = (*ingestv1.Link).GetRelays
+	_ func(*ingestv1.Link)                                    = (*ingestv1.Link).ProtoMessage
+	_ func(*ingestv1.Link) protoreflect.Message               = (*ingestv1.Link).ProtoReflect
+	_ func(*ingestv1.Link)                                    = (*ingestv1.Link).Reset
+	_ func(*ingestv1.Link) string                             = (*ingestv1.Link).String
+	_ func(cc grpc.ClientConnInterface) ingestv1.IngestClient = ingestv1.NewIngestClient
+	_ func(epoch uint64) bool                                 = ingestv1.OfAgent
+	_ func(epoch uint64) bool                                 = ingestv1.OfCommand
+	_ *ingestv1.RawBatch
+	_                                                = func(v *ingestv1.RawBatch) *uint64 { return &v.Sequence }
+	_                                                = func(v *ingestv1.RawBatch) *uint32 { return &v.HeldMs }
+	_                                                = func(v *ingestv1.RawBatch) *[][]byte { return &v.Changes }
+	_                                                = func(v *ingestv1.RawBatch) any { return &v.Content }
+	_ func(*ingestv1.RawBatch) ([]byte, []int)       = (*ingestv1.RawBatch).Descriptor
+	_ func(*ingestv1.RawBatch) [][]byte              = (*ingestv1.RawBatch).GetChanges
+	_                                                = (*ingestv1.RawBatch).GetContent
+	_ func(*ingestv1.RawBatch) uint32                = (*ingestv1.RawBatch).GetHeldMs
+	_ func(*ingestv1.RawBatch) *ingestv1.ResyncBegin = (*ingestv1.RawBatch).GetResyncBegin
+	_ func(*ingestv1.RawBatch) *ingestv1.ResyncEnd   = (*ingestv1.RawBatch).GetResyncEnd
+	_ func(*ingestv1.RawBatch) uint64                = (*ingestv1.RawBatch).GetSequence
+	_ func(*ingestv1.RawBatch)                       = (*ingestv1.RawBatch).ProtoMessage
+	_ func(*ingestv1.RawBatch) protoreflect.Message  = (*ingestv1.RawBatch).ProtoReflect
+	_ func(*ingestv1.RawBatch)                       = (*ingestv1.RawBatch).Reset
+	_ func(*ingestv1.RawBatch) string                = (*ingestv1.RawBatch).String
+	_ *ingestv1.RawBatch_ResyncBegin
+	_ = func(v *ingestv1.RawBatch_ResyncBegin) **ingestv1.ResyncBegin { return &v.ResyncBegin }
+	_ *ingestv1.RawBatch_ResyncEnd
+	_ = func(v *ingestv1.RawBatch_ResyncEnd) **ingestv1.ResyncEnd { return &v.ResyncEnd }
+	_ *ingestv1.RawRequest
+	_                                                 = func(v *ingestv1.RawRequest) any { return &v.Request }
+	_ func(*ingestv1.RawRequest) ([]byte, []int)      = (*ingestv1.RawRequest).Descriptor
+	_ func(*ingestv1.RawRequest) *ingestv1.RawBatch   = (*ingestv1.RawRequest).GetBatch
+	_ func(*ingestv1.RawRequest) *ingestv1.Hello      = (*ingestv1.RawRequest).GetHello
+	_ func(*ingestv1.RawRequest) *ingestv1.Report     = (*ingestv1.RawRequest).GetReport
+	_                                                 = (*ingestv1.RawRequest).GetRequest
+	_ func(*ingestv1.RawRequest)                      = (*ingestv1.RawRequest).ProtoMessage
+	_ func(*ingestv1.RawRequest) protoreflect.Message = (*ingestv1.RawRequest).ProtoReflect
+	_ func(*ingestv1.RawRequest)                      = (*ingestv1.RawRequest).Reset
+	_ func(*ingestv1.RawRequest) string               = (*ingestv1.RawRequest).String
+	_ *ingestv1.RawRequest_Batch
+	_ = func(v *ingestv1.RawRequest_Batch) **ingestv1.RawBatch { return &v.Batch }
+	_ *ingestv1.RawRequest_Hello
+	_ = func(v *ingestv1.RawRequest_Hello) **ingestv1.Hello { return &v.Hello }
+	_ *ingestv1.RawRequest_Report
+	_ = func(v *ingestv1.RawRequest_Report) **ingestv1.Report { return &v.Report }
+	_ *ingestv1.Reason
+	_                                                          = func(v ingestv1.Reason) int32 { return (int32)(v) }
+	_ func(ingestv1.Reason) protoreflect.EnumDescriptor        = (ingestv1.Reason).Descriptor
+	_ func(ingestv1.Reason) *ingestv1.Reason                   = (ingestv1.Reason).Enum
+	_ func(ingestv1.Reason) ([]byte, []int)                    = (ingestv1.Reason).EnumDescriptor
+	_ func(ingestv1.Reason) protoreflect.EnumNumber            = (ingestv1.Reason).Number
+	_ func(ingestv1.Reason) string                             = (ingestv1.Reason).String
+	_ func(ingestv1.Reason) protoreflect.EnumType              = (ingestv1.Reason).Type
+	_ ingestv1.Reason                                          = ingestv1.Reason_REASON_DECLINED
+	_ ingestv1.Reason                                          = ingestv1.Reason_REASON_DELETED
+	_ ingestv1.Reason                                          = ingestv1.Reason_REASON_EXPIRED
+	_ ingestv1.Reason                                          = ingestv1.Reason_REASON_RELEASED
+	_ *map[int32]string                                        = &ingestv1.Reason_name
+	_ *map[string]int32                                        = &ingestv1.Reason_value
+	_ func(s grpc.ServiceRegistrar, srv ingestv1.IngestServer) = ingestv1.RegisterIngestServer
+	_ *ingestv1.RelayLevel
+	_                                                 = func(v *ingestv1.RelayLevel) *uint32 { return &v.HopCount }
+	_                                                 = func(v *ingestv1.RelayLevel) *[]byte { return &v.LinkAddress }
+	_                                                 = func(v *ingestv1.RelayLevel) *[]byte { return &v.PeerAddress }
+	_                                                 = func(v *ingestv1.RelayLevel) *[]byte { return &v.Options }
+	_ func(*ingestv1.RelayLevel) ([]byte, []int)      = (*ingestv1.RelayLevel).Descriptor
+	_ func(*ingestv1.RelayLevel) uint32               = (*ingestv1.RelayLevel).GetHopCount
+	_ func(*ingestv1.RelayLevel) []byte               = (*ingestv1.RelayLevel).GetLinkAddress
+	_ func(*ingestv1.RelayLevel) []byte               = (*ingestv1.RelayLevel).GetOptions
+	_ func(*ingestv1.RelayLevel) []byte               = (*ingestv1.RelayLevel).GetPeerAddress
+	_ func(*ingestv1.RelayLevel)                      = (*ingestv1.RelayLevel).ProtoMessage
+	_ func(*ingestv1.RelayLevel) protoreflect.Message = (*ingestv1.RelayLevel).ProtoReflect
+	_ func(*ingestv1.RelayLevel)                      = (*ingestv1.RelayLevel).Reset
+	_ func(*ingestv1.RelayLevel) string               = (*ingestv1.RelayLevel).String
+	_ *ingestv1.Report
+	_                                             = func(v *ingestv1.Report) *string { return &v.Instance }
+	_                                             = func(v *ingestv1.Report) *int64 { return &v.ClockMs }
+	_                                             = func(v *ingestv1.Report) **int64 { return &v.SkewMs }
+	_                                             = func(v *ingestv1.Report) *uint64 { return &v.LagMs }
+	_                                             = func(v *ingestv1.Report) **uint64 { return &v.ChangeAgeMs }
+	_                                             = func(v *ingestv1.Report) **uint64 { return &v.ResyncAgeMs }
+	_                                             = func(v *ingestv1.Report) *uint64 { return &v.RefusedChanges }
+	_                                             = func(v *ingestv1.Report) *uint64 { return &v.RefusedRecords }
+	_                                             = func(v *ingestv1.Report) *string { return &v.Trouble }
+	_                                             = func(v *ingestv1.Report) **bool { return &v.Away }
+	_                                             = func(v *ingestv1.Report) *string { return &v.PairState }
+	_ func(*ingestv1.Report) ([]byte, []int)      = (*ingestv1.Report).Descriptor
+	_ func(*ingestv1.Report) bool                 = (*ingestv1.Report).GetAway
+	_ func(*ingestv1.Report) uint64               = (*ingestv1.Report).GetChangeAgeMs
+	_ func(*ingestv1.Report) int64                = (*ingestv1.Report).GetClockMs
+	_ func(*ingestv1.Report) string               = (*ingestv1.Report).GetInstance
+	_ func(*ingestv1.Report) uint64               = (*ingestv1.Report).GetLagMs
+	_ func(*ingestv1.Report) string               = (*ingestv1.Report).GetPairState
+	_ func(*ingestv1.Report) uint64               = (*ingestv1.Report).GetRefusedChanges
+	_ func(*ingestv1.Report) uint64               = (*ingestv1.Report).GetRefusedRecords
+	_ func(*ingestv1.Report) uint64               = (*ingestv1.Report).GetResyncAgeMs
+	_ func(*ingestv1.Report) int64                = (*ingestv1.Report).GetSkewMs
+	_ func(*ingestv1.Report) string               = (*ingestv1.Report).GetTrouble
+	_ func(*ingestv1.Report)                      = (*ingestv1.Report).ProtoMessage
+	_ func(*ingestv1.Report) protoreflect.Message = (*ingestv1.Report).ProtoReflect
+	_ func(*ingestv1.Report)                      = (*ingestv1.Report).Reset
+	_ func(*ingestv1.Report) string               = (*ingestv1.Report).String
+	_ *ingestv1.ResyncBegin
+	_                                                  = func(v *ingestv1.ResyncBegin) *bool { return &v.Links }
+	_                                                  = func(v *ingestv1.ResyncBegin) *uint64 { return &v.Memory }
+	_                                                  = func(v *ingestv1.ResyncBegin) *bool { return &v.All }
+	_ func(*ingestv1.ResyncBegin) ([]byte, []int)      = (*ingestv1.ResyncBegin).Descriptor
+	_ func(*ingestv1.ResyncBegin) bool                 = (*ingestv1.ResyncBegin).GetAll
+	_ func(*ingestv1.ResyncBegin) bool                 = (*ingestv1.ResyncBegin).GetLinks
+	_ func(*ingestv1.ResyncBegin) uint64               = (*ingestv1.ResyncBegin).GetMemory
+	_ func(*ingestv1.ResyncBegin)                      = (*ingestv1.ResyncBegin).ProtoMessage
+	_ func(*ingestv1.ResyncBegin) protoreflect.Message = (*ingestv1.ResyncBegin).ProtoReflect
+	_ func(*ingestv1.ResyncBegin)                      = (*ingestv1.ResyncBegin).Reset
+	_ func(*ingestv1.ResyncBegin) string               = (*ingestv1.ResyncBegin).String
+	_ *ingestv1.ResyncEnd
+	_                                                = func(v *ingestv1.ResyncEnd) *uint32 { return &v.Now }
+	_ func(*ingestv1.ResyncEnd) ([]byte, []int)      = (*ingestv1.ResyncEnd).Descriptor
+	_ func(*ingestv1.ResyncEnd) uint32               = (*ingestv1.ResyncEnd).GetNow
+	_ func(*ingestv1.ResyncEnd)                      = (*ingestv1.ResyncEnd).ProtoMessage
+	_ func(*ingestv1.ResyncEnd) protoreflect.Message = (*ingestv1.ResyncEnd).ProtoReflect
+	_ func(*ingestv1.ResyncEnd)                      = (*ingestv1.ResyncEnd).Reset
+	_ func(*ingestv1.ResyncEnd) string               = (*ingestv1.ResyncEnd).String
+	_ *ingestv1.Rewind
+	_                                             = func(v *ingestv1.Rewind) *uint64 { return &v.NextSequence }
+	_ func(*ingestv1.Rewind) ([]byte, []int)      = (*ingestv1.Rewind).Descriptor
+	_ func(*ingestv1.Rewind) uint64               = (*ingestv1.Rewind).GetNextSequence
+	_ func(*ingestv1.Rewind)                      = (*ingestv1.Rewind).ProtoMessage
+	_ func(*ingestv1.Rewind) protoreflect.Message = (*ingestv1.Rewind).ProtoReflect
+	_ func(*ingestv1.Rewind)                      = (*ingestv1.Rewind).Reset
+	_ func(*ingestv1.Rewind) string               = (*ingestv1.Rewind).String
+	_ *ingestv1.UnimplementedIngestServer
 	_ func(ingestv1.UnimplementedIngestServer, grpc.BidiStreamingServer[ingestv1.FeedRequest, ingestv1.FeedResponse]) error = (ingestv1.UnimplementedIngestServer).Feed
-	_                                                                                                                       = func(v *ingestv1.Welcome) *uint64 { return &v.AppliedSequence }
-	_                                                                                                                       = func(v *ingestv1.Welcome) *uint32 { return &v.MaxBytesInFlight }
-	_                                                                                                                       = func(v *ingestv1.Welcome) *bool { return &v.TakesReports }
-	_ func(*ingestv1.Welcome) ([]byte, []int)                                                                               = (*ingestv1.Welcome).Descriptor
-	_ func(*ingestv1.Welcome) uint64                                                                                        = (*ingestv1.Welcome).GetAppliedSequence
-	_ func(*ingestv1.Welcome) uint32                                                                                        = (*ingestv1.Welcome).GetMaxBytesInFlight
-	_ func(*ingestv1.Welcome) bool                                                                                          = (*ingestv1.Welcome).GetTakesReports
-	_ func(*ingestv1.Welcome)                                                                                               = (*ingestv1.Welcome).ProtoMessage
-	_ func(*ingestv1.Welcome) protoreflect.Message                                                                          = (*ingestv1.Welcome).ProtoReflect
-	_ func(*ingestv1.Welcome)                                                                                               = (*ingestv1.Welcome).Reset
-	_ func(*ingestv1.Welcome) string                                                                                        = (*ingestv1.Welcome).String
+	_ *ingestv1.UnsafeIngestServer
+	_ func(l *ingestv1.Lease) int = ingestv1.UpsertSize
+	_ *ingestv1.Welcome
+	_                                              = func(v *ingestv1.Welcome) *uint64 { return &v.AppliedSequence }
+	_                                              = func(v *ingestv1.Welcome) *uint32 { return &v.MaxBytesInFlight }
+	_                                              = func(v *ingestv1.Welcome) *bool { return &v.TakesReports }
+	_ func(*ingestv1.Welcome) ([]byte, []int)      = (*ingestv1.Welcome).Descriptor
+	_ func(*ingestv1.Welcome) uint64               = (*ingestv1.Welcome).GetAppliedSequence
+	_ func(*ingestv1.Welcome) uint32               = (*ingestv1.Welcome).GetMaxBytesInFlight
+	_ func(*ingestv1.Welcome) bool                 = (*ingestv1.Welcome).GetTakesReports
+	_ func(*ingestv1.Welcome)                      = (*ingestv1.Welcome).ProtoMessage
+	_ func(*ingestv1.Welcome) protoreflect.Message = (*ingestv1.Welcome).ProtoReflect
+	_ func(*ingestv1.Welcome)                      = (*ingestv1.Welcome).Reset
+	_ func(*ingestv1.Welcome) string               = (*ingestv1.Welcome).String
 )
 
 // proto/peer/v1
 var (
-	_                                                     = func(v *peerv1.DescribeRequest) *bool { return &v.StateHash }
-	_ func(*peerv1.DescribeRequest) ([]byte, []int)       = (*peerv1.DescribeRequest).Descriptor
-	_ func(*peerv1.DescribeRequest) bool                  = (*peerv1.DescribeRequest).GetStateHash
-	_ func(*peerv1.DescribeRequest)                       = (*peerv1.DescribeRequest).ProtoMessage
-	_ func(*peerv1.DescribeRequest) protoreflect.Message  = (*peerv1.DescribeRequest).ProtoReflect
-	_ func(*peerv1.DescribeRequest)                       = (*peerv1.DescribeRequest).Reset
-	_ func(*peerv1.DescribeRequest) string                = (*peerv1.DescribeRequest).String
+	_ *peerv1.DescribeRequest
+	_                                                    = func(v *peerv1.DescribeRequest) *bool { return &v.StateHash }
+	_ func(*peerv1.DescribeRequest) ([]byte, []int)      = (*peerv1.DescribeRequest).Descriptor
+	_ func(*peerv1.DescribeRequest) bool                 = (*peerv1.DescribeRequest).GetStateHash
+	_ func(*peerv1.DescribeRequest)                      = (*peerv1.DescribeRequest).ProtoMessage
+	_ func(*peerv1.DescribeRequest) protoreflect.Message = (*peerv1.DescribeRequest).ProtoReflect
+	_ func(*peerv1.DescribeRequest)                      = (*peerv1.DescribeRequest).Reset
+	_ func(*peerv1.DescribeRequest) string               = (*peerv1.DescribeRequest).String
+	_ *peerv1.DescribeResponse
 	_                                                     = func(v *peerv1.DescribeResponse) *string { return &v.NodeId }
 	_                                                     = func(v *peerv1.DescribeResponse) *string { return &v.Name }
 	_                                                     = func(v *peerv1.DescribeResponse) *string { return &v.ClusterId }
@@ -2254,6 +3059,10 @@ var (
 	_                                                     = func(v *peerv1.DescribeResponse) *uint32 { return &v.MaxFormatLevel }
 	_                                                     = func(v *peerv1.DescribeResponse) *uint64 { return &v.CheckpointIndex }
 	_                                                     = func(v *peerv1.DescribeResponse) *uint64 { return &v.CheckpointHash }
+	_                                                     = func(v *peerv1.DescribeResponse) *int64 { return &v.WallOffsetMs }
+	_                                                     = func(v *peerv1.DescribeResponse) *string { return &v.TlsMode }
+	_                                                     = func(v *peerv1.DescribeResponse) *int64 { return &v.TlsNotAfter }
+	_                                                     = func(v *peerv1.DescribeResponse) *string { return &v.Policy }
 	_ func(*peerv1.DescribeResponse) ([]byte, []int)      = (*peerv1.DescribeResponse).Descriptor
 	_ func(*peerv1.DescribeResponse) uint64               = (*peerv1.DescribeResponse).GetAppliedIndex
 	_ func(*peerv1.DescribeResponse) uint64               = (*peerv1.DescribeResponse).GetBindings
@@ -2269,100 +3078,125 @@ var (
 	_ func(*peerv1.DescribeResponse) uint32               = (*peerv1.DescribeResponse).GetMaxFormatLevel
 	_ func(*peerv1.DescribeResponse) string               = (*peerv1.DescribeResponse).GetName
 	_ func(*peerv1.DescribeResponse) string               = (*peerv1.DescribeResponse).GetNodeId
+	_ func(*peerv1.DescribeResponse) string               = (*peerv1.DescribeResponse).GetPolicy
 	_ func(*peerv1.DescribeResponse) string               = (*peerv1.DescribeResponse).GetRaftAddress
 	_ func(*peerv1.DescribeResponse) bool                 = (*peerv1.DescribeResponse).GetReady
 	_ func(*peerv1.DescribeResponse) []string             = (*peerv1.DescribeResponse).GetReasons
 	_ func(*peerv1.DescribeResponse) string               = (*peerv1.DescribeResponse).GetState
 	_ func(*peerv1.DescribeResponse) string               = (*peerv1.DescribeResponse).GetStateHash
+	_ func(*peerv1.DescribeResponse) string               = (*peerv1.DescribeResponse).GetTlsMode
+	_ func(*peerv1.DescribeResponse) int64                = (*peerv1.DescribeResponse).GetTlsNotAfter
 	_ func(*peerv1.DescribeResponse) string               = (*peerv1.DescribeResponse).GetVersion
 	_ func(*peerv1.DescribeResponse) bool                 = (*peerv1.DescribeResponse).GetVoter
+	_ func(*peerv1.DescribeResponse) int64                = (*peerv1.DescribeResponse).GetWallOffsetMs
 	_ func(*peerv1.DescribeResponse)                      = (*peerv1.DescribeResponse).ProtoMessage
 	_ func(*peerv1.DescribeResponse) protoreflect.Message = (*peerv1.DescribeResponse).ProtoReflect
 	_ func(*peerv1.DescribeResponse)                      = (*peerv1.DescribeResponse).Reset
 	_ func(*peerv1.DescribeResponse) string               = (*peerv1.DescribeResponse).String
 	_ *protoreflect.FileDescriptor                        = &peerv1.File_peer_v1_peer_proto
 	_ func(cc grpc.ClientConnInterface) peerv1.PeerClient = peerv1.NewPeerClient
-	_                                                     = peerv1.PeerClient.Describe
-	_                                                     = peerv1.PeerClient.ReadIndex
-	_                                                     = peerv1.PeerClient.Term
-	_ peerv1.PeerClient                                   = (interface {
+	_ *peerv1.PeerClient
+	_                   = peerv1.PeerClient.Describe
+	_                   = peerv1.PeerClient.ReadIndex
+	_                   = peerv1.PeerClient.Term
+	_ peerv1.PeerClient = (interface {
 		Describe(ctx context.Context, in *peerv1.DescribeRequest, opts ...grpc.CallOption) (*peerv1.DescribeResponse, error)
 		ReadIndex(ctx context.Context, in *peerv1.ReadIndexRequest, opts ...grpc.CallOption) (*peerv1.ReadIndexResponse, error)
 		Term(ctx context.Context, in *peerv1.TermRequest, opts ...grpc.CallOption) (*peerv1.TermResponse, error)
 	})(nil)
-	_                                                                                                                    = peerv1.PeerServer.Describe
-	_                                                                                                                    = peerv1.PeerServer.ReadIndex
-	_                                                                                                                    = peerv1.PeerServer.Term
-	_                                                                                                                    = peerv1.Peer_Describe_FullMethodName
-	_                                                                                                                    = peerv1.Peer_ReadIndex_FullMethodName
-	_ *grpc.ServiceDesc                                                                                                  = &peerv1.Peer_ServiceDesc
-	_                                                                                                                    = peerv1.Peer_Term_FullMethodName
-	_                                                                                                                    = func(v *peerv1.ReadIndexRequest) *string { return &v.ClusterId }
-	_ func(*peerv1.ReadIndexRequest) ([]byte, []int)                                                                     = (*peerv1.ReadIndexRequest).Descriptor
-	_ func(*peerv1.ReadIndexRequest) string                                                                              = (*peerv1.ReadIndexRequest).GetClusterId
-	_ func(*peerv1.ReadIndexRequest)                                                                                     = (*peerv1.ReadIndexRequest).ProtoMessage
-	_ func(*peerv1.ReadIndexRequest) protoreflect.Message                                                                = (*peerv1.ReadIndexRequest).ProtoReflect
-	_ func(*peerv1.ReadIndexRequest)                                                                                     = (*peerv1.ReadIndexRequest).Reset
-	_ func(*peerv1.ReadIndexRequest) string                                                                              = (*peerv1.ReadIndexRequest).String
-	_                                                                                                                    = func(v *peerv1.ReadIndexResponse) *uint64 { return &v.Index }
-	_                                                                                                                    = func(v *peerv1.ReadIndexResponse) *uint64 { return &v.Term }
-	_ func(*peerv1.ReadIndexResponse) ([]byte, []int)                                                                    = (*peerv1.ReadIndexResponse).Descriptor
-	_ func(*peerv1.ReadIndexResponse) uint64                                                                             = (*peerv1.ReadIndexResponse).GetIndex
-	_ func(*peerv1.ReadIndexResponse) uint64                                                                             = (*peerv1.ReadIndexResponse).GetTerm
-	_ func(*peerv1.ReadIndexResponse)                                                                                    = (*peerv1.ReadIndexResponse).ProtoMessage
-	_ func(*peerv1.ReadIndexResponse) protoreflect.Message                                                               = (*peerv1.ReadIndexResponse).ProtoReflect
-	_ func(*peerv1.ReadIndexResponse)                                                                                    = (*peerv1.ReadIndexResponse).Reset
-	_ func(*peerv1.ReadIndexResponse) string                                                                             = (*peerv1.ReadIndexResponse).String
-	_ func(s grpc.ServiceRegistrar, srv peerv1.PeerServer)                                                               = peerv1.RegisterPeerServer
-	_                                                                                                                    = func(v *peerv1.TermRequest) *string { return &v.ClusterId }
-	_ func(*peerv1.TermRequest) ([]byte, []int)                                                                          = (*peerv1.TermRequest).Descriptor
-	_ func(*peerv1.TermRequest) string                                                                                   = (*peerv1.TermRequest).GetClusterId
-	_ func(*peerv1.TermRequest)                                                                                          = (*peerv1.TermRequest).ProtoMessage
-	_ func(*peerv1.TermRequest) protoreflect.Message                                                                     = (*peerv1.TermRequest).ProtoReflect
-	_ func(*peerv1.TermRequest)                                                                                          = (*peerv1.TermRequest).Reset
-	_ func(*peerv1.TermRequest) string                                                                                   = (*peerv1.TermRequest).String
-	_                                                                                                                    = func(v *peerv1.TermResponse) *uint64 { return &v.Term }
-	_                                                                                                                    = func(v *peerv1.TermResponse) *int64 { return &v.WallMs }
-	_                                                                                                                    = func(v *peerv1.TermResponse) *string { return &v.NodeId }
-	_ func(*peerv1.TermResponse) ([]byte, []int)                                                                         = (*peerv1.TermResponse).Descriptor
-	_ func(*peerv1.TermResponse) string                                                                                  = (*peerv1.TermResponse).GetNodeId
-	_ func(*peerv1.TermResponse) uint64                                                                                  = (*peerv1.TermResponse).GetTerm
-	_ func(*peerv1.TermResponse) int64                                                                                   = (*peerv1.TermResponse).GetWallMs
-	_ func(*peerv1.TermResponse)                                                                                         = (*peerv1.TermResponse).ProtoMessage
-	_ func(*peerv1.TermResponse) protoreflect.Message                                                                    = (*peerv1.TermResponse).ProtoReflect
-	_ func(*peerv1.TermResponse)                                                                                         = (*peerv1.TermResponse).Reset
-	_ func(*peerv1.TermResponse) string                                                                                  = (*peerv1.TermResponse).String
+	_ *peerv1.PeerServer
+	_                   = peerv1.PeerServer.Describe
+	_                   = peerv1.PeerServer.ReadIndex
+	_                   = peerv1.PeerServer.Term
+	_                   = peerv1.Peer_Describe_FullMethodName
+	_                   = peerv1.Peer_ReadIndex_FullMethodName
+	_ *grpc.ServiceDesc = &peerv1.Peer_ServiceDesc
+	_                   = peerv1.Peer_Term_FullMethodName
+	_ *peerv1.ReadIndexRequest
+	_                                                     = func(v *peerv1.ReadIndexRequest) *string { return &v.ClusterId }
+	_                                                     = func(v *peerv1.ReadIndexRequest) *string { return &v.NodeId }
+	_                                                     = func(v *peerv1.ReadIndexRequest) *uint64 { return &v.LastIndex }
+	_ func(*peerv1.ReadIndexRequest) ([]byte, []int)      = (*peerv1.ReadIndexRequest).Descriptor
+	_ func(*peerv1.ReadIndexRequest) string               = (*peerv1.ReadIndexRequest).GetClusterId
+	_ func(*peerv1.ReadIndexRequest) uint64               = (*peerv1.ReadIndexRequest).GetLastIndex
+	_ func(*peerv1.ReadIndexRequest) string               = (*peerv1.ReadIndexRequest).GetNodeId
+	_ func(*peerv1.ReadIndexRequest)                      = (*peerv1.ReadIndexRequest).ProtoMessage
+	_ func(*peerv1.ReadIndexRequest) protoreflect.Message = (*peerv1.ReadIndexRequest).ProtoReflect
+	_ func(*peerv1.ReadIndexRequest)                      = (*peerv1.ReadIndexRequest).Reset
+	_ func(*peerv1.ReadIndexRequest) string               = (*peerv1.ReadIndexRequest).String
+	_ *peerv1.ReadIndexResponse
+	_                                                      = func(v *peerv1.ReadIndexResponse) *uint64 { return &v.Index }
+	_                                                      = func(v *peerv1.ReadIndexResponse) *uint64 { return &v.Term }
+	_                                                      = func(v *peerv1.ReadIndexResponse) *bool { return &v.Unproven }
+	_ func(*peerv1.ReadIndexResponse) ([]byte, []int)      = (*peerv1.ReadIndexResponse).Descriptor
+	_ func(*peerv1.ReadIndexResponse) uint64               = (*peerv1.ReadIndexResponse).GetIndex
+	_ func(*peerv1.ReadIndexResponse) uint64               = (*peerv1.ReadIndexResponse).GetTerm
+	_ func(*peerv1.ReadIndexResponse) bool                 = (*peerv1.ReadIndexResponse).GetUnproven
+	_ func(*peerv1.ReadIndexResponse)                      = (*peerv1.ReadIndexResponse).ProtoMessage
+	_ func(*peerv1.ReadIndexResponse) protoreflect.Message = (*peerv1.ReadIndexResponse).ProtoReflect
+	_ func(*peerv1.ReadIndexResponse)                      = (*peerv1.ReadIndexResponse).Reset
+	_ func(*peerv1.ReadIndexResponse) string               = (*peerv1.ReadIndexResponse).String
+	_ func(s grpc.ServiceRegistrar, srv peerv1.PeerServer) = peerv1.RegisterPeerServer
+	_ *peerv1.TermRequest
+	_                                                = func(v *peerv1.TermRequest) *string { return &v.ClusterId }
+	_ func(*peerv1.TermRequest) ([]byte, []int)      = (*peerv1.TermRequest).Descriptor
+	_ func(*peerv1.TermRequest) string               = (*peerv1.TermRequest).GetClusterId
+	_ func(*peerv1.TermRequest)                      = (*peerv1.TermRequest).ProtoMessage
+	_ func(*peerv1.TermRequest) protoreflect.Message = (*peerv1.TermRequest).ProtoReflect
+	_ func(*peerv1.TermRequest)                      = (*peerv1.TermRequest).Reset
+	_ func(*peerv1.TermRequest) string               = (*peerv1.TermRequest).String
+	_ *peerv1.TermResponse
+	_                                                 = func(v *peerv1.TermResponse) *uint64 { return &v.Term }
+	_                                                 = func(v *peerv1.TermResponse) *int64 { return &v.WallMs }
+	_                                                 = func(v *peerv1.TermResponse) *string { return &v.NodeId }
+	_                                                 = func(v *peerv1.TermResponse) *int64 { return &v.ClockMs }
+	_ func(*peerv1.TermResponse) ([]byte, []int)      = (*peerv1.TermResponse).Descriptor
+	_ func(*peerv1.TermResponse) int64                = (*peerv1.TermResponse).GetClockMs
+	_ func(*peerv1.TermResponse) string               = (*peerv1.TermResponse).GetNodeId
+	_ func(*peerv1.TermResponse) uint64               = (*peerv1.TermResponse).GetTerm
+	_ func(*peerv1.TermResponse) int64                = (*peerv1.TermResponse).GetWallMs
+	_ func(*peerv1.TermResponse)                      = (*peerv1.TermResponse).ProtoMessage
+	_ func(*peerv1.TermResponse) protoreflect.Message = (*peerv1.TermResponse).ProtoReflect
+	_ func(*peerv1.TermResponse)                      = (*peerv1.TermResponse).Reset
+	_ func(*peerv1.TermResponse) string               = (*peerv1.TermResponse).String
+	_ *peerv1.UnimplementedPeerServer
 	_ func(peerv1.UnimplementedPeerServer, context.Context, *peerv1.DescribeRequest) (*peerv1.DescribeResponse, error)   = (peerv1.UnimplementedPeerServer).Describe
 	_ func(peerv1.UnimplementedPeerServer, context.Context, *peerv1.ReadIndexRequest) (*peerv1.ReadIndexResponse, error) = (peerv1.UnimplementedPeerServer).ReadIndex
 	_ func(peerv1.UnimplementedPeerServer, context.Context, *peerv1.TermRequest) (*peerv1.TermResponse, error)           = (peerv1.UnimplementedPeerServer).Term
+	_ *peerv1.UnsafePeerServer
 )
 
 // protocol/active
 var (
-	_                                                                                                 = func(v *active.Config) *bool { return &v.Enabled }
-	_                                                                                                 = func(v *active.Config) *bool { return &v.Insecure }
-	_                                                                                                 = func(v *active.Config) *int { return &v.MaxSubscriptions }
-	_                                                                                                 = func(v *active.Config) *int { return &v.MaxSubscriptionsPerRequestor }
-	_                                                                                                 = func(v *active.Config) *time.Duration { return &v.IdleInterval }
-	_                                                                                                 = func(v *active.Config) *time.Duration { return &v.DataTimeout }
-	_ func(active.Config) active.Config                                                               = (active.Config).WithDefaults
-	_ time.Duration                                                                                   = active.DefaultDataTimeout
-	_ time.Duration                                                                                   = active.DefaultIdleInterval
-	_                                                                                                 = active.DefaultMaxSubscriptions
-	_ func(*active.Hub, context.Context) bool                                                         = (*active.Hub).Begin
-	_ func(*active.Hub)                                                                               = (*active.Hub).End
-	_ func(*active.Hub, active.Member, *active.Share, int) string                                     = (*active.Hub).Join
-	_ func(*active.Hub, active.Member, *active.Share)                                                 = (*active.Hub).Leave
-	_ func(*active.Hub, context.Context)                                                              = (*active.Hub).Run
-	_                                                                                                 = active.Member.Wake
-	_ active.Member                                                                                   = (interface{ Wake() })(nil)
-	_                                                                                                 = active.MetricEnded
-	_                                                                                                 = active.MetricIdle
-	_                                                                                                 = active.MetricMessages
-	_                                                                                                 = active.MetricRefused
-	_                                                                                                 = active.MetricStarted
-	_                                                                                                 = active.MetricSubscriptions
-	_                                                                                                 = active.MetricWrites
+	_ *active.Config
+	_                                   = func(v *active.Config) *bool { return &v.Enabled }
+	_                                   = func(v *active.Config) *bool { return &v.Insecure }
+	_                                   = func(v *active.Config) *int { return &v.MaxSubscriptions }
+	_                                   = func(v *active.Config) *int { return &v.MaxSubscriptionsPerRequestor }
+	_                                   = func(v *active.Config) *time.Duration { return &v.IdleInterval }
+	_                                   = func(v *active.Config) *time.Duration { return &v.DataTimeout }
+	_ func(active.Config) active.Config = (active.Config).WithDefaults
+	_ time.Duration                     = active.DefaultDataTimeout
+	_ time.Duration                     = active.DefaultIdleInterval
+	_                                   = active.DefaultMaxSubscriptions
+	_ *active.Hub
+	_ func(*active.Hub, context.Context) bool                     = (*active.Hub).Begin
+	_ func(*active.Hub, active.Config)                            = (*active.Hub).Configure
+	_ func(*active.Hub)                                           = (*active.Hub).End
+	_ func(*active.Hub, active.Member, *active.Share, int) string = (*active.Hub).Join
+	_ func(*active.Hub, active.Member, *active.Share)             = (*active.Hub).Leave
+	_ func(*active.Hub, context.Context)                          = (*active.Hub).Run
+	_ *active.Member
+	_               = active.Member.Wake
+	_ active.Member = (interface{ Wake() })(nil)
+	_               = active.MetricEnded
+	_               = active.MetricIdle
+	_               = active.MetricMessages
+	_               = active.MetricRefused
+	_               = active.MetricStarted
+	_               = active.MetricSubscriptions
+	_               = active.MetricWrites
+	_ *active.Metrics
 	_                                                                                                 = func(v *active.Metrics) *prometheus.Counter { return &v.Started }
 	_                                                                                                 = func(v *active.Metrics) **prometheus.CounterVec { return &v.Refused }
 	_                                                                                                 = func(v *active.Metrics) **prometheus.CounterVec { return &v.Ended }
@@ -2373,64 +3207,70 @@ var (
 	_ func(registry prometheus.Registerer) *active.Metrics                                            = active.NewMetrics
 	_                                                                                                 = active.RefusedLimit
 	_                                                                                                 = active.RefusedRequestor
+	_ *active.Share
 )
 
 // protocol/bulk
 var (
-	_                                                                                                                                      = func(v *bulk.Config) *int { return &v.MaxConnections }
-	_                                                                                                                                      = func(v *bulk.Config) *int { return &v.MaxConnectionsPerRequestor }
-	_                                                                                                                                      = func(v *bulk.Config) *int { return &v.MaxQueriesPerConnection }
-	_                                                                                                                                      = func(v *bulk.Config) *int { return &v.MaxQueriesPerRequestor }
-	_                                                                                                                                      = func(v *bulk.Config) *time.Duration { return &v.IdleTimeout }
-	_                                                                                                                                      = func(v *bulk.Config) *time.Duration { return &v.DataTimeout }
-	_                                                                                                                                      = func(v *bulk.Config) *time.Duration { return &v.MaxViewAge }
-	_                                                                                                                                      = func(v *bulk.Config) *int64 { return &v.MaxViewPinned }
-	_                                                                                                                                      = func(v *bulk.Config) *int64 { return &v.MaxViewsKept }
-	_                                                                                                                                      = func(v *bulk.Config) *time.Duration { return &v.DrainTimeout }
-	_                                                                                                                                      = func(v *bulk.Config) *<-chan struct{} { return &v.Answering }
-	_                                                                                                                                      = func(v *bulk.Config) *bulk.TLS { return &v.TLS }
-	_                                                                                                                                      = func(v *bulk.Config) *active.Config { return &v.Active }
-	_                                                                                                                                      = func(v *bulk.Config) *float64 { return &v.Rate }
-	_                                                                                                                                      = func(v *bulk.Config) *int { return &v.Burst }
-	_                                                                                                                                      = func(v *bulk.Config) *int { return &v.SendBuffer }
-	_ func() bulk.Config                                                                                                                   = bulk.DefaultConfig
-	_ time.Duration                                                                                                                        = bulk.DefaultDataTimeout
-	_ time.Duration                                                                                                                        = bulk.DefaultDrainTimeout
-	_ time.Duration                                                                                                                        = bulk.DefaultIdleTimeout
-	_                                                                                                                                      = bulk.DefaultMaxConnections
-	_                                                                                                                                      = bulk.DefaultMaxConnectionsPerRequestor
-	_                                                                                                                                      = bulk.DefaultMaxQueriesPerConnection
-	_                                                                                                                                      = bulk.DefaultMaxQueriesPerRequestor
-	_                                                                                                                                      = bulk.DefaultMaxStrangers
-	_ time.Duration                                                                                                                        = bulk.DefaultMaxViewAge
-	_                                                                                                                                      = bulk.DefaultMaxViewPinned
-	_                                                                                                                                      = bulk.DefaultMaxViewsKept
-	_                                                                                                                                      = bulk.DefaultSendBuffer
-	_ *error                                                                                                                               = &bulk.ErrRunning
-	_                                                                                                                                      = bulk.MetricAcceptErrors
-	_                                                                                                                                      = bulk.MetricAccepted
-	_                                                                                                                                      = bulk.MetricClosed
-	_                                                                                                                                      = bulk.MetricConnections
-	_                                                                                                                                      = bulk.MetricDiscarded
-	_                                                                                                                                      = bulk.MetricMessages
-	_                                                                                                                                      = bulk.MetricOctets
-	_                                                                                                                                      = bulk.MetricPaced
-	_                                                                                                                                      = bulk.MetricQueries
-	_                                                                                                                                      = bulk.MetricQuerySeconds
-	_                                                                                                                                      = bulk.MetricRefused
-	_                                                                                                                                      = bulk.MetricRunning
-	_                                                                                                                                      = bulk.MetricStrangers
-	_                                                                                                                                      = bulk.MetricTerminated
+	_ *bulk.Config
+	_                    = func(v *bulk.Config) *int { return &v.MaxConnections }
+	_                    = func(v *bulk.Config) *int { return &v.MaxConnectionsPerRequestor }
+	_                    = func(v *bulk.Config) *int { return &v.MaxQueriesPerConnection }
+	_                    = func(v *bulk.Config) *int { return &v.MaxQueriesPerRequestor }
+	_                    = func(v *bulk.Config) *time.Duration { return &v.IdleTimeout }
+	_                    = func(v *bulk.Config) *time.Duration { return &v.DataTimeout }
+	_                    = func(v *bulk.Config) *time.Duration { return &v.MaxViewAge }
+	_                    = func(v *bulk.Config) *int64 { return &v.MaxViewPinned }
+	_                    = func(v *bulk.Config) *int64 { return &v.MaxViewsKept }
+	_                    = func(v *bulk.Config) *time.Duration { return &v.DrainTimeout }
+	_                    = func(v *bulk.Config) *<-chan struct{} { return &v.Answering }
+	_                    = func(v *bulk.Config) *bulk.TLS { return &v.TLS }
+	_                    = func(v *bulk.Config) *active.Config { return &v.Active }
+	_                    = func(v *bulk.Config) *float64 { return &v.Rate }
+	_                    = func(v *bulk.Config) *int { return &v.Burst }
+	_                    = func(v *bulk.Config) *int { return &v.SendBuffer }
+	_ func() bulk.Config = bulk.DefaultConfig
+	_ time.Duration      = bulk.DefaultDataTimeout
+	_ time.Duration      = bulk.DefaultDrainTimeout
+	_ time.Duration      = bulk.DefaultIdleTimeout
+	_                    = bulk.DefaultMaxConnections
+	_                    = bulk.DefaultMaxConnectionsPerRequestor
+	_                    = bulk.DefaultMaxQueriesPerConnection
+	_                    = bulk.DefaultMaxQueriesPerRequestor
+	_                    = bulk.DefaultMaxStrangers
+	_ time.Duration      = bulk.DefaultMaxViewAge
+	_                    = bulk.DefaultMaxViewPinned
+	_                    = bulk.DefaultMaxViewsKept
+	_                    = bulk.DefaultSendBuffer
+	_ *error             = &bulk.ErrRunning
+	_                    = bulk.MetricAcceptErrors
+	_                    = bulk.MetricAccepted
+	_                    = bulk.MetricClosed
+	_                    = bulk.MetricConnections
+	_                    = bulk.MetricDiscarded
+	_                    = bulk.MetricMessages
+	_                    = bulk.MetricOctets
+	_                    = bulk.MetricPaced
+	_                    = bulk.MetricQueries
+	_                    = bulk.MetricQuerySeconds
+	_                    = bulk.MetricRefused
+	_                    = bulk.MetricRunning
+	_                    = bulk.MetricStrangers
+	_                    = bulk.MetricTerminated
+	_ *bulk.Metrics
 	_ func(config bulk.Config, engine *leasequery.Engine, policy *leasequery.Policy, log *slog.Logger, metrics *bulk.Metrics) *bulk.Server = bulk.New
 	_ func(registry prometheus.Registerer) *bulk.Metrics                                                                                   = bulk.NewMetrics
-	_ func(*bulk.Server, context.Context)                                                                                                  = (*bulk.Server).Drain
-	_ func(*bulk.Server) <-chan struct{}                                                                                                   = (*bulk.Server).Ready
-	_ func(*bulk.Server)                                                                                                                   = (*bulk.Server).Retire
-	_ func(*bulk.Server, context.Context, net.Listener) error                                                                              = (*bulk.Server).Run
-	_                                                                                                                                      = func(v *bulk.TLS) *starttls.Mode { return &v.Mode }
-	_                                                                                                                                      = func(v *bulk.TLS) **starttls.Credentials { return &v.Credentials }
-	_                                                                                                                                      = func(v *bulk.TLS) *time.Duration { return &v.HandshakeTimeout }
-	_                                                                                                                                      = func(v *bulk.TLS) *int { return &v.MaxStrangers }
+	_ *bulk.Server
+	_ func(*bulk.Server, context.Context)                     = (*bulk.Server).Drain
+	_ func(*bulk.Server) <-chan struct{}                      = (*bulk.Server).Ready
+	_ func(*bulk.Server, bulk.Config, *leasequery.Policy)     = (*bulk.Server).Reconfigure
+	_ func(*bulk.Server)                                      = (*bulk.Server).Retire
+	_ func(*bulk.Server, context.Context, net.Listener) error = (*bulk.Server).Run
+	_ *bulk.TLS
+	_ = func(v *bulk.TLS) *starttls.Mode { return &v.Mode }
+	_ = func(v *bulk.TLS) **starttls.Credentials { return &v.Credentials }
+	_ = func(v *bulk.TLS) *time.Duration { return &v.HandshakeTimeout }
+	_ = func(v *bulk.TLS) *int { return &v.MaxStrangers }
 )
 
 // protocol/dhcpv6
@@ -2439,255 +3279,297 @@ var (
 	_ func(dst []byte, t dhcpv6.MessageType, id dhcpv6.TransactionID) []byte                      = dhcpv6.AppendHeader
 	_ func(dst []byte, code dhcpv6.OptionCode, value []byte) ([]byte, error)                      = dhcpv6.AppendOption
 	_ func(dst []byte, t dhcpv6.MessageType, hops uint8, link netip.Addr, peer netip.Addr) []byte = dhcpv6.AppendRelayHeader
-	_                                                                                             = func(v dhcpv6.BaseTime) uint32 { return (uint32)(v) }
-	_ func(dhcpv6.BaseTime, []byte) ([]byte, error)                                               = (dhcpv6.BaseTime).AppendBinary
-	_ func(dhcpv6.BaseTime) int                                                                   = (dhcpv6.BaseTime).Length
-	_                                                                                             = func(v dhcpv6.CLTTime) uint32 { return (uint32)(v) }
-	_ func(dhcpv6.CLTTime, []byte) ([]byte, error)                                                = (dhcpv6.CLTTime).AppendBinary
-	_ func(dhcpv6.CLTTime) int                                                                    = (dhcpv6.CLTTime).Length
-	_                                                                                             = func(v *dhcpv6.ClientData) *dhcpv6.Options { return &v.Options }
-	_ func(dhcpv6.ClientData, []byte) ([]byte, error)                                             = (dhcpv6.ClientData).AppendBinary
-	_ func(dhcpv6.ClientData) int                                                                 = (dhcpv6.ClientData).Length
-	_                                                                                             = func(v *dhcpv6.ClientFQDN) *uint8 { return &v.Flags }
-	_                                                                                             = func(v *dhcpv6.ClientFQDN) *[]byte { return &v.Name }
-	_ func(dhcpv6.ClientFQDN, []byte) ([]byte, error)                                             = (dhcpv6.ClientFQDN).AppendBinary
-	_ func(dhcpv6.ClientFQDN) int                                                                 = (dhcpv6.ClientFQDN).Length
-	_                                                                                             = func(v dhcpv6.ClientID) []byte { return ([]byte)(v) }
-	_ func(dhcpv6.ClientID, []byte) ([]byte, error)                                               = (dhcpv6.ClientID).AppendBinary
-	_ func(dhcpv6.ClientID) int                                                                   = (dhcpv6.ClientID).Length
-	_                                                                                             = func(v *dhcpv6.ClientLinkLayer) *uint16 { return &v.Type }
-	_                                                                                             = func(v *dhcpv6.ClientLinkLayer) *[]byte { return &v.Address }
-	_ func(dhcpv6.ClientLinkLayer, []byte) ([]byte, error)                                        = (dhcpv6.ClientLinkLayer).AppendBinary
-	_ func(dhcpv6.ClientLinkLayer) int                                                            = (dhcpv6.ClientLinkLayer).Length
-	_ func(dst []byte, mark int) ([]byte, error)                                                  = dhcpv6.CloseFrame
-	_ func(dst []byte, mark int) ([]byte, error)                                                  = dhcpv6.CloseOption
-	_                                                                                             = func(v dhcpv6.ERO) []byte { return ([]byte)(v) }
-	_ func(dhcpv6.ERO, []byte) ([]byte, error)                                                    = (dhcpv6.ERO).AppendBinary
-	_ func(dhcpv6.ERO) iter.Seq[dhcpv6.OptionCode]                                                = (dhcpv6.ERO).Codes
-	_ func(dhcpv6.ERO, dhcpv6.OptionCode) bool                                                    = (dhcpv6.ERO).Has
-	_ func(dhcpv6.ERO) int                                                                        = (dhcpv6.ERO).Length
-	_                                                                                             = func(v dhcpv6.EndTime) uint32 { return (uint32)(v) }
-	_ func(dhcpv6.EndTime, []byte) ([]byte, error)                                                = (dhcpv6.EndTime).AppendBinary
-	_ func(dhcpv6.EndTime) int                                                                    = (dhcpv6.EndTime).Length
-	_ *error                                                                                      = &dhcpv6.ErrLength
-	_ *error                                                                                      = &dhcpv6.ErrShortFrame
-	_ *error                                                                                      = &dhcpv6.ErrTooDeep
-	_ *error                                                                                      = &dhcpv6.ErrTooLong
-	_ *error                                                                                      = &dhcpv6.ErrTruncated
-	_ *error                                                                                      = &dhcpv6.ErrValue
-	_                                                                                             = dhcpv6.FQDNNoUpdates
-	_                                                                                             = dhcpv6.FQDNOverride
-	_                                                                                             = dhcpv6.FQDNServerUpdates
-	_                                                                                             = func(v *dhcpv6.IAAddress) *netip.Addr { return &v.Address }
-	_                                                                                             = func(v *dhcpv6.IAAddress) *uint32 { return &v.Preferred }
-	_                                                                                             = func(v *dhcpv6.IAAddress) *uint32 { return &v.Valid }
-	_                                                                                             = func(v *dhcpv6.IAAddress) *dhcpv6.Options { return &v.Options }
-	_ func(dhcpv6.IAAddress, []byte) ([]byte, error)                                              = (dhcpv6.IAAddress).AppendBinary
-	_ func(dhcpv6.IAAddress) int                                                                  = (dhcpv6.IAAddress).Length
-	_                                                                                             = func(v *dhcpv6.IAPrefix) *uint32 { return &v.Preferred }
-	_                                                                                             = func(v *dhcpv6.IAPrefix) *uint32 { return &v.Valid }
-	_                                                                                             = func(v *dhcpv6.IAPrefix) *netip.Prefix { return &v.Prefix }
-	_                                                                                             = func(v *dhcpv6.IAPrefix) *dhcpv6.Options { return &v.Options }
-	_ func(dhcpv6.IAPrefix, []byte) ([]byte, error)                                               = (dhcpv6.IAPrefix).AppendBinary
-	_ func(dhcpv6.IAPrefix) int                                                                   = (dhcpv6.IAPrefix).Length
-	_                                                                                             = func(v dhcpv6.InterfaceID) []byte { return ([]byte)(v) }
-	_ func(dhcpv6.InterfaceID, []byte) ([]byte, error)                                            = (dhcpv6.InterfaceID).AppendBinary
-	_ func(dhcpv6.InterfaceID) int                                                                = (dhcpv6.InterfaceID).Length
-	_                                                                                             = func(v dhcpv6.LQClientLink) []byte { return ([]byte)(v) }
-	_ func(dhcpv6.LQClientLink) iter.Seq[netip.Addr]                                              = (dhcpv6.LQClientLink).Addresses
-	_ func(dhcpv6.LQClientLink, []byte) ([]byte, error)                                           = (dhcpv6.LQClientLink).AppendBinary
-	_ func(dhcpv6.LQClientLink) int                                                               = (dhcpv6.LQClientLink).Length
-	_                                                                                             = func(v *dhcpv6.LQQuery) *dhcpv6.QueryType { return &v.Type }
-	_                                                                                             = func(v *dhcpv6.LQQuery) *netip.Addr { return &v.LinkAddress }
-	_                                                                                             = func(v *dhcpv6.LQQuery) *dhcpv6.Options { return &v.Options }
-	_ func(dhcpv6.LQQuery, []byte) ([]byte, error)                                                = (dhcpv6.LQQuery).AppendBinary
-	_ func(dhcpv6.LQQuery) int                                                                    = (dhcpv6.LQQuery).Length
-	_                                                                                             = func(v *dhcpv6.LQRelayData) *netip.Addr { return &v.Peer }
-	_                                                                                             = func(v *dhcpv6.LQRelayData) *[]byte { return &v.Message }
-	_ func(dhcpv6.LQRelayData, []byte) ([]byte, error)                                            = (dhcpv6.LQRelayData).AppendBinary
-	_ func(dhcpv6.LQRelayData) int                                                                = (dhcpv6.LQRelayData).Length
-	_                                                                                             = dhcpv6.MaxFrame
-	_                                                                                             = func(v *dhcpv6.Message) *dhcpv6.MessageType { return &v.Type }
-	_                                                                                             = func(v *dhcpv6.Message) *dhcpv6.TransactionID { return &v.TransactionID }
-	_                                                                                             = func(v *dhcpv6.Message) *dhcpv6.Options { return &v.Options }
-	_ func(dhcpv6.Message, []byte) ([]byte, error)                                                = (dhcpv6.Message).AppendBinary
-	_ func(dhcpv6.Message) int                                                                    = (dhcpv6.Message).Length
-	_ dhcpv6.MessageType                                                                          = dhcpv6.MessageActiveLeasequery
-	_ dhcpv6.MessageType                                                                          = dhcpv6.MessageLeasequery
-	_ dhcpv6.MessageType                                                                          = dhcpv6.MessageLeasequeryData
-	_ dhcpv6.MessageType                                                                          = dhcpv6.MessageLeasequeryDone
-	_ dhcpv6.MessageType                                                                          = dhcpv6.MessageLeasequeryReply
-	_ dhcpv6.MessageType                                                                          = dhcpv6.MessageRelayForward
-	_ dhcpv6.MessageType                                                                          = dhcpv6.MessageRelayReply
-	_ dhcpv6.MessageType                                                                          = dhcpv6.MessageReply
-	_ dhcpv6.MessageType                                                                          = dhcpv6.MessageStartTLS
-	_                                                                                             = func(v dhcpv6.MessageType) uint8 { return (uint8)(v) }
-	_ func(dhcpv6.MessageType) string                                                             = (dhcpv6.MessageType).String
-	_ func(flags uint8, name string) (_ dhcpv6.ClientFQDN, _ error)                               = dhcpv6.NewClientFQDN
-	_ func(codes ...dhcpv6.OptionCode) dhcpv6.ERO                                                 = dhcpv6.NewERO
-	_ func(links ...netip.Addr) dhcpv6.LQClientLink                                               = dhcpv6.NewLQClientLink
-	_ func(codes ...dhcpv6.OptionCode) dhcpv6.ORO                                                 = dhcpv6.NewORO
-	_ func(r io.Reader, buf []byte) *dhcpv6.Reader                                                = dhcpv6.NewReader
-	_ func(b []byte) (frame []byte, n int, err error)                                             = dhcpv6.NextFrame
-	_                                                                                             = func(v dhcpv6.ORO) []byte { return ([]byte)(v) }
-	_ func(dhcpv6.ORO, []byte) ([]byte, error)                                                    = (dhcpv6.ORO).AppendBinary
-	_ func(dhcpv6.ORO) iter.Seq[dhcpv6.OptionCode]                                                = (dhcpv6.ORO).Codes
-	_ func(dhcpv6.ORO, dhcpv6.OptionCode) bool                                                    = (dhcpv6.ORO).Has
-	_ func(dhcpv6.ORO) int                                                                        = (dhcpv6.ORO).Length
-	_ func(dst []byte) (out []byte, mark int)                                                     = dhcpv6.OpenFrame
-	_ func(dst []byte, code dhcpv6.OptionCode) (out []byte, mark int)                             = dhcpv6.OpenOption
-	_ dhcpv6.OptionCode                                                                           = dhcpv6.OptionCLTTime
-	_ dhcpv6.OptionCode                                                                           = dhcpv6.OptionClientData
-	_ dhcpv6.OptionCode                                                                           = dhcpv6.OptionClientFQDN
-	_ dhcpv6.OptionCode                                                                           = dhcpv6.OptionClientID
-	_ dhcpv6.OptionCode                                                                           = dhcpv6.OptionClientLinkLayer
-	_                                                                                             = func(v dhcpv6.OptionCode) uint16 { return (uint16)(v) }
-	_ func(dhcpv6.OptionCode) string                                                              = (dhcpv6.OptionCode).String
-	_ dhcpv6.OptionCode                                                                           = dhcpv6.OptionERO
-	_ dhcpv6.OptionCode                                                                           = dhcpv6.OptionIAAddr
-	_ dhcpv6.OptionCode                                                                           = dhcpv6.OptionIAPrefix
-	_ dhcpv6.OptionCode                                                                           = dhcpv6.OptionInterfaceID
-	_ dhcpv6.OptionCode                                                                           = dhcpv6.OptionLQBaseTime
-	_ dhcpv6.OptionCode                                                                           = dhcpv6.OptionLQClientLink
-	_ dhcpv6.OptionCode                                                                           = dhcpv6.OptionLQEndTime
-	_ dhcpv6.OptionCode                                                                           = dhcpv6.OptionLQQuery
-	_ dhcpv6.OptionCode                                                                           = dhcpv6.OptionLQRelayData
-	_ dhcpv6.OptionCode                                                                           = dhcpv6.OptionLQStartTime
-	_ dhcpv6.OptionCode                                                                           = dhcpv6.OptionORO
-	_ dhcpv6.OptionCode                                                                           = dhcpv6.OptionRelayID
-	_ dhcpv6.OptionCode                                                                           = dhcpv6.OptionRelayMessage
-	_ dhcpv6.OptionCode                                                                           = dhcpv6.OptionRelaySourcePort
-	_ dhcpv6.OptionCode                                                                           = dhcpv6.OptionRemoteID
-	_ dhcpv6.OptionCode                                                                           = dhcpv6.OptionServerID
-	_ dhcpv6.OptionCode                                                                           = dhcpv6.OptionStatusCode
-	_ dhcpv6.OptionCode                                                                           = dhcpv6.OptionSubscriberID
-	_ dhcpv6.OptionCode                                                                           = dhcpv6.OptionVSS
-	_                                                                                             = func(v dhcpv6.Options) []byte { return ([]byte)(v) }
-	_ func(dhcpv6.Options) iter.Seq2[dhcpv6.OptionCode, []byte]                                   = (dhcpv6.Options).All
-	_ func(dhcpv6.Options, dhcpv6.OptionCode) int                                                 = (dhcpv6.Options).Count
-	_ func(dhcpv6.Options, dhcpv6.OptionCode) ([]byte, bool)                                      = (dhcpv6.Options).First
-	_ func(dhcpv6.Options) error                                                                  = (dhcpv6.Options).Validate
-	_ func(value []byte) (dhcpv6.BaseTime, error)                                                 = dhcpv6.ParseBaseTime
-	_ func(value []byte) (dhcpv6.CLTTime, error)                                                  = dhcpv6.ParseCLTTime
-	_ func(value []byte) (dhcpv6.ClientData, error)                                               = dhcpv6.ParseClientData
-	_ func(value []byte) (dhcpv6.ClientFQDN, error)                                               = dhcpv6.ParseClientFQDN
-	_ func(value []byte) (dhcpv6.ClientID, error)                                                 = dhcpv6.ParseClientID
-	_ func(value []byte) (dhcpv6.ClientLinkLayer, error)                                          = dhcpv6.ParseClientLinkLayer
-	_ func(value []byte) (dhcpv6.ERO, error)                                                      = dhcpv6.ParseERO
-	_ func(value []byte) (dhcpv6.EndTime, error)                                                  = dhcpv6.ParseEndTime
-	_                                                                                             = func(v *dhcpv6.ParseError) *dhcpv6.OptionCode { return &v.Option }
-	_                                                                                             = func(v *dhcpv6.ParseError) *int { return &v.Offset }
-	_                                                                                             = func(v *dhcpv6.ParseError) *error { return &v.Err }
-	_ func(*dhcpv6.ParseError) string                                                             = (*dhcpv6.ParseError).Error
-	_ func(*dhcpv6.ParseError) error                                                              = (*dhcpv6.ParseError).Unwrap
-	_ func(value []byte) (dhcpv6.IAAddress, error)                                                = dhcpv6.ParseIAAddress
-	_ func(value []byte) (dhcpv6.IAPrefix, error)                                                 = dhcpv6.ParseIAPrefix
-	_ func(value []byte) (dhcpv6.InterfaceID, error)                                              = dhcpv6.ParseInterfaceID
-	_ func(value []byte) (dhcpv6.LQClientLink, error)                                             = dhcpv6.ParseLQClientLink
-	_ func(value []byte) (dhcpv6.LQQuery, error)                                                  = dhcpv6.ParseLQQuery
-	_ func(value []byte) (dhcpv6.LQRelayData, error)                                              = dhcpv6.ParseLQRelayData
-	_ func(b []byte) (dhcpv6.Message, error)                                                      = dhcpv6.ParseMessage
-	_ func(value []byte) (dhcpv6.ORO, error)                                                      = dhcpv6.ParseORO
-	_ func(b []byte) (levels []dhcpv6.RelayMessage, inner []byte, err error)                      = dhcpv6.ParseRelayChain
-	_ func(value []byte) (dhcpv6.RelayID, error)                                                  = dhcpv6.ParseRelayID
-	_ func(b []byte) (dhcpv6.RelayMessage, error)                                                 = dhcpv6.ParseRelayMessage
-	_ func(value []byte) (dhcpv6.RelayPort, error)                                                = dhcpv6.ParseRelayPort
-	_ func(value []byte) (dhcpv6.RemoteID, error)                                                 = dhcpv6.ParseRemoteID
-	_ func(value []byte) (dhcpv6.ServerID, error)                                                 = dhcpv6.ParseServerID
-	_ func(value []byte) (dhcpv6.StartTime, error)                                                = dhcpv6.ParseStartTime
-	_ func(value []byte) (dhcpv6.StatusCode, error)                                               = dhcpv6.ParseStatusCode
-	_ func(value []byte) (dhcpv6.SubscriberID, error)                                             = dhcpv6.ParseSubscriberID
-	_ func(value []byte) (dhcpv6.VSS, error)                                                      = dhcpv6.ParseVSS
-	_ dhcpv6.QueryType                                                                            = dhcpv6.QueryByAddress
-	_ dhcpv6.QueryType                                                                            = dhcpv6.QueryByClientID
-	_ dhcpv6.QueryType                                                                            = dhcpv6.QueryByLinkAddress
-	_ dhcpv6.QueryType                                                                            = dhcpv6.QueryByRelayID
-	_ dhcpv6.QueryType                                                                            = dhcpv6.QueryByRemoteID
-	_                                                                                             = func(v dhcpv6.QueryType) uint8 { return (uint8)(v) }
-	_ func(dhcpv6.QueryType) string                                                               = (dhcpv6.QueryType).String
-	_ func(*dhcpv6.Reader) int                                                                    = (*dhcpv6.Reader).Buffered
-	_ func(*dhcpv6.Reader) ([]byte, error)                                                        = (*dhcpv6.Reader).Next
-	_                                                                                             = func(v dhcpv6.RelayID) []byte { return ([]byte)(v) }
-	_ func(dhcpv6.RelayID, []byte) ([]byte, error)                                                = (dhcpv6.RelayID).AppendBinary
-	_ func(dhcpv6.RelayID) int                                                                    = (dhcpv6.RelayID).Length
-	_                                                                                             = func(v *dhcpv6.RelayMessage) *dhcpv6.MessageType { return &v.Type }
-	_                                                                                             = func(v *dhcpv6.RelayMessage) *uint8 { return &v.HopCount }
-	_                                                                                             = func(v *dhcpv6.RelayMessage) *netip.Addr { return &v.LinkAddress }
-	_                                                                                             = func(v *dhcpv6.RelayMessage) *netip.Addr { return &v.PeerAddress }
-	_                                                                                             = func(v *dhcpv6.RelayMessage) *dhcpv6.Options { return &v.Options }
-	_ func(dhcpv6.RelayMessage, []byte) ([]byte, error)                                           = (dhcpv6.RelayMessage).AppendBinary
-	_ func(dhcpv6.RelayMessage) ([]byte, bool)                                                    = (dhcpv6.RelayMessage).Inner
-	_ func(dhcpv6.RelayMessage) int                                                               = (dhcpv6.RelayMessage).Length
-	_                                                                                             = func(v dhcpv6.RelayPort) uint16 { return (uint16)(v) }
-	_ func(dhcpv6.RelayPort, []byte) ([]byte, error)                                              = (dhcpv6.RelayPort).AppendBinary
-	_ func(dhcpv6.RelayPort) int                                                                  = (dhcpv6.RelayPort).Length
-	_                                                                                             = func(v *dhcpv6.RemoteID) *uint32 { return &v.Enterprise }
-	_                                                                                             = func(v *dhcpv6.RemoteID) *[]byte { return &v.ID }
-	_ func(dhcpv6.RemoteID, []byte) ([]byte, error)                                               = (dhcpv6.RemoteID).AppendBinary
-	_ func(dhcpv6.RemoteID) int                                                                   = (dhcpv6.RemoteID).Length
-	_                                                                                             = func(v dhcpv6.ServerID) []byte { return ([]byte)(v) }
-	_ func(dhcpv6.ServerID, []byte) ([]byte, error)                                               = (dhcpv6.ServerID).AppendBinary
-	_ func(dhcpv6.ServerID) int                                                                   = (dhcpv6.ServerID).Length
-	_                                                                                             = func(v dhcpv6.StartTime) uint32 { return (uint32)(v) }
-	_ func(dhcpv6.StartTime, []byte) ([]byte, error)                                              = (dhcpv6.StartTime).AppendBinary
-	_ func(dhcpv6.StartTime) int                                                                  = (dhcpv6.StartTime).Length
-	_                                                                                             = func(v dhcpv6.Status) uint16 { return (uint16)(v) }
-	_ func(dhcpv6.Status) string                                                                  = (dhcpv6.Status).String
-	_ dhcpv6.Status                                                                               = dhcpv6.StatusCatchUpComplete
-	_                                                                                             = func(v *dhcpv6.StatusCode) *dhcpv6.Status { return &v.Status }
-	_                                                                                             = func(v *dhcpv6.StatusCode) *string { return &v.Text }
-	_ func(dhcpv6.StatusCode, []byte) ([]byte, error)                                             = (dhcpv6.StatusCode).AppendBinary
-	_ func(dhcpv6.StatusCode) int                                                                 = (dhcpv6.StatusCode).Length
-	_ dhcpv6.Status                                                                               = dhcpv6.StatusDataMissing
-	_ dhcpv6.Status                                                                               = dhcpv6.StatusMalformedQuery
-	_ dhcpv6.Status                                                                               = dhcpv6.StatusNotAllowed
-	_ dhcpv6.Status                                                                               = dhcpv6.StatusNotConfigured
-	_ dhcpv6.Status                                                                               = dhcpv6.StatusNotSupported
-	_ dhcpv6.Status                                                                               = dhcpv6.StatusQueryTerminated
-	_ dhcpv6.Status                                                                               = dhcpv6.StatusSuccess
-	_ dhcpv6.Status                                                                               = dhcpv6.StatusTLSConnectionRefused
-	_ dhcpv6.Status                                                                               = dhcpv6.StatusUnknownQueryType
-	_ dhcpv6.Status                                                                               = dhcpv6.StatusUnspecFail
-	_                                                                                             = func(v dhcpv6.SubscriberID) []byte { return ([]byte)(v) }
-	_ func(dhcpv6.SubscriberID, []byte) ([]byte, error)                                           = (dhcpv6.SubscriberID).AppendBinary
-	_ func(dhcpv6.SubscriberID) int                                                               = (dhcpv6.SubscriberID).Length
-	_                                                                                             = func(v dhcpv6.TransactionID) [3]byte { return ([3]byte)(v) }
-	_                                                                                             = func(v *dhcpv6.VSS) *uint8 { return &v.Type }
-	_                                                                                             = func(v *dhcpv6.VSS) *[]byte { return &v.Info }
-	_ func(dhcpv6.VSS, []byte) ([]byte, error)                                                    = (dhcpv6.VSS).AppendBinary
-	_ func(dhcpv6.VSS) int                                                                        = (dhcpv6.VSS).Length
-	_                                                                                             = dhcpv6.VSSGlobal
+	_ *dhcpv6.BaseTime
+	_                                               = func(v dhcpv6.BaseTime) uint32 { return (uint32)(v) }
+	_ func(dhcpv6.BaseTime, []byte) ([]byte, error) = (dhcpv6.BaseTime).AppendBinary
+	_ func(dhcpv6.BaseTime) int                     = (dhcpv6.BaseTime).Length
+	_ *dhcpv6.CLTTime
+	_                                              = func(v dhcpv6.CLTTime) uint32 { return (uint32)(v) }
+	_ func(dhcpv6.CLTTime, []byte) ([]byte, error) = (dhcpv6.CLTTime).AppendBinary
+	_ func(dhcpv6.CLTTime) int                     = (dhcpv6.CLTTime).Length
+	_ *dhcpv6.ClientData
+	_                                                 = func(v *dhcpv6.ClientData) *dhcpv6.Options { return &v.Options }
+	_ func(dhcpv6.ClientData, []byte) ([]byte, error) = (dhcpv6.ClientData).AppendBinary
+	_ func(dhcpv6.ClientData) int                     = (dhcpv6.ClientData).Length
+	_ *dhcpv6.ClientFQDN
+	_                                                 = func(v *dhcpv6.ClientFQDN) *uint8 { return &v.Flags }
+	_                                                 = func(v *dhcpv6.ClientFQDN) *[]byte { return &v.Name }
+	_ func(dhcpv6.ClientFQDN, []byte) ([]byte, error) = (dhcpv6.ClientFQDN).AppendBinary
+	_ func(dhcpv6.ClientFQDN) int                     = (dhcpv6.ClientFQDN).Length
+	_ *dhcpv6.ClientID
+	_                                               = func(v dhcpv6.ClientID) []byte { return ([]byte)(v) }
+	_ func(dhcpv6.ClientID, []byte) ([]byte, error) = (dhcpv6.ClientID).AppendBinary
+	_ func(dhcpv6.ClientID) int                     = (dhcpv6.ClientID).Length
+	_ *dhcpv6.ClientLinkLayer
+	_                                                      = func(v *dhcpv6.ClientLinkLayer) *uint16 { return &v.Type }
+	_                                                      = func(v *dhcpv6.ClientLinkLayer) *[]byte { return &v.Address }
+	_ func(dhcpv6.ClientLinkLayer, []byte) ([]byte, error) = (dhcpv6.ClientLinkLayer).AppendBinary
+	_ func(dhcpv6.ClientLinkLayer) int                     = (dhcpv6.ClientLinkLayer).Length
+	_ func(dst []byte, mark int) ([]byte, error)           = dhcpv6.CloseFrame
+	_ func(dst []byte, mark int) ([]byte, error)           = dhcpv6.CloseOption
+	_ *dhcpv6.ERO
+	_                                              = func(v dhcpv6.ERO) []byte { return ([]byte)(v) }
+	_ func(dhcpv6.ERO, []byte) ([]byte, error)     = (dhcpv6.ERO).AppendBinary
+	_ func(dhcpv6.ERO) iter.Seq[dhcpv6.OptionCode] = (dhcpv6.ERO).Codes
+	_ func(dhcpv6.ERO, dhcpv6.OptionCode) bool     = (dhcpv6.ERO).Has
+	_ func(dhcpv6.ERO) int                         = (dhcpv6.ERO).Length
+	_ *dhcpv6.EndTime
+	_                                              = func(v dhcpv6.EndTime) uint32 { return (uint32)(v) }
+	_ func(dhcpv6.EndTime, []byte) ([]byte, error) = (dhcpv6.EndTime).AppendBinary
+	_ func(dhcpv6.EndTime) int                     = (dhcpv6.EndTime).Length
+	_ *error                                       = &dhcpv6.ErrLength
+	_ *error                                       = &dhcpv6.ErrShortFrame
+	_ *error                                       = &dhcpv6.ErrTooDeep
+	_ *error                                       = &dhcpv6.ErrTooLong
+	_ *error                                       = &dhcpv6.ErrTruncated
+	_ *error                                       = &dhcpv6.ErrValue
+	_                                              = dhcpv6.FQDNNoUpdates
+	_                                              = dhcpv6.FQDNOverride
+	_                                              = dhcpv6.FQDNServerUpdates
+	_ *dhcpv6.IAAddress
+	_                                                = func(v *dhcpv6.IAAddress) *netip.Addr { return &v.Address }
+	_                                                = func(v *dhcpv6.IAAddress) *uint32 { return &v.Preferred }
+	_                                                = func(v *dhcpv6.IAAddress) *uint32 { return &v.Valid }
+	_                                                = func(v *dhcpv6.IAAddress) *dhcpv6.Options { return &v.Options }
+	_ func(dhcpv6.IAAddress, []byte) ([]byte, error) = (dhcpv6.IAAddress).AppendBinary
+	_ func(dhcpv6.IAAddress) int                     = (dhcpv6.IAAddress).Length
+	_ *dhcpv6.IAPrefix
+	_                                               = func(v *dhcpv6.IAPrefix) *uint32 { return &v.Preferred }
+	_                                               = func(v *dhcpv6.IAPrefix) *uint32 { return &v.Valid }
+	_                                               = func(v *dhcpv6.IAPrefix) *netip.Prefix { return &v.Prefix }
+	_                                               = func(v *dhcpv6.IAPrefix) *dhcpv6.Options { return &v.Options }
+	_ func(dhcpv6.IAPrefix, []byte) ([]byte, error) = (dhcpv6.IAPrefix).AppendBinary
+	_ func(dhcpv6.IAPrefix) int                     = (dhcpv6.IAPrefix).Length
+	_ *dhcpv6.InterfaceID
+	_                                                  = func(v dhcpv6.InterfaceID) []byte { return ([]byte)(v) }
+	_ func(dhcpv6.InterfaceID, []byte) ([]byte, error) = (dhcpv6.InterfaceID).AppendBinary
+	_ func(dhcpv6.InterfaceID) int                     = (dhcpv6.InterfaceID).Length
+	_ *dhcpv6.LQClientLink
+	_                                                   = func(v dhcpv6.LQClientLink) []byte { return ([]byte)(v) }
+	_ func(dhcpv6.LQClientLink) iter.Seq[netip.Addr]    = (dhcpv6.LQClientLink).Addresses
+	_ func(dhcpv6.LQClientLink, []byte) ([]byte, error) = (dhcpv6.LQClientLink).AppendBinary
+	_ func(dhcpv6.LQClientLink) int                     = (dhcpv6.LQClientLink).Length
+	_ *dhcpv6.LQQuery
+	_                                              = func(v *dhcpv6.LQQuery) *dhcpv6.QueryType { return &v.Type }
+	_                                              = func(v *dhcpv6.LQQuery) *netip.Addr { return &v.LinkAddress }
+	_                                              = func(v *dhcpv6.LQQuery) *dhcpv6.Options { return &v.Options }
+	_ func(dhcpv6.LQQuery, []byte) ([]byte, error) = (dhcpv6.LQQuery).AppendBinary
+	_ func(dhcpv6.LQQuery) int                     = (dhcpv6.LQQuery).Length
+	_ *dhcpv6.LQRelayData
+	_                                                  = func(v *dhcpv6.LQRelayData) *netip.Addr { return &v.Peer }
+	_                                                  = func(v *dhcpv6.LQRelayData) *[]byte { return &v.Message }
+	_ func(dhcpv6.LQRelayData, []byte) ([]byte, error) = (dhcpv6.LQRelayData).AppendBinary
+	_ func(dhcpv6.LQRelayData) int                     = (dhcpv6.LQRelayData).Length
+	_                                                  = dhcpv6.MaxFrame
+	_ *dhcpv6.Message
+	_                                              = func(v *dhcpv6.Message) *dhcpv6.MessageType { return &v.Type }
+	_                                              = func(v *dhcpv6.Message) *dhcpv6.TransactionID { return &v.TransactionID }
+	_                                              = func(v *dhcpv6.Message) *dhcpv6.Options { return &v.Options }
+	_ func(dhcpv6.Message, []byte) ([]byte, error) = (dhcpv6.Message).AppendBinary
+	_ func(dhcpv6.Message) int                     = (dhcpv6.Message).Length
+	_ dhcpv6.MessageType                           = dhcpv6.MessageActiveLeasequery
+	_ dhcpv6.MessageType                           = dhcpv6.MessageLeasequery
+	_ dhcpv6.MessageType                           = dhcpv6.MessageLeasequeryData
+	_ dhcpv6.MessageType                           = dhcpv6.MessageLeasequeryDone
+	_ dhcpv6.MessageType                           = dhcpv6.MessageLeasequeryReply
+	_ dhcpv6.MessageType                           = dhcpv6.MessageRelayForward
+	_ dhcpv6.MessageType                           = dhcpv6.MessageRelayReply
+	_ dhcpv6.MessageType                           = dhcpv6.MessageReply
+	_ dhcpv6.MessageType                           = dhcpv6.MessageStartTLS
+	_ *dhcpv6.MessageType
+	_                                                               = func(v dhcpv6.MessageType) uint8 { return (uint8)(v) }
+	_ func(dhcpv6.MessageType) string                               = (dhcpv6.MessageType).String
+	_ func(flags uint8, name string) (_ dhcpv6.ClientFQDN, _ error) = dhcpv6.NewClientFQDN
+	_ func(codes ...dhcpv6.OptionCode) dhcpv6.ERO                   = dhcpv6.NewERO
+	_ func(links ...netip.Addr) dhcpv6.LQClientLink                 = dhcpv6.NewLQClientLink
+	_ func(codes ...dhcpv6.OptionCode) dhcpv6.ORO                   = dhcpv6.NewORO
+	_ func(r io.Reader, buf []byte) *dhcpv6.Reader                  = dhcpv6.NewReader
+	_ func(b []byte) (frame []byte, n int, err error)               = dhcpv6.NextFrame
+	_ *dhcpv6.ORO
+	_                                                                 = func(v dhcpv6.ORO) []byte { return ([]byte)(v) }
+	_ func(dhcpv6.ORO, []byte) ([]byte, error)                        = (dhcpv6.ORO).AppendBinary
+	_ func(dhcpv6.ORO) iter.Seq[dhcpv6.OptionCode]                    = (dhcpv6.ORO).Codes
+	_ func(dhcpv6.ORO, dhcpv6.OptionCode) bool                        = (dhcpv6.ORO).Has
+	_ func(dhcpv6.ORO) int                                            = (dhcpv6.ORO).Length
+	_ func(dst []byte) (out []byte, mark int)                         = dhcpv6.OpenFrame
+	_ func(dst []byte, code dhcpv6.OptionCode) (out []byte, mark int) = dhcpv6.OpenOption
+	_ dhcpv6.OptionCode                                               = dhcpv6.OptionCLTTime
+	_ dhcpv6.OptionCode                                               = dhcpv6.OptionClientData
+	_ dhcpv6.OptionCode                                               = dhcpv6.OptionClientFQDN
+	_ dhcpv6.OptionCode                                               = dhcpv6.OptionClientID
+	_ dhcpv6.OptionCode                                               = dhcpv6.OptionClientLinkLayer
+	_ *dhcpv6.OptionCode
+	_                                = func(v dhcpv6.OptionCode) uint16 { return (uint16)(v) }
+	_ func(dhcpv6.OptionCode) string = (dhcpv6.OptionCode).String
+	_ dhcpv6.OptionCode              = dhcpv6.OptionERO
+	_ dhcpv6.OptionCode              = dhcpv6.OptionIAAddr
+	_ dhcpv6.OptionCode              = dhcpv6.OptionIAPrefix
+	_ dhcpv6.OptionCode              = dhcpv6.OptionInterfaceID
+	_ dhcpv6.OptionCode              = dhcpv6.OptionLQBaseTime
+	_ dhcpv6.OptionCode              = dhcpv6.OptionLQClientLink
+	_ dhcpv6.OptionCode              = dhcpv6.OptionLQEndTime
+	_ dhcpv6.OptionCode              = dhcpv6.OptionLQQuery
+	_ dhcpv6.OptionCode              = dhcpv6.OptionLQRelayData
+	_ dhcpv6.OptionCode              = dhcpv6.OptionLQStartTime
+	_ dhcpv6.OptionCode              = dhcpv6.OptionORO
+	_ dhcpv6.OptionCode              = dhcpv6.OptionRelayID
+	_ dhcpv6.OptionCode              = dhcpv6.OptionRelayMessage
+	_ dhcpv6.OptionCode              = dhcpv6.OptionRelaySourcePort
+	_ dhcpv6.OptionCode              = dhcpv6.OptionRemoteID
+	_ dhcpv6.OptionCode              = dhcpv6.OptionServerID
+	_ dhcpv6.OptionCode              = dhcpv6.OptionStatusCode
+	_ dhcpv6.OptionCode              = dhcpv6.OptionSubscriberID
+	_ dhcpv6.OptionCode              = dhcpv6.OptionVSS
+	_ *dhcpv6.Options
+	_                                                           = func(v dhcpv6.Options) []byte { return ([]byte)(v) }
+	_ func(dhcpv6.Options) iter.Seq2[dhcpv6.OptionCode, []byte] = (dhcpv6.Options).All
+	_ func(dhcpv6.Options, dhcpv6.OptionCode) int               = (dhcpv6.Options).Count
+	_ func(dhcpv6.Options, dhcpv6.OptionCode) ([]byte, bool)    = (dhcpv6.Options).First
+	_ func(dhcpv6.Options) error                                = (dhcpv6.Options).Validate
+	_ func(value []byte) (dhcpv6.BaseTime, error)               = dhcpv6.ParseBaseTime
+	_ func(value []byte) (dhcpv6.CLTTime, error)                = dhcpv6.ParseCLTTime
+	_ func(value []byte) (dhcpv6.ClientData, error)             = dhcpv6.ParseClientData
+	_ func(value []byte) (dhcpv6.ClientFQDN, error)             = dhcpv6.ParseClientFQDN
+	_ func(value []byte) (dhcpv6.ClientID, error)               = dhcpv6.ParseClientID
+	_ func(value []byte) (dhcpv6.ClientLinkLayer, error)        = dhcpv6.ParseClientLinkLayer
+	_ func(value []byte) (dhcpv6.ERO, error)                    = dhcpv6.ParseERO
+	_ func(value []byte) (dhcpv6.EndTime, error)                = dhcpv6.ParseEndTime
+	_ *dhcpv6.ParseError
+	_                                                                        = func(v *dhcpv6.ParseError) *dhcpv6.OptionCode { return &v.Option }
+	_                                                                        = func(v *dhcpv6.ParseError) *int { return &v.Offset }
+	_                                                                        = func(v *dhcpv6.ParseError) *error { return &v.Err }
+	_ func(*dhcpv6.ParseError) string                                        = (*dhcpv6.ParseError).Error
+	_ func(*dhcpv6.ParseError) error                                         = (*dhcpv6.ParseError).Unwrap
+	_ func(value []byte) (dhcpv6.IAAddress, error)                           = dhcpv6.ParseIAAddress
+	_ func(value []byte) (dhcpv6.IAPrefix, error)                            = dhcpv6.ParseIAPrefix
+	_ func(value []byte) (dhcpv6.InterfaceID, error)                         = dhcpv6.ParseInterfaceID
+	_ func(value []byte) (dhcpv6.LQClientLink, error)                        = dhcpv6.ParseLQClientLink
+	_ func(value []byte) (dhcpv6.LQQuery, error)                             = dhcpv6.ParseLQQuery
+	_ func(value []byte) (dhcpv6.LQRelayData, error)                         = dhcpv6.ParseLQRelayData
+	_ func(b []byte) (dhcpv6.Message, error)                                 = dhcpv6.ParseMessage
+	_ func(value []byte) (dhcpv6.ORO, error)                                 = dhcpv6.ParseORO
+	_ func(b []byte) (levels []dhcpv6.RelayMessage, inner []byte, err error) = dhcpv6.ParseRelayChain
+	_ func(value []byte) (dhcpv6.RelayID, error)                             = dhcpv6.ParseRelayID
+	_ func(b []byte) (dhcpv6.RelayMessage, error)                            = dhcpv6.ParseRelayMessage
+	_ func(value []byte) (dhcpv6.RelayPort, error)                           = dhcpv6.ParseRelayPort
+	_ func(value []byte) (dhcpv6.RemoteID, error)                            = dhcpv6.ParseRemoteID
+	_ func(value []byte) (dhcpv6.ServerID, error)                            = dhcpv6.ParseServerID
+	_ func(value []byte) (dhcpv6.StartTime, error)                           = dhcpv6.ParseStartTime
+	_ func(value []byte) (dhcpv6.StatusCode, error)                          = dhcpv6.ParseStatusCode
+	_ func(value []byte) (dhcpv6.SubscriberID, error)                        = dhcpv6.ParseSubscriberID
+	_ func(value []byte) (dhcpv6.VSS, error)                                 = dhcpv6.ParseVSS
+	_ dhcpv6.QueryType                                                       = dhcpv6.QueryByAddress
+	_ dhcpv6.QueryType                                                       = dhcpv6.QueryByClientID
+	_ dhcpv6.QueryType                                                       = dhcpv6.QueryByLinkAddress
+	_ dhcpv6.QueryType                                                       = dhcpv6.QueryByRelayID
+	_ dhcpv6.QueryType                                                       = dhcpv6.QueryByRemoteID
+	_ *dhcpv6.QueryType
+	_                               = func(v dhcpv6.QueryType) uint8 { return (uint8)(v) }
+	_ func(dhcpv6.QueryType) string = (dhcpv6.QueryType).String
+	_ *dhcpv6.Reader
+	_ func(*dhcpv6.Reader) int             = (*dhcpv6.Reader).Buffered
+	_ func(*dhcpv6.Reader) ([]byte, error) = (*dhcpv6.Reader).Next
+	_ func(*dhcpv6.Reader) ([]byte, error) = (*dhcpv6.Reader).Skip
+	_ *dhcpv6.RelayID
+	_                                              = func(v dhcpv6.RelayID) []byte { return ([]byte)(v) }
+	_ func(dhcpv6.RelayID, []byte) ([]byte, error) = (dhcpv6.RelayID).AppendBinary
+	_ func(dhcpv6.RelayID) int                     = (dhcpv6.RelayID).Length
+	_ *dhcpv6.RelayMessage
+	_                                                   = func(v *dhcpv6.RelayMessage) *dhcpv6.MessageType { return &v.Type }
+	_                                                   = func(v *dhcpv6.RelayMessage) *uint8 { return &v.HopCount }
+	_                                                   = func(v *dhcpv6.RelayMessage) *netip.Addr { return &v.LinkAddress }
+	_                                                   = func(v *dhcpv6.RelayMessage) *netip.Addr { return &v.PeerAddress }
+	_                                                   = func(v *dhcpv6.RelayMessage) *dhcpv6.Options { return &v.Options }
+	_ func(dhcpv6.RelayMessage, []byte) ([]byte, error) = (dhcpv6.RelayMessage).AppendBinary
+	_ func(dhcpv6.RelayMessage) ([]byte, bool)          = (dhcpv6.RelayMessage).Inner
+	_ func(dhcpv6.RelayMessage) int                     = (dhcpv6.RelayMessage).Length
+	_ *dhcpv6.RelayPort
+	_                                                = func(v dhcpv6.RelayPort) uint16 { return (uint16)(v) }
+	_ func(dhcpv6.RelayPort, []byte) ([]byte, error) = (dhcpv6.RelayPort).AppendBinary
+	_ func(dhcpv6.RelayPort) int                     = (dhcpv6.RelayPort).Length
+	_ *dhcpv6.RemoteID
+	_                                               = func(v *dhcpv6.RemoteID) *uint32 { return &v.Enterprise }
+	_                                               = func(v *dhcpv6.RemoteID) *[]byte { return &v.ID }
+	_ func(dhcpv6.RemoteID, []byte) ([]byte, error) = (dhcpv6.RemoteID).AppendBinary
+	_ func(dhcpv6.RemoteID) int                     = (dhcpv6.RemoteID).Length
+	_ *dhcpv6.ServerID
+	_                                               = func(v dhcpv6.ServerID) []byte { return ([]byte)(v) }
+	_ func(dhcpv6.ServerID, []byte) ([]byte, error) = (dhcpv6.ServerID).AppendBinary
+	_ func(dhcpv6.ServerID) int                     = (dhcpv6.ServerID).Length
+	_ *dhcpv6.StartTime
+	_                                                = func(v dhcpv6.StartTime) uint32 { return (uint32)(v) }
+	_ func(dhcpv6.StartTime, []byte) ([]byte, error) = (dhcpv6.StartTime).AppendBinary
+	_ func(dhcpv6.StartTime) int                     = (dhcpv6.StartTime).Length
+	_ *dhcpv6.Status
+	_                            = func(v dhcpv6.Status) uint16 { return (uint16)(v) }
+	_ func(dhcpv6.Status) string = (dhcpv6.Status).String
+	_ dhcpv6.Status              = dhcpv6.StatusCatchUpComplete
+	_ *dhcpv6.StatusCode
+	_                                                 = func(v *dhcpv6.StatusCode) *dhcpv6.Status { return &v.Status }
+	_                                                 = func(v *dhcpv6.StatusCode) *string { return &v.Text }
+	_ func(dhcpv6.StatusCode, []byte) ([]byte, error) = (dhcpv6.StatusCode).AppendBinary
+	_ func(dhcpv6.StatusCode) int                     = (dhcpv6.StatusCode).Length
+	_ dhcpv6.Status                                   = dhcpv6.StatusDataMissing
+	_ dhcpv6.Status                                   = dhcpv6.StatusMalformedQuery
+	_ dhcpv6.Status                                   = dhcpv6.StatusNotAllowed
+	_ dhcpv6.Status                                   = dhcpv6.StatusNotConfigured
+	_ dhcpv6.Status                                   = dhcpv6.StatusNotSupported
+	_ dhcpv6.Status                                   = dhcpv6.StatusQueryTerminated
+	_ dhcpv6.Status                                   = dhcpv6.StatusSuccess
+	_ dhcpv6.Status                                   = dhcpv6.StatusTLSConnectionRefused
+	_ dhcpv6.Status                                   = dhcpv6.StatusUnknownQueryType
+	_ dhcpv6.Status                                   = dhcpv6.StatusUnspecFail
+	_ *dhcpv6.SubscriberID
+	_                                                   = func(v dhcpv6.SubscriberID) []byte { return ([]byte)(v) }
+	_ func(dhcpv6.SubscriberID, []byte) ([]byte, error) = (dhcpv6.SubscriberID).AppendBinary
+	_ func(dhcpv6.SubscriberID) int                     = (dhcpv6.SubscriberID).Length
+	_ *dhcpv6.TransactionID
+	_ = func(v dhcpv6.TransactionID) [3]byte { return ([3]byte)(v) }
+	_ *dhcpv6.VSS
+	_                                          = func(v *dhcpv6.VSS) *uint8 { return &v.Type }
+	_                                          = func(v *dhcpv6.VSS) *[]byte { return &v.Info }
+	_ func(dhcpv6.VSS, []byte) ([]byte, error) = (dhcpv6.VSS).AppendBinary
+	_ func(dhcpv6.VSS) int                     = (dhcpv6.VSS).Length
+	_                                          = dhcpv6.VSSGlobal
 )
 
 // protocol/leasequery
 var (
-	_ func(*leasequery.Answer, []byte, dhcpv6.Status, string) ([]byte, error)                         = (*leasequery.Answer).Abort
-	_ func(*leasequery.Answer)                                                                        = (*leasequery.Answer).Close
-	_ func(*leasequery.Answer) bool                                                                   = (*leasequery.Answer).Failed
-	_ func(*leasequery.Answer) int64                                                                  = (*leasequery.Answer).Kept
-	_ func(*leasequery.Answer, []byte) ([]byte, bool, error)                                          = (*leasequery.Answer).Next
-	_ func(*leasequery.Answer) int64                                                                  = (*leasequery.Answer).Pinned
-	_ func(*leasequery.Batch, []byte, leasequery.Request) ([]byte, error)                             = (*leasequery.Batch).Answer
-	_ func(*leasequery.Batch)                                                                         = (*leasequery.Batch).Close
-	_ func(*leasequery.Batch, context.Context) error                                                  = (*leasequery.Batch).Open
-	_ func(*leasequery.Batch, []byte, leasequery.Request, dhcpv6.Status, string) ([]byte, error)      = (*leasequery.Batch).Refuse
-	_                                                                                                 = func(v *leasequery.Config) *leasequery.RelayDataMode { return &v.RelayData }
-	_                                                                                                 = func(v *leasequery.Config) *[]dhcpv6.OptionCode { return &v.Sensitive }
-	_                                                                                                 = func(v *leasequery.Config) **leasequery.Metrics { return &v.Metrics }
-	_                                                                                                 = func(v *leasequery.Config) **slog.Logger { return &v.Logger }
-	_                                                                                                 = func(v *leasequery.Config) *leasequery.RelayDataPlace { return &v.RelayDataPlace }
-	_                                                                                                 = func(v *leasequery.Config) *[]dhcpv6.OptionCode { return &v.ActiveSensitive }
-	_                                                                                                 = func(v *leasequery.Config) *time.Duration { return &v.MaxStaleness }
-	_                                                                                                 = func(v *leasequery.DiscardError) *string { return &v.Reason }
-	_                                                                                                 = func(v *leasequery.DiscardError) *error { return &v.Err }
-	_ func(*leasequery.DiscardError) string                                                           = (*leasequery.DiscardError).Error
-	_ func(*leasequery.DiscardError) []error                                                          = (*leasequery.DiscardError).Unwrap
-	_                                                                                                 = leasequery.DiscardForeignServerID
-	_                                                                                                 = leasequery.DiscardLongClientID
-	_                                                                                                 = leasequery.DiscardNoClientID
-	_                                                                                                 = leasequery.DiscardNoQuery
-	_                                                                                                 = leasequery.DiscardNotFresh
-	_                                                                                                 = leasequery.DiscardType
+	_ *leasequery.Answer
+	_ func(*leasequery.Answer, []byte, dhcpv6.Status, string) ([]byte, error) = (*leasequery.Answer).Abort
+	_ func(*leasequery.Answer)                                                = (*leasequery.Answer).Close
+	_ func(*leasequery.Answer) bool                                           = (*leasequery.Answer).Failed
+	_ func(*leasequery.Answer) int64                                          = (*leasequery.Answer).Kept
+	_ func(*leasequery.Answer, []byte) ([]byte, bool, error)                  = (*leasequery.Answer).Next
+	_ func(*leasequery.Answer) int64                                          = (*leasequery.Answer).Pinned
+	_ func(*leasequery.Answer)                                                = (*leasequery.Answer).ReadClock
+	_ func(*leasequery.Answer, []byte, int) ([]byte, int)                     = (*leasequery.Answer).Run
+	_ *leasequery.Batch
+	_ func(*leasequery.Batch, []byte, leasequery.Request) ([]byte, error)                        = (*leasequery.Batch).Answer
+	_ func(*leasequery.Batch)                                                                    = (*leasequery.Batch).Close
+	_ func(*leasequery.Batch, dhcpv6.Message)                                                    = (*leasequery.Batch).Expect
+	_ func(*leasequery.Batch, context.Context) error                                             = (*leasequery.Batch).Open
+	_ func(*leasequery.Batch, []byte, leasequery.Request, dhcpv6.Status, string) ([]byte, error) = (*leasequery.Batch).Refuse
+	_ *leasequery.Config
+	_ = func(v *leasequery.Config) *leasequery.RelayDataMode { return &v.RelayData }
+	_ = func(v *leasequery.Config) *[]dhcpv6.OptionCode { return &v.Sensitive }
+	_ = func(v *leasequery.Config) **leasequery.Metrics { return &v.Metrics }
+	_ = func(v *leasequery.Config) **slog.Logger { return &v.Logger }
+	_ = func(v *leasequery.Config) *leasequery.RelayDataPlace { return &v.RelayDataPlace }
+	_ = func(v *leasequery.Config) *[]dhcpv6.OptionCode { return &v.ActiveSensitive }
+	_ = func(v *leasequery.Config) *time.Duration { return &v.MaxStaleness }
+	_ *leasequery.DiscardError
+	_                                        = func(v *leasequery.DiscardError) *string { return &v.Reason }
+	_                                        = func(v *leasequery.DiscardError) *error { return &v.Err }
+	_ func(*leasequery.DiscardError) string  = (*leasequery.DiscardError).Error
+	_ func(*leasequery.DiscardError) []error = (*leasequery.DiscardError).Unwrap
+	_                                        = leasequery.DiscardForeignServerID
+	_                                        = leasequery.DiscardLongClientID
+	_                                        = leasequery.DiscardNoClientID
+	_                                        = leasequery.DiscardNoQuery
+	_                                        = leasequery.DiscardNotFresh
+	_                                        = leasequery.DiscardType
+	_ *leasequery.Engine
 	_ func(*leasequery.Engine, []byte, dhcpv6.Message) []byte                                         = (*leasequery.Engine).AcceptStartTLS
 	_ func(*leasequery.Engine, context.Context, leasequery.Request) (*leasequery.Answer, error)       = (*leasequery.Engine).Begin
 	_ func(*leasequery.Engine) <-chan struct{}                                                        = (*leasequery.Engine).Changed
@@ -2697,72 +3579,88 @@ var (
 	_ *error                                                                                          = &leasequery.ErrClosed
 	_ *error                                                                                          = &leasequery.ErrDiscard
 	_ *error                                                                                          = &leasequery.ErrPolicy
-	_                                                                                                 = leasequery.History.Feed
-	_                                                                                                 = leasequery.History.Fresh
-	_                                                                                                 = leasequery.History.Latest
-	_                                                                                                 = leasequery.History.Now
-	_                                                                                                 = leasequery.History.ServerDUID
-	_                                                                                                 = leasequery.History.View
-	_ leasequery.History                                                                              = (interface {
+	_                                                                                                 = leasequery.ExpectAhead
+	_ *leasequery.History
+	_                    = leasequery.History.Feed
+	_                    = leasequery.History.Fresh
+	_                    = leasequery.History.Latest
+	_                    = leasequery.History.Now
+	_                    = leasequery.History.ServerDUID
+	_                    = leasequery.History.View
+	_ leasequery.History = (interface {
 		Feed() binding.Feed
 		Fresh() (age time.Duration, ok bool)
 		Latest() binding.History
 		leasequery.State
 	})(nil)
-	_                                                                           = leasequery.MetricAccepted
-	_                                                                           = leasequery.MetricBindings
-	_                                                                           = leasequery.MetricCatchUps
-	_                                                                           = leasequery.MetricClients
-	_                                                                           = leasequery.MetricMissing
-	_                                                                           = leasequery.MetricQueries
-	_                                                                           = leasequery.MetricStatuses
+	_ = leasequery.MetricAccepted
+	_ = leasequery.MetricBindings
+	_ = leasequery.MetricCatchUps
+	_ = leasequery.MetricClients
+	_ = leasequery.MetricMissing
+	_ = leasequery.MetricQueries
+	_ = leasequery.MetricStatuses
+	_ *leasequery.Metrics
 	_ func(config leasequery.Config, state leasequery.State) *leasequery.Engine = leasequery.New
 	_ func(r prometheus.Registerer) *leasequery.Metrics                         = leasequery.NewMetrics
 	_ func(requestors []leasequery.Requestor) (*leasequery.Policy, error)       = leasequery.NewPolicy
-	_ func(*leasequery.Policy, netip.Addr) (*leasequery.Requestor, bool)        = (*leasequery.Policy).Lookup
-	_ func(*leasequery.Policy, []string) (*leasequery.Requestor, bool)          = (*leasequery.Policy).LookupNames
-	_ leasequery.RelayDataMode                                                  = leasequery.RelayDataAlways
-	_ leasequery.RelayDataMode                                                  = leasequery.RelayDataDefault
-	_ leasequery.RelayDataPlace                                                 = leasequery.RelayDataInClientData
-	_ leasequery.RelayDataPlace                                                 = leasequery.RelayDataInMessage
-	_                                                                           = func(v leasequery.RelayDataMode) uint8 { return (uint8)(v) }
-	_ leasequery.RelayDataMode                                                  = leasequery.RelayDataOnRequest
-	_                                                                           = func(v leasequery.RelayDataPlace) uint8 { return (uint8)(v) }
-	_ leasequery.RelayDataPlace                                                 = leasequery.RelayDataPlaceDefault
-	_                                                                           = func(v *leasequery.Request) *dhcpv6.Message { return &v.Message }
-	_                                                                           = func(v *leasequery.Request) *netip.AddrPort { return &v.Peer }
-	_                                                                           = func(v *leasequery.Request) **leasequery.Requestor { return &v.Requestor }
-	_                                                                           = func(v *leasequery.Request) *leasequery.Transport { return &v.Over }
-	_                                                                           = func(v *leasequery.Request) *int { return &v.Envelope }
-	_                                                                           = func(v *leasequery.Requestor) *string { return &v.Name }
-	_                                                                           = func(v *leasequery.Requestor) *[]netip.Prefix { return &v.Prefixes }
-	_                                                                           = func(v *leasequery.Requestor) *[]string { return &v.Names }
-	_                                                                           = func(v *leasequery.Requestor) *[]dhcpv6.QueryType { return &v.QueryTypes }
-	_                                                                           = func(v *leasequery.Requestor) **leasequery.Restriction { return &v.Restricted }
-	_                                                                           = func(v *leasequery.Requestor) *[]dhcpv6.OptionCode { return &v.Sensitive }
-	_                                                                           = func(v *leasequery.Requestor) *leasequery.RelayDataMode { return &v.RelayData }
-	_                                                                           = func(v *leasequery.Requestor) *bool { return &v.Relayed }
-	_                                                                           = func(v *leasequery.Requestor) *leasequery.RelayDataPlace { return &v.RelayDataPlace }
-	_                                                                           = func(v *leasequery.Requestor) *bool { return &v.NoActive }
-	_                                                                           = func(v *leasequery.Requestor) *[]dhcpv6.OptionCode { return &v.ActiveSensitive }
-	_                                                                           = func(v *leasequery.Requestor) *int { return &v.MaxConnections }
-	_                                                                           = func(v *leasequery.Requestor) *int { return &v.MaxQueriesPerConnection }
-	_                                                                           = func(v *leasequery.Requestor) *int { return &v.MaxQueries }
-	_                                                                           = func(v *leasequery.Requestor) *int { return &v.MaxSubscriptions }
-	_                                                                           = func(v *leasequery.Requestor) *float64 { return &v.Rate }
-	_                                                                           = func(v *leasequery.Requestor) *int { return &v.Burst }
-	_ func(*leasequery.Requestor, float64, int) (float64, int)                  = (*leasequery.Requestor).Limit
-	_                                                                           = func(v *leasequery.Restriction) *[]netip.Prefix { return &v.Links }
-	_                                                                           = func(v *leasequery.Restriction) *[][]byte { return &v.RelayIDs }
-	_                                                                           = func(v *leasequery.Restriction) *[]netip.Addr { return &v.Addresses }
-	_                                                                           = leasequery.State.Now
-	_                                                                           = leasequery.State.ServerDUID
-	_                                                                           = leasequery.State.View
-	_ leasequery.State                                                          = (interface {
+	_ func(log *slog.Logger) *leasequery.Strangers                              = leasequery.NewStrangers
+	_ *leasequery.Policy
+	_ func(*leasequery.Policy, netip.Addr) (*leasequery.Requestor, bool) = (*leasequery.Policy).Lookup
+	_ func(*leasequery.Policy, []string) (*leasequery.Requestor, bool)   = (*leasequery.Policy).LookupNames
+	_ leasequery.RelayDataMode                                           = leasequery.RelayDataAlways
+	_ leasequery.RelayDataMode                                           = leasequery.RelayDataDefault
+	_ leasequery.RelayDataPlace                                          = leasequery.RelayDataInClientData
+	_ leasequery.RelayDataPlace                                          = leasequery.RelayDataInMessage
+	_ *leasequery.RelayDataMode
+	_                          = func(v leasequery.RelayDataMode) uint8 { return (uint8)(v) }
+	_ leasequery.RelayDataMode = leasequery.RelayDataOnRequest
+	_ *leasequery.RelayDataPlace
+	_                           = func(v leasequery.RelayDataPlace) uint8 { return (uint8)(v) }
+	_ leasequery.RelayDataPlace = leasequery.RelayDataPlaceDefault
+	_ *leasequery.Request
+	_ = func(v *leasequery.Request) *dhcpv6.Message { return &v.Message }
+	_ = func(v *leasequery.Request) *netip.AddrPort { return &v.Peer }
+	_ = func(v *leasequery.Request) **leasequery.Requestor { return &v.Requestor }
+	_ = func(v *leasequery.Request) *leasequery.Transport { return &v.Over }
+	_ = func(v *leasequery.Request) *int { return &v.Envelope }
+	_ *leasequery.Requestor
+	_                                                          = func(v *leasequery.Requestor) *string { return &v.Name }
+	_                                                          = func(v *leasequery.Requestor) *[]netip.Prefix { return &v.Prefixes }
+	_                                                          = func(v *leasequery.Requestor) *[]string { return &v.Names }
+	_                                                          = func(v *leasequery.Requestor) *[]dhcpv6.QueryType { return &v.QueryTypes }
+	_                                                          = func(v *leasequery.Requestor) **leasequery.Restriction { return &v.Restricted }
+	_                                                          = func(v *leasequery.Requestor) *[]dhcpv6.OptionCode { return &v.Sensitive }
+	_                                                          = func(v *leasequery.Requestor) *leasequery.RelayDataMode { return &v.RelayData }
+	_                                                          = func(v *leasequery.Requestor) *bool { return &v.Relayed }
+	_                                                          = func(v *leasequery.Requestor) *leasequery.RelayDataPlace { return &v.RelayDataPlace }
+	_                                                          = func(v *leasequery.Requestor) *bool { return &v.NoActive }
+	_                                                          = func(v *leasequery.Requestor) *[]dhcpv6.OptionCode { return &v.ActiveSensitive }
+	_                                                          = func(v *leasequery.Requestor) *int { return &v.MaxConnections }
+	_                                                          = func(v *leasequery.Requestor) *int { return &v.MaxQueriesPerConnection }
+	_                                                          = func(v *leasequery.Requestor) *int { return &v.MaxQueries }
+	_                                                          = func(v *leasequery.Requestor) *int { return &v.MaxSubscriptions }
+	_                                                          = func(v *leasequery.Requestor) *float64 { return &v.Rate }
+	_                                                          = func(v *leasequery.Requestor) *int { return &v.Burst }
+	_ func(*leasequery.Requestor, float64, int) (float64, int) = (*leasequery.Requestor).Limit
+	_ func(*leasequery.Requestor, *leasequery.Requestor) bool  = (*leasequery.Requestor).SameRights
+	_ *leasequery.Restriction
+	_ = func(v *leasequery.Restriction) *[]netip.Prefix { return &v.Links }
+	_ = func(v *leasequery.Restriction) *[][]byte { return &v.RelayIDs }
+	_ = func(v *leasequery.Restriction) *[]netip.Addr { return &v.Addresses }
+	_ *leasequery.State
+	_                  = leasequery.State.Now
+	_                  = leasequery.State.ServerDUID
+	_                  = leasequery.State.View
+	_ leasequery.State = (interface {
 		Now() binding.Time
 		ServerDUID() []byte
 		View(ctx context.Context) (binding.View, error)
 	})(nil)
+	_ *leasequery.Strangers
+	_ func(*leasequery.Strangers, netip.Addr) = (*leasequery.Strangers).Asked
+	_ func(*leasequery.Strangers)             = (*leasequery.Strangers).Forget
+	_ *leasequery.Subscription
 	_ func(*leasequery.Subscription, []byte, dhcpv6.Status, string) ([]byte, error) = (*leasequery.Subscription).Abort
 	_ func(*leasequery.Subscription) bool                                           = (*leasequery.Subscription).Behind
 	_ func(*leasequery.Subscription) <-chan struct{}                                = (*leasequery.Subscription).Changed
@@ -2770,32 +3668,39 @@ var (
 	_ func(*leasequery.Subscription) bool                                           = (*leasequery.Subscription).Failed
 	_ func(*leasequery.Subscription, []byte) ([]byte, bool, error)                  = (*leasequery.Subscription).Idle
 	_ func(*leasequery.Subscription) int64                                          = (*leasequery.Subscription).Kept
+	_ func(*leasequery.Subscription, []byte) ([]byte, bool, error)                  = (*leasequery.Subscription).LoseSight
 	_ func(*leasequery.Subscription, []byte) ([]byte, bool, error)                  = (*leasequery.Subscription).Next
 	_ func(*leasequery.Subscription)                                                = (*leasequery.Subscription).Pause
 	_ func(*leasequery.Subscription) int64                                          = (*leasequery.Subscription).Pinned
 	_ func(*leasequery.Subscription) bool                                           = (*leasequery.Subscription).Waiting
 	_ leasequery.Transport                                                          = leasequery.TCP
-	_                                                                               = func(v leasequery.Transport) uint8 { return (uint8)(v) }
-	_ leasequery.Transport                                                          = leasequery.UDP
+	_ *leasequery.Transport
+	_                      = func(v leasequery.Transport) uint8 { return (uint8)(v) }
+	_ leasequery.Transport = leasequery.UDP
 )
 
 // protocol/requestor
 var (
-	_                                                 = func(v *requestor.ActiveQuery) *requestor.Query { return &v.Query }
-	_                                                 = func(v *requestor.ActiveQuery) *bool { return &v.Full }
-	_                                                 = func(v *requestor.ActiveQuery) *[]requestor.Query { return &v.Recover }
-	_                                                 = func(v *requestor.ActiveQuery) *bool { return &v.Strict }
-	_                                                 = func(v *requestor.ActiveQuery) *func(by int, c *requestor.Client) error { return &v.Found }
-	_                                                 = func(v *requestor.ActiveQuery) **requestor.Replica { return &v.Table }
-	_                                                 = func(v *requestor.Address) *netip.Addr { return &v.Address }
-	_                                                 = func(v *requestor.Address) *uint32 { return &v.Preferred }
-	_                                                 = func(v *requestor.Address) *uint32 { return &v.Valid }
-	_                                                 = func(v *requestor.Attempt) *string { return &v.Server }
-	_                                                 = func(v *requestor.Attempt) *error { return &v.Err }
-	_                                                 = func(v *requestor.AttemptsError) *[]requestor.Attempt { return &v.Attempts }
-	_ func(*requestor.AttemptsError) string           = (*requestor.AttemptsError).Error
-	_ func(*requestor.AttemptsError) bool             = (*requestor.AttemptsError).Refused
-	_ func(*requestor.AttemptsError) []error          = (*requestor.AttemptsError).Unwrap
+	_ *requestor.ActiveQuery
+	_ = func(v *requestor.ActiveQuery) *requestor.Query { return &v.Query }
+	_ = func(v *requestor.ActiveQuery) *bool { return &v.Full }
+	_ = func(v *requestor.ActiveQuery) *[]requestor.Query { return &v.Recover }
+	_ = func(v *requestor.ActiveQuery) *bool { return &v.Strict }
+	_ = func(v *requestor.ActiveQuery) *func(by int, c *requestor.Client) error { return &v.Found }
+	_ = func(v *requestor.ActiveQuery) **requestor.Replica { return &v.Table }
+	_ *requestor.Address
+	_ = func(v *requestor.Address) *netip.Addr { return &v.Address }
+	_ = func(v *requestor.Address) *uint32 { return &v.Preferred }
+	_ = func(v *requestor.Address) *uint32 { return &v.Valid }
+	_ *requestor.Attempt
+	_ = func(v *requestor.Attempt) *string { return &v.Server }
+	_ = func(v *requestor.Attempt) *error { return &v.Err }
+	_ *requestor.AttemptsError
+	_                                        = func(v *requestor.AttemptsError) *[]requestor.Attempt { return &v.Attempts }
+	_ func(*requestor.AttemptsError) string  = (*requestor.AttemptsError).Error
+	_ func(*requestor.AttemptsError) bool    = (*requestor.AttemptsError).Refused
+	_ func(*requestor.AttemptsError) []error = (*requestor.AttemptsError).Unwrap
+	_ *requestor.Client
 	_                                                 = func(v *requestor.Client) *[]byte { return &v.DUID }
 	_                                                 = func(v *requestor.Client) *uint32 { return &v.LastTransaction }
 	_                                                 = func(v *requestor.Client) *[]requestor.Address { return &v.Addresses }
@@ -2808,108 +3713,132 @@ var (
 	_                                                 = func(v *requestor.Client) *error { return &v.Flaw }
 	_                                                 = func(v *requestor.Client) *bool { return &v.Unreadable }
 	_ func(*requestor.Client, []byte) ([]byte, error) = (*requestor.Client).AppendJSON
-	_                                                 = func(v *requestor.Config) *[]byte { return &v.ClientID }
-	_                                                 = func(v *requestor.Config) *time.Duration { return &v.DialTimeout }
-	_                                                 = func(v *requestor.Config) *time.Duration { return &v.DataTimeout }
-	_                                                 = func(v *requestor.Config) *time.Duration { return &v.UserTimeout }
-	_                                                 = func(v *requestor.Config) *time.Duration { return &v.Silence }
-	_                                                 = func(v *requestor.Config) *time.Duration { return &v.Patience }
-	_                                                 = func(v *requestor.Config) **starttls.Client { return &v.TLS }
-	_                                                 = func(v *requestor.Config) *int { return &v.ReceiveBuffer }
-	_                                                 = func(v *requestor.Config) *int { return &v.Rounds }
-	_                                                 = func(v *requestor.Config) *int { return &v.Tries }
-	_                                                 = func(v *requestor.Config) *time.Duration { return &v.MinBackoff }
-	_                                                 = func(v *requestor.Config) *time.Duration { return &v.MaxBackoff }
-	_                                                 = func(v *requestor.Config) *int { return &v.SpoolMemory }
-	_                                                 = func(v *requestor.Config) *string { return &v.SpoolDir }
-	_                                                 = func(v *requestor.Config) *bool { return &v.Stream }
-	_                                                 = func(v *requestor.Config) *bool { return &v.Tolerant }
-	_                                                 = func(v *requestor.Config) *func(duid []byte) error { return &v.Server }
-	_                                                 = func(v *requestor.Config) *func(requestor.Attempt) { return &v.Report }
-	_                                                 = func(v *requestor.Config) *func(ctx context.Context, server string) (net.Conn, error) { return &v.Dial }
-	_                                                 = func(v *requestor.Config) *func(ctx context.Context, host string) ([]netip.Addr, error) {
+	_                                                 = requestor.ClientPort
+	_ *requestor.Config
+	_ = func(v *requestor.Config) *[]byte { return &v.ClientID }
+	_ = func(v *requestor.Config) *time.Duration { return &v.DialTimeout }
+	_ = func(v *requestor.Config) *time.Duration { return &v.DataTimeout }
+	_ = func(v *requestor.Config) *time.Duration { return &v.FirstAnswer }
+	_ = func(v *requestor.Config) *time.Duration { return &v.UserTimeout }
+	_ = func(v *requestor.Config) *time.Duration { return &v.Silence }
+	_ = func(v *requestor.Config) *time.Duration { return &v.Patience }
+	_ = func(v *requestor.Config) **starttls.Client { return &v.TLS }
+	_ = func(v *requestor.Config) *int { return &v.ReceiveBuffer }
+	_ = func(v *requestor.Config) *int { return &v.Rounds }
+	_ = func(v *requestor.Config) **requestor.Connections { return &v.Keep }
+	_ = func(v *requestor.Config) *int { return &v.SourcePort }
+	_ = func(v *requestor.Config) *int { return &v.Tries }
+	_ = func(v *requestor.Config) *time.Duration { return &v.MinBackoff }
+	_ = func(v *requestor.Config) *time.Duration { return &v.MaxBackoff }
+	_ = func(v *requestor.Config) *int { return &v.SpoolMemory }
+	_ = func(v *requestor.Config) *string { return &v.SpoolDir }
+	_ = func(v *requestor.Config) *bool { return &v.Stream }
+	_ = func(v *requestor.Config) *bool { return &v.Tolerant }
+	_ = func(v *requestor.Config) *func(duid []byte) error { return &v.Server }
+	_ = func(v *requestor.Config) *func(server string, why error) { return &v.Discarded }
+	_ = func(v *requestor.Config) *func(requestor.Attempt) { return &v.Report }
+	_ = func(v *requestor.Config) *func(ctx context.Context, server string) (net.Conn, error) { return &v.Dial }
+	_ = func(v *requestor.Config) *func(ctx context.Context, host string) ([]netip.Addr, error) {
 		return &v.Lookup
 	}
-	_ func(requestor.Config) net.Dialer                                                                                                         = (requestor.Config).Dialer
-	_ func(*requestor.Conn) error                                                                                                               = (*requestor.Conn).Close
-	_ func(*requestor.Conn, context.Context, requestor.Query, func(*requestor.Client) error) error                                              = (*requestor.Conn).Query
-	_ time.Duration                                                                                                                             = requestor.DefaultDataTimeout
-	_ time.Duration                                                                                                                             = requestor.DefaultDialTimeout
-	_ time.Duration                                                                                                                             = requestor.DefaultMaxBackoff
-	_                                                                                                                                           = requestor.DefaultMaxBindings
-	_ time.Duration                                                                                                                             = requestor.DefaultMinBackoff
-	_ time.Duration                                                                                                                             = requestor.DefaultPatience
-	_                                                                                                                                           = requestor.DefaultRounds
-	_ time.Duration                                                                                                                             = requestor.DefaultSilence
-	_                                                                                                                                           = requestor.DefaultSpoolMemory
-	_                                                                                                                                           = requestor.DefaultTries
-	_ time.Duration                                                                                                                             = requestor.DefaultUserTimeout
-	_ func(ctx context.Context, server string, config requestor.Config) (*requestor.Conn, error)                                                = requestor.Dial
-	_ *error                                                                                                                                    = &requestor.ErrBroken
-	_ *error                                                                                                                                    = &requestor.ErrIncomplete
-	_ *error                                                                                                                                    = &requestor.ErrProtocol
-	_ *error                                                                                                                                    = &requestor.ErrQuery
-	_ *error                                                                                                                                    = &requestor.ErrSilent
-	_ *error                                                                                                                                    = &requestor.ErrStalled
-	_ *error                                                                                                                                    = &requestor.ErrTLS
-	_ *error                                                                                                                                    = &requestor.ErrTLSRefused
-	_ *error                                                                                                                                    = &requestor.ErrTableFull
-	_                                                                                                                                           = func(v *requestor.Event) *requestor.EventKind { return &v.Kind }
-	_                                                                                                                                           = func(v *requestor.Event) *string { return &v.Server }
-	_                                                                                                                                           = func(v *requestor.Event) **requestor.Client { return &v.Client }
-	_                                                                                                                                           = func(v *requestor.Event) *bool { return &v.Recovered }
-	_                                                                                                                                           = func(v *requestor.Event) *int { return &v.FoundBy }
-	_                                                                                                                                           = func(v *requestor.Event) *bool { return &v.Partial }
-	_                                                                                                                                           = func(v *requestor.Event) *bool { return &v.HasBaseTime }
-	_                                                                                                                                           = func(v *requestor.Event) *uint32 { return &v.BaseTime }
-	_                                                                                                                                           = func(v *requestor.Event) *bool { return &v.HasResume }
-	_                                                                                                                                           = func(v *requestor.Event) *uint32 { return &v.Resume }
-	_                                                                                                                                           = func(v *requestor.Event) *error { return &v.Err }
-	_ func(*requestor.Event, []byte) ([]byte, error)                                                                                            = (*requestor.Event).AppendJSON
-	_ requestor.EventKind                                                                                                                       = requestor.EventCatchUpComplete
-	_ requestor.EventKind                                                                                                                       = requestor.EventChange
-	_ requestor.EventKind                                                                                                                       = requestor.EventDataMissing
-	_ requestor.EventKind                                                                                                                       = requestor.EventIdle
-	_                                                                                                                                           = func(v requestor.EventKind) uint8 { return (uint8)(v) }
-	_ func(requestor.EventKind) string                                                                                                          = (requestor.EventKind).String
-	_ requestor.EventKind                                                                                                                       = requestor.EventSubscribed
-	_ requestor.EventKind                                                                                                                       = requestor.EventTerminated
-	_                                                                                                                                           = requestor.Forever
-	_                                                                                                                                           = func(v *requestor.Holding) *netip.Prefix { return &v.Prefix }
-	_                                                                                                                                           = func(v *requestor.Holding) *bool { return &v.Delegated }
-	_                                                                                                                                           = func(v *requestor.Holding) *string { return &v.DUID }
-	_                                                                                                                                           = func(v *requestor.Holding) *int64 { return &v.ValidUntil }
-	_                                                                                                                                           = func(v *requestor.Holding) *int64 { return &v.PreferredUntil }
-	_                                                                                                                                           = func(v *requestor.Holding) *int64 { return &v.LastTransaction }
-	_                                                                                                                                           = func(v *requestor.Level) *uint8 { return &v.HopCount }
-	_                                                                                                                                           = func(v *requestor.Level) *netip.Addr { return &v.Link }
-	_                                                                                                                                           = func(v *requestor.Level) *netip.Addr { return &v.Peer }
-	_                                                                                                                                           = func(v *requestor.Level) *[]requestor.Option { return &v.Options }
-	_ func(limit int) *requestor.Replica                                                                                                        = requestor.NewReplica
-	_                                                                                                                                           = func(v *requestor.Option) *dhcpv6.OptionCode { return &v.Code }
-	_                                                                                                                                           = func(v *requestor.Option) *[]byte { return &v.Data }
-	_                                                                                                                                           = func(v *requestor.Prefix) *netip.Prefix { return &v.Prefix }
-	_                                                                                                                                           = func(v *requestor.Prefix) *uint32 { return &v.Preferred }
-	_                                                                                                                                           = func(v *requestor.Prefix) *uint32 { return &v.Valid }
-	_                                                                                                                                           = func(v *requestor.Query) *dhcpv6.QueryType { return &v.Type }
-	_                                                                                                                                           = func(v *requestor.Query) *netip.Addr { return &v.LinkAddress }
-	_                                                                                                                                           = func(v *requestor.Query) *netip.Addr { return &v.Address }
-	_                                                                                                                                           = func(v *requestor.Query) *[]byte { return &v.ClientID }
-	_                                                                                                                                           = func(v *requestor.Query) *[]byte { return &v.RelayID }
-	_                                                                                                                                           = func(v *requestor.Query) *dhcpv6.RemoteID { return &v.RemoteID }
-	_                                                                                                                                           = func(v *requestor.Query) *bool { return &v.RelayData }
-	_                                                                                                                                           = func(v *requestor.Query) *bool { return &v.BaseTime }
-	_                                                                                                                                           = func(v *requestor.Query) *[]dhcpv6.OptionCode { return &v.Options }
-	_                                                                                                                                           = func(v *requestor.Query) **uint32 { return &v.StartTime }
-	_                                                                                                                                           = func(v *requestor.Query) **uint32 { return &v.EndTime }
-	_ func(ctx context.Context, servers []string, config requestor.Config, q requestor.Query, each func(*requestor.Client) error) (err error)   = requestor.QueryAny
-	_ func(ctx context.Context, servers []string, config requestor.Config, q requestor.Query, each func(*requestor.Client) error) error         = requestor.QueryUDP
-	_                                                                                                                                           = func(v *requestor.Relay) *netip.Addr { return &v.Peer }
-	_                                                                                                                                           = func(v *requestor.Relay) *[]requestor.Level { return &v.Levels }
-	_ func(*requestor.Replica, *requestor.Event) error                                                                                          = (*requestor.Replica).Apply
-	_ func(*requestor.Replica) (uint32, bool)                                                                                                   = (*requestor.Replica).Base
-	_ func(*requestor.Replica) []requestor.Holding                                                                                              = (*requestor.Replica).Holdings
-	_ func(ctx context.Context, socket net.Conn, server string, client *starttls.Client) (net.Conn, error)                                      = requestor.StartTLS
+	_ func(requestor.Config) net.Dialer = (requestor.Config).Dialer
+	_ *requestor.Conn
+	_ func(*requestor.Conn) error                                                                  = (*requestor.Conn).Close
+	_ func(*requestor.Conn, context.Context, requestor.Query, func(*requestor.Client) error) error = (*requestor.Conn).Query
+	_ *requestor.Connections
+	_ func(*requestor.Connections) error                                                         = (*requestor.Connections).Close
+	_ func(*requestor.Connections, context.Context, string, requestor.Config) error              = (*requestor.Connections).Reach
+	_ time.Duration                                                                              = requestor.DefaultDataTimeout
+	_ time.Duration                                                                              = requestor.DefaultDialTimeout
+	_ time.Duration                                                                              = requestor.DefaultMaxBackoff
+	_                                                                                            = requestor.DefaultMaxBindings
+	_ time.Duration                                                                              = requestor.DefaultMinBackoff
+	_ time.Duration                                                                              = requestor.DefaultPatience
+	_                                                                                            = requestor.DefaultRounds
+	_ time.Duration                                                                              = requestor.DefaultSilence
+	_                                                                                            = requestor.DefaultSpoolMemory
+	_                                                                                            = requestor.DefaultTries
+	_ time.Duration                                                                              = requestor.DefaultUserTimeout
+	_ func(ctx context.Context, server string, config requestor.Config) (*requestor.Conn, error) = requestor.Dial
+	_ *error                                                                                     = &requestor.ErrBroken
+	_ *error                                                                                     = &requestor.ErrIncomplete
+	_ *error                                                                                     = &requestor.ErrProtocol
+	_ *error                                                                                     = &requestor.ErrQuery
+	_ *error                                                                                     = &requestor.ErrSilent
+	_ *error                                                                                     = &requestor.ErrStalled
+	_ *error                                                                                     = &requestor.ErrTLS
+	_ *error                                                                                     = &requestor.ErrTLSRefused
+	_ *error                                                                                     = &requestor.ErrTableFull
+	_ *error                                                                                     = &requestor.ErrTurnedAway
+	_ *error                                                                                     = &requestor.ErrUnanswered
+	_ *requestor.Event
+	_                                                = func(v *requestor.Event) *requestor.EventKind { return &v.Kind }
+	_                                                = func(v *requestor.Event) *string { return &v.Server }
+	_                                                = func(v *requestor.Event) **requestor.Client { return &v.Client }
+	_                                                = func(v *requestor.Event) *bool { return &v.Recovered }
+	_                                                = func(v *requestor.Event) *int { return &v.FoundBy }
+	_                                                = func(v *requestor.Event) *bool { return &v.Partial }
+	_                                                = func(v *requestor.Event) *bool { return &v.HasBaseTime }
+	_                                                = func(v *requestor.Event) *uint32 { return &v.BaseTime }
+	_                                                = func(v *requestor.Event) *bool { return &v.HasResume }
+	_                                                = func(v *requestor.Event) *uint32 { return &v.Resume }
+	_                                                = func(v *requestor.Event) *error { return &v.Err }
+	_ func(*requestor.Event, []byte) ([]byte, error) = (*requestor.Event).AppendJSON
+	_ requestor.EventKind                            = requestor.EventCatchUpComplete
+	_ requestor.EventKind                            = requestor.EventChange
+	_ requestor.EventKind                            = requestor.EventDataMissing
+	_ requestor.EventKind                            = requestor.EventIdle
+	_ *requestor.EventKind
+	_                                  = func(v requestor.EventKind) uint8 { return (uint8)(v) }
+	_ func(requestor.EventKind) string = (requestor.EventKind).String
+	_ requestor.EventKind              = requestor.EventSubscribed
+	_ requestor.EventKind              = requestor.EventTerminated
+	_                                  = requestor.Forever
+	_ *requestor.Holding
+	_ = func(v *requestor.Holding) *netip.Prefix { return &v.Prefix }
+	_ = func(v *requestor.Holding) *bool { return &v.Delegated }
+	_ = func(v *requestor.Holding) *string { return &v.DUID }
+	_ = func(v *requestor.Holding) *int64 { return &v.ValidUntil }
+	_ = func(v *requestor.Holding) *int64 { return &v.PreferredUntil }
+	_ = func(v *requestor.Holding) *int64 { return &v.LastTransaction }
+	_ *requestor.Level
+	_                                    = func(v *requestor.Level) *uint8 { return &v.HopCount }
+	_                                    = func(v *requestor.Level) *netip.Addr { return &v.Link }
+	_                                    = func(v *requestor.Level) *netip.Addr { return &v.Peer }
+	_                                    = func(v *requestor.Level) *[]requestor.Option { return &v.Options }
+	_ func(limit int) *requestor.Replica = requestor.NewReplica
+	_ *requestor.Option
+	_ = func(v *requestor.Option) *dhcpv6.OptionCode { return &v.Code }
+	_ = func(v *requestor.Option) *[]byte { return &v.Data }
+	_ *requestor.Prefix
+	_ = func(v *requestor.Prefix) *netip.Prefix { return &v.Prefix }
+	_ = func(v *requestor.Prefix) *uint32 { return &v.Preferred }
+	_ = func(v *requestor.Prefix) *uint32 { return &v.Valid }
+	_ *requestor.Query
+	_                                                                                                                                         = func(v *requestor.Query) *dhcpv6.QueryType { return &v.Type }
+	_                                                                                                                                         = func(v *requestor.Query) *netip.Addr { return &v.LinkAddress }
+	_                                                                                                                                         = func(v *requestor.Query) *netip.Addr { return &v.Address }
+	_                                                                                                                                         = func(v *requestor.Query) *[]byte { return &v.ClientID }
+	_                                                                                                                                         = func(v *requestor.Query) *[]byte { return &v.RelayID }
+	_                                                                                                                                         = func(v *requestor.Query) *dhcpv6.RemoteID { return &v.RemoteID }
+	_                                                                                                                                         = func(v *requestor.Query) *bool { return &v.RelayData }
+	_                                                                                                                                         = func(v *requestor.Query) *bool { return &v.BaseTime }
+	_                                                                                                                                         = func(v *requestor.Query) *[]dhcpv6.OptionCode { return &v.Options }
+	_                                                                                                                                         = func(v *requestor.Query) **uint32 { return &v.StartTime }
+	_                                                                                                                                         = func(v *requestor.Query) **uint32 { return &v.EndTime }
+	_ func(ctx context.Context, servers []string, config requestor.Config, q requestor.Query, each func(*requestor.Client) error) (err error) = requestor.QueryAny
+	_ func(ctx context.Context, servers []string, config requestor.Config, q requestor.Query, each func(*requestor.Client) error) error       = requestor.QueryUDP
+	_ *requestor.Relay
+	_ = func(v *requestor.Relay) *netip.Addr { return &v.Peer }
+	_ = func(v *requestor.Relay) *[]requestor.Level { return &v.Levels }
+	_ *requestor.Replica
+	_ func(*requestor.Replica, *requestor.Event) error                                                     = (*requestor.Replica).Apply
+	_ func(*requestor.Replica) (uint32, bool)                                                              = (*requestor.Replica).Base
+	_ func(*requestor.Replica) []requestor.Holding                                                         = (*requestor.Replica).Holdings
+	_ func(given string) (string, error)                                                                   = requestor.ServerAddress
+	_                                                                                                      = requestor.ServerPort
+	_ func(ctx context.Context, socket net.Conn, server string, client *starttls.Client) (net.Conn, error) = requestor.StartTLS
+	_ *requestor.StatusError
 	_                                                                                                                                           = func(v *requestor.StatusError) *dhcpv6.Status { return &v.Status }
 	_                                                                                                                                           = func(v *requestor.StatusError) *string { return &v.Text }
 	_                                                                                                                                           = func(v *requestor.StatusError) *bool { return &v.Partial }
@@ -2919,30 +3848,36 @@ var (
 
 // protocol/starttls
 var (
-	_ starttls.NameKind                                                                                      = starttls.AddressName
-	_ func(*starttls.Client, context.Context, net.Conn, string) (*tls.Conn, error)                           = (*starttls.Client).Handshake
-	_                                                                                                        = func(v *starttls.ClientFiles) *string { return &v.Certificate }
-	_                                                                                                        = func(v *starttls.ClientFiles) *string { return &v.Key }
-	_                                                                                                        = func(v *starttls.ClientFiles) *string { return &v.CA }
-	_                                                                                                        = func(v *starttls.ClientFiles) *string { return &v.ServerName }
-	_ func(*starttls.Conn) error                                                                             = (*starttls.Conn).CloseWrite
-	_ func(*starttls.Conn, []byte) (int, error)                                                              = (*starttls.Conn).Read
-	_ func(*starttls.Conn) tls.ConnectionState                                                               = (*starttls.Conn).State
-	_ func(*starttls.Conn, []byte) (int, error)                                                              = (*starttls.Conn).Write
-	_ func(*starttls.Credentials, string)                                                                    = (*starttls.Credentials).Count
-	_ func(*starttls.Credentials, net.Conn, func(names []string) error) (*starttls.Conn, error)              = (*starttls.Credentials).Handshake
-	_ func(*starttls.Credentials) error                                                                      = (*starttls.Credentials).Reload
-	_ func(*starttls.Credentials, context.Context) error                                                     = (*starttls.Credentials).Run
-	_ starttls.NameKind                                                                                      = starttls.DNSName
-	_ time.Duration                                                                                          = starttls.DefaultHandshakeTimeout
-	_ *error                                                                                                 = &starttls.ErrInjected
-	_ *error                                                                                                 = &starttls.ErrProtocol
-	_ *error                                                                                                 = &starttls.ErrStranger
-	_ *error                                                                                                 = &starttls.ErrTruncated
-	_                                                                                                        = func(v *starttls.Files) *string { return &v.Certificate }
-	_                                                                                                        = func(v *starttls.Files) *string { return &v.Key }
-	_                                                                                                        = func(v *starttls.Files) *string { return &v.RequestorCA }
-	_                                                                                                        = starttls.HandshakeCertificate
+	_ starttls.NameKind = starttls.AddressName
+	_ *starttls.Client
+	_ func(*starttls.Client, context.Context, net.Conn, string) (*tls.Conn, error) = (*starttls.Client).Handshake
+	_ *starttls.ClientFiles
+	_ = func(v *starttls.ClientFiles) *string { return &v.Certificate }
+	_ = func(v *starttls.ClientFiles) *string { return &v.Key }
+	_ = func(v *starttls.ClientFiles) *string { return &v.CA }
+	_ = func(v *starttls.ClientFiles) *string { return &v.ServerName }
+	_ *starttls.Conn
+	_ func(*starttls.Conn) error                = (*starttls.Conn).CloseWrite
+	_ func(*starttls.Conn, []byte) (int, error) = (*starttls.Conn).Read
+	_ func(*starttls.Conn) tls.ConnectionState  = (*starttls.Conn).State
+	_ func(*starttls.Conn, []byte) (int, error) = (*starttls.Conn).Write
+	_ *starttls.Credentials
+	_ func(*starttls.Credentials, string)                                                       = (*starttls.Credentials).Count
+	_ func(*starttls.Credentials, net.Conn, func(names []string) error) (*starttls.Conn, error) = (*starttls.Credentials).Handshake
+	_ func(*starttls.Credentials) error                                                         = (*starttls.Credentials).Reload
+	_ func(*starttls.Credentials, context.Context) error                                        = (*starttls.Credentials).Run
+	_ starttls.NameKind                                                                         = starttls.DNSName
+	_ time.Duration                                                                             = starttls.DefaultHandshakeTimeout
+	_ *error                                                                                    = &starttls.ErrInjected
+	_ *error                                                                                    = &starttls.ErrProtocol
+	_ *error                                                                                    = &starttls.ErrStranger
+	_ *error                                                                                    = &starttls.ErrTruncated
+	_ *starttls.Files
+	_ = func(v *starttls.Files) *string { return &v.Certificate }
+	_ = func(v *starttls.Files) *string { return &v.Key }
+	_ = func(v *starttls.Files) *string { return &v.RequestorCA }
+	_ = starttls.HandshakeCertificate
+	_ *starttls.HandshakeError
 	_                                                                                                        = func(v *starttls.HandshakeError) *string { return &v.Result }
 	_                                                                                                        = func(v *starttls.HandshakeError) *error { return &v.Err }
 	_ func(*starttls.HandshakeError) string                                                                  = (*starttls.HandshakeError).Error
@@ -2959,79 +3894,93 @@ var (
 	_                                                                                                        = starttls.MetricHandshakes
 	_                                                                                                        = starttls.MetricNotAfter
 	_                                                                                                        = starttls.MetricReloads
-	_                                                                                                        = func(v starttls.Mode) uint8 { return (uint8)(v) }
-	_ func(starttls.Mode) string                                                                             = (starttls.Mode).String
-	_                                                                                                        = func(v starttls.NameKind) uint8 { return (uint8)(v) }
-	_ func(c *x509.Certificate) []string                                                                     = starttls.Names
-	_ func(files starttls.ClientFiles) (*starttls.Client, error)                                             = starttls.NewClient
-	_ func(registry prometheus.Registerer) *starttls.Metrics                                                 = starttls.NewMetrics
-	_ starttls.NameKind                                                                                      = starttls.NoName
-	_ starttls.Mode                                                                                          = starttls.Off
-	_ starttls.Mode                                                                                          = starttls.Optional
-	_ func(s string) (starttls.Mode, error)                                                                  = starttls.ParseMode
-	_ func(socket net.Conn) bool                                                                             = starttls.Pending
-	_ starttls.Mode                                                                                          = starttls.Required
-	_ starttls.NameKind                                                                                      = starttls.URIName
+	_ *starttls.Metrics
+	_ *starttls.Mode
+	_                            = func(v starttls.Mode) uint8 { return (uint8)(v) }
+	_ func(starttls.Mode) string = (starttls.Mode).String
+	_ *starttls.NameKind
+	_                                                            = func(v starttls.NameKind) uint8 { return (uint8)(v) }
+	_ func(c *x509.Certificate) []string                         = starttls.Names
+	_ func(files starttls.ClientFiles) (*starttls.Client, error) = starttls.NewClient
+	_ func(registry prometheus.Registerer) *starttls.Metrics     = starttls.NewMetrics
+	_ starttls.NameKind                                          = starttls.NoName
+	_ starttls.Mode                                              = starttls.Off
+	_ starttls.Mode                                              = starttls.Optional
+	_ func(s string) (starttls.Mode, error)                      = starttls.ParseMode
+	_ func(socket net.Conn) bool                                 = starttls.Pending
+	_ starttls.Mode                                              = starttls.Required
+	_ starttls.NameKind                                          = starttls.URIName
 )
 
 // protocol/starttls/authority
 var (
+	_ *authority.Authority
 	_ func(*authority.Authority, authority.Order) (authority.Pair, error)                  = (*authority.Authority).Issue
 	_ func(*authority.Authority) time.Time                                                 = (*authority.Authority).NotAfter
 	_ *error                                                                               = &authority.ErrNames
+	_ authority.Usage                                                                      = authority.Member
 	_ func(name string, valid time.Duration) (*authority.Authority, authority.Pair, error) = authority.New
-	_                                                                                      = func(v *authority.Order) *authority.Usage { return &v.Usage }
-	_                                                                                      = func(v *authority.Order) *[]string { return &v.Names }
-	_                                                                                      = func(v *authority.Order) *time.Duration { return &v.Valid }
-	_                                                                                      = func(v *authority.Pair) *[]byte { return &v.Certificate }
-	_                                                                                      = func(v *authority.Pair) *[]byte { return &v.Key }
-	_ func(p authority.Pair) (*authority.Authority, error)                                 = authority.Parse
-	_ authority.Usage                                                                      = authority.Requestor
-	_ authority.Usage                                                                      = authority.Server
-	_                                                                                      = func(v authority.Usage) uint8 { return (uint8)(v) }
+	_ *authority.Order
+	_ = func(v *authority.Order) *authority.Usage { return &v.Usage }
+	_ = func(v *authority.Order) *[]string { return &v.Names }
+	_ = func(v *authority.Order) *time.Duration { return &v.Valid }
+	_ *authority.Pair
+	_                                                      = func(v *authority.Pair) *[]byte { return &v.Certificate }
+	_                                                      = func(v *authority.Pair) *[]byte { return &v.Key }
+	_ func(p authority.Pair) (*authority.Authority, error) = authority.Parse
+	_ authority.Usage                                      = authority.Requestor
+	_ authority.Usage                                      = authority.Server
+	_ *authority.Usage
+	_ = func(v authority.Usage) uint8 { return (uint8)(v) }
 )
 
 // protocol/udp
 var (
-	_                                                                                                                                   = func(v *udp.Config) *int { return &v.MaxHops }
-	_                                                                                                                                   = func(v *udp.Config) *time.Duration { return &v.Hold }
-	_                                                                                                                                   = func(v *udp.Config) *float64 { return &v.Rate }
-	_                                                                                                                                   = func(v *udp.Config) *int { return &v.Burst }
-	_                                                                                                                                   = func(v *udp.Config) *<-chan struct{} { return &v.Answering }
-	_                                                                                                                                   = func(v *udp.Config) *func() bool { return &v.Leader }
-	_                                                                                                                                   = func(v *udp.Config) *netip.Addr { return &v.Source }
-	_                                                                                                                                   = func(v *udp.Config) **net.IPConn { return &v.Raw }
-	_                                                                                                                                   = func(v *udp.Config) *uint16 { return &v.RelayPort }
-	_ time.Duration                                                                                                                     = udp.DefaultHold
-	_                                                                                                                                   = udp.DefaultMaxHops
-	_                                                                                                                                   = udp.DefaultPort
-	_ *error                                                                                                                            = &udp.ErrRunning
-	_ func(ctx context.Context, address netip.AddrPort, sockets int, multicast []string) (conns []*net.UDPConn, err error)              = udp.Listen
-	_                                                                                                                                   = udp.MetricAnswers
-	_                                                                                                                                   = udp.MetricDiscarded
-	_                                                                                                                                   = udp.MetricDropped
-	_                                                                                                                                   = udp.MetricFragmented
-	_                                                                                                                                   = udp.MetricHeld
-	_                                                                                                                                   = udp.MetricOctets
-	_                                                                                                                                   = udp.MetricReadErrors
-	_                                                                                                                                   = udp.MetricReceived
-	_                                                                                                                                   = udp.MetricSeconds
-	_                                                                                                                                   = udp.MetricSendErrors
-	_                                                                                                                                   = udp.MetricViews
+	_ *udp.Config
+	_                                                                                                                      = func(v *udp.Config) *int { return &v.MaxHops }
+	_                                                                                                                      = func(v *udp.Config) *time.Duration { return &v.Hold }
+	_                                                                                                                      = func(v *udp.Config) *float64 { return &v.Rate }
+	_                                                                                                                      = func(v *udp.Config) *int { return &v.Burst }
+	_                                                                                                                      = func(v *udp.Config) *<-chan struct{} { return &v.Answering }
+	_                                                                                                                      = func(v *udp.Config) *func() bool { return &v.Leader }
+	_                                                                                                                      = func(v *udp.Config) *netip.Addr { return &v.Source }
+	_                                                                                                                      = func(v *udp.Config) **net.IPConn { return &v.Raw }
+	_                                                                                                                      = func(v *udp.Config) *uint16 { return &v.RelayPort }
+	_ time.Duration                                                                                                        = udp.DefaultHold
+	_                                                                                                                      = udp.DefaultMaxHops
+	_                                                                                                                      = udp.DefaultPort
+	_ *error                                                                                                               = &udp.ErrRunning
+	_ func(ctx context.Context, address netip.AddrPort, sockets int, multicast []string) (conns []*net.UDPConn, err error) = udp.Listen
+	_                                                                                                                      = udp.MetricAnswers
+	_                                                                                                                      = udp.MetricDiscarded
+	_                                                                                                                      = udp.MetricDropped
+	_                                                                                                                      = udp.MetricFragmented
+	_                                                                                                                      = udp.MetricHeld
+	_                                                                                                                      = udp.MetricOctets
+	_                                                                                                                      = udp.MetricReadErrors
+	_                                                                                                                      = udp.MetricReceived
+	_                                                                                                                      = udp.MetricSeconds
+	_                                                                                                                      = udp.MetricSendErrors
+	_                                                                                                                      = udp.MetricViews
+	_ *udp.Metrics
 	_ func(config udp.Config, engine *leasequery.Engine, policy *leasequery.Policy, log *slog.Logger, metrics *udp.Metrics) *udp.Server = udp.New
 	_ func(registry prometheus.Registerer) *udp.Metrics                                                                                 = udp.NewMetrics
 	_ func(ctx context.Context) (*net.IPConn, error)                                                                                    = udp.OpenRaw
-	_ func(*udp.Server) <-chan struct{}                                                                                                 = (*udp.Server).Ready
-	_ func(*udp.Server, context.Context, ...*net.UDPConn) error                                                                         = (*udp.Server).Run
+	_ *udp.Server
+	_ func(*udp.Server) <-chan struct{}                         = (*udp.Server).Ready
+	_ func(*udp.Server, udp.Config, *leasequery.Policy)         = (*udp.Server).Reconfigure
+	_ func(*udp.Server, context.Context, ...*net.UDPConn) error = (*udp.Server).Run
 )
 
 // protocol/udp/datagram
 var (
-	_                                                   = func(v *datagram.Datagram) *[]byte { return &v.Octets }
-	_                                                   = func(v *datagram.Datagram) *datagram.Endpoint { return &v.From }
-	_                                                   = func(v *datagram.Datagram) *netip.Addr { return &v.Local }
-	_                                                   = func(v *datagram.Datagram) *uint32 { return &v.Interface }
-	_                                                   = func(v *datagram.Datagram) *bool { return &v.Truncated }
+	_ *datagram.Datagram
+	_ = func(v *datagram.Datagram) *[]byte { return &v.Octets }
+	_ = func(v *datagram.Datagram) *datagram.Endpoint { return &v.From }
+	_ = func(v *datagram.Datagram) *netip.Addr { return &v.Local }
+	_ = func(v *datagram.Datagram) *uint32 { return &v.Interface }
+	_ = func(v *datagram.Datagram) *bool { return &v.Truncated }
+	_ *datagram.Endpoint
 	_                                                   = func(v *datagram.Endpoint) *netip.Addr { return &v.Addr }
 	_                                                   = func(v *datagram.Endpoint) *uint16 { return &v.Port }
 	_                                                   = func(v *datagram.Endpoint) *uint32 { return &v.Scope }
@@ -3039,14 +3988,17 @@ var (
 	_ func(conn *net.IPConn) (*datagram.Writer, error)  = datagram.NewRawWriter
 	_ func(conn *net.UDPConn) (*datagram.Reader, error) = datagram.NewReader
 	_ func(conn *net.UDPConn) (*datagram.Writer, error) = datagram.NewWriter
-	_                                                   = func(v *datagram.Outgoing) *[]byte { return &v.Octets }
-	_                                                   = func(v *datagram.Outgoing) *datagram.Endpoint { return &v.To }
-	_                                                   = func(v *datagram.Outgoing) *netip.Addr { return &v.Local }
-	_                                                   = func(v *datagram.Outgoing) *uint32 { return &v.Interface }
-	_ func(*datagram.Reader, int) datagram.Datagram     = (*datagram.Reader).At
-	_ func(*datagram.Reader) uint32                     = (*datagram.Reader).Overflow
-	_ func(*datagram.Reader) (int, error)               = (*datagram.Reader).Read
-	_                                                   = datagram.Slots
-	_ func(*datagram.Writer, datagram.Outgoing) bool    = (*datagram.Writer).Add
-	_ func(*datagram.Writer) (int, int, int, error)     = (*datagram.Writer).Flush
+	_ *datagram.Outgoing
+	_ = func(v *datagram.Outgoing) *[]byte { return &v.Octets }
+	_ = func(v *datagram.Outgoing) *datagram.Endpoint { return &v.To }
+	_ = func(v *datagram.Outgoing) *netip.Addr { return &v.Local }
+	_ = func(v *datagram.Outgoing) *uint32 { return &v.Interface }
+	_ *datagram.Reader
+	_ func(*datagram.Reader, int) datagram.Datagram = (*datagram.Reader).At
+	_ func(*datagram.Reader) uint32                 = (*datagram.Reader).Overflow
+	_ func(*datagram.Reader) (int, error)           = (*datagram.Reader).Read
+	_                                               = datagram.Slots
+	_ *datagram.Writer
+	_ func(*datagram.Writer, datagram.Outgoing) bool = (*datagram.Writer).Add
+	_ func(*datagram.Writer) (int, int, int, error)  = (*datagram.Writer).Flush
 )
