@@ -28,7 +28,7 @@ func newPackaged(t *testing.T) *packaged {
 	}
 	files := t.TempDir()
 	root := filepath.Join(files, "root")
-	former := formerBinary(t, releasedVersion)
+	former := formerBinary(t, firstRelease)
 	for name, program := range map[string]string{"former": former, "new": clitest.Binary(t)} {
 		version := map[string]string{"former": "v1.0.0", "new": "v1.0.0-1-gabc"}[name]
 		cmd := exec.Command("../../../deploy/package/build", filepath.Join(root, name), "deb/"+runtime.GOARCH)
@@ -39,7 +39,7 @@ func newPackaged(t *testing.T) *packaged {
 	}
 	clitest.Must(t, os.MkdirAll(filepath.Join(root, "byhand"), 0o755))
 	copyProgram(t, former, filepath.Join(root, "byhand/leasehold"))
-	unit, err := exec.Command("git", "show", releasedVersion+":deploy/systemd/leasehold.service").Output()
+	unit, err := exec.Command("git", "show", firstRelease+":deploy/systemd/leasehold.service").Output()
 	clitest.Must(t, err)
 	clitest.Must(t, os.WriteFile(filepath.Join(root, "byhand/leasehold.service"), unit, 0o644))
 	machines := netlab.New(t).Machines(files, "fresh", "byhand", "later", "another")

@@ -19,8 +19,11 @@ import (
 // oldestVersion is the commit of the oldest version that can be upgraded from: its log entries and snapshots are of format level 1.
 const oldestVersion = "5469eb0"
 
-// releasedVersion is the commit of the last release. Its nodes and agents work beside new nodes while a cluster is upgraded.
-const releasedVersion = "6f0941c"
+// firstRelease is the commit of 0.1.0, which has neither packages nor TLS between nodes.
+const firstRelease = "6f0941c"
+
+// releases are the commits of all releases. Their nodes and agents work beside new nodes while a cluster is upgraded.
+func releases() []string { return []string{firstRelease, "3a04e583"} }
 
 // formerBinary builds the program as it was at a commit, without cgo.
 func formerBinary(t *testing.T, commit string) string {
@@ -57,12 +60,12 @@ func formerBinary(t *testing.T, commit string) string {
 	return binary
 }
 
-// formerVersions are the commits that a cluster is upgraded from: LEASEHOLD_UPGRADE_FROM, such as oldestVersion, or the last release.
+// formerVersions are the commits that a cluster is upgraded from: LEASEHOLD_UPGRADE_FROM, such as oldestVersion, or every release.
 func formerVersions() []string {
 	if from := os.Getenv("LEASEHOLD_UPGRADE_FROM"); from != "" {
 		return strings.Fields(from)
 	}
-	return []string{releasedVersion}
+	return releases()
 }
 
 // TestRollingUpgrade replaces the version that all nodes run, one node after the other and the leader last, while requestors ask

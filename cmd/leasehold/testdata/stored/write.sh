@@ -42,11 +42,15 @@ push isc --resync --links <<<'{"address":"2001:db8:1000::b1","duid":"00030001020
 checkpoint 1
 "$binary" snapshot save "$dir/first" --cluster "$grpc"
 
-# The client moves behind another port, a lease is deleted, and a full statement has begun that never ends.
+# The client moves behind another port, a lease is deleted, a source is forgotten, a link changes and takes its leases along, and a full
+# statement has begun that never ends.
 push kea <<'END'
 {"address":"2001:db8:1000::8","duid":"000300010200000000a8","iaid":1,"valid":4294967295,"relays":[{"link":"2001:db8:1000::ff","peer":"fe80::1","interface_id":"32"}]}
 {"change":"end","address":"2001:db8:1000::6","duid":"000300010200000000a6","iaid":1,"reason":"deleted"}
 END
+push old <<<'{"address":"2001:db8:1000::d1","duid":"000300010200000000d1","iaid":1,"valid":4294967295}'
+"$binary" sources forget old --all --cluster "$grpc"
+push kea <<<'{"change":"link","link":"lan","prefixes":["2001:db8:1000::/64","2001:db8:3000::/64"],"pools":["2001:db8:8000::/40"],"relays":["2001:db8:1000::ff"],"names":["7"]}'
 push isc <<'END' || [ $? = 3 ]
 {"change":"begin"}
 {"address":"2001:db8:1000::b3","duid":"000300010200000000b3","iaid":1,"valid":4294967295}
