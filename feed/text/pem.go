@@ -1,0 +1,202 @@
+package text
+
+import (
+	"bytes"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/asn1"
+	"encoding/base64"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+)
+
+// maxPEM is how long a PEM file may be, in octets: a bundle of a hundred authorities is shorter.
+const maxPEM = 1 << 20
+
+// ReadCertificates returns the certificates of a PEM file (RFC 7468) of at most 1 MiB, in any encoding that ReadASCII reads. There is at
+// least one. Text, private keys and their parameters may stand between them. Any other block that gives no certificate is an error, which
+// names the file and the line.
+func ReadCertificates(name string) ([]*x509.Certificate, error) {
+	blocks, err := readPEM(name)
+	if err != nil {
+		return nil, err
+	}
+	var list []*x509.Certificate
+	for _, b := range blocks {
+		if b.isKey() || strings.HasSuffix(b.label, " PARAMETERS") {
+			continue
+		}
+		c, err := b.certificate(name)
+		if err != nil {
+			return nil, fmt.Errorf("%s: line %d: certificate %d: %w", name, b.line, len(list)+1, err)
+		}
+		list = append(list, c)
+	}
+	if len(list) == 0 {
+		return nil, fmt.Errorf("%s: no certificate in it: want PEM, which begins with -----BEGIN CERTIFICATE-----", name)
+	}
+	return list, nil
+}
+
+// ReadKeyPair is tls.LoadX509KeyPair for files as ReadCertificates reads them. It also returns the certificates, parsed. The key must not
+// be encrypted; both may be in one file.
+func ReadKeyPair(certificateFile, keyFile string) (tls.Certificate, []*x509.Certificate, error) {
+	chain, err := ReadCertificates(certificateFile)
+	if err != nil {
+		return tls.Certificate{}, nil, err
+	}
+	key, err := readKey(keyFile)
+	if err != nil {
+		return tls.Certificate{}, nil, err
+	}
+	var certificates []byte
+	for _, c := range chain {
+		certificates = append(certificates, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})...)
+	}
+	pair, err := tls.X509KeyPair(certificates, key)
+	if err != nil {
+		return tls.Certificate{}, nil, fmt.Errorf("%s, %s: %w", certificateFile, keyFile, err)
+	}
+	return pair, chain, nil
+}
+
+// readKey returns the first private key of a file, as PEM that crypto/tls reads.
+func readKey(name string) ([]byte, error) {
+	blocks, err := readPEM(name)
+	if err != nil {
+		return nil, err
+	}
+	for _, b := range blocks {
+		if !b.isKey() {
+			continue
+		}
+		if b.label == "ENCRYPTED PRIVATE KEY" || strings.Contains(b.body, "Proc-Type:") { // PKCS #8, or RFC 1421 4.6.1.1
+			return nil, fmt.Errorf("%s: the key is encrypted with a password; decrypt it: openssl pkey -in %[1]s -out new.key", name)
+		}
+		der, err := b.decode()
+		if err != nil {
+			return nil, fmt.Errorf("%s: line %d: private key: %w", name, b.line, err)
+		}
+		return pem.EncodeToMemory(&pem.Block{Type: b.label, Bytes: der}), nil
+	}
+	return nil, fmt.Errorf("%s: no private key in it: want PEM, which begins with -----BEGIN PRIVATE KEY-----", name)
+}
+
+// block is one block of a PEM file. encoding/pem cannot be used to find them: it skips a damaged block and does not report that.
+type block struct {
+	line  int
+	label string
+	body  string
+	err   error // why it is incomplete
+}
+
+var (
+	// boundary also matches a line with a wrong number of dashes, or with those of a word processor, so that its block is not taken for text.
+	boundary = regexp.MustCompile(`[-–—]+(BEGIN|END) ((?:[A-Z0-9]+ )*(?:CERTIFICATE|KEY))[-–—]{1,5}|-----(BEGIN|END) ([A-Z0-9 #.]+)-----|-----(BEG)`)
+	comment  = regexp.MustCompile(`(?m)^[ \t]*#.*$`)
+
+	errNoEnd   = errors.New("its END line is missing or damaged; is the file cut off?")
+	errNoBegin = errors.New("its BEGIN line is missing or damaged")
+)
+
+// readPEM returns the blocks of a file, damaged ones too. Blocks may share a line, as in files that were joined without a last newline.
+func readPEM(name string) ([]block, error) {
+	raw, err := readAtMost(name, maxPEM)
+	if err != nil {
+		return nil, err
+	}
+	if !bytes.Contains(raw, []byte("-----BEGIN")) {
+		if err := binaryFormat(raw, name, "der"); err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	text := comment.ReplaceAllString(ascii(raw), "") // a certificate that is commented out must not be trusted
+	var blocks []block
+	line, counted, body := 1, 0, 0
+	for _, m := range boundary.FindAllStringSubmatchIndex(text, -1) {
+		line, counted = line+strings.Count(text[counted:m[0]], "\n"), m[0]
+		kind, label, _ := strings.Cut(string(boundary.ExpandString(nil, "$1$3$5 $2$4", text, m)), " ")
+		last := len(blocks) - 1
+		switch {
+		case kind != "END":
+			blocks, body = append(blocks, block{line: line, label: label, err: errNoEnd}), m[1]
+		case last >= 0 && errors.Is(blocks[last].err, errNoEnd) && blocks[last].label == label:
+			blocks[last].body, blocks[last].err = text[body:m[0]], nil
+		default:
+			blocks = append(blocks, block{line: line, label: label, err: errNoBegin})
+		}
+	}
+	return blocks, nil
+}
+
+func (b block) isKey() bool { return strings.HasSuffix(b.label, "PRIVATE KEY") }
+
+func (b block) decode() ([]byte, error) {
+	if b.err != nil {
+		return nil, b.err
+	}
+	der, err := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(b.body), ""))
+	if err != nil {
+		return nil, fmt.Errorf("a character is wrong or missing: %w", err)
+	}
+	return der, nil
+}
+
+// certificate parses the block, which is in the named file.
+func (b block) certificate(name string) (*x509.Certificate, error) {
+	der, err := b.decode()
+	switch {
+	case err != nil:
+		return nil, err
+	case b.label == "TRUSTED CERTIFICATE" || b.label == "X509 CERTIFICATE":
+		return nil, fmt.Errorf("it is a %s, a format of OpenSSL; convert each one: openssl x509 -in %s -out new.pem", b.label, name)
+	case firstTag(der) == asn1.TagOID: // Windows labels PKCS #7 as CERTIFICATE
+		return nil, binaryFormat(der, name, "pem")
+	case b.label != "CERTIFICATE":
+		return nil, fmt.Errorf("BEGIN %s is not a certificate; remove it from this file", b.label)
+	}
+	c, err := x509.ParseCertificate(der)
+	if err != nil {
+		return nil, fmt.Errorf("it is damaged: %w", err)
+	}
+	return c, nil
+}
+
+// binaryFormat returns an error that names the format of der and the command that converts it; nil if it is not DER. form is how the file
+// is encoded, as OpenSSL's -inform wants it.
+func binaryFormat(der []byte, name, form string) error {
+	tag := firstTag(der)
+	if tag == 0 {
+		return nil
+	}
+	if _, err := x509.ParseCertificates(der); err == nil {
+		return fmt.Errorf("it is a certificate in DER, not PEM; convert it: openssl x509 -inform der -in %s -out new.pem", name)
+	}
+	var pfx struct{ Version int }
+	if _, err := asn1.Unmarshal(der, &pfx); err == nil && pfx.Version == 3 { // RFC 7292 4; keys have the version 0 or 1
+		return fmt.Errorf("it is PKCS #12 (.pfx, .p12), not PEM; convert it: openssl pkcs12 -nodes -in %s -out new.pem", name)
+	}
+	if tag == asn1.TagOID {
+		return fmt.Errorf("it is PKCS #7 (.p7b); convert it: openssl pkcs7 -print_certs -inform %s -in %s -out new.pem", form, name)
+	}
+	return fmt.Errorf("it is DER, not PEM; if it is a key, convert it: openssl pkey -inform der -in %s -out new.key", name)
+}
+
+// firstTag returns the tag of the first element of the ASN.1 sequence that der begins with, if that may begin a certificate, a key or a
+// container of them; else 0.
+func firstTag(der []byte) int {
+	var sequence, first asn1.RawValue
+	if _, err := asn1.Unmarshal(der, &sequence); err != nil || sequence.Tag != asn1.TagSequence || sequence.Class != asn1.ClassUniversal {
+		return 0
+	}
+	if _, err := asn1.Unmarshal(sequence.Bytes, &first); err != nil || first.Class != asn1.ClassUniversal {
+		return 0
+	}
+	if first.Tag == asn1.TagSequence || first.Tag == asn1.TagInteger || first.Tag == asn1.TagOID {
+		return first.Tag
+	}
+	return 0
+}

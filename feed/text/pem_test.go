@@ -1,0 +1,107 @@
+package text_test
+
+import (
+	"encoding/asn1"
+	"encoding/pem"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/text/encoding/unicode"
+
+	"github.com/leasehold/leasehold/feed/text"
+	"github.com/leasehold/leasehold/protocol/starttls/authority"
+)
+
+func saved(t *testing.T, content string) string {
+	t.Helper()
+	name := filepath.Join(t.TempDir(), "saved.pem")
+	if err := os.WriteFile(name, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return name
+}
+
+func newPair(t *testing.T, name string) (certificate, key string) {
+	t.Helper()
+	_, pair, err := authority.New(name, time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(pair.Certificate), string(pair.Key)
+}
+
+func utf16(s string, order unicode.Endianness, mark unicode.BOMPolicy) string {
+	out, _ := unicode.UTF16(order, mark).NewEncoder().String(s)
+	return out
+}
+
+// encodings are the ways in which a file is saved.
+var encodings = map[string]func(string) string{
+	"plain":           func(s string) string { return s },
+	"no last newline": strings.TrimSpace,
+	"CR":              func(s string) string { return strings.ReplaceAll(s, "\n", "\r") },
+	"Notepad":         func(s string) string { return text.Mark + strings.ReplaceAll(s, "\n", "\r\n") },
+	"PowerShell": func(s string) string {
+		return utf16(strings.ReplaceAll(s, "\n", "\r\n"), unicode.LittleEndian, unicode.UseBOM)
+	},
+	"big-endian":      func(s string) string { return utf16(s, unicode.BigEndian, unicode.UseBOM) },
+	"UTF-16, no mark": func(s string) string { return utf16(s, unicode.LittleEndian, unicode.IgnoreBOM) },
+}
+
+func TestJoinedFilesInAllEncodings(t *testing.T) {
+	a, key := newPair(t, "a")
+	b, _ := newPair(t, "b")
+	old, _ := newPair(t, "commented out")
+	between := "\nsubject=CN = Zürich\n# " + strings.ReplaceAll(old, "\n", "\n# ") + "\n"
+	for first, one := range encodings {
+		for second, other := range encodings {
+			for _, content := range []string{one(a) + other(b) + one(key), one(key+a) + other(between+b)} {
+				file := saved(t, content)
+				_, list, err := text.ReadKeyPair(file, file)
+				if err != nil || len(list) != 2 || list[0].Subject.CommonName != "a" || list[1].Subject.CommonName != "b" {
+					t.Errorf("%s, then %s: %d certificates, %v", first, second, len(list), err)
+				}
+			}
+		}
+		if got, err := text.ReadPassword(saved(t, one("pä ss\n"))); got != "pä ss" || err != nil {
+			t.Errorf("%s: password %q, %v", first, got, err)
+		}
+	}
+}
+
+func TestErrorsNameTheCause(t *testing.T) {
+	a, key := newPair(t, "a")
+	der := func(s string) string { b, _ := pem.Decode([]byte(s)); return string(b.Bytes) }
+	sequence := func(elements ...any) []byte { b, _ := asn1.Marshal(elements); return b }
+	p7b := sequence(asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 7, 2})
+	for name, tc := range map[string]struct{ certificate, key, want string }{
+		"wrong character":  {a + a[:40] + "!" + a[41:] + a, key, "certificate 2: a character is wrong"},
+		"line lost":        {a + strings.Join(slices.Delete(strings.Split(a, "\n"), 2, 3), "\n"), key, "certificate 2: it is damaged"},
+		"cut off":          {a + a[:200], key, "certificate 2: its END line is missing"},
+		"cut off in BEGIN": {a + a[:14], key, "certificate 2: its END line is missing"},
+		"cut, then a good": {"\n\n" + a[:200] + a, key, "line 3: certificate 1: its END line is missing"},
+		"no BEGIN":         {a + a[20:], key, "certificate 2: its BEGIN line is missing"},
+		"trusted":          {a + strings.ReplaceAll(a, "CERT", "TRUSTED CERT"), key, "TRUSTED CERTIFICATE, a format of OpenSSL; convert each one: openssl x509"},
+		"request":          {a + strings.ReplaceAll(a, "CERTIFICATE", "CERTIFICATE REQUEST"), key, "BEGIN CERTIFICATE REQUEST is not a certificate"},
+		"DER":              {der(a), key, "openssl x509 -inform der"},
+		"PKCS #7":          {string(p7b), key, "openssl pkcs7 -print_certs -inform der"},
+		"PKCS #7 as PEM":   {string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: p7b})), key, "openssl pkcs7 -print_certs -inform pem"},
+		"PKCS #12":         {string(sequence(3, []int{1})), key, "openssl pkcs12"},
+		"empty":            {"", key, "no certificate in it"},
+		"too long":         {a + strings.Repeat("\n", 1<<20), key, "longer than 1048576 octets"},
+		"key in DER":       {a, der(key), "openssl pkey -inform der"},
+		"key cut off":      {a, key[:100], "private key: its END line is missing"},
+		"no key":           {a, a, "no private key in it"},
+		"encrypted":        {a, strings.ReplaceAll(key, "PRIV", "ENCRYPTED PRIV"), "password; decrypt it: openssl pkey"},
+		"encrypted, old":   {a, strings.Replace(key, "\n", "\nProc-Type: 4,ENCRYPTED\nDEK-Info: AES-256-CBC,00\n\n", 1), "password; decrypt it: openssl pkey"},
+	} {
+		_, _, err := text.ReadKeyPair(saved(t, tc.certificate), saved(t, tc.key))
+		if err == nil || !strings.Contains(err.Error(), tc.want) || !strings.Contains(err.Error(), "saved.pem") {
+			t.Errorf("%s: %v, want the file's name and %q", name, err, tc.want)
+		}
+	}
+}
