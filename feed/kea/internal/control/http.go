@@ -9,9 +9,9 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"os"
-	"strings"
 	"time"
+
+	"github.com/leasehold/leasehold/feed/text"
 )
 
 // idleConnection is how long a connection is kept for the next command. Kea closes one after 30 s.
@@ -82,11 +82,7 @@ func (h *httpTransport) password() (string, error) {
 	if h.config.PasswordFile == "" {
 		return h.config.Password, nil
 	}
-	text, err := os.ReadFile(h.config.PasswordFile)
-	if err != nil {
-		return "", fmt.Errorf("password: %w", err)
-	}
-	return strings.TrimRight(string(text), "\r\n"), nil
+	return text.ReadPassword(h.config.PasswordFile)
 }
 
 // ErrReplyTooLong is why an answer is not taken.
