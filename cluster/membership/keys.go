@@ -4,12 +4,9 @@ import (
 	"crypto/rand"
 	"encoding/base64"
 	"fmt"
-	"io"
-	"os"
 	"strings"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
+	"github.com/leasehold/leasehold/internal/keyfile"
 )
 
 const (
@@ -27,24 +24,16 @@ func NewKey() string {
 // ReadKeys reads a file of gossip keys: 1 to 8 keys for Encryption, each a line with the base64 of 16, 24 or 32 octets. What
 // follows # is a comment, and empty lines do not count. Errors name the file and the line, and never show a key.
 func ReadKeys(path string) ([][]byte, error) {
-	f, err := os.Open(path)
+	text, err := keyfile.ReadKeys(path, maxKeysFile)
 	if err != nil {
 		return nil, fmt.Errorf("read gossip keys: %w", err)
-	}
-	defer f.Close() // only read
-	text, err := io.ReadAll(io.LimitReader(transform.NewReader(f, unicode.BOMOverride(transform.Nop)), maxKeysFile+1))
-	if err != nil {
-		return nil, fmt.Errorf("read gossip keys: %w", err)
-	}
-	if len(text) > maxKeysFile {
-		return nil, fmt.Errorf("%s: longer than %d octets, so it is no file of gossip keys", path, maxKeysFile)
 	}
 	var keys [][]byte
 	line := 0
-	for s := range strings.SplitSeq(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text)), "\n") {
+	for s := range strings.SplitSeq(text, "\n") {
 		line++
 		s, _, _ = strings.Cut(s, "#")
-		s = strings.TrimSpace(strings.ReplaceAll(s, "\ufeff", "")) // files that were joined have a byte-order mark inside
+		s = strings.TrimSpace(s)
 		if s == "" {
 			continue
 		}

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/certificate"
+	"github.com/leasehold/leasehold/internal/keyfile"
 )
 
 func TestEachModeMeetsEachMode(t *testing.T) {
@@ -73,7 +73,7 @@ func TestWhoIsRefused(t *testing.T) {
 	issue := func(names ...string) *Credentials { // who shows a certificate that Load would not take
 		c, cfg := w.load(Operator, "x", nil), w.issue("x", time.Hour, names...)
 		var err error
-		if c.store, err = certificate.Open(certificate.Files{Certificate: cfg.Certificate, Key: cfg.Key, CA: cfg.CA}); err != nil {
+		if c.store, err = keyfile.Open(keyfile.Files{Certificate: cfg.Certificate, Key: cfg.Key, CA: cfg.CA}); err != nil {
 			t.Fatal(err)
 		}
 		return c

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/certificate"
+	"github.com/leasehold/leasehold/internal/keyfile"
 )
 
 // pollEvery is how often the files are looked at.
@@ -34,7 +35,7 @@ type Config struct {
 type Credentials struct {
 	begun    time.Time
 	told     func(port Port, peer net.Addr, why error) // of refused connections; nil: nobody
-	store    *certificate.Store
+	store    *keyfile.Store
 	rules    atomic.Pointer[rules]
 	log      *slog.Logger
 	metrics  *Metrics
@@ -60,12 +61,17 @@ func Load(cfg Config) (*Credentials, error) {
 	}
 	c := &Credentials{begun: time.Now(), log: cfg.Logger, metrics: cfg.Metrics, told: cfg.Refused, open: newOpenConns()}
 	c.rules.Store(&rules{mode: cfg.Mode, cluster: cfg.Cluster, grants: cfg.Grants})
-	files := certificate.Files{Certificate: cfg.Certificate, Key: cfg.Key, CA: cfg.CA, Usages: usages}
+	files := keyfile.Files{Certificate: cfg.Certificate, Key: cfg.Key, CA: cfg.CA, Usages: usages}
 	if cfg.Cluster != "" {
-		files.Check = c.checkOwn
+		files.Check = func(m *keyfile.Material) error {
+			if err := c.checkOwn(m); err != nil {
+				return fmt.Errorf("%s: %w", cfg.Certificate, err)
+			}
+			return nil
+		}
 	}
 	var err error
-	if c.store, err = certificate.Open(files); err != nil {
+	if c.store, err = keyfile.Open(files); err != nil {
 		return nil, err
 	}
 	if c.log == nil {

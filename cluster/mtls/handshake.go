@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/certificate"
+	"github.com/leasehold/leasehold/internal/keyfile"
 )
 
 // serverConfig is what one handshake goes by in which this side is the server. A peer without certificate passes over HTTP alone.
@@ -44,7 +45,7 @@ func (c *Credentials) clientConfig(port Port, addr string) *tls.Config {
 }
 
 // checkNode returns why the peer that was dialled as addr is no node of this cluster.
-func (c *Credentials) checkNode(m *certificate.Material, s tls.ConnectionState, addr string) error {
+func (c *Credentials) checkNode(m *keyfile.Material, s tls.ConnectionState, addr string) error {
 	chains, err := c.verifyPeer(m, s.PeerCertificates, x509.ExtKeyUsageServerAuth)
 	if err != nil {
 		return err
@@ -70,7 +71,7 @@ func (c *Credentials) checkNode(m *certificate.Material, s tls.ConnectionState, 
 
 // profile is what both sides of TLS have in common. Session tickets would go on trusting an authority that has been taken
 // away.
-func (c *Credentials) profile(port Port, m *certificate.Material) *tls.Config {
+func (c *Credentials) profile(port Port, m *keyfile.Material) *tls.Config {
 	config := &tls.Config{
 		MinVersion: tls.VersionTLS13, SessionTicketsDisabled: true, DynamicRecordSizingDisabled: true,
 		Certificates: []tls.Certificate{m.Certificate},
@@ -82,7 +83,7 @@ func (c *Credentials) profile(port Port, m *certificate.Material) *tls.Config {
 }
 
 // valid reports whether the own certificate has begun and has not expired, by this machine's clock.
-func valid(m *certificate.Material) bool {
+func valid(m *keyfile.Material) bool {
 	now := time.Now()
 	return !now.Before(m.NotBefore) && now.Before(m.NotAfter)
 }
@@ -90,7 +91,7 @@ func valid(m *certificate.Material) bool {
 // verifyPeer checks a peer's chain. A node whose own certificate is not valid now takes that of another node although that is not valid
 // either. So a cluster keeps its leader when nobody has renewed the certificates, and has one again when a power cut has set all clocks back by
 // years. In the second case the time service gets a while to set them: a leader that begins with the right time knows how long the outage was.
-func (c *Credentials) verifyPeer(m *certificate.Material, chain []*x509.Certificate, usage x509.ExtKeyUsage) ([][]*x509.Certificate, error) {
+func (c *Credentials) verifyPeer(m *keyfile.Material, chain []*x509.Certificate, usage x509.ExtKeyUsage) ([][]*x509.Certificate, error) {
 	chains, err := verify(chain, m.Authorities, usage, time.Now())
 	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); !ok || invalid.Reason != x509.Expired || valid(m) {
 		return chains, err

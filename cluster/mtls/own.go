@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/certificate"
+	"github.com/leasehold/leasehold/internal/keyfile"
 )
 
 // NotAfter returns when the own certificate ends, or before it one that leads from it to its root.
@@ -22,15 +23,7 @@ func (c *Credentials) NotAfter() time.Time {
 }
 
 // verifyOwn checks the chain of the own certificate, whether or not that has expired or begins later.
-func verifyOwn(m *certificate.Material) ([][]*x509.Certificate, error) {
-	var chain []*x509.Certificate
-	for _, der := range m.Certificate.Certificate {
-		c, err := x509.ParseCertificate(der)
-		if err != nil {
-			return nil, err
-		}
-		chain = append(chain, c)
-	}
+func verifyOwn(m *keyfile.Material) ([][]*x509.Certificate, error) {
 	at := time.Now()
 	if at.Before(m.NotBefore) {
 		at = m.NotBefore
@@ -38,11 +31,11 @@ func verifyOwn(m *certificate.Material) ([][]*x509.Certificate, error) {
 	if !at.Before(m.NotAfter) {
 		at = m.NotAfter.Add(-time.Second)
 	}
-	return verify(chain, m.Authorities, x509.ExtKeyUsageClientAuth, at)
+	return verify(m.Chain, m.Authorities, x509.ExtKeyUsageClientAuth, at)
 }
 
 // checkOwn returns why a node must not take files that can be read: with them it would refuse all others, or be refused by them.
-func (c *Credentials) checkOwn(m *certificate.Material) error {
+func (c *Credentials) checkOwn(m *keyfile.Material) error {
 	_, err := verifyOwn(m)
 	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); err != nil && (!ok || invalid.Reason != x509.Expired) {
 		return fmt.Errorf("the certificate leads to none of the authorities of the cluster: %w", err)

@@ -28,7 +28,7 @@ func configCommand() *cobra.Command {
 				if err == nil {
 					refused, partly := agent.CheckFiles(cmd.Context(), &f)
 					warnings = append(warnings, partly...)
-					if refused = append(f.Orphans(), refused...); len(refused) > 0 {
+					if refused = slices.Concat(f.Unreadable(), f.Orphans(), refused); len(refused) > 0 {
 						err = &config.Error{File: args[0], Problems: refused}
 					}
 				}

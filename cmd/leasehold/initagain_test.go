@@ -58,7 +58,7 @@ func TestInitCorrectsAnAddress(t *testing.T) {
 		}
 	}
 	for name, host := range map[string]string{"node2": "n2.example.net", "node4": "192.0.2.4"} {
-		c, err := certificate.ReadFile(filepath.Join(dir, name, "etc/leasehold/cluster-tls", name+".pem"))
+		c, err := os.ReadFile(filepath.Join(dir, name, "etc/leasehold/cluster-tls", name+".pem"))
 		clitest.Must(t, err)
 		if list, err := certificate.Parse(c); err != nil || list[0].VerifyHostname(host) != nil || list[0].VerifyHostname("2001:db8::29") == nil {
 			t.Errorf("the certificate of %s is for %v, %v", name, certificate.Names(list[0]), err)
@@ -188,7 +188,7 @@ func TestInitRefusesARemovedNodesFiles(t *testing.T) {
 	if want := "[2001:db8::1]:5470 [2001:db8::2]:5470 [2001:db8::3]:5470 [2001:db8::33]:5470"; err != nil || strings.Join(f.Cluster, " ") != want {
 		t.Errorf("agents ask %v, %v, want %s", f.Cluster, err, want)
 	}
-	c, err := certificate.ReadFile(filepath.Join(dir, "node3/etc/leasehold/cluster-tls/node3.pem"))
+	c, err := os.ReadFile(filepath.Join(dir, "node3/etc/leasehold/cluster-tls/node3.pem"))
 	clitest.Must(t, err)
 	if list, err := certificate.Parse(c); err != nil || list[0].VerifyHostname("2001:db8::33") != nil {
 		t.Errorf("the certificate is for %v, %v", certificate.Names(list[0]), err)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
+	"github.com/leasehold/leasehold/feed/text"
 )
 
 // PushFiles are what a listener for pushes shows, and whom it trusts. All are PEM.
@@ -44,9 +45,9 @@ func (f PushFiles) TLS(log *slog.Logger) (*tls.Config, error) {
 }
 
 func (f PushFiles) read() (*tls.Config, error) {
-	pair, err := tls.LoadX509KeyPair(f.Certificate, f.Key)
+	pair, _, err := text.ReadKeyPair(f.Certificate, f.Key)
 	if err != nil {
-		return nil, fmt.Errorf("%s, %s: %w", f.Certificate, f.Key, err)
+		return nil, err
 	}
 	c := &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{pair}}
 	if f.ClientCA == "" {

@@ -1,67 +1,23 @@
 package certificate
 
 import (
-	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"time"
 )
 
-// maxFile is how long a PEM file may be, in octets: a bundle of a hundred authorities is shorter.
-const maxFile = 1 << 20
-
-// ReadFile returns the contents of a PEM file of at most maxFile octets.
-func ReadFile(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, fmt.Errorf("TLS: %w", err)
-	}
-	defer f.Close() // only read
-	b, err := io.ReadAll(io.LimitReader(f, maxFile+1))
-	if err == nil && len(b) > maxFile {
-		err = fmt.Errorf("%s is longer than %d octets", path, maxFile)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("TLS: %w", err)
-	}
-	return b, nil
-}
-
-// ParsePair parses a certificate, its chain and its key.
-func ParsePair(certificate, key []byte) (tls.Certificate, []*x509.Certificate, error) {
-	pair, err := tls.X509KeyPair(certificate, key)
-	if err != nil {
-		return pair, nil, err
-	}
-	chain, err := Parse(certificate)
-	if err == nil {
-		err = StrongKeys(chain)
-	}
-	return pair, chain, err
-}
-
-// ParseAuthorities parses the certificates of a bundle, all of which must be authorities.
-func ParseAuthorities(b []byte) ([]*x509.Certificate, error) {
-	list, err := Parse(b)
-	if err == nil {
-		err = StrongKeys(list)
-	}
-	if err != nil {
-		return nil, err
-	}
+// Pool returns the certificates as crypto/x509 wants them.
+func Pool(list []*x509.Certificate) *x509.CertPool {
+	pool := x509.NewCertPool()
 	for _, c := range list {
-		if !c.IsCA {
-			return nil, fmt.Errorf("certificate %q is not a CA certificate", c.Subject)
-		}
+		pool.AddCert(c)
 	}
-	return list, nil
+	return pool
 }
 
-// Parse parses the certificates in PEM text: one at least, and every one must be readable.
+// Parse parses the certificates in PEM that this program has encoded: one at least. It is not for files, which text.ReadCertificates reads.
 func Parse(b []byte) ([]*x509.Certificate, error) {
 	var list []*x509.Certificate
 	for {

@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/leasehold/leasehold/internal/certificate"
+	"github.com/leasehold/leasehold/internal/keyfile"
 )
 
 // ClientFiles are the files for a requestor's side of TLS, all in PEM.
@@ -44,22 +45,9 @@ func NewClient(files ClientFiles) (*Client, error) {
 
 // read makes the configuration of a requestor's TLS connections from the files.
 func (f *ClientFiles) read() (*tls.Config, error) {
-	var own, key, ca []byte
-	for _, x := range []struct {
-		path string
-		to   *[]byte
-	}{{f.Certificate, &own}, {f.Key, &key}, {f.CA, &ca}} {
-		if x.path == "" {
-			continue
-		}
-		var err error
-		if *x.to, err = certificate.ReadFile(x.path); err != nil {
-			return nil, err
-		}
-	}
-	pair, chain, err := certificate.ParsePair(own, key)
+	pair, chain, err := keyfile.ReadPair(f.Certificate, f.Key)
 	if err != nil {
-		return nil, fmt.Errorf("TLS: %s, %s: %w", f.Certificate, f.Key, err)
+		return nil, err
 	}
 	if !certificate.UsableFor(chain[0], x509.ExtKeyUsageClientAuth) {
 		return nil, fmt.Errorf("TLS: %s: the certificate is not for requestors (extended key usage)", f.Certificate)
@@ -68,14 +56,11 @@ func (f *ClientFiles) read() (*tls.Config, error) {
 	config.Certificates = []tls.Certificate{pair}
 	config.VerifyConnection = func(s tls.ConnectionState) error { return certificate.Strong(s.VerifiedChains) }
 	if f.CA != "" {
-		list, err := certificate.ParseAuthorities(ca)
+		list, err := keyfile.ReadAuthorities(f.CA)
 		if err != nil {
-			return nil, fmt.Errorf("TLS: %s: %w", f.CA, err)
+			return nil, err
 		}
-		config.RootCAs = x509.NewCertPool()
-		for _, a := range list {
-			config.RootCAs.AddCert(a)
-		}
+		config.RootCAs = certificate.Pool(list)
 	}
 	return config, nil
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/certificate"
+	"github.com/leasehold/leasehold/internal/keyfile"
 )
 
 // DefaultHandshakeTimeout is how long STARTTLS and the handshake may take.
@@ -22,7 +23,7 @@ type Credentials struct {
 	log     *slog.Logger
 	metrics *Metrics
 	files   Files
-	store   *certificate.Store
+	store   *keyfile.Store
 	buffers sync.Pool // of *[]byte: for what Conns have sealed
 
 	warnings, caWarnings certificate.EndWarnings

@@ -3,7 +3,7 @@ package starttls
 import (
 	"crypto/x509"
 
-	"github.com/leasehold/leasehold/internal/certificate"
+	"github.com/leasehold/leasehold/internal/keyfile"
 )
 
 // Files is where the server's side of TLS comes from. All are PEM.
@@ -13,7 +13,7 @@ type Files struct {
 	RequestorCA string // the authorities whose certificates requestors must show
 }
 
-func (f Files) open() (*certificate.Store, error) {
-	return certificate.Open(certificate.Files{Certificate: f.Certificate, Key: f.Key, CA: f.RequestorCA,
+func (f Files) open() (*keyfile.Store, error) {
+	return keyfile.Open(keyfile.Files{Certificate: f.Certificate, Key: f.Key, CA: f.RequestorCA,
 		Usages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}})
 }

@@ -1,13 +1,13 @@
 package config
 
 import (
-	"crypto/x509"
-	"encoding/pem"
+	"errors"
 	"fmt"
-	"os"
+	"io/fs"
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/feed/text"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/certificate"
 )
@@ -36,31 +36,48 @@ func (f *Feeder) Certificates(now time.Time) (out []Problem) {
 
 // doubtful looks at the certificates in a PEM file that a configuration names; what cannot be read is told elsewhere.
 func doubtful(key, path string, now time.Time) (out []Problem) {
-	rest, err := os.ReadFile(path)
-	if err != nil {
-		return nil
-	}
+	list, _ := text.ReadCertificates(path)
 	const day = "2006-01-02 15:04 MST"
-	for {
-		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
-			return out
-		}
-		c, err := x509.ParseCertificate(block.Bytes)
-		if block.Type != "CERTIFICATE" || err != nil {
-			continue
-		}
-		text := ""
+	for _, c := range list {
+		what := ""
 		switch left := c.NotAfter.Sub(now); {
 		case left <= 0:
-			text = "has expired, on " + c.NotAfter.UTC().Format(day) + ": nobody accepts it"
+			what = "has expired, on " + c.NotAfter.UTC().Format(day) + ": nobody accepts it"
 		case now.Before(c.NotBefore):
-			text = "is not valid yet, but from " + c.NotBefore.UTC().Format(day) + " on: is this machine's clock right?"
+			what = "is not valid yet, but from " + c.NotBefore.UTC().Format(day) + " on: is this machine's clock right?"
 		case left < certificate.Soon:
-			text = fmt.Sprintf("expires in %s, on %s", binding.FormatCount(int(left.Hours()/24), "day", "days"), c.NotAfter.UTC().Format(day))
+			what = fmt.Sprintf("expires in %s, on %s", binding.FormatCount(int(left.Hours()/24), "day", "days"), c.NotAfter.UTC().Format(day))
 		default:
 			continue
 		}
-		out = append(out, Problem{Key: key, Text: fmt.Sprintf("the certificate of %q in %s %s", c.Subject.CommonName, path, text)})
+		out = append(out, Problem{Key: key, Text: fmt.Sprintf("the certificate of %q in %s %s", c.Subject.CommonName, path, what)})
 	}
+	return out
+}
+
+// Unreadable names the certificates, keys and passwords of a checked configuration that the agent would refuse. It leaves out files that
+// are not on this machine, or that this user may not read.
+func (f *Feeder) Unreadable() (out []Problem) {
+	var certificateFile string // of the key that follows it
+	f.files(func(key, path string) {
+		var err error
+		switch name := key[strings.LastIndex(key, ".")+1:]; {
+		case path == "":
+		case name == "password_file":
+			_, err = text.ReadPassword(path)
+		case name == "ca" || name == "client_ca":
+			_, err = text.ReadCertificates(path)
+		case name == "certificate":
+			if _, err = text.ReadCertificates(path); err == nil {
+				certificateFile = path
+			}
+		case name == "key":
+			_, _, err = text.ReadKeyPair(certificateFile, path)
+			certificateFile = ""
+		}
+		if _, unopened := errors.AsType[*fs.PathError](err); err != nil && !unopened {
+			out = append(out, Problem{Key: key, Text: err.Error()})
+		}
+	})
+	return out
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/membership"
 	"github.com/leasehold/leasehold/cluster/mtls"
+	"github.com/leasehold/leasehold/feed/text"
 	"github.com/leasehold/leasehold/internal/certificate"
 )
 
@@ -166,9 +167,7 @@ func (c *checker) clusterFile(key, path string) {
 
 // sharesAuthority reports whether two PEM files have a certificate in common. What cannot be read is reported elsewhere.
 func sharesAuthority(one, other string) bool {
-	a, _ := os.ReadFile(one)
-	b, _ := os.ReadFile(other)
-	first, _ := certificate.Parse(a)
-	second, _ := certificate.Parse(b)
+	first, _ := text.ReadCertificates(one)
+	second, _ := text.ReadCertificates(other)
 	return slices.ContainsFunc(first, func(c *x509.Certificate) bool { return slices.ContainsFunc(second, c.Equal) })
 }

@@ -5,15 +5,11 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"os"
-	"strings"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/feed/kea"
+	"github.com/leasehold/leasehold/feed/text"
 )
-
-// maxPassword bounds a password file, in octets.
-const maxPassword = 4096
 
 // openKea makes a source of Kea, and opens the listener that Kea pushes to.
 func openKea(name string, c *config.Kea, log *slog.Logger) (_ FeederSource, err error) {
@@ -54,7 +50,7 @@ func openKea(name string, c *config.Kea, log *slog.Logger) (_ FeederSource, err 
 func listenForKea(k *kea.ServerConfig, p *config.Push, log *slog.Logger) (err error) {
 	k.PushUser, k.PushEarly = p.User, p.Early
 	if p.PasswordFile != "" {
-		if k.PushPassword, err = readPassword(p.PasswordFile); err != nil {
+		if k.PushPassword, err = text.ReadPassword(p.PasswordFile); err != nil {
 			return err
 		}
 	}
@@ -67,20 +63,4 @@ func listenForKea(k *kea.ServerConfig, p *config.Push, log *slog.Logger) (err er
 		return fmt.Errorf("listen for Kea: %w", err)
 	}
 	return nil
-}
-
-// readPassword reads a password file; a line end behind the password is not part of it.
-func readPassword(path string) (string, error) {
-	info, err := os.Stat(path)
-	if err != nil {
-		return "", fmt.Errorf("read password: %w", err)
-	}
-	if info.Size() > maxPassword {
-		return "", fmt.Errorf("read password from %s: %d octets, at most %d", path, info.Size(), maxPassword)
-	}
-	b, err := os.ReadFile(path)
-	if err != nil {
-		return "", fmt.Errorf("read password: %w", err)
-	}
-	return strings.TrimRight(string(b), "\r\n"), nil
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/feed/text"
 	"github.com/leasehold/leasehold/internal/certificate"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
@@ -114,11 +115,8 @@ func (f Folder) signedBy(ca *Authority) ([]signedFile, error) {
 		if filepath.Ext(file.Name()) != CertEnding {
 			continue
 		}
-		b, err := os.ReadFile(filepath.Join(string(f), file.Name()))
-		if err != nil {
-			continue // a folder, or another's
-		}
-		if list, err := certificate.Parse(b); err == nil && !list[0].IsCA && bytes.Equal(list[0].RawIssuer, ca.own.RawSubject) {
+		// What cannot be read is a folder, or another user's.
+		if list, err := text.ReadCertificates(filepath.Join(string(f), file.Name())); err == nil && !list[0].IsCA && bytes.Equal(list[0].RawIssuer, ca.own.RawSubject) {
 			out = append(out, signedFile{file.Name(), list[0]})
 		}
 	}

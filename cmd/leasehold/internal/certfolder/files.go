@@ -1,12 +1,15 @@
 package certfolder
 
 import (
+	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"syscall"
 
+	"github.com/leasehold/leasehold/feed/text"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
 
@@ -44,13 +47,22 @@ func CheckBase(base string) error {
 	return nil
 }
 
-// Read reads a certificate and its key.
+// Read reads a certificate and its key, and returns them as plain PEM, however they were saved.
 func (f Folder) Read(base string) (p authority.Pair, err error) {
 	at := f.Files(base)
-	if p.Certificate, err = os.ReadFile(at.Certificate); err == nil {
-		p.Key, err = os.ReadFile(at.Key)
+	pair, chain, err := text.ReadKeyPair(at.Certificate, at.Key)
+	if err != nil {
+		return p, err
 	}
-	return p, err
+	key, err := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
+	if err != nil {
+		return p, fmt.Errorf("%s: %w", at.Key, err)
+	}
+	for _, c := range chain {
+		p.Certificate = append(p.Certificate, encode(c)...)
+	}
+	p.Key = pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})
+	return p, nil
 }
 
 // Write writes both files of a certificate, or neither. Where one is there already the error is fs.ErrExist.

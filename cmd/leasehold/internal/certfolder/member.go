@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"slices"
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/mtls"
+	"github.com/leasehold/leasehold/feed/text"
 	"github.com/leasehold/leasehold/internal/certificate"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
@@ -131,14 +131,9 @@ func (f Folder) valid(ca *Authority, o Order) (time.Duration, error) {
 
 // holder is whom the certificate of the files is for; nobody where it names no role.
 func (f Folder) holder(base string) (i mtls.Identity, leaf *x509.Certificate, err error) {
-	path := f.Files(base).Certificate
-	b, err := os.ReadFile(path)
+	list, err := text.ReadCertificates(f.Files(base).Certificate)
 	if err != nil {
 		return i, nil, fmt.Errorf("read the former certificate: %w", err)
-	}
-	list, err := certificate.Parse(b)
-	if err != nil {
-		return i, nil, fmt.Errorf("read the former certificate: %s: %w", path, err)
 	}
 	for _, u := range list[0].URIs {
 		if i, err = mtls.ParseIdentity(u); err == nil {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/certfolder"
+	"github.com/leasehold/leasehold/feed/text"
 	"github.com/leasehold/leasehold/internal/certificate"
 )
 
@@ -136,11 +137,10 @@ func (w *writer) gone() (nodes []Node, err error) {
 		if !ok || slices.ContainsFunc(w.Nodes, func(n Node) bool { return n.Name == name }) {
 			continue
 		}
-		text, err := os.ReadFile(filepath.Join(string(w.keys), f.Name()))
-		if err != nil {
+		list, err := text.ReadCertificates(filepath.Join(string(w.keys), f.Name()))
+		if _, unread := errors.AsType[*fs.PathError](err); unread {
 			return nil, err
 		}
-		list, err := certificate.Parse(text)
 		if err != nil || len(list[0].DNSNames)+len(list[0].IPAddresses) == 0 || !slices.ContainsFunc(list[0].URIs, func(u *url.URL) bool {
 			i, err := mtls.ParseIdentity(u)
 			return err == nil && i.Role == mtls.Node && i.Name == name
@@ -161,14 +161,10 @@ func (w *writer) gone() (nodes []Node, err error) {
 // formerAddress is the address for which a node's certificate was made. It is the present one where there is no certificate, or one that
 // `leasehold init` has not made.
 func (w *writer) formerAddress(n Node) (string, error) {
-	pair, err := w.keys.Read(n.Name)
+	list, err := text.ReadCertificates(w.keys.Files(n.Name).Certificate)
 	if errors.Is(err, fs.ErrNotExist) {
 		return n.Address, nil
 	}
-	if err != nil {
-		return "", err
-	}
-	list, err := certificate.Parse(pair.Certificate)
 	if err != nil {
 		return "", err
 	}

@@ -1,7 +1,7 @@
 package clusterfiles
 
 import (
-	"bytes"
+	"crypto/x509"
 	"fmt"
 	"net/netip"
 	"os"
@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/certfolder"
+	"github.com/leasehold/leasehold/feed/text"
 )
 
 // Written is what Write has done.
@@ -106,9 +107,9 @@ func (w *Written) replaces() bool {
 		return false
 	}
 	const ca = certfolder.ClusterCA + certfolder.CertEnding
-	theirs, _ := os.ReadFile(filepath.Join(there, ca)) // none: the other cluster has no TLS, or its files have other names
-	ours, _ := os.ReadFile(filepath.Join(w.Dir, certificates, ca))
-	return len(theirs) == 0 || !bytes.Contains(ours, theirs) && !bytes.Contains(theirs, ours) // a renewed authority stands before the former one
+	theirs, _ := text.ReadCertificates(filepath.Join(there, ca)) // none: the other cluster has no TLS, or its files have other names
+	ours, _ := text.ReadCertificates(filepath.Join(w.Dir, certificates, ca))
+	return !slices.ContainsFunc(theirs, func(c *x509.Certificate) bool { return slices.ContainsFunc(ours, c.Equal) })
 }
 
 // names are those of the machines whose files are there now.

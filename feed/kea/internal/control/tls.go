@@ -4,8 +4,9 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
-	"os"
 	"sync"
+
+	"github.com/leasehold/leasehold/feed/text"
 )
 
 // TLSFiles is how Kea is trusted, and what it is shown. The files are read for each connection, so that renewed ones are used
@@ -47,7 +48,7 @@ func (i *TLSFiles) read() (*tls.Config, error) {
 		c.RootCAs = authorities
 	}
 	if i.Config.Certificate != "" {
-		pair, err := tls.LoadX509KeyPair(i.Config.Certificate, i.Config.Key)
+		pair, _, err := text.ReadKeyPair(i.Config.Certificate, i.Config.Key)
 		if err != nil {
 			return nil, fmt.Errorf("TLS: certificate: %w", err)
 		}
@@ -59,13 +60,13 @@ func (i *TLSFiles) read() (*tls.Config, error) {
 // ReadAuthorities reads the certificates of the authorities that Kea's is checked against from a PEM file; there must be
 // one.
 func ReadAuthorities(file string) (*x509.CertPool, error) {
-	text, err := os.ReadFile(file)
+	list, err := text.ReadCertificates(file)
 	if err != nil {
 		return nil, err
 	}
 	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(text) {
-		return nil, fmt.Errorf("no certificate in %s", file)
+	for _, c := range list {
+		pool.AddCert(c)
 	}
 	return pool, nil
 }

@@ -1,0 +1,42 @@
+package keyfile
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+
+	"github.com/leasehold/leasehold/feed/text"
+	"github.com/leasehold/leasehold/internal/certificate"
+)
+
+// ReadPair reads a certificate, its chain and its key, and checks that their keys are strong enough. Errors name the file.
+func ReadPair(certificateFile, keyFile string) (tls.Certificate, []*x509.Certificate, error) {
+	pair, chain, err := text.ReadKeyPair(certificateFile, keyFile)
+	if err != nil {
+		return pair, nil, fmt.Errorf("TLS: %w", err)
+	}
+	if err := certificate.StrongKeys(chain); err != nil {
+		return pair, nil, fmt.Errorf("TLS: %s: %w", certificateFile, err)
+	}
+	return pair, chain, nil
+}
+
+// ReadAuthorities reads certificates, all of which must be authorities with keys that are strong enough. Errors name the file.
+func ReadAuthorities(file string) ([]*x509.Certificate, error) {
+	list, err := text.ReadCertificates(file)
+	if err != nil {
+		return nil, fmt.Errorf("TLS: %w", err)
+	}
+	if err := certificate.StrongKeys(list); err != nil {
+		return nil, fmt.Errorf("TLS: %s: %w", file, err)
+	}
+	for _, c := range list {
+		if !c.IsCA {
+			return nil, fmt.Errorf("TLS: %s: certificate %q is not a CA certificate", file, c.Subject)
+		}
+	}
+	return list, nil
+}
+
+// ReadKeys returns the text of a file of keys in base64, of at most limit octets, with LF at the ends of lines.
+func ReadKeys(file string, limit int64) (string, error) { return text.ReadASCII(file, limit) }
