@@ -29,15 +29,18 @@
 // states what all three report, and an arbiter decides which report about an address is the newest. A Memfile only reads the files once.
 //
 // If a full list lacks a lease that the list before had, the lease has ended, provided that Kea has lost no data in between
-// (feed.Statement.Memory). For lists from Kea's command API this is certain as long as Kea was not restarted and has not read its
-// configuration again. For a lease file alone it is certain while the agent follows the file, until Kea rotates it, or somebody replaces it
+// (feed.Statement.Memory). For lists from Kea's command API this is certain as long as Kea was not restarted, has not read its
+// configuration again, and its statistics show that it has removed the missing leases itself: a reload that fails half-way changes nothing
+// else (proof in package pages).
+// For a lease file alone it is certain while the agent follows the file, until Kea rotates it, or somebody replaces it
 // by a file without the last line that was read. (A file that was only edited has that line; a copy that was cut short lacks it.) In all
 // other cases a lease ends only if the file says so.
 //
 // If Kea's leases are in an SQL database, a failover to a replica may lose the newest leases while Kea runs on. Kea keeps its statistics in
 // its own memory, but they do not always show the loss: leases whose releases were lost come back, so the number may be right by chance. So
 // a list from such a Kea must have at least as many leases as the statistics say. Even then a missing lease has ended only if the list
-// still has one that is as new, because a replica that has a lease has all older ones (PageReader.provable). Kea is not asked about a lease
+// still has one that is as new, because a replica that has a lease has all older ones (PageReader.provable), or if the statistic of its
+// subnet shows exactly its removal. Kea is not asked about a lease
 // that was pushed and is not in the list: the database would only give the same answer.
 //
 // A line that cannot be read is reported as a *LineError and counted. It affects nothing else. LineError, Control and ReadConfig are here

@@ -422,7 +422,7 @@ func TestStatisticsOfKea(t *testing.T) {
 	k.addMany(0, 20)
 	asked := k.asks()
 	w := pages.NewPageReader(pages.PageReaderConfig{Control: asked, Page: 7})
-	count := w.Counter(t.Context(), false, 1)
+	count := w.Counter(t.Context())
 	tally, err := w.Pages(t.Context(), func(context.Context, record.Chunk) error { return nil })
 	if err != nil {
 		t.Fatal(err)

@@ -16,6 +16,7 @@ import (
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
+	"github.com/leasehold/leasehold/feed/kea/internal/pages"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
 
@@ -72,6 +73,7 @@ type Server struct {
 	senders    senders        // who pushes to the same listener
 	large      chan struct{}  // a place for each long request that is being taken
 	listed     control.Memory // of Kea's own lists
+	inForce    pages.Ledger   // what Kea's next list should have
 	followed   leasefile.Past // what earlier runs knew of the lease file
 	memory     uint64         // of the newest statement that had one; only Run uses it
 	sql        bool           // see record.ResyncStart; only Run uses it

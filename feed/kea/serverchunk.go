@@ -175,6 +175,7 @@ func (p *pump) events(ctx context.Context, c record.Chunk) error {
 			p.ledger.add(func(t *ServerTotals) { t.LeftOut++ })
 			continue
 		}
+		p.inForce.Note(r)
 		if r.State == record.StateReclaimed {
 			continue // when Kea forgets an expired lease, it writes a line with the lifetime 0, as if it had been released
 		}
@@ -253,6 +254,7 @@ func (p *pump) answered(ctx context.Context, a lookupResult) error {
 	if r == nil {
 		r = &record.Row{Prefix: a.prefix, Kind: a.kind, Expire: known}
 	}
+	p.inForce.Note(r)
 	if err := p.writer.write(ctx, r, a.asked); err != nil {
 		return err
 	}

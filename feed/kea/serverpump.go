@@ -236,6 +236,7 @@ func (p *pump) decidePushes(h *pendingPush) {
 		}
 		if v.take {
 			taken = append(taken, *r)
+			p.inForce.Note(r)
 		} else {
 			p.ledger.add(func(t *ServerTotals) { t.LeftOut++ })
 		}

@@ -53,7 +53,7 @@ func (s *Server) newReaders() (ways []*readerRun) {
 	if s.config.Control != nil {
 		add(func(glances <-chan struct{}) record.LeaseReader {
 			reader := pages.NewPageReader(pages.PageReaderConfig{Control: s.config.Control, KeaConfig: s.config.KeaConfig, Page: s.config.Page, Every: s.config.Resync, Sooner: s.sooner,
-				Glances: glances, Once: s.config.Leases != "", Memory: &s.listed, Report: s.badRecord, Logger: s.log})
+				Glances: glances, Once: s.config.Leases != "", Memory: &s.listed, Ledger: &s.inForce, Report: s.badRecord, Logger: s.log})
 			if len(ways) > 0 { // this reader asks Kea only now and then, and both are to log a Kea that is away once
 				ways[0].way.(*fileReader).note = reader.Note
 			}

@@ -45,6 +45,8 @@ func (v *HAMonitor) Check(ctx context.Context) (news string, err error) {
 		news = "Kea was restarted"
 	case h.loaded(v.Last):
 		news = "Kea reloaded its configuration"
+	case h.Process && len(h.Pairs) < len(v.Last.Pairs): // a reload has stopped the HA hook, and failed before it started it again
+		news = "Kea no longer reports its HA state"
 	case before != "" && v.Lacking == "":
 		news = "Kea has all leases again"
 	case behind && !v.Behind:

@@ -42,11 +42,14 @@ func (m *Memory) Begin(b *record.ResyncStart, h Health, load func() uint64) (kno
 	if h.restarted(m.of) {
 		b.Since, b.Loaded = h.Started.earliest, h.Started.latest.Add(late)
 	}
+	if m.doubted && !known {
+		b.Loaded = time.Now() // nobody knows when it lost its leases
+	}
 	m.of = h
 	return known
 }
 
-// Doubt has the next statements take numbers of their own, because Kea may have forgotten leases.
+// Doubt gives the next statement a new number, because Kea may have lost leases since it loaded them.
 func (m *Memory) Doubt() { m.number, m.doubted = 0, true }
 
 // Doubted tells whether Kea has lost leases since it loaded them, as of the newest statement.

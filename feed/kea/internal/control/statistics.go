@@ -10,21 +10,18 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// StatisticsMost is for how many links Kea is asked for its statistics: it writes up to 20 values of each, and answers nobody meanwhile.
+// StatisticsMost is up to how many subnets Kea is asked for all statistics at once: it writes up to 20 values of each, and answers nobody
+// meanwhile.
 const StatisticsMost = 1000
 
 // Granted is how many leases Kea has given since it was started.
 func (c *Control) Granted(ctx context.Context) (n int64, err error) {
 	for _, name := range [...]string{"cumulative-assigned-nas", "cumulative-assigned-pds"} {
-		r, err := c.Ask(ctx, "statistic-get", map[string]any{"name": name})
+		all, err := c.Statistics(ctx, name)
 		if err != nil {
 			return 0, err
 		}
-		all, err := statistics(r)
-		if err != nil {
-			return 0, err
-		}
-		n += all[name]
+		n += all[name].Value()
 	}
 	return n, nil
 }
@@ -32,12 +29,9 @@ func (c *Control) Granted(ctx context.Context) (n int64, err error) {
 // Assigned is how many leases Kea counts in all subnets, declined addresses too, and how many it has given since it was started. It counts
 // for itself: when its database loses leases, the count stays.
 func (c *Control) Assigned(ctx context.Context) (n, granted int64, err error) {
-	r, err := c.Ask(ctx, "statistic-get-all", nil)
-	if err != nil {
-		return 0, 0, err
-	}
-	all, err := statistics(r)
-	for name, value := range all {
+	all, err := c.Statistics(ctx, "")
+	for name, samples := range all {
+		value := samples.Value()
 		subnet := strings.HasPrefix(name, "subnet[") && !strings.Contains(name, "pool[") // since 2.6 there are those of pools, too
 		switch {
 		case subnet && (strings.HasSuffix(name, "].assigned-nas") || strings.HasSuffix(name, "].assigned-pds")):
@@ -64,17 +58,65 @@ func (c *Control) LoadMemory(ctx context.Context, links []binding.Link) uint64 {
 	return xxhash.Sum64(content[name][0][1]) | 1
 }
 
-// statistics reads from Kea's answer the newest value of each statistic that is a number.
-func statistics(r reply) (map[string]int64, error) {
-	var content map[string][][]json.RawMessage // of each the values, the newest first, with their times
-	if err := json.Unmarshal(r.Arguments, &content); err != nil {
-		return nil, fmt.Errorf("statistics: %w: %w", ErrReply, err)
+// Statistic is the values that one of Kea's statistics had, the newest first. Kea adds one with each change, and by default keeps 20.
+type Statistic []Sample
+
+// Sample is one value of a Statistic.
+type Sample struct {
+	Value int64
+	Time  string // Kea's local time, to the microsecond; only compared for equality
+}
+
+// Value is the present value; 0 if Kea does not have the statistic.
+func (s Statistic) Value() int64 { return s.newest().Value }
+
+// Time is when the statistic changed last; empty if Kea does not have it.
+func (s Statistic) Time() string { return s.newest().Time }
+
+func (s Statistic) newest() Sample {
+	if len(s) == 0 {
+		return Sample{}
 	}
-	all := map[string]int64{}
-	for name, values := range content {
-		var n int64
-		if len(values) > 0 && len(values[0]) > 0 && json.Unmarshal(values[0][0], &n) == nil {
-			all[name] = n
+	return s[0]
+}
+
+// Since returns by how much the statistic went up and down in all, since the sample of a time. whole is false if Kea no longer has that
+// sample: then the sums are of those that it has.
+func (s Statistic) Since(time string) (up, down int64, whole bool) {
+	for i := range s {
+		if s[i].Time == time {
+			return up, down, true
+		}
+		if i+1 < len(s) {
+			step := s[i].Value - s[i+1].Value
+			up, down = up+max(step, 0), down+max(-step, 0)
+		}
+	}
+	return up, down, false
+}
+
+// Statistics asks Kea for the statistic of a name, or for all if name is empty. It returns those that are whole numbers, by name.
+func (c *Control) Statistics(ctx context.Context, name string) (map[string]Statistic, error) {
+	command, arguments := "statistic-get-all", any(nil)
+	if name != "" {
+		command, arguments = "statistic-get", map[string]any{"name": name}
+	}
+	r, err := c.Ask(ctx, command, arguments)
+	if err != nil {
+		return nil, err
+	}
+	var content map[string][][]json.RawMessage
+	if err := json.Unmarshal(r.Arguments, &content); err != nil {
+		return nil, fmt.Errorf("%s: %w: %w", command, ErrReply, err)
+	}
+	all := map[string]Statistic{}
+	for name, samples := range content {
+		for _, pair := range samples {
+			var s Sample
+			if len(pair) == 2 && json.Unmarshal(pair[0], &s.Value) == nil {
+				s.Time = string(pair[1])
+				all[name] = append(all[name], s)
+			}
 		}
 	}
 	return all, nil

@@ -88,6 +88,7 @@ func (r *secondRead) all(ctx context.Context) error {
 			return nil
 		}
 		changed.add(differ)
+		r.note(differ)
 		return r.out(ctx, record.Chunk{Rows: differ, Asked: c.Asked})
 	})
 	r.Cost += t.busy
@@ -144,5 +145,12 @@ func (r *secondRead) compare(ctx context.Context, before sentLeases, c record.Ch
 		return nil
 	}
 	r.stated.add(c.Rows)
+	r.note(c.Rows)
 	return r.out(ctx, c)
+}
+
+func (r *secondRead) note(rows []record.Row) {
+	for i := range rows {
+		r.Config.Ledger.Note(&rows[i])
+	}
 }

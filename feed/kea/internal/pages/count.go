@@ -5,32 +5,15 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// Counter gives what tells, once the pages are read, why they may lack leases although Kea was not restarted; empty: they do not. own tells
-// that nobody but Kea changes its database. Then Kea is asked only if the list is shorter than the last one, or is the first.
-func (w *PageReader) Counter(ctx context.Context, own bool, links int) func(ctx context.Context, listed int) (lacks string) {
-	if own {
-		return func(ctx context.Context, listed int) string {
-			if links <= control.StatisticsMost && (w.listed == 0 || listed < w.listed) {
-				// After a reload that failed late Kea may have a new, empty database. It counts its leases anew only when a reload succeeds.
-				n, _, err := w.Config.Control.Assigned(ctx)
-				switch {
-				case err != nil && 2*listed < w.listed:
-					return fmt.Sprintf("the number of Kea's leases is unknown: %v", err)
-				case err == nil && n > 2*int64(listed)+1: // some may have come behind the cursor
-					return lacking(n, listed)
-				}
-			}
-			w.listed = listed
-			return ""
-		}
-	}
+// Counter returns a function that says, once the pages are read, why Kea's SQL database may lack leases that Kea has given; empty: it
+// does not. It compares the sum of all subnets, and so notices a failover also if no lease is missing that the agent knows.
+func (w *PageReader) Counter(ctx context.Context) func(ctx context.Context, listed int) (lacks string) {
 	before, err := w.Config.Control.Granted(ctx)
 	return func(ctx context.Context, listed int) string {
-		if err != nil || links > control.StatisticsMost {
+		if err != nil {
 			return "the number of Kea's leases is unknown"
 		}
 		began := time.Now()

@@ -81,14 +81,14 @@ func (w *PageReader) attempt(ctx context.Context, out func(context.Context, reco
 	known := w.Config.Memory.Begin(begin, w.vigil.Last, func() uint64 { return w.Config.Control.LoadMemory(ctx, begin.Links) })
 	kind := w.Subnets.Database.Kind
 	own := kind == "memfile" || kind == "" && (begin.Linked || w.Subnets.Database.Subnets) // from another database leases may go without Kea, which goes on counting them
-	own = own && !w.Config.Memory.Doubted()
 	begin.SQL = !own
 	remembered := begin.Memory
+	w.Config.Ledger.remember(remembered, known && own)
 	if !own {
 		begin.Memory = w.provable(remembered)
 		known = begin.Memory == 0
 	}
-	count := w.Counter(ctx, own, len(begin.Links))
+	proof := w.newProof(ctx, begin)
 	if err := out(ctx, record.Chunk{Begin: begin}); err != nil {
 		return err
 	}
@@ -103,7 +103,7 @@ func (w *PageReader) attempt(ctx context.Context, out func(context.Context, reco
 		w.Config.Logger.Info("Kea may lack leases; keeping those that it does not list", "reason", w.vigil.Lacking)
 	}
 	stated, newest := sentLeases{}, newestLease{reader: w}
-	t, err := w.Pages(ctx, func(ctx context.Context, c record.Chunk) error {
+	t, err := proof.list(ctx, func(ctx context.Context, c record.Chunk) error {
 		if !own {
 			if err := newest.read(ctx, c.Rows); err != nil {
 				return err
@@ -117,7 +117,12 @@ func (w *PageReader) attempt(ctx context.Context, out func(context.Context, reco
 	if err != nil {
 		return err
 	}
+	w.Cost = t.busy
 	if !begin.Partial {
+		lacks, ended, err := proof.check(ctx, t)
+		if err != nil {
+			return err
+		}
 		// A Kea that has been restarted, or that has lost its partner, may have listed less than there is.
 		if err := w.unchanged(ctx, begin.Partial); err != nil {
 			return err
@@ -125,9 +130,16 @@ func (w *PageReader) attempt(ctx context.Context, out func(context.Context, reco
 		if err := newest.check(ctx); err != nil {
 			return err
 		}
-		if lacks := count(ctx, t.Listed); lacks != "" {
+		proof.settle(lacks != "")
+		if lacks != "" {
 			if w.Config.Memory.Doubt(); known { // then this statement would end what is only lost
+				w.Config.Logger.Warn("Kea may have lost leases; keeping those that it does not list", "reason", lacks)
 				return fmt.Errorf("%w: %s", errRestart, lacks)
+			}
+		}
+		if len(ended) > 0 {
+			if err := out(ctx, record.Chunk{Rows: ended, Gone: true, Asked: proof.began}); err != nil {
+				return err
 			}
 		}
 		if err := out(ctx, record.Chunk{End: true}); err != nil {
@@ -135,7 +147,6 @@ func (w *PageReader) attempt(ctx context.Context, out func(context.Context, reco
 		}
 		w.ended = remembered
 	}
-	w.Cost = t.busy
 	if w.vigil.Paired() {
 		if err := (&secondRead{PageReader: w, stated: stated, partial: begin.Partial, sql: begin.SQL, out: out}).run(ctx); err != nil {
 			return err

@@ -39,6 +39,7 @@ type PageReaderConfig struct {
 	Retry     time.Duration                     // after a failure, doubled with each up to lastRetry; 0: firstRetry
 	Pause     func(time.Duration) time.Duration // between pages, by how long the last one took; nil: as pagePace says
 	Memory    *control.Memory                   // outlives the walk; nil: it does not
+	Ledger    *Ledger                           // outlives the walk; nil: it does not
 	Report    func(*control.RecordError)        // told of each lease that cannot be read; nil: nobody
 	Logger    *slog.Logger                      // nil: none
 }
@@ -57,7 +58,6 @@ type PageReader struct {
 	Cost    time.Duration // that Kea was busy with the pages of the last one
 	ended   uint64        // the value of Kea's memory when this reader last completed a statement
 	read    time.Time     // when Read last returned
-	listed  int           // leases of the last list, while Kea's database is its own; 0: none, or not known
 
 	mu      sync.Mutex
 	failure string // of the last attempt to ask Kea
@@ -90,6 +90,7 @@ func NewPageReader(config PageReaderConfig) *PageReader {
 		config.Retry = firstRetry
 	}
 	config.Memory = cmp.Or(config.Memory, new(control.Memory))
+	config.Ledger = cmp.Or(config.Ledger, new(Ledger))
 	if config.Report == nil {
 		config.Report = func(*control.RecordError) {}
 	}

@@ -1,0 +1,174 @@
+package pages
+
+import (
+	"math"
+	"net/netip"
+	"sync"
+
+	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	"github.com/leasehold/leasehold/feed/kea/internal/scan"
+	"github.com/leasehold/leasehold/fsm/binding"
+)
+
+// Ledger has the leases in force that were sent to the cluster since Kea's memory (see feed.Statement) last changed, in some 50 octets each.
+// It shows which leases a full statement would end by lacking them, so that Kea's statistics are read only for the subnets of these.
+// The zero value is ready. Note may be called from any goroutine; the rest belongs to one PageReader at a time.
+type Ledger struct {
+	mu     sync.Mutex
+	leases map[[16]byte]ledgerEntry
+	list   uint16 // the number of the list that is being read, or was read last
+
+	memory     uint64
+	inherited  bool   // the cluster may have leases with this memory that the ledger lacks: an earlier agent has sent them
+	doubted    bool   // the next memory is new although Kea has not counted its leases again
+	settled    uint32 // a lease with an older transaction was in the last complete list, if Kea had it then
+	complete   uint16 // the number of that list
+	repeated   uint32 // the newest transaction that was known by then, and is listed again
+	unreadable int    // leases of this list
+	pools      map[poolID]*pool
+}
+
+// ledgerEntry is a lease in force. Times are seconds since 1970.
+type ledgerEntry struct {
+	at, until uint32 // its last transaction, and when it runs out
+	subnet    uint32
+	list      uint16 // the last one that had it, or during which it was noted
+	bits      uint8
+	kind      binding.Kind
+}
+
+// poolID names the leases that one of Kea's statistics counts: the addresses of a subnet, or its delegated prefixes.
+type poolID struct {
+	subnet   uint32
+	prefixes bool
+}
+
+// pool is what the lists and Kea's statistic say of the leases of a poolID.
+type pool struct {
+	listed  int64        // in this list, as Kea counts: declined addresses too
+	missing []record.Row // the ends of the leases in force that this list lacks
+
+	arrived       int64  // leases that were listed first since the last complete list
+	returned      int64  // those of them that are so old that the last complete list should have had them
+	oldestArrived uint32 // their oldest transaction
+
+	sampled string // the time of the statistic's newest sample, when it was read last; empty: never
+	spare   int64  // how far it had gone down then for leases that were not missing yet: they were removed behind the cursor
+	excess  int64  // by how much it is known to be too high
+}
+
+func entryOf(r *record.Row, list uint16) ledgerEntry {
+	subnet, _ := scan.ParseUint(r.Subnet, math.MaxUint32) // without one it is 0, which Kea does not count
+	return ledgerEntry{at: uint32(r.Transaction()), until: uint32(min(r.Until(), math.MaxUint32)), subnet: uint32(subnet), list: list,
+		bits: uint8(r.Prefix.Bits()), kind: r.Kind}
+}
+
+func (l *Ledger) pool(id poolID) *pool {
+	p := l.pools[id]
+	if p == nil {
+		p = &pool{oldestArrived: math.MaxUint32}
+		l.pools[id] = p
+	}
+	return p
+}
+
+func (e ledgerEntry) pool() poolID { return poolID{e.subnet, e.kind == binding.PD} }
+
+// Note takes a lease, or its end, that is sent to the cluster outside of a list.
+func (l *Ledger) Note(r *record.Row) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.set(r)
+}
+
+func (l *Ledger) set(r *record.Row) {
+	switch a := r.Prefix.Addr().As16(); {
+	case !r.Leased():
+		delete(l.leases, a)
+	case l.leases != nil: // else no statement has begun: the first one has a memory of its own, or is checked as a whole
+		l.leases[a] = entryOf(r, l.list)
+	}
+}
+
+// remember starts again if Kea's memory is another one. known says that the cluster may have leases with it already.
+func (l *Ledger) remember(memory uint64, known bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if memory == l.memory {
+		return
+	}
+	if !l.doubted {
+		l.pools = map[poolID]*pool{}
+	}
+	l.leases, l.memory, l.inherited, l.doubted, l.settled = map[[16]byte]ledgerEntry{}, memory, known, false, 0
+}
+
+// beginList begins a list of all leases.
+func (l *Ledger) beginList() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.list++
+	for _, p := range l.pools {
+		p.listed, p.missing = 0, nil
+	}
+}
+
+// listed takes leases of the list.
+func (l *Ledger) listed(rows []record.Row) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i := range rows {
+		r := &rows[i]
+		e := entryOf(r, l.list)
+		p := l.pool(e.pool())
+		if r.State == record.StateDefault || r.State == record.StateDeclined {
+			p.listed++
+		}
+		switch before, known := l.leases[r.Prefix.Addr().As16()]; {
+		case !r.Leased():
+		case !known:
+			p.arrived, p.oldestArrived = p.arrived+1, min(p.oldestArrived, e.at)
+			if e.at < l.settled {
+				p.returned++
+			}
+		case before.at == e.at && before.list == l.complete:
+			l.repeated = max(l.repeated, e.at)
+		}
+		l.set(r)
+	}
+}
+
+// endList finds the leases that the list lacks. It leaves out those that have run out by the time now: no statement ends these.
+func (l *Ledger) endList(now int64, unreadable int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.unreadable = unreadable
+	for a, e := range l.leases {
+		switch {
+		case e.list == l.list:
+		case int64(e.until) <= now:
+			delete(l.leases, a)
+		default:
+			p := l.pool(e.pool())
+			p.missing = append(p.missing, record.Row{Prefix: netip.PrefixFrom(netip.AddrFrom16(a), int(e.bits)), Kind: e.kind, Expire: int64(e.at)})
+		}
+	}
+}
+
+// settle forgets the missing leases, which were judged. began is when the list began, by Kea's clock.
+func (l *Ledger) settle(began int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, p := range l.pools {
+		for i := range p.missing {
+			if a := p.missing[i].Prefix.Addr().As16(); l.leases[a].list != l.list { // else it was given again meanwhile
+				delete(l.leases, a)
+			}
+		}
+		p.missing, p.arrived, p.returned, p.oldestArrived = nil, 0, 0, math.MaxUint32
+	}
+	l.settled, l.complete, l.repeated, l.inherited = uint32(began-clockError), l.list, 0, false
+}
+
+// clockError is how exactly Kea's clock is known, in seconds.
+const clockError = 10

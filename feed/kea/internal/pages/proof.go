@@ -1,0 +1,243 @@
+package pages
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/leasehold/leasehold/feed/internal/retry"
+	"github.com/leasehold/leasehold/feed/kea/internal/control"
+	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	"github.com/leasehold/leasehold/fsm/binding"
+)
+
+// proof decides for one full statement whether Kea has removed the leases that its list lacks, or has lost them.
+//
+// Kea can lose leases and report nothing: a reload that fails half-way leaves it with another lease file, and an SQL database fails over.
+// But Kea counts the leases of each subnet in its own memory. It counts down when it removes a lease, and counts again only when a reload
+// succeeds. So a missing lease has ended if the statistic of its subnet has gone down for it, and no longer includes it.
+type proof struct {
+	*PageReader
+	ledger  *Ledger
+	sql     bool
+	subnets []uint32                          // of Kea's configuration
+	total   func(context.Context, int) string // see Counter; nil: not used
+
+	began   time.Time // when the last list began
+	granted int64     // Kea's Granted then
+	read    map[poolID]control.Statistic
+}
+
+func (w *PageReader) newProof(ctx context.Context, begin *record.ResyncStart) *proof {
+	p := &proof{PageReader: w, ledger: w.Config.Ledger, sql: begin.SQL}
+	for i := range begin.Links {
+		for _, name := range begin.Links[i].Names {
+			if id, err := strconv.ParseUint(name, 10, 32); err == nil {
+				p.subnets = append(p.subnets, uint32(id))
+			}
+		}
+	}
+	if p.sql && !w.vigil.Paired() && len(p.subnets) <= control.StatisticsMost {
+		p.total = w.Counter(ctx)
+	}
+	return p
+}
+
+// list is Pages, and notes the leases in the ledger.
+func (p *proof) list(ctx context.Context, out func(context.Context, record.Chunk) error) (pageTally, error) {
+	p.began = time.Now()
+	p.granted, _ = p.Config.Control.Granted(ctx) // if statistics cannot be read, check finds that out
+	p.ledger.beginList()
+	t, err := p.Pages(ctx, func(ctx context.Context, c record.Chunk) error {
+		p.ledger.listed(c.Rows)
+		return out(ctx, c)
+	})
+	if err == nil {
+		p.ledger.endList(p.keaTime(time.Now()), t.bad)
+	}
+	return t, err
+}
+
+// keaTime is a time by Kea's clock, in seconds since 1970.
+func (p *proof) keaTime(t time.Time) int64 {
+	skew, _ := p.Config.Control.Skew() // not measured over a unix socket: then the clock is ours
+	return t.Add(skew).Unix()
+}
+
+// check judges the list that was just read. lacks says why Kea may have lost leases; empty: it has not. ended is the leases that Kea has
+// certainly removed, although the statement would not end them. The error is that of Pages.
+func (p *proof) check(ctx context.Context, t pageTally) (lacks string, ended []record.Row, err error) {
+	if p.total != nil {
+		if lacks = p.total(ctx, t.Listed); lacks != "" {
+			return lacks, nil, nil
+		}
+	}
+	if p.judge(ctx, nil) == "" && !slices.ContainsFunc(slices.Collect(maps.Keys(p.read)), p.removedNewest) {
+		return "", nil, nil
+	}
+	// A list is no snapshot: leases that came or went behind the cursor look like a loss, or hide one. A loss is still there in a second
+	// list, and the statistics from before and after that list show what has changed meanwhile.
+	before := p.read
+	if t, err = p.list(ctx, func(context.Context, record.Chunk) error { return nil }); err != nil {
+		return "", nil, err
+	}
+	p.Cost += t.busy
+	if lacks = p.judge(ctx, before); lacks != "" {
+		return lacks, nil, nil
+	}
+	for id, s := range p.read {
+		if p.removedNewest(id) && before[id].Time() == s.Time() {
+			ended = append(ended, p.ledger.pools[id].missing...)
+		}
+	}
+	return "", ended, nil
+}
+
+// judge reads the statistics that are needed, and says why Kea may have lost leases; empty: it has not. before has the statistics from
+// before the list, as far as they were read.
+func (p *proof) judge(ctx context.Context, before map[poolID]control.Statistic) (lacks string) {
+	var missing, listed int64
+	for _, x := range p.ledger.pools {
+		missing, listed = missing+int64(len(x.missing)), listed+x.listed
+	}
+	// A server with an HA partner cannot be held to its count. Its partner's leases come behind the cursor without being counted as
+	// granted, and Kea 3.0 does not count down when the partner reports a release.
+	paired, shrunk := p.vigil.Paired(), missing > listed
+	switch err := p.readStatistics(ctx); {
+	case (errors.Is(err, control.ErrForbidden) || errors.Is(err, control.ErrUnsupported)) && len(p.vigil.Last.Pairs) > 0 && !shrunk:
+		return "" // this is the listener of the HA hook, which a failed reload closes
+	case err != nil:
+		return fmt.Sprintf("the number of Kea's leases is unknown: %v", err)
+	case len(p.read) == 0:
+		return ""
+	}
+	var unexplained int64
+	for id, s := range p.read {
+		x := p.ledger.pool(id)
+		up, down, whole := s.Since(x.sampled)
+		if !whole {
+			up = 0
+		}
+		proven := whole && !p.sql // another server may remove leases from the same SQL database
+		if n := int64(len(x.missing)); proven && n > down+x.spare {
+			return fmt.Sprintf("subnet %d lacks %s, but Kea has removed %d", id.subnet, binding.FormatCount(n, "lease", "leases"), down+x.spare)
+		}
+		if paired && (proven || !shrunk) {
+			continue
+		}
+		counted := s.Value()
+		if first, ok := before[id]; ok {
+			counted = min(counted, first.Value())
+		}
+		// An old copy of the leases has some that have ended since. They must not make up for the ones that it lacks.
+		unexplained += max(0, counted-x.excess-x.listed+max(0, x.returned-up))
+	}
+	if unexplained -= int64(p.ledger.unreadable); unexplained <= 0 {
+		return ""
+	}
+	if granted, err := p.Config.Control.Granted(ctx); err == nil && unexplained <= granted-p.granted { // these may have come behind the cursor
+		return ""
+	}
+	return fmt.Sprintf("Kea counts %s that it does not list", binding.FormatCount(unexplained, "lease", "leases"))
+}
+
+// removedNewest reports whether Kea has removed the missing leases of a pool from its SQL database, and the statement would keep some of
+// them, because it repeats no lease that is as new (see provable). The answer is certain only if the statistic stood still during the list.
+//
+// A failover does not change the statistic. So it fits the list afterwards only if as many leases came back as were lost. Those are not
+// newer than the lost ones, and Kea has not counted up for them.
+func (p *proof) removedNewest(id poolID) bool {
+	x, s := p.ledger.pool(id), p.read[id]
+	var newest int64
+	for i := range x.missing {
+		newest = max(newest, x.missing[i].Transaction())
+	}
+	up, down, _ := s.Since(x.sampled)
+	return p.sql && newest > int64(p.ledger.repeated) && down >= int64(len(x.missing)) && s.Value()-x.excess == x.listed &&
+		x.arrived <= up && int64(x.oldestArrived) > newest
+}
+
+// readStatistics reads the statistics of the pools that lack leases; of all pools, if the ledger does not know what they may lack.
+func (p *proof) readStatistics(ctx context.Context) (err error) {
+	wanted := map[poolID]control.Statistic{}
+	for id, x := range p.ledger.pools {
+		if len(x.missing) > 0 || p.ledger.inherited {
+			wanted[id] = nil
+		}
+	}
+	if p.ledger.inherited {
+		for _, subnet := range p.subnets {
+			wanted[poolID{subnet, false}], wanted[poolID{subnet, true}] = nil, nil
+		}
+	}
+	p.read = nil
+	const worth = 10 // one command for a statistic costs Kea about as much as so many subnets in the answer for all
+	if n := len(p.subnets); len(wanted) > 0 && n <= min(control.StatisticsMost, worth*len(wanted)) {
+		err = p.readAll(ctx, wanted)
+	} else {
+		err = p.readEach(ctx, wanted)
+	}
+	if err == nil {
+		p.read = wanted
+	}
+	return err
+}
+
+func (p *proof) readAll(ctx context.Context, into map[poolID]control.Statistic) error {
+	began := time.Now()
+	all, err := p.Config.Control.Statistics(ctx, "")
+	p.Cost += time.Since(began)
+	for id := range into {
+		into[id] = all[id.statistic()]
+	}
+	return err
+}
+
+// readEach asks for one statistic after the other, with pauses as between pages, so that Kea goes on serving its clients.
+func (p *proof) readEach(ctx context.Context, into map[poolID]control.Statistic) error {
+	const turn = 10 * time.Millisecond // about as long as a page takes
+	pause, began := p.pacer(), time.Now()
+	for id := range into {
+		name := id.statistic()
+		one, err := p.Config.Control.Statistics(ctx, name)
+		if err != nil {
+			return err
+		}
+		into[id] = one[name]
+		if took := time.Since(began); took > turn {
+			p.Cost += took
+			if err := retry.PauseFor(ctx, pause(ctx, took)); err != nil {
+				return err
+			}
+			began = time.Now()
+		}
+	}
+	return nil
+}
+
+// statistic is Kea's name for the number of the pool's leases.
+func (id poolID) statistic() string {
+	if id.prefixes {
+		return fmt.Sprintf("subnet[%d].assigned-pds", id.subnet)
+	}
+	return fmt.Sprintf("subnet[%d].assigned-nas", id.subnet)
+}
+
+// settle makes this list and the statistics that were read the ones with which the next list is compared. After a loss Kea goes on
+// counting the lost leases: that is no reason to doubt it again.
+func (p *proof) settle(lost bool) {
+	for id, s := range p.read {
+		x := p.ledger.pool(id)
+		_, down, _ := s.Since(x.sampled)
+		x.sampled, x.spare = s.Time(), max(0, down-int64(len(x.missing)))
+		if lost {
+			x.excess = max(0, s.Value()-x.listed)
+		}
+	}
+	p.ledger.doubted = lost
+	p.ledger.settle(p.keaTime(p.began))
+}
