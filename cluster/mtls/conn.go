@@ -112,7 +112,7 @@ func (c *Conn) identifyPeer(chains [][]*x509.Certificate) error {
 			return err
 		}
 	}
-	if err := certificate.Strong(chains); err != nil {
+	if err := c.credentials.checkChains(chains); err != nil {
 		return err
 	}
 	r := c.credentials.rules.Load()
@@ -179,6 +179,14 @@ func (c *Conn) NetConn() net.Conn { return c.Conn }
 
 // Identity returns who the peer is. ok is false in clear text, and where a peer over HTTP shows no certificate or one without a role.
 func (c *Conn) Identity() (i Identity, ok bool) { return c.identity, c.identity.Role != "" }
+
+// PeerCertificate returns the certificate that the peer has shown; nil if none.
+func (c *Conn) PeerCertificate() *x509.Certificate {
+	if len(c.peer) == 0 {
+		return nil
+	}
+	return c.peer[0]
+}
 
 // Clear reports whether the connection is in clear text.
 func (c *Conn) Clear() bool {

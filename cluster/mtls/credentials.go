@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -27,6 +28,10 @@ type Config struct {
 	Logger      *slog.Logger // nil discards
 	Metrics     *Metrics     // nil are counted for nobody
 
+	// RelayAuthorities returns the authorities of relays' certificates that a node uses now. No certificate of theirs is accepted on the
+	// cluster's ports, and files that would make one valid are refused. nil: there are none.
+	RelayAuthorities func() []*x509.Certificate
+
 	// Refused is called with each connection that is refused before anything can be asked over it; nil: nobody is told.
 	Refused func(port Port, peer net.Addr, why error)
 }
@@ -35,6 +40,7 @@ type Config struct {
 type Credentials struct {
 	begun    time.Time
 	told     func(port Port, peer net.Addr, why error) // of refused connections; nil: nobody
+	relays   func() []*x509.Certificate
 	store    *keyfile.Store
 	rules    atomic.Pointer[rules]
 	log      *slog.Logger
@@ -60,6 +66,9 @@ func Load(cfg Config) (*Credentials, error) {
 		usages = append(usages, x509.ExtKeyUsageServerAuth)
 	}
 	c := &Credentials{begun: time.Now(), log: cfg.Logger, metrics: cfg.Metrics, told: cfg.Refused, open: newOpenConns()}
+	if c.relays = cfg.RelayAuthorities; c.relays == nil {
+		c.relays = func() []*x509.Certificate { return nil }
+	}
 	c.rules.Store(&rules{mode: cfg.Mode, cluster: cfg.Cluster, grants: cfg.Grants})
 	files := keyfile.Files{Certificate: cfg.Certificate, Key: cfg.Key, CA: cfg.CA, Usages: usages}
 	if cfg.Cluster != "" {
@@ -67,7 +76,7 @@ func Load(cfg Config) (*Credentials, error) {
 			if err := c.checkOwn(m); err != nil {
 				return fmt.Errorf("%s: %w", cfg.Certificate, err)
 			}
-			return nil
+			return checkSeparate(m, c.relays())
 		}
 	}
 	var err error
@@ -109,7 +118,7 @@ func (c *Credentials) Own() (Identity, error) {
 func (c *Credentials) Strict() *Credentials {
 	r := *c.rules.Load()
 	r.mode = Required
-	strict := &Credentials{store: c.store, log: c.log, metrics: c.metrics, open: newOpenConns()}
+	strict := &Credentials{store: c.store, relays: c.relays, log: c.log, metrics: c.metrics, open: newOpenConns()}
 	strict.rules.Store(&r)
 	return strict
 }
@@ -128,6 +137,7 @@ func (c *Credentials) Reconfigure(mode Mode, grants []Grant) {
 func (c *Credentials) Run(ctx context.Context) error {
 	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
+	relays := c.relays()
 	for {
 		select {
 		case <-tick.C:
@@ -135,6 +145,10 @@ func (c *Credentials) Run(ctx context.Context) error {
 				c.log.Error("cannot load the changed TLS files of the cluster; using the previous ones", "error", err)
 			} else if changed {
 				c.log.Info("loaded the changed TLS files of the cluster", "not_after", c.NotAfter())
+			}
+			if now := c.relays(); !slices.Equal(now, relays) {
+				relays = now
+				c.open.recheck()
 			}
 			c.warnOfEnd(time.Now())
 			c.open.countClear(c)

@@ -1,19 +1,29 @@
 package mtls
 
 import (
+	"slices"
 	"time"
 
 	"github.com/leasehold/leasehold/internal/certificate"
 )
 
-// warnOfEnd tells the log when the own certificate, or the first authority, ends soon.
+// warnOfEnd logs that the own certificate, or an authority above it, ends soon.
 func (c *Credentials) warnOfEnd(now time.Time) {
-	end, what, todo := c.NotAfter(), "certificate", "make a new one with `leasehold tls`; the changed file is read without a restart"
-	if end.Before(c.store.Current().NotAfter) {
-		what, todo = "authority", "add a new one to the file of authorities of every node, agent and operator, and only then renew the certificates (docs/security.md)"
+	m := c.store.Current()
+	chain := slices.Concat(m.Chain, m.CA)
+	if chains, err := verifyOwn(m); err == nil {
+		chain = chains[0]
 	}
-	log := c.log.With("what", what, "not_after", end)
-	switch c.warnings.Due(end, now) {
+	urgent, stage := c.warnings.Due(chain, now)
+	what, todo := "certificate", "get a new one from its authority; the changed file is read without a restart"
+	switch {
+	case !urgent.Equal(chain[0]):
+		what, todo = "authority", "add a new one to the file of authorities of every node, agent and operator, and only then renew the certificates (docs/security.md)"
+	case certificate.MadeByLeasehold(urgent):
+		todo = "make a new one with `leasehold tls`; the changed file is read without a restart"
+	}
+	log := c.log.With("what", what, "not_after", urgent.NotAfter)
+	switch stage {
 	case certificate.WithinMonth:
 		log.Warn("a TLS certificate of the cluster ends within 30 days; " + todo)
 	case certificate.WithinWeek:

@@ -50,7 +50,7 @@ func (c *Credentials) checkNode(m *keyfile.Material, s tls.ConnectionState, addr
 	if err != nil {
 		return err
 	}
-	if err := certificate.Strong(chains); err != nil {
+	if err := c.checkChains(chains); err != nil {
 		return err
 	}
 	r := c.rules.Load()

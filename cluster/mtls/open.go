@@ -108,8 +108,11 @@ func (c *Credentials) fit(conn *Conn) bool {
 	if conn.addr != "" {
 		usage = x509.ExtKeyUsageServerAuth
 	}
-	_, err := verifySometime(conn.peer, c.store.Current().Authorities, usage)
+	chains, err := verifySometime(conn.peer, c.store.Current().Authorities, usage)
 	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); err != nil && (!ok || invalid.Reason != x509.Expired) {
+		return false
+	}
+	if c.checkChains(chains) != nil {
 		return false
 	}
 	if conn.addr != "" {

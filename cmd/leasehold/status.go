@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"fmt"
 	"io"
 	"math"
@@ -13,10 +14,12 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/peer"
 
-	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
-
+	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
 func statusCommand() *cobra.Command {
@@ -29,7 +32,7 @@ func statusCommand() *cobra.Command {
 			"lacks no change.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			r, err := askStatus(cmd.Context(), call, hash)
+			r, shown, err := askStatus(cmd.Context(), call, hash)
 			if err != nil {
 				return err
 			}
@@ -46,7 +49,7 @@ func statusCommand() *cobra.Command {
 			if call.JSON {
 				return cli.PrintJSON(cmd.OutOrStdout(), statusJSON(r))
 			}
-			if err := printStatus(cmd.OutOrStdout(), r); err != nil || r.GetLeader() == "" {
+			if err := printStatus(cmd.OutOrStdout(), r, shown); err != nil || r.GetLeader() == "" {
 				return err
 			}
 			return printTroubled(cmd.Context(), cmd.OutOrStdout(), call)
@@ -59,16 +62,20 @@ func statusCommand() *cobra.Command {
 }
 
 // askStatus asks the nodes in turn, for `leasehold status`, until one knows a leader: a node that has only just started
-// knows of no member yet. Where none knows a leader, the answer that tells of the most nodes counts.
-func askStatus(ctx context.Context, call cli.AdminCall, hash bool) (*adminv1.StatusResponse, error) {
-	var best *adminv1.StatusResponse
-	err := call.Do(ctx, func(ctx context.Context, admin adminv1.AdminClient) error {
-		r, err := admin.Status(ctx, &adminv1.StatusRequest{StateHash: hash})
+// knows of no member yet. Where none knows a leader, the answer that tells of the most nodes counts. shown is the certificate of
+// the node that gave it; nil without TLS.
+func askStatus(ctx context.Context, call cli.AdminCall, hash bool) (best *adminv1.StatusResponse, shown *x509.Certificate, err error) {
+	err = call.Do(ctx, func(ctx context.Context, admin adminv1.AdminClient) error {
+		var node peer.Peer
+		r, err := admin.Status(ctx, &adminv1.StatusRequest{StateHash: hash}, grpc.Peer(&node))
 		if err != nil {
 			return err
 		}
 		if best == nil || r.GetLeader() != "" || told(r) > told(best) {
-			best = r
+			best, shown = r, nil
+			if info, ok := node.AuthInfo.(mtls.AuthInfo); ok {
+				shown = info.Conn.PeerCertificate()
+			}
 		}
 		if r.GetLeader() == "" {
 			return cli.ErrAskNext
@@ -76,9 +83,9 @@ func askStatus(ctx context.Context, call cli.AdminCall, hash bool) (*adminv1.Sta
 		return nil
 	})
 	if best != nil {
-		return best, nil
+		return best, shown, nil
 	}
-	return nil, err
+	return nil, nil, err
 }
 
 // told is of how many nodes an answer to `leasehold status` tells.
@@ -151,7 +158,7 @@ func nodesJSON(nodes []*adminv1.NodeStatus) []nodeObject {
 	return out
 }
 
-func printStatus(w io.Writer, r *adminv1.StatusResponse) error {
+func printStatus(w io.Writer, r *adminv1.StatusResponse, shown *x509.Certificate) error {
 	if f := r.GetFounding(); f != nil {
 		return printFounding(w, f)
 	}
@@ -185,7 +192,7 @@ func printStatus(w io.Writer, r *adminv1.StatusResponse) error {
 	}
 	printUnreachable(w, r.GetNodes())
 	printCutOff(w, r)
-	printFirstEnd(w, r.GetNodes(), time.Now())
+	printFirstEnd(w, r.GetNodes(), shown, time.Now())
 	printWallClocks(w, r.GetNodes())
 	printPolicies(w, r.GetNodes())
 	printOtherClusters(w, r.GetOtherClusters())

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"crypto/x509"
+	"crypto/x509/pkix"
 	"fmt"
 	"math"
 	"net/http"
@@ -9,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
@@ -20,7 +23,7 @@ func TestStatusTellsOfWrongWallClocks(t *testing.T) {
 		{Name: "node1", WallOffsetMs: 3_600_000}, {Name: "node2", WallOffsetMs: -61_000}, {Name: "node3", WallOffsetMs: 59_000}, {Name: "node4", State: "unreachable"},
 	}}
 	var out strings.Builder
-	if err := printStatus(&out, r); err != nil {
+	if err := printStatus(&out, r, nil); err != nil {
 		t.Fatal(err)
 	}
 	want := "\n\nthe wall clock of node1 is 1h0m0s ahead of cluster time\nthe wall clock of node2 is 1m1s behind cluster time\n"
@@ -58,7 +61,7 @@ func TestStatusTellsWhatIsMissing(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var out strings.Builder
-			if err := printStatus(&out, tc.status); err != nil {
+			if err := printStatus(&out, tc.status, nil); err != nil {
 				t.Fatal(err)
 			}
 			_, below, said := strings.Cut(out.String()[strings.Index(out.String(), "\nnode"):], "\n\n")
@@ -112,7 +115,29 @@ func TestStatusOfWhatIsNotKnown(t *testing.T) {
 		t.Errorf("fresh_ms is %d and %d, want %d, as scripts know it, and 0", nodes[0].FreshMS, nodes[1].FreshMS, uint64(math.MaxUint64))
 	}
 	var out strings.Builder
-	if err := printStatus(&out, r); err != nil || !strings.HasPrefix(out.String(), "cluster -  leader none  term 0  server DUID -\n") {
+	if err := printStatus(&out, r, nil); err != nil || !strings.HasPrefix(out.String(), "cluster -  leader none  term 0  server DUID -\n") {
 		t.Errorf("%v:\n%s", err, out.String())
+	}
+}
+
+func TestStatusAdvisesRenewalOnlyWhenItIsDue(t *testing.T) {
+	const day = 24 * time.Hour
+	now := time.Now()
+	for _, tc := range []struct {
+		issuer         string
+		lifetime, left time.Duration
+		want           string // the end of the line
+	}{
+		{"company", day, 20 * time.Hour, " UTC\n"},
+		{"company", day, time.Hour, "; renew it (docs/security.md)\n"},
+		{"isp cluster authority", 398 * day, 20 * day, "`leasehold tls node` (docs/security.md)\n"},
+	} {
+		end := now.Add(tc.left)
+		shown := &x509.Certificate{Issuer: pkix.Name{CommonName: tc.issuer}, NotBefore: end.Add(-tc.lifetime), NotAfter: end}
+		var out strings.Builder
+		printFirstEnd(&out, []*adminv1.NodeStatus{{Name: "n1", TlsNotAfter: end.Unix()}}, shown, now)
+		if !strings.HasSuffix(out.String(), tc.want) {
+			t.Errorf("%+v: %q", tc, &out)
+		}
 	}
 }

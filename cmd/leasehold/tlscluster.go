@@ -95,8 +95,9 @@ func tlsMemberCommand(role mtls.Role) *cobra.Command {
 		as = "; without HOST it keeps the old one's hosts"
 		c.Use, c.Args = "node NAME [HOST...]", cobra.MinimumNArgs(1)
 		c.Short = "Make the certificate of a node of the cluster"
-		c.Long = "Make the certificate that a node shows to other nodes, feeders and operators. They check its role, not its address. HOST (DNS names and\n" +
-			"addresses) is only for programs that read /metrics by https and compare names, such as Prometheus."
+		c.Long = "Make the certificate that a node shows to other nodes, feeders and operators. They check its role, not its address.\n" +
+			"Programs that read /metrics by https, such as Prometheus, compare names: for them it is valid for NAME, and for each HOST (DNS names\n" +
+			"and addresses)."
 		c.Example = "  leasehold tls node node1 --dir tls\n  leasehold tls node node1 --renew --dir tls"
 	case mtls.Feeder:
 		c.Short = "Make the certificate of an agent that feeds the cluster"
@@ -192,7 +193,7 @@ func (f *memberFlags) use(holder *mtls.Identity) string {
 	}
 	commands := "Copy both and cluster-ca.pem to the folder ~/.config/leasehold of " + holder.Name + "; in client.yaml there:\n  tls:\n" + files("    ")
 	if holder.Role == mtls.Reader {
-		commands += "Or for Prometheus, which compares names, so that nodes need their HOST in `leasehold tls node NAME HOST`:\n" +
+		commands += "Or for Prometheus, which must ask each node by its NAME or a HOST of `leasehold tls node NAME HOST`:\n" +
 			fmt.Sprintf("  scheme: https\n  tls_config: {cert_file: %s, key_file: %s, ca_file: %s}\n", f.base+certfolder.CertEnding, f.base+certfolder.KeyEnding, certfolder.ClusterCA+certfolder.CertEnding)
 	}
 	return commands

@@ -48,8 +48,8 @@ func TestClusterCertificates(t *testing.T) {
 		names []string
 		says  string
 	}{
-		{"node node1", []string{"leasehold://isp/node/node1"}, "    tls:\n      mode: required"},
-		{"node node2 node2.example 2001:db8::2", []string{"node2.example", "leasehold://isp/node/node2", "2001:db8::2"}, "certificate: node2.pem"},
+		{"node node1", []string{"node1", "leasehold://isp/node/node1"}, "    tls:\n      mode: required"},
+		{"node node2 node2.example 2001:db8::2", []string{"node2", "node2.example", "leasehold://isp/node/node2", "2001:db8::2"}, "certificate: node2.pem"},
 		{"feeder kea-a", []string{"leasehold://isp/feeder/kea-a"}, "may feed kea-a."},
 		{"feeder agent1 --source a --source b", []string{"leasehold://isp/feeder/agent1?source=a&source=b"}, "may feed a, b."},
 		{"operator alice", []string{"leasehold://isp/operator/alice"}, "client.yaml"},

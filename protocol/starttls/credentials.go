@@ -3,6 +3,7 @@ package starttls
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"log/slog"
 	"sync"
 	"time"
@@ -24,7 +25,8 @@ type Credentials struct {
 	metrics *Metrics
 	files   Files
 	store   *keyfile.Store
-	buffers sync.Pool // of *[]byte: for what Conns have sealed
+	accept  func([]*x509.Certificate) error // nil: all authorities of requestors are accepted
+	buffers sync.Pool                       // of *[]byte: for what Conns have sealed
 
 	warnings, caWarnings certificate.EndWarnings
 }
@@ -38,14 +40,29 @@ func Load(files Files, log *slog.Logger, metrics *Metrics) (*Credentials, error)
 	if metrics == nil {
 		metrics = NewMetrics(nil)
 	}
-	store, err := files.open()
-	if err != nil {
+	c := &Credentials{log: log, metrics: metrics, files: files}
+	var err error
+	if c.store, err = files.open(c.check); err != nil {
 		return nil, err
 	}
-	c := &Credentials{log: log, metrics: metrics, files: files, store: store}
 	c.showEnds()
 	c.warnOfEnds(time.Now())
 	return c, nil
+}
+
+// RequestorAuthorities returns the authorities whose certificates requestors must show now. The caller must not change them.
+func (c *Credentials) RequestorAuthorities() []*x509.Certificate { return c.store.Current().CA }
+
+// CheckChangedAuthorities makes a reload fail if accept returns an error for the authorities of requestors. Call it before Run and Reload.
+func (c *Credentials) CheckChangedAuthorities(accept func([]*x509.Certificate) error) {
+	c.accept = accept
+}
+
+func (c *Credentials) check(m *keyfile.Material) error {
+	if c.accept == nil {
+		return nil
+	}
+	return c.accept(m.CA)
 }
 
 // showEnds sets the metrics of when the leasequery port's certificates end.

@@ -10,8 +10,9 @@ import (
 // are often made on one day, and then no node can answer over TLS from the same moment on.
 func (c *Credentials) warnOfEnds(now time.Time) {
 	m := c.store.Current()
-	log := c.log.With("file", c.files.Certificate, "not_after", m.NotAfter)
-	switch c.warnings.Due(m.NotAfter, now) {
+	urgent, stage := c.warnings.Due(m.Chain, now)
+	log := c.log.With("file", c.files.Certificate, "not_after", urgent.NotAfter)
+	switch stage {
 	case certificate.WithinMonth:
 		log.Warn("the TLS certificate ends within 30 days, and requestors refuse it then; replace the file, which is read without a restart")
 	case certificate.WithinWeek:
@@ -20,8 +21,9 @@ func (c *Credentials) warnOfEnds(now time.Time) {
 		log.Error("the TLS certificate has expired; requestors refuse it until you replace it")
 	}
 	// Only a warning: the file may still have an authority that no requestor needs any more.
-	log = c.log.With("file", c.files.RequestorCA, "not_after", m.CANotAfter)
-	switch c.caWarnings.Due(m.CANotAfter, now) {
+	urgent, stage = c.caWarnings.Due(m.CA, now)
+	log = c.log.With("file", c.files.RequestorCA, "not_after", urgent.NotAfter)
+	switch stage {
 	case certificate.WithinMonth:
 		log.Warn("an authority of requestors ends within 30 days; requestors with its certificates are refused then")
 	case certificate.WithinWeek:

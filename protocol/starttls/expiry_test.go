@@ -16,6 +16,7 @@ import (
 // A running node warns before its certificate and the requestors' authority end, and when they have ended.
 func TestRunWarnsBeforeTheEnd(t *testing.T) {
 	const day = 24 * time.Hour
+	const year = 365 * day
 	for before, want := range map[time.Duration][2]string{
 		30 * day: {"level=WARN msg=\"the TLS certificate ends within 30 days", "authority of requestors ends within 30 days"},
 		7 * day:  {"level=ERROR msg=\"the TLS certificate ends within 7 days", "authority of requestors ends within 7 days"},
@@ -23,13 +24,14 @@ func TestRunWarnsBeforeTheEnd(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFolder(t)
-			ca, pair, err := authority.New("test", before+time.Minute)
+			ca, pair, err := authority.New("test", year)
 			if err != nil {
 				t.Fatal(err)
 			}
 			f.ca = ca
 			f.write("ca.pem", pair.Certificate)
-			f.issue("node", authority.Order{Usage: authority.Server, Names: []string{"node.example"}, Valid: before + time.Minute})
+			f.issue("node", authority.Order{Usage: authority.Server, Names: []string{"node.example"}, Valid: year})
+			<-time.After(year - before - time.Minute)
 			var log bytes.Buffer
 			c, err := starttls.Load(f.files(), slog.New(slog.NewTextHandler(&log, nil)), nil)
 			if err != nil {

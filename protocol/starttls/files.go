@@ -13,7 +13,7 @@ type Files struct {
 	RequestorCA string // the authorities whose certificates requestors must show
 }
 
-func (f Files) open() (*keyfile.Store, error) {
+func (f Files) open(check func(*keyfile.Material) error) (*keyfile.Store, error) {
 	return keyfile.Open(keyfile.Files{Certificate: f.Certificate, Key: f.Key, CA: f.RequestorCA,
-		Usages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}})
+		Usages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, Check: check})
 }

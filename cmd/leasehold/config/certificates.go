@@ -45,7 +45,7 @@ func doubtful(key, path string, now time.Time) (out []Problem) {
 			what = "has expired, on " + c.NotAfter.UTC().Format(day) + ": nobody accepts it"
 		case now.Before(c.NotBefore):
 			what = "is not valid yet, but from " + c.NotBefore.UTC().Format(day) + " on: is this machine's clock right?"
-		case left < certificate.Soon:
+		case certificate.Stage(certificate.Lifetime(c), left) != certificate.Far:
 			what = fmt.Sprintf("expires in %s, on %s", binding.FormatCount(int(left.Hours()/24), "day", "days"), c.NotAfter.UTC().Format(day))
 		default:
 			continue

@@ -42,7 +42,8 @@ func TestDoubtfulCertificates(t *testing.T) {
 	}{
 		"good":  {-1, 31, ""},
 		"ended": {-9, -2, "has expired, on 20"},
-		"soon":  {-9, 12, "expires in 12 days, on 20"},
+		"short": {-9, 12, ""},
+		"soon":  {-300, 12, "expires in 12 days, on 20"},
 		"early": {2, 400, "is not valid yet, but from 20"},
 	} {
 		path, good := lasting(t, dir, name, now, tc.from, tc.until), lasting(t, dir, "ca", now, -1, 400)

@@ -65,10 +65,9 @@ func (c *checker) clusterTLS(cfg *Config) {
 			c.errorf("cluster.tls.certificate", "%v", err)
 		} else if own.Role != mtls.Node {
 			c.errorf("cluster.tls.certificate", "is for %s, and a node needs one with the role node: `leasehold tls node` makes it", own)
+		} else if cfg.TLS.Mode != TLSOff {
+			c.separateAuthorities(cfg, credentials)
 		}
-	}
-	if used && cfg.TLS.Mode != TLSOff && sharesAuthority(t.CA, cfg.TLS.RequestorCA) {
-		c.errorf("cluster.tls.ca", "has an authority that is also in tls.requestor_ca: who may ask for leases could become a node; use different ones")
 	}
 	if t.Mode == mtls.Required && cfg.Insecure {
 		c.warnf("insecure", "has no effect with cluster.tls.mode required")
@@ -165,9 +164,19 @@ func (c *checker) clusterFile(key, path string) {
 	}
 }
 
-// sharesAuthority reports whether two PEM files have a certificate in common. What cannot be read is reported elsewhere.
-func sharesAuthority(one, other string) bool {
-	first, _ := text.ReadCertificates(one)
-	second, _ := text.ReadCertificates(other)
-	return slices.ContainsFunc(first, func(c *x509.Certificate) bool { return slices.ContainsFunc(second, c.Equal) })
+// separateAuthorities checks that relays and the cluster do not accept each other's certificates. What cannot be read is reported elsewhere.
+func (c *checker) separateAuthorities(cfg *Config, credentials *mtls.Credentials) {
+	relays, _ := text.ReadCertificates(cfg.TLS.RequestorCA)
+	if err := credentials.CheckRelayAuthorities(relays); err != nil {
+		c.errorf("cluster.tls.ca", "%v", err)
+		return
+	}
+	own, _ := text.ReadCertificates(cfg.Cluster.TLS.CA)
+	for _, ca := range own {
+		// This way round nobody gets a role, and requestors[].names still decides who may ask.
+		if slices.ContainsFunc(relays, func(relay *x509.Certificate) bool { return certificate.LeadsTo(ca, relay) }) {
+			c.warnf("tls.requestor_ca", "has the authority above %q of cluster.tls.ca, so the certificates of agents and operators are valid for relays too; "+
+				"name only the relays' own intermediate", ca.Subject)
+		}
+	}
 }

@@ -21,9 +21,6 @@ import (
 // AuthorityDays is how many days an authority lasts unless somebody says otherwise.
 const AuthorityDays = 3650
 
-// authoritySubject ends the common name of a cluster's authority. The cluster's name stands before it.
-const authoritySubject = " cluster authority"
-
 // Authority signs the certificates of one cluster.
 type Authority struct {
 	*authority.Authority
@@ -48,7 +45,7 @@ func issued(at Files, pair authority.Pair) (Issued, error) {
 
 // NewAuthority makes the authority of a cluster, and the folder.
 func (f Folder) NewAuthority(cluster string, valid time.Duration) (Issued, error) {
-	_, pair, err := authority.New(cluster+authoritySubject, valid)
+	_, pair, err := authority.New(cluster+certificate.ClusterAuthority, valid)
 	if err != nil {
 		return Issued{}, err
 	}
@@ -76,7 +73,7 @@ func (f Folder) Authority() (*Authority, error) {
 	if err != nil {
 		return nil, err
 	}
-	cluster, ok := strings.CutSuffix(list[0].Subject.CommonName, authoritySubject)
+	cluster, ok := strings.CutSuffix(list[0].Subject.CommonName, certificate.ClusterAuthority)
 	if !ok {
 		return nil, fmt.Errorf("%s was not made by `leasehold tls cluster-ca`", f.authorityFile())
 	}
@@ -133,7 +130,7 @@ func (f Folder) RenewAuthority(valid time.Duration) (Issued, error) {
 	if len(ca.former) > 0 {
 		return Issued{}, fmt.Errorf("%s has a former authority already: take that away first, with --retire", f.authorityFile())
 	}
-	_, pair, err := authority.New(ca.Cluster+authoritySubject, valid)
+	_, pair, err := authority.New(ca.Cluster+certificate.ClusterAuthority, valid)
 	if err != nil {
 		return Issued{}, err
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"regexp"
 	"slices"
 	"time"
 
@@ -57,7 +58,7 @@ func (f Folder) Issue(o Order) (Issued, mtls.Identity, error) {
 	if err != nil {
 		return Issued{}, none, err
 	}
-	pair, err := ca.Issue(authority.Order{Usage: authority.Member, Names: append([]string{holder.URI()}, o.Hosts...), Valid: valid})
+	pair, err := ca.Issue(authority.Order{Usage: authority.Member, Names: names(holder, o.Hosts), Valid: valid})
 	if err != nil {
 		return Issued{}, none, err
 	}
@@ -71,6 +72,28 @@ func (f Folder) Issue(o Order) (Issued, mtls.Identity, error) {
 	}
 	made, err := issued(at, pair)
 	return made, holder, err
+}
+
+// hostName matches what other programs accept as a DNS name in a certificate.
+var hostName = regexp.MustCompile(`^\w[\w-]{0,62}(\.\w[\w-]{0,62})*$`)
+
+// names returns the names of a certificate; the first is also its common name. A node's name is always among them if it can be a host:
+// Prometheus and curl refuse a server without one. Where it is not one of hosts it comes first, so that Hosts can tell.
+func names(holder mtls.Identity, hosts []string) []string {
+	all := append([]string{holder.URI()}, hosts...)
+	isHost := hostName.MatchString(holder.Name) || certificate.KindOf(holder.Name) == certificate.AddressName
+	given := slices.ContainsFunc(hosts, func(h string) bool { return certificate.Fold(h) == certificate.Fold(holder.Name) })
+	if holder.Role == mtls.Node && isHost && !given {
+		return slices.Insert(all, 0, holder.Name)
+	}
+	return all
+}
+
+// Hosts returns the Order.Hosts with which a certificate was made.
+func Hosts(leaf *x509.Certificate) []string {
+	return slices.DeleteFunc(certificate.Names(leaf), func(n string) bool {
+		return certificate.KindOf(n) == certificate.URIName || n == certificate.Fold(leaf.Subject.CommonName)
+	})
 }
 
 // Ensure makes a certificate where there is none that lasts. One that is there must be the same holder's.
@@ -156,7 +179,7 @@ func (f Folder) former(base string, holder *mtls.Identity, hosts []string) ([]st
 		holder.Sources = was.Sources
 	}
 	if len(hosts) == 0 {
-		hosts = slices.DeleteFunc(certificate.Names(leaf), func(n string) bool { return certificate.KindOf(n) == certificate.URIName })
+		hosts = Hosts(leaf)
 	}
 	return hosts, nil
 }

@@ -90,3 +90,26 @@ func TestApart(t *testing.T) {
 		}
 	}
 }
+
+// Prometheus and curl accept only a certificate that has the name which they ask for.
+func TestNodeIsValidForItsName(t *testing.T) {
+	f := Folder(t.TempDir())
+	if err := f.EnsureAuthority("isp"); err != nil {
+		t.Fatal(err)
+	}
+	for name, hosts := range map[string][]string{"node1": nil, "Node2.example": {"192.0.2.2"}, "node3": {"node3"}, "192.0.2.4": nil, "rack 5": nil} {
+		for _, o := range []Order{{Hosts: hosts}, {Renew: true}} {
+			o.Holder, o.Base, o.Valid = mtls.Identity{Role: mtls.Node, Name: name}, name, time.Hour
+			if _, _, err := f.Issue(o); err != nil {
+				t.Fatal(err)
+			}
+			_, leaf, err := f.holder(name)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := leaf.VerifyHostname(name); (err == nil) != (name != "rack 5") || !slices.Equal(Hosts(leaf), hosts) {
+				t.Errorf("%s, renewed %v: hosts %q, %v", name, o.Renew, Hosts(leaf), err)
+			}
+		}
+	}
+}

@@ -141,7 +141,7 @@ func (w *writer) gone() (nodes []Node, err error) {
 		if _, unread := errors.AsType[*fs.PathError](err); unread {
 			return nil, err
 		}
-		if err != nil || len(list[0].DNSNames)+len(list[0].IPAddresses) == 0 || !slices.ContainsFunc(list[0].URIs, func(u *url.URL) bool {
+		if err != nil || len(certfolder.Hosts(list[0])) == 0 || !slices.ContainsFunc(list[0].URIs, func(u *url.URL) bool {
 			i, err := mtls.ParseIdentity(u)
 			return err == nil && i.Role == mtls.Node && i.Name == name
 		}) {

@@ -29,9 +29,15 @@ func (n *Process) secure(registry prometheus.Registerer) error {
 		c := n.cfg.ClusterCredentials()
 		c.Logger, c.Metrics = n.log.With("part", "cluster tls"), mtls.NewMetrics(registry)
 		c.Refused = func(port mtls.Port, peer net.Addr, why error) { s.guard.RefusedConnection(port, peer, why) }
+		if n.tls != nil {
+			c.RelayAuthorities = n.tls.RequestorAuthorities
+		}
 		var err error
 		if s.credentials, err = mtls.Load(c); err != nil {
 			return err
+		}
+		if n.tls != nil {
+			n.tls.CheckChangedAuthorities(s.credentials.CheckRelayAuthorities)
 		}
 	}
 	var err error

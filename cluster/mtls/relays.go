@@ -1,0 +1,42 @@
+package mtls
+
+import (
+	"crypto/x509"
+	"fmt"
+	"slices"
+
+	"github.com/leasehold/leasehold/internal/certificate"
+	"github.com/leasehold/leasehold/internal/keyfile"
+)
+
+// CheckRelayAuthorities returns an error if the certificates that one of these authorities gives to relays would be valid in the cluster.
+func (c *Credentials) CheckRelayAuthorities(relays []*x509.Certificate) error {
+	return checkSeparate(c.store.Current(), relays)
+}
+
+// checkSeparate returns an error if an authority of relays leads to one of the cluster, as far as the files show it. Where a level between
+// them is in no file, only checkChains can see it.
+func checkSeparate(m *keyfile.Material, relays []*x509.Certificate) error {
+	trusted := slices.Clone(m.CA)
+	if chains, err := verifyOwn(m); err == nil {
+		trusted = append(trusted, chains[0][1:]...)
+	}
+	for _, relay := range relays {
+		if i := slices.IndexFunc(trusted, func(ca *x509.Certificate) bool { return certificate.LeadsTo(relay, ca) }); i >= 0 {
+			return fmt.Errorf("the authority %q of tls.requestor_ca leads to %q, which the cluster trusts: a relay could become a node or an operator. "+
+				"Use different authorities; below one root, name only the cluster's own intermediate in cluster.tls.ca", relay.Subject, trusted[i].Subject)
+		}
+	}
+	return nil
+}
+
+// checkChains returns why a peer is refused although its chains are verified: a weak key, or an authority of relays in one of them.
+func (c *Credentials) checkChains(chains [][]*x509.Certificate) error {
+	relays := c.relays()
+	for _, link := range slices.Concat(chains...) {
+		if slices.ContainsFunc(relays, func(relay *x509.Certificate) bool { return certificate.SameKey(relay, link) }) {
+			return fmt.Errorf("%w: the certificate is from %q, an authority of relays (tls.requestor_ca)", ErrRole, link.Subject)
+		}
+	}
+	return certificate.Strong(chains)
+}
