@@ -23,10 +23,23 @@ const (
 
 // Listen opens UDP sockets for queries at an address. They share the address (SO_REUSEPORT), so that the system distributes the requestors
 // over them; sockets = 0 opens one for each processor. Port 0 means any free port. On each of the named interfaces it also joins the
-// multicast groups All_DHCP_Relay_Agents_and_Servers and All_DHCP_Servers, with sockets that receive nothing else.
-func Listen(ctx context.Context, address netip.AddrPort, sockets int, multicast []string) (conns []*net.UDPConn, err error) {
+// multicast groups All_DHCP_Relay_Agents_and_Servers and All_DHCP_Servers, with sockets that receive nothing else. If another program has
+// a socket at any of these addresses, the error wraps syscall.EADDRINUSE.
+func Listen(ctx context.Context, address netip.AddrPort, sockets int, multicast []string) ([]*net.UDPConn, error) {
+	return listen(ctx, address, sockets, multicast, false)
+}
+
+// ListenFreeBind is Listen for an address that the machine may get only later, such as a virtual one (IP_FREEBIND).
+func ListenFreeBind(ctx context.Context, address netip.AddrPort, sockets int, multicast []string) ([]*net.UDPConn, error) {
+	return listen(ctx, address, sockets, multicast, true)
+}
+
+func listen(ctx context.Context, address netip.AddrPort, sockets int, multicast []string, freeBind bool) (conns []*net.UDPConn, err error) {
 	if !address.Addr().Is6() || address.Addr().Is4In6() {
 		return nil, fmt.Errorf("listen for leasequery over UDP: %v is not an IPv6 address (RFC 5007)", address.Addr())
+	}
+	if err := checkAllFree(address, multicast); err != nil {
+		return nil, fmt.Errorf("listen for leasequery over UDP: %w", err)
 	}
 	defer func() {
 		if err != nil {
@@ -40,7 +53,7 @@ func Listen(ctx context.Context, address netip.AddrPort, sockets int, multicast 
 		sockets = runtime.GOMAXPROCS(0)
 	}
 	open := func(at netip.AddrPort) (*net.UDPConn, error) {
-		l := net.ListenConfig{Control: tune}
+		l := net.ListenConfig{Control: tune(freeBind)}
 		c, err := l.ListenPacket(ctx, "udp6", at.String())
 		if err != nil {
 			return nil, fmt.Errorf("listen for leasequery over UDP: %w", err)
@@ -56,7 +69,7 @@ func Listen(ctx context.Context, address netip.AddrPort, sockets int, multicast 
 		}
 		address = netip.AddrPortFrom(address.Addr(), c.LocalAddr().(*net.UDPAddr).AddrPort().Port())
 	}
-	groups, err := listenGroups(address.Port(), multicast)
+	groups, err := listenGroups(address.Port(), multicast, freeBind)
 	return append(conns, groups...), err
 }
 
@@ -70,20 +83,25 @@ func OpenRaw(ctx context.Context) (*net.IPConn, error) {
 	return c.(*net.IPConn), nil
 }
 
-// tune sets what a UDP socket for queries must have before it is bound.
-func tune(_, _ string, raw syscall.RawConn) error {
-	var failed error
-	err := raw.Control(func(fd uintptr) { failed = tuneSocket(int(fd)) })
-	return errors.Join(err, failed)
+// tune returns what sets the options that a UDP socket for queries must have before it is bound.
+func tune(freeBind bool) func(_, _ string, raw syscall.RawConn) error {
+	return func(_, _ string, raw syscall.RawConn) error {
+		var failed error
+		err := raw.Control(func(fd uintptr) { failed = tuneSocket(int(fd), freeBind) })
+		return errors.Join(err, failed)
+	}
 }
 
-func tuneSocket(fd int) (failed error) {
+func tuneSocket(fd int, freeBind bool) (failed error) {
 	set := func(level, option, value int, what string, unless ...error) {
 		if err := unix.SetsockoptInt(fd, level, option, value); err != nil && failed == nil && !slices.Contains(unless, err) {
 			failed = fmt.Errorf("set %s: %w", what, err)
 		}
 	}
 	set(unix.SOL_SOCKET, unix.SO_REUSEPORT, 1, "SO_REUSEPORT")
+	if freeBind { // also for multicast: its answers leave from the node's address
+		set(unix.IPPROTO_IP, unix.IP_FREEBIND, 1, "IP_FREEBIND")
+	}
 	set(unix.IPPROTO_IPV6, unix.IPV6_V6ONLY, 1, "IPV6_V6ONLY")
 	set(unix.IPPROTO_IPV6, unix.IPV6_RECVPKTINFO, 1, "IPV6_RECVPKTINFO")
 	set(unix.IPPROTO_IPV6, unix.IPV6_MTU, minMTU, "IPV6_MTU")

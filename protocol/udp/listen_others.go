@@ -33,3 +33,11 @@ func OpenRaw(context.Context) (*net.IPConn, error) {
 func (s *Server) followInterfaces([]*net.UDPConn) func(context.Context) {
 	return func(context.Context) {}
 }
+
+// ListenFreeBind is Listen: on this system the machine must have the address.
+func ListenFreeBind(ctx context.Context, address netip.AddrPort, sockets int, multicast []string) ([]*net.UDPConn, error) {
+	return Listen(ctx, address, sockets, multicast)
+}
+
+// watchSharers has nothing to do: the one socket does not share its address.
+func (s *Server) watchSharers(context.Context, []*net.UDPConn) {}

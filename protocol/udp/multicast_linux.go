@@ -19,7 +19,7 @@ var (
 // listenGroups opens the sockets for the multicast groups of DHCPv6 servers on some interfaces: one for each link, and one for the whole
 // site. The latter joins its group on all interfaces, because Linux does not use the interface of a membership to choose the socket for a
 // datagram. After an error it also returns the sockets that are open already.
-func listenGroups(port uint16, names []string) (conns []*net.UDPConn, err error) {
+func listenGroups(port uint16, names []string, freeBind bool) (conns []*net.UDPConn, err error) {
 	var all []int
 	for _, name := range names {
 		i, err := net.InterfaceByName(name)
@@ -27,7 +27,7 @@ func listenGroups(port uint16, names []string) (conns []*net.UDPConn, err error)
 			return conns, fmt.Errorf("answer multicast on %q: %w", name, err)
 		}
 		all = append(all, i.Index)
-		c, err := listenGroup(allRelaysAndServers, port, i.Index)
+		c, err := listenGroup(allRelaysAndServers, port, freeBind, i.Index)
 		if err != nil {
 			return conns, fmt.Errorf("answer multicast on %q: %w", name, err)
 		}
@@ -36,7 +36,7 @@ func listenGroups(port uint16, names []string) (conns []*net.UDPConn, err error)
 	if len(all) == 0 {
 		return nil, nil
 	}
-	c, err := listenGroup(allServers, port, all...)
+	c, err := listenGroup(allServers, port, freeBind, all...)
 	if err != nil {
 		return conns, fmt.Errorf("answer multicast on %q: %w", names, err)
 	}
@@ -44,18 +44,18 @@ func listenGroups(port uint16, names []string) (conns []*net.UDPConn, err error)
 }
 
 // listenGroup opens a socket for one multicast group only. Package net would open it for every address of the machine.
-func listenGroup(group netip.Addr, port uint16, interfaces ...int) (c *net.UDPConn, err error) {
+func listenGroup(group netip.Addr, port uint16, freeBind bool, interfaces ...int) (c *net.UDPConn, err error) {
 	fd, err := unix.Socket(unix.AF_INET6, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
 		return nil, os.NewSyscallError("socket", err)
 	}
 	file := os.NewFile(uintptr(fd), group.String())
 	defer func() { err = errors.Join(err, file.Close()) }()
-	// Other programs on this machine may answer DHCP at this group.
+	// A DHCP server that starts later may use this group, too: each socket gets a copy of a datagram.
 	if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1); err != nil {
 		return nil, os.NewSyscallError("setsockopt", err)
 	}
-	if err := tuneSocket(fd); err != nil {
+	if err := tuneSocket(fd, freeBind); err != nil {
 		return nil, err
 	}
 	at := &unix.SockaddrInet6{Port: int(port), Addr: group.As16()}

@@ -105,6 +105,7 @@ func (s *Server) Run(ctx context.Context, sockets ...*net.UDPConn) error {
 	}
 	follow := s.followInterfaces(sockets)
 	serving.Go(func() { follow(ctx) })
+	serving.Go(func() { s.watchSharers(ctx, sockets) })
 	stop := context.AfterFunc(ctx, func() {
 		for _, w := range workers {
 			// An error means that the socket is closed: its reader ends anyway.
