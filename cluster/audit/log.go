@@ -7,11 +7,15 @@ import (
 	"log/slog"
 	"os"
 	"sync"
+	"syscall"
 	"time"
 )
 
 // marker is the message by which audit lines are found in the node's own log.
 const marker = "audit"
+
+// pipePatience is how long a record waits for the reader if the file is a pipe, such as /dev/stdout in a container.
+const pipePatience = 50 * time.Millisecond
 
 // Log takes the records. Any number of goroutines may use it. Make one with Open; a nil one discards.
 type Log struct {
@@ -31,7 +35,7 @@ func Open(path string, log *slog.Logger) (*Log, error) {
 		return l, nil
 	}
 	l.file = &file{path: path}
-	if err := l.file.reopen(); err != nil {
+	if err := l.file.open(0); err != nil {
 		return nil, err
 	}
 	l.lines = slog.NewJSONHandler(l.file, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
@@ -65,7 +69,7 @@ func (l *Log) Reopen() error {
 	if l == nil || l.file == nil {
 		return nil
 	}
-	return l.file.reopen()
+	return l.file.open(syscall.O_NONBLOCK) // a running node must not wait for the reader of a pipe
 }
 
 // Close closes the audit log's file. Records that come later go to the node's own log.
@@ -85,8 +89,8 @@ type file struct {
 	torn bool     // the last line was written in part, on a full disk
 }
 
-func (f *file) reopen() error {
-	to, err := os.OpenFile(f.path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
+func (f *file) open(flags int) error {
+	to, err := os.OpenFile(f.path, os.O_APPEND|os.O_CREATE|os.O_WRONLY|flags, 0o600)
 	if err != nil {
 		return fmt.Errorf("open the audit log: %w", err)
 	}
@@ -123,6 +127,7 @@ func (f *file) Write(line []byte) (int, error) {
 	if f.to == nil {
 		return 0, os.ErrClosed
 	}
+	_ = f.to.SetWriteDeadline(time.Now().Add(pipePatience)) // a regular file has no deadlines, and no reader to wait for
 	if f.torn {
 		if _, err := io.WriteString(f.to, "\n"); err != nil {
 			return 0, err

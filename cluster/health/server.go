@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/leasehold/leasehold/cluster/mtls"
+	"github.com/leasehold/leasehold/internal/connlimit"
 )
 
 // Limits of the HTTP server.
@@ -83,6 +84,7 @@ func (s *Server) Ready() <-chan struct{} { return s.ready }
 
 // Run serves HTTP on the listener, which it closes, until ctx ends. It returns nil when ctx ended it.
 func (s *Server) Run(ctx context.Context, l net.Listener) error {
+	s.http.Handler = markBusy(connlimit.Of(l), s.http.Handler)
 	if s.tls != nil {
 		l = s.tls.Listener(l, mtls.HTTP)
 	}
@@ -105,6 +107,16 @@ func (s *Server) Run(ctx context.Context, l net.Listener) error {
 	}
 	<-served
 	return nil
+}
+
+// markBusy reports each request to the limiter, which closes idle connections first.
+func markBusy(limiter *connlimit.Limiter, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if local, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr); ok {
+			defer limiter.Busy(r.RemoteAddr, local.String())()
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
 // livez answers over HTTP that the process runs.

@@ -34,6 +34,9 @@ type Config struct {
 	//
 	// Deprecated: use Encryption.
 	SecretKey []byte
+
+	// Accepted is called with each TCP connection that was accepted, and may close it or earlier ones to limit their number; it may be nil.
+	Accepted func(net.Conn)
 }
 
 const (

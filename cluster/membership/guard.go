@@ -107,6 +107,9 @@ func (g *guard) pass() {
 			case <-g.closing:
 			}
 		case c := <-g.NodeAwareTransport.StreamCh():
+			if g.gossip.cfg.Accepted != nil {
+				g.gossip.cfg.Accepted(c)
+			}
 			select {
 			case g.streams <- &stream{Conn: c, gossip: g.gossip}:
 			case <-g.closing:

@@ -13,10 +13,12 @@ import (
 	"google.golang.org/grpc/health"
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/reflection"
 	"google.golang.org/grpc/status"
 
 	"github.com/leasehold/leasehold/cluster/mtls"
+	"github.com/leasehold/leasehold/internal/connlimit"
 )
 
 // Limits of the server.
@@ -37,6 +39,7 @@ type Server struct {
 	health  *health.Server
 	log     *slog.Logger
 	metrics *Metrics
+	limiter *connlimit.Limiter // of the listener; nil if it has none
 	ready   chan struct{}
 	ending  context.Context // ends when Run does
 	end     context.CancelFunc
@@ -104,6 +107,7 @@ func (s *Server) SetServing(serving bool) {
 // when ctx ended it.
 func (s *Server) Run(ctx context.Context, l net.Listener) error {
 	defer s.end()
+	s.limiter = connlimit.Of(l)
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(l) }()
 	close(s.ready)
@@ -139,6 +143,7 @@ func (s *Server) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo,
 	ctx, cancel := context.WithTimeout(ctx, callTime)
 	defer cancel()
 	defer s.metrics.begin()()
+	defer s.busy(ctx)()
 	out, err := next(ctx, req)
 	return out, s.outcome(info.FullMethod, err)
 }
@@ -151,8 +156,19 @@ func (s *Server) stream(srv any, stream grpc.ServerStream, info *grpc.StreamServ
 		defer cancel()
 		defer context.AfterFunc(s.ending, cancel)()
 		stream = endingStream{stream, ctx}
+	} else {
+		defer s.busy(stream.Context())()
 	}
 	return s.outcome(info.FullMethod, next(srv, stream))
+}
+
+// busy reports a call to the limiter, which closes idle connections first, until done is called.
+func (s *Server) busy(ctx context.Context) (done func()) {
+	p, ok := peer.FromContext(ctx)
+	if !ok || s.limiter == nil {
+		return func() {}
+	}
+	return s.limiter.Busy(p.Addr.String(), p.LocalAddr.String())
 }
 
 // endingStream is a stream with another context.

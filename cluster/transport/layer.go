@@ -20,6 +20,9 @@ import (
 // MaxConns is how many connections a layer holds that others opened. A cluster of n nodes needs about 5(n-1).
 const MaxConns = 256
 
+// maxUnread is how many of them may not have sent their preamble yet. Programs that are no nodes get no more descriptors than these.
+const maxUnread = 32
+
 // dialTimeout bounds one attempt to connect. Raft would wait for 10 s; a peer that is back is found sooner by another attempt,
 // because TCP asks again ever more seldom.
 const dialTimeout = 3 * time.Second
@@ -167,7 +170,7 @@ func (l *Layer) admit(c net.Conn) {
 		_ = c.Close()
 		return
 	}
-	if len(l.open) >= MaxConns {
+	if len(l.open) >= MaxConns || len(l.unread) >= maxUnread {
 		if len(l.unread) == 0 {
 			l.logger.Warn("too many Raft connections; closing the new one", "peer", c.RemoteAddr(), "limit", MaxConns)
 			_ = c.Close()

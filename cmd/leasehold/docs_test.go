@@ -16,9 +16,11 @@ import (
 	"github.com/leasehold/leasehold/cluster/rpc"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/daemon"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/node"
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/kea"
+	"github.com/leasehold/leasehold/internal/connlimit"
 	"github.com/leasehold/leasehold/protocol/bulk"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/starttls"
@@ -86,6 +88,10 @@ func allMetrics() (ofNode, ofAgent *describedMetrics) {
 	(&node.Process{}).RegisterDrainMetric(ofNode)
 	feed.NewMetrics(ofAgent)
 	kea.NewMetrics(ofAgent)
+	for _, of := range []*describedMetrics{ofNode, ofAgent} {
+		connlimit.NewMetrics(of)
+		daemon.RegisterLogMetric(of, nil)
+	}
 	return ofNode, ofAgent
 }
 

@@ -58,6 +58,7 @@ func feedCommand() *cobra.Command {
 // cluster's nodes; nil if a file did. When hangup, which may be nil, gets a signal, the agents compare all leases.
 func runFeeder(cmd *cobra.Command, cfg config.Feeder, from string, nodes *cli.NodesFlag, warnings []config.Problem, hangup <-chan os.Signal) error {
 	log := daemon.NewLogger(cmd.ErrOrStderr(), cfg.Log, new(slog.LevelVar))
+	defer daemon.FlushLog(log)
 	for _, w := range warnings {
 		log.Warn("configuration", "from", from, "problem", w.String())
 	}

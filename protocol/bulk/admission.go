@@ -23,6 +23,9 @@ const (
 	refusedSocket    = "socket"
 )
 
+// maxLingering is how many connections that made room may wait for their requestors to close: each still has a descriptor.
+const maxLingering = 32
+
 // requestor counts what one source address has, or whoever showed a certificate of certain names.
 type requestor struct {
 	key           requestorKey
@@ -109,7 +112,7 @@ func (a *admission) makeRoom(r *requestor, by *rules) bool {
 			return false
 		}
 		// Those that made room wait a little for their requestors to close. In a flood of newcomers these would become any number.
-		if longest.evict(len(a.leaving) >= by.config.MaxConnections) || longest.abandon() {
+		if longest.evict(len(a.leaving) >= min(by.config.MaxConnections, maxLingering)) || longest.abandon() {
 			a.forget(longest)
 			a.leaving[longest] = struct{}{}
 			return true

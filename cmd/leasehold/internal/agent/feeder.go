@@ -21,6 +21,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/daemon"
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/kea"
+	"github.com/leasehold/leasehold/internal/connlimit"
 )
 
 // feederPause is how long an agent rests that the cluster refuses (too many sources, a name that it does not take).
@@ -56,6 +57,7 @@ type FeederSource struct {
 func AssembleFeeder(cfg config.Feeder, log *slog.Logger) (_ *FeederProcess, err error) {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	daemon.RegisterLogMetric(registry, log)
 	f := &FeederProcess{cfg: cfg, Log: log, metrics: feed.NewMetrics(registry), Running: NewRunning(len(cfg.Sources)), Supervisor: daemon.SystemdNotifier{Log: log}}
 	defer func() {
 		if err != nil {
@@ -93,6 +95,7 @@ func AssembleFeeder(cfg config.Feeder, log *slog.Logger) (_ *FeederProcess, err 
 		}
 		return nil, fmt.Errorf("listen for http: %w", err)
 	}
+	f.listener = connlimit.New("http", daemon.HTTPLimit(daemon.OpenFiles()), log, connlimit.NewMetrics(registry)).Listener(f.listener)
 	f.health = health.New(f.reasons, nil, registry, log.With("part", "http"))
 	if cfg.HTTP.Pprof {
 		f.health.ServeProfiles()

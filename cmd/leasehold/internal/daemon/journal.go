@@ -77,5 +77,7 @@ func Complain(message string) {
 		p := priorityOf(slog.LevelError)
 		text = p + strings.ReplaceAll(text, "\n", "\n"+p)
 	}
-	fmt.Fprintln(os.Stderr, text)
+	queue := &logQueue{to: os.Stderr} // a process that has failed must end, even if nobody reads
+	fmt.Fprintln(queue, text)
+	queue.flush()
 }

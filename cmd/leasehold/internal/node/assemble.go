@@ -2,15 +2,14 @@ package node
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
-	"syscall"
 
 	gometrics "github.com/hashicorp/go-metrics/compat"
 	gometricsprometheus "github.com/hashicorp/go-metrics/compat/prometheus"
@@ -26,6 +25,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/daemon"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/connlimit"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 	peerv1 "github.com/leasehold/leasehold/proto/peer/v1"
@@ -42,6 +42,7 @@ type Process struct {
 	log       *slog.Logger
 	security  security
 	listeners listeners
+	budget    budget
 	pool      *rpc.Pool
 	gossip    *membership.Gossip // nil on a node alone
 	node      *cluster.Node
@@ -63,69 +64,11 @@ type Process struct {
 	ending     sync.WaitGroup // of answers of a state that was found to be wrong
 }
 
-// listeners are the sockets of a node.
-type listeners struct {
-	raft, grpc, http, leasequery net.Listener
-	udp                          []*net.UDPConn // none where leasequery over UDP is off
-	raw6                         *net.IPConn    // nil where that or udp.raw_fragments is off, or it may not be opened
-}
-
-// listen opens every socket of the node, so that a port that is taken is told before anything runs.
-func listen(cfg config.Config) (l listeners, err error) {
-	defer func() {
-		if err != nil {
-			l.close()
-		}
-	}()
-	for _, s := range []struct {
-		name, addr string
-		to         *net.Listener
-	}{
-		{"raft", cfg.Raft.Listen, &l.raft}, {"grpc", cfg.GRPC.Listen, &l.grpc}, {"http", cfg.HTTP.Listen, &l.http},
-		{"leasequery", cfg.Leasequery.Listen.String(), &l.leasequery},
-	} {
-		*s.to, err = net.Listen("tcp", s.addr)
-		if errors.Is(err, syscall.EADDRNOTAVAIL) {
-			err = fmt.Errorf("%w: this machine does not have that address; is this the configuration of another machine? "+
-				"Behind NAT set raft.listen, grpc.listen and gossip.listen to the machine's own address, and raft.advertise, grpc.advertise and gossip.advertise to the address that others use", err)
-		}
-		if err != nil {
-			return l, fmt.Errorf("listen for %s: %w%s", s.name, err, listenHint(s.name, err))
-		}
-	}
-	l.udp, err = listenUDP(cfg, l.leasequery.Addr())
-	return l, err
-}
-
-// listenHint returns advice for an operator whose node cannot listen at NAME.listen of its configuration; it may be empty.
-func listenHint(name string, err error) string {
-	switch {
-	case errors.Is(err, syscall.EADDRINUSE):
-		return ": another process uses the port (perhaps this node runs already): end it, or change " + name + ".listen"
-	case errors.Is(err, syscall.EACCES):
-		return ": ports below 1024 need root or CAP_NET_BIND_SERVICE, which the unit leasehold.service gives; or change " + name + ".listen"
-	}
-	return ""
-}
-
-func (l *listeners) close() {
-	for _, x := range []net.Listener{l.raft, l.grpc, l.http, l.leasequery} {
-		if x != nil {
-			x.Close()
-		}
-	}
-	for _, c := range l.udp {
-		c.Close()
-	}
-	if l.raw6 != nil {
-		l.raw6.Close()
-	}
-}
-
 // assemble builds a node's process and opens its sockets. It starts nothing.
-func assemble(cfg config.Config, version string, log *slog.Logger) (_ *Process, err error) {
+func assemble(ctx context.Context, cfg config.Config, version string, log *slog.Logger) (_ *Process, err error) {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	daemon.RegisterLogMetric(registry, log)
 	if err := collectRaftMetrics(registry); err != nil {
 		return nil, err
 	}
@@ -144,9 +87,13 @@ func assemble(cfg config.Config, version string, log *slog.Logger) (_ *Process, 
 	n.pool = rpc.NewPoolWith(n.security.credentials, n.security.guard.DialOptions()...)
 	n.peers = rpc.NewPeers(n.pool)
 	n.now.Store(&cfg)
-	if n.listeners, err = listen(cfg); err != nil {
+	if n.listeners, err = listen(ctx, cfg, log); err != nil {
 		return nil, errors.Join(err, n.pool.Close())
 	}
+	n.budget = newBudget(&cfg, daemon.OpenFiles())
+	evicted := connlimit.NewMetrics(registry)
+	n.listeners.http = connlimit.New("http", n.budget.http, log, evicted).Listener(n.listeners.http)
+	n.listeners.grpc = connlimit.New("grpc", n.budget.grpc, log, evicted).Listener(n.listeners.grpc)
 	if len(n.listeners.udp) > 0 {
 		n.listeners.raw6 = OpenRaw(cfg.UDP, log)
 	}
@@ -156,7 +103,7 @@ func assemble(cfg config.Config, version string, log *slog.Logger) (_ *Process, 
 			err = errors.Join(err, n.pool.Close())
 		}
 	}()
-	machine, err := n.assembleNode(version)
+	machine, err := n.assembleNode(version, connlimit.New("gossip", n.budget.gossip, log, evicted))
 	if err != nil {
 		return nil, err
 	}
@@ -165,7 +112,7 @@ func assemble(cfg config.Config, version string, log *slog.Logger) (_ *Process, 
 }
 
 // assembleNode builds the state machine and the node around it.
-func (n *Process) assembleNode(version string) (*fsm.FSM, error) {
+func (n *Process) assembleNode(version string, gossipLimit *connlimit.Limiter) (*fsm.FSM, error) {
 	clock := cluster.NewClock()
 	machine := fsm.New(fsm.Config{
 		Logger: n.log.With("part", "fsm"), Applied: clock.Applied, Halt: n.halt,
@@ -177,13 +124,13 @@ func (n *Process) assembleNode(version string) (*fsm.FSM, error) {
 	deps := cluster.Deps{Logger: n.log.With("part", "cluster"), Clock: clock, Listener: n.listeners.raft, TLS: n.security.credentials, Peers: n.peers,
 		Policy: func() string { return policyDigest(*n.now.Load()) },
 		Feeds:  func(source string) (connected, current bool) { return n.ingest.Feeds(source) }} // n.ingest is set before the node runs
-	if len(n.cfg.Cluster.Join) > 0 || n.cfg.Cluster.BootstrapExpect != 1 {
+	if usesGossip(&n.cfg) {
 		encryption, err := encryptionOf(&n.cfg)
 		if err != nil {
 			return nil, err
 		}
 		gossip, err := membership.New(membership.Config{
-			Encryption: encryption, Clear: n.gossipClear,
+			Encryption: encryption, Clear: n.gossipClear, Accepted: gossipLimit.Admit,
 			Cluster: n.cfg.Cluster.Name, Bind: n.cfg.Gossip.Listen, Advertise: n.cfg.Gossip.Advertise, Join: n.cfg.Cluster.Join,
 			PeersFile: filepath.Join(n.cfg.DataDir, cluster.PeersFile), Logger: n.log.With("part", "gossip"),
 		})
@@ -213,6 +160,7 @@ func (n *Process) halt(err error) {
 		hint = "start the newer version that the other nodes run, and keep data_dir"
 	}
 	n.log.Error("cannot apply an entry of the log; stopping ("+hint+")", "error", err)
+	daemon.FlushLog(n.log)
 	os.Exit(1)
 }
 
@@ -226,7 +174,7 @@ func (n *Process) assembleServices(machine *fsm.FSM, registry *prometheus.Regist
 	adminv1.RegisterSourcesServer(n.rpc, n.administration)
 	peerv1.RegisterPeerServer(n.rpc, rpc.NewPeerService(n.node))
 	engine := leasequery.New(EngineConfig(n.cfg, leasequery.NewMetrics(registry), n.log.With("part", "leasequery")), n.node)
-	answering := BulkConfig(n.cfg, n.tls)
+	answering := n.budget.fit(BulkConfig(n.cfg, n.tls), daemon.OpenFiles(), n.log)
 	answering.Answering = n.node.Ready()
 	n.bulk = bulk.New(answering, engine, policy, n.log.With("part", "bulk"), bulk.NewMetrics(registry))
 	n.assembleUDP(engine, policy, registry)

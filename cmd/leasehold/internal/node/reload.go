@@ -87,7 +87,7 @@ func (n *Process) reload(ctx context.Context, now config.Config) config.Config {
 	for _, w := range warnings {
 		n.log.Warn("configuration", "file", n.origin.file, "problem", w.String())
 	}
-	n.bulk.Reconfigure(BulkConfig(next, n.tls), policy)
+	n.bulk.Reconfigure(n.budget.fit(BulkConfig(next, n.tls), daemon.OpenFiles(), n.log), policy)
 	if n.udp != nil {
 		n.udp.Reconfigure(udpConfig(next), policy)
 	}

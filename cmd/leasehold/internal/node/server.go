@@ -44,6 +44,7 @@ func ServerCommand(version string) *cobra.Command {
 			}
 			from := &origin{file: file, sets: sets}
 			log := daemon.NewLogger(cmd.ErrOrStderr(), cfg.Log, &from.level)
+			defer daemon.FlushLog(log)
 			for _, w := range warnings {
 				log.Warn("configuration", "file", file, "problem", w.String())
 			}
@@ -63,7 +64,7 @@ func runServer(ctx context.Context, cfg config.Config, from *origin, version str
 	if err := relaxTimers(); err != nil {
 		log.Debug("cannot set the timer slack; the node will use more processor time", "error", err)
 	}
-	n, err := assemble(cfg, version, log)
+	n, err := assemble(ctx, cfg, version, log)
 	if err != nil {
 		return err
 	}

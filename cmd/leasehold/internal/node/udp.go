@@ -25,7 +25,7 @@ func listenUDP(cfg config.Config, tcp net.Addr) ([]*net.UDPConn, error) {
 	if bound, ok := tcp.(*net.TCPAddr); ok {
 		at = netip.AddrPortFrom(at.Addr(), bound.AddrPort().Port())
 	}
-	conns, err := udp.Listen(context.Background(), at, cfg.UDP.Sockets, cfg.UDP.Multicast)
+	conns, err := udp.ListenFreeBind(context.Background(), at, cfg.UDP.Sockets, cfg.UDP.Multicast)
 	if errors.Is(err, syscall.EADDRINUSE) {
 		return nil, fmt.Errorf("%w: if a DHCP server on this machine uses the port, set udp.enabled: false", err)
 	}

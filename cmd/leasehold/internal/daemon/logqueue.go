@@ -1,0 +1,87 @@
+package daemon
+
+import (
+	"bytes"
+	"io"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	maxQueued = 1 << 20         // octets of lines that wait for the log's reader
+	flushTime = 2 * time.Second // that a process which ends waits for that reader
+)
+
+// logQueue is the writer of a log that never waits and never fails: answers to relays must not depend on whoever reads standard error. Lines
+// that do not fit into the queue, or cannot be written, are dropped and counted.
+type logQueue struct {
+	to      io.Writer
+	report  func(dropped uint64) error // writes to `to` how many lines are missing
+	dropped atomic.Uint64
+
+	mu      sync.Mutex
+	lines   [][]byte
+	queued  int           // octets, those being written too
+	drained chan struct{} // closed when the goroutine that writes ends; nil while none runs
+
+	reported uint64 // of dropped; only the goroutine that writes uses it
+}
+
+// Write queues one line.
+func (q *logQueue) Write(line []byte) (int, error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.queued > 0 && q.queued+len(line) > maxQueued {
+		q.dropped.Add(1)
+		return len(line), nil
+	}
+	q.lines, q.queued = append(q.lines, bytes.Clone(line)), q.queued+len(line)
+	if q.drained == nil {
+		q.drained = make(chan struct{})
+		go q.drain() // flush waits for it
+	}
+	return len(line), nil
+}
+
+// drain writes lines until the queue is empty.
+func (q *logQueue) drain() {
+	for lines := q.take(0); len(lines) > 0; {
+		size, works := 0, false
+		for _, line := range lines {
+			_, err := q.to.Write(line)
+			if size, works = size+len(line), err == nil; !works {
+				q.dropped.Add(1)
+			}
+		}
+		if n := q.dropped.Load(); works && n > q.reported && q.report(n-q.reported) == nil {
+			q.reported = n
+		}
+		lines = q.take(size)
+	}
+}
+
+// take frees the room of so many octets, and returns the lines that wait. If there are none, drain must end.
+func (q *logQueue) take(written int) (lines [][]byte) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	lines, q.lines, q.queued = q.lines, nil, q.queued-written
+	if len(lines) == 0 {
+		close(q.drained)
+		q.drained = nil
+	}
+	return lines
+}
+
+// flush waits until the queue is empty, for flushTime at most.
+func (q *logQueue) flush() {
+	q.mu.Lock()
+	drained := q.drained
+	q.mu.Unlock()
+	if drained != nil {
+		select {
+		case <-drained:
+		case <-time.After(flushTime):
+		}
+	}
+}
