@@ -142,6 +142,10 @@ func (f *FSM) Comparisons(source string) []store.Comparison {
 	return f.store.Load().Comparisons(source)
 }
 
+// Passed is how many bindings of a source have passed to other sources or agents that also had them, instead of ending. It counts what this node has
+// applied since it started or restored a snapshot: it is no part of the replicated state.
+func (f *FSM) Passed(source string) store.Passed { return f.store.Load().Passed(source) }
+
 // SourceState is what the state machine knows of a source.
 type SourceState struct {
 	Name       string

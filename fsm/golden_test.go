@@ -295,3 +295,34 @@ func TestGoldenOfLevel6(t *testing.T) {
 		t.Error("the statement was not under way")
 	}
 }
+
+// TestGoldenOfLevel7 goes on from the snapshot of level 6 with what came with level 7: a second reporter, an end that is kept for its relays, and
+// links under review.
+func TestGoldenOfLevel7(t *testing.T) {
+	old, err := os.ReadFile(filepath.Join("testdata", "v6", "snapshot"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := restore(t, old)
+	if f.Level() != provenLevel || !bytes.Equal(snapshotOf(t, f), old) {
+		t.Errorf("level %d after a snapshot of level 6, want the same octets again", f.Level())
+	}
+	b := newLog(t)
+	b.clock += 4000_000
+	b.logs = make([]*raft.Log, f.Applied())
+	apply(t, f, b.add(AppendLevel(nil, 7), nil))
+	apply(t, f, b.changes(Session{Source: "west", Epoch: 7, Sequence: 1}, upsert(10), upsert(11), release(11)))
+	apply(t, f, b.changes(Session{Source: "east", Epoch: 7, Sequence: 1}, upsert(10)))
+	want := golden(t, "v7", "snapshot", snapshotOf(t, f))
+	if got := snapshotOf(t, f); !bytes.Equal(got, want) {
+		t.Errorf("the snapshot is written differently now, from octet %d on", firstDifference(got, want))
+	}
+	g := restore(t, want)
+	if g.Level() != 7 || !bytes.Equal(snapshotOf(t, g), want) {
+		t.Errorf("level %d after a restore, want 7 and the same octets again", g.Level())
+	}
+	apply(t, g, b.add(AppendForget(nil, "west", store.Forget{})))
+	if apply(t, g, b.tick(100)); g.Passed("west").Sources != 1 {
+		t.Errorf("passed: %+v, want the lease that both have", g.Passed("west"))
+	}
+}

@@ -11,14 +11,16 @@ import (
 )
 
 // TestSweepsAndOwnersAtRandom lets sources state, end and sweep leases of one address at random, against a linear model of the table in
-// DESIGN.md: a sweep removes what its source owns and has not stated since, and nothing else, however often the owner has changed.
+// DESIGN.md: a sweep removes what its source owns and has not stated since, and nothing else, however often the owner has changed. What
+// another source has reported too passes to that one.
 func TestSweepsAndOwnersAtRandom(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		type known struct {
 			owner, client string
 			second        int
 			live, swept   bool
-			stated        int // the owner's statement in which it was stated
+			stated        int    // the owner's statement in which it was stated
+			other         *known // the second reporter: its name and statement
 		}
 		var k *known
 		statements := map[string]int{}
@@ -34,12 +36,24 @@ func TestSweepsAndOwnersAtRandom(t *testing.T) {
 			case "lease":
 				s.say(source, second, lease)
 				if k == nil || k.swept || source == k.owner || second > k.second || k.live && second == k.second && source > k.owner {
-					k = &known{source, name, second, true, false, statements[source]}
+					next := &known{source, name, second, true, false, statements[source], nil}
+					if k != nil && k.live && k.client == name {
+						if next.other = k; k.owner == source {
+							next.other = k.other
+						}
+					}
+					k = next
+				} else if k.live && k.client == name {
+					k.other = &known{owner: source, stated: statements[source]}
+				} else if k.other != nil && k.other.owner == source {
+					k.other = nil
 				}
 			case "end":
 				s.say(source, second, given)
 				if k != nil && k.live && k.client == name && (source == k.owner || second >= k.second) {
 					k = &known{owner: source, client: name, second: second}
+				} else if k != nil && k.client == name && k.other != nil && k.other.owner == source {
+					k.other = nil
 				}
 			case "begin":
 				s.begin(s.next(source), false)
@@ -53,7 +67,13 @@ func TestSweepsAndOwnersAtRandom(t *testing.T) {
 				s.end(s.next(source))
 				s.clock++
 				s.tick(100)
-				if k != nil && k.live && k.owner == source && k.stated != statements[source] {
+				switch lacks := func(x *known) bool { return x != nil && x.owner == source && x.stated != statements[source] }; {
+				case k == nil || !k.live:
+				case lacks(k.other):
+					k.other = nil
+				case lacks(k) && k.other != nil:
+					k.owner, k.stated, k.other = k.other.owner, k.other.stated, nil
+				case lacks(k):
 					k = &known{owner: source, client: k.client, swept: true}
 				}
 			}

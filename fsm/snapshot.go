@@ -113,7 +113,7 @@ func (f *FSM) Restore(from io.ReadCloser) error {
 	f.ended.Store(int64(r.ended))
 	r.store.Continue(f.store.Load())
 	f.store.Store(r.store)
-	f.heedLevel()
+	r.store.SetLevel(r.header.level)
 	f.feed.Restart(r.store.Change())
 	f.publish(r.header.index)
 	return nil

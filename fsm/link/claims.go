@@ -14,16 +14,15 @@ type prefixLinks struct {
 	contested prefixMap[linkList] // every link that has a prefix of several, winner first
 }
 
-// allLongest appends to dst every link that has the longest prefix which holds k, and reports whether there is one.
-func (l *prefixLinks) allLongest(dst []binding.LinkID, k prefixKey) ([]binding.LinkID, bool) {
-	p, winner, ok := l.longest(k)
-	if !ok {
-		return dst, false
-	}
+// appendHaving appends to dst every link that has exactly the prefix p.
+func (l *prefixLinks) appendHaving(dst []binding.LinkID, p prefixKey) []binding.LinkID {
 	if all, several := l.contested.get(p); several {
-		return append(dst, all...), true
+		return append(dst, all...)
 	}
-	return append(dst, winner), true
+	if only, ok := l.get(p); ok {
+		return append(dst, only)
+	}
+	return dst
 }
 
 // claims changes which links have a prefix.

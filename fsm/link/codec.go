@@ -16,7 +16,7 @@ var ErrCorrupt = errors.New("corrupt table of links")
 
 // The binary form of a table. Numbers are unsigned varints; a text is its length and its octets; lists begin with their length.
 //
-//	version       1 octet: 1, or 2 after PreferProof
+//	version       1 octet: 1; 2 after PreferProof; 3 after DeferMoves, which has all that 2 has
 //	review        version 2: 0, or one more than the place from which on bindings are to be looked at
 //	links         a list, by number:
 //	  number      the link's number minus that of the link before it
@@ -33,21 +33,30 @@ var ErrCorrupt = errors.New("corrupt table of links")
 //	    complete  version 2: 1 octet
 //	    pools     version 2: as prefixes
 //	  leaving     version 2: a list of definitions, as they were replaced
+//	again         version 3: 1 octet: whether another review follows
+//	former        version 3: a list, by number, of links that link-addresses selected before the changes under review:
+//	  number      of the link
+//	  prefixes    of those link-addresses
 const (
-	tableVersion  = 1
-	provenVersion = 2
+	tableVersion    = 1
+	provenVersion   = 2
+	deferredVersion = 3
 )
 
 // AppendBinary appends the binary form of the table of links. Equal tables have equal octets.
 func (t *Table) AppendBinary(dst []byte) []byte {
 	dst = slices.Grow(dst, t.links.n*(octetsOfPrefix+6)) // nearly all links of a large table have one prefix
+	version := byte(provenVersion)
+	if t.deferred {
+		version = deferredVersion
+	}
 	switch {
 	case !t.proven:
 		dst = append(dst, tableVersion)
 	case t.reviewing:
-		dst = binary.AppendUvarint(append(dst, provenVersion), t.review+1)
+		dst = binary.AppendUvarint(append(dst, version), t.review+1)
 	default:
-		dst = append(dst, provenVersion, 0)
+		dst = append(dst, version, 0)
 	}
 	dst = binary.AppendUvarint(dst, uint64(t.links.n))
 	before := binding.LinkID(0)
@@ -72,6 +81,18 @@ func (t *Table) AppendBinary(dst []byte) []byte {
 				dst = d.appendBinary(dst, true)
 			}
 		}
+	}
+	if t.proven && t.deferred {
+		dst = t.appendFormer(appendBool(dst, t.again))
+	}
+	return dst
+}
+
+func (t *Table) appendFormer(dst []byte) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(t.former)))
+	for _, id := range slices.Sorted(maps.Keys(t.former)) {
+		dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(id)), uint64(len(t.former[id])))
+		dst = append(dst, identityOf(canonical(t.former[id], comparePrefixes))...)
 	}
 	return dst
 }
@@ -112,15 +133,16 @@ func appendText(dst []byte, s string) []byte {
 func ParseTable(b []byte) (*Table, error) {
 	r := reader{rest: b, whole: len(b)}
 	t := New()
-	switch v := r.octet(); {
+	v := r.octet()
+	switch {
 	case r.err != nil || v == tableVersion:
-	case v == provenVersion:
+	case v == provenVersion || v == deferredVersion:
 		t.proven = true
 		if next := r.uvarint(); next > 0 {
 			t.reviewing, t.review = true, next-1
 		}
 	default:
-		r.fail("version %d, want %d or %d", v, tableVersion, provenVersion)
+		r.fail("version %d, want %d to %d", v, tableVersion, deferredVersion)
 	}
 	id := binding.LinkID(0)
 	for n := r.count(2 + octetsOfPrefix); n > 0 && r.err == nil; n-- {
@@ -134,6 +156,10 @@ func ParseTable(b []byte) (*Table, error) {
 		}
 		before = name
 		r.definitions(t, name)
+	}
+	if v == deferredVersion {
+		t.DeferMoves() // only now: reading the definitions changes no link
+		r.former(t)
 	}
 	if len(r.rest) > 0 {
 		r.fail("%d octets too many", len(r.rest))
@@ -194,7 +220,7 @@ func (r *reader) definitions(t *Table, name string) {
 			s = newSource()
 			t.sources[name] = s
 		}
-		s.leaving = append(s.leaving, d)
+		s.addLeaving(d)
 		t.refer(&Effect{}, name, s, d)
 	}
 }
@@ -219,6 +245,20 @@ func (r *reader) definition(t *Table, source string) *definition {
 	d.names = canonical(d.names, strings.Compare)
 	d.relays = canonical(d.relays, netip.Addr.Compare)
 	return d
+}
+
+// former reads what appendFormer wrote, and the octet before it.
+func (r *reader) former(t *Table) {
+	t.again = r.octet() == 1
+	for n := r.count(2 + octetsOfPrefix); n > 0 && r.err == nil; n-- {
+		id, prefixes := binding.LinkID(min(r.uvarint(), maxLink+1)), r.prefixes()
+		if r.err == nil && !t.links.record(id).used() {
+			r.fail("former link %d", id)
+		}
+		for i := 0; i < len(prefixes) && r.err == nil; i++ {
+			t.setFormer(prefixes[i], id)
+		}
+	}
 }
 
 // prefixes reads the sorted list of a link's prefixes.

@@ -13,10 +13,11 @@ type source struct {
 	definitions map[string]*definition   // by label
 	names       map[string][]*definition // by name: the definitions that have it, by label; the first decides
 	leaving     []*definition            // replaced while the source states its links again: see leave
+	leavingAt   map[binding.LinkID]int   // index in leaving, by link
 }
 
 func newSource() *source {
-	return &source{definitions: map[string]*definition{}, names: map[string][]*definition{}}
+	return &source{definitions: map[string]*definition{}, names: map[string][]*definition{}, leavingAt: map[binding.LinkID]int{}}
 }
 
 // definition is what a source says of a link. Apart from stated it never changes.
@@ -149,6 +150,7 @@ func (t *Table) refer(e *Effect, name string, s *source, d *definition) {
 	if len(refs) == 0 {
 		for p := range t.links.record(d.link).prefixes {
 			t.yield(&t.others, p, d.link)
+			t.addFormerHolders(p)
 			if t.claim(&t.configured, p, d.link) || t.proven {
 				e.Prefixes = append(e.Prefixes, p)
 			}

@@ -77,6 +77,7 @@ func (t *Table) list(e *Effect, id binding.LinkID, was, now []netip.Addr) {
 	for _, a := range was {
 		if _, still := slices.BinarySearchFunc(now, a, netip.Addr.Compare); !still {
 			e.Relays = append(e.Relays, a)
+			t.addFormer(netip.PrefixFrom(a, a.BitLen()), id)
 			listing, _ := t.links.relays.get(addrKey(a, 128))
 			t.setListing(a, slices.DeleteFunc(slices.Clone(listing), func(x binding.LinkID) bool { return x == id }))
 		}

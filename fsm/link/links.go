@@ -15,6 +15,8 @@ type Links struct {
 	configured prefixLinks         // the configured links by prefix
 	others     prefixLinks         // those that no source defines, by prefix
 	relays     prefixMap[linkList] // by relay address: the configured links that list it
+	moving     bool                // whether bindings may still be on former links: see review.go
+	former     prefixMap[linkList] // by prefix: links that its link-addresses selected before the changes that are being reviewed
 }
 
 // linkList is the links that have one prefix, or list one relay address, by canonical prefix set. It is never changed in place.
@@ -103,22 +105,31 @@ func (l *Links) All() iter.Seq[binding.LinkID] {
 
 // Select appends to dst, sorted and without duplicates, the links that a query's link-address selects: those that list it as a
 // relay address, and every one that holds it by the longest prefix: two DHCP servers may serve one subnet, but only one of them has it
-// in a shared network.
+// in a shared network. While bindings move after a change of links, it also selects those that it selected before.
 func (l *Links) Select(dst []binding.LinkID, a netip.Addr) []binding.LinkID {
 	if !a.Is6() {
 		return dst
 	}
 	from, k := len(dst), addrKey(a, 128)
-	if holding, ok := l.configured.allLongest(dst, k); ok {
-		dst = holding
-	} else {
-		dst, _ = l.others.allLongest(dst, k)
+	dst = l.holding(dst, k)
+	if l.moving {
+		dst = l.appendFormer(dst, k)
 	}
 	if listing, ok := l.relays.get(k); ok {
 		dst = append(dst, listing...)
 	}
 	slices.Sort(dst[from:])
 	return dst[:from+len(slices.Compact(dst[from:]))]
+}
+
+// holding appends the configured links with the longest prefix that holds k or, if there are none, the other links with the longest.
+func (l *Links) holding(dst []binding.LinkID, k prefixKey) []binding.LinkID {
+	for _, links := range []*prefixLinks{&l.configured, &l.others} {
+		if p, _, ok := links.longest(k); ok {
+			return links.appendHaving(dst, p)
+		}
+	}
+	return dst
 }
 
 // Holding is the link that holds the address: the configured link with the longest prefix, else, among the others, the one with

@@ -26,25 +26,15 @@ func (t *Table) PreferProof() {
 	}
 }
 
-// ReviewAgain has every binding looked at, from the first place on: one of them may belong on another link.
-func (t *Table) ReviewAgain() { t.reviewing, t.review = true, 0 }
-
-// Review is the place from which on bindings are still to be looked at, because they may belong on another link; false when all have been.
-func (t *Table) Review() (from uint64, due bool) { return t.review, t.reviewing }
-
-// Reviewed notes how far bindings have been looked at: up to a place, or all.
-func (t *Table) Reviewed(next uint64, more bool) {
-	if t.review, t.reviewing = next, more; !more {
-		t.review = 0
-	}
-}
-
 // proof is the configured link on which a binding is by its own facts, whatever its source calls it; 0 when they prove nothing.
 // Where several links fit, the named one does if it is among them.
 func (t *Table) proof(f Facts, named binding.LinkID) binding.LinkID {
 	if !f.Delegated {
 		t.fit = t.configured.holders(t.fit[:0], keyOf(f.Prefix))
 		return choose(t.fit, named)
+	}
+	if t.provesNamed(f, named) {
+		return named
 	}
 	t.pooled = t.pools.holders(t.pooled[:0], keyOf(f.Prefix))
 	t.fit = t.fit[:0]
@@ -71,6 +61,18 @@ func (t *Table) proof(f Facts, named binding.LinkID) binding.LinkID {
 		return choose(both, named)
 	}
 	return choose(t.fit, named)
+}
+
+// provesNamed reports whether a delegated prefix came through a relay that its named link lists, and no pool speaks for another link. Then proof
+// need not go through all links of that relay, which may have thousands.
+func (t *Table) provesNamed(f Facts, named binding.LinkID) bool {
+	if _, lists := slices.BinarySearchFunc(t.links.Relays(named), f.LinkAddress, netip.Addr.Compare); !lists {
+		return false
+	}
+	_, _, pooled := t.pool.longest(keyOf(f.Prefix))
+	return !pooled || slices.ContainsFunc(t.links.record(named).set.pools, func(p netip.Prefix) bool {
+		return p.Bits() <= f.Prefix.Bits() && p.Contains(f.Prefix.Addr())
+	})
 }
 
 // choose is, of the links on which a binding fits, the one that its source names, else the first; 0 for none.

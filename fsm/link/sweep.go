@@ -23,6 +23,7 @@ func (t *Table) EndSweep(name string) Effect {
 	e := Effect{Source: name}
 	leaving := s.leaving
 	s.leaving = nil
+	clear(s.leavingAt)
 	for _, d := range leaving {
 		t.forget(&e, name, s, d)
 		e.Changed = true
@@ -51,12 +52,17 @@ func (t *Table) leave(e *Effect, name string, s *source, old, next *definition) 
 	}
 	d := &definition{label: old.label, link: old.link, relays: old.relays, extent: old.extent}
 	t.refer(e, name, s, d)
-	at := slices.IndexFunc(s.leaving, func(x *definition) bool { return x.link == d.link })
-	if at < 0 {
-		s.leaving = append(s.leaving, d)
+	at, known := s.leavingAt[d.link]
+	if !known {
+		s.addLeaving(d)
 		return
 	}
 	// Of a statement that never came to its end.
 	t.forget(e, name, s, s.leaving[at])
 	s.leaving[at] = d
+}
+
+func (s *source) addLeaving(d *definition) {
+	s.leavingAt[d.link] = len(s.leaving)
+	s.leaving = append(s.leaving, d)
 }

@@ -22,6 +22,8 @@ type Table struct {
 	proven    bool   // see PreferProof
 	reviewing bool   // see Review
 	review    uint64 // likewise
+	again     bool   // whether another review follows this one
+	deferred  bool   // see DeferMoves
 	pools     claims // pools of delegated prefixes of links that a source defines
 	pool      prefixLinks
 	fit       []binding.LinkID // room for proof
@@ -30,11 +32,12 @@ type Table struct {
 	changes uint64 // counts changes of what readers see of a link
 	homes   homes  // as long as changes stays the same
 
-	records tally                          // by link number: client records on the link
-	numbers numbers                        // link numbers in use
-	sets    map[string]binding.LinkID      // links of several prefixes, by identity
-	sources map[string]*source             // by name
-	defined map[binding.LinkID][]reference // the definitions of each configured link, by source and label
+	records tally                             // by link number: client records on the link
+	numbers numbers                           // link numbers in use
+	sets    map[string]binding.LinkID         // links of several prefixes, by identity
+	sources map[string]*source                // by name
+	defined map[binding.LinkID][]reference    // the definitions of each configured link, by source and label
+	former  map[binding.LinkID][]netip.Prefix // links.former, by link
 }
 
 // New is an empty table of links.
@@ -43,12 +46,13 @@ func New() *Table {
 		sets:    map[string]binding.LinkID{},
 		sources: map[string]*source{},
 		defined: map[binding.LinkID][]reference{},
+		former:  map[binding.LinkID][]netip.Prefix{},
 	}
 	t.numbers.mark(0) // there is no link 0
 	t.configured = newClaims(&t.links.configured)
 	t.others = newClaims(&t.links.others)
 	t.pools = newClaims(&t.pool)
-	t.links.relays = newPrefixMap[linkList]()
+	t.links.relays, t.links.former = newPrefixMap[linkList](), newPrefixMap[linkList]()
 	return t
 }
 
@@ -99,6 +103,7 @@ func (t *Table) drop(id binding.LinkID) {
 	if r.set != nil {
 		delete(t.sets, string(r.set.identity))
 	}
+	t.removeFormer(id)
 	t.setRecord(id, record{})
 	t.numbers.release(id)
 }

@@ -187,9 +187,11 @@ func (n *inner) overdue(height int, by, history binding.Time, visit func(packed)
 
 // sentence is what becomes of the bindings of a generation that a sweep finds.
 type sentence struct {
-	all   bool   // they end
-	proof proof  // else those that it covers do
-	now   uint32 // the server's clock at the end of the statement, as in a stamp; 0: not known
+	all    bool   // they end
+	forget bool   // because an operator says so
+	merge  bool   // those that stay join the generation of several agents: see makeRoom
+	proof  proof  // else those that it covers do
+	now    uint32 // the server's clock at the end of the statement, as in a stamp; 0: not known
 }
 
 // ends reports whether a binding ends that has the given stamp and lifetime. If it has run out by the server's clock, the server lists it no

@@ -16,7 +16,8 @@ const maxEarly = binding.Time(24 * time.Hour / time.Millisecond)
 func (s *Store) end(src *source, c *binding.Change) outcome {
 	b := &c.Binding
 	a := addressOf(b.Key())
-	s.settled(&entry{kind: b.Kind, octets: a.octets, bits: a.bits, source: src.number, gen: src.speaks})
+	reported := entry{kind: b.Kind, octets: a.octets, bits: a.bits, source: src.number, gen: src.speaks}
+	s.settled(&reported)
 	k, ok := s.known(&a)
 	if !ok || k.entry.ended() {
 		return ignored
@@ -27,6 +28,7 @@ func (s *Store) end(src *source, c *binding.Change) outcome {
 	at := clamp48(b.LastTransaction)
 	expiry := s.silent && c.Reason == binding.Expired
 	if !s.wins(binding.News{Event: binding.End, Expiry: expiry}, src, &k.entry, at, false) {
+		s.noteLoser(&k, &reported, false)
 		return ignored
 	}
 	if expiry {
@@ -90,6 +92,7 @@ func (s *Store) finishAs(lh uint64, duid []byte, live, e *entry, reason binding.
 	if reason != binding.Moved && expiry > s.clock {
 		e.until = clamp48(min(expiry, s.clock+maxEarly))
 	}
+	e.kept = reason != binding.Moved && len(e.chain) > 0 && s.level >= boundedLevel
 	s.supersede(lh, duid, e)
 	s.add(lh, duid, e)
 	o := live.order()
@@ -124,7 +127,7 @@ type Forget struct {
 }
 
 // Forget ends bindings of a source because a person knows that they have ended. They are removed by Maintain, a bit at a time. What is
-// stated later stays.
+// stated later stays. From format level 7 on, a lease that another source or agent has reported too passes to that one.
 func (s *Store) Forget(index uint64, clock binding.Time, name string, what Forget) {
 	s.begin(index, clock)
 	defer s.mu.Unlock()
@@ -136,7 +139,9 @@ func (s *Store) Forget(index uint64, clock binding.Time, name string, what Forge
 		src.sentences = new([256]sentence)
 	}
 	src.statements = slices.Clone(src.statements)
-	s.makeRoom(src)
+	if !s.makeRoom(src, 0) {
+		return // only if it is called again and again while the sweeps of earlier calls have not run
+	}
 	var doomed []uint8
 	for gen, n := range src.stated {
 		of := src.of(uint8(gen))
@@ -147,12 +152,13 @@ func (s *Store) Forget(index uint64, clock binding.Time, name string, what Forge
 	}
 	src.separate(map[uint64]bool{}) // the empty set: also separate what several agents have stated, which has no epoch
 	for _, gen := range doomed {
-		src.sentences[gen] = sentence{all: true}
+		src.sentences[gen] = sentence{all: true, forget: s.level >= boundedLevel}
 	}
 	src.sweeping, src.swept = true, position{} // first: what it ends is not moved
 	if what == (Forget{}) {
 		s.links.BeginSweep(name)
 		s.rehome(s.links.EndSweep(name))
+		s.reviewAtOnce()
 	}
 	if src.compared = nil; what.Agent == "" {
 		src.agents = nil

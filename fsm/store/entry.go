@@ -23,7 +23,9 @@ type entry struct {
 	mark      uint64       // the change that made it as it is
 	own       bool         // of an end that no source reported: lt is the client's last transaction
 	replaced  bool         // of a lease in force: its client has got another since it was last stated; see replaceMissing
+	kept      bool         // of an end: it is kept for keepRelaysFor at least, for its relay chain
 	until     binding.Time // of an end: kept at least until then, however short the history
+	second    second       // of a lease in force
 	chain     []byte
 	name      []byte
 	options   []byte
@@ -31,7 +33,7 @@ type entry struct {
 
 // The encoding of an entry within a record:
 //
-//	 0 kind (2 bits), state (3 bits), own (1 bit), replaced (1 bit)
+//	 0 kind (2 bits), state (3 bits), own (1 bit), replaced or, of an end, kept (1 bit), second (1 bit)
 //	 1 length of the prefix, 128 for an address
 //	 2 chain, 3 name, 4 options: number of the octet string in the record, from 1; 0 for none
 //	 5 generation
@@ -44,12 +46,15 @@ type entry struct {
 //	30 mark        8
 //	38 address     as many octets as the length has significant ones
 //	   until       6   only of an end
+//	   second      8   only of a lease in force that has a second reporter: see second.go
 const (
 	entryHead  = 38
 	entryUntil = 6
 
 	packedOwn      = 1 << 5
 	packedReplaced = 1 << 6
+	packedKept     = packedReplaced
+	packedSecond   = 1 << 7
 )
 
 func addressOctets(bits uint8) int { return (int(bits) + 7) / 8 }
@@ -77,6 +82,8 @@ func (e *entry) ender() uint32 { return e.preferred }
 // moved reports whether the entry in the store is an exit: the binding goes on elsewhere.
 func (e *entry) moved() bool { return e.state == binding.Moved }
 
+func (e *entry) hasSecond() bool { return e.second.source != 0 && !e.ended() }
+
 func (e *entry) delegated() bool { return e.kind == binding.PD }
 
 func (e *entry) address() address {
@@ -85,11 +92,14 @@ func (e *entry) address() address {
 
 // due is when something must be done about an entry in the store: a binding expires, an end is forgotten.
 func (e *entry) due(history binding.Time) binding.Time {
-	return dueOf(e.state, e.valid, e.lt, e.mark, e.until, history)
+	return dueOf(e.state, e.valid, e.lt, e.mark, e.until, history, e.kept)
 }
 
-func dueOf(s binding.State, valid uint32, lt binding.Time, mark uint64, until, history binding.Time) binding.Time {
+func dueOf(s binding.State, valid uint32, lt binding.Time, mark uint64, until, history binding.Time, kept bool) binding.Time {
 	if s != binding.Active {
+		if kept {
+			history = max(history, keepRelaysFor)
+		}
 		return max(markTime(mark)+history, until)
 	}
 	if at, ok := binding.Expiry(valid, lt); ok {
@@ -142,7 +152,8 @@ type packed []byte
 func (p packed) kind() binding.Kind   { return binding.Kind(p[0] & 3) }
 func (p packed) state() binding.State { return binding.State(p[0] >> 2 & 7) }
 func (p packed) own() bool            { return p[0]&packedOwn != 0 }
-func (p packed) replaced() bool       { return p[0]&packedReplaced != 0 }
+func (p packed) replaced() bool       { return p[0]&packedReplaced != 0 && p.state() == binding.Active }
+func (p packed) kept() bool           { return p[0]&packedKept != 0 && p.state() != binding.Active }
 func (p packed) bits() uint8          { return p[1] }
 func (p packed) gen() uint8           { return p[5] }
 func (p packed) source() uint16       { return binary.LittleEndian.Uint16(p[6:]) }
@@ -176,13 +187,13 @@ func (p packed) until() binding.Time {
 func (p packed) size() int {
 	n := entryHead + addressOctets(p[1])
 	if p.state() != binding.Active {
-		n += entryUntil
+		return n + entryUntil
 	}
-	return n
+	return n + int(p[0]/packedSecond)*secondOctets
 }
 
 func (p packed) due(history binding.Time) binding.Time {
-	return dueOf(p.state(), p.valid(), p.lt(), p.mark(), p.until(), history)
+	return dueOf(p.state(), p.valid(), p.lt(), p.mark(), p.until(), history, p.kept())
 }
 
 func (p packed) order() order {
@@ -215,7 +226,7 @@ func (p packed) renew(e *entry) {
 }
 
 // appendEntry appends the encoding of a client's entry e, whose octet strings have the given numbers in its record.
-func appendEntry(dst []byte, e *entry, chain, name, options uint8) []byte {
+func appendEntry(dst []byte, e *entry, chain, name, options, secondName uint8) []byte {
 	var head [entryHead]byte
 	head[0] = uint8(e.kind) | uint8(e.state)<<2
 	if e.own {
@@ -227,12 +238,21 @@ func appendEntry(dst []byte, e *entry, chain, name, options uint8) []byte {
 	if e.replaced && !e.ended() {
 		head[0] |= packedReplaced
 	}
+	if e.kept {
+		head[0] |= packedKept
+	}
+	if e.hasSecond() {
+		head[0] |= packedSecond
+	}
 	dst = append(dst, head[:]...)
 	dst = append(dst, e.octets[:addressOctets(e.bits)]...)
 	if e.ended() {
 		var u [entryUntil]byte
 		put48(u[:], e.until)
 		dst = append(dst, u[:]...)
+	}
+	if e.hasSecond() {
+		dst = e.second.append(dst, secondName)
 	}
 	return dst
 }

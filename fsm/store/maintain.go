@@ -6,9 +6,6 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// sweepShare is how many entries a sweep looks at for each one that a call of Maintain may touch.
-const sweepShare = 16
-
 // Maintain ends the bindings whose valid lifetime has run out by the clock, removes what a full resync no longer had, and
 // forgets the ends that are older than the history, and moves what a changed link may have moved. It touches at most limit entries
 // and reports whether more is due.
@@ -27,6 +24,9 @@ func (s *Store) Maintain(index uint64, clock binding.Time, limit int) (c Counts,
 		if src.sweeping && left > 0 {
 			left -= s.sweep(src, left, &c)
 		}
+	}
+	if s.level >= boundedLevel { // nothing else moves bindings, so sweeps must not keep it waiting
+		left = min(limit, reviewLimit)
 	}
 	s.review(left)
 	_, more = s.links.Review()
@@ -97,61 +97,6 @@ func (s *Store) entryAt(m move) (e entry, ok bool) {
 		}
 	}
 	return e, false
-}
-
-// sweep removes bindings of the source that its newest full statements lack and have ended, and tells how many of limit it used.
-func (s *Store) sweep(src *source, limit int, c *Counts) int {
-	var stale, replaced []move
-	looked := 0
-	more := s.walk(&src.swept, func(lh uint64, r record, e packed) bool {
-		looked++
-		if e.state() == binding.Active && e.source() == src.number {
-			switch src.stateAfterSweep(e.gen(), e.stamp(), e.valid(), e.replaced()) {
-			case binding.Swept:
-				stale = append(stale, move{lh, bytes.Clone(r.duid()), e.order()})
-			case binding.Expired:
-				replaced = append(replaced, move{lh, bytes.Clone(r.duid()), e.order()})
-			default:
-				for _, c := range src.compared {
-					c.add(e)
-				}
-			}
-		}
-		return len(stale)+len(replaced) < limit && looked < limit*sweepShare
-	})
-	before := src.bindings
-	for _, m := range stale {
-		s.finishAt(m, binding.Swept) // and with an address the prefixes that were on its link
-	}
-	for _, m := range replaced {
-		s.finishAt(m, binding.Expired)
-	}
-	c.Swept += before - src.bindings
-	src.sweeping = more
-	if !more {
-		src.swept, src.sentences = position{}, nil
-		src.compareAll()
-	}
-	return max(len(stale)+len(replaced), looked/sweepShare)
-}
-
-// stateAfterSweep is what the sweep under way makes of a binding in force: Swept, Expired (see replaceMissing), or still Active.
-func (src *source) stateAfterSweep(gen uint8, stamp, valid uint32, replaced bool) binding.State {
-	switch {
-	case src.over(gen, stamp, valid):
-		return binding.Swept
-	case replaced && src.lacks(gen):
-		return binding.Expired
-	}
-	return binding.Active
-}
-
-// over reports whether the sweep under way ends a binding in force that has the generation, stamp and lifetime.
-func (src *source) over(gen uint8, stamp, valid uint32) bool {
-	if src.sentences == nil {
-		return gen != src.gen
-	}
-	return src.sentences[gen].ends(stamp, valid)
 }
 
 // seekDue leads to the first page with a record that may have something due by the clock.

@@ -188,6 +188,7 @@ func (w *world) check() []int {
 func TestNoCustomerLosesARoute(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		w := &world{told: newTold(t), r: r, pair: rapid.Bool().Draw(r, "pair"), online: leased{}, known: leased{}, epochs: 10}
+		w.SetLevel(rapid.Uint32Range(provenLevel, boundedLevel).Draw(r, "level"))
 		for i := range rapid.IntRange(1, 2).Draw(r, "servers") {
 			w.servers = append(w.servers, &dhcp{st: Statement{Epoch: uint64(i + 1), Agent: string(rune('a' + i)), Memory: uint64(i + 1)},
 				has: leased{}, backup: leased{}, released: map[int]bool{}})

@@ -96,7 +96,7 @@ func (r record) unpack(p packed) entry {
 	return entry{
 		kind: p.kind(), state: p.state(), bits: p.bits(), gen: p.gen(), octets: p.octets(), source: p.source(), iaid: p.iaid(),
 		preferred: p.preferred(), valid: p.valid(), stamp: p.stamp(), lt: p.lt(), mark: p.mark(), own: p.own(), until: p.until(),
-		replaced: p.replaced(), chain: r.text(p[2]), name: r.text(p[3]), options: r.text(p[4]),
+		replaced: p.replaced(), kept: p.kept(), second: r.second(p), chain: r.text(p[2]), name: r.text(p[3]), options: r.text(p[4]),
 	}
 }
 
@@ -186,10 +186,14 @@ func (c *encoder) encode(duid []byte, entries []entry) (rec record, ok bool) {
 	for i := range entries {
 		e := &entries[i]
 		chain, name, options := c.text(e.chain), c.text(e.name), c.text(e.options)
+		secondName := uint8(0)
+		if e.hasSecond() {
+			secondName = c.text(e.second.name)
+		}
 		if len(c.texts) > maxTexts {
 			return nil, false
 		}
-		c.body = appendEntry(c.body, e, chain, name, options)
+		c.body = appendEntry(c.body, e, chain, name, options, secondName)
 	}
 	b := append(c.buf[:0], 0, 0, 0, 0, byte(len(duid)), byte(len(c.texts)))
 	b = append(b, duid...)

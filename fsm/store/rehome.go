@@ -20,9 +20,16 @@ func (s *Store) rehomed(effect link.Effect) outcome {
 }
 
 // rehome looks at the bindings on every link whose bindings may be touched by the effect, and moves those that belong
-// elsewhere now.
+// elsewhere now. That work has no bound, so from level 7 on it is left to a review.
 func (s *Store) rehome(effect link.Effect) {
 	if effect.None() {
+		return
+	}
+	if s.level >= boundedLevel {
+		if len(effect.Names)+len(effect.Prefixes)+len(effect.Relays)+len(effect.Pools) > 0 {
+			s.links.ReviewAgain()
+			s.relinked = true
+		}
 		return
 	}
 	links := map[binding.LinkID]struct{}{}
@@ -99,6 +106,17 @@ func eachSpot(root *inner, height int, from netip.Addr, f func(*spot, netip.Addr
 
 // reviewShare is how many entries a review looks at for each one that a call of Maintain may touch.
 const reviewShare = 4
+
+// reviewLimit is the limit of a review in one log entry, from level 7 on.
+const reviewLimit = 1024
+
+// reviewAtOnce does a part of the review at the end of a log entry that has changed links. In a small store that is all of it.
+func (s *Store) reviewAtOnce() {
+	if s.relinked {
+		s.relinked = false
+		s.review(reviewLimit)
+	}
+}
 
 // review looks at the bindings that link.Table.Review says are still to be looked at, and moves those that belong elsewhere. It
 // ends between two places in the order of the tree, and tells how many of limit it used.

@@ -272,7 +272,7 @@ func (r record) validateEntry(off, sources int, chain *uint8) (int, error) {
 	}
 	prefix := netip.PrefixFrom(netip.AddrFrom16(p.octets()), int(p.bits()))
 	switch {
-	case p[0]>>7 != 0 || p.own() && p.state() == binding.Active || p.replaced() && p.state() != binding.Active ||
+	case p.own() && p.state() == binding.Active || p.hasSecond() && p.state() != binding.Active ||
 		p.kind() > binding.PD || p.kind() != binding.PD && p.bits() != 128 || prefix != prefix.Masked():
 		return 0, fmt.Errorf("%w: kind %d of %v", ErrSnapshot, p[0], prefix)
 	case p.source() == 0 || int(p.source()) > sources:
@@ -281,6 +281,11 @@ func (r record) validateEntry(off, sources int, chain *uint8) (int, error) {
 		return 0, fmt.Errorf("%w: end without mark", ErrSnapshot)
 	case p[2] > r[5] || p[3] > r[5] || p[4] > r[5]:
 		return 0, fmt.Errorf("%w: octet string %d, %d or %d of %d", ErrSnapshot, p[2], p[3], p[4], r[5])
+	}
+	if p.hasSecond() {
+		if source, name := binary.LittleEndian.Uint16(p.second()), p.second()[3]; source == 0 || int(source) > sources || name > r[5] {
+			return 0, fmt.Errorf("%w: second reporter with source %d of %d and octet string %d of %d", ErrSnapshot, source, sources, name, r[5])
+		}
 	}
 	if p[2] != *chain {
 		if err := binding.Chain(r.text(p[2])).Validate(); err != nil {

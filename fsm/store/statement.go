@@ -209,7 +209,12 @@ func (s *Store) BeginStatement(index uint64, clock binding.Time, name string, st
 		return
 	}
 	src.statements = slices.Clone(src.statements) // views have what was
-	s.makeRoom(src)
+	if !s.makeRoom(src, forgetRoom) {
+		// This statement counts for nothing, and its session as one that has made none: the server may have another memory by now.
+		src.statements = slices.DeleteFunc(src.statements, func(x statement) bool { return x.Epoch == st.Epoch })
+		src.resyncing = src.underWay()
+		return
+	}
 	if before := src.newest(st.Epoch); before != nil {
 		before.open, before.seen = false, nil
 	}
@@ -266,6 +271,7 @@ func (s *Store) EndStatement(index uint64, clock binding.Time, name string, epoc
 	src.sweeping, src.swept = true, position{} // first: what it ends is not moved
 	if st.Links && !src.restatesLinks(st.began) {
 		s.rehome(s.links.EndSweep(name))
+		s.reviewAtOnce()
 	}
 	src.compareAgain(comparison{agent: st.Agent, before: st.began - onTheWay})
 	return true

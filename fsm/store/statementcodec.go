@@ -20,7 +20,7 @@ import (
 //	  proofs         of an open one: 2 octets of how many, then each as below
 //	sentences     2   how many, then each as below
 //
-// A proof and a sentence are a generation 1, flags 1 (1 any, 2 back, 4 before, 8 all), stamp 4, now 4. In a proof, all and now are 0.
+// A proof and a sentence are a generation 1, flags 1 (1 any, 2 back, 4 before, 8 all, 16 forget, 32 merge), stamp 4, now 4. In a proof, now and the flags from 8 on are 0.
 const (
 	statementLinks = 1 << iota
 	statementAll
@@ -33,6 +33,8 @@ const (
 	proofBack
 	proofBefore
 	sentenceAll
+	sentenceForget
+	sentenceMerge
 )
 
 func flagsOf(set ...bool) (flags byte) {
@@ -76,7 +78,7 @@ func appendProofs(b []byte, of func(gen int) sentence) []byte {
 	for gen := range 256 {
 		if x := of(gen); x != (sentence{}) {
 			n++
-			b = append(b, byte(gen), flagsOf(x.proof.any, x.proof.back, x.proof.before, x.all))
+			b = append(b, byte(gen), flagsOf(x.proof.any, x.proof.back, x.proof.before, x.all, x.forget, x.merge))
 			b = binary.LittleEndian.AppendUint32(b, x.proof.stamp)
 			b = binary.LittleEndian.AppendUint32(b, x.now)
 		}
@@ -151,6 +153,7 @@ func (r *statementReader) proofs(each func(gen uint8, x sentence)) {
 			return
 		}
 		p := proof{any: b[1]&proofAny != 0, back: b[1]&proofBack != 0, before: b[1]&proofBefore != 0, stamp: binary.LittleEndian.Uint32(b[2:])}
-		each(b[0], sentence{all: b[1]&sentenceAll != 0, proof: p, now: binary.LittleEndian.Uint32(b[6:])})
+		each(b[0], sentence{all: b[1]&sentenceAll != 0, forget: b[1]&sentenceForget != 0, merge: b[1]&sentenceMerge != 0,
+			proof: p, now: binary.LittleEndian.Uint32(b[6:])})
 	}
 }

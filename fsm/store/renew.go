@@ -1,0 +1,98 @@
+package store
+
+import (
+	"bytes"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+)
+
+// renew is the news that a client has a binding that it is known to have, on the same link. The entry in force is at offset
+// off of the record at p.
+func (s *Store) renew(src *source, p *path, off int, duid []byte, e *entry) outcome {
+	lh := p.place()
+	old := p.record().unpack(packed(p.record()[off:]))
+	if e.stamp == 0 {
+		s.date(e, old.lt, old.stamp)
+	}
+	if !s.leaseWins(src, &old, e, sameTransaction(&old, e)) {
+		old = old.clone()
+		if old.source == e.source && sameIA(&old, e) {
+			s.clients.own(p)
+			src.outdated(packed(p.record()[off:]), &old, e)
+		}
+		s.dispute(duid, e, duid, &old)
+		s.noteLoser(&known{lh, duid, old}, e, sameIA(&old, e))
+		return ignored
+	}
+	if old.source != e.source || src.rival(&old) {
+		s.settled(e)
+		s.dispute(duid, &old, duid, e)
+	}
+	if !sameIA(&old, e) {
+		old = old.clone()
+		s.finish(lh, duid, &old, binding.Reassigned)
+		e.mark = s.nextMark(lh)
+		s.insert(lh, duid, e)
+		s.follow(duid, &old)
+		s.follow(duid, e)
+		return changed
+	}
+	src.repeat(&old, e)
+	if old.gen != e.gen || old.source != e.source || old.hasSecond() {
+		e.second = s.secondOf(e, &old, old.second)
+	}
+	sameChain := bytes.Equal(old.chain, e.chain)
+	sameTexts := sameChain && bytes.Equal(old.name, e.name) && bytes.Equal(old.options, e.options)
+	if sameTexts && old.source == e.source && old.stamp == e.stamp && old.preferred == e.preferred && old.valid == e.valid && !s.runsLonger(&old, e) {
+		if old.gen != e.gen || old.replaced {
+			s.clients.own(p)
+			src.restate(packed(p.record()[off:]))
+			s.replaceSecond(p, off, duid, &old, e.second)
+		}
+		return unchanged
+	}
+	e.mark = s.nextMark(lh)
+	if !sameTexts || old.source != e.source {
+		e.second.name = bytes.Clone(e.second.name)
+		s.restate(lh, duid, old.clone(), e, sameChain)
+		return changed
+	}
+	src.stated[old.gen]--
+	src.stated[e.gen]++
+	s.clients.own(p)
+	packed(p.record()[off:]).renew(e)
+	s.clients.note(p, e.due(s.history), e.mark)
+	s.replaceSecond(p, off, duid, &old, e.second)
+	return changed
+}
+
+// clockSlack is by how many milliseconds the times of one transaction may differ, if servers and cluster only have slightly different clocks.
+const clockSlack = 60_000
+
+// runsLonger reports whether a lease that is listed again, unchanged, lasts longer than the store took it to: cluster time was behind when it
+// was stated before, and has stepped forward since.
+func (s *Store) runsLonger(old, e *entry) bool { return s.judges && e.lt > old.lt+clockSlack }
+
+// stillRuns reports whether a lease that ended only because its time had run out still runs by what its source says now of the same transaction.
+// An end that came early, which has until set, has another reason.
+func (s *Store) stillRuns(old, e *entry) bool {
+	return old.source == e.source && old.state == binding.Expired && old.until == 0 && e.due(s.history) > s.clock
+}
+
+// restate replaces a binding in force by what its client's server, or another source, says now. What was known of it behind
+// another relay chain becomes an exit.
+func (s *Store) restate(lh uint64, duid []byte, old entry, e *entry, sameChain bool) {
+	s.links.Acquire(placeLink(lh))
+	o := old.order()
+	if sameChain {
+		s.drop(lh, duid, &o)
+	} else {
+		s.finish(lh, duid, &old, binding.Moved)
+	}
+	s.insert(lh, duid, e)
+	if len(old.chain) == 0 || len(e.chain) == 0 {
+		s.follow(duid, &old)
+		s.follow(duid, e)
+	}
+	s.links.Release(placeLink(lh))
+}

@@ -1,0 +1,43 @@
+package store
+
+import (
+	"bytes"
+	"time"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+)
+
+// Kea keeps a released or expired lease for its client, by default for an hour, but deletes its relay data. When the client comes back, Kea
+// reports the lease without relays until the next renewal, and no query by relay-id or remote-id would find it. So from format level 7 on a lease
+// that is reported without relays keeps those that it had.
+
+// keepRelaysFor is how long the end of a relayed lease is kept at least, for its client's return: twice Kea's default hold-reclaimed-time.
+const keepRelaysFor = binding.Time(2 * time.Hour / time.Millisecond)
+
+// keptForRelays reports whether an end would be forgotten by now but for its relay chain. Such an end stands in the way of no other lease.
+func (s *Store) keptForRelays(e *entry) bool {
+	return e.kept && max(markTime(e.mark)+s.history, e.until) <= s.clock
+}
+
+// keepsRelays reports whether the reported lease e, which belongs on the link home, is to get the relay chain of old: what is known of the
+// same address and client, on the link where. The IAID must be the same, and the link.
+func (s *Store) keepsRelays(e *entry, home binding.LinkID, old *entry, where binding.LinkID) bool {
+	if len(e.chain) > 0 || len(old.chain) == 0 || s.level < boundedLevel || !sameIA(e, old) {
+		return false
+	}
+	sameName := bytes.Equal(e.name, old.name)
+	switch {
+	case home == where, sameName && len(e.name) > 0 && e.source == old.source:
+		return true
+	case s.links.Configured(home):
+		return false
+	}
+	return sameName || len(e.name) == 0 // a link that is made up from the lease alone does not show where the client is
+}
+
+// upsertWith is upsert for a lease that keeps its relay chain. The chain may decide its link.
+func (s *Store) upsertWith(src *source, b *binding.Binding, chain []byte) outcome {
+	kept := *b
+	kept.Chain = bytes.Clone(chain)
+	return s.upsert(src, &kept, hint{})
+}

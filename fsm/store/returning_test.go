@@ -1,0 +1,68 @@
+package store
+
+import (
+	"net/netip"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+)
+
+func through(linkAddress string) func(*binding.Binding) {
+	return func(b *binding.Binding) {
+		b.Chain = binding.AppendChain(nil, netip.Addr{}, []binding.Level{{Link: netip.MustParseAddr(linkAddress), Peer: netip.MustParseAddr("fe80::2")}})
+	}
+}
+
+func TestLeaseThatReturnsKeepsItsRelays(t *testing.T) {
+	first := prefixOf(1, through("2001:db8:1::1"), named("1"), validFor(200))
+	release := func(s *site) { s.send(north, endOf(first, binding.Released)) }
+	wait := func(d time.Duration) func(*site) {
+		return func(s *site) { s.now = s.now.Add(d); s.settle() }
+	}
+	for name, tc := range map[string]struct {
+		steps   []func(*site)
+		from    reporter
+		returns func(*binding.Binding)
+		keeps   bool
+	}{
+		"its release was not reported":  {nil, north, named("1"), true},
+		"after a release":               {[]func(*site){release}, north, named("1"), true},
+		"an hour after a release":       {[]func(*site){release, wait(time.Hour), (*site).restart}, north, named("1"), true},
+		"an hour after its expiry":      {[]func(*site){wait(200 * time.Second), wait(time.Hour), (*site).restart}, north, named("1"), true},
+		"at the other server of a pair": {[]func(*site){release}, north2, named("1"), true},
+		"without a name for its link":   {[]func(*site){release}, north, named(""), true},
+		"after three hours":             {[]func(*site){release, wait(3 * time.Hour)}, north, named("1"), false},
+		"on another link":               {[]func(*site){release}, north, named("2"), false},
+		"with another IAID":             {[]func(*site){release}, north, func(b *binding.Binding) { b.LinkName, b.IAID = []byte("1"), 2 }, false},
+		"for another client":            {[]func(*site){release}, north, func(b *binding.Binding) { b.LinkName, b.DUID = []byte("1"), []byte("client 01") }, false},
+	} {
+		for _, links := range [][]binding.Change{nil, {linkOf("1", "2001:db8:1::/64"), linkOf("2", "2001:db8:2::/64")}} {
+			t.Run(name, func(t *testing.T) {
+				s := newSite(t)
+				s.list(north, append(links, first)...)
+				for _, step := range tc.steps {
+					step(s)
+				}
+				s.now += 5000
+				back := prefixOf(1, atSecond(int(s.now/1000)), tc.returns)
+				s.send(tc.from, back)
+				mark := s.mark
+				s.list(tc.from, back)
+				if e, ok := s.inForce()[1]; !ok || (e.Chain == string(first.Binding.Chain)) != tc.keeps || s.mark != mark {
+					t.Errorf("with %d links: %+v; its repetition made %d changes", len(links), e, s.mark-mark)
+				}
+			})
+		}
+	}
+}
+
+// TestEndThatIsKeptForItsRelaysBlocksNothing: once its time would be over, an older lease of another source takes effect.
+func TestEndThatIsKeptForItsRelaysBlocksNothing(t *testing.T) {
+	s := newSite(t)
+	first := prefixOf(1, through("2001:db8:1::1"), validFor(200))
+	s.list(north, first, endOf(first, binding.Released))
+	s.now = s.now.Add(defaultHistory)
+	s.list(east, prefixOf(1, atSecond(800), func(b *binding.Binding) { b.DUID = []byte("client 2") }))
+	s.wantOwners(map[int]string{2: "east"})
+}

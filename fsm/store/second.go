@@ -1,0 +1,167 @@
+package store
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+)
+
+// second is a second reporter of a lease in force: another source than its owner, or another agent of the same source, that has the same
+// address or prefix for the same client and IAID. If the owner gives the lease up without the client's word, it passes to the second reporter
+// and does not end. From format level 7 on.
+type second struct {
+	source  uint16 // 0: there is none
+	gen     uint8  // the generation of that source in which it reported the lease; counted in source.stated like a binding
+	expires uint32 // when its version of the lease runs out, in seconds of cluster time
+	name    []byte // its name for the link
+}
+
+// The encoding of a second reporter, behind the address of an entry that has the bit packedSecond:
+//
+//	0 source      2
+//	2 generation
+//	3 name            number of the octet string in the record
+//	4 expires     4
+const secondOctets = 8
+
+func (p packed) hasSecond() bool { return p[0]&packedSecond != 0 }
+
+// second is the octets of the entry's second reporter. It must have one.
+func (p packed) second() []byte { return p[entryHead+addressOctets(p[1]):][:secondOctets] }
+
+// second is the second reporter of an entry in the record; the zero value if it has none.
+func (r record) second(p packed) second {
+	if !p.hasSecond() {
+		return second{}
+	}
+	b := p.second()
+	return second{source: binary.LittleEndian.Uint16(b), gen: b[2], name: r.text(b[3]), expires: binary.LittleEndian.Uint32(b[4:])}
+}
+
+func (x *second) append(dst []byte, name uint8) []byte {
+	return binary.LittleEndian.AppendUint32(append(binary.LittleEndian.AppendUint16(dst, x.source), x.gen, name), x.expires)
+}
+
+func (x *second) expiry() binding.Time {
+	if x.expires == math.MaxUint32 {
+		return never
+	}
+	return binding.Time(x.expires) * 1000
+}
+
+// agent is the agent that reported the leases of a source's generation; empty if that is not one known agent.
+func (s *Store) agent(source uint16, gen uint8) string {
+	if of := s.sourceAt(source).of(gen); of != nil && !of.All && of.Agent != severalAgents {
+		return of.Agent
+	}
+	return ""
+}
+
+// besides reports whether x is surely another reporter than that of e, and its lease has not run out.
+func (s *Store) besides(x *second, e *entry) bool {
+	switch {
+	case x.source == 0 || x.source == e.source && x.gen == e.gen || x.expiry() <= s.clock:
+		return false
+	case x.source != e.source:
+		return true
+	}
+	agent := s.agent(x.source, x.gen)
+	return agent != "" && agent != s.agent(e.source, e.gen)
+}
+
+// secondOf is the second reporter of a lease after two reports of it have met: owner is the one that takes effect. known was the second
+// reporter until now. There is room for one. Another source goes before another agent, because it also outlasts the owner's whole source.
+func (s *Store) secondOf(owner, other *entry, known second) second {
+	if s.level < boundedLevel {
+		return second{}
+	}
+	if !s.besides(&known, owner) {
+		known = second{}
+	}
+	x := second{source: other.source, gen: other.gen, name: other.name, expires: uint32(min(other.due(s.history)/1000+1, math.MaxUint32))}
+	if !s.besides(&x, owner) || x.source == owner.source && s.besides(&known, other) {
+		return known
+	}
+	return x
+}
+
+// noteLoser notes a report that had no effect on the lease in force k. If it is of the same lease, its reporter becomes the second one. If it is
+// an end, or another lease, its reporter is the second one no longer.
+func (s *Store) noteLoser(k *known, e *entry, sameLease bool) {
+	x := k.entry.second
+	switch {
+	case sameLease:
+		x = s.secondOf(&k.entry, e, x)
+	case !s.besides(&x, e):
+		x = second{}
+	}
+	if x.source != 0 || k.entry.second.source != 0 {
+		s.setSecond(move{k.place, k.duid, k.entry.order()}, x)
+	}
+}
+
+// setSecond sets the second reporter of a lease in force. That is no change for relays.
+func (s *Store) setSecond(m move, x second) { s.edit(m, func(e *entry) { e.second = x }) }
+
+// replaceSecond is setSecond for the entry at offset off of the record at p, which the writer owns. The two agents of a pair take turns as
+// second reporter at each renewal, so it writes in place where it can. p is not valid afterwards.
+func (s *Store) replaceSecond(p *path, off int, duid []byte, old *entry, x second) {
+	e := packed(p.record()[off:])
+	switch {
+	case x.source == 0 && !e.hasSecond():
+	case x.source == 0 || !e.hasSecond() || !bytes.Equal(x.name, old.second.name):
+		s.setSecond(move{p.place(), duid, old.order()}, x)
+	default:
+		s.sourceAt(old.second.source).stated[old.second.gen]--
+		s.sourceAt(x.source).stated[x.gen]++
+		x.append(e.second()[:0], e.second()[3])
+	}
+}
+
+// pass gives a lease that the sweep of its source would end to its second reporter, and reports whether there is one. Another agent of the
+// same source gets it only if an operator has the owner's leases forgotten: a pair's servers delete the same leases.
+func (s *Store) pass(src *source, m move) bool {
+	old, ok := s.entryAt(m)
+	x := &old.second
+	if !ok || !s.besides(x, &old) || x.source == old.source && !src.sentences[old.gen].forget {
+		return false
+	}
+	to := s.sourceAt(x.source)
+	if to.sweeping && to.over(x.gen, old.stamp, old.valid) {
+		return false
+	}
+	e := old
+	e.source, e.gen, e.name, e.second, e.replaced = x.source, x.gen, x.name, second{}, false
+	if x.expiry()+ageSlack < e.due(s.history) { // it knows only an earlier transaction
+		e.valid = uint32(max(x.expiry()-e.lt, 1000) / 1000)
+		e.preferred = min(e.preferred, e.valid)
+	}
+	e.mark = s.nextMark(m.place)
+	s.restate(m.place, m.duid, old, &e, true)
+	s.move(m) // the other source may have another link for it
+	s.follow(m.duid, &e)
+	if to == src {
+		src.passed.Agents++
+	} else {
+		src.passed.Sources++
+	}
+	return true
+}
+
+// Passed counts the bindings of a source that did not end with its sweeps, because others had reported them too.
+type Passed struct {
+	Sources uint64 // those that other sources own now
+	Agents  uint64 // those that stay with the source, for another of its agents
+}
+
+// Passed returns the counts of a source since this store was made or restored. It may be called from any goroutine.
+func (s *Store) Passed(name string) Passed {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if src := s.byName[name]; src != nil {
+		return src.passed
+	}
+	return Passed{}
+}

@@ -1,0 +1,98 @@
+package store
+
+import (
+	"bytes"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+)
+
+// sweepShare is how many entries a sweep looks at for each one that a call of Maintain may touch.
+const sweepShare = 16
+
+// sweep removes bindings of the source that its newest full statements lack and have ended, and tells how many of limit it used.
+func (s *Store) sweep(src *source, limit int, c *Counts) int {
+	var stale, replaced, relabelled []move
+	looked := 0
+	more := s.walk(&src.swept, func(lh uint64, r record, e packed) bool {
+		looked++
+		if e.state() == binding.Active && e.source() == src.number {
+			switch src.stateAfterSweep(e.gen(), e.stamp(), e.valid(), e.replaced()) {
+			case binding.Swept:
+				stale = append(stale, move{lh, bytes.Clone(r.duid()), e.order()})
+			case binding.Expired:
+				replaced = append(replaced, move{lh, bytes.Clone(r.duid()), e.order()})
+			default:
+				for _, c := range src.compared {
+					c.add(e)
+				}
+			}
+		}
+		if e.state() == binding.Active && src.relabels(r, e) {
+			relabelled = append(relabelled, move{lh, bytes.Clone(r.duid()), e.order()})
+		}
+		return len(stale)+len(replaced)+len(relabelled) < limit && looked < limit*sweepShare
+	})
+	before := s.sums.live
+	for _, m := range stale {
+		if !s.pass(src, m) {
+			s.finishAt(m, binding.Swept) // and with an address the prefixes that were on its link
+		}
+	}
+	for _, m := range replaced {
+		s.finishAt(m, binding.Expired)
+	}
+	for _, m := range relabelled {
+		s.edit(m, src.relabel)
+	}
+	c.Swept += before - s.sums.live
+	src.sweeping = more
+	if !more {
+		src.swept, src.sentences = position{}, nil
+		src.compareAll()
+	}
+	return max(len(stale)+len(replaced)+len(relabelled), looked/sweepShare)
+}
+
+// relabels reports whether the sweep under way may have to call relabel for a binding in force.
+func (src *source) relabels(r record, e packed) bool {
+	if src.sentences == nil {
+		return false
+	}
+	x := r.second(e)
+	return e.source() == src.number && src.sentences[e.gen()].merge ||
+		x.source == src.number && (src.sentences[x.gen].merge || src.over(x.gen, e.stamp(), e.valid()))
+}
+
+// relabel does what a sweep does to a binding that stays: it merges old generations, and takes the source away as second reporter of what it
+// no longer has.
+func (src *source) relabel(e *entry) {
+	if e.source == src.number && src.sentences[e.gen].merge {
+		e.gen = src.several()
+	}
+	switch x := &e.second; {
+	case x.source != src.number:
+	case src.over(x.gen, e.stamp, e.valid):
+		*x = second{}
+	case src.sentences[x.gen].merge:
+		x.gen = src.several()
+	}
+}
+
+// stateAfterSweep is what the sweep under way makes of a binding in force: Swept, Expired (see replaceMissing), or still Active.
+func (src *source) stateAfterSweep(gen uint8, stamp, valid uint32, replaced bool) binding.State {
+	switch {
+	case src.over(gen, stamp, valid):
+		return binding.Swept
+	case replaced && src.lacks(gen):
+		return binding.Expired
+	}
+	return binding.Active
+}
+
+// over reports whether the sweep under way ends a binding in force that has the generation, stamp and lifetime.
+func (src *source) over(gen uint8, stamp, valid uint32) bool {
+	if src.sentences == nil {
+		return gen != src.gen
+	}
+	return src.sentences[gen].ends(stamp, valid)
+}
