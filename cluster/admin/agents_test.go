@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/fsm"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -158,6 +159,62 @@ func TestForgottenSourceHasNoTrouble(t *testing.T) {
 	}
 	if left := g.listed(0).GetSources(); len(left) != 0 {
 		t.Errorf("still listed: %v", left)
+	}
+}
+
+// listing is a source whose full statement has one lease, and does not end before finish is closed.
+type listing struct {
+	sits
+	finish chan struct{}
+}
+
+// Run makes the statement.
+func (l *listing) Run(ctx context.Context, sink feed.Sink) error {
+	lease := &ingestv1.Lease{Address: []byte{0x20, 1, 0xd, 0xb8, 15: l.lease}, Duid: []byte{0, 3, 0, 1, l.lease}, Valid: 3600}
+	if err := errors.Join(sink.BeginResync(ctx, false), sink.Flush(ctx)); err != nil {
+		return err
+	}
+	select {
+	case <-l.finish:
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	if err := errors.Join(sink.Change(ctx, &ingestv1.Change{Change: &ingestv1.Change_Upsert{Upsert: lease}}), sink.EndResync(ctx), sink.Flush(ctx)); err != nil {
+		return err
+	}
+	<-ctx.Done()
+	return context.Cause(ctx)
+}
+
+// TestForgetKeepsLeasesOfARenamedSource: the old name cannot be forgotten while the new one is still sending. Then its lease passes.
+func TestForgetKeepsLeasesOfARenamedSource(t *testing.T) {
+	g := newGroup(t, 1)
+	until(t, "the cluster is at the newest level", func() bool { return g.Leader().FSM().Level() == fsm.MaxLevel })
+	stop := g.agent("old", "a", &sits{lease: 1}, 0)
+	until(t, "its lease is there", func() bool {
+		r := g.listed(0)
+		return agentsAre(r, "a connected") && r.GetSources()[0].GetBindings() == 1
+	})
+	stop()
+	until(t, "it has gone", func() bool { return agentsAre(g.listed(0), "a gone") })
+	renamed := &listing{sits{lease: 1}, make(chan struct{})}
+	g.agent("new", "a", renamed, 0)
+	until(t, "the new name has begun", func() bool {
+		s := g.listed(0).GetSources()[0]
+		return s.GetName() == "new" && s.GetResyncing() && len(s.GetAgents()) == 1
+	})
+	request := &adminv1.ForgetRequest{Source: "old"}
+	if _, err := g.services[0].Forget(patient(t), request); err == nil || !strings.Contains(err.Error(), "source new is still sending") {
+		t.Fatalf("forget in the middle of the first statement: %v", err)
+	}
+	close(renamed.finish)
+	until(t, "the new name has sent all", func() bool { return !g.listed(0).GetSources()[0].GetResyncing() })
+	owned := g.listed(0).GetSources()[1].GetBindings() // 0 if the test was so slow that the second report counts as a renewal
+	if r, err := g.services[0].Forget(patient(t), request); err != nil || r.GetEnded() != 0 || r.GetPassed() != owned {
+		t.Fatalf("forget: %v, %v", r, err)
+	}
+	if left := g.listed(0).GetSources(); len(left) != 1 || left[0].GetBindings() != 1 {
+		t.Errorf("listed %v", left)
 	}
 }
 

@@ -44,6 +44,10 @@ func (s *Service) forget(ctx context.Context, name string, what store.Forget) (*
 	if agent := s.feeding(name, what); agent != "" {
 		return nil, status.Errorf(codes.FailedPrecondition, "agent %s feeds source %s: stop it first, or its leases come back", agent, name)
 	}
+	if other := s.arriving(name); other != "" {
+		return nil, status.Errorf(codes.FailedPrecondition, "source %s is still sending its leases for the first time, and may have some of these too: "+
+			"try again when `leasehold sources` shows its full statement", other)
+	}
 	if n, ok := s.node.(interface{ AwaitsNews() bool }); ok && n.AwaitsNews() {
 		return nil, status.Error(codes.Unavailable, "the new leader does not end leases yet: try again in a few minutes")
 	}
@@ -51,7 +55,7 @@ func (s *Service) forget(ctx context.Context, name string, what store.Forget) (*
 	if err != nil {
 		return nil, err
 	}
-	after := before
+	after, passedBefore := before, s.passed(name)
 	for {
 		if err := s.propose(ctx, entry); err != nil {
 			return nil, fmt.Errorf("forget leases of source %s: %w", name, err)
@@ -69,9 +73,11 @@ func (s *Service) forget(ctx context.Context, name string, what store.Forget) (*
 	if r, ok := s.reports.(interface{ Forgot(source, instance string) }); ok && !what.Missing {
 		r.Forgot(name, what.Agent)
 	}
-	ended := before.Bindings - min(before.Bindings, after.Bindings)
-	s.log.Info("forgot leases of a source, as requested", "source", name, "agent", what.Agent, "missing", what.Missing, "ended", ended)
-	return &adminv1.ForgetResponse{Ended: ended}, nil
+	all := s.passed(name)
+	passed := all.Sources + all.Agents - passedBefore.Sources - passedBefore.Agents
+	ended := before.Bindings - min(before.Bindings, after.Bindings+all.Sources-passedBefore.Sources)
+	s.log.Info("forgot leases of a source, as requested", "source", name, "agent", what.Agent, "missing", what.Missing, "ended", ended, "passed", passed)
+	return &adminv1.ForgetResponse{Ended: ended, Passed: passed}, nil
 }
 
 func (s *Service) propose(ctx context.Context, entry []byte) error {
@@ -93,6 +99,27 @@ func (s *Service) source(name string) (fsm.SourceState, bool) {
 		return fsm.SourceState{}, false
 	}
 	return all[i], true
+}
+
+// passed returns how many bindings of a source have passed to others so far.
+func (s *Service) passed(source string) store.Passed {
+	if m, ok := s.sources.(interface {
+		Passed(source string) store.Passed
+	}); ok {
+		return m.Passed(source)
+	}
+	return store.Passed{}
+}
+
+// arriving returns another source whose agent is in the middle of the source's first full statement; empty if there is none. It may be the new
+// name of the server whose leases are to be forgotten.
+func (s *Service) arriving(except string) string {
+	for _, x := range s.sources.Sources() {
+		if x.Name != except && x.Resyncing && x.LastResync == 0 && s.feeding(x.Name, store.Forget{}) != "" {
+			return x.Name
+		}
+	}
+	return ""
 }
 
 // feeding returns a connected agent that would send the leases again that the operator wants to forget; empty if there is none. Missing

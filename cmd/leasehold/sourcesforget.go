@@ -18,6 +18,7 @@ import (
 type forgetObject struct {
 	Source string `json:"source"`
 	Ended  uint64 `json:"ended"`
+	Passed uint64 `json:"passed"`
 }
 
 func forgetCommand() *cobra.Command {
@@ -32,8 +33,9 @@ func forgetCommand() *cobra.Command {
 			"themselves.\n\n" +
 			"--missing ends leases that a DHCP server had and no longer lists. Check first: if the server lost its lease database, its\n" +
 			"clients still use them. TROUBLE in `leasehold sources` says how many there are. --agent ends the leases that this agent\n" +
-			"was the last to send. --all ends all leases and links of the source. Stop the agents first. Agents that still run send\n" +
-			"everything again: leases that another source also has end, too, for some seconds.",
+			"was the last to send. --all ends all leases and links of the source. Stop the agents first.\n\n" +
+			"A lease that another source or agent has also sent does not end: it passes to that one. This needs format level 7. Afterwards\n" +
+			"all agents that still run send their leases again.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if all == (missing || agent != "") {
@@ -45,9 +47,13 @@ func forgetCommand() *cobra.Command {
 					return err
 				}
 				if call.JSON {
-					return cli.PrintJSON(cmd.OutOrStdout(), forgetObject{args[0], r.GetEnded()})
+					return cli.PrintJSON(cmd.OutOrStdout(), forgetObject{args[0], r.GetEnded(), r.GetPassed()})
 				}
-				_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s of %s ended\n", binding.FormatCount(r.GetEnded(), "lease", "leases"), args[0])
+				text := fmt.Sprintf("%s of %s ended", binding.FormatCount(r.GetEnded(), "lease", "leases"), args[0])
+				if r.GetPassed() > 0 {
+					text += fmt.Sprintf("; %d passed to other sources or agents that also have them", r.GetPassed())
+				}
+				_, err = fmt.Fprintln(cmd.OutOrStdout(), text)
 				return err
 			})
 		},

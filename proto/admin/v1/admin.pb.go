@@ -2022,7 +2022,8 @@ func (x *ForgetRequest) GetForwarded() bool {
 
 type ForgetResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Ended         uint64                 `protobuf:"varint,1,opt,name=ended,proto3" json:"ended,omitempty"` // bindings of the source that ended
+	Ended         uint64                 `protobuf:"varint,1,opt,name=ended,proto3" json:"ended,omitempty"`   // bindings of the source that ended
+	Passed        uint64                 `protobuf:"varint,2,opt,name=passed,proto3" json:"passed,omitempty"` // bindings that did not end, because another source or agent also has them; from format level 7 on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2060,6 +2061,13 @@ func (*ForgetResponse) Descriptor() ([]byte, []int) {
 func (x *ForgetResponse) GetEnded() uint64 {
 	if x != nil {
 		return x.Ended
+	}
+	return 0
+}
+
+func (x *ForgetResponse) GetPassed() uint64 {
+	if x != nil {
+		return x.Passed
 	}
 	return 0
 }
@@ -2484,9 +2492,10 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x18\n" +
 	"\amissing\x18\x02 \x01(\bR\amissing\x12\x1a\n" +
 	"\binstance\x18\x03 \x01(\tR\binstance\x12\x1c\n" +
-	"\tforwarded\x18\x04 \x01(\bR\tforwarded\"&\n" +
+	"\tforwarded\x18\x04 \x01(\bR\tforwarded\">\n" +
 	"\x0eForgetResponse\x12\x14\n" +
-	"\x05ended\x18\x01 \x01(\x04R\x05ended\"\x0e\n" +
+	"\x05ended\x18\x01 \x01(\x04R\x05ended\x12\x16\n" +
+	"\x06passed\x18\x02 \x01(\x04R\x06passed\"\x0e\n" +
 	"\fLinksRequest\"?\n" +
 	"\rLinksResponse\x12.\n" +
 	"\x05links\x18\x01 \x03(\v2\x18.leasehold.admin.v1.LinkR\x05links\"\x94\x01\n" +
