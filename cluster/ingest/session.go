@@ -118,8 +118,7 @@ func (l *localSession) receive(ctx context.Context) error {
 // take keeps a feeder's report, or accepts its batch, which came at the time received.
 func (l *localSession) take(ctx context.Context, r *ingestv1.RawRequest, received time.Time) error {
 	if report := r.GetReport(); report != nil {
-		away := report.GetAway() || report.Away == nil && report.GetTrouble() != ""
-		l.progress.heard(away, received)
+		l.progress.heard(away(report), received)
 		l.service.reports.take(l, report)
 		if l.again.Load() { // it may have no change to send for a long time
 			return status.Error(codes.FailedPrecondition, "an operator has removed leases that this source may also have: the source sends all its leases again")

@@ -33,20 +33,25 @@ type comparer interface {
 // partnerDown is how Kea calls the state in which a server of a pair serves alone.
 const partnerDown = "partner-down"
 
+// away reports whether an agent cannot read its server now. Older agents do not say so: then any trouble counts.
+func away(r *ingestv1.Report) bool { return r.GetAway() || r.Away == nil && r.GetTrouble() != "" }
+
+// unpaired reports whether an agent's server is known to be in no pair. A server that is away reports no state, but stays in its pair.
+func unpaired(r *ingestv1.Report) bool { return r.GetPairState() == "" && !away(r) }
+
 // troubles returns why the leases of an agent need an operator's attention. agents has the newest reports of all agents of its source.
 func troubles(source, instance string, agents []Report, comparisons []store.Comparison) (out []trouble) {
-	state := func(instance string) (pair string, connected bool) {
-		i := slices.IndexFunc(agents, func(a Report) bool { return a.Report.GetInstance() == instance })
-		if i < 0 {
-			return "", false
+	connected := func(instance string) *ingestv1.Report {
+		if i := slices.IndexFunc(agents, func(a Report) bool { return a.Connected && a.Report.GetInstance() == instance }); i >= 0 {
+			return agents[i].Report
 		}
-		return agents[i].Report.GetPairState(), agents[i].Connected
-	}
-	mine, connected := state(instance)
-	if !connected {
 		return nil
 	}
-	if mine == partnerDown && slices.ContainsFunc(agents, func(a Report) bool {
+	mine := connected(instance)
+	if mine == nil {
+		return nil
+	}
+	if mine.GetPairState() == partnerDown && slices.ContainsFunc(agents, func(a Report) bool {
 		return a.Connected && a.Report.GetInstance() != instance && a.Report.GetPairState() == partnerDown
 	}) {
 		out = append(out, trouble{PairCut, "both servers of this pair serve alone (partner-down): repair the connection between them, or they may give one address to two clients"})
@@ -64,7 +69,7 @@ func troubles(source, instance string, agents []Report, comparisons []store.Comp
 				"If they have really ended, run: leasehold sources forget %s --missing", binding.FormatCount(c.Missing, "lease", "leases"), until, source)})
 		}
 		for _, other := range c.Others {
-			if pair, connected := state(other.Agent); connected && (mine == "" || pair == "") {
+			if theirs := connected(other.Agent); theirs != nil && (unpaired(mine) || unpaired(theirs)) {
 				out = append(out, trouble{SharedName, fmt.Sprintf("%s also feeds source %s, with %s that this server does not have: if the two servers are not a pair, "+
 					"give each its own source name", other.Agent, source, binding.FormatCount(other.Bindings, "lease", "leases"))})
 			}

@@ -1,0 +1,34 @@
+package ingest
+
+import (
+	"testing"
+
+	"github.com/leasehold/leasehold/fsm/store"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
+)
+
+// TestStoppedServerOfAPairIsNoStranger: a server that has stopped reports no state in its pair. Separate source names would be the wrong cure.
+func TestStoppedServerOfAPairIsNoStranger(t *testing.T) {
+	alone := &ingestv1.Report{Away: new(false), Trouble: "a notice"}
+	paired := &ingestv1.Report{PairState: partnerDown}
+	stopped := &ingestv1.Report{Away: new(true), Trouble: "connection refused"}
+	for name, tc := range map[string]struct {
+		a, b   *ingestv1.Report
+		shared bool
+	}{
+		"two servers alone":                 {alone, alone, true},
+		"one alone beside one of a pair":    {paired, alone, true},
+		"one alone beside one that stopped": {alone, stopped, true},
+		"the partner has stopped":           {paired, stopped, false},
+		"this one has stopped":              {stopped, paired, false},
+		"both have stopped":                 {stopped, stopped, false},
+	} {
+		agent := func(instance string, r *ingestv1.Report) Report {
+			return Report{Connected: true, Report: &ingestv1.Report{Instance: instance, Away: r.Away, Trouble: r.Trouble, PairState: r.PairState}}
+		}
+		got := troubles("kea", "a", []Report{agent("a", tc.a), agent("b", tc.b)}, []store.Comparison{{Agent: "a", Others: []store.Others{{Agent: "b", Bindings: 1}}}})
+		if shared := len(got) == 1 && got[0].reason == SharedName; shared != tc.shared || len(got) > 1 {
+			t.Errorf("%s: %v", name, got)
+		}
+	}
+}
