@@ -85,9 +85,11 @@ func TestBindingsWithoutARelayChain(t *testing.T) {
 	plain, first := lease(1, binding.NA, "2001:db8::1", "c"), lease(1, binding.PD, "2001:db8:1::/56", "c", through(port1))
 	w := newWorld([]leasequerytest.Link{netLink(1, []string{"2001:db8::/32"})}, plain, first)
 	both := cat(leasedAddr("2001:db8::1"), leasedPrefix("2001:db8:1::/56"))
-	for _, q := range [][]byte{clientQuery("::", "c", oro(optRelayData)), relayQuery("::", "aa", oro(optRelayData))} {
+	for _, q := range [][]byte{clientQuery("::", "c", oro(optRelayData)), relayQuery("::", "aa", oro(optRelayData)),
+		linkQuery("2001:db8::", oro(optRelayData)), addressQuery("::", "2001:db8::1", oro(optRelayData))} {
 		w.expect(t, q, reply(clientData("c", 100, both, through1)), done())
 	}
+	w.expectUDP(t, addressQuery("::", "2001:db8::1", oro(optRelayData)), reply(clientData("c", 100, both, through1)))
 	w.SetBindings(lease(1, binding.NA, "2001:db8::1", "c", spoke(10)), first)
 	w.expect(t, relayQuery("::", "aa", oro(optRelayData)), reply(clientData("c", 10, cat(iaAddr("2001:db8::1", 3590, 7190), leasedPrefix("2001:db8:1::/56")), through1)), done())
 	// RFC 5007 4.1.2.4: the client has last spoken to the server itself.

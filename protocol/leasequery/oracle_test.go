@@ -326,6 +326,9 @@ func (s *scene) tell(group, matched []*held) client {
 		}
 	}
 	if s.tellsRelays() {
+		if s.kind == byAddress && len(matched[0].levels) == 0 { // then as by link
+			matched = group
+		}
 		at := newest(matched).LastTransaction
 		for _, h := range matched {
 			if h.LastTransaction == at && len(h.levels) > 0 {
