@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,6 +49,9 @@ Exit status: 3 a figure is worse than the baseline, also when measured again.`,
 				return errors.New("want at least 2000 bindings and 1 relay, and 20000 bindings for --growth")
 			}
 			defer cli.IgnoreSIGPIPE()()
+			if dir, err = filepath.Abs(cmp.Or(dir, os.TempDir())); err != nil { // nodes take relative paths as relative to their configuration
+				return fmt.Errorf("find the folder for the cluster: %w", err)
+			}
 			if b.Dir, err = os.MkdirTemp(dir, "leasehold-bench-"); err != nil {
 				return fmt.Errorf("make a folder for the cluster: %w", err)
 			}

@@ -88,6 +88,9 @@ func pageLines() []pageLine {
 		{"the same at half that rate: p50, p99", []string{"udp.p50", "udp.p99"}, "the echo at that rate"},
 		{"900 relays restart at once: p50, last", []string{"relays.p50", "relays.last"}, "prepared answers"},
 		{"100 subscribers, 5,000 changes/s, from acknowledgement to socket: p50, p99, slowest", []string{"subscriptions.p50", "subscriptions.p99", "subscriptions.max"}, "loopback echo"},
+		{"2,000 subnets with 200,000 bindings change: processor time of all nodes", []string{"links.subnets"}, "200 subnets"},
+		{"a shared network with a million bindings gets a subnet: until all have moved", []string{"links.network"}, ""},
+		{"slowest query during these two changes", []string{"links.subnets-wait", "links.network-wait"}, ""},
 		{"bulk answer under 14,000 renewals/s", []string{"together.bulk-renewals"}, "without renewals"},
 	}
 }

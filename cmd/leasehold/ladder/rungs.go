@@ -27,6 +27,7 @@ func rungs() []rung {
 		{"subscriptions", "active leasequery: how soon subscribers hear of a change", (*benchRun).active},
 		{"together", "renewals, bulk answers, UDP and subscriptions at once, as shares of what each is alone", (*benchRun).everything},
 		{"addresses", "changes of a client that has had very many addresses", (*benchRun).addresses},
+		{"links", "many subnets change, and one large shared network, while relays ask", (*benchRun).relinks},
 	}
 }
 

@@ -84,8 +84,12 @@ func lookAt(ctx context.Context, client *http.Client, nodes []*laptop.Node) (now
 	if now.host, err = readHostTime(); err != nil {
 		return now, err
 	}
+	var names []string
+	for _, s := range signs() {
+		names = append(names, s.metric)
+	}
 	for _, n := range nodes {
-		metrics, err := readSigns(ctx, client, n.HTTP)
+		metrics, err := readMetrics(ctx, client, n.HTTP, names...)
 		if err != nil {
 			return now, fmt.Errorf("read the metrics of %s: %w", n.Name, err)
 		}
@@ -99,8 +103,8 @@ func lookAt(ctx context.Context, client *http.Client, nodes []*laptop.Node) (now
 	return now, nil
 }
 
-// readSigns reads a node's metrics that signs names. Those of Raft are missing until they have counted something.
-func readSigns(ctx context.Context, client *http.Client, address string) (map[string]string, error) {
+// readMetrics reads the values of a node's metrics with these names. Those of Raft are missing until they have counted something.
+func readMetrics(ctx context.Context, client *http.Client, address string, names ...string) (map[string]string, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/metrics", nil)
 	if err != nil {
 		return nil, err
@@ -118,10 +122,10 @@ func readSigns(ctx context.Context, client *http.Client, address string) (map[st
 		return nil, err
 	}
 	values := map[string]string{}
-	for _, s := range signs() {
-		if _, rest, ok := strings.Cut(text.String(), "\n"+s.metric+" "); ok {
+	for _, name := range names {
+		if _, rest, ok := strings.Cut(text.String(), "\n"+name+" "); ok {
 			value, _, _ := strings.Cut(rest, "\n")
-			values[s.metric] = strings.Clone(value) // not the whole page
+			values[name] = strings.Clone(value) // not the whole page
 		}
 	}
 	return values, nil

@@ -48,6 +48,8 @@ func (s samples) mean() float64 {
 	return sum / float64(max(1, len(s)))
 }
 
+func (s samples) median() float64 { return slices.Sorted(slices.Values(s))[len(s)/2] }
+
 // noise is how far the ratio to a reference of the benchmark, taken in the same turns, went from its mean, as a share of that.
 func (s samples) noise(reference samples) float64 {
 	ratios := make(samples, len(s))

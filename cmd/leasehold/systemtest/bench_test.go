@@ -18,13 +18,14 @@ func TestBenchTellsWhatNodesDid(t *testing.T) {
 		t.Skip("it takes all processors for a minute: make faults runs it, with LEASEHOLD_LONG")
 	}
 	binary, file := clitest.Binary(t), filepath.Join(t.TempDir(), "figures.json")
-	bench := exec.CommandContext(t.Context(), binary, "bench", "--bindings", "2000", "--only", "subscriptions,addresses", "--windows", "2", "--against", binary, "--out", file)
+	bench := exec.CommandContext(t.Context(), binary, "bench", "--bindings", "2000", "--only", "subscriptions,addresses,links", "--dir", ".", "--windows", "2", "--against", binary, "--out", file)
+	bench.Dir = t.TempDir()
 	if out, err := bench.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	rows, err := ladder.Read(file)
 	clitest.Must(t, err)
-	for _, key := range []string{"addresses", "against.ingest", "against.renewals"} {
+	for _, key := range []string{"addresses", "links.subnets", "against.ingest", "against.renewals"} {
 		if !slices.ContainsFunc(rows, func(r ladder.Row) bool { return r.Key == key && r.Ratio > 0 }) {
 			t.Errorf("no figure %s with a reference: %+v", key, rows)
 		}

@@ -88,6 +88,14 @@ func RegisterNodeMetrics(r prometheus.Registerer, n *cluster.Node, m *fsm.FSM) {
 		defer v.Release()
 		return float64(v.Len())
 	})
+	gauge("leasehold_links_moving", "1 while bindings are moved after a change of links, a part at a time.", func() float64 {
+		v := m.View()
+		defer v.Release()
+		if v.Links().Moving() {
+			return 1
+		}
+		return 0
+	})
 	gauge("leasehold_leader", "1 if this node leads and takes proposals.", func() float64 {
 		if n.IsLeader() {
 			return 1
