@@ -196,16 +196,17 @@ func (n *Node) proposeAndWait(ctx context.Context, entry []byte) (fsm.Result, er
 }
 
 // maintain proposes ticks: when nothing was proposed for a while, so that cluster time goes on, and when something is due to
-// expire, to be swept or pruned, again and again until nothing is.
+// expire, to be swept or pruned, again and again until nothing is. After each such tick it rests as long as the tick took: else a
+// follower that is a little slower would fall ever further behind, and its relays would wait.
 func (n *Node) maintain(ctx context.Context) {
 	for {
 		n.awaitNews(ctx)
 		idle := n.instant() - time.Duration(n.proposer.last.Load())
-		more := false
-		if idle >= n.cfg.TickInterval || n.sm.MaintenanceDue() {
-			more = n.tick(ctx)
+		rest, began := max(n.cfg.TickInterval-idle, n.cfg.TickInterval/4), n.instant()
+		if (idle >= n.cfg.TickInterval || n.sm.MaintenanceDue()) && n.tick(ctx) {
+			rest = min(n.instant()-began, rest)
 		}
-		if ctx.Err() != nil || (!more && !pause(ctx, max(n.cfg.TickInterval-idle, n.cfg.TickInterval/4))) {
+		if ctx.Err() != nil || !pause(ctx, rest) {
 			return
 		}
 	}

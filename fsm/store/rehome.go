@@ -129,7 +129,7 @@ func (s *Store) review(limit int) int {
 	looked, last := 0, from
 	var moves []move
 	more := s.walk(&at, func(lh uint64, r record, e packed) bool {
-		if looked >= limit*reviewShare && lh != last {
+		if (looked >= limit*reviewShare || len(moves) >= limit && s.level >= boundedLevel) && lh != last {
 			return false
 		}
 		looked, last = looked+1, lh

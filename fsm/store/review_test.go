@@ -76,7 +76,7 @@ func TestChangedLinksMoveAPartAtATime(t *testing.T) {
 			s.send(north, tc.change...)
 			entries := 0
 			for more := true; more; entries++ {
-				if marks, _ := s.TakeMarks(); len(marks) > 2*(reviewLimit*reviewShare+1) {
+				if marks, _ := s.TakeMarks(); len(marks) > 2*reviewLimit {
 					t.Fatalf("one entry made %d changes", len(marks))
 				}
 				if got := s.selected(tc.ask); got < min(tc.was, tc.then) || got > max(tc.was, tc.then) {
