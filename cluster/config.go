@@ -61,7 +61,7 @@ func DefaultConfig() Config {
 		SnapshotThreshold: 32768, SnapshotBytes: 2 << 30, SnapshotInterval: time.Minute, TrailingLogs: 16384, MaxAppendEntries: 64,
 		ReadHold: 5 * time.Second, MaxStaleness: 10 * time.Second, ProofInterval: 250 * time.Millisecond,
 		ClockMaxStep: time.Minute, TickInterval: time.Second, MaintainLimit: 1024,
-		OutageGap: time.Minute, AwaitAgents: 30 * time.Second, AwaitBatch: 3 * time.Minute, AwaitNews: 5 * time.Minute,
+		OutageGap: time.Minute, AwaitAgents: 5 * time.Minute, AwaitBatch: 3 * time.Minute, AwaitNews: 5 * time.Minute,
 		MaxInFlight: 32 << 20, MaxEntry: fsm.MaxEntry,
 		JoinInterval: time.Second, AdmitInterval: time.Second, PromoteAfter: 10 * time.Second, CheckpointInterval: 10 * time.Second,
 		FoundAlone: time.Minute, ShutdownTimeout: 5 * time.Second, RaftStallTimeout: 5 * time.Second, CatchUp: 10 * time.Minute,

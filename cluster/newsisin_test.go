@@ -88,6 +88,22 @@ func TestWaitForMillionsOfLeases(t *testing.T) {
 	}
 }
 
+// TestWaitForALateAgent: after a power cut the DHCP server's machine may start minutes after the nodes.
+func TestWaitForALateAgent(t *testing.T) {
+	s, connected := newAfterOutage("kea"), false
+	n := leaderAfterOutage(s, func(string) (bool, bool) { return connected, false })
+	s.clock = s.clock.Add(2 * time.Hour)
+	n.origin = n.origin.Add(-4 * time.Minute)
+	for _, connected = range []bool{false, true} {
+		if why := n.newsIsIn(n.overdue.Load()); why != "" {
+			t.Errorf("after 4 minutes, connected %v: the leader ends leases: %s", connected, why)
+		}
+	}
+	if n.origin = n.origin.Add(-time.Minute); n.newsIsIn(n.overdue.Load()) == "" {
+		t.Error("the leader still waits after 5 minutes")
+	}
+}
+
 // TestWaitForEachSourceSeparately: an agent that never comes back costs no more than AwaitAgents, though others come, and one that has gone may return. The
 // sources need not have told everything at the same time.
 func TestWaitForEachSourceSeparately(t *testing.T) {
@@ -95,6 +111,7 @@ func TestWaitForEachSourceSeparately(t *testing.T) {
 	feeds := map[string]state{}
 	s := newAfterOutage("gone", "kea")
 	n := leaderAfterOutage(s, func(source string) (connected, current bool) { return feeds[source].connected, feeds[source].current })
+	n.cfg.AwaitAgents = 30 * time.Second // several of them fit into AwaitNews
 	o := n.overdue.Load()
 	wait := func(d time.Duration) { n.origin = n.origin.Add(-d) }
 	for _, tc := range []struct {

@@ -27,6 +27,10 @@ const newsInterval = 500 * time.Millisecond
 // addresses every few seconds, and one that is lost costs them 4 s.
 const awaitRevived = 15 * time.Second
 
+// agentsReturn is how soon agents that run have connected to a new leader. A lease that runs out before then counts as one that has run out.
+// For later ones the leader does not keep relays waiting.
+const agentsReturn = 30 * time.Second
+
 // endedWithin is how soon a busy leader ends a lease that has run out, if it does not wait for agents.
 const endedWithin = 10 * time.Second
 
@@ -39,6 +43,8 @@ type overdue struct {
 	fed     map[string]binding.Time  // by source: when the cluster took its newest batch before the outage
 	sources string                   // the sources of the leases, for messages
 	seen    map[string]time.Duration // by source: when an agent of it was connected last; only awaitNews uses it
+	absent  map[string]time.Duration // by source: how long the leader had waited when it last had no agent; only awaitNews uses it
+	ranOut  bool                     // false: the leader waits only because the state was restored or recovered
 	told    map[string]bool          // by source: whether its agents have reported everything; only awaitNews uses it
 }
 
@@ -57,14 +63,16 @@ func (n *Node) beginTime(now binding.Time) {
 	if n.deps.Feeds == nil {
 		return
 	}
-	o := &overdue{began: n.instant(), now: now, revived: n.revived(), fed: n.newestBatches(), seen: map[string]time.Duration{}, told: map[string]bool{}}
+	o := &overdue{began: n.instant(), now: now, revived: n.revived(), fed: n.newestBatches(),
+		seen: map[string]time.Duration{}, absent: map[string]time.Duration{}, told: map[string]bool{}}
 	o.last = n.lastEnded()
 	by := o.left()
 	if now.Sub(o.last) >= n.cfg.OutageGap {
-		by = now.Add(n.cfg.AwaitAgents)
+		by = now.Add(min(n.cfg.AwaitAgents, agentsReturn))
 	}
-	if leases := o.all(n.overdueLeases(by, o)); len(leases) > 0 {
-		o.sources = nameSome(leases)
+	ranOut := n.overdueLeases(by, o)
+	if leases := o.all(ranOut); len(leases) > 0 {
+		o.sources, o.ranOut = nameSome(leases), len(ranOut) > 0
 		n.overdue.Store(o)
 		n.log.Warn("no node answers relays until the agents of some sources have reported everything", "because", o.String(), "leases", sum(leases), "at_most", n.cfg.AwaitNews)
 	}
@@ -107,7 +115,15 @@ func (n *Node) AwaitsNews() bool { return n.clockOpen.Load() || n.overdue.Load()
 // to do so.
 func (n *Node) AwaitsAgents() bool {
 	o := n.overdue.Load()
-	return o != nil && n.instant()-o.began < n.cfg.AwaitAgents
+	return o != nil && n.instant()-o.began < n.patience(o.ranOut)
+}
+
+// patience returns how long the leader waits for an agent to connect. It is long only if leases would end without it.
+func (n *Node) patience(ranOut bool) time.Duration {
+	if ranOut {
+		return n.cfg.AwaitAgents
+	}
+	return min(n.cfg.AwaitAgents, awaitRevived)
 }
 
 // maintainLimit is how many entries of the store a tick of the leader may expire, sweep or prune now.
@@ -155,25 +171,22 @@ func (n *Node) awaitNews(ctx context.Context) {
 // never connects again, the leader mostly waits only for AwaitAgents.
 func (n *Node) newsIsIn(o *overdue) string {
 	now, clock := n.instant(), n.sm.Clock()
-	ranOut, batches := n.overdueLeases(max(o.now, clock).Add(n.cfg.AwaitAgents), o), n.newestBatches()
+	ranOut, batches := n.overdueLeases(max(o.now, clock).Add(min(n.cfg.AwaitAgents, agentsReturn)), o), n.newestBatches()
 	waited, waits := now-o.began, false
 	gone, slow := map[string]uint64{}, map[string]uint64{}
 	for source, count := range o.all(ranOut) {
-		patience := n.cfg.AwaitAgents
-		if ranOut[source] == 0 {
-			patience = min(patience, awaitRevived)
-		}
 		connected, current := n.deps.Feeds(source)
 		if connected {
 			o.seen[source] = now
+		} else {
+			o.absent[source] = waited // an agent that connects late has not been silent until then
 		}
-		_, came := o.seen[source]
 		o.told[source] = o.told[source] || current
 		switch {
 		case o.told[source]:
-		case now-max(o.began, o.seen[source]) >= patience:
+		case now-max(o.began, o.seen[source]) >= n.patience(ranOut[source] > 0):
 			gone[source] = count
-		case waited >= n.cfg.AwaitNews, came && min(waited, clock.Sub(batches[source])) >= n.cfg.AwaitBatch: // an agent that still sends may have millions of leases
+		case waited >= n.cfg.AwaitNews, min(waited-o.absent[source], clock.Sub(batches[source])) >= n.cfg.AwaitBatch: // an agent that still sends may have millions of leases
 			slow[source] = count
 		default:
 			waits = true

@@ -46,6 +46,7 @@ type Cluster struct {
 	Join            []string      `yaml:"join"`             // gossip addresses of other nodes, host:port
 	NonVoter        bool          `yaml:"non_voter"`        // answers relays but has no vote
 	ClockMaxStep    time.Duration `yaml:"clock_max_step"`   // how far voters' wall clocks may differ for a new leader to believe them
+	AwaitAgents     time.Duration `yaml:"await_agents"`     // how long a leader waits for an agent to connect if leases ran out during an outage
 	TLS             ClusterTLS    `yaml:"tls"`
 }
 
@@ -113,7 +114,7 @@ type Log struct {
 func Default() Config {
 	node := cluster.DefaultConfig()
 	return Config{
-		Cluster: Cluster{Name: node.ClusterName, BootstrapExpect: node.BootstrapExpect, ClockMaxStep: node.ClockMaxStep, TLS: ClusterTLS{Mode: mtls.Off}},
+		Cluster: Cluster{Name: node.ClusterName, BootstrapExpect: node.BootstrapExpect, ClockMaxStep: node.ClockMaxStep, AwaitAgents: node.AwaitAgents, TLS: ClusterTLS{Mode: mtls.Off}},
 		Raft: Raft{
 			Listen: "127.0.0.1:5471", HeartbeatTimeout: node.HeartbeatTimeout, ElectionTimeout: node.ElectionTimeout, LeaderLease: node.LeaderLease,
 			SnapshotThreshold: node.SnapshotThreshold, SnapshotBytes: node.SnapshotBytes, TrailingLogs: node.TrailingLogs,

@@ -20,6 +20,9 @@ cluster:
   non_voter: false
   # A new leader trusts the wall clocks of the voters only if those of a majority differ by no more than this.
   clock_max_step: 1m
+  # If leases ran out while the cluster had no leader, clients may have renewed them. The new leader waits this long for the agents of
+  # their sources to connect, and then ends these leases. Meanwhile no node answers relays. Set the same value on all nodes.
+  await_agents: 5m
   # TLS on the cluster's own ports: Raft, gRPC and HTTP (docs/security.md). Both sides show a certificate, and the role in it says
   # what its holder may do. `leasehold tls` makes them. Changed files are read within 10 s, a changed mode on SIGHUP, changed paths at
   # the next start.
