@@ -7,7 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
+	"math"
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding/unicode"
@@ -59,13 +59,15 @@ func wide(beginning []byte) (order unicode.Endianness, is bool) {
 }
 
 // ReadFile is the whole text of a file. The error wraps ErrEncoding when the text is not UTF-8 then, and names the line.
-func ReadFile(name string) (_ []byte, err error) {
-	f, err := os.Open(name)
+func ReadFile(name string) ([]byte, error) { return ReadFileAtMost(name, math.MaxInt64-1) }
+
+// ReadFileAtMost is ReadFile for a file or pipe of at most limit octets; a longer one is an error.
+func ReadFileAtMost(name string, limit int64) ([]byte, error) {
+	raw, err := readAtMost(name, limit)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	text, err := io.ReadAll(NewReader(f))
+	text, err := io.ReadAll(NewReader(bytes.NewReader(raw)))
 	if err != nil {
 		return nil, err
 	}

@@ -59,11 +59,15 @@ func (c *checker) line(key string) int {
 }
 
 func (c *checker) errorf(key, format string, args ...any) {
-	c.errors = append(c.errors, Problem{Line: c.line(key), Key: key, Text: fmt.Sprintf(format, args...)})
+	if len(c.errors) <= maxProblems { // one more shows that some are left out
+		c.errors = append(c.errors, Problem{Line: c.line(key), Key: key, Text: fmt.Sprintf(format, args...)})
+	}
 }
 
 func (c *checker) warnf(key, format string, args ...any) {
-	c.warnings = append(c.warnings, Problem{Line: c.line(key), Key: key, Text: fmt.Sprintf(format, args...)})
+	if len(c.warnings) < maxProblems {
+		c.warnings = append(c.warnings, Problem{Line: c.line(key), Key: key, Text: fmt.Sprintf(format, args...)})
+	}
 }
 
 // check looks at every value of a node's configuration that has a bound.
@@ -105,6 +109,9 @@ func (c *checker) cluster(cfg *Config) {
 	}
 	for i, j := range cfg.Cluster.Join {
 		c.hostPort(fmt.Sprintf("cluster.join[%d]", i), j)
+	}
+	if d := cfg.Cluster.AwaitAgents; d < time.Second || d > 24*time.Hour {
+		c.errorf("cluster.await_agents", "%v, want 1s to 24h", d)
 	}
 	r := cfg.Raft
 	if r.LeaderLease > r.HeartbeatTimeout || r.HeartbeatTimeout > r.ElectionTimeout || r.LeaderLease < 5*time.Millisecond {

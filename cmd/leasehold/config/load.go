@@ -3,7 +3,6 @@ package config
 import (
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"reflect"
 	"regexp"
@@ -18,6 +17,9 @@ import (
 
 // maxFile bounds how much of a configuration file is read, in octets.
 const maxFile = 4 << 20
+
+// maxProblems is how many errors, and how many warnings, are reported: with aliases a small file can have millions.
+const maxProblems = 100
 
 // Problem is one thing wrong, or doubtful, in a configuration.
 type Problem struct {
@@ -43,6 +45,12 @@ func (p Problem) String() string {
 type Error struct {
 	File     string
 	Problems []Problem // by line
+	more     bool      // some are left out
+}
+
+// newError returns an Error with the first of the problems.
+func newError(file string, problems []Problem) *Error {
+	return &Error{File: file, Problems: problems[:min(len(problems), maxProblems)], more: len(problems) > maxProblems}
 }
 
 // Error lists the problems of a configuration file, one a line.
@@ -50,6 +58,9 @@ func (e *Error) Error() string {
 	lines := make([]string, 0, len(e.Problems))
 	for _, p := range e.Problems {
 		lines = append(lines, e.File+": "+p.String())
+	}
+	if e.more {
+		lines = append(lines, e.File+": there are more errors; correct these first")
 	}
 	return strings.Join(lines, "\n")
 }
@@ -80,14 +91,7 @@ func LoadInto[T any](file string, c T) (T, error) {
 }
 
 func read(file string) ([]byte, error) {
-	info, err := os.Stat(file)
-	if err != nil {
-		return nil, fmt.Errorf("read configuration: %w", err)
-	}
-	if info.Size() > maxFile {
-		return nil, fmt.Errorf("read configuration %q: %d octets, want at most %d", file, info.Size(), maxFile)
-	}
-	data, err := text.ReadFile(file)
+	data, err := text.ReadFileAtMost(file, maxFile)
 	if err != nil {
 		return nil, fmt.Errorf("read configuration: %w", err)
 	}
@@ -99,6 +103,9 @@ func parse[T any](file string, data []byte, sets []string, c T, check func(*chec
 	var none T
 	root, problems := document(data)
 	if len(problems) == 0 {
+		problems = oversized(root)
+	}
+	if len(problems) == 0 {
 		for _, s := range sets {
 			if p := set(root, s); p != nil {
 				problems = append(problems, *p)
@@ -106,13 +113,16 @@ func parse[T any](file string, data []byte, sets []string, c T, check func(*chec
 		}
 	}
 	if len(problems) > 0 {
-		return none, nil, &Error{File: file, Problems: problems}
+		return none, nil, newError(file, problems)
 	}
 	if root.Kind != 0 {
 		problems = formed(root, reflect.TypeFor[T](), loadProblems(root.Load(&c, yaml.WithKnownFields())))
 	}
+	if len(problems) > maxProblems {
+		return none, nil, newError(file, problems)
+	}
 	if slices.ContainsFunc(problems, func(p Problem) bool { return strings.Contains(p.Text, twice) }) {
-		return none, nil, &Error{File: file, Problems: problems} // the library has read nothing else of that mapping
+		return none, nil, newError(file, problems) // the library has read nothing else of that mapping
 	}
 	ck := checker{lines: map[string]int{}, folder: filepath.Dir(file)}
 	ck.index("", root)
@@ -129,7 +139,7 @@ func parse[T any](file string, data []byte, sets []string, c T, check func(*chec
 	if len(problems) > 0 {
 		problems = append(typography(data), problems...)
 		slices.SortStableFunc(problems, func(a, b Problem) int { return a.Line - b.Line })
-		return none, nil, &Error{File: file, Problems: problems}
+		return none, nil, newError(file, problems)
 	}
 	return c, append(ck.warnings, typography(data)...), nil
 }
@@ -159,6 +169,40 @@ func document(data []byte) (*yaml.Node, []Problem) {
 		return nil, []Problem{{Line: root.Line, Text: "a configuration is a mapping of keys: lines such as  name: node1"}}
 	}
 	return root, nil
+}
+
+// Bounds of a YAML document. No mapping of a configuration has nearly so many keys, and the library compares each with all others.
+const (
+	maxKeys   = 200
+	maxValues = 4 << 20 // when aliases are replaced: more than a file without them can have
+)
+
+// oversized finds a document that would take long to decode.
+func oversized(root *yaml.Node) (problems []Problem) {
+	sizes := map[*yaml.Node]int{} // of nodes that have an anchor
+	var size func(n *yaml.Node) int
+	size = func(n *yaml.Node) int {
+		if n.Kind == yaml.AliasNode {
+			return sizes[n.Alias]
+		}
+		sum := 1
+		for _, part := range n.Content {
+			sum = min(sum+size(part), maxValues+1)
+		}
+		switch {
+		case len(problems) > 0:
+		case n.Kind == yaml.MappingNode && len(n.Content) > 2*maxKeys:
+			problems = []Problem{{Line: n.Line, Text: fmt.Sprintf("there are more than %d keys in this mapping; does each entry of a list begin with a dash?", maxKeys)}}
+		case sum > maxValues:
+			problems = []Problem{{Line: n.Line, Text: fmt.Sprintf("there are more than %d values here when aliases are replaced", maxValues)}}
+		}
+		if n.Anchor != "" {
+			sizes[n] = sum
+		}
+		return sum
+	}
+	size(root)
+	return problems
 }
 
 // typography finds a typographic quote or no-break space. Word processors and web pages write them, and YAML makes them a part of the
