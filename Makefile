@@ -6,7 +6,7 @@ PROTO       := $(shell find proto -name '*.proto')
 LONGEST     := ./cmd/leasehold/systemtest ./cluster ./feed/feedtest ./cluster/ingest ./feed/kea # packages whose tests take longest: first, so that the others fill up what they leave idle
 WATCHED     := /(fsm|protocol)(/|$$)
 FUZZTIME    ?= 20s
-DEBIAN      := protobuf-compiler tshark iproute2 nftables keepalived bird2 kea-dhcp6-server kea-ctrl-agent kea-admin isc-dhcp-server dnsmasq-base postgresql jq systemd
+DEBIAN      := protobuf-compiler tshark iproute2 nftables keepalived bird2 kea-dhcp6-server kea-ctrl-agent kea-admin isc-dhcp-server dnsmasq-base postgresql prometheus jq systemd
 DIST        ?= deb/amd64 deb/arm64 rpm/amd64 rpm/arm64
 PROGRAMS    := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 freebsd/amd64 freebsd/arm64
 

@@ -84,6 +84,7 @@ func allMetrics() (ofNode, ofAgent *describedMetrics) {
 	mtls.NewMetrics(ofNode)
 	ingest.NewMetrics(ofNode)
 	node.RegisterNodeMetrics(ofNode, nil, nil)
+	node.NewRaftMetrics(ofNode)
 	(&node.Process{}).RegisterGossipMetric(ofNode)
 	(&node.Process{}).RegisterDrainMetric(ofNode)
 	feed.NewMetrics(ofAgent)

@@ -2,6 +2,8 @@ package systemtest
 
 import (
 	"os"
+	"os/exec"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -38,4 +40,36 @@ func TestLibraryMetrics(t *testing.T) {
 		missing = still
 		return len(missing) == 0
 	})
+}
+
+// TestMetricsFollowConventions: promtool may complain only of the libraries' own names, which are released.
+func TestMetricsFollowConventions(t *testing.T) {
+	t.Parallel()
+	if _, err := exec.LookPath("promtool"); err != nil {
+		t.Skip("needs promtool, of Debian's package prometheus")
+	}
+	ctx, all := clitest.Deadline(t, time.Minute), ""
+	for _, n := range startCluster(t, 3).Nodes {
+		_, text := httpGet(ctx, n, "/metrics")
+		all += text
+		check := exec.CommandContext(ctx, "promtool", "check", "metrics")
+		check.Stdin = strings.NewReader(text)
+		out, err := check.CombinedOutput()
+		const complaints = 3 // its exit status; 1 is for text that it cannot parse
+		if err != nil && check.ProcessState.ExitCode() != complaints {
+			t.Fatalf("%v: %s", err, out)
+		}
+		for line := range strings.Lines(string(out)) {
+			name, _, _ := strings.Cut(line, " ") // the libraries' sink has the name as help, unless it is told another
+			if !strings.Contains(text, "# HELP "+name+" "+name+"\n") && !strings.Contains(text, "# HELP "+name+" Deprecated: use ") {
+				t.Errorf("%s: %s", n.Name, line)
+			}
+		}
+	}
+	for _, name := range []string{"proposals_total", "candidacies_total", "leaderships_total", "heartbeat_timeouts_total", "commit_duration_seconds_count",
+		"leader_write_duration_seconds_count", "follower_write_duration_seconds_count", "apply_duration_seconds_count"} {
+		if !regexp.MustCompile(`\nleasehold_raft_` + name + ` [1-9]`).MatchString(all) {
+			t.Errorf("no node has counted leasehold_raft_%s", name)
+		}
+	}
 }

@@ -4,15 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
 
-	gometrics "github.com/hashicorp/go-metrics/compat"
-	gometricsprometheus "github.com/hashicorp/go-metrics/compat/prometheus"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
@@ -188,20 +185,6 @@ func (n *Process) assembleServices(machine *fsm.FSM, registry *prometheus.Regist
 	if n.security.credentials != nil {
 		n.health.Secure(n.security.credentials, n.guardHTTP)
 	}
-}
-
-// collectRaftMetrics lets the metrics of Raft and gossip arrive in the registry. They go through a global of their library.
-func collectRaftMetrics(registry *prometheus.Registry) error {
-	sink, err := gometricsprometheus.NewPrometheusSinkFrom(gometricsprometheus.PrometheusOpts{Registerer: registry})
-	if err != nil {
-		return fmt.Errorf("collect raft's metrics: %w", err)
-	}
-	c := gometrics.DefaultConfig("leasehold")
-	c.EnableHostname, c.EnableRuntimeMetrics = false, false
-	if _, err := gometrics.NewGlobal(c, sink); err != nil {
-		return fmt.Errorf("collect raft's metrics: %w", err)
-	}
-	return nil
 }
 
 // RegisterGossipMetric registers how much gossip was dropped.

@@ -16,7 +16,7 @@ const (
 	ownFiles    = 160 // disk, listeners, connections to and from other nodes, and the 32 at Raft's port that have sent nothing yet
 	closingBulk = 48  // connections of relays that are refused or made room, and have not ended yet
 	gossipConns = 32
-	minRelays   = 10 // BULK_LQ_MAX_CONNS of RFC 5460 5.5: a node keeps so many even if nothing is left
+	minRelays   = 10 // BULK_LQ_MAX_CONNS of RFC 5460 5.6: a node keeps so many even if nothing is left
 )
 
 // budget divides the files that the process may open among its ports, so that no port can use up those of the others, or of the disk.
