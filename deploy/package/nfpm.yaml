@@ -4,7 +4,7 @@ arch: ${PACKAGE_ARCH}
 version: ${PACKAGE_VERSION}
 version_schema: none
 section: net
-maintainer: The Leasehold project
+maintainer: ${MAINTAINER}
 description: |-
   Highly available DHCPv6 leasequery
   Keeps the leases of DHCPv6 servers in a cluster of nodes, and answers the
@@ -12,7 +12,9 @@ description: |-
 homepage: https://github.com/leasehold/leasehold
 license: Apache-2.0
 umask: 0o022
-depends: [systemd]
+overrides: # the units reload with /bin/kill
+  deb: { depends: [systemd, procps] }
+  rpm: { depends: [systemd, /usr/bin/kill] }
 
 contents:
   - { src: "${STAGE}/leasehold", dst: /usr/bin/leasehold, expand: true, file_info: { mode: 0755 } }
@@ -26,13 +28,15 @@ contents:
   # Not a configuration file to dpkg and rpm: dpkg would ask what to do about one that was there before the package, as on a node that was
   # set up by hand. The script copies it to where there is none.
   - { src: deploy/package/leasehold.yaml, dst: /usr/share/leasehold/leasehold.yaml, file_info: *file }
-  - { src: "${STAGE}/man/*.1", dst: /usr/share/man/man1/, expand: true, file_info: *file }
+  - { src: "${STAGE}/man/*.1.gz", dst: /usr/share/man/man1/, expand: true, file_info: *file }
   - { src: "${STAGE}/bash", dst: /usr/share/bash-completion/completions/leasehold, expand: true, file_info: *file }
   - { src: "${STAGE}/fish", dst: /usr/share/fish/vendor_completions.d/leasehold.fish, expand: true, file_info: *file }
   - { src: "${STAGE}/zsh", dst: /usr/share/zsh/vendor-completions/_leasehold, expand: true, file_info: *file, packager: deb }
   - { src: "${STAGE}/zsh", dst: /usr/share/zsh/site-functions/_leasehold, expand: true, file_info: *file, packager: rpm }
   - { src: "${STAGE}/licences", dst: /usr/share/doc/leasehold/copyright, expand: true, file_info: *file, packager: deb }
   - { src: "${STAGE}/licences", dst: /usr/share/licenses/leasehold/LICENSE, expand: true, file_info: *file, packager: rpm }
+  - { src: "${STAGE}/changelog.gz", dst: /usr/share/doc/leasehold/changelog.gz, expand: true, file_info: *file, packager: deb }
+  - { src: "${STAGE}/NEWS.gz", dst: /usr/share/doc/leasehold/NEWS.gz, expand: true, file_info: *file, packager: deb }
   # Or rpm leaves these folders behind.
   - { dst: /usr/share/leasehold, type: dir }
   - { dst: /usr/share/licenses/leasehold, type: dir, packager: rpm }
