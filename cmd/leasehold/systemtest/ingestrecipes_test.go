@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/text/encoding/unicode"
+
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 )
 
@@ -87,6 +89,15 @@ func TestIngestRecipes(t *testing.T) {
 	for source := range want {
 		if !has(source) {
 			t.Errorf("%s: %q, want %q", source, clitest.JSONLines(t, c.Nodes[0], "bindings", "--source", source), want[source])
+		}
+	}
+	exported, _ := run("python3 windows.py")
+	plain := strings.ReplaceAll(fmt.Sprintf(windowsLeases, expires), `"`, "")
+	unicodeText, _ := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(strings.ReplaceAll(plain, ",", "\t"))
+	for _, saved := range []string{strings.ReplaceAll(plain, ",", ";") + ";;;;;;\r\n", "sep=;\r\n" + strings.ReplaceAll(plain, ",", ";"), "Z\xfcrich\r\n" + plain, unicodeText} {
+		write("leases.csv", saved)
+		if out, err := run("python3 windows.py"); err != nil || out != exported {
+			t.Errorf("as Excel saves it, %q: %v\n%s", saved, err, out)
 		}
 	}
 	write("leases.csv", windowsLeases[:strings.Index(windowsLeases, "\n")+1])
