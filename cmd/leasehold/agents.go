@@ -5,9 +5,8 @@ import (
 	"io"
 	"time"
 
-	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
-
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
 // agentObject is what an agent reports, in milliseconds where it is a time; what was never so, or is not measured, is null.
@@ -58,10 +57,10 @@ func printAgents(w io.Writer, r *adminv1.SourcesResponse) error {
 		}
 	}
 	if led := r.GetLeadingMs(); missing && led > 0 && led < agentsReturn {
-		fmt.Fprintf(w, "\nThe cluster has had its leader for only %s: agents that are missing here may still reconnect\n", formatDuration(led))
+		cli.Fprintf(w, "\nThe cluster has had its leader for only %s: agents that are missing here may still reconnect\n", formatDuration(led))
 	}
 	if why := r.GetAgentsMissing(); why != "" {
-		fmt.Fprintf(w, "\nWhat agents report is not known: %s\n", why)
+		cli.Fprintf(w, "\nWhat agents report is not known: %s\n", why)
 	}
 	return nil
 }

@@ -68,7 +68,7 @@ func bindingsCommand() *cobra.Command {
 				listed, err := listBindings(ctx, admin, req, cmd.OutOrStdout(), call.JSON)
 				if err == nil && listed == 0 {
 					if strings.Contains(f.address, "/") {
-						fmt.Fprintf(cmd.ErrOrStderr(), "leasehold: no binding has the first address of %s. For all on that link: %s --link %s\n", f.address, cmd.CommandPath(), f.address)
+						cli.Fprintf(cmd.ErrOrStderr(), "leasehold: no binding has the first address of %s. For all on that link: %s --link %s\n", f.address, cmd.CommandPath(), f.address)
 					}
 					noteUnknownSource(ctx, admin, f.source, cmd.ErrOrStderr())
 				}
@@ -220,7 +220,7 @@ func noteUnknownSource(ctx context.Context, admin adminv1.AdminClient, name stri
 	if len(names) > 0 {
 		there = "there are " + strings.Join(names, ", ")
 	}
-	fmt.Fprintf(to, "leasehold: no source is called %q; %s\n", name, there)
+	cli.Fprintf(to, "leasehold: no source is called %q; %s\n", name, there)
 }
 
 func bindingJSON(b *adminv1.Binding) bindingObject {
@@ -236,7 +236,7 @@ func printBinding(w io.Writer, b *adminv1.Binding) error {
 	if what == "" {
 		what = b.GetPrefix()
 	}
-	_, err := fmt.Fprintf(w, "%-40s client %s  iaid %d  link %s  valid %s of %s  since %s  %s\n", what, binding.FormatDUID(b.GetDuid()), b.GetIaid(),
+	_, err := cli.Fprintf(w, "%-40s client %s  iaid %d  link %s  valid %s of %s  since %s  %s\n", what, binding.FormatDUID(b.GetDuid()), b.GetIaid(),
 		b.GetLink(), cli.Seconds(b.GetRemainingValid()), cli.Seconds(b.GetValid()),
 		time.UnixMilli(b.GetLastTransactionMs()).UTC().Format(time.RFC3339), b.GetSource())
 	return err

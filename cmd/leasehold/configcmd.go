@@ -2,13 +2,17 @@ package main
 
 import (
 	"fmt"
+	"os"
+	"os/signal"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/agent"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 )
 
 func configCommand() *cobra.Command {
@@ -20,6 +24,10 @@ func configCommand() *cobra.Command {
 		Short: "Report every error in a configuration file",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			signal.Reset(os.Interrupt, syscall.SIGTERM, syscall.SIGHUP) // there is nothing to clean up, and reading a pipe can take forever
+			if err := cmd.Context().Err(); err != nil {
+				return err
+			}
 			var warnings []config.Problem
 			if feeder {
 				var f config.Feeder
@@ -38,7 +46,7 @@ func configCommand() *cobra.Command {
 				warnings = append(warnings, c.Certificates(time.Now())...)
 			}
 			for _, w := range warnings {
-				fmt.Fprintf(cmd.ErrOrStderr(), "%s: warning: %s\n", args[0], w)
+				fmt.Fprintf(cmd.ErrOrStderr(), "%s: warning: %s\n", args[0], cli.Lines(w.String()))
 			}
 			if err != nil {
 				return err

@@ -5,6 +5,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -40,6 +41,6 @@ func printOtherClusters(w io.Writer, clusters []*adminv1.OtherCluster) {
 		for i, m := range c.GetNodes() {
 			nodes[i] = fmt.Sprintf("%s (%s)", m.GetName(), m.GetGrpcAddress())
 		}
-		fmt.Fprintf(w, "\nanother cluster is in the gossip: %s, with %s. Correct cluster.join or cluster.name\n", c.GetClusterId(), strings.Join(nodes, ", "))
+		cli.Fprintf(w, "\nanother cluster is in the gossip: %s, with %s. Correct cluster.join or cluster.name\n", c.GetClusterId(), strings.Join(nodes, ", "))
 	}
 }

@@ -139,7 +139,7 @@ func snapshotJSON(file string, i fsm.SnapshotInfo) snapshotObject {
 }
 
 func printSnapshot(w io.Writer, what string, i fsm.SnapshotInfo) error {
-	_, err := fmt.Fprintf(w, "%s: cluster %s, entry %d of term %d, of %s, format level %d, %d octets\n", what, cmp.Or(i.ClusterID, "none"), i.Index, i.Term,
+	_, err := cli.Fprintf(w, "%s: cluster %s, entry %d of term %d, of %s, format level %d, %d octets\n", what, cmp.Or(i.ClusterID, "none"), i.Index, i.Term,
 		formatClock(i.Clock), i.Level, i.Size)
 	return err
 }
@@ -163,8 +163,8 @@ func restoredJSON(r cluster.Restored) restoredObject {
 }
 
 func printRestored(w io.Writer, r cluster.Restored) error {
-	fmt.Fprintf(w, "restored %s of cluster %s, entry %d, of %s\n", binding.FormatCount(r.Bindings, "binding", "bindings"), r.SavedCluster, r.Index, formatClock(r.Saved))
-	fmt.Fprintf(w, "node %s creates cluster %s; its history begins at %s\n", r.NodeID, r.ClusterID, formatClock(r.HistorySince))
+	cli.Fprintf(w, "restored %s of cluster %s, entry %d, of %s\n", binding.FormatCount(r.Bindings, "binding", "bindings"), r.SavedCluster, r.Index, formatClock(r.Saved))
+	cli.Fprintf(w, "node %s creates cluster %s; its history begins at %s\n", r.NodeID, r.ClusterID, formatClock(r.HistorySince))
 	fmt.Fprintln(w, "start this node, then the others, each with an empty data directory. The cluster from now on:")
 	fmt.Fprintln(w)
 	return printMembership(w, r.Members)

@@ -166,7 +166,7 @@ func printStatus(w io.Writer, r *adminv1.StatusResponse, shown *x509.Certificate
 	if leader == "" {
 		leader = "none"
 	}
-	fmt.Fprintf(w, "cluster %s  leader %s  term %d  server DUID %s\n\n", orDash(r.GetClusterId()), leader, r.GetTerm(), orDash(fmt.Sprintf("%x", r.GetServerDuid())))
+	cli.Fprintf(w, "cluster %s  leader %s  term %d  server DUID %s\n\n", orDash(r.GetClusterId()), leader, r.GetTerm(), orDash(fmt.Sprintf("%x", r.GetServerDuid())))
 	head := []string{"NODE", "STATE", "VOTER", "APPLIED", "FRESH", "BINDINGS", "VERSION", "READY"}
 	secure := slices.ContainsFunc(r.GetNodes(), usesTLS)
 	if secure {
@@ -213,9 +213,9 @@ func printFounding(w io.Writer, f *adminv1.Founding) error {
 	case f.GetExpected() == 0:
 		fmt.Fprint(w, "no cluster yet: the node waits to join one\n\n")
 	case founders == int(f.GetExpected()):
-		fmt.Fprintf(w, "no cluster yet: all %d nodes are there, and begin it now\n\n", founders)
+		cli.Fprintf(w, "no cluster yet: all %d nodes are there, and begin it now\n\n", founders)
 	default:
-		fmt.Fprintf(w, "no cluster yet: it begins when exactly %d nodes are there (cluster.bootstrap_expect); now there are %d\n\n", f.GetExpected(), founders)
+		cli.Fprintf(w, "no cluster yet: it begins when exactly %d nodes are there (cluster.bootstrap_expect); now there are %d\n\n", f.GetExpected(), founders)
 	}
 	if err := cli.PrintTable(w, []string{"NODE", "STATE", "GRPC", "VERSION", "READY"}, rows); err != nil {
 		return err
@@ -247,7 +247,7 @@ func printWallClocks(w io.Writer, nodes []*adminv1.NodeStatus) {
 			side = "behind"
 		}
 		if off.Abs() > wallClockAlarm {
-			fmt.Fprintf(w, "%sthe wall clock of %s is %v %s cluster time\n", space, n.GetName(), off.Abs().Round(time.Second), side)
+			cli.Fprintf(w, space+"the wall clock of %s is %v %s cluster time\n", n.GetName(), off.Abs().Round(time.Second), side)
 			space = ""
 		}
 	}

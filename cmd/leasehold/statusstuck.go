@@ -9,9 +9,8 @@ import (
 	"strings"
 	"time"
 
-	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
-
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
 // leaderless reports whether a node says that it does not know who leads.
@@ -35,9 +34,9 @@ func printMissingFounders(w io.Writer, f *adminv1.Founding) {
 	for _, n := range f.GetNodes() {
 		switch {
 		case n.GetState() == "unreachable":
-			fmt.Fprintf(w, "\n%s was found, but does not answer: all nodes must be able to reach %s (TCP)\n", n.GetName(), n.GetGrpcAddress())
+			cli.Fprintf(w, "\n%s was found, but does not answer: all nodes must be able to reach %s (TCP)\n", n.GetName(), n.GetGrpcAddress())
 		case n.GetState() != "starting" && leaderless(n):
-			fmt.Fprintf(w, "\n%s is in a cluster that has no leader yet. If this lasts for more than a minute, it has the data of an earlier cluster:\n"+
+			cli.Fprintf(w, "\n%s is in a cluster that has no leader yet. If this lasts for more than a minute, it has the data of an earlier cluster:\n"+
 				"start the other nodes of that earlier cluster. If nobody needs that cluster, empty the data directory of %s (docs/recovery.md), and set its\n"+
 				"cluster.bootstrap_expect to that of the new nodes: they have no cluster yet that it could join\n", n.GetName(), n.GetName())
 		}
@@ -55,7 +54,7 @@ func printUnreachable(w io.Writer, nodes []*adminv1.NodeStatus) {
 	space := "\n"
 	for _, n := range nodes {
 		if n.GetState() == "unreachable" && len(n.GetReasons()) > 0 {
-			fmt.Fprintf(w, "%s%s does not answer at %s: %s\n", space, n.GetName(), n.GetGrpcAddress(), cli.WithoutAddress(n.GetGrpcAddress(), strings.Join(n.GetReasons(), "; ")))
+			cli.Fprintf(w, space+"%s does not answer at %s: %s\n", n.GetName(), n.GetGrpcAddress(), cli.WithoutAddress(n.GetGrpcAddress(), strings.Join(n.GetReasons(), "; ")))
 			space = ""
 		}
 	}
@@ -68,7 +67,7 @@ func printCutOff(w io.Writer, r *adminv1.StatusResponse) {
 	}
 	for _, n := range r.GetNodes() {
 		if _, port, err := net.SplitHostPort(n.GetRaftAddress()); err == nil && leaderless(n) {
-			fmt.Fprintf(w, "\n%s does not hear the leader. If this lasts for more than 20 seconds, its port %s is not open to all nodes (TCP)\n", n.GetName(), port)
+			cli.Fprintf(w, "\n%s does not hear the leader. If this lasts for more than 20 seconds, its port %s is not open to all nodes (TCP)\n", n.GetName(), port)
 		}
 	}
 }
@@ -82,7 +81,7 @@ func printPolicies(w io.Writer, nodes []*adminv1.NodeStatus) {
 	}
 	for _, n := range nodes[first+1:] {
 		if of := nodes[first]; n.GetPolicy() != "" && n.GetPolicy() != of.GetPolicy() && n.GetVersion() == of.GetVersion() {
-			fmt.Fprintf(w, "\n%s and %s do not answer all relays alike: compare `requestors`, `relay_data`, `active` and `sensitive_options` in their leasehold.yaml\n", of.GetName(), n.GetName())
+			cli.Fprintf(w, "\n%s and %s do not answer all relays alike: compare `requestors`, `relay_data`, `active` and `sensitive_options` in their leasehold.yaml\n", of.GetName(), n.GetName())
 			return
 		}
 	}

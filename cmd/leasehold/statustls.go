@@ -2,11 +2,11 @@ package main
 
 import (
 	"crypto/x509"
-	"fmt"
 	"io"
 	"math"
 	"time"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/certificate"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
@@ -39,10 +39,10 @@ func printFirstEnd(w io.Writer, nodes []*adminv1.NodeStatus, shown *x509.Certifi
 	}
 	switch left := end.Sub(now); {
 	case left <= 0:
-		fmt.Fprintf(w, "\nthe TLS certificate of %s expired on %s: feeders and operators that connect to it are refused; %s\n", first.GetName(), end.Format(day), todo)
+		cli.Fprintf(w, "\nthe TLS certificate of %s expired on %s: feeders and operators that connect to it are refused; %s\n", first.GetName(), end.Format(day), todo)
 	case certificate.Stage(lifetime, left) != certificate.Far:
-		fmt.Fprintf(w, "\nof the nodes' TLS certificates, that of %s expires first: in %s, on %s; %s\n", first.GetName(), binding.FormatCount(int(left.Hours()/24), "day", "days"), end.Format(day), todo)
+		cli.Fprintf(w, "\nof the nodes' TLS certificates, that of %s expires first: in %s, on %s; %s\n", first.GetName(), binding.FormatCount(int(left.Hours()/24), "day", "days"), end.Format(day), todo)
 	default:
-		fmt.Fprintf(w, "\nof the nodes' TLS certificates, that of %s expires first: on %s\n", first.GetName(), end.Format(day))
+		cli.Fprintf(w, "\nof the nodes' TLS certificates, that of %s expires first: on %s\n", first.GetName(), end.Format(day))
 	}
 }

@@ -3,6 +3,7 @@ package requestor
 import (
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
@@ -45,6 +46,9 @@ func (e *StatusError) Error() string {
 	}
 	if e.Text == "" {
 		return s
+	}
+	if strings.ContainsFunc(e.Text, func(r rune) bool { return !strconv.IsGraphic(r) }) { // it would act on the terminal of whoever prints it
+		return s + ": " + strconv.QuoteToGraphic(e.Text)
 	}
 	return s + ": " + e.Text
 }

@@ -188,12 +188,16 @@ func PrintJSON(w io.Writer, v any) error {
 	return err
 }
 
-// PrintTable writes rows under a header, in columns.
+// PrintTable writes rows under a header, in columns. Each cell goes through Text.
 func PrintTable(w io.Writer, header []string, rows [][]string) error {
 	t := tabwriter.NewWriter(w, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(t, strings.Join(header, "\t"))
 	for _, r := range rows {
-		fmt.Fprintln(t, strings.Join(r, "\t"))
+		cells := make([]string, len(r))
+		for i, cell := range r {
+			cells[i] = Text(cell)
+		}
+		fmt.Fprintln(t, strings.Join(cells, "\t"))
 	}
 	return t.Flush()
 }
@@ -211,6 +215,6 @@ func (a *AdminCall) Done(cmd *cobra.Command, object any, text string) error {
 	if a.JSON {
 		return PrintJSON(cmd.OutOrStdout(), object)
 	}
-	_, err := fmt.Fprintln(cmd.OutOrStdout(), text)
+	_, err := fmt.Fprintln(cmd.OutOrStdout(), Text(text))
 	return err
 }

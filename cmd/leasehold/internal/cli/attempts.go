@@ -31,7 +31,7 @@ func (t *attemptTeller) Report(a requestor.Attempt) {
 	switch {
 	case t.last[a.Server] != why:
 		t.last[a.Server] = why
-		fmt.Fprintf(t.told, "leasehold: %s: %s\n", a.Server, why)
+		Fprintf(t.told, "leasehold: %s: %s\n", a.Server, why)
 	case !t.repeat:
 		t.repeat = true
 		fmt.Fprintln(t.told, "leasehold: still no answer; trying again")

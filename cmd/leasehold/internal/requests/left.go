@@ -1,10 +1,10 @@
 package requests
 
 import (
-	"fmt"
 	"io"
 	"sync"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
@@ -47,7 +47,7 @@ func (l *leftOut) tell(format string, args ...any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.count++; l.count <= maxLeftOut {
-		fmt.Fprintf(l.told, "leasehold: "+format+"\n", args...)
+		cli.Fprintf(l.told, "leasehold: "+format+"\n", args...)
 	}
 }
 
@@ -56,6 +56,6 @@ func (l *leftOut) end() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if more := l.count - maxLeftOut; more > 0 {
-		fmt.Fprintf(l.told, "leasehold: %s left out\n", binding.FormatCount(more, "more message or client was", "more messages or clients were"))
+		cli.Fprintf(l.told, "leasehold: %s left out\n", binding.FormatCount(more, "more message or client was", "more messages or clients were"))
 	}
 }

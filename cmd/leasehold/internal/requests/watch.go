@@ -123,12 +123,12 @@ func (f *WatchFlags) run(cmd *cobra.Command, args []string) error {
 		if where := elsewhere(&requestor.AttemptsError{Attempts: []requestor.Attempt{a}}); where != "" && !refused {
 			hint, refused = cmp.Or(hint, where), true
 		}
-		fmt.Fprintf(told, "leasehold: %s: %s%s\n", a.Server, cli.WithoutAddress(a.Server, a.Err.Error()), hint)
+		cli.Fprintf(told, "leasehold: %s: %s%s\n", a.Server, cli.WithoutAddress(a.Server, a.Err.Error()), hint)
 		hint = "" // once is enough
 	}
 	err = requestor.Watch(cmd.Context(), f.servers, cfg, q, p.print)
 	if p.resumable {
-		fmt.Fprintf(told, "leasehold: to miss no change next time, go on with --since %d\n", p.resume)
+		cli.Fprintf(told, "leasehold: to miss no change next time, go on with --since %d\n", p.resume)
 	}
 	var attempts *requestor.AttemptsError
 	switch {
@@ -205,7 +205,7 @@ type eventPrinter struct {
 
 func (p *eventPrinter) print(e *requestor.Event) error {
 	if e.Kind == requestor.EventSubscribed {
-		fmt.Fprintf(p.told, "leasehold: following %s\n", e.Server)
+		cli.Fprintf(p.told, "leasehold: following %s\n", e.Server)
 	} else if e.Client != nil && p.left.client(e.Client) {
 		// The others go on.
 	} else if err := p.write(e); err != nil {
