@@ -89,7 +89,8 @@ func (f *devFlags) run(ctx context.Context, out io.Writer) (err error) {
 		defer func() { err = errors.Join(err, os.RemoveAll(f.dir)) }()
 	}
 	cluster, err := laptop.New(laptop.Config{Binary: binary, Dir: f.dir, Nodes: f.nodes, Usual: true,
-		Set: append([]string{"active.enabled=true", "active.insecure=true"}, f.set...)})
+		// A trial that is started again feeds its sources only when the nodes are ready, so they must not wait long for agents.
+		Set: append([]string{"active.enabled=true", "active.insecure=true", "cluster.await_agents=30s"}, f.set...)})
 	if err != nil {
 		return err
 	}
