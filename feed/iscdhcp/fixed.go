@@ -40,9 +40,9 @@ func (f *fixedHosts) unseen() error {
 // CheckHosts reads a configuration file of dhcpd. The error wraps ErrFixedHosts when it has hosts that cannot be fed, and says how many;
 // it is another one when the file cannot be read.
 func CheckHosts(path string) error {
-	_, fixed, err := readConfig(path)
+	c, err := readConfig(path)
 	if err != nil {
 		return err
 	}
-	return fixed.unseen()
+	return c.fixed.unseen()
 }

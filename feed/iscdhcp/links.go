@@ -6,60 +6,70 @@ import (
 	"io"
 	"net/netip"
 	"os"
-	"path/filepath"
+	"slices"
 
+	"github.com/leasehold/leasehold/feed/internal/serverconf"
 	"github.com/leasehold/leasehold/feed/text"
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
 // Bounds of a configuration.
 const (
-	maxConfig   = 64 << 20 // octets of a file
-	maxIncludes = 1000     // files in all
-	maxNesting  = 100      // blocks in blocks
+	maxConfig  = 64 << 20 // octets of a file
+	maxNesting = 100      // blocks in blocks, and includes in includes
 )
 
-// ErrMeaning is wrapped when a configuration is well-formed and means nothing: a subnet without prefix, two of one name.
+// ErrMeaning is wrapped when a configuration is well-formed and means nothing: a subnet without prefix, a file that includes itself.
 var ErrMeaning = errors.New("not a usable configuration")
 
 // ReadConfig reads the links that a configuration file of dhcpd and the files that it includes describe: a shared network is one link of
 // the prefixes of all its subnets, labelled "shared-network NAME"; any other subnet is one, labelled "subnet PREFIX". Both may stand in
-// groups. What prefix6 delegates from are the link's pools. Names of included files that are relative are so to the folder of the file that
-// includes them. Everything else is passed over. The error is a *RecordError, or that of opening a file.
+// groups. What prefix6 delegates from are the link's pools. A label that comes again gets a number. An included file with a relative name is
+// looked for beside the file that includes it, and in the folders above. A subnet that cannot be a link, such as ::/0, is passed over, as
+// is everything else. The error is a *RecordError, or that of opening a file.
 func ReadConfig(path string) ([]binding.Link, error) {
-	links, _, err := readConfig(path)
-	return links, err
+	c, err := readConfig(path)
+	if err != nil {
+		return nil, err
+	}
+	return c.links, nil
 }
 
-// readConfig is ReadConfig that counts the fixed hosts, too. Their leases are not in dhcpd's lease file.
-func readConfig(path string) ([]binding.Link, fixedHosts, error) {
-	c := &configReader{subnets: map[netip.Prefix]bool{}, labels: map[string]bool{}}
+// readConfig is ReadConfig that returns all that was found.
+func readConfig(path string) (*configReader, error) {
+	c := &configReader{outermost: path, labels: map[string]int{}}
 	if err := c.read(path, nil); err != nil {
-		return nil, fixedHosts{}, err
+		return nil, err
 	}
-	if len(c.subnets) == 0 {
-		return nil, fixedHosts{}, &RecordError{File: path, Line: 1, Err: fmt.Errorf("%w: no subnet6: this is not the configuration of ISC's DHCPv6 server (usually dhcpd6.conf)", ErrMeaning)}
+	if c.subnets == 0 {
+		return nil, &RecordError{File: path, Line: 1, Err: fmt.Errorf("%w: no subnet6: this is not the configuration of ISC's DHCPv6 server (usually dhcpd6.conf)", ErrMeaning)}
 	}
-	return c.links, c.fixed, nil
+	return c, nil
 }
 
 // configReader walks over a configuration.
 type configReader struct {
 	links   []binding.Link
-	subnets map[netip.Prefix]bool
-	labels  map[string]bool
+	skipped []error // why subnets or shared networks are no links
+	subnets int
+	labels  map[string]int // how often each has come
 	files   int
+	nested  int            // includes that are being read
 	pools   []netip.Prefix // of the link being read
 	fixed   fixedHosts
+	cache   leaseCache
 
-	path string
-	in   tokens
+	outermost string
+	path      string
+	in        tokens
 }
 
 // read reads a configuration file of dhcpd. network is the shared network around its include; nil: none.
 func (c *configReader) read(path string, network *binding.Link) error {
-	if c.files++; c.files > maxIncludes {
-		return fmt.Errorf("%w: more than %d files, or a file that includes itself: %s", ErrMeaning, maxIncludes, path)
+	c.files, c.nested = c.files+1, c.nested+1
+	defer func() { c.nested-- }()
+	if c.files > serverconf.MaxIncludes || c.nested > maxNesting {
+		return fmt.Errorf("%w: more than %d files, or a file that includes itself: %s", ErrMeaning, serverconf.MaxIncludes, path)
 	}
 	source, err := readLimited(path)
 	if err != nil {
@@ -111,7 +121,7 @@ func (c *configReader) block(network *binding.Link, depth int) error {
 				return err
 			}
 		case t.is("{"):
-			if err := c.open(t, words, network, depth+1); err != nil {
+			if err := c.cache.within(func() error { return c.open(t, words, network, depth+1) }); err != nil {
 				return err
 			}
 		default:
@@ -124,6 +134,7 @@ func (c *configReader) block(network *binding.Link, depth int) error {
 
 // statement looks in dhcpd's configuration for includes, for pools of delegated prefixes, and for what hosts always get.
 func (c *configReader) statement(words []token, network *binding.Link) error {
+	c.cache.statement(words)
 	if len(words) > 1 && (words[0].named("fixed-address6") || words[0].named("fixed-prefix6")) {
 		c.fixed.here = true
 		return nil
@@ -139,9 +150,12 @@ func (c *configReader) statement(words []token, network *binding.Link) error {
 	if err != nil {
 		return c.fail(words[1], ErrString, "include")
 	}
-	path := string(name)
-	if !filepath.IsAbs(path) {
-		path = filepath.Join(filepath.Dir(c.path), path)
+	path, err := serverconf.FindInclude(string(name), c.path)
+	if err != nil {
+		path, err = serverconf.FindInclude(string(name), c.outermost)
+	}
+	if err != nil {
+		return &RecordError{File: c.path, Line: words[1].line, Err: fmt.Errorf("include %w", err)}
 	}
 	return c.read(path, network)
 }
@@ -156,17 +170,7 @@ func (c *configReader) open(t token, words []token, network *binding.Link, depth
 	case len(words) == 2 && words[0].named("shared-network"):
 		return c.network(words[1], depth)
 	case len(words) > 1 && words[0].named("subnet6"):
-		before := len(c.links)
-		if err := c.subnet(join(words[1:]), network); err != nil {
-			return err
-		}
-		if len(c.links) > before {
-			l := &c.links[before]
-			c.pools = nil
-			err := c.block(nil, depth)
-			l.Pools = c.delegates()
-			return err
-		}
+		return c.subnet(join(words[1:]), network, depth)
 	}
 	return c.block(network, depth)
 }
@@ -193,41 +197,48 @@ func (c *configReader) network(name token, depth int) error {
 	if err := c.block(&l, depth); err != nil {
 		return err
 	}
-	l.Pools = c.delegates()
-	if len(l.Prefixes) == 0 {
-		return nil // of IPv4
+	if l.Pools = c.delegates(); len(l.Prefixes) > 0 { // else it is of IPv4
+		c.add(l, name)
 	}
-	return c.add(l, name)
+	return nil
 }
 
-func (c *configReader) subnet(t token, network *binding.Link) error {
+// subnet reads a subnet6 and its block. network is the shared network around it; nil: none.
+func (c *configReader) subnet(t token, network *binding.Link, depth int) error {
 	p, err := netip.ParsePrefix(string(t.text))
 	if err != nil || !p.Addr().Is6() || p != p.Masked() {
 		return c.fail(t, ErrMeaning, "subnet6")
 	}
-	if c.subnets[p] {
-		return c.fail(t, ErrMeaning, "subnet6 for the second time")
+	c.subnets++
+	l := network
+	if l == nil {
+		l, c.pools = &binding.Link{Label: "subnet " + p.String()}, nil
 	}
-	c.subnets[p] = true
-	if p.Addr().IsLinkLocalUnicast() {
-		return nil // such a subnet only makes dhcpd listen on an interface; no client gets an address from it
+	switch err := serverconf.CheckPrefix(p); {
+	case p.Addr().IsLinkLocalUnicast(): // such a subnet only makes dhcpd listen on an interface; no client gets an address from it
+	case err != nil:
+		c.skipped = append(c.skipped, c.fail(t, err, "subnet6"))
+	case !slices.Contains(l.Prefixes, p):
+		l.Prefixes = append(l.Prefixes, p)
 	}
-	if network != nil {
-		network.Prefixes = append(network.Prefixes, p)
-		return nil
+	if err := c.block(network, depth); err != nil || network != nil {
+		return err
 	}
-	return c.add(binding.Link{Label: "subnet " + p.String(), Prefixes: []netip.Prefix{p}}, t)
+	if l.Pools = c.delegates(); len(l.Prefixes) > 0 {
+		c.add(*l, t)
+	}
+	return nil
 }
 
-// add adds a link of dhcpd's configuration, unless the cluster could not store it.
-func (c *configReader) add(l binding.Link, t token) error {
-	if c.labels[l.Label] {
-		return c.fail(t, ErrMeaning, "a name for the second time")
+// add adds a link of dhcpd's configuration, unless the cluster could not store it. dhcpd keeps two shared networks of one name apart, and
+// so do their labels. Two subnets of one prefix are one link in the cluster, with the pools of both.
+func (c *configReader) add(l binding.Link, t token) {
+	if c.labels[l.Label]++; c.labels[l.Label] > 1 {
+		l.Label = fmt.Sprintf("%s (%d)", l.Label, c.labels[l.Label])
 	}
 	if err := l.Validate(); err != nil {
-		return c.fail(t, fmt.Errorf("%w: %w", ErrMeaning, err), "")
+		c.skipped = append(c.skipped, c.fail(t, err, ""))
+		return
 	}
-	c.labels[l.Label] = true
 	c.links = append(c.links, l)
-	return nil
 }

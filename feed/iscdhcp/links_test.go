@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -47,8 +48,8 @@ group { subnet6 2001:db8:2::/48 { prefix6 2001:db8:8000:100:: 2001:db8:8000:5ff:
 		}
 	}
 	for text, line := range map[string]int{
-		"\nsubnet6 2001:db8::1/64 { }": 2, "subnet6 2001:db8::/64 {\n": 2, "a;\n}\n": 2, "x \"abc\n;": 1, "x \"a\nb\";\nsubnet6 2001:db8::1/64 { }": 3, "subnet6 2001:db8::/64 { }\nsubnet6 2001:db8::/64 { }": 2, "x": 1,
-		"subnet6 ::/0 { }": 1, "": 1, "subnet 192.0.2.0 netmask 255.255.255.0 { }": 1, `{ "Dhcp6": { "subnet6": [ { "subnet": "2001:db8:1::/64" } ] } }`: 1,
+		"\nsubnet6 2001:db8::1/64 { }": 2, "subnet6 2001:db8::/64 {\n": 2, "a;\n}\n": 2, "x \"abc\n;": 1, "x \"a\nb\";\nsubnet6 2001:db8::1/64 { }": 3, "x": 1,
+		"\ninclude \"nowhere.conf\";": 2, "": 1, "subnet 192.0.2.0 netmask 255.255.255.0 { }": 1, `{ "Dhcp6": { "subnet6": [ { "subnet": "2001:db8:1::/64" } ] } }`: 1,
 	} {
 		_, err := ReadConfig(write("bad.conf", text))
 		var e *RecordError
@@ -58,5 +59,74 @@ group { subnet6 2001:db8:2::/48 { prefix6 2001:db8:8000:100:: 2001:db8:8000:5ff:
 	}
 	if _, err := ReadConfig(write("loop.conf", `include "loop.conf";`)); !errors.Is(err, ErrMeaning) {
 		t.Errorf("a file that includes itself: %v", err)
+	}
+}
+
+// TestOnePlaceCostsOnlyItself: dhcpd -t takes each of these, started in the folder above the file.
+func TestOnePlaceCostsOnlyItself(t *testing.T) {
+	dir := t.TempDir()
+	if err := errors.Join(os.Mkdir(filepath.Join(dir, "etc"), 0o700), os.WriteFile(filepath.Join(dir, "site.conf"), []byte("subnet6 fd02::/64 { }"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	for _, tc := range []struct {
+		text, want string
+		skipped    int
+	}{
+		{`subnet6 fd01::/64 { } subnet6 ::/0 { prefix6 fd80:: fd80:: /48; }`, "subnet fd01::/64 [fd01::/64] []", 1},
+		{`shared-network a { subnet6 ::/0 { } subnet6 fd01::/64 { } subnet6 fd01::/64 { } }`, "shared-network a [fd01::/64] []", 1},
+		{`subnet6 fd01::/64 { } subnet6 fd01::/64 { prefix6 fd80:: fd80:: /48; }`, "subnet fd01::/64 [fd01::/64] [], subnet fd01::/64 (2) [fd01::/64] [fd80::/48]", 0},
+		{`subnet6 fe80::/64 { } subnet6 fe80::/64 { } subnet6 fd01::/64 { }`, "subnet fd01::/64 [fd01::/64] []", 0},
+		{`shared-network a { subnet6 fd01::/64 { } } shared-network a { subnet6 fd02::/64 { } }`, "shared-network a [fd01::/64] [], shared-network a (2) [fd02::/64] []", 0},
+		{`include "site.conf";`, "subnet fd02::/64 [fd02::/64] []", 0},
+	} {
+		path := filepath.Join(dir, "etc", "dhcpd6.conf")
+		if err := os.WriteFile(path, []byte(tc.text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		c, err := readConfig(path)
+		if err != nil {
+			t.Errorf("%s: %v", tc.text, err)
+			continue
+		}
+		var got []string
+		for _, l := range c.links {
+			got = append(got, fmt.Sprint(l.Label, " ", l.Prefixes, " ", l.Pools))
+		}
+		if strings.Join(got, ", ") != tc.want || len(c.skipped) != tc.skipped {
+			t.Errorf("%s: %q, skipped %v", tc.text, got, c.skipped)
+		}
+	}
+}
+
+// TestNoticeOfTheCache: the example needs none. Without its threshold, a pool that dhcpd caches gets one if relays are recorded.
+func TestNoticeOfTheCache(t *testing.T) {
+	example, err := os.ReadFile("../../deploy/examples/iscdhcp/dhcpd6.conf")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const off, commit = "\ndhcp-cache-threshold 0;", "on commit { set a = v6relay(1, option dhcp6.remote-id); }"
+	subnet := func(more string) string { return "subnet6 fd01::/64 { range6 fd01::/96; " + more + " }" }
+	for text, want := range map[string]bool{
+		string(example): false,
+		strings.Replace(string(example), off, "", 1): true,
+		subnet(""):                                        false,
+		commit + subnet(off):                              false,
+		commit + subnet("") + off:                         false,
+		commit + subnet(off) + subnet(""):                 true,
+		commit + off + subnet("dhcp-cache-threshold 10;"): true,
+	} {
+		dir := t.TempDir()
+		config, leases := filepath.Join(dir, "dhcpd6.conf"), filepath.Join(dir, "dhcpd6.leases")
+		if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		s, err := New(Config{Leases: leases, Config: config})
+		if err != nil {
+			t.Fatal(err)
+		}
+		(&follower{source: s}).links()
+		if c := s.Condition(); c.Trouble != "" || strings.Contains(c.Notice, "dhcp-cache-threshold 0;") != want {
+			t.Errorf("%.200s: %+v", text, c)
+		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/leasehold/leasehold/feed/internal/serverconf"
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
@@ -49,7 +50,7 @@ func lastOf(block netip.Prefix, bits int) netip.Addr {
 // delegates is the pools of delegated prefixes found in dhcpd's configuration since they were taken last, sorted, as many as
 // a link may have.
 func (c *configReader) delegates() []netip.Prefix {
-	pools := c.pools
+	pools := slices.DeleteFunc(c.pools, func(p netip.Prefix) bool { return serverconf.CheckPrefix(p) != nil })
 	c.pools = nil
 	slices.SortFunc(pools, netip.Prefix.Compare)
 	pools = slices.Compact(pools)

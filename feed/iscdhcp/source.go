@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync"
 	"time"
 
@@ -57,10 +58,12 @@ type Source struct {
 	stated  int64   // when everything was stated last, in seconds since 1970; 0: never
 	journal journal // what was read of the lease file
 	marks   marks   // of the lease file, as it was read last
+	skipped string  // what was logged last of the parts of the configuration that are no links
 	aside   []aside // lease files that were replaced; they stay open between two Runs
 
 	troubles   *feed.Troubles
 	notices    *feed.Troubles // that do not keep it from dhcpd
+	advice     *feed.Troubles // shown behind the notices
 	complaints *rate.Limiter  // of bad input that is logged
 
 	mu     sync.Mutex
@@ -72,6 +75,7 @@ const (
 	leaseFile = "dhcpd's lease file"
 	confFile  = "dhcpd's configuration, which has the links"
 	fixedHost = "hosts with a fixed address or prefix"
+	cache     = "dhcpd's cache of leases"
 )
 
 var _ feed.Reporter = (*Source)(nil)
@@ -109,7 +113,7 @@ func New(config Config) (*Source, error) {
 	config.Resync = cmp.Or(config.Resync, DefaultResync)
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
 	s := &Source{config: config, troubles: feed.NewTroubles(config.Logger), notices: feed.NewTroubles(config.Logger),
-		complaints: rate.NewLimiter(rate.Every(logPause), maxLogged)}
+		advice: feed.NewTroubles(config.Logger), complaints: rate.NewLimiter(rate.Every(logPause), maxLogged)}
 	s.notices.Set(leaseFile, nil) // set first, so that it comes before other notices
 	s.newBell = func() bell { return doorbell.New(config.Leases, config.Logger) }
 	return s, nil
@@ -117,7 +121,8 @@ func New(config Config) (*Source, error) {
 
 // Condition is what keeps the source from the files, and how many records it refused. dhcpd runs on this machine: its clock is ours.
 func (s *Source) Condition() feed.Condition {
-	return feed.Condition{Refused: s.Totals().Refused, Measured: true, Trouble: s.troubles.String(), Notice: s.notices.String(), Away: s.troubles.Has(leaseFile)}
+	notice := strings.Trim(s.notices.String()+"; "+s.advice.String(), "; ")
+	return feed.Condition{Refused: s.Totals().Refused, Measured: true, Trouble: s.troubles.String(), Notice: notice, Away: s.troubles.Has(leaseFile)}
 }
 
 // Totals counts what was read of dhcpd's lease file until now; it may be called at any time from any goroutine.

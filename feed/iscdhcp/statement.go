@@ -111,11 +111,19 @@ func (f *follower) links() (links []binding.Link, known bool) {
 	if f.source.config.Config == "" {
 		return links, len(links) > 0
 	}
-	read, fixed, err := readConfig(f.source.config.Config)
+	read, err := readConfig(f.source.config.Config)
 	f.source.troubles.Set(confFile, err)
 	if err != nil {
 		return nil, false
 	}
-	f.source.notices.Set(fixedHost, fixed.unseen())
-	return slices.Concat(links, read), true
+	f.source.notices.Set(fixedHost, read.fixed.unseen())
+	f.source.advice.Set(cache, read.cache.notice())
+	skipped := read.skipped[:min(len(read.skipped), maxLogged)]
+	if text := fmt.Sprint(skipped); text != f.source.skipped {
+		f.source.skipped = text
+		for _, err := range skipped {
+			f.source.config.Logger.Warn("cannot use all of dhcpd's configuration; skipping a part", "reason", err)
+		}
+	}
+	return slices.Concat(links, read.links), true
 }
