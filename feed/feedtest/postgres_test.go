@@ -35,6 +35,22 @@ func TestPostgres(t *testing.T) {
 	s.loses(database, "the loss of the table", "TRUNCATE lease6")
 }
 
+// TestNewestClientReleasesInADatabase: nothing is pushed, and no newer lease shows that the database has lost none. Kea's count does.
+func TestNewestClientReleasesInADatabase(t *testing.T) {
+	t.Parallel()
+	s := newScene(t, func(kea *netlab.Host) KeaConfig {
+		return KeaConfig{Database: Postgres(t, kea, "en-US")}
+	}, func(k *Kea) []string {
+		return []string{"--control", "unix:" + k.Socket, "--resync", resync(time.Second)}
+	})
+	only := s.clients(1, Single)
+	Do(t, only, (*Client).Acquire)
+	s.equal("the leases of one client")
+	s.compared("the client")
+	Do(t, only, (*Client).Release)
+	s.equal("its release")
+}
+
 // failover gives Kea the table as it was a moment ago, as a replica has it that lacks the newest transactions. As many leases were given since as were
 // released: no count shows the loss.
 func (s *scene) failover(database map[string]any) {

@@ -138,13 +138,13 @@ func TestBadConfig(t *testing.T) {
 		"network twice": {in(`"shared-networks": [ { "name": "a", "subnet6": [ { "id": 1, "subnet": "2001:db8::/64" } ] },` + "\n" +
 			`{ "name": "a", "subnet6": [ { "id": 2, "subnet": "2001:db8:1::/64" } ] } ]`), 4, 1, "is also at"},
 		"too deep":          {in(`"a": ` + strings.Repeat("[", 200)), 3, 105, "nested deeper"},
-		"include of none":   {in(`"subnet6": [ <?include "none.json"?> ]`), 3, 14, "no such file"},
+		"include of none":   {in(`"subnet6": [ <?include "none.json"?> ]`), 3, 14, "or a folder above it"},
 		"include, no name":  {in(`"subnet6": [ <?include none.json?> ]`), 3, 14, "want <?include"},
 		"no mark":           {in(`"subnet6": [ <?> ]`), 3, 14, "want <?include"},
 		"not include":       {in(`"subnet6": [ <?exclude "none.json"?> ]`), 3, 14, "want <?include"},
 		"include, no end":   {in(`"subnet6": [ <?include "none.json" ]`), 3, 14, "want <?include"},
 		"include of itself": {`<?include "kea.conf"?>`, 1, 1, "nested deeper than 10"},
-		"many includes":     {strings.Repeat(`<?include "/dev/null"?>`, 1001), 1, 23001, "more than 1000"},
+		"many includes":     {strings.Repeat(`<?include "/dev/null"?>`, 100_001), 1, 2_300_001, "more than 100000"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := writeFile(t, "kea.conf", tc.text)

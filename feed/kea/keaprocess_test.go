@@ -104,6 +104,7 @@ func (k *keaProcess) run(arguments ...string) {
 	}
 	defer out.Close()
 	k.cmd = exec.Command(k.path, arguments...)
+	k.cmd.Dir = k.dir
 	k.cmd.Env = append(os.Environ(), "KEA_PIDFILE_DIR="+k.dir, "KEA_LOCKFILE_DIR="+k.dir)
 	k.cmd.Stdout, k.cmd.Stderr = out, out
 	if err := k.cmd.Start(); err != nil {

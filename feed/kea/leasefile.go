@@ -3,9 +3,11 @@ package kea
 import (
 	"context"
 	"crypto/sha256"
+	"log/slog"
 	"os"
 	"time"
 
+	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/keaconfig"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 )
@@ -18,6 +20,23 @@ func CheckLeases(leases, keaConfig string) error {
 		return err
 	}
 	return keaconfig.ReadDatabase(text).Follows(leases)
+}
+
+// ErrNoUpdates says that Kea's configuration turns off the pushes that a source waits for.
+var ErrNoUpdates = control.ErrNoUpdates
+
+// CheckPush returns ErrNoUpdates if Kea's configuration turns off pushes. It asks Kea, and reads the configuration file if Kea does not
+// answer; kea may be nil, and keaConfig empty. A configuration that cannot be read is no error here.
+func CheckPush(ctx context.Context, kea *Control, keaConfig string) error {
+	for _, from := range []control.LinkReader{{Control: kea}, {File: keaConfig}} {
+		from.Logger = slog.New(slog.DiscardHandler)
+		if _, known, _ := from.Read(ctx); from.NoUpdates {
+			return ErrNoUpdates
+		} else if known {
+			break
+		}
+	}
+	return nil
 }
 
 // pushedPause is between two questions for all leases where Kea also pushes each lease, and pushes may get lost.
@@ -37,14 +56,14 @@ func (w *fileReader) orphan(ctx context.Context, out func(context.Context, recor
 		}
 	}
 	err := d.Follows(w.links.Leases)
-	if err == nil {
+	if err == nil || w.evidence != nil && d.MayWrite(w.links.Leases) { // then Kea's list decides
 		w.followed, w.orphaned = true, ""
 		return nil
 	}
 	if told == "" && w.followed && !w.begun(d) {
 		return nil // people have changed the configuration, and Kea has not begun with it yet
 	}
-	if w.vigil == nil || w.pushed && err.Error() == w.orphaned && time.Since(w.asked) < pushedPause {
+	if w.vigil == nil || w.pushed && !w.links.NoUpdates && err.Error() == w.orphaned && time.Since(w.asked) < pushedPause {
 		return err
 	}
 	w.asked = time.Now()

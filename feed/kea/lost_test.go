@@ -215,3 +215,24 @@ func TestWhatKeasCountProves(t *testing.T) {
 		})
 	}
 }
+
+// TestRemovedBehindTheCursor: Kea removes a lease after it has listed it, and before its statistic is read. That counts for the next list,
+// however many lists in a row it happens. With a database the newest lease then waits for a list that fits the statistic.
+func TestRemovedBehindTheCursor(t *testing.T) {
+	t.Parallel()
+	for _, database := range []string{"memfile", "mysql"} {
+		k := &countingKea{database: database, began: time.Now(), leases: []int{1, 2, 3, 4, 5}, samples: []int{5}}
+		server := httptest.NewServer(k)
+		defer server.Close()
+		compare := comparer(t, newTestControl(t, control.ControlConfig{URL: server.URL}), leasetest.NewSink(time.Time{}))
+		compare()
+		k.set([]int{1, 2, 3, 4}, 4, 3)
+		compare()
+		k.set([]int{1, 2, 3}, 2)
+		compare()
+		k.set([]int{1, 2})
+		if got := compare(); got != "1 2" {
+			t.Errorf("%s: leases %s, want 1 2", database, got)
+		}
+	}
+}

@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/mountpoint"
 )
 
 // Config says what a Memfile reads.
@@ -35,7 +36,7 @@ type Memfile struct {
 
 	mu     sync.Mutex
 	totals leasefile.Totals
-	strays strays // Run's, but for trouble
+	strays strays // Run's, but for notice
 }
 
 // NewMemfile makes a source that reads Kea's lease file once; it opens nothing. The error wraps ErrConfig.
@@ -65,7 +66,7 @@ func (m *Memfile) Totals() leasefile.Totals {
 var _ feed.Reporter = (*Memfile)(nil)
 
 // Condition is that of the newest run over Kea's lease file; it may be called at any time from any goroutine.
-func (m *Memfile) Condition() feed.Condition { return feed.Condition{Trouble: m.strays.trouble()} }
+func (m *Memfile) Condition() feed.Condition { return feed.Condition{Notice: m.strays.notice()} }
 
 // Run states the links and all leases in force of Kea's files as one full statement, and returns. If a line cannot be used, or a lease may have
 // run out only by this machine's clock, it states them one by one instead, so that no missing lease ends. Its errors are about files that
@@ -75,18 +76,23 @@ func (m *Memfile) Condition() feed.Condition { return feed.Condition{Trouble: m.
 // count as they are after that, and are read again if Kea has written to them.
 func (m *Memfile) Run(ctx context.Context, sink feed.Sink) (err error) {
 	var links []binding.Link
+	var reserved keaconfig.Reservations
 	linked := false // whether these are all links
 	if m.config.KeaConfig != "" {
-		if links, linked, err = m.links(); err != nil {
+		if links, linked, reserved, err = m.links(); err != nil {
 			return err
 		}
+	}
+	var alone error // then the files that Kea has set aside cannot be seen
+	for _, path := range m.config.Files {
+		alone = cmp.Or(alone, mountpoint.Check(path))
 	}
 	p, err := m.read(ctx, sink)
 	defer func() { err = errors.Join(err, p.close()) }()
 	if err != nil {
 		return err
 	}
-	if p.complete() && p.Doubtful() == 0 {
+	if p.complete() && p.Doubtful() == 0 && alone == nil {
 		// All: who runs this command says that the source has no other leases.
 		if err := feed.BeginStatement(ctx, sink, feed.Statement{Links: linked, All: true}); err != nil {
 			return err
@@ -107,7 +113,7 @@ func (m *Memfile) Run(ctx context.Context, sink feed.Sink) (err error) {
 	}
 	whole := p.complete() // if not, a lease that seems to be missing may be in a line that cannot be used
 	doubtful := p.Doubtful()
-	m.strays.begin(links, linked)
+	m.strays.begin(links, linked, reserved)
 	if err := p.stateLinks(sink, links); err != nil {
 		return err
 	}
@@ -118,6 +124,9 @@ func (m *Memfile) Run(ctx context.Context, sink feed.Sink) (err error) {
 	switch {
 	case !whole:
 		m.config.Logger.Warn("removed no leases, because some lines could not be used; correct these lines, and read the files again")
+		err = sink.Flush(ctx)
+	case alone != nil:
+		m.config.Logger.Warn("removed no leases: Kea may have more in the files beside its lease file", "reason", alone)
 		err = sink.Flush(ctx)
 	case doubtful > 0:
 		m.config.Logger.Warn("removed no leases: some have run out since Kea wrote its newest lease. "+
@@ -170,14 +179,14 @@ func acknowledged(ctx context.Context, sink feed.Sink) error {
 }
 
 // links reads Kea's configuration and reports what in it is passed over; whole tells whether it has all of Kea's subnets.
-func (m *Memfile) links() (links []binding.Link, whole bool, err error) {
+func (m *Memfile) links() (links []binding.Link, whole bool, reserved keaconfig.Reservations, err error) {
 	text, err := keaconfig.OpenConfig(m.config.KeaConfig)
 	if err != nil {
-		return nil, false, err
+		return nil, false, nil, err
 	}
 	links, warnings, err := keaconfig.ReadLinks(text)
 	if err != nil {
-		return nil, false, err
+		return nil, false, nil, err
 	}
 	for _, w := range warnings {
 		m.config.Logger.Warn("cannot use all of Kea's configuration", "place", w.Place, "reason", w.Reason)
@@ -185,7 +194,7 @@ func (m *Memfile) links() (links []binding.Link, whole bool, err error) {
 	if whole = !keaconfig.ReadDatabase(text).Subnets; !whole {
 		m.config.Logger.Warn("cannot read all of Kea's subnets; keeping the links", "reason", keaconfig.SubnetsElsewhere)
 	}
-	return links, whole, nil
+	return links, whole, keaconfig.ReadReservations(text), nil
 }
 
 // open opens all lease files of Kea, in the order in which they are read.

@@ -9,6 +9,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -56,29 +57,32 @@ const (
 // Two methods are to be run beside each other: Serve once, for as long as the program runs, and Run by the agent. Between two runs
 // pushes are kept.
 type Server struct {
-	config     ServerConfig
-	sooner     bool // see pageReaderConfig
-	log        *slog.Logger
-	queue      *queue
-	breaker    breaker
-	clock      clock // Kea's clock, as its pushes show it
-	written    clock // Kea's clock, as its lease file and its lists show it; some may be old, because an operator has added them
-	steps      clockSteps
-	ledger     serverCounter
-	complaints *rate.Limiter // of bad input that is logged
-	recent     *arbiter
-	reread     *leaseLookup
-	strays     strays         // the pump's, but for trouble
-	foreigners foreigners     // of the listener for pushes
-	senders    senders        // who pushes to the same listener
-	large      chan struct{}  // a place for each long request that is being taken
-	listed     control.Memory // of Kea's own lists
-	inForce    pages.Ledger   // what Kea's next list should have
-	followed   leasefile.Past // what earlier runs knew of the lease file
-	memory     uint64         // of the newest statement that had one; only Run uses it
-	sql        bool           // see record.ResyncStart; only Run uses it
-	ahead      *time.Duration // skew when checkClock was called last; only Run uses it
-	held       []*pendingPush // what was stated and is not known to be acknowledged, in order; Run's
+	config      ServerConfig
+	sooner      bool // see pageReaderConfig
+	log         *slog.Logger
+	queue       *queue
+	breaker     breaker
+	clock       clock // Kea's clock, as its pushes show it
+	written     clock // Kea's clock, as its lease file and its lists show it; some may be old, because an operator has added them
+	steps       clockSteps
+	ledger      serverCounter
+	complaints  *rate.Limiter // of bad input that is logged
+	recent      *arbiter
+	reread      *leaseLookup
+	strays      strays          // the pump's, but for notice
+	foreigners  foreigners      // of the listener for pushes
+	senders     senders         // who pushes to the same listener
+	large       chan struct{}   // a place for each long request that is being taken
+	listed      control.Memory  // of Kea's own lists
+	inForce     pages.Ledger    // what Kea's next list should have
+	followed    leasefile.Past  // what earlier runs knew of the lease file
+	memory      uint64          // of the newest statement that had one; only Run uses it
+	sql         bool            // see record.ResyncStart; only Run uses it
+	ahead       *time.Duration  // skew when checkClock was called last; only Run uses it
+	subnets     map[string]bool // the ids that links or leases have had; only Run uses it
+	subnetAdded bool            // a lease has added one; only Run uses it
+	unpushed    atomic.Bool     // with pushes alone: Kea's configuration file turns them off
+	held        []*pendingPush  // what was stated and is not known to be acknowledged, in order; Run's
 
 	mu   sync.Mutex
 	ways []*readerRun // of the present run
@@ -107,7 +111,7 @@ func NewServer(config ServerConfig) (*Server, error) {
 		}
 	}
 	s := &Server{
-		config: config, sooner: sooner, log: config.Logger, queue: newQueue(),
+		config: config, sooner: sooner, log: config.Logger, queue: newQueue(), subnets: map[string]bool{},
 		recent: newArbiter(config.Leases != "", config.Control != nil),
 		reread: newLeaseLookup(), large: make(chan struct{}, pushLarge), complaints: rate.NewLimiter(rate.Every(leasefile.LineLogPause), leasefile.MaxLogged),
 	}
@@ -158,7 +162,10 @@ func (s *Server) Condition() feed.Condition {
 			c.Away = true
 		}
 	}
-	c.Trouble = scan.Join(c.Trouble, s.strays.trouble())
+	if s.unpushed.Load() {
+		c.Trouble = scan.Join(c.Trouble, ErrNoUpdates.Error())
+	}
+	c.Notice = scan.Join(c.Notice, s.strays.notice())
 	if foreign := s.foreigners.trouble(); s.ledger.read().Pushed == 0 {
 		c.Trouble = scan.Join(c.Trouble, foreign)
 	} else {

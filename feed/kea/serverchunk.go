@@ -76,7 +76,7 @@ func (p *pump) begin(ctx context.Context, w *readerRun, b *record.ResyncStart) e
 		if !b.Partial {
 			p.recent.begin()
 			p.open, p.looked, p.vague = w, p.recent.now, false
-			p.strays.begin(b.Links, b.Linked)
+			p.strays.begin(b.Links, b.Linked, b.Reserved)
 		}
 		if err := feed.BeginStatement(ctx, p.sink, feed.Statement{Links: b.Linked && !b.Partial, Memory: b.Memory, Clock: true, Skew: p.significantSkew()}); err != nil {
 			return err
@@ -196,6 +196,9 @@ func (p *pump) snapshotRows(ctx context.Context, w *readerRun, c record.Chunk) e
 	}
 	if newest := newestOf(c.Rows); !w.file && newest > 0 {
 		p.written.note(newest, c.Asked) // Kea has it, so its clock is at least so far
+		if file, ok := p.ways[0].way.(*fileReader); ok {
+			file.evidence.list(newest)
+		}
 	}
 	for i := range c.Rows {
 		if p.open == w {

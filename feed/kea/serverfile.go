@@ -19,6 +19,8 @@ type fileReader struct {
 	links    control.LinkReader
 	glances  <-chan struct{} // a receive tells that Kea may have ended or begun
 	pushed   bool            // whether Kea also pushes each lease
+	evidence *fileEvidence   // nil: Kea cannot be asked for its leases
+	compare  func()          // asks Kea for its leases
 	note     func(error)     // is told when Kea does not answer, and when it answers again; nil: nobody is
 
 	asking     sync.Mutex         // held while Kea is asked, which may take long
@@ -33,6 +35,7 @@ type fileReader struct {
 	fault   string // why Kea did not answer
 	refusal string // why there are no links
 	notice  string // see LinkReader.Notice
+	guessed bool   // Kea does not say in which folder its lease file is
 }
 
 var _ record.LeaseReader = (*fileReader)(nil)
@@ -49,6 +52,9 @@ func (w *fileReader) Trouble() string {
 	w.mu.Lock()
 	fault := scan.Join(w.fault, w.refusal)
 	w.mu.Unlock()
+	if w.evidence != nil {
+		fault = scan.Join(w.evidence.trouble(), fault)
+	}
 	return scan.Join(w.follower.Trouble(), fault)
 }
 
@@ -76,6 +82,9 @@ func (w *fileReader) Read(ctx context.Context, ring <-chan struct{}, out func(co
 		}
 	}
 	return w.follower.Read(ctx, inner, func(ctx context.Context, c record.Chunk) error {
+		if w.evidence != nil {
+			defer w.evidence.reading(c)()
+		}
 		switch {
 		case c.Begin != nil:
 			w.introduce(ctx, c.Begin)
@@ -100,10 +109,13 @@ func (w *fileReader) introduce(ctx context.Context, b *record.ResyncStart) {
 	}
 	links, known, err := w.links.Read(ctx)
 	w.mu.Lock()
-	w.refusal, w.notice = w.links.Refusal, w.links.Notice()
+	w.refusal, w.notice, w.guessed = w.links.Refusal, w.links.Notice(), !w.links.Database.NamesFolder()
+	if w.pushed && w.links.NoUpdates { // only a notice: the file has every change
+		w.notice = scan.Join(ErrNoUpdates.Error(), w.notice)
+	}
 	w.mu.Unlock()
 	if err == nil {
-		b.Links, b.Linked = links, known
+		b.Links, b.Linked, b.Reserved = links, known, w.links.Reserved
 		return
 	}
 	if w.vigil != nil {
@@ -136,8 +148,25 @@ func (w *fileReader) look(ctx context.Context) (again, soon bool) {
 		return false, true
 	}
 	w.fault, w.vigil.Away = "", false
+	if news != "" && w.evidence != nil {
+		w.evidence.loaded()
+	}
 	silent := !w.vigil.Last.Process // it may not be asked when it read its configuration
 	return news != "" || was || silent && w.reconfigured(), w.vigil.Behind
+}
+
+// examine asks a Kea that answers for what its status does not show. again says that a full statement is due.
+func (w *fileReader) examine(ctx context.Context) (again bool) {
+	if w.evidence == nil {
+		return false
+	}
+	w.mu.Lock()
+	guessed := w.guessed
+	w.mu.Unlock()
+	if w.evidence.due(ctx, w.links.Control, guessed) {
+		w.compare()
+	}
+	return w.links.Control.ConfigChanged(ctx)
 }
 
 // watch passes on the rings for the reader of the lease file, and rings when Kea has something new.
@@ -146,6 +175,9 @@ func (w *fileReader) watch(ctx context.Context, ring <-chan struct{}, inner chan
 	defer pace.Stop()
 	if w.vigil == nil && w.links.File == "" {
 		pace.Stop()
+	}
+	if w.evidence != nil {
+		w.evidence.due(ctx, w.links.Control, false) // only counts Kea's leases, for the next look
 	}
 	for {
 		select {
@@ -160,7 +192,7 @@ func (w *fileReader) watch(ctx context.Context, ring <-chan struct{}, inner chan
 		case <-pace.Timer.C:
 			again, soon := w.look(ctx)
 			pace.Looked(soon)
-			if !again {
+			if !again && (soon || !w.examine(ctx)) {
 				continue
 			}
 		}

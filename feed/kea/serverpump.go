@@ -20,22 +20,24 @@ const (
 // pump is the one goroutine that states, in one run. Pushes go first.
 type pump struct {
 	*Server
-	sink    feed.Sink
-	writer  *writer
-	answers chan lookupResult
-	open    *readerRun // whose full statement is under way
-	looked  time.Time  // when Kea was first looked at for it; zero: not yet
-	vague   bool       // a row in it may be older than reports that the arbiter has forgotten
-	flush   *time.Timer
-	armed   bool      // whether flush runs
-	sent    time.Time // when the newest batch went
-	mended  time.Time
-	again   *time.Timer // until the next full statement may be asked for because of missed pushes
+	sink       feed.Sink
+	writer     *writer
+	answers    chan lookupResult
+	open       *readerRun // whose full statement is under way
+	looked     time.Time  // when Kea was first looked at for it; zero: not yet
+	vague      bool       // a row in it may be older than reports that the arbiter has forgotten
+	flush      *time.Timer
+	armed      bool      // whether flush runs
+	sent       time.Time // when the newest batch went
+	mended     time.Time
+	configured control.LinkReader // with pushes alone
+	again      *time.Timer        // until the next full statement may be asked for because of missed pushes
 }
 
 func newPump(s *Server, sink feed.Sink) *pump {
 	p := &pump{Server: s, sink: sink, answers: make(chan lookupResult), flush: time.NewTimer(flushAfter), again: time.NewTimer(mendPause)}
 	p.writer = &writer{server: s, sink: sink, change: record.NewChange()}
+	p.configured = control.LinkReader{File: s.config.KeaConfig, Logger: s.log}
 	p.flush.Stop()
 	p.again.Stop()
 	return p
@@ -53,6 +55,11 @@ func (p *pump) run(ctx context.Context) error {
 	for {
 		if err := p.pushes(ctx); err != nil {
 			return err
+		}
+		if p.subnetAdded && len(p.ways) == 0 {
+			if err := p.readLinks(ctx); err != nil {
+				return err
+			}
 		}
 		p.resyncAfterMisses()
 		if err := p.step(ctx, resync.C); err != nil {
@@ -132,10 +139,17 @@ func (p *pump) resume(ctx context.Context) error {
 	if len(p.ways) > 0 {
 		return nil
 	}
-	links, _, err := (&control.LinkReader{File: p.config.KeaConfig, Logger: p.log}).Read(ctx)
+	return p.readLinks(ctx)
+}
+
+// readLinks sends the links of Kea's configuration file, where pushes are the only way: no full statement brings them.
+func (p *pump) readLinks(ctx context.Context) error {
+	links, _, err := p.configured.Read(ctx)
 	if err != nil {
 		return fmt.Errorf("read links: %w", err)
 	}
+	p.subnetAdded = false
+	p.unpushed.Store(p.configured.NoUpdates)
 	if err := p.writer.links(ctx, links); err != nil {
 		return err
 	}

@@ -52,10 +52,16 @@ func (s *Server) newReaders() (ways []*readerRun) {
 	}
 	if s.config.Control != nil {
 		add(func(glances <-chan struct{}) record.LeaseReader {
+			var pushes func() uint64
+			if s.config.Push != nil && s.config.Leases == "" { // a lease file has every change
+				pushes = func() uint64 { return s.ledger.read().Pushed }
+			}
 			reader := pages.NewPageReader(pages.PageReaderConfig{Control: s.config.Control, KeaConfig: s.config.KeaConfig, Page: s.config.Page, Every: s.config.Resync, Sooner: s.sooner,
-				Glances: glances, Once: s.config.Leases != "", Memory: &s.listed, Ledger: &s.inForce, Report: s.badRecord, Logger: s.log})
+				Glances: glances, Once: s.config.Leases != "", Memory: &s.listed, Ledger: &s.inForce, Pushes: pushes, Report: s.badRecord, Logger: s.log})
 			if len(ways) > 0 { // this reader asks Kea only now and then, and both are to log a Kea that is away once
-				ways[0].way.(*fileReader).note = reader.Note
+				file := ways[0].way.(*fileReader)
+				file.note, file.compare = reader.Note, func() { ways[1].want() }
+				file.evidence = &fileEvidence{path: s.config.Leases, log: s.log, now: s.config.now, granted: -1, compared: s.config.now()}
 			}
 			return reader
 		}, false)
@@ -143,5 +149,18 @@ func (s *Server) pollSoon() {
 		case w.glances <- struct{}{}:
 		default:
 		}
+	}
+}
+
+// noteSubnet has Kea's configuration read again if a lease is the first one in a subnet that it did not have. Kea gets subnets without a
+// reload, by commands or from a database.
+func (s *Server) noteSubnet(id []byte) {
+	if s.subnets[string(id)] {
+		return
+	}
+	s.subnets[string(id)], s.subnetAdded = true, true
+	if s.config.Control != nil {
+		s.config.Control.UnknownSubnet()
+		s.pollSoon()
 	}
 }

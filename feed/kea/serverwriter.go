@@ -103,6 +103,7 @@ func (w *writer) leave(ctx context.Context, r *record.Row, now, noticed time.Tim
 
 // grant reports a lease of Kea's in force.
 func (w *writer) grant(ctx context.Context, r *record.Row, now time.Time) error {
+	w.server.noteSubnet(r.Subnet)
 	if r.RelaysFail != nil {
 		w.server.ledger.add(func(t *ServerTotals) { t.Degraded++ })
 	}
@@ -147,6 +148,9 @@ func reasonOf(r *record.Row) ingestv1.Reason {
 // links sends the links of Kea's subnets to the cluster.
 func (w *writer) links(ctx context.Context, links []binding.Link) error {
 	for i := range links {
+		for _, id := range links[i].Names {
+			w.server.subnets[id] = true
+		}
 		if err := w.sink.Change(ctx, feed.DefineLink(&links[i])); err != nil {
 			return err
 		}

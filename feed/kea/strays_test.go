@@ -24,12 +24,17 @@ func TestLeasesOfSubnetsNumberedAgain(t *testing.T) {
 		return `{ "id": ` + id + `, "subnet": "2001:db8:` + name + `::/64", "pd-pools": [ { "prefix": "2001:db8:8000:` + name + `00::", "prefix-len": 56, "delegated-len": 64 } ] }`
 	}
 	config := func(subnets ...string) string { return `"subnet6": [ ` + strings.Join(subnets, ", ") + ` ]` }
+	reserves, elsewhere := `"reservations": [ { "prefixes": [ "2001:db8:8000:b01::/64" ] } ]`, strings.Replace(subnet("3", "c"), "8000:c00", "8000:b00", 1)
 	for name, tc := range map[string]struct{ subnets, want string }{
-		"as they were":       {config(subnet("1", "a"), subnet("2", "b"), subnet("3", "c")), ""},
-		"the first deleted":  {config(subnet("1", "b"), subnet("2", "c")), ": 4"},
-		"one put in front":   {config(subnet("1", "d"), subnet("2", "a"), subnet("3", "b"), subnet("4", "c")), ": 4"},
-		"one without an id":  {config(subnet("1", "a"), subnet("2", "b"), `{ "subnet": "2001:db8:c::/64" }`), ""},
-		"one shared network": {`"shared-networks": [ { "name": "x", ` + config(subnet("3", "a"), subnet("1", "b"), subnet("2", "c")) + ` } ]`, ""},
+		"as they were":                           {config(subnet("1", "a"), subnet("2", "b"), subnet("3", "c")), ""},
+		"the first deleted":                      {config(subnet("1", "b"), subnet("2", "c")), ": 4"},
+		"one put in front":                       {config(subnet("1", "d"), subnet("2", "a"), subnet("3", "b"), subnet("4", "c")), ": 4"},
+		"one without an id":                      {config(subnet("1", "a"), subnet("2", "b"), `{ "subnet": "2001:db8:c::/64" }`), ""},
+		"one pool in two subnets":                {config(subnet("1", "a"), subnet("2", "b"), strings.Replace(subnet("3", "c"), "8000:c00", "8000:b00", 1)), ""},
+		"a global reservation":                   {`"reservations": [ { "ip-addresses": [ "2001:db8:c::1" ] } ], ` + config(subnet("1", "a"), subnet("2", "b"), subnet("3", "d")), ""},
+		"reserved in the pool of another subnet": {config(subnet("1", "a"), `{ `+reserves+`, "id": 2, "subnet": "2001:db8:b::/64" }`, elsewhere), ""},
+		"reserved by another subnet":             {config(subnet("1", "a"), `{ "id": 2, "subnet": "2001:db8:b::/64" }`, strings.Replace(elsewhere, "{", "{ "+reserves+",", 1)), ": 1"},
+		"one shared network":                     {`"shared-networks": [ { "name": "x", ` + config(subnet("3", "a"), subnet("1", "b"), subnet("2", "c")) + ` } ]`, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var log bytes.Buffer
@@ -43,9 +48,8 @@ func TestLeasesOfSubnetsNumberedAgain(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			trouble := m.Condition().Trouble
-			if (trouble == "") != (tc.want == "") || !strings.HasSuffix(trouble, tc.want) {
-				t.Errorf("trouble %q, want it to end in %q", trouble, tc.want)
+			if c := m.Condition(); c.Trouble != "" || (c.Notice == "") != (tc.want == "") || !strings.HasSuffix(c.Notice, tc.want) {
+				t.Errorf("trouble %q and notice %q, want only a notice that ends in %q", c.Trouble, c.Notice, tc.want)
 			}
 			if n := strings.Count(log.String(), "the id of a subnet"); n > 1 || (n == 1) != (tc.want != "") {
 				t.Errorf("logged %d times", n)

@@ -67,6 +67,7 @@ type Control struct {
 
 	clock     DateClock
 	reloads   reloadCounter
+	watch     configWatch
 	Last      atomic.Pointer[Health] // as Kea told it last; nil: never
 	PairState atomic.Pointer[string] // as Kea told it last; nil or empty: it did not, or has no partner
 }

@@ -82,7 +82,7 @@ func newCommandError(command string, status int, r reply) *CommandError {
 	case errors.Is(e, ErrUnsupported) && strings.HasPrefix(command, "ha-"):
 		e.Hint = hookHint("ha")
 	case errors.Is(e, ErrForbidden):
-		e.Hint = "this address does not allow the command: set restrict-commands of the HA hook to false, or use Kea's own control socket"
+		e.Hint = "this address does not allow the command: the HA hook's listener refuses it (restrict-commands); use one of Kea's own control-sockets, of the type unix, http or https"
 	case errors.Is(e, ErrUnauthorized):
 		e.Hint = "set user and password file as in authentication.clients of Kea's control socket, or basic-auth-user of the HA peer"
 	case strings.Contains(r.text, "forwarding socket is not configured"):

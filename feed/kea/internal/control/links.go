@@ -25,22 +25,27 @@ type LinkReader struct {
 
 	Database keaconfig.Database // as of the last read; what read could not learn it does not say
 
+	Reserved  keaconfig.Reservations // as of the last read
+	NoUpdates bool                   // as of the last read: see ErrNoUpdates
+
 	Refusal   string // why the last read could not tell them; empty: it could, or was not to
 	said      string // what was logged last
 	warned    string // of which parts
 	relayless bool   // whether Kea does not record relays; that was logged
 	Last      struct {
-		links []binding.Link
-		of    Health
-		at    time.Time
-		Took  time.Duration
+		links   []binding.Link
+		of      Health
+		changes uint64 // see configWatch
+		at      time.Time
+		Took    time.Duration
 	}
 }
 
 // Of gives the links of Kea's subnets as Read does, for a Kea that has just said how it is.
 func (s *LinkReader) Of(ctx context.Context, h Health) (links []binding.Link, known bool, err error) {
 	l := &s.Last
-	same := h.Process && l.of.Process && !h.loaded(l.of)
+	changes := s.Control.watch.count()
+	same := h.Process && l.of.Process && !h.loaded(l.of) && changes == l.changes
 	if same && time.Since(l.at) < configRest*l.Took {
 		return l.links, true, nil
 	}
@@ -48,7 +53,7 @@ func (s *LinkReader) Of(ctx context.Context, h Health) (links []binding.Link, kn
 	began := time.Now()
 	links, known, err = s.Read(ctx)
 	if err == nil && known {
-		l.links, l.of, l.at, l.Took = links, h, time.Now(), time.Since(began)
+		l.links, l.of, l.changes, l.at, l.Took = links, h, changes, time.Now(), time.Since(began)
 	}
 	return links, known, err
 }
@@ -120,6 +125,12 @@ func (s *LinkReader) Notice() string {
 // recordsRelays matches a configuration that has Kea record relays: all, or those of a network or a subnet.
 var recordsRelays = regexp.MustCompile(`"store-extended-info"\s*:\s*true`)
 
+// ErrNoUpdates says that Kea's configuration turns off pushes. Kea's manual does so for servers that share a database.
+var ErrNoUpdates = errors.New(`Kea pushes no leases, because its HA hook has "send-lease-updates": false ` +
+	"(set it to true, or leave out push: with control the agent reads all leases every minute)")
+
+var sendsNoUpdates = regexp.MustCompile(`"send-lease-updates"\s*:\s*false`)
+
 // Take reads what Kea's configuration says of links, and tells of what is passed over.
 func (s *LinkReader) Take(text *keaconfig.FlatConfig) ([]binding.Link, error) {
 	links, warnings, err := keaconfig.ReadLinks(text)
@@ -137,7 +148,7 @@ func (s *LinkReader) Take(text *keaconfig.FlatConfig) ([]binding.Link, error) {
 		s.Logger.Warn(noRelays)
 	}
 	s.relayless = relayless
-	s.Database = keaconfig.ReadDatabase(text)
+	s.Database, s.Reserved, s.NoUpdates = keaconfig.ReadDatabase(text), keaconfig.ReadReservations(text), sendsNoUpdates.Match(text.Text)
 	return links, nil
 }
 
@@ -151,5 +162,6 @@ func (c *Control) Configuration(ctx context.Context) (*keaconfig.FlatConfig, err
 	if len(r.Arguments) == 0 {
 		return nil, fmt.Errorf("%s: %w: no configuration in it", command, ErrReply)
 	}
+	c.watch.note(r)
 	return keaconfig.Plain(command, r.Arguments), nil
 }

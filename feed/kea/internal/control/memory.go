@@ -10,10 +10,11 @@ import (
 
 // Memory is what is known of what Kea remembers, from one statement to the next: see feed.Statement. It is used by one goroutine at a time.
 type Memory struct {
-	number  uint64 // 0: none that another statement may have
-	of      Health // of the Kea that made the newest statement
-	doubted bool   // its database has lost leases since it loaded them
-	loaded  uint64 // what Kea told last of when it loaded them; 0: nothing
+	number  uint64    // 0: none that another statement may have
+	of      Health    // of the Kea that made the newest statement
+	doubted bool      // its database has lost leases since it loaded them
+	loaded  uint64    // what Kea told last of when it loaded them; 0: nothing
+	asked   time.Time // when it told that
 }
 
 // Begin notes in the begin of a statement what a Kea remembers that has just said how it is. That is something else when Kea has loaded its
@@ -26,7 +27,7 @@ func (m *Memory) Begin(b *record.ResyncStart, h Health, load func() uint64) (kno
 	if !known {
 		if !m.doubted || !same {
 			before := m.loaded
-			m.loaded = load()
+			m.asked, m.loaded = time.Now(), load()
 			// The same number proves that Kea has not loaded its leases again, also if a step of its clock looks like a reload.
 			m.doubted = m.doubted && (m.loaded == 0 && !told || m.loaded != 0 && m.loaded == before)
 		}
@@ -47,6 +48,21 @@ func (m *Memory) Begin(b *record.ResyncStart, h Health, load func() uint64) (kno
 	}
 	m.of = h
 	return known
+}
+
+// Reloaded reports whether Kea has loaded its leases again so soon after the last time that its status, which has whole seconds, may not
+// show it. Then the next statement gets the new number. load is that of Begin; it is called only while this can have happened.
+func (m *Memory) Reloaded(load func() uint64) bool {
+	const blind = 2 * time.Second
+	if m.loaded == 0 || m.asked.After(m.of.Reloaded.latest.Add(blind)) {
+		return false
+	}
+	m.asked = time.Now()
+	if loaded := load(); loaded == 0 || loaded == m.loaded {
+		return false
+	}
+	m.number, m.doubted = 0, false
+	return true
 }
 
 // Doubt gives the next statement a new number, because Kea may have lost leases since it loaded them.

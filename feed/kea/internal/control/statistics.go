@@ -58,7 +58,10 @@ func (c *Control) LoadMemory(ctx context.Context, links []binding.Link) uint64 {
 	return xxhash.Sum64(content[name][0][1]) | 1
 }
 
-// Statistic is the values that one of Kea's statistics had, the newest first. Kea adds one with each change, and by default keeps 20.
+// Samples is how many values of a statistic Kea keeps by default.
+const Samples = 20
+
+// Statistic is the values that one of Kea's statistics had, the newest first. Kea adds one with each change.
 type Statistic []Sample
 
 // Sample is one value of a Statistic.

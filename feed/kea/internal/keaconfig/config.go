@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/leasehold/leasehold/feed/internal/serverconf"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/feed/text"
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -137,6 +138,9 @@ func (c *configReader) dhcp6(key []byte) error {
 			if s.id != 0 {
 				label = "subnet " + strconv.FormatUint(uint64(s.id), 10)
 			}
+			if _, used := c.labels[label]; used && s.id == 0 { // Kea tells such subnets apart by their host bits
+				label = fmt.Sprintf("%s (%d)", label, len(c.labels)+1)
+			}
 			return c.define(at, label, s.relays, []subnet{s})
 		})
 	case "shared-networks":
@@ -235,6 +239,16 @@ func (c *configReader) id() (uint32, error) {
 // spaces removes spaces and tabs from a subnet's prefix, as Kea does before it reads it.
 var spaces = strings.NewReplacer(" ", "", "\t", "")
 
+// plainPrefix removes from a prefix what Kea takes and netip does not: spaces, and zeros before the length.
+func plainPrefix(text []byte) string {
+	plain := spaces.Replace(string(text))
+	address, length, _ := strings.Cut(plain, "/")
+	if bits, err := strconv.Atoi(length); err == nil {
+		return address + "/" + strconv.Itoa(bits)
+	}
+	return plain
+}
+
 func (c *configReader) prefix() (netip.Prefix, error) {
 	c.json.Next()
 	at := c.json.Pos
@@ -242,11 +256,11 @@ func (c *configReader) prefix() (netip.Prefix, error) {
 	if err != nil {
 		return netip.Prefix{}, err
 	}
-	p, err := netip.ParsePrefix(spaces.Replace(string(text)))
+	p, err := netip.ParsePrefix(plainPrefix(text))
 	if err != nil {
 		return netip.Prefix{}, c.failAt(at, "subnet: %w", err)
 	}
-	if !p.Addr().Is6() || p.Addr().Is4In6() {
+	if !p.Addr().Is6() {
 		return netip.Prefix{}, c.failAt(at, "subnet %v is not IPv6", p)
 	}
 	return p.Masked(), nil
@@ -294,7 +308,11 @@ func (c *configReader) define(at int, label string, relays []netip.Addr, subnets
 	for _, s := range subnets {
 		l.Pools = append(l.Pools, s.pools...)
 		l.Complete = l.Complete && !s.known
-		l.Prefixes = append(l.Prefixes, s.prefix)
+		if err := serverconf.CheckPrefix(s.prefix); err != nil && len(subnets) > 1 {
+			c.warn(at, "subnet %v of %s is skipped: %v", s.prefix, label, err)
+		} else {
+			l.Prefixes = append(l.Prefixes, s.prefix)
+		}
 		if s.id != 0 {
 			l.Names = append(l.Names, strconv.FormatUint(uint64(s.id), 10))
 		}

@@ -3,6 +3,7 @@ package keaconfig
 import (
 	"net/netip"
 
+	"github.com/leasehold/leasehold/feed/internal/serverconf"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
 
@@ -37,7 +38,7 @@ func (c *configReader) pools() (pools []netip.Prefix, err error) {
 			return err
 		}
 		p, err := a.Prefix(int(length))
-		if err != nil || !a.Is6() || a.Is4In6() || length == 0 {
+		if err != nil || serverconf.CheckPrefix(p) != nil {
 			c.warn(at, "a pool of delegated prefixes without a usable prefix and prefix-len")
 			return nil
 		}

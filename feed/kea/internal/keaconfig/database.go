@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
@@ -112,13 +111,25 @@ func (d Database) Other(leases string) string {
 	switch base := filepath.Base(writes); {
 	case sameFile(leases, writes):
 	case !told && slices.ContainsFunc(builtFolders, func(folder string) bool { return sameFile(leases, filepath.Join(folder, base)) }):
-	case !told && strings.HasSuffix(leases, filepath.Join(keaFolder, base)) && Absent(writes): // a Kea that was built for another folder
-	case !told && d.Name != "" && filepath.Base(leases) == base && Absent(writes): // before Kea 3.0 it is where Kea was started
+	case d.MayWrite(leases) && !newer(writes, leases):
 	case filepath.Base(leases) == base && Absent(filepath.Dir(writes)) && mounted(leases): // the agent is in a container, or on another machine
 	default:
 		return writes
 	}
 	return ""
+}
+
+// NamesFolder reports whether the configuration says in which folder Kea's lease file is. If not, it is where Kea was built to have it, or
+// started (before 2.4.2 and 2.6.3), or where the variable KEA_DHCP_DATA_DIR says (since then).
+func (d Database) NamesFolder() bool {
+	_, told := d.file()
+	return told
+}
+
+// MayWrite reports whether a file has the name of Kea's lease file, and the configuration leaves the folder open.
+func (d Database) MayWrite(leases string) bool {
+	writes, told := d.file()
+	return !told && !d.sql() && !d.volatile && filepath.Base(BehindLinks(leases)) == filepath.Base(writes)
 }
 
 // file is where Kea keeps its leases; told: it says the folder, too.

@@ -6,17 +6,17 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"sort"
 
+	"github.com/leasehold/leasehold/feed/internal/serverconf"
 	"github.com/leasehold/leasehold/feed/text"
 )
 
 // Limits on a configuration, with everything that it includes.
 const (
 	MaxConfigOctets = 64 << 20
-	maxNested       = 10   // includes within includes; Kea's own limit
-	maxIncludes     = 1000 // in all
+	maxNested       = 10 // includes within includes; Kea's own limit
+	maxIncludes     = serverconf.MaxIncludes
 )
 
 // Errors of a configuration that is not JSON yet.
@@ -47,12 +47,12 @@ type Place struct {
 func (p Place) String() string { return fmt.Sprintf("%s:%d:%d", p.File, p.Line, p.Column) }
 
 // FlatConfig is a configuration as one JSON text: comments are blanked, included files stand where they are included. Kea's own
-// extensions of JSON are #, // and /* */ comments, <?include "file"?>, and commas before a closing bracket; the last is left to
+// extensions of JSON are #, // and /* */ comments, <?include "file"?>, and extra commas; the last is left to
 // the reader.
 type FlatConfig struct {
 	Text   []byte
 	pieces []piece
-	folder string // relative includes are looked up in it
+	path   string // of the outermost file
 
 	includes int
 }
@@ -66,9 +66,9 @@ type piece struct {
 }
 
 // Flatten makes one text of Kea's configuration file and those that it includes. Includes with a relative name are looked up
-// beside the file. The error is a *ConfigError.
+// as by serverconf.FindInclude. The error is a *ConfigError.
 func Flatten(path string, source []byte) (*FlatConfig, error) {
-	f := &FlatConfig{folder: filepath.Dir(path)}
+	f := &FlatConfig{path: path}
 	return f, f.add(path, source, 0)
 }
 
@@ -175,9 +175,9 @@ func (f *FlatConfig) include(file string, source []byte, at, depth int) (int, er
 	if f.includes++; f.includes > maxIncludes {
 		return fail("more than %d in all", maxIncludes)
 	}
-	path := string(name[1 : len(name)-1])
-	if !filepath.IsAbs(path) {
-		path = filepath.Join(f.folder, path)
+	path, err := serverconf.FindInclude(string(name[1:len(name)-1]), f.path)
+	if err != nil {
+		return fail("%w", err)
 	}
 	included, err := readConfigFile(path)
 	if err != nil {

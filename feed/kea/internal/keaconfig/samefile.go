@@ -61,3 +61,13 @@ func mounted(path string) bool {
 	var file, root syscall.Stat_t
 	return syscall.Stat(path, &file) == nil && syscall.Stat("/", &root) == nil && file.Dev != root.Dev
 }
+
+// newer reports whether the file a was written later than b, or only a is there.
+func newer(a, b string) bool {
+	x, err := os.Stat(a)
+	if err != nil {
+		return false
+	}
+	y, err := os.Stat(b)
+	return err != nil || x.ModTime().After(y.ModTime())
+}

@@ -148,7 +148,7 @@ func (t *resync) say() error {
 		return nil
 	}
 	err := t.survey.Winners(flush, func(r *record.Row, of *FileCursor) error {
-		if !r.Leased() && (!t.tells || r.State == record.StateReclaimed) { // the cluster ends expired leases by itself
+		if !r.Leased() && (!t.tells || r.Expired()) { // the cluster ends expired leases by itself
 			return nil
 		}
 		if r.RelaysFail != nil && t.survey.Lines.Start >= of.known {

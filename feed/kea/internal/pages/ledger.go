@@ -2,7 +2,6 @@ package pages
 
 import (
 	"math"
-	"net/netip"
 	"sync"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
@@ -24,6 +23,7 @@ type Ledger struct {
 	settled    uint32 // a lease with an older transaction was in the last complete list, if Kea had it then
 	complete   uint16 // the number of that list
 	repeated   uint32 // the newest transaction that was known by then, and is listed again
+	sent       bool   // see beginList
 	unreadable int    // leases of this list
 	pools      map[poolID]*pool
 }
@@ -35,6 +35,7 @@ type ledgerEntry struct {
 	list      uint16 // the last one that had it, or during which it was noted
 	bits      uint8
 	kind      binding.Kind
+	waiting   bool // it is missing, and the cluster keeps it until Kea's statistic proves its removal
 }
 
 // poolID names the leases that one of Kea's statistics counts: the addresses of a subnet, or its delegated prefixes.
@@ -45,8 +46,8 @@ type poolID struct {
 
 // pool is what the lists and Kea's statistic say of the leases of a poolID.
 type pool struct {
-	listed  int64        // in this list, as Kea counts: declined addresses too
-	missing []record.Row // the ends of the leases in force that this list lacks
+	listed  int64          // in this list, as Kea counts: declined addresses too
+	missing []missingLease // the leases in force that this list lacks
 
 	arrived       int64  // leases that were listed first since the last complete list
 	returned      int64  // those of them that are so old that the last complete list should have had them
@@ -55,6 +56,26 @@ type pool struct {
 	sampled string // the time of the statistic's newest sample, when it was read last; empty: never
 	spare   int64  // how far it had gone down then for leases that were not missing yet: they were removed behind the cursor
 	excess  int64  // by how much it is known to be too high
+}
+
+// fresh is how many of the missing leases were in the list before.
+func (p *pool) fresh() (n int64) {
+	for _, m := range p.missing {
+		if !m.waiting {
+			n++
+		}
+	}
+	return n
+}
+
+type missingLease struct {
+	address [16]byte
+	ledgerEntry
+}
+
+// end is the end of the lease.
+func (m missingLease) end() record.Row {
+	return sentLease{at: m.at, bits: m.bits, kind: m.kind}.end(m.address)
 }
 
 func entryOf(r *record.Row, list uint16) ledgerEntry {
@@ -97,17 +118,19 @@ func (l *Ledger) remember(memory uint64, known bool) {
 	if memory == l.memory {
 		return
 	}
-	if !l.doubted {
+	if !l.doubted || known {
 		l.pools = map[poolID]*pool{}
 	}
 	l.leases, l.memory, l.inherited, l.doubted, l.settled = map[[16]byte]ledgerEntry{}, memory, known, false, 0
 }
 
-// beginList begins a list of all leases.
-func (l *Ledger) beginList() {
+// beginList begins a list of all leases. sent is false for one that only checks the list before, and is not sent to the cluster.
+func (l *Ledger) beginList(sent bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.list++
+	if l.sent = sent; sent {
+		l.list++
+	}
 	for _, p := range l.pools {
 		p.listed, p.missing = 0, nil
 	}
@@ -124,17 +147,25 @@ func (l *Ledger) listed(rows []record.Row) {
 		if r.State == record.StateDefault || r.State == record.StateDeclined {
 			p.listed++
 		}
-		switch before, known := l.leases[r.Prefix.Addr().As16()]; {
+		a := r.Prefix.Addr().As16()
+		switch before, known := l.leases[a]; {
 		case !r.Leased():
-		case !known:
+		case !known && l.sent:
 			p.arrived, p.oldestArrived = p.arrived+1, min(p.oldestArrived, e.at)
 			if e.at < l.settled {
 				p.returned++
 			}
+		case !known:
+			p.oldestArrived = min(p.oldestArrived, e.at)
+		case !l.sent:
+			before.list = l.list
+			l.leases[a] = before
 		case before.at == e.at && before.list == l.complete:
 			l.repeated = max(l.repeated, e.at)
 		}
-		l.set(r)
+		if l.sent {
+			l.set(r)
+		}
 	}
 }
 
@@ -150,19 +181,24 @@ func (l *Ledger) endList(now int64, unreadable int) {
 			delete(l.leases, a)
 		default:
 			p := l.pool(e.pool())
-			p.missing = append(p.missing, record.Row{Prefix: netip.PrefixFrom(netip.AddrFrom16(a), int(e.bits)), Kind: e.kind, Expire: int64(e.at)})
+			p.missing = append(p.missing, missingLease{a, e})
 		}
 	}
 }
 
-// settle forgets the missing leases, which were judged. began is when the list began, by Kea's clock.
-func (l *Ledger) settle(began int64) {
+// settle forgets the missing leases, except those that are to wait. began is when the list began, by Kea's clock.
+func (l *Ledger) settle(began int64, waiting map[[16]byte]bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, p := range l.pools {
-		for i := range p.missing {
-			if a := p.missing[i].Prefix.Addr().As16(); l.leases[a].list != l.list { // else it was given again meanwhile
-				delete(l.leases, a)
+		for _, m := range p.missing {
+			switch {
+			case l.leases[m.address] != m.ledgerEntry: // it was given again, or has ended
+			case waiting[m.address]:
+				m.waiting = true
+				l.leases[m.address] = m.ledgerEntry
+			default:
+				delete(l.leases, m.address)
 			}
 		}
 		p.missing, p.arrived, p.returned, p.oldestArrived = nil, 0, 0, math.MaxUint32

@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/feed/internal/retry"
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
 
 // maxChunk is how many rows of a page are passed on at once, so that what is pushed meanwhile does not wait for long.
@@ -62,8 +63,12 @@ func (w *PageReader) recordFault(err error) {
 func (w *PageReader) greet(ctx context.Context, begin *record.ResyncStart) (err error) {
 	if _, err = w.vigil.Check(ctx); err == nil {
 		begin.Links, begin.Linked, err = w.Subnets.Of(ctx, w.vigil.Last)
+		begin.Reserved = w.Subnets.Reserved
 		w.mu.Lock()
 		w.refusal, w.notice = w.Subnets.Refusal, w.Subnets.Notice()
+		if w.unpushed = w.Config.Pushes != nil && w.Subnets.NoUpdates; w.unpushed {
+			w.refusal = scan.Join(w.refusal, control.ErrNoUpdates.Error())
+		}
 		w.mu.Unlock()
 	}
 	return err
@@ -78,7 +83,8 @@ func (w *PageReader) attempt(ctx context.Context, out func(context.Context, reco
 	}
 	w.vigil.Away = false
 	begin.Partial, begin.Behind = w.vigil.Lacking != "", w.vigil.Behind
-	known := w.Config.Memory.Begin(begin, w.vigil.Last, func() uint64 { return w.Config.Control.LoadMemory(ctx, begin.Links) })
+	load := func() uint64 { return w.Config.Control.LoadMemory(ctx, begin.Links) }
+	known := w.Config.Memory.Begin(begin, w.vigil.Last, load)
 	kind := w.Subnets.Database.Kind
 	own := kind == "memfile" || kind == "" && (begin.Linked || w.Subnets.Database.Subnets) // from another database leases may go without Kea, which goes on counting them
 	begin.SQL = !own
@@ -102,7 +108,7 @@ func (w *PageReader) attempt(ctx context.Context, out func(context.Context, reco
 	case begin.Partial:
 		w.Config.Logger.Info("Kea may lack leases; keeping those that it does not list", "reason", w.vigil.Lacking)
 	}
-	stated, newest := sentLeases{}, newestLease{reader: w}
+	stated, newest, pushed := sentLeases{}, newestLease{reader: w}, w.pushes.count()
 	t, err := proof.list(ctx, func(ctx context.Context, c record.Chunk) error {
 		if !own {
 			if err := newest.read(ctx, c.Rows); err != nil {
@@ -118,6 +124,7 @@ func (w *PageReader) attempt(ctx context.Context, out func(context.Context, reco
 		return err
 	}
 	w.Cost = t.busy
+	w.pushes.note(pushed, proof.granted)
 	if !begin.Partial {
 		lacks, ended, err := proof.check(ctx, t)
 		if err != nil {
@@ -126,6 +133,9 @@ func (w *PageReader) attempt(ctx context.Context, out func(context.Context, reco
 		// A Kea that has been restarted, or that has lost its partner, may have listed less than there is.
 		if err := w.unchanged(ctx, begin.Partial); err != nil {
 			return err
+		}
+		if w.Config.Memory.Reloaded(load) {
+			return fmt.Errorf("%w: Kea reloaded its configuration", errRestart)
 		}
 		if err := newest.check(ctx); err != nil {
 			return err

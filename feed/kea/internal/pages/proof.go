@@ -4,8 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
+	"math"
 	"strconv"
 	"time"
 
@@ -27,9 +26,10 @@ type proof struct {
 	subnets []uint32                          // of Kea's configuration
 	total   func(context.Context, int) string // see Counter; nil: not used
 
-	began   time.Time // when the last list began
-	granted int64     // Kea's Granted then
+	began   time.Time // when the list began that is sent
+	granted int64     // Kea's Granted before the last list
 	read    map[poolID]control.Statistic
+	waiting map[[16]byte]bool // removed leases that a later statement has to prove
 }
 
 func (w *PageReader) newProof(ctx context.Context, begin *record.ResyncStart) *proof {
@@ -47,13 +47,17 @@ func (w *PageReader) newProof(ctx context.Context, begin *record.ResyncStart) *p
 	return p
 }
 
-// list is Pages, and notes the leases in the ledger.
+// list is Pages, and notes the leases in the ledger. With a nil out the list is not sent, and only checks the one before.
 func (p *proof) list(ctx context.Context, out func(context.Context, record.Chunk) error) (pageTally, error) {
-	p.began = time.Now()
+	if out != nil {
+		p.began = time.Now()
+	}
 	p.granted, _ = p.Config.Control.Granted(ctx) // if statistics cannot be read, check finds that out
-	p.ledger.beginList()
+	p.ledger.beginList(out != nil)
 	t, err := p.Pages(ctx, func(ctx context.Context, c record.Chunk) error {
-		p.ledger.listed(c.Rows)
+		if p.ledger.listed(c.Rows); out == nil {
+			return nil
+		}
 		return out(ctx, c)
 	})
 	if err == nil {
@@ -76,25 +80,20 @@ func (p *proof) check(ctx context.Context, t pageTally) (lacks string, ended []r
 			return lacks, nil, nil
 		}
 	}
-	if p.judge(ctx, nil) == "" && !slices.ContainsFunc(slices.Collect(maps.Keys(p.read)), p.removedNewest) {
+	if lacks = p.judge(ctx, nil); lacks == "" && len(p.removed(p.read)) == 0 {
 		return "", nil, nil
 	}
 	// A list is no snapshot: leases that came or went behind the cursor look like a loss, or hide one. A loss is still there in a second
 	// list, and the statistics from before and after that list show what has changed meanwhile.
 	before := p.read
-	if t, err = p.list(ctx, func(context.Context, record.Chunk) error { return nil }); err != nil {
+	if t, err = p.list(ctx, nil); err != nil {
 		return "", nil, err
 	}
 	p.Cost += t.busy
 	if lacks = p.judge(ctx, before); lacks != "" {
 		return lacks, nil, nil
 	}
-	for id, s := range p.read {
-		if p.removedNewest(id) && before[id].Time() == s.Time() {
-			ended = append(ended, p.ledger.pools[id].missing...)
-		}
-	}
-	return "", ended, nil
+	return "", p.removed(before), nil
 }
 
 // judge reads the statistics that are needed, and says why Kea may have lost leases; empty: it has not. before has the statistics from
@@ -145,20 +144,36 @@ func (p *proof) judge(ctx context.Context, before map[poolID]control.Statistic) 
 	return fmt.Sprintf("Kea counts %s that it does not list", binding.FormatCount(unexplained, "lease", "leases"))
 }
 
-// removedNewest reports whether Kea has removed the missing leases of a pool from its SQL database, and the statement would keep some of
-// them, because it repeats no lease that is as new (see provable). The answer is certain only if the statistic stood still during the list.
+// removed returns the ends of the leases that Kea has removed from its SQL database, and that the statement would keep, because it repeats
+// no lease that is as new (see provable). before has the statistics from before the list. Only a statistic that stood still during the
+// list can be compared with it exactly; the leases of other pools go into waiting.
 //
 // A failover does not change the statistic. So it fits the list afterwards only if as many leases came back as were lost. Those are not
 // newer than the lost ones, and Kea has not counted up for them.
-func (p *proof) removedNewest(id poolID) bool {
-	x, s := p.ledger.pool(id), p.read[id]
-	var newest int64
-	for i := range x.missing {
-		newest = max(newest, x.missing[i].Transaction())
+func (p *proof) removed(before map[poolID]control.Statistic) (ended []record.Row) {
+	if !p.sql {
+		return nil
 	}
-	up, down, _ := s.Since(x.sampled)
-	return p.sql && newest > int64(p.ledger.repeated) && down >= int64(len(x.missing)) && s.Value()-x.excess == x.listed &&
-		x.arrived <= up && int64(x.oldestArrived) > newest
+	p.waiting = map[[16]byte]bool{}
+	for id, s := range p.read {
+		x := p.ledger.pool(id)
+		// Another server may use the same database: the statistic is of use only if this one has made the changes.
+		up, down, whole := s.Since(x.sampled)
+		if busy := !whole && len(s) >= control.Samples; !busy && (x.fresh() > down+x.spare || x.arrived > up) {
+			continue
+		}
+		exact := s.Value()-x.excess == x.listed && before[id].Time() == s.Time()
+		for _, m := range x.missing {
+			switch {
+			case m.at >= x.oldestArrived, m.at <= p.ledger.repeated && !m.waiting:
+			case exact:
+				ended = append(ended, m.end())
+			default:
+				p.waiting[m.address] = true
+			}
+		}
+	}
+	return ended
 }
 
 // readStatistics reads the statistics of the pools that lack leases; of all pools, if the ledger does not know what they may lack.
@@ -230,14 +245,22 @@ func (id poolID) statistic() string {
 // settle makes this list and the statistics that were read the ones with which the next list is compared. After a loss Kea goes on
 // counting the lost leases: that is no reason to doubt it again.
 func (p *proof) settle(lost bool) {
-	for id, s := range p.read {
-		x := p.ledger.pool(id)
-		_, down, _ := s.Since(x.sampled)
-		x.sampled, x.spare = s.Time(), max(0, down-int64(len(x.missing)))
+	for id, x := range p.ledger.pools {
+		s, read := p.read[id]
+		if !read {
+			x.spare = 0 // what was removed behind the cursor of the last list would be missing in this one
+			continue
+		}
+		_, down, whole := s.Since(x.sampled)
+		x.spare = max(0, min(down, down+x.spare-x.fresh()))
+		if !whole && (x.sampled != "" || len(s) >= control.Samples) {
+			x.spare = math.MaxInt32 // not known
+		}
+		x.sampled = s.Time()
 		if lost {
 			x.excess = max(0, s.Value()-x.listed)
 		}
 	}
 	p.ledger.doubted = lost
-	p.ledger.settle(p.keaTime(p.began))
+	p.ledger.settle(p.keaTime(p.began), p.waiting)
 }

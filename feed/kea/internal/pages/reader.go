@@ -40,6 +40,7 @@ type PageReaderConfig struct {
 	Pause     func(time.Duration) time.Duration // between pages, by how long the last one took; nil: as pagePace says
 	Memory    *control.Memory                   // outlives the walk; nil: it does not
 	Ledger    *Ledger                           // outlives the walk; nil: it does not
+	Pushes    func() uint64                     // how many pushes have come, if only they bring changes between two statements; else nil
 	Report    func(*control.RecordError)        // told of each lease that cannot be read; nil: nobody
 	Logger    *slog.Logger                      // nil: none
 }
@@ -57,14 +58,16 @@ type PageReader struct {
 	level   slog.Level    // of what is logged of a statement
 	Cost    time.Duration // that Kea was busy with the pages of the last one
 	ended   uint64        // the value of Kea's memory when this reader last completed a statement
-	read    time.Time     // when Read last returned
+	pushes  pushWatch
+	read    time.Time // when Read last returned
 
-	mu      sync.Mutex
-	failure string // of the last attempt to ask Kea
-	away    bool   // Kea could not be asked, and no statement has begun since
-	fault   string // of the last statement
-	refusal string // why there are no links
-	notice  string // see LinkReader.Notice
+	mu       sync.Mutex
+	failure  string // of the last attempt to ask Kea
+	away     bool   // Kea could not be asked, and no statement has begun since
+	fault    string // of the last statement
+	refusal  string // why there are no links
+	notice   string // see LinkReader.Notice
+	unpushed bool   // Kea's configuration turns off the pushes that are expected
 }
 
 var _ record.LeaseReader = (*PageReader)(nil)
@@ -96,7 +99,7 @@ func NewPageReader(config PageReaderConfig) *PageReader {
 	}
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
 	return &PageReader{
-		Config: config, vigil: control.NewHAMonitor(config.Control),
+		Config: config, vigil: control.NewHAMonitor(config.Control), pushes: pushWatch{pushes: config.Pushes},
 		Subnets: control.LinkReader{Control: config.Control, File: config.KeaConfig, Logger: config.Logger},
 	}
 }
@@ -119,6 +122,9 @@ func (w *PageReader) Away() bool {
 func (w *PageReader) Notice() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if !w.unpushed && w.pushes.silent() {
+		return scan.Join(noPushes, w.notice)
+	}
 	return w.notice
 }
 
@@ -190,6 +196,9 @@ const idleFactor = 100
 
 // Interval is the time between the beginnings of two statements of Kea's pages.
 func (w *PageReader) Interval() time.Duration {
+	if w.unpushed || w.pushes.silent() { // only this goroutine writes unpushed
+		return min(control.DefaultPoll, w.Config.Every)
+	}
 	if w.Config.Sooner {
 		return min(max(idleFactor*w.Cost, control.DefaultPoll), w.Config.Every)
 	}
@@ -225,6 +234,8 @@ func (w *PageReader) await(ctx context.Context, ring <-chan struct{}, began time
 				return news, nil
 			case err == nil && w.vigil.Away:
 				return "Kea was unreachable", nil
+			case err == nil && w.Config.Control.ConfigChanged(ctx):
+				return "Kea's subnets may have changed", nil
 			}
 		}
 	}

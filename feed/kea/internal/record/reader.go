@@ -3,6 +3,7 @@ package record
 import (
 	"bytes"
 	"context"
+	"net/netip"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -39,9 +40,10 @@ type Chunk struct {
 
 // ResyncStart is what is known when a full statement begins.
 type ResyncStart struct {
-	Links  []binding.Link // of Kea's configuration
-	Linked bool           // whether links is known
-	Memory uint64         // see feed.Statement
+	Links    []binding.Link            // of Kea's configuration
+	Linked   bool                      // whether links is known
+	Reserved map[netip.Prefix][]string // see keaconfig.Reservations
+	Memory   uint64                    // see feed.Statement
 	// since is when Kea may have begun without its leases, if memory is new: what came later is no proof that it still has what was before.
 	Since   time.Time
 	Loaded  time.Time // when Kea had surely loaded its leases; zero: not known

@@ -59,6 +59,10 @@ func (r *Row) Transaction() int64 { return r.Expire - int64(r.Valid) }
 // Leased tells whether the row of Kea is of a lease that is in force until it runs out.
 func (r *Row) Leased() bool { return r.State == StateDefault && r.Valid > 0 }
 
+// Expired reports whether Kea has reclaimed the lease because it ran out by Kea's clock. Since 2.4 Kea also reclaims released leases, but
+// sets both their lifetimes to 0. An expired lease keeps its preferred lifetime, even in the line that deletes it.
+func (r *Row) Expired() bool { return r.State == StateReclaimed && (r.Valid > 0 || r.Preferred > 0) }
+
 // RunsOut is when the lease in a row of Kea runs out; ok is false when it never does.
 func (r *Row) RunsOut() (seconds int64, ok bool) { return r.Expire, r.Valid != binding.Infinity }
 

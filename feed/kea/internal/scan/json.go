@@ -33,7 +33,7 @@ func (e *SyntaxError) Unwrap() error { return e.Err }
 type Reader struct {
 	Src       []byte
 	Pos       int
-	Trailing  bool // commas before a closing bracket are let pass, as Kea lets them in its configuration
+	Trailing  bool // any number of commas may follow a member or element, as in Kea's configuration
 	Octets    bool // \u0000 to \u00ff stand for one octet each, as Kea's commands write what is not ASCII
 	Depth     int
 	unescaped []byte // of the newest string that had escapes
@@ -97,7 +97,9 @@ func (r *Reader) members(opening, closing byte, what string, f func() error) err
 			r.Pos++
 			return nil
 		case ',':
-			r.Pos++
+			for r.Pos++; r.Trailing && r.Next() == ','; {
+				r.Pos++
+			}
 		default:
 			return r.fail("%s, want ',' or '%c'", r.found(), closing)
 		}

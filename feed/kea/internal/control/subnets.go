@@ -1,0 +1,72 @@
+package control
+
+import (
+	"context"
+	"encoding/json"
+	"sync"
+	"time"
+)
+
+// Kea answers no client while it writes its configuration down, also for a hash. So it is left alone for so many times as long as that took.
+const (
+	hashRest    = 100 // before it is asked whether anything has changed
+	unknownRest = 10  // before it is asked because a lease has shown that something has
+)
+
+// configWatch notices that Kea's configuration has changed without a reload: by subnet6-add and its relatives, or in a configuration
+// database.
+type configWatch struct {
+	mu      sync.Mutex
+	hash    string    // of the configuration that was read last; empty: Kea has none (before 2.4)
+	unknown bool      // a lease has named a subnet that this configuration lacks
+	asked   time.Time // when Kea last wrote its configuration down
+	took    time.Duration
+	changes uint64 // that were noticed
+}
+
+// UnknownSubnet notes that one of Kea's leases is in a subnet that its configuration did not have when it was read.
+func (c *Control) UnknownSubnet() {
+	c.watch.mu.Lock()
+	defer c.watch.mu.Unlock()
+	c.watch.unknown = true
+}
+
+// ConfigChanged reports, once for each change, that Kea's configuration is to be read again. It may ask Kea.
+func (c *Control) ConfigChanged(ctx context.Context) bool {
+	w := &c.watch
+	w.mu.Lock()
+	hash, rested := w.hash, time.Since(w.asked)
+	changed, due := w.unknown && rested >= unknownRest*w.took, hash != "" && rested >= hashRest*w.took
+	w.mu.Unlock()
+	if !changed && due {
+		r, err := c.Ask(ctx, "config-hash-get", nil)
+		if err != nil {
+			return false // status-get reports a Kea that is away
+		}
+		changed = w.note(r) != hash
+	}
+	if changed {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.unknown, w.changes = false, w.changes+1
+	}
+	return changed
+}
+
+// note takes Kea's answer to config-get or config-hash-get, and returns the hash in it.
+func (w *configWatch) note(r reply) string {
+	var content struct {
+		Hash string `json:"hash"`
+	}
+	_ = json.Unmarshal(r.Arguments, &content) // without a hash, Kea is not asked for one
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.hash, w.asked, w.took = content.Hash, r.received, r.received.Sub(r.asked)
+	return w.hash
+}
+
+func (w *configWatch) count() uint64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.changes
+}

@@ -1,0 +1,43 @@
+package pages
+
+import "sync"
+
+// noPushes is the notice for operators whose Kea gives leases and does not push them.
+const noPushes = "Kea gives leases, but no push has come for them, so they arrive up to a minute late: " +
+	`check that "peers" of Kea's HA hook has this agent as backup, and that Kea can reach it`
+
+// pushWatch notices that Kea's pushes do not arrive: Kea has given leases since the last one.
+type pushWatch struct {
+	pushes func() uint64 // how many have come; nil: none are expected
+
+	mu      sync.Mutex
+	known   bool
+	pushed  uint64 // when granted was read
+	granted int64
+	more    bool // Kea has granted more since
+}
+
+// count is how many pushes have come. It is read before Kea is asked how many leases it has granted, because Kea counts before it pushes.
+func (w *pushWatch) count() uint64 {
+	if w.pushes == nil {
+		return 0
+	}
+	return w.pushes()
+}
+
+// note takes a count, and how many leases Kea had granted after it.
+func (w *pushWatch) note(pushed uint64, granted int64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !w.known || pushed != w.pushed || granted < w.granted {
+		w.known, w.pushed, w.granted = true, pushed, granted
+	}
+	w.more = granted > w.granted
+}
+
+// silent reports whether Kea has given leases since the last push.
+func (w *pushWatch) silent() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.pushes != nil && w.more && w.pushes() == w.pushed
+}

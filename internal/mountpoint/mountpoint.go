@@ -1,0 +1,60 @@
+// Package mountpoint finds lease files that are mounted without their folder, as by `docker run -v FILE:FILE` or a subPath of Kubernetes.
+// Such a mount keeps the file that was there when it was made, whatever has the name in the server's folder by now.
+package mountpoint
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+)
+
+// ErrAlone is wrapped by the error of Check.
+var ErrAlone = errors.New("the lease file is mounted alone")
+
+// Check returns an error if the regular file at path is mounted without its folder. It returns nil if that cannot be found out.
+func Check(path string) error {
+	file, err := filepath.Abs(path)
+	if err == nil {
+		file, err = filepath.EvalSymlinks(file)
+	}
+	var info os.FileInfo
+	if err == nil {
+		info, err = os.Stat(file)
+	}
+	if err != nil || !info.Mode().IsRegular() {
+		return nil // whoever opens it reports why it cannot be read
+	}
+	mounts, err := os.ReadFile("/proc/self/mountinfo")
+	stat, ok := info.Sys().(*syscall.Stat_t)
+	// Without the list of mounts, a deleted file that still has a name shows the mount.
+	if deleted := ok && stat.Nlink == 0; err != nil && deleted || alone(string(mounts), file) {
+		return fmt.Errorf("%w: mount its folder instead (%s stays the old file when the DHCP server begins a new one, so leases are missed)", ErrAlone, path)
+	}
+	return nil
+}
+
+// escapes are those of the paths in mountinfo.
+var escapes = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
+
+// alone reports whether a file is a mount point, by the text of mountinfo (proc(5)). A file that is mounted on itself, as by systemd's
+// ReadOnlyPaths, is not alone: that mount follows the file when it is renamed.
+func alone(mountinfo, file string) bool {
+	var mounted, below string // device and path in it: of the file, and of its name in the folder
+	deepest := ""
+	for line := range strings.Lines(mountinfo) {
+		fields := strings.Fields(line)
+		if len(fields) < 5 {
+			continue
+		}
+		device, root, point := fields[2], escapes.Replace(fields[3]), escapes.Replace(fields[4])
+		if point == file {
+			mounted = device + root
+		} else if rest, ok := strings.CutPrefix(file, strings.TrimSuffix(point, "/")+"/"); ok && len(point) >= len(deepest) {
+			deepest, below = point, device+filepath.Join(root, rest)
+		}
+	}
+	return mounted != "" && mounted != below
+}
