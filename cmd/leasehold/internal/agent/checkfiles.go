@@ -6,13 +6,17 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"net"
+	"net/url"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/iscdhcp"
 	"github.com/leasehold/leasehold/feed/kea"
+	"github.com/leasehold/leasehold/internal/mountpoint"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -26,6 +30,19 @@ func CheckFiles(ctx context.Context, cfg *config.Feeder) (refused, warnings []co
 	for i, c := range cfg.Sources {
 		if key, err := checkLinks(c); err != nil {
 			warnings = append(warnings, config.Problem{Key: fmt.Sprintf("sources[%d].%s", i, key), Text: fmt.Sprintf("the agent will feed the leases without links: %v", err)})
+		}
+		if path, key := replacedFile(c); path != "" {
+			if err := mountpoint.Check(path); err != nil {
+				refused = append(refused, config.Problem{Key: fmt.Sprintf("sources[%d].%s", i, key), Text: err.Error()})
+			}
+		}
+		if err := checkPush(ctx, c.Kea); errors.Is(err, kea.ErrNoUpdates) {
+			problem := config.Problem{Key: fmt.Sprintf("sources[%d].kea.push", i), Text: err.Error()}
+			if c.Kea.Leases == "" {
+				refused = append(refused, problem)
+			} else { // the lease file has every change
+				warnings = append(warnings, problem)
+			}
 		}
 		files, key, leases := onlyFiles(c)
 		if leases == "" {
@@ -79,6 +96,34 @@ func checkLinks(c config.Source) (key string, err error) {
 		return "isc_dhcp.config", err
 	}
 	return "", nil
+}
+
+// checkPush is kea.CheckPush for a source with push. It asks Kea only if that runs on this machine: a check of files waits for no network.
+func checkPush(ctx context.Context, c *config.Kea) error {
+	if c == nil || c.Push.Listen == "" {
+		return nil
+	}
+	var asked *kea.Control
+	if u, err := url.Parse(c.Control.URL); err == nil && c.Control.URL != "" && onThisMachine(u.Hostname()) {
+		if asked, err = newControl(&c.Control, nil); err != nil {
+			return err
+		}
+		defer asked.Close()
+	}
+	const patience = 5 * time.Second
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	return kea.CheckPush(ctx, asked, c.Config)
+}
+
+// onThisMachine reports whether the host of a URL is an address of this machine. That of a unix socket is empty.
+func onThisMachine(host string) bool {
+	ip := net.ParseIP(host)
+	own, _ := net.InterfaceAddrs() // without them, only loopback counts
+	return host == "" || host == "localhost" || ip.IsLoopback() || slices.ContainsFunc(own, func(a net.Addr) bool {
+		network, ok := a.(*net.IPNet)
+		return ok && network.IP.Equal(ip)
+	})
 }
 
 // onlyFiles returns a source of the configuration with nothing but the DHCP server's lease file, its kind, and that file, which is empty if

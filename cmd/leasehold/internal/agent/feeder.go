@@ -80,7 +80,7 @@ func AssembleFeeder(cfg config.Feeder, log *slog.Logger) (_ *FeederProcess, err 
 		if err != nil {
 			return nil, fmt.Errorf("source %q: %w", c.Name, err)
 		}
-		s.again = feed.Persistent(watchKea(s.source, c, about), about)
+		s.again = feed.Persistent(watchMount(watchKea(s.source, c, about), c, about), about)
 		if server, ok := s.source.(*kea.Server); ok {
 			servers.Follow(c.Name, server)
 		}

@@ -114,14 +114,28 @@ func (f *FeederProcess) WatchReadiness(ctx context.Context) {
 		alive = ticker.C
 	}
 	told, changed, quiet := []string{"not told yet"}, (chan struct{})(nil), time.After(feederQuiet) // that nothing is fed at first is no news
+	// Agents signal no change when only the error of their attempts to reach the cluster changes: that would fill the log. The status line
+	// is overwritten, so it follows the newest error.
+	refresh := time.NewTicker(feederQuiet)
+	defer refresh.Stop()
+	var shown []string // in the status line; nil: ready, or nothing yet
 	for {
 		select {
+		case <-refresh.C:
+			if reasons := f.reasons(); len(reasons) > 0 && !slices.Equal(reasons, shown) {
+				shown = reasons
+				f.Supervisor.Status(reasons)
+			}
 		case <-quiet:
 			changed, quiet = f.Running.changed, nil
 		case <-changed:
-			if reasons := f.reasons(); !slices.Equal(reasons, told) {
-				told = reasons
+			reasons := f.reasons()
+			if !slices.Equal(reasons, shown) || !slices.Equal(reasons, told) {
+				shown = reasons
 				f.Supervisor.Status(reasons)
+			}
+			if !slices.Equal(reasons, told) {
+				told = reasons
 				if len(reasons) == 0 {
 					f.Log.Info("the cluster has all leases of the sources", "ready", true)
 				} else {

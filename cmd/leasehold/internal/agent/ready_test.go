@@ -3,11 +3,17 @@ package agent_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"log/slog"
+	"net"
+	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"google.golang.org/grpc"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/agent"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/daemon"
@@ -62,4 +68,42 @@ func TestFeederTellsItsReadiness(t *testing.T) {
 	wait("no session with the cluster")
 	end()
 	wait("kea: the agent does not run")
+}
+
+// TestStatusLineHasTheNewestReason: the cluster stays out of reach, but for other reasons.
+func TestStatusLineHasTheNewestReason(t *testing.T) {
+	socket := filepath.Join(t.TempDir(), "s")
+	systemd, err := net.ListenPacket("unixgram", socket)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer systemd.Close()
+	t.Setenv("NOTIFY_SOCKET", socket)
+	log := slog.New(slog.DiscardHandler)
+	f := &agent.FeederProcess{Log: log, Supervisor: daemon.SystemdNotifier{Log: log}, Running: agent.NewRunning(1), Sources: []agent.FeederSource{{Name: "kea"}}}
+	var failure atomic.Value
+	failure.Store("the first reason")
+	c := agent.FeedConfig("kea", []string{"127.0.0.1:1"}, 0, nil, nil)
+	c.DialOptions = append(c.DialOptions, grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) { return nil, errors.New(failure.Load().(string)) }))
+	a, err := feed.New(c, speechless{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	var all sync.WaitGroup
+	defer all.Wait()
+	defer cancel()
+	all.Go(func() { f.WatchReadiness(ctx) })
+	all.Go(func() { _ = f.Running.Run(ctx, 0, a) }) // the end of its context
+	if err := systemd.SetReadDeadline(time.Now().Add(time.Minute)); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"the first reason", "the second reason", "the third reason"} {
+		failure.Store(want)
+		for line, n := make([]byte, 4096), 0; !strings.Contains(string(line[:n]), want); {
+			if n, _, err = systemd.ReadFrom(line); err != nil {
+				t.Fatalf("%q is not shown: %v", want, err)
+			}
+		}
+	}
 }

@@ -15,10 +15,7 @@ import (
 func openKea(name string, c *config.Kea, log *slog.Logger) (_ FeederSource, err error) {
 	k := kea.ServerConfig{Leases: c.Leases, KeaConfig: c.Config, Resync: c.Resync, Page: c.Page, Logger: log}
 	if c.Control.URL != "" {
-		t := c.Control.TLS
-		k.Control, err = kea.NewControl(kea.ControlConfig{URL: c.Control.URL, User: c.Control.User, PasswordFile: c.Control.PasswordFile,
-			CA: t.CA, Certificate: t.Certificate, Key: t.Key, ServerName: t.ServerName, Logger: log})
-		if err != nil {
+		if k.Control, err = newControl(&c.Control, log); err != nil {
 			return FeederSource{}, err
 		}
 	}
@@ -44,6 +41,12 @@ func openKea(name string, c *config.Kea, log *slog.Logger) (_ FeederSource, err 
 		s.serve = server.Serve
 	}
 	return s, nil
+}
+
+// newControl makes what asks Kea's command API.
+func newControl(c *config.Control, log *slog.Logger) (*kea.Control, error) {
+	return kea.NewControl(kea.ControlConfig{URL: c.URL, User: c.User, PasswordFile: c.PasswordFile,
+		CA: c.TLS.CA, Certificate: c.TLS.Certificate, Key: c.TLS.Key, ServerName: c.TLS.ServerName, Logger: log})
 }
 
 // listenForKea opens the listener of a backup peer.
