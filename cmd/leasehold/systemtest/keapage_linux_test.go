@@ -77,7 +77,7 @@ func newKeaPage(t *testing.T, ctx context.Context, h *netlab.Host) *keaPage {
 	for _, m := range regexp.MustCompile("(?ms)^```(json|yaml|sh)\n(.*?)^```$").FindAllStringSubmatch(string(text), -1) {
 		p.blocks[m[1]] = append(p.blocks[m[1]], m[2])
 	}
-	if len(p.blocks["json"]) != 3 || len(p.blocks["yaml"]) != 2 || len(p.blocks["sh"]) != 3 {
+	if len(p.blocks["json"]) != 4 || len(p.blocks["yaml"]) != 2 || len(p.blocks["sh"]) != 3 { // the last JSON is for Kea 3
 		t.Fatalf("docs/kea.md has other blocks than this test knows: %v", p.blocks)
 	}
 	line := regexp.MustCompile("(?m)^\\| 2\\.2, .*`(\"control-socket\": .*,)` \\|$").FindSubmatch(text) // for the Kea that Debian has
