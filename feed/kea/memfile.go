@@ -14,7 +14,6 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/internal/mountpoint"
 )
 
 // Config says what a Memfile reads.
@@ -85,7 +84,7 @@ func (m *Memfile) Run(ctx context.Context, sink feed.Sink) (err error) {
 	}
 	var alone error // then the files that Kea has set aside cannot be seen
 	for _, path := range m.config.Files {
-		alone = cmp.Or(alone, mountpoint.Check(path))
+		alone = cmp.Or(alone, feed.CheckMount(path))
 	}
 	p, err := m.read(ctx, sink)
 	defer func() { err = errors.Join(err, p.close()) }()

@@ -16,7 +16,6 @@ import (
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/iscdhcp"
 	"github.com/leasehold/leasehold/feed/kea"
-	"github.com/leasehold/leasehold/internal/mountpoint"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -32,7 +31,7 @@ func CheckFiles(ctx context.Context, cfg *config.Feeder) (refused, warnings []co
 			warnings = append(warnings, config.Problem{Key: fmt.Sprintf("sources[%d].%s", i, key), Text: fmt.Sprintf("the agent will feed the leases without links: %v", err)})
 		}
 		if path, key := replacedFile(c); path != "" {
-			if err := mountpoint.Check(path); err != nil {
+			if err := feed.CheckMount(path); err != nil {
 				refused = append(refused, config.Problem{Key: fmt.Sprintf("sources[%d].%s", i, key), Text: err.Error()})
 			}
 		}

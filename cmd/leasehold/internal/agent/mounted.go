@@ -8,7 +8,6 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/feed"
-	"github.com/leasehold/leasehold/internal/mountpoint"
 )
 
 // mountLook is how often the mounts are read again.
@@ -50,7 +49,7 @@ func (m *mountWatch) Condition() feed.Condition {
 	m.mu.Lock()
 	if time.Since(m.looked) >= mountLook {
 		m.looked = time.Now()
-		m.troubles.Set("the mount of the lease file", mountpoint.Check(m.leases))
+		m.troubles.Set("the mount of the lease file", feed.CheckMount(m.leases))
 	}
 	m.mu.Unlock()
 	c := m.Reporter.Condition()

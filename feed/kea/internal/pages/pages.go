@@ -94,7 +94,7 @@ func (w *PageReader) attempt(ctx context.Context, out func(context.Context, reco
 		begin.Memory = w.provable(remembered)
 		known = begin.Memory == 0
 	}
-	proof := w.newProof(ctx, begin)
+	proof := w.newProof(ctx, begin, load)
 	if err := out(ctx, record.Chunk{Begin: begin}); err != nil {
 		return err
 	}
@@ -126,33 +126,7 @@ func (w *PageReader) attempt(ctx context.Context, out func(context.Context, reco
 	w.Cost = t.busy
 	w.pushes.note(pushed, proof.granted)
 	if !begin.Partial {
-		lacks, ended, err := proof.check(ctx, t)
-		if err != nil {
-			return err
-		}
-		// A Kea that has been restarted, or that has lost its partner, may have listed less than there is.
-		if err := w.unchanged(ctx, begin.Partial); err != nil {
-			return err
-		}
-		if w.Config.Memory.Reloaded(load) {
-			return fmt.Errorf("%w: Kea reloaded its configuration", errRestart)
-		}
-		if err := newest.check(ctx); err != nil {
-			return err
-		}
-		proof.settle(lacks != "")
-		if lacks != "" {
-			if w.Config.Memory.Doubt(); known { // then this statement would end what is only lost
-				w.Config.Logger.Warn("Kea may have lost leases; keeping those that it does not list", "reason", lacks)
-				return fmt.Errorf("%w: %s", errRestart, lacks)
-			}
-		}
-		if len(ended) > 0 {
-			if err := out(ctx, record.Chunk{Rows: ended, Gone: true, Asked: proof.began}); err != nil {
-				return err
-			}
-		}
-		if err := out(ctx, record.Chunk{End: true}); err != nil {
+		if err := w.finish(ctx, proof, t, &newest, known, out); err != nil {
 			return err
 		}
 		w.ended = remembered
@@ -165,6 +139,38 @@ func (w *PageReader) attempt(ctx context.Context, out func(context.Context, reco
 	w.Config.Logger.Log(ctx, w.level, "read Kea's leases", "leases", t.leases, "unreadable", t.bad, "links", len(begin.Links), "pages", t.pages,
 		"slowest_page", t.slowest, "took", time.Since(began).Round(time.Millisecond))
 	return nil
+}
+
+// finish ends a statement whose pages were read, unless it would end leases that Kea has only lost. known says that the cluster may have
+// leases that it would end. The errors are those of attempt.
+func (w *PageReader) finish(ctx context.Context, proof *proof, t pageTally, newest *newestLease, known bool, out func(context.Context, record.Chunk) error) error {
+	lacks, ended, err := proof.check(ctx, t)
+	if err != nil {
+		return err
+	}
+	// A Kea that has been restarted, or that has lost its partner, may have listed less than there is.
+	if err := w.unchanged(ctx, false); err != nil {
+		return err
+	}
+	if w.Config.Memory.Reloaded(proof.load) {
+		return fmt.Errorf("%w: Kea reloaded its configuration", errRestart)
+	}
+	if err := newest.check(ctx); err != nil {
+		return err
+	}
+	proof.settle(lacks != "")
+	if lacks != "" {
+		if w.Config.Memory.Doubt(); known { // then this statement would end what is only lost
+			w.Config.Logger.Warn("Kea may have lost leases; keeping those that it does not list", "reason", lacks)
+			return fmt.Errorf("%w: %s", errRestart, lacks)
+		}
+	}
+	if len(ended) > 0 {
+		if err := out(ctx, record.Chunk{Rows: ended, Gone: true, Asked: proof.began}); err != nil {
+			return err
+		}
+	}
+	return out(ctx, record.Chunk{End: true})
 }
 
 // provable returns the memory for a statement of a Kea whose database may lose leases while Kea runs on. Usually that is 0: then a missing

@@ -23,6 +23,7 @@ type proof struct {
 	*PageReader
 	ledger  *Ledger
 	sql     bool
+	load    func() uint64                     // see Memory.Begin
 	subnets []uint32                          // of Kea's configuration
 	total   func(context.Context, int) string // see Counter; nil: not used
 
@@ -32,8 +33,8 @@ type proof struct {
 	waiting map[[16]byte]bool // removed leases that a later statement has to prove
 }
 
-func (w *PageReader) newProof(ctx context.Context, begin *record.ResyncStart) *proof {
-	p := &proof{PageReader: w, ledger: w.Config.Ledger, sql: begin.SQL}
+func (w *PageReader) newProof(ctx context.Context, begin *record.ResyncStart, load func() uint64) *proof {
+	p := &proof{PageReader: w, ledger: w.Config.Ledger, sql: begin.SQL, load: load}
 	for i := range begin.Links {
 		for _, name := range begin.Links[i].Names {
 			if id, err := strconv.ParseUint(name, 10, 32); err == nil {
@@ -106,7 +107,7 @@ func (p *proof) judge(ctx context.Context, before map[poolID]control.Statistic) 
 	// A server with an HA partner cannot be held to its count. Its partner's leases come behind the cursor without being counted as
 	// granted, and Kea 3.0 does not count down when the partner reports a release.
 	paired, shrunk := p.vigil.Paired(), missing > listed
-	switch err := p.readStatistics(ctx); {
+	switch err := p.readStatistics(ctx, listed); {
 	case (errors.Is(err, control.ErrForbidden) || errors.Is(err, control.ErrUnsupported)) && len(p.vigil.Last.Pairs) > 0 && !shrunk:
 		return "" // this is the listener of the HA hook, which a failed reload closes
 	case err != nil:
@@ -177,7 +178,7 @@ func (p *proof) removed(before map[poolID]control.Statistic) (ended []record.Row
 }
 
 // readStatistics reads the statistics of the pools that lack leases; of all pools, if the ledger does not know what they may lack.
-func (p *proof) readStatistics(ctx context.Context) (err error) {
+func (p *proof) readStatistics(ctx context.Context, listed int64) (err error) {
 	wanted := map[poolID]control.Statistic{}
 	for id, x := range p.ledger.pools {
 		if len(x.missing) > 0 || p.ledger.inherited {
@@ -191,9 +192,13 @@ func (p *proof) readStatistics(ctx context.Context) (err error) {
 	}
 	p.read = nil
 	const worth = 10 // one command for a statistic costs Kea about as much as so many subnets in the answer for all
-	if n := len(p.subnets); len(wanted) > 0 && n <= min(control.StatisticsMost, worth*len(wanted)) {
+	// Statistics that have seldom changed have few samples. Then all of them cost Kea no more than its configuration does.
+	short := len(p.subnets) <= control.StatisticsMost || max(p.granted, listed) <= control.StatisticsMost*control.Samples
+	all := len(wanted) > 0 && short && len(p.subnets) <= worth*len(wanted)
+	if all {
 		err = p.readAll(ctx, wanted)
-	} else {
+	}
+	if !all || errors.Is(err, control.ErrReplyTooLong) {
 		err = p.readEach(ctx, wanted)
 	}
 	if err == nil {

@@ -1,8 +1,8 @@
-package mountpoint
+package feed
 
 import "testing"
 
-func TestAlone(t *testing.T) {
+func TestMountedAlone(t *testing.T) {
 	const root, disk = "21 1 8:1 / / rw - ext4 /dev/sda1 rw\n", "22 21 8:2 / /var rw - ext4 /dev/sda2 rw\n"
 	for name, tc := range map[string]struct {
 		mounts, file string
@@ -17,7 +17,7 @@ func TestAlone(t *testing.T) {
 		"on itself":            {root + disk + "30 22 8:2 /lib/kea/l.csv /var/lib/kea/l.csv ro - ext4 /dev/sda2 rw\n", "/var/lib/kea/l.csv", false},
 		"only a file above it": {root + "30 21 8:2 /x /l rw - ext4 /dev/sda2 rw\n", "/l.csv", false},
 	} {
-		if got := alone(tc.mounts, tc.file); got != tc.want {
+		if got := mountedAlone(tc.mounts, tc.file); got != tc.want {
 			t.Errorf("%s: %v", name, got)
 		}
 	}

@@ -1,0 +1,56 @@
+package feed
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+)
+
+// CheckMount returns an error if the lease file at path is mounted without its folder, as by `docker run -v FILE:FILE` or a subPath of
+// Kubernetes. Such a mount keeps the file that was there when it was made, so it is of no use for a server that replaces its file, as Kea
+// and dhcpd do. CheckMount returns nil if it cannot find that out.
+func CheckMount(path string) error {
+	file, err := filepath.Abs(path)
+	if err == nil {
+		file, err = filepath.EvalSymlinks(file)
+	}
+	var info os.FileInfo
+	if err == nil {
+		info, err = os.Stat(file)
+	}
+	if err != nil || !info.Mode().IsRegular() {
+		return nil // whoever opens it reports why it cannot be read
+	}
+	mounts, err := os.ReadFile("/proc/self/mountinfo")
+	stat, ok := info.Sys().(*syscall.Stat_t)
+	// Without the list of mounts, a deleted file that still has a name shows the mount.
+	if deleted := ok && stat.Nlink == 0; err != nil && deleted || mountedAlone(string(mounts), file) {
+		return fmt.Errorf("the lease file is mounted alone: mount its folder instead (%s stays the old file when the DHCP server begins a new one, so leases are missed)", path)
+	}
+	return nil
+}
+
+// mountEscapes are those of the paths in mountinfo.
+var mountEscapes = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
+
+// mountedAlone reports whether a file is a mount point, by the text of mountinfo (proc(5)). A file that is mounted on itself, as by systemd's
+// ReadOnlyPaths, is not alone: that mount follows the file when it is renamed.
+func mountedAlone(mountinfo, file string) bool {
+	var mounted, below string // device and path in it: of the file, and of its name in the folder
+	deepest := ""
+	for line := range strings.Lines(mountinfo) {
+		fields := strings.Fields(line)
+		if len(fields) < 5 {
+			continue
+		}
+		device, root, point := fields[2], mountEscapes.Replace(fields[3]), mountEscapes.Replace(fields[4])
+		if point == file {
+			mounted = device + root
+		} else if rest, ok := strings.CutPrefix(file, strings.TrimSuffix(point, "/")+"/"); ok && len(point) >= len(deepest) {
+			deepest, below = point, device+filepath.Join(root, rest)
+		}
+	}
+	return mounted != "" && mounted != below
+}
