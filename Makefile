@@ -7,10 +7,11 @@ LONGEST     := ./cmd/leasehold/systemtest ./cluster ./feed/feedtest ./cluster/in
 WATCHED     := /(fsm|protocol)(/|$$)
 FUZZTIME    ?= 20s
 DEBIAN      := protobuf-compiler tshark iproute2 nftables keepalived bird2 kea-dhcp6-server kea-ctrl-agent kea-admin isc-dhcp-server dnsmasq-base postgresql prometheus jq systemd
+KEA         ?= bookworm trixie sid # releases of Debian, which have Kea 2.2, 2.6 and 3.0
 DIST        ?= deb/amd64 deb/arm64 rpm/amd64 rpm/arm64
 PROGRAMS    := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 freebsd/amd64 freebsd/arm64
 
-.PHONY: help build demo test race bench faults fuzz verify lint proto tidy clean packages dist release
+.PHONY: help build demo test race bench faults interop fuzz verify lint proto tidy clean packages dist release
 
 help: ## list what can be made
 	@grep -E '^[a-z]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 12
@@ -53,6 +54,14 @@ faults: packages ## what lasts too long for make test: the path to relays interr
 	@mkdir -p .tools
 	$(GO) build -modfile=tools/grpcurl/go.mod -o .tools/ github.com/fullstorydev/grpcurl/cmd/grpcurl
 	PATH="$(CURDIR)/.tools:$$PATH" LEASEHOLD_LONG=1 $(GO) test -count=1 -timeout 20m -run '^(TestIngestPageWorks|TestCoredhcpExample|TestKubernetes|TestCompose|TestPullAlone|TestDelay|TestRate|TestRejoinUnderLoad|TestBenchTellsWhatNodesDid)$$' -v ./cmd/leasehold/systemtest ./feed/feedtest
+
+# No part of make test: Debian replaces these packages, so the result can change without a commit.
+interop: DEBIAN += mariadb-server
+interop: packages ## the tests with real servers against each Kea in KEA, also with PostgreSQL and MariaDB; needs root on Debian
+	@[ "$$(id -u)" = 0 ] || { echo "make interop needs root, for network namespaces"; exit 1; }
+	@set -e; for suite in $(KEA); do \
+		bin=$$(tools/kea/unpack $$suite .tools/kea/$$suite); echo "== Kea $$($$bin/kea-dhcp6 -v), of $$suite"; \
+		PATH="$$bin:$$PATH" LEASEHOLD_INTEROP=1 CGO_ENABLED=0 $(GO) test -count=1 -p 1 -parallel 3 -timeout 30m ./feed/feedtest ./feed/kea; done
 
 fuzz: ## each fuzz target for FUZZTIME
 	@set -e; grep -rlE '^func Fuzz' --include='*_test.go' . | while read -r f; do \

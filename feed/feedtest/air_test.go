@@ -176,11 +176,11 @@ func (c *Client) wrap(m *other.Message) (other.DHCPv6, error) {
 	client := net.IP(append(net.ParseIP("fe80::200:0:0:0")[:12:12], number...))
 	link := net.IP(c.Place.Link.AsSlice())
 	port := func(r *other.RelayMessage) {
-		r.AddOption(other.OptInterfaceID(fmt.Appendf(nil, "%s, port %d\x00\xff", c.Place.Name, c.Number)))
-		r.AddOption(&other.OptRemoteID{EnterpriseNumber: 32473, RemoteID: append([]byte("line&"), number...)})
+		r.AddOption(other.OptInterfaceID(fmt.Appendf(nil, "%s, port %d\x00\xff", c.Place.Name, c.Port<<24|c.Number)))
+		r.AddOption(&other.OptRemoteID{EnterpriseNumber: 32473, RemoteID: c.remoteID()})
 		r.AddOption(&other.OptionGeneric{OptionCode: other.OptionRelayAgentSubscriberID, OptionData: fmt.Appendf(nil, "s-%d", c.Number)})
 	}
-	relayID := &other.OptionGeneric{OptionCode: other.OptionRelayID, OptionData: append([]byte{0, 2, 0, 0, 0x7e, 0xd9}, c.Place.Name...)}
+	relayID := &other.OptionGeneric{OptionCode: other.OptionRelayID, OptionData: c.Place.relayID()}
 	if c.Place.Relays == 1 {
 		r, err := other.EncapsulateRelay(m, other.MessageTypeRelayForward, link, client)
 		if err != nil {

@@ -20,6 +20,7 @@ import (
 type Client struct {
 	Number int
 	Place  Place
+	Port   int // counts its moves to other ports
 	// What it was given last.
 	Address   netip.Addr
 	Delegated netip.Prefix
@@ -49,6 +50,11 @@ func (c *Client) duid() other.DUID {
 	mac := net.HardwareAddr{2, byte(len(c.Place.Name)), 0, 0, 0, 0}
 	binary.BigEndian.PutUint32(mac[2:], uint32(c.Number))
 	return &other.DUIDLL{HWType: 1, LinkLayerAddr: mac}
+}
+
+// remoteID is what the relay calls the client's line, without the enterprise number.
+func (c *Client) remoteID() []byte {
+	return binary.BigEndian.AppendUint32([]byte("line&"), uint32(c.Port<<24|c.Number))
 }
 
 func (c *Client) iaid() (id [4]byte) {

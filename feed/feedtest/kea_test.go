@@ -11,17 +11,18 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
+	"github.com/leasehold/leasehold/feed/leasetest"
 )
 
 // Kea is an ISC Kea DHCPv6 server on a host. Its process, once started, is embedded: Kill, Stop, Output, …
 type Kea struct {
 	*netlab.Process
+	leasetest.Kea
 	Host   *netlab.Host
 	Leases string // its lease file
 	Socket string // of its commands
@@ -36,9 +37,7 @@ type Kea struct {
 // no Kea.
 func NewKea(tb testing.TB, host *netlab.Host, c KeaConfig) *Kea {
 	tb.Helper()
-	if _, err := exec.LookPath("kea-dhcp6"); err != nil {
-		tb.Skip("needs Kea (Debian package kea-dhcp6-server)")
-	}
+	release := leasetest.FindKea(tb)
 	dir, err := os.MkdirTemp("", "kea") // short: a socket's path has at most 107 octets
 	if err == nil {
 		err = os.Chmod(dir, 0o750) // as Kea wants it from 2.6.3 on
@@ -46,7 +45,7 @@ func NewKea(tb testing.TB, host *netlab.Host, c KeaConfig) *Kea {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	k := &Kea{Host: host, Leases: filepath.Join(dir, "leases.csv"), Socket: filepath.Join(dir, "socket"),
+	k := &Kea{Kea: release, Host: host, Leases: filepath.Join(dir, "leases.csv"), Socket: filepath.Join(dir, "socket"),
 		Config: filepath.Join(dir, "kea-dhcp6.conf"), tb: tb, dir: dir}
 	tb.Cleanup(func() {
 		if k.Process != nil {
@@ -65,7 +64,7 @@ func NewKea(tb testing.TB, host *netlab.Host, c KeaConfig) *Kea {
 		}
 	})
 	k.Configure(c)
-	if k.cleanup, err = writeCleanup(dir, k.Leases); err != nil {
+	if k.cleanup, err = writeCleanup(dir, k.Leases, k.Program("kea-lfc")); err != nil {
 		tb.Fatal(err)
 	}
 	return k
@@ -74,12 +73,12 @@ func NewKea(tb testing.TB, host *netlab.Host, c KeaConfig) *Kea {
 // Configure writes the configuration of the next start.
 func (k *Kea) Configure(c KeaConfig) {
 	k.tb.Helper()
-	members := c.members(k.Host)
+	members := c.members(k.Host, k.Kea)
 	members["control-socket"] = map[string]any{"socket-type": "unix", "socket-name": k.Socket}
 	if members["lease-database"] = c.Database; c.Database == nil {
 		members["lease-database"] = map[string]any{"type": "memfile", "persist": true, "name": k.Leases, "lfc-interval": c.LFC}
 	}
-	if c.WaitAck && k.caches() { // or who asks again is answered, whatever the backup peer has
+	if c.WaitAck && k.Release >= 300 { // it answers from a cache: who asks again is answered, whatever the backup peer has
 		members["cache-threshold"] = json.RawMessage("0.0")
 	}
 	text, err := json.MarshalIndent(map[string]any{"Dhcp6": members}, "", " ")
@@ -91,17 +90,6 @@ func (k *Kea) Configure(c KeaConfig) {
 	}
 }
 
-// caches tells whether the program is a Kea that answers from a cache unless it is told not to: from 3.0 on. Older ones refuse to be told.
-func (k *Kea) caches() bool {
-	version, err := exec.Command("kea-dhcp6", "-v").Output()
-	if err != nil {
-		k.tb.Fatalf("version of Kea: %v", err)
-	}
-	major, _, _ := strings.Cut(string(version), ".")
-	n, err := strconv.Atoi(major)
-	return err == nil && n >= 3
-}
-
 // Start starts the server and waits until it serves. Kea does not start while its lease files are compacted, nor while a child of
 // the process before it, who compacts them, holds the lock of its command socket; then it is started again, as whoever watches over it
 // would.
@@ -110,11 +98,8 @@ func (k *Kea) Start() {
 	started := false
 	Until(k.tb, "Kea answers", func(context.Context) error {
 		if !started || !k.Running() && compacting(k.Output()) {
-			cmd := exec.Command("kea-dhcp6", "-c", k.Config)
-			cmd.Env = append(os.Environ(), "KEA_LFC_EXECUTABLE="+k.cleanup)
-			for _, what := range []string{"PIDFILE", "LOCKFILE", "DHCP_DATA", "CONTROL_SOCKET"} { // the last two from 2.6.3 on, which writes nowhere else
-				cmd.Env = append(cmd.Env, "KEA_"+what+"_DIR="+k.dir)
-			}
+			cmd := exec.Command(k.Program("kea-dhcp6"), "-c", k.Config)
+			cmd.Env = append(append(os.Environ(), "KEA_LFC_EXECUTABLE="+k.cleanup), k.Environment(k.dir)...)
 			k.Process = k.Host.StartCmd(cmd)
 			started = true
 		}

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
-	"path/filepath"
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
+	"github.com/leasehold/leasehold/feed/leasetest"
 )
 
 // KeaConfig is what tests choose of a Kea's configuration. The zero value is of use.
@@ -17,6 +17,7 @@ type KeaConfig struct {
 	WaitAck bool     // Kea answers a client when a backup peer has answered it
 	LFC     int      // seconds from one compaction of the lease file to the next; 0: none
 	Threads int      // 0: Kea serves one client after the other
+	Hold    bool     // Kea keeps released and expired leases for an hour, as by default; else for 3 s
 	Pair    *Pair    // nil: Kea has no partner
 
 	Database map[string]any // "lease-database"; nil: the lease file
@@ -73,6 +74,13 @@ type Place struct {
 	Relays int
 }
 
+func (p Place) relayID() []byte { return append([]byte{0, 2, 0, 0, 0x7e, 0xd9}, p.Name...) }
+
+// onLink reports whether an address or prefix is from the pools of OnLink.
+func onLink(p netip.Prefix) bool {
+	return netip.PrefixFrom(OnLink.Link, 64).Contains(p.Addr()) || netip.MustParsePrefix("2001:db8:a006::/48").Contains(p.Addr())
+}
+
 // Places are all of them.
 func Places() []Place { return []Place{Single, LDRA, Shared, Short, OnLink, Bridge} }
 
@@ -89,7 +97,11 @@ func subnet(id int, prefix string, members map[string]any) map[string]any {
 }
 
 // members are those of "Dhcp6", without what names files.
-func (c KeaConfig) members(host *netlab.Host) map[string]any {
+func (c KeaConfig) members(host *netlab.Host, kea leasetest.Kea) map[string]any {
+	hold := 3
+	if c.Hold {
+		hold = 3600
+	}
 	m := map[string]any{
 		"interfaces-config":   map[string]any{"interfaces": []string{netlab.Interface + "/" + host.Addr.String()}, "service-sockets-max-retries": 5},
 		"server-id":           map[string]any{"type": "EN", "enterprise-id": 32473, "identifier": fmt.Sprintf("%X", host.Addr.AsSlice()), "persist": false},
@@ -97,10 +109,10 @@ func (c KeaConfig) members(host *netlab.Host) map[string]any {
 		"valid-lifetime":      7200, "preferred-lifetime": 3600, "renew-timer": 1800, "rebind-timer": 2880,
 		"decline-probation-period": 3600,
 		"expired-leases-processing": map[string]any{
-			"reclaim-timer-wait-time": 1, "flush-reclaimed-timer-wait-time": 2, "hold-reclaimed-time": 3, "max-reclaim-leases": 0, "max-reclaim-time": 0,
+			"reclaim-timer-wait-time": 1, "flush-reclaimed-timer-wait-time": 2, "hold-reclaimed-time": hold, "max-reclaim-leases": 0, "max-reclaim-time": 0,
 		},
 		"multi-threading": map[string]any{"enable-multi-threading": c.Threads > 0, "thread-pool-size": c.Threads, "packet-queue-size": 1000},
-		"hooks-libraries": c.hooks(host),
+		"hooks-libraries": c.hooks(host, kea),
 		"loggers":         []any{map[string]any{"name": "kea-dhcp6", "severity": "WARN", "output_options": []any{map[string]any{"output": "stdout"}}}},
 		"subnet6": []any{
 			subnet(1, "2001:db8:1001::", nil),
@@ -139,16 +151,11 @@ func (c KeaConfig) split(members map[string]any) {
 	subnets[0], subnets[1] = half(1, "2001:db8:1001::"), half(2, "2001:db8:1002::")
 }
 
-func (c KeaConfig) hooks(host *netlab.Host) []any {
-	const folder = "/usr/lib/*/kea/hooks"
-	library := func(name string) string {
-		found, _ := filepath.Glob(filepath.Join(folder, name)) // the pattern is good
-		if len(found) == 0 {
-			return name // which Kea will tell of
-		}
-		return found[0]
+func (c KeaConfig) hooks(host *netlab.Host, kea leasetest.Kea) []any {
+	hooks := []any{map[string]any{"library": kea.Hook("lease_cmds")}}
+	if backend := map[any]string{"postgresql": "pgsql", "mysql": "mysql"}[c.Database["type"]]; backend != "" && kea.Release >= 300 {
+		hooks = append(hooks, map[string]any{"library": kea.Hook(backend)})
 	}
-	hooks := []any{map[string]any{"library": library("libdhcp_lease_cmds.so")}}
 	if len(c.Push) == 0 {
 		return hooks
 	}
@@ -170,5 +177,5 @@ func (c KeaConfig) hooks(host *netlab.Host) []any {
 		peers = append(peers, map[string]any{"name": fmt.Sprintf("leasehold%d", i), "url": url, "role": "backup"})
 	}
 	ha["peers"] = peers
-	return append(hooks, map[string]any{"library": library("libdhcp_ha.so"), "parameters": map[string]any{"high-availability": []any{ha}}})
+	return append(hooks, map[string]any{"library": kea.Hook("ha"), "parameters": map[string]any{"high-availability": []any{ha}}})
 }

@@ -5,7 +5,6 @@ package feedtest
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 )
 
@@ -19,11 +18,7 @@ exec flock --nonblock '%[1]s.lock' sh -c '[ ! -e "$0.1" ] && [ ! -e "$0.complete
 `
 
 // writeCleanup writes the program that Kea of a folder starts for its lease file, and gives its path.
-func writeCleanup(dir, leases string) (string, error) {
-	lfc, err := exec.LookPath("kea-lfc")
-	if err != nil {
-		return "", fmt.Errorf("find Kea's cleanup: %w", err)
-	}
+func writeCleanup(dir, leases, lfc string) (string, error) {
 	path := filepath.Join(dir, "cleanup")
 	if err := os.WriteFile(path, fmt.Appendf(nil, cleanup, leases, lfc), 0o700); err != nil {
 		return "", fmt.Errorf("write the cleanup: %w", err)

@@ -166,6 +166,12 @@ func (s *scene) equals(step string, all func() (map[netip.Prefix]Lease, error)) 
 				return err
 			}
 		}
+		for p, l := range want { // the cluster keeps the relays that these Keas forget when a client returns: see TestRandomHistory
+			if l.Relays == "" && s.kea.Release >= 204 && !onLink(p) {
+				l.Relays = got[p].Relays
+				want[p] = l
+			}
+		}
 		err = Differences(want, got, time.Now())
 		if err != nil {
 			last = err
@@ -208,9 +214,7 @@ func TestPushAndPull(t *testing.T) {
 		c := pushed(kea)
 		c.LFC, c.Threads = 1, 8
 		return c
-	}, func(k *Kea) []string {
-		return []string{"--push", k.Host.Addr4.String() + pushPort, "--control", "unix:" + k.Socket, "--resync", resync(3 * time.Second)}
-	})
+	}, pushAndPull(3*time.Second))
 }
 
 // TestEveryWayAtOnce is what docs/kea.md ends with: the file, commands and push.

@@ -24,9 +24,7 @@ func TestPostgres(t *testing.T) {
 		database = Postgres(t, kea, "en-US-u-ka-shifted")
 		c.Threads, c.Database = 8, database
 		return c
-	}, func(k *Kea) []string {
-		return []string{"--push", k.Host.Addr4.String() + pushPort, "--control", "unix:" + k.Socket, "--resync", resync(3 * time.Second)}
-	})
+	}, pushAndPull(3*time.Second))
 	n := leases(t, 300) / 2
 	s.leases(n)
 	s.operator()

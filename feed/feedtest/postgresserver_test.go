@@ -12,10 +12,8 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
+	"github.com/leasehold/leasehold/feed/leasetest"
 )
-
-// postgresSchema is what `kea-admin db-init pgsql` loads.
-const postgresSchema = "/usr/share/kea/scripts/pgsql/dhcpdb_create.pgsql"
 
 // postgres is PostgreSQL's programs, and the folder of a server.
 type postgres struct {
@@ -52,7 +50,7 @@ func Postgres(tb testing.TB, host *netlab.Host, locale string) map[string]any {
 		return p.command("pg_isready", "--host", dir).Run()
 	})
 	p.run(p.command("createdb", "--host", dir, "kea"))
-	p.run(p.command("psql", "--host", dir, "--dbname", "kea", "--set", "ON_ERROR_STOP=1", "--quiet", "--file", postgresSchema))
+	p.run(exec.Command("psql", "--host", dir, "--username", "postgres", "--dbname", "kea", "--set", "ON_ERROR_STOP=1", "--quiet", "--file", leasetest.FindKea(tb).Schema("pgsql")))
 	return map[string]any{"type": "postgresql", "host": dir, "name": "kea", "user": "postgres"}
 }
 

@@ -3,7 +3,6 @@ package kea
 import (
 	"fmt"
 	"maps"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
+	"github.com/leasehold/leasehold/feed/leasetest"
 )
 
 // newPair makes two Keas of one hot-standby pair, each with the HA hook's own listener, on loopback. The one that is held, if any, stays in
@@ -34,8 +34,8 @@ func newPair(t *testing.T, held int) (keas [2]*keaProcess, urls [2]string) {
 		keas[i] = newKea(t, map[string]any{
 			"multi-threading": map[string]any{"enable-multi-threading": true},
 			"hooks-libraries": []any{
-				map[string]any{"library": filepath.Join(hookFolder, "libdhcp_lease_cmds.so")},
-				map[string]any{"library": filepath.Join(hookFolder, "libdhcp_ha.so"), "parameters": map[string]any{"high-availability": []any{ha}}},
+				map[string]any{"library": leasetest.FindKea(t).Hook("lease_cmds")},
+				map[string]any{"library": leasetest.FindKea(t).Hook("ha"), "parameters": map[string]any{"high-availability": []any{ha}}},
 			},
 		})
 	}

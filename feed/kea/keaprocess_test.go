@@ -19,6 +19,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	"github.com/leasehold/leasehold/feed/leasetest"
 )
 
 // keaProcess is a real Kea: its own DHCPv6 server, or its control agent, in a folder of its own. It opens no DHCP socket.
@@ -30,12 +31,10 @@ type keaProcess struct {
 	cmd    *exec.Cmd
 }
 
-const hookFolder = "/usr/lib/x86_64-linux-gnu/kea/hooks"
-
 // keaBinary is the path of one of Kea's programs.
 func keaBinary(t *testing.T, name string) string {
 	t.Helper()
-	path := filepath.Join("/usr/sbin", name)
+	path := leasetest.FindKea(t).Program(name)
 	if _, err := os.Stat(path); err != nil {
 		t.Skipf("needs %s (Debian packages kea-dhcp6-server and kea-ctrl-agent)", path)
 	}
@@ -47,6 +46,9 @@ func newKea(t *testing.T, members map[string]any) *keaProcess {
 	t.Helper()
 	path := keaBinary(t, "kea-dhcp6")
 	dir, err := os.MkdirTemp("", "kea") // short: a socket's path has at most 107 octets
+	if err == nil {
+		err = os.Chmod(dir, 0o750) // as Kea wants it from 2.6.3 on
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +66,7 @@ func (k *keaProcess) configure(members map[string]any) {
 		"control-socket":    map[string]any{"socket-type": "unix", "socket-name": k.socket},
 		"lease-database":    map[string]any{"type": "memfile", "persist": true, "name": filepath.Join(k.dir, "leases.csv"), "lfc-interval": 0},
 		"server-id":         map[string]any{"type": "EN", "enterprise-id": 32473, "identifier": "0A0B0C", "persist": false},
-		"hooks-libraries":   []any{map[string]any{"library": filepath.Join(hookFolder, "libdhcp_lease_cmds.so")}},
+		"hooks-libraries":   []any{map[string]any{"library": leasetest.FindKea(k.t).Hook("lease_cmds")}},
 		"subnet6": []any{
 			map[string]any{"id": 1, "subnet": "2001:db8:1::/64", "pools": []any{map[string]any{"pool": "2001:db8:1::/80"}}, "relay": map[string]any{"ip-addresses": []string{"2001:db8:ffff::1"}}},
 			map[string]any{"id": 2, "subnet": "2001:db8:2::/64"},
@@ -105,7 +107,7 @@ func (k *keaProcess) run(arguments ...string) {
 	defer out.Close()
 	k.cmd = exec.Command(k.path, arguments...)
 	k.cmd.Dir = k.dir
-	k.cmd.Env = append(os.Environ(), "KEA_PIDFILE_DIR="+k.dir, "KEA_LOCKFILE_DIR="+k.dir)
+	k.cmd.Env = append(os.Environ(), leasetest.Kea{}.Environment(k.dir)...)
 	k.cmd.Stdout, k.cmd.Stderr = out, out
 	if err := k.cmd.Start(); err != nil {
 		k.t.Fatal(err)

@@ -1,0 +1,61 @@
+package leasetest
+
+import (
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"testing"
+)
+
+// Kea is the release of Kea that tests run: the one whose kea-dhcp6 is first in PATH, or else in /usr/sbin.
+type Kea struct {
+	Release int // 100 times the major number, plus the minor one: 206 for 2.6.3
+	bin     string
+}
+
+// FindKea finds Kea, or skips the test.
+func FindKea(tb testing.TB) Kea {
+	tb.Helper()
+	path, err := exec.LookPath("kea-dhcp6")
+	if err != nil {
+		if path, err = exec.LookPath("/usr/sbin/kea-dhcp6"); err != nil {
+			tb.Skip("needs Kea (Debian package kea-dhcp6-server)")
+		}
+	}
+	var major, minor int
+	version, err := exec.Command(path, "-v").Output()
+	if err == nil {
+		_, err = fmt.Sscanf(string(version), "%d.%d", &major, &minor)
+	}
+	if err != nil {
+		tb.Fatalf("read the version of %s: %v", path, err)
+	}
+	return Kea{100*major + minor, filepath.Dir(path)}
+}
+
+// Program is the path of one of Kea's programs, such as kea-lfc.
+func (k Kea) Program(name string) string { return filepath.Join(k.bin, name) }
+
+// Hook is the path of a hook library, such as "lease_cmds". If it is not there, it is the bare name of the file: then Kea reports the error.
+func (k Kea) Hook(name string) string {
+	file := "libdhcp_" + name + ".so"
+	for _, folder := range []string{"../lib/*/kea/hooks", "../lib/kea/hooks"} {
+		if found, _ := filepath.Glob(filepath.Join(k.bin, folder, file)); len(found) > 0 { // the pattern is good
+			return found[0]
+		}
+	}
+	return file
+}
+
+// Schema is the path of the file that `kea-admin db-init` loads into a database: "pgsql" or "mysql".
+func (k Kea) Schema(database string) string {
+	return filepath.Join(k.bin, "../share/kea/scripts", database, "dhcpdb_create."+database)
+}
+
+// Environment is the variables that make Kea keep all its files in a folder. From 2.6.3 on it writes nowhere else, and the folder must have mode 0750.
+func (Kea) Environment(dir string) (variables []string) {
+	for _, what := range []string{"PIDFILE", "LOCKFILE", "DHCP_DATA", "CONTROL_SOCKET", "LOG_FILE"} {
+		variables = append(variables, "KEA_"+what+"_DIR="+dir)
+	}
+	return variables
+}
