@@ -66,3 +66,16 @@ func TestEndThatIsKeptForItsRelaysBlocksNothing(t *testing.T) {
 	s.list(east, prefixOf(1, atSecond(800), func(b *binding.Binding) { b.DUID = []byte("client 2") }))
 	s.wantOwners(map[int]string{2: "east"})
 }
+
+// TestClientReturnsInTheSecondOfItsRelease: an agent that has restarted meanwhile reports the new lease. The lease that was released stays ended.
+func TestClientReturnsInTheSecondOfItsRelease(t *testing.T) {
+	for second, want := range map[int]map[int]string{900: nil, 990: nil, 999: {1: "north"}} {
+		s := newSite(t)
+		s.list(north, prefixOf(1))
+		s.send(north, endOf(prefixOf(1, func(b *binding.Binding) { b.LastTransaction = 999_900 }), binding.Released))
+		restarted := north
+		restarted.Epoch = 9
+		s.list(restarted, prefixOf(1, atSecond(second)))
+		s.wantOwners(want)
+	}
+}
