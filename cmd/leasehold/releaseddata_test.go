@@ -83,7 +83,7 @@ func TestReleasedDataOpens(t *testing.T) {
 		for _, from := range []string{"data", "snapshot"} {
 			t.Run(filepath.Base(dir)+" "+from, func(t *testing.T) {
 				t.Parallel()
-				c, err := laptop.New(laptop.Config{Binary: clitest.Binary(t), Dir: t.TempDir(), Nodes: 1})
+				c, err := laptop.New(laptop.Config{Binary: clitest.Binary(t), Dir: t.TempDir(), Nodes: 1, Set: []string{"cluster.await_agents=1s"}})
 				clitest.Must(t, err)
 				t.Cleanup(func() { clitest.Must(t, c.Close()) })
 				n := c.Nodes[0]

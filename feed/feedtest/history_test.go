@@ -97,6 +97,7 @@ func (h *history) round(n int) {
 	if event == "a restart of the agent" {
 		h.agent.Kill()
 	}
+	h.nextSecond() // a lease that is given, released and given again within one second cannot be told from the first
 	var did []string
 	var reboot []*Client
 	for _, c := range h.all {
@@ -219,7 +220,7 @@ func (h *history) answers(after string, queries []query) {
 
 // ask returns the DUID and the remote-id of each lease that a query gives.
 func (h *history) ask(ctx context.Context, n *Node, args []string) (map[netip.Prefix]string, error) {
-	out, err := h.cluster.command(ctx, n, slices.Concat([]string{"query"}, args, []string{"--relay-data", "--json", "--rounds", "1", "--server", n.Leasequery})...)
+	out, err := h.cluster.command(ctx, n, slices.Concat([]string{"query"}, args, []string{"--relay-data", "--json", "--server", n.Leasequery})...)
 	exit, ended := errors.AsType[*exec.ExitError](err)
 	if nothing := ended && (exit.ExitCode() == 3 || strings.Contains(err.Error(), "NotConfigured")); err != nil && !nothing {
 		return nil, err

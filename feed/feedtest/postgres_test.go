@@ -57,13 +57,7 @@ func (s *scene) failover(database map[string]any) {
 	Do(s.T, old, (*Client).Acquire)
 	s.equal("leases before a failover of the database")
 	s.sql(database, "CREATE TABLE replica AS TABLE lease6")
-	second := time.Now().Unix()
-	Until(s.T, "the next second", func(context.Context) error {
-		if time.Now().Unix() == second {
-			return errors.New("the same")
-		}
-		return nil
-	})
+	s.nextSecond()
 	Do(s.T, s.everywhere(8), (*Client).Acquire)
 	Do(s.T, old, (*Client).Release)
 	s.compared("the failover")

@@ -38,3 +38,15 @@ func Until(tb testing.TB, what string, ok func(ctx context.Context) error) {
 type neverError struct{ error }
 
 func (e *neverError) Unwrap() error { return e.error }
+
+// nextSecond waits until servers, which write whole seconds, write another time.
+func (s *scene) nextSecond() {
+	s.Helper()
+	second := time.Now().Unix()
+	Until(s.T, "the next second", func(context.Context) error {
+		if time.Now().Unix() == second {
+			return errors.New("the same")
+		}
+		return nil
+	})
+}
