@@ -47,11 +47,13 @@ func TestHalfFailedReloadEndsNothing(t *testing.T) {
 		subnets int
 		other   []int // the leases in the other file; Kea had 1 to 5
 		busy    bool  // Kea has forgotten the last values of its statistic that the agent saw
+		reset   bool  // somebody has set its statistics to 0
 		away    bool  // the agent starts again after the reload
 	}{
 		"many subnets":                  {subnets: control.StatisticsMost + 1, other: []int{1}},
 		"one lease missing":             {subnets: 2, other: []int{1, 2, 3, 4}},
 		"one missing of a busy Kea":     {subnets: 2, other: []int{1, 2, 3, 4}, busy: true},
+		"statistics reset":              {subnets: 2, other: []int{1, 2, 3, 4}, reset: true},
 		"as many other leases":          {subnets: 2, other: []int{1, 2, 3, 7, 8}},
 		"more leases of a busy Kea":     {subnets: 2, other: []int{1, 2, 3, 4, 7, 8}, busy: true},
 		"one missing, the agent is new": {subnets: 2, other: []int{1, 2, 3, 4}, away: true},
@@ -76,6 +78,9 @@ func TestHalfFailedReloadEndsNothing(t *testing.T) {
 			for i := 0; tc.busy && i < 11; i++ {
 				k.add(madeLease(100))
 				k.must("lease6-del", map[string]any{"ip-address": madeLease(100)["ip-address"]}, nil)
+			}
+			if tc.reset {
+				k.must("statistic-reset-all", nil, nil)
 			}
 			k.configure(map[string]any{"subnet6": subnets,
 				"lease-database": map[string]any{"type": "memfile", "name": filepath.Join(k.dir, "other.csv"), "lfc-interval": 0},

@@ -18,6 +18,7 @@ type Ledger struct {
 	list   uint16 // the number of the list that is being read, or was read last
 
 	memory     uint64
+	counted    uint64 // when Kea began its statistics, as Control.LoadMemory says it; 0: not known
 	inherited  bool   // the cluster may have leases with this memory that the ledger lacks: an earlier agent has sent them
 	doubted    bool   // the next memory is new although Kea has not counted its leases again
 	settled    uint32 // a lease with an older transaction was in the last complete list, if Kea had it then
@@ -119,7 +120,7 @@ func (l *Ledger) remember(memory uint64, known bool) {
 		return
 	}
 	if !l.doubted || known {
-		l.pools = map[poolID]*pool{}
+		l.pools, l.counted = map[poolID]*pool{}, 0
 	}
 	l.leases, l.memory, l.inherited, l.doubted, l.settled = map[[16]byte]ledgerEntry{}, memory, known, false, 0
 }

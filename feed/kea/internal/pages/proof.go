@@ -29,6 +29,7 @@ type proof struct {
 
 	began   time.Time // when the list began that is sent
 	granted int64     // Kea's Granted before the last list
+	counted uint64    // what load returned when the statistics were read
 	read    map[poolID]control.Statistic
 	waiting map[[16]byte]bool // removed leases that a later statement has to prove
 }
@@ -115,6 +116,8 @@ func (p *proof) judge(ctx context.Context, before map[poolID]control.Statistic) 
 	case len(p.read) == 0:
 		return ""
 	}
+	p.counted = p.load()
+	restarted := p.ledger.counted != 0 && p.counted != p.ledger.counted // as by statistic-reset-all: only the samples since then show anything
 	var unexplained int64
 	for id, s := range p.read {
 		x := p.ledger.pool(id)
@@ -122,7 +125,7 @@ func (p *proof) judge(ctx context.Context, before map[poolID]control.Statistic) 
 		if !whole {
 			up = 0
 		}
-		proven := whole && !p.sql // another server may remove leases from the same SQL database
+		proven := (whole || restarted && len(s) < control.Samples) && !p.sql // another server may remove leases from the same SQL database
 		if n := int64(len(x.missing)); proven && n > down+x.spare {
 			return fmt.Sprintf("subnet %d lacks %s, but Kea has removed %d", id.subnet, binding.FormatCount(n, "lease", "leases"), down+x.spare)
 		}
@@ -265,6 +268,9 @@ func (p *proof) settle(lost bool) {
 		if lost {
 			x.excess = max(0, s.Value()-x.listed)
 		}
+	}
+	if len(p.read) > 0 {
+		p.ledger.counted = p.counted
 	}
 	p.ledger.doubted = lost
 	p.ledger.settle(p.keaTime(p.began), p.waiting)
