@@ -9,7 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
-	"github.com/leasehold/leasehold/feed/text"
+	"github.com/leasehold/leasehold/internal/keyfile"
 )
 
 // PushFiles are what a listener for pushes shows, and whom it trusts. All are PEM.
@@ -45,7 +45,7 @@ func (f PushFiles) TLS(log *slog.Logger) (*tls.Config, error) {
 }
 
 func (f PushFiles) read() (*tls.Config, error) {
-	pair, _, err := text.ReadKeyPair(f.Certificate, f.Key)
+	pair, _, err := keyfile.ReadKeyPair(f.Certificate, f.Key)
 	if err != nil {
 		return nil, err
 	}

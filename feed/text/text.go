@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"os"
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding/unicode"
@@ -62,12 +63,17 @@ func wide(beginning []byte) (order unicode.Endianness, is bool) {
 func ReadFile(name string) ([]byte, error) { return ReadFileAtMost(name, math.MaxInt64-1) }
 
 // ReadFileAtMost is ReadFile for a file or pipe of at most limit octets; a longer one is an error.
-func ReadFileAtMost(name string, limit int64) ([]byte, error) {
-	raw, err := readAtMost(name, limit)
+func ReadFileAtMost(name string, limit int64) (_ []byte, err error) {
+	f, err := os.Open(name)
 	if err != nil {
 		return nil, err
 	}
-	text, err := io.ReadAll(NewReader(bytes.NewReader(raw)))
+	defer func() { err = errors.Join(err, f.Close()) }()
+	limited := &io.LimitedReader{R: f, N: limit + 1}
+	text, err := io.ReadAll(NewReader(limited))
+	if limited.N == 0 {
+		return nil, fmt.Errorf("%s is longer than %d octets", name, limit)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -17,7 +17,7 @@ func Pool(list []*x509.Certificate) *x509.CertPool {
 	return pool
 }
 
-// Parse parses the certificates in PEM that this program has encoded: one at least. It is not for files, which text.ReadCertificates reads.
+// Parse parses the certificates in PEM that this program has encoded: one at least. It is not for files, which keyfile.ReadCertificates reads.
 func Parse(b []byte) ([]*x509.Certificate, error) {
 	var list []*x509.Certificate
 	for {

@@ -1,3 +1,3 @@
-// Package keyfile reads the files of certificates and keys that a node uses, with the reader that agents use too (package text), and
-// replaces what it has read when the files change.
+// Package keyfile reads the files of certificates, keys and passwords, as people save them: for nodes, agents and commands alike. It also
+// replaces the certificates that it has read when their files change.
 package keyfile

@@ -5,13 +5,12 @@ import (
 	"crypto/x509"
 	"fmt"
 
-	"github.com/leasehold/leasehold/feed/text"
 	"github.com/leasehold/leasehold/internal/certificate"
 )
 
 // ReadPair reads a certificate, its chain and its key, and checks that their keys are strong enough. Errors name the file.
 func ReadPair(certificateFile, keyFile string) (tls.Certificate, []*x509.Certificate, error) {
-	pair, chain, err := text.ReadKeyPair(certificateFile, keyFile)
+	pair, chain, err := ReadKeyPair(certificateFile, keyFile)
 	if err != nil {
 		return pair, nil, fmt.Errorf("TLS: %w", err)
 	}
@@ -23,7 +22,7 @@ func ReadPair(certificateFile, keyFile string) (tls.Certificate, []*x509.Certifi
 
 // ReadAuthorities reads certificates, all of which must be authorities with keys that are strong enough. Errors name the file.
 func ReadAuthorities(file string) ([]*x509.Certificate, error) {
-	list, err := text.ReadCertificates(file)
+	list, err := ReadCertificates(file)
 	if err != nil {
 		return nil, fmt.Errorf("TLS: %w", err)
 	}
@@ -37,6 +36,3 @@ func ReadAuthorities(file string) ([]*x509.Certificate, error) {
 	}
 	return list, nil
 }
-
-// ReadKeys returns the text of a file of keys in base64, of at most limit octets, with LF at the ends of lines.
-func ReadKeys(file string, limit int64) (string, error) { return text.ReadASCII(file, limit) }

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasehold/leasehold/feed/text"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/certificate"
+	"github.com/leasehold/leasehold/internal/keyfile"
 )
 
 // Certificates names the certificates of a checked configuration that are not valid now, or will not be for long.
@@ -36,7 +36,7 @@ func (f *Feeder) Certificates(now time.Time) (out []Problem) {
 
 // doubtful looks at the certificates in a PEM file that a configuration names; what cannot be read is told elsewhere.
 func doubtful(key, path string, now time.Time) (out []Problem) {
-	list, _ := text.ReadCertificates(path)
+	list, _ := keyfile.ReadCertificates(path)
 	const day = "2006-01-02 15:04 MST"
 	for _, c := range list {
 		what := ""
@@ -64,15 +64,15 @@ func (f *Feeder) Unreadable() (out []Problem) {
 		switch name := key[strings.LastIndex(key, ".")+1:]; {
 		case path == "":
 		case name == "password_file":
-			_, err = text.ReadPassword(path)
+			_, err = keyfile.ReadPassword(path)
 		case name == "ca" || name == "client_ca":
-			_, err = text.ReadCertificates(path)
+			_, err = keyfile.ReadCertificates(path)
 		case name == "certificate":
-			if _, err = text.ReadCertificates(path); err == nil {
+			if _, err = keyfile.ReadCertificates(path); err == nil {
 				certificateFile = path
 			}
 		case name == "key":
-			_, _, err = text.ReadKeyPair(certificateFile, path)
+			_, _, err = keyfile.ReadKeyPair(certificateFile, path)
 			certificateFile = ""
 		}
 		if _, unopened := errors.AsType[*fs.PathError](err); err != nil && !unopened {

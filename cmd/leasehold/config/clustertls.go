@@ -11,8 +11,8 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/membership"
 	"github.com/leasehold/leasehold/cluster/mtls"
-	"github.com/leasehold/leasehold/feed/text"
 	"github.com/leasehold/leasehold/internal/certificate"
+	"github.com/leasehold/leasehold/internal/keyfile"
 )
 
 // ClusterTLS is mutual TLS on the cluster's own ports: Raft, gRPC and HTTP.
@@ -166,12 +166,12 @@ func (c *checker) clusterFile(key, path string) {
 
 // separateAuthorities checks that relays and the cluster do not accept each other's certificates. What cannot be read is reported elsewhere.
 func (c *checker) separateAuthorities(cfg *Config, credentials *mtls.Credentials) {
-	relays, _ := text.ReadCertificates(cfg.TLS.RequestorCA)
+	relays, _ := keyfile.ReadCertificates(cfg.TLS.RequestorCA)
 	if err := credentials.CheckRelayAuthorities(relays); err != nil {
 		c.errorf("cluster.tls.ca", "%v", err)
 		return
 	}
-	own, _ := text.ReadCertificates(cfg.Cluster.TLS.CA)
+	own, _ := keyfile.ReadCertificates(cfg.Cluster.TLS.CA)
 	for _, ca := range own {
 		// This way round nobody gets a role, and requestors[].names still decides who may ask.
 		if slices.ContainsFunc(relays, func(relay *x509.Certificate) bool { return certificate.LeadsTo(ca, relay) }) {

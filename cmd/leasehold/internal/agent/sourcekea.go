@@ -8,7 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/feed/kea"
-	"github.com/leasehold/leasehold/feed/text"
+	"github.com/leasehold/leasehold/internal/keyfile"
 )
 
 // openKea makes a source of Kea, and opens the listener that Kea pushes to.
@@ -53,7 +53,7 @@ func newControl(c *config.Control, log *slog.Logger) (*kea.Control, error) {
 func listenForKea(k *kea.ServerConfig, p *config.Push, log *slog.Logger) (err error) {
 	k.PushUser, k.PushEarly = p.User, p.Early
 	if p.PasswordFile != "" {
-		if k.PushPassword, err = text.ReadPassword(p.PasswordFile); err != nil {
+		if k.PushPassword, err = keyfile.ReadPassword(p.PasswordFile); err != nil {
 			return err
 		}
 	}

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasehold/leasehold/feed/text"
 	"github.com/leasehold/leasehold/internal/certificate"
+	"github.com/leasehold/leasehold/internal/keyfile"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
 
@@ -113,7 +113,7 @@ func (f Folder) signedBy(ca *Authority) ([]signedFile, error) {
 			continue
 		}
 		// What cannot be read is a folder, or another user's.
-		if list, err := text.ReadCertificates(filepath.Join(string(f), file.Name())); err == nil && !list[0].IsCA && bytes.Equal(list[0].RawIssuer, ca.own.RawSubject) {
+		if list, err := keyfile.ReadCertificates(filepath.Join(string(f), file.Name())); err == nil && !list[0].IsCA && bytes.Equal(list[0].RawIssuer, ca.own.RawSubject) {
 			out = append(out, signedFile{file.Name(), list[0]})
 		}
 	}

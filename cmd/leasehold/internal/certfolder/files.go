@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"github.com/leasehold/leasehold/feed/text"
+	"github.com/leasehold/leasehold/internal/keyfile"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
 
@@ -50,7 +50,7 @@ func CheckBase(base string) error {
 // Read reads a certificate and its key, and returns them as plain PEM, however they were saved.
 func (f Folder) Read(base string) (p authority.Pair, err error) {
 	at := f.Files(base)
-	pair, chain, err := text.ReadKeyPair(at.Certificate, at.Key)
+	pair, chain, err := keyfile.ReadKeyPair(at.Certificate, at.Key)
 	if err != nil {
 		return p, err
 	}

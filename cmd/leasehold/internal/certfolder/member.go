@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/mtls"
-	"github.com/leasehold/leasehold/feed/text"
 	"github.com/leasehold/leasehold/internal/certificate"
+	"github.com/leasehold/leasehold/internal/keyfile"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
 
@@ -154,7 +154,7 @@ func (f Folder) valid(ca *Authority, o Order) (time.Duration, error) {
 
 // holder is whom the certificate of the files is for; nobody where it names no role.
 func (f Folder) holder(base string) (i mtls.Identity, leaf *x509.Certificate, err error) {
-	list, err := text.ReadCertificates(f.Files(base).Certificate)
+	list, err := keyfile.ReadCertificates(f.Files(base).Certificate)
 	if err != nil {
 		return i, nil, fmt.Errorf("read the former certificate: %w", err)
 	}

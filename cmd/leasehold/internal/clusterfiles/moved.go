@@ -15,8 +15,8 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/certfolder"
-	"github.com/leasehold/leasehold/feed/text"
 	"github.com/leasehold/leasehold/internal/certificate"
+	"github.com/leasehold/leasehold/internal/keyfile"
 )
 
 // listOfNodes is the line of a configuration that names the nodes, as the templates have it.
@@ -137,7 +137,7 @@ func (w *writer) gone() (nodes []Node, err error) {
 		if !ok || slices.ContainsFunc(w.Nodes, func(n Node) bool { return n.Name == name }) {
 			continue
 		}
-		list, err := text.ReadCertificates(filepath.Join(string(w.keys), f.Name()))
+		list, err := keyfile.ReadCertificates(filepath.Join(string(w.keys), f.Name()))
 		if _, unread := errors.AsType[*fs.PathError](err); unread {
 			return nil, err
 		}
@@ -161,7 +161,7 @@ func (w *writer) gone() (nodes []Node, err error) {
 // formerAddress is the address for which a node's certificate was made. It is the present one where there is no certificate, or one that
 // `leasehold init` has not made.
 func (w *writer) formerAddress(n Node) (string, error) {
-	list, err := text.ReadCertificates(w.keys.Files(n.Name).Certificate)
+	list, err := keyfile.ReadCertificates(w.keys.Files(n.Name).Certificate)
 	if errors.Is(err, fs.ErrNotExist) {
 		return n.Address, nil
 	}

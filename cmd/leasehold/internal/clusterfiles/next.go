@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/certfolder"
-	"github.com/leasehold/leasehold/feed/text"
+	"github.com/leasehold/leasehold/internal/keyfile"
 )
 
 // Written is what Write has done.
@@ -107,8 +107,8 @@ func (w *Written) replaces() bool {
 		return false
 	}
 	const ca = certfolder.ClusterCA + certfolder.CertEnding
-	theirs, _ := text.ReadCertificates(filepath.Join(there, ca)) // none: the other cluster has no TLS, or its files have other names
-	ours, _ := text.ReadCertificates(filepath.Join(w.Dir, certificates, ca))
+	theirs, _ := keyfile.ReadCertificates(filepath.Join(there, ca)) // none: the other cluster has no TLS, or its files have other names
+	ours, _ := keyfile.ReadCertificates(filepath.Join(w.Dir, certificates, ca))
 	return !slices.ContainsFunc(theirs, func(c *x509.Certificate) bool { return slices.ContainsFunc(ours, c.Equal) })
 }
 

@@ -11,7 +11,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/leasehold/leasehold/feed/text"
+	"github.com/leasehold/leasehold/internal/keyfile"
 )
 
 // idleConnection is how long a connection is kept for the next command. Kea closes one after 30 s.
@@ -82,7 +82,7 @@ func (h *httpTransport) password() (string, error) {
 	if h.config.PasswordFile == "" {
 		return h.config.Password, nil
 	}
-	return text.ReadPassword(h.config.PasswordFile)
+	return keyfile.ReadPassword(h.config.PasswordFile)
 }
 
 // ErrReplyTooLong is why an answer is not taken.

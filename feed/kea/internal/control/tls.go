@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/leasehold/leasehold/feed/text"
+	"github.com/leasehold/leasehold/internal/keyfile"
 )
 
 // TLSFiles is how Kea is trusted, and what it is shown. The files are read for each connection, so that renewed ones are used
@@ -48,7 +48,7 @@ func (i *TLSFiles) read() (*tls.Config, error) {
 		c.RootCAs = authorities
 	}
 	if i.Config.Certificate != "" {
-		pair, _, err := text.ReadKeyPair(i.Config.Certificate, i.Config.Key)
+		pair, _, err := keyfile.ReadKeyPair(i.Config.Certificate, i.Config.Key)
 		if err != nil {
 			return nil, fmt.Errorf("TLS: certificate: %w", err)
 		}
@@ -60,7 +60,7 @@ func (i *TLSFiles) read() (*tls.Config, error) {
 // ReadAuthorities reads the certificates of the authorities that Kea's is checked against from a PEM file; there must be
 // one.
 func ReadAuthorities(file string) (*x509.CertPool, error) {
-	list, err := text.ReadCertificates(file)
+	list, err := keyfile.ReadCertificates(file)
 	if err != nil {
 		return nil, err
 	}

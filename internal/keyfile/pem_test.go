@@ -1,4 +1,4 @@
-package text_test
+package keyfile_test
 
 import (
 	"encoding/asn1"
@@ -13,6 +13,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 
 	"github.com/leasehold/leasehold/feed/text"
+	"github.com/leasehold/leasehold/internal/keyfile"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
 
@@ -61,13 +62,13 @@ func TestJoinedFilesInAllEncodings(t *testing.T) {
 		for second, other := range encodings {
 			for _, content := range []string{one(a) + other(b) + one(key), one(key+a) + other(between+b)} {
 				file := saved(t, content)
-				_, list, err := text.ReadKeyPair(file, file)
+				_, list, err := keyfile.ReadKeyPair(file, file)
 				if err != nil || len(list) != 2 || list[0].Subject.CommonName != "a" || list[1].Subject.CommonName != "b" {
 					t.Errorf("%s, then %s: %d certificates, %v", first, second, len(list), err)
 				}
 			}
 		}
-		if got, err := text.ReadPassword(saved(t, one("pä ss\n"))); got != "pä ss" || err != nil {
+		if got, err := keyfile.ReadPassword(saved(t, one("pä ss\n"))); got != "pä ss" || err != nil {
 			t.Errorf("%s: password %q, %v", first, got, err)
 		}
 	}
@@ -99,7 +100,7 @@ func TestErrorsNameTheCause(t *testing.T) {
 		"encrypted":        {a, strings.ReplaceAll(key, "PRIV", "ENCRYPTED PRIV"), "password; decrypt it: openssl pkey"},
 		"encrypted, old":   {a, strings.Replace(key, "\n", "\nProc-Type: 4,ENCRYPTED\nDEK-Info: AES-256-CBC,00\n\n", 1), "password; decrypt it: openssl pkey"},
 	} {
-		_, _, err := text.ReadKeyPair(saved(t, tc.certificate), saved(t, tc.key))
+		_, _, err := keyfile.ReadKeyPair(saved(t, tc.certificate), saved(t, tc.key))
 		if err == nil || !strings.Contains(err.Error(), tc.want) || !strings.Contains(err.Error(), "saved.pem") {
 			t.Errorf("%s: %v, want the file's name and %q", name, err, tc.want)
 		}

@@ -1,4 +1,4 @@
-package text
+package keyfile
 
 import (
 	"bytes"
@@ -16,7 +16,7 @@ import (
 // maxPEM is how long a PEM file may be, in octets: a bundle of a hundred authorities is shorter.
 const maxPEM = 1 << 20
 
-// ReadCertificates returns the certificates of a PEM file (RFC 7468) of at most 1 MiB, in any encoding that ReadASCII reads. There is at
+// ReadCertificates returns the certificates of a PEM file (RFC 7468) of at most 1 MiB, in any encoding that ReadKeys reads. There is at
 // least one. Text, private keys and their parameters may stand between them. Any other block that gives no certificate is an error, which
 // names the file and the line.
 func ReadCertificates(name string) ([]*x509.Certificate, error) {

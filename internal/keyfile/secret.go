@@ -1,4 +1,4 @@
-package text
+package keyfile
 
 import (
 	"bytes"
@@ -6,34 +6,36 @@ import (
 	"io"
 	"os"
 	"strings"
+
+	"github.com/leasehold/leasehold/feed/text"
 )
 
 // maxPassword is how long a password file may be, in octets.
 const maxPassword = 4096
 
-// ReadPassword returns the password in a file of at most 4,096 octets, decoded as by NewReader. Line ends behind it are not part of it.
+// ReadPassword returns the password in a file of at most 4,096 octets, decoded as by text.NewReader. Line ends behind it are not part of it.
 func ReadPassword(name string) (string, error) {
 	raw, err := readAtMost(name, maxPassword)
 	if err == nil {
-		raw, err = io.ReadAll(NewReader(bytes.NewReader(raw)))
+		raw, err = io.ReadAll(text.NewReader(bytes.NewReader(raw)))
 	}
 	if err != nil {
 		return "", fmt.Errorf("read password: %w", err)
 	}
-	return strings.TrimRight(strings.ReplaceAll(string(raw), Mark, ""), "\n"), nil
+	return strings.TrimRight(strings.ReplaceAll(string(raw), text.Mark, ""), "\n"), nil
 }
 
-// ReadASCII returns the text of a file of at most limit octets in which only ASCII counts, such as keys in base64. Lines end with LF. The
+// ReadKeys returns the text of a file of at most limit octets in which only ASCII counts, such as keys in base64. Lines end with LF. The
 // file may be joined from parts in UTF-8 and UTF-16, each with or without a byte-order mark: `>>` of PowerShell appends UTF-16 to any file.
-func ReadASCII(name string, limit int64) (string, error) {
+func ReadKeys(name string, limit int64) (string, error) {
 	raw, err := readAtMost(name, limit)
 	return ascii(raw), err
 }
 
 // ascii needs no decoder, and so no single encoding: UTF-16 writes an ASCII character as its octet and a zero.
 func ascii(raw []byte) string {
-	text := strings.NewReplacer("\x00", "", Mark, "", "\xff\xfe", "", "\xfe\xff", "").Replace(string(raw))
-	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text)
+	plain := strings.NewReplacer("\x00", "", text.Mark, "", "\xff\xfe", "", "\xfe\xff", "").Replace(string(raw))
+	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(plain)
 }
 
 // readAtMost returns the octets of a file or a pipe, or an error if there are more than limit.
