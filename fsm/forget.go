@@ -10,6 +10,9 @@ import (
 // StatementLevel is the level from which on full statements say who makes them, and sources can be forgotten.
 const StatementLevel = provenLevel
 
+// PassLevel is the level from which on a lease that another source or agent also has is not ended by forgetting its owner.
+const PassLevel = boundedLevel
+
 // The payload of a forget entry is the source's name and an agent's, each text after its length, and flags: 1 only what is missing.
 const forgetMissing = 1
 

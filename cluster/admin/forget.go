@@ -38,11 +38,16 @@ func (s *Service) forget(ctx context.Context, name string, what store.Forget) (*
 	if !known {
 		return nil, status.Errorf(codes.NotFound, "no source called %q has sent anything. If `leasehold sources` shows it, it disappears ten minutes after its agent has stopped", name)
 	}
-	if levels, ok := s.sources.(interface{ Level() uint32 }); !ok || levels.Level() < fsm.StatementLevel {
+	levels, ok := s.sources.(interface{ Level() uint32 })
+	if !ok || levels.Level() < fsm.StatementLevel {
 		return nil, status.Errorf(codes.FailedPrecondition, "the cluster's format level is below %d: not all nodes run this version yet", fsm.StatementLevel)
 	}
 	if agent := s.feeding(name, what); agent != "" {
 		return nil, status.Errorf(codes.FailedPrecondition, "agent %s feeds source %s: stop it first, or its leases come back", agent, name)
+	}
+	if levels.Level() < fsm.PassLevel && len(s.sources.Sources()) > 1 {
+		return nil, status.Errorf(codes.FailedPrecondition, "the cluster's format level is below %d, so leases would end that other sources still have: "+
+			"upgrade all nodes first", fsm.PassLevel)
 	}
 	if other := s.arriving(name); other != "" {
 		return nil, status.Errorf(codes.FailedPrecondition, "source %s is still sending its leases for the first time, and may have some of these too: "+

@@ -21,18 +21,27 @@ func (s *Store) keptForRelays(e *entry) bool {
 
 // keepsRelays reports whether the reported lease e, which belongs on the link home, is to get the relay chain of old: what is known of the
 // same address and client, on the link where. The IAID must be the same, and the link.
-func (s *Store) keepsRelays(e *entry, home binding.LinkID, old *entry, where binding.LinkID) bool {
+func (s *Store) keepsRelays(duid []byte, e *entry, home binding.LinkID, old *entry, where binding.LinkID) bool {
 	if len(e.chain) > 0 || len(old.chain) == 0 || s.level < boundedLevel || !sameIA(e, old) {
 		return false
 	}
 	sameName := bytes.Equal(e.name, old.name)
-	switch {
-	case home == where, sameName && len(e.name) > 0 && e.source == old.source:
-		return true
-	case s.links.Configured(home):
-		return false
-	}
-	return sameName || len(e.name) == 0 // a link that is made up from the lease alone does not show where the client is
+	sameLink := home == where || sameName && len(e.name) > 0 && e.source == old.source ||
+		!s.links.Configured(home) && (sameName || len(e.name) == 0) // a link that is made up from the lease alone does not show where the client is
+	return sameLink && !s.hasMoved(duid, e, old.chain)
+}
+
+// hasMoved reports whether the client got another lease in the transaction of e, through other relays than chain. Then e is answered with
+// those, as every lease without relays is.
+func (s *Store) hasMoved(duid []byte, e *entry, chain []byte) (moved bool) {
+	s.eachRecord(duid, s.hash.of(duid), order{}, func(p *path) bool {
+		r := p.record()
+		for x := range r.all {
+			moved = moved || x.state() == binding.Active && x.stamp() == e.stamp && e.stamp != 0 && x[2] != 0 && !bytes.Equal(r.text(x[2]), chain)
+		}
+		return !moved
+	})
+	return moved
 }
 
 // upsertWith is upsert for a lease that keeps its relay chain. The chain may decide its link.

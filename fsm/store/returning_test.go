@@ -57,6 +57,19 @@ func TestLeaseThatReturnsKeepsItsRelays(t *testing.T) {
 	}
 }
 
+// TestLeaseThatReturnsAtAnotherPort: the client's new address shows where it is now.
+func TestLeaseThatReturnsAtAnotherPort(t *testing.T) {
+	s := newSite(t)
+	first := prefixOf(1, through("2001:db8:1::1"), named("1"))
+	s.list(north, linkOf("1", "2001:db8:1::/64"), first, endOf(first, binding.Released))
+	s.send(north, prefixOf(1, atSecond(990), through("2001:db8:1::2"), func(b *binding.Binding) {
+		b.Kind, b.Prefix = binding.NA, netip.MustParsePrefix("2001:db8:1::7/128")
+	}), prefixOf(1, atSecond(990), named("1")))
+	if e := s.inForce()[1]; e.Kind != binding.PD || e.Chain != "" {
+		t.Errorf("the prefix is %+v, want it without relays of its own", e)
+	}
+}
+
 // TestEndThatIsKeptForItsRelaysBlocksNothing: once its time would be over, an older lease of another source takes effect.
 func TestEndThatIsKeptForItsRelaysBlocksNothing(t *testing.T) {
 	s := newSite(t)
@@ -69,10 +82,11 @@ func TestEndThatIsKeptForItsRelaysBlocksNothing(t *testing.T) {
 
 // TestClientReturnsInTheSecondOfItsRelease: an agent that has restarted meanwhile reports the new lease. The lease that was released stays ended.
 func TestClientReturnsInTheSecondOfItsRelease(t *testing.T) {
-	for second, want := range map[int]map[int]string{900: nil, 990: nil, 999: {1: "north"}} {
+	for second, want := range map[int]map[int]string{900: nil, 998: nil, 999: nil, 1000: {1: "north"}} {
 		s := newSite(t)
-		s.list(north, prefixOf(1))
-		s.send(north, endOf(prefixOf(1, func(b *binding.Binding) { b.LastTransaction = 999_900 }), binding.Released))
+		s.now += 1000
+		s.list(north, prefixOf(1, atSecond(999)))
+		s.send(north, endOf(prefixOf(1, func(b *binding.Binding) { b.LastTransaction = 1_000_200 }), binding.Released))
 		restarted := north
 		restarted.Epoch = 9
 		s.list(restarted, prefixOf(1, atSecond(second)))

@@ -129,12 +129,12 @@ func (s *Store) pass(src *source, m move) bool {
 		return false
 	}
 	to := s.sourceAt(x.source)
-	if to.sweeping && to.over(x.gen, old.stamp, old.valid) {
+	if to.lacks(x.gen) || to.sweeping && to.over(x.gen, old.stamp, old.valid) {
 		return false
 	}
 	e := old
 	e.source, e.gen, e.name, e.second, e.replaced = x.source, x.gen, x.name, second{}, false
-	if x.expiry()+ageSlack < e.due(s.history) { // it knows only an earlier transaction
+	if x.expiry() < e.due(s.history)-ageSlack { // it knows only an earlier transaction
 		e.valid = uint32(max(x.expiry()-e.lt, 1000) / 1000)
 		e.preferred = min(e.preferred, e.valid)
 	}

@@ -172,6 +172,11 @@ func TestLeaseThatAnotherListsDoesNotEnd(t *testing.T) {
 			s.forget("north", Forget{})
 		}, map[int]string{1: "east"}},
 
+		"the other may have lost it": {func(s *site) {
+			s.list(east, one)
+			s.list(reporter{"east", Statement{Epoch: 3, Agent: "host2", Memory: 21}})
+			s.list(north)
+		}, nil},
 		"a pair has deleted it":        {func(s *site) { s.list(north2, one, two); s.list(north2, two) }, map[int]string{2: "north"}},
 		"both sources are forgotten":   {func(s *site) { s.list(east, one); s.forget("east", Forget{}); s.forget("north", Forget{}) }, nil},
 		"the other no longer lists it": {func(s *site) { s.list(east, one); s.list(east); s.forget("north", Forget{}) }, nil},
@@ -228,6 +233,15 @@ func TestPassedLeaseIsAsItsNewOwnerReportedIt(t *testing.T) {
 	got := collect(v, v.Select(binding.Query{By: binding.ByLinkAddress, Links: v.SelectLinks(nil, netip.MustParseAddr("2001:db8:1::1"))}))
 	if len(got) != 1 || len(got[0].Entries) != 1 || got[0].Entries[0].Source != "east" || got[0].Entries[0].Valid != 7101 || s.Passed("north") != (Passed{Sources: 1}) {
 		t.Errorf("the link has %+v, and %+v have passed", got, s.Passed("north"))
+	}
+}
+
+func TestPassedLeaseStaysInfinite(t *testing.T) {
+	s := newSite(t)
+	s.list(north, prefixOf(1, validFor(binding.Infinity)))
+	s.list(east, prefixOf(1, validFor(binding.Infinity)))
+	if s.forget("north", Forget{}); s.inForce()[1].Valid != binding.Infinity {
+		t.Errorf("the lease is %+v", s.inForce()[1])
 	}
 }
 
