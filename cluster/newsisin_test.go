@@ -69,6 +69,7 @@ func TestWaitForAgentsWithALateClock(t *testing.T) {
 func TestWaitForMillionsOfLeases(t *testing.T) {
 	s := newAfterOutage("kea")
 	n := leaderAfterOutage(s, func(string) (bool, bool) { return true, false })
+	n.cfg.AwaitAgents = 30 * time.Second // the leader gives up on nobody before
 	s.clock = s.clock.Add(2 * time.Hour)
 	for _, tc := range []struct {
 		waited, silent time.Duration
@@ -99,8 +100,25 @@ func TestWaitForALateAgent(t *testing.T) {
 			t.Errorf("after 4 minutes, connected %v: the leader ends leases: %s", connected, why)
 		}
 	}
+	if n.origin = n.origin.Add(-2 * time.Minute); n.newsIsIn(n.overdue.Load()) != "" {
+		t.Error("the agent has no time to report")
+	}
+	if n.origin = n.origin.Add(-3 * time.Minute); n.newsIsIn(n.overdue.Load()) == "" {
+		t.Error("the leader still waits 5 minutes after the agent has connected")
+	}
+}
+
+// TestWaitForTheOtherAgentOfAPair: one agent is connected and has nothing to send. The other may know of renewals, and has its time to connect.
+func TestWaitForTheOtherAgentOfAPair(t *testing.T) {
+	s := newAfterOutage("kea")
+	n := leaderAfterOutage(s, func(string) (bool, bool) { return true, false })
+	n.cfg.AwaitAgents = time.Hour
+	s.clock = s.clock.Add(2 * time.Hour)
+	if n.origin = n.origin.Add(-59 * time.Minute); n.newsIsIn(n.overdue.Load()) != "" {
+		t.Error("the leader ends leases before AwaitAgents is over")
+	}
 	if n.origin = n.origin.Add(-time.Minute); n.newsIsIn(n.overdue.Load()) == "" {
-		t.Error("the leader still waits after 5 minutes")
+		t.Error("the leader still waits")
 	}
 }
 

@@ -74,7 +74,7 @@ func (n *Node) beginTime(now binding.Time) {
 	if leases := o.all(ranOut); len(leases) > 0 {
 		o.sources, o.ranOut = nameSome(leases), len(ranOut) > 0
 		n.overdue.Store(o)
-		n.log.Warn("no node answers relays until the agents of some sources have reported everything", "because", o.String(), "leases", sum(leases), "at_most", n.cfg.AwaitNews)
+		n.log.Warn("no node answers relays until the agents of some sources have reported everything", "because", o.String(), "leases", sum(leases), "for_agents_to_connect", n.patience(o.ranOut), "then_at_most", n.cfg.AwaitNews)
 	}
 }
 
@@ -186,7 +186,9 @@ func (n *Node) newsIsIn(o *overdue) string {
 		case o.told[source]:
 		case now-max(o.began, o.seen[source]) >= n.patience(ranOut[source] > 0):
 			gone[source] = count
-		case waited >= n.cfg.AwaitNews, min(waited-o.absent[source], clock.Sub(batches[source])) >= n.cfg.AwaitBatch: // an agent that still sends may have millions of leases
+		case waited < n.patience(ranOut[source] > 0): // the other agent of a pair may still connect
+			waits = true
+		case waited-min(o.absent[source], n.cfg.AwaitAgents) >= n.cfg.AwaitNews, min(waited-o.absent[source], clock.Sub(batches[source])) >= n.cfg.AwaitBatch: // an agent that still sends may have millions of leases
 			slow[source] = count
 		default:
 			waits = true

@@ -24,7 +24,7 @@ func nodeConfig(cfg config.Config, version string) cluster.Config {
 	c.SnapshotThreshold, c.SnapshotBytes, c.TrailingLogs = cfg.Raft.SnapshotThreshold, cfg.Raft.SnapshotBytes, cfg.Raft.TrailingLogs
 	c.ReadHold, c.MaxStaleness = cfg.Read.Hold, cfg.Read.MaxStaleness
 	c.ClockMaxStep = cfg.Cluster.ClockMaxStep
-	c.AwaitAgents, c.AwaitNews = cfg.Cluster.AwaitAgents, max(c.AwaitNews, cfg.Cluster.AwaitAgents)
+	c.AwaitAgents = cfg.Cluster.AwaitAgents
 	c.ServerDUID, c.CatchUp = cfg.ServerDUIDBytes(), cfg.Active.CatchUp
 	return c
 }
