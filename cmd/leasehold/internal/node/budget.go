@@ -63,9 +63,9 @@ func (b budget) fit(c bulk.Config, files int, log *slog.Logger) bulk.Config {
 	configured := c.MaxConnections
 	lower("bulk.max_connections", &c.MaxConnections, max(files-b.reserved-b.strangers, minRelays))
 	if c.Active.Enabled && c.MaxConnections < configured {
-		// In the same proportion: subscriptions are never idle, and must leave room for the queries with which relays recover.
+		// In the same proportion, but not below half: subscriptions are never idle, and must leave room for the queries with which relays recover.
 		share := int64(min(c.Active.MaxSubscriptions, configured)) * int64(c.MaxConnections) / int64(configured)
-		lower("active.max_subscriptions", &c.Active.MaxSubscriptions, max(int(share), 1))
+		lower("active.max_subscriptions", &c.Active.MaxSubscriptions, max(int(share), c.MaxConnections/2, 1))
 	}
 	return c
 }
