@@ -133,11 +133,13 @@ func comparer(t *testing.T, kea *control.Control, sink *leasetest.Sink) func() s
 type countingKea struct {
 	database string
 	paired   bool
+	busy     bool
 	began    time.Time
 
 	mu      sync.Mutex
 	leases  []int
 	samples []int // of assigned-nas, the oldest first
+	granted int   // in other subnets: if it is busy, five more during each list
 }
 
 func (k *countingKea) set(leases []int, samples ...int) {
@@ -162,7 +164,7 @@ func (k *countingKea) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	for i := len(k.samples) - 1; i >= max(0, len(k.samples)-20); i-- {
 		samples = append(samples, fmt.Sprintf(`[%d,"2026-01-01 00:00:00.%06d"]`, k.samples[i], i))
 	}
-	arguments, pair := `{"subnet[1].total-nas":[[256,"2026-01-01 00:00:00.000000"]],"subnet[1].assigned-nas":[`+strings.Join(samples, ",")+`]}`, ""
+	arguments, pair := `{"subnet[1].total-nas":[[256,"2026-01-01 00:00:00.000000"]],`+fmt.Sprintf(`"cumulative-assigned-nas":[[%d,"2026-01-01 00:00:00.000000"]],`, k.granted)+`"subnet[1].assigned-nas":[`+strings.Join(samples, ",")+`]}`, ""
 	if k.paired {
 		pair = `{"ha-servers":{"local":{"state":"hot-standby"}}}`
 	}
@@ -174,6 +176,9 @@ func (k *countingKea) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case "lease6-get":
 		arguments = leases[len(leases)-1]
 	case "lease6-get-page":
+		if k.busy {
+			k.granted += 5
+		}
 		arguments = `{"leases":[` + strings.Join(leases, ",") + `]}`
 	}
 	_, _ = io.WriteString(w, `[{"result":0,"arguments":`+arguments+`}]`)
@@ -218,6 +223,20 @@ func TestWhatKeasCountProves(t *testing.T) {
 				t.Errorf("leases %s, want %s", got, tc.want)
 			}
 		})
+	}
+}
+
+// TestGrantsElsewhereHideNoLoss: a list may overlook what is granted behind its cursor, but not in a subnet whose statistic stood still.
+func TestGrantsElsewhereHideNoLoss(t *testing.T) {
+	t.Parallel()
+	k := &countingKea{database: "memfile", busy: true, began: time.Now(), leases: []int{2, 3, 4, 5}, samples: []int{4}}
+	server := httptest.NewServer(k)
+	defer server.Close()
+	compare := comparer(t, newTestControl(t, control.ControlConfig{URL: server.URL}), leasetest.NewSink(time.Time{}))
+	compare()
+	k.set([]int{2, 4, 5}, slices.Repeat([]int{5, 4}, control.Samples)...)
+	if got := compare(); got != "2 3 4 5" {
+		t.Errorf("leases %s, want the lost one too", got)
 	}
 }
 

@@ -102,6 +102,8 @@ func (p *pump) step(ctx context.Context, resync <-chan time.Time) error {
 	case <-resync:
 		if len(p.ways) > 0 && p.ways[0].file { // pages alone have their own schedule
 			p.ways[len(p.ways)-1].want()
+		} else if len(p.ways) == 0 { // the configuration file may have changed
+			return p.readLinks(ctx)
 		}
 	}
 	return nil
@@ -177,6 +179,7 @@ func (p *pump) pushes(ctx context.Context) error {
 	if len(waiting) == 0 {
 		return nil
 	}
+	p.unpushed.Store(false) // whatever its configuration said, Kea pushes now
 	p.recent.advance(p.config.now())
 	first := len(p.held)
 	p.held = append(p.held, waiting...) // if ctx ends, the next run states them

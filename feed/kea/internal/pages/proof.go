@@ -118,7 +118,10 @@ func (p *proof) judge(ctx context.Context, before map[poolID]control.Statistic) 
 	}
 	p.counted = p.load()
 	restarted := p.ledger.counted != 0 && p.counted != p.ledger.counted // as by statistic-reset-all: only the samples since then show anything
-	var unexplained int64
+	var granted, unexplained, certain int64                             // granted: these may have come behind the cursor
+	if now, err := p.Config.Control.Granted(ctx); err == nil {
+		granted = max(0, now-p.granted)
+	}
 	for id, s := range p.read {
 		x := p.ledger.pool(id)
 		up, down, whole := s.Since(x.sampled)
@@ -132,20 +135,29 @@ func (p *proof) judge(ctx context.Context, before map[poolID]control.Statistic) 
 		if paired && (proven || !shrunk) {
 			continue
 		}
-		counted := s.Value()
+		counted, overlooked := s.Value(), granted
 		if first, ok := before[id]; ok {
-			counted = min(counted, first.Value())
+			counted, overlooked = min(counted, first.Value()), overlookedAtMost(first, s, granted)
+		} else if before == nil {
+			overlooked = 0 // a second list has to show it
 		}
+		certain += max(0, counted-x.excess-x.listed-overlooked)
 		// An old copy of the leases has some that have ended since. They must not make up for the ones that it lacks.
 		unexplained += max(0, counted-x.excess-x.listed+max(0, x.returned-up))
 	}
-	if unexplained -= int64(p.ledger.unreadable); unexplained <= 0 {
-		return ""
+	if n := max(certain, unexplained-granted) - int64(p.ledger.unreadable); n > 0 {
+		return fmt.Sprintf("Kea counts %s that it does not list", binding.FormatCount(n, "lease", "leases"))
 	}
-	if granted, err := p.Config.Control.Granted(ctx); err == nil && unexplained <= granted-p.granted { // these may have come behind the cursor
-		return ""
+	return ""
+}
+
+// overlookedAtMost is by how many leases a list of a pool can be shorter than both its statistics, from before and after the list. Each of them
+// needs a lease that was removed ahead of the cursor, and one that was granted behind it. granted is the number of grants in all pools.
+func overlookedAtMost(before, after control.Statistic, granted int64) int64 {
+	if up, down, whole := after.Since(before.Time()); whole {
+		return min(up, down)
 	}
-	return fmt.Sprintf("Kea counts %s that it does not list", binding.FormatCount(unexplained, "lease", "leases"))
+	return max(0, granted+min(0, before.Value()-after.Value()))
 }
 
 // removed returns the ends of the leases that Kea has removed from its SQL database, and that the statement would keep, because it repeats
