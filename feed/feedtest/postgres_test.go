@@ -30,7 +30,7 @@ func TestPostgres(t *testing.T) {
 	s.operator()
 	s.restarts(n / 10)
 	s.failover(database)
-	s.loses(database, "the loss of the table", "TRUNCATE lease6")
+	s.loses(database, "the loss of the table", "TRUNCATE lease6 CASCADE")
 }
 
 // TestNewestClientReleasesInADatabase: nothing is pushed, and no newer lease shows that the database has lost none. Kea's count does.

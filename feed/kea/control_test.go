@@ -22,6 +22,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
+	"github.com/leasehold/leasehold/feed/leasetest"
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
@@ -375,7 +376,7 @@ func TestLeaseIsReread(t *testing.T) {
 			}
 		}
 	}
-	if v, err := c.Version(t.Context()); err != nil || !strings.HasPrefix(v, "2.") {
+	if v, err := c.Version(t.Context()); err != nil || !strings.HasPrefix(v, fmt.Sprintf("%d.", leasetest.FindKea(t).Release/100)) {
 		t.Errorf("version %q, %v", v, err)
 	}
 	if _, err := c.Ask(t.Context(), "lease6-nonsense", nil); !errors.Is(err, control.ErrUnsupported) {

@@ -28,6 +28,9 @@ func newPair(t *testing.T, held int) (keas [2]*keaProcess, urls [2]string) {
 			"this-server-name": names[i], "mode": "hot-standby", "heartbeat-delay": 300, "max-response-delay": 2000, "max-unacked-clients": 0, "peers": peers,
 			"multi-threading": map[string]any{"enable-multi-threading": true, "http-dedicated-listener": true, "http-listener-threads": 2, "http-client-threads": 2},
 		}
+		if leasetest.FindKea(t).Release >= 300 {
+			ha["restrict-commands"] = false // the tests ask at the hook's listener
+		}
 		if i == held {
 			ha["state-machine"] = map[string]any{"states": []any{map[string]any{"state": "waiting", "pause": "once"}}}
 		}

@@ -244,7 +244,7 @@ func madeLease(i int) map[string]any {
 		delete(l, "user-context")
 		l["hostname"] = "caf\u00e9, & <" // three octets that Kea escapes
 	case 4:
-		l["state"], l["duid"] = 1, "00"
+		l["state"], l["duid"] = 1, "00:00:00" // declined; since 2.4 a DUID has three octets at least
 	}
 	l["ip-address"] = netip.MustParseAddr(l["ip-address"].(string)).String()
 	return l

@@ -6,11 +6,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
+	"github.com/leasehold/leasehold/feed/leasetest"
 )
 
 // TestKeaCompactsToTheSame lets Kea's own lease file cleanup read a file and write what is left of it: this reader must find the
@@ -24,6 +26,9 @@ func TestKeaCompactsToTheSame(t *testing.T) {
 	text, err := os.ReadFile("testdata/kea-2.2/kea-leases6.csv")
 	if err != nil {
 		t.Fatal(err)
+	}
+	if leasetest.FindKea(t).Release >= 204 { // it writes, and reads, three octets as the DUID of a declined address
+		text = regexp.MustCompile(`(?m)^([^,]*),00,`).ReplaceAll(text, []byte("$1,00:00:00,"))
 	}
 	lines := strings.SplitAfter(strings.TrimSpace(string(text))+"\n", "\n")
 	header, rows := lines[0], lines[1:len(lines)-1]
