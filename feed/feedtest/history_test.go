@@ -68,6 +68,7 @@ func TestRandomHistory(t *testing.T) {
 				return c
 			}, tc.flags)}
 			h.polls = slices.Contains(tc.flags(h.kea), "--resync")
+			h.traceless = h.kea.Release < 204 && slices.Contains(tc.flags(h.kea), "--push")
 			for _, p := range historyPlaces() {
 				h.all = append(h.all, h.clients(5, p)...)
 			}
@@ -89,6 +90,10 @@ type history struct {
 	all    []*Client
 	online map[*Client]bool
 	polls  bool // whether the agent compares all leases every second
+
+	// Kea 2.2 deletes a released lease from its database without a trace. If the agent was away, that looks like a loss, and the cluster keeps the
+	// lease until an operator has it forgotten (docs/ingest.md). This history has such an operator.
+	traceless bool
 }
 
 // round lets some clients do one thing each, with or without the agent, and then perhaps has Kea reload.
@@ -212,6 +217,10 @@ func (h *history) answers(after string, queries []query) {
 			got, err := h.ask(ctx, node, q.args)
 			if err == nil && !maps.Equal(got, want) {
 				err = fmt.Errorf("it gives\n%v\nwant\n%v", got, want)
+				if h.traceless && len(got) > len(want) {
+					_, forgot := h.cluster.command(ctx, node, "sources", "forget", source, "--missing", "--cluster", node.GRPC)
+					err = errors.Join(err, forgot)
+				}
 			}
 			return errors.Join(err, h.agent.Awake())
 		})
