@@ -519,6 +519,9 @@ func TestReloadThatFailedLate(t *testing.T) {
 	k.configure(nil)
 	k.must("config-reload", nil, nil)
 	seen = await(t, sink, seen, 5, false)
+	// A statement with the new memory has only begun. A lease that is deleted before it is listed may have been lost in the reload.
+	until(t, "a statement with the new memory is complete", func() bool { return sink.Seen().Resyncs > seen.Resyncs+1 })
+	seen = sink.Seen()
 	k.must("lease6-del", map[string]any{"ip-address": madeLease(10)["ip-address"]}, nil)
 	await(t, sink, seen, 4, true)
 }
