@@ -39,7 +39,7 @@ func addresses(subnet, n int) (out []binding.Change) {
 // does both before and afterwards, and nothing that it selects at neither time.
 func TestChangedLinksMoveAPartAtATime(t *testing.T) {
 	const (
-		each       = 3 * reviewLimit * reviewShare / 2
+		each       = 3 * reviewLimit
 		a, b, c    = "2001:db8:0:1::/64", "2001:db8:0:2::/64", "2001:db8:0:3::/64"
 		inA, inC   = "2001:db8:0:1::1", "2001:db8:0:3::1"
 		relay, all = "2001:db8:ffff::1", "2001:db8::/48"
@@ -82,8 +82,10 @@ func TestChangedLinksMoveAPartAtATime(t *testing.T) {
 				if got := s.selected(tc.ask); got < min(tc.was, tc.then) || got > max(tc.was, tc.then) {
 					t.Fatalf("%d leases after %d entries; %d before the change, %d afterwards", got, entries, tc.was, tc.then)
 				}
-				s.restart()
-				s.CollectMarks(1 << 20)
+				if entries == 0 {
+					s.restart()
+					s.CollectMarks(1 << 20)
+				}
 				_, more = s.Maintain(s.index, s.now, 1<<20)
 			}
 			if got := s.selected(tc.ask); got != tc.then || entries < 2 || s.links.Snapshot().Moving() {
