@@ -39,7 +39,7 @@ func addresses(subnet, n int) (out []binding.Change) {
 // does both before and afterwards, and nothing that it selects at neither time.
 func TestChangedLinksMoveAPartAtATime(t *testing.T) {
 	const (
-		each       = 3 * reviewLimit
+		each       = 3 * reviewLimit * reviewShare / 2
 		a, b, c    = "2001:db8:0:1::/64", "2001:db8:0:2::/64", "2001:db8:0:3::/64"
 		inA, inC   = "2001:db8:0:1::1", "2001:db8:0:3::1"
 		relay, all = "2001:db8:ffff::1", "2001:db8::/48"
