@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"slices"
 	"time"
 
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -42,6 +43,18 @@ func (s *Store) hasMoved(duid []byte, e *entry, chain []byte) (moved bool) {
 		return !moved
 	})
 	return moved
+}
+
+// returnsAtOnce reports whether the lease e may have been given right after the reported end old. Servers write whole seconds, so it may seem
+// older than the end. Within a session its order decides; this is for an agent that has restarted in between. The other server of a pair may
+// only be late.
+func (s *Store) returnsAtOnce(src *source, old, e *entry) bool {
+	if s.level < boundedLevel || !old.ended() || old.own || old.source != e.source || int32(e.stamp-old.stamp) < 0 || e.lt <= old.lt-1000-halfSecond {
+		return false
+	}
+	return src.speaker == nil || !slices.ContainsFunc(src.statements, func(x statement) bool {
+		return sessionOf(x.Epoch) == old.ender() && x.foreign(src.speaker.Agent)
+	})
 }
 
 // upsertWith is upsert for a lease that keeps its relay chain. The chain may decide its link.

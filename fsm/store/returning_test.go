@@ -87,6 +87,8 @@ func TestClientReturnsInTheSecondOfItsRelease(t *testing.T) {
 		s.now += 1000
 		s.list(north, prefixOf(1, atSecond(999)))
 		s.send(north, endOf(prefixOf(1, func(b *binding.Binding) { b.LastTransaction = 1_000_200 }), binding.Released))
+		s.list(north2, prefixOf(1, atSecond(second)))
+		s.wantOwners(nil) // the other server of a pair has not heard of the release yet
 		restarted := north
 		restarted.Epoch = 9
 		s.list(restarted, prefixOf(1, atSecond(second)))

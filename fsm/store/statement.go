@@ -94,9 +94,12 @@ func (src *source) newest(epoch uint64) *statement {
 	return nil
 }
 
+// sessionOf identifies a session in 32 bits, short enough for each end to keep.
+func sessionOf(epoch uint64) uint32 { return uint32(epoch ^ epoch>>32) }
+
 // speak makes the session of a source the one whose changes are applied now.
 func (s *Store) speak(src *source, epoch uint64) {
-	src.speaker, src.speaks, src.session = nil, src.gen, uint32(epoch^epoch>>32)
+	src.speaker, src.speaks, src.session = nil, src.gen, sessionOf(epoch)
 	if !s.judges {
 		return
 	}
