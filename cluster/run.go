@@ -212,31 +212,6 @@ func gossipTrouble(err error) string {
 	return err.Error()
 }
 
-// longestSnapshotWait limits the pause before the node tries again to take a snapshot. It pauses because on a full disk each attempt takes,
-// for a moment, space that the log needs.
-const longestSnapshotWait = time.Minute
-
-// snapshotByBytes takes a snapshot when the log has grown by so many octets: Raft counts only entries.
-func (n *Node) snapshotByBytes(ctx context.Context) {
-	for wait := time.Second; pause(ctx, wait); {
-		due, err := n.stores.snapshotDue(n.cfg.SnapshotBytes)
-		if err != nil {
-			n.log.Warn("cannot find out whether a snapshot is due; retrying", "error", err)
-		}
-		if !due {
-			wait = time.Second
-			continue
-		}
-		// Shortly after a change of the membership there can be none: it is tried again.
-		if err := await(ctx, n.raft.Load().Snapshot().Error); err == nil {
-			wait = time.Second
-		} else if ctx.Err() == nil {
-			wait = min(2*wait, longestSnapshotWait)
-			n.log.Debug("cannot take a snapshot yet; retrying", "error", err, "wait", wait)
-		}
-	}
-}
-
 // pause lets a loop of the node wait for d; it returns false when ctx ends first.
 func pause(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)

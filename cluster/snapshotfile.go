@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -19,65 +18,6 @@ import (
 	"github.com/leasehold/leasehold/cluster/raftlog"
 	"github.com/leasehold/leasehold/fsm"
 )
-
-// snapshotPatience is how long the node tries again when Raft refuses to take a snapshot: shortly after a change of the membership it can take none
-// before the next entry.
-const snapshotPatience = 5 * time.Second
-
-// Snapshot takes a snapshot of this node's state and opens it, for fsm.VerifySnapshot and Restore. A consistent one has everything that was committed
-// before the call, another one what this node has. It becomes the newest snapshot on the node's own disk, so a slow reader keeps no state in memory.
-// The caller closes it. Errors are those of View, or say why Raft takes no snapshot. ctx limits the time for taking it, not for reading.
-func (n *Node) Snapshot(ctx context.Context, consistent bool) (io.ReadCloser, error) {
-	if consistent {
-		if err := n.catchUp(ctx); err != nil {
-			return nil, err
-		}
-	}
-	r := n.raft.Load()
-	if r == nil {
-		return nil, fmt.Errorf("take snapshot: %w", ErrNotRunning)
-	}
-	for begun := n.instant(); ; {
-		future, err := n.takeSnapshot(ctx, r)
-		if err == nil {
-			return openSnapshot(future)
-		}
-		if derr := n.divergence(); derr != nil {
-			return nil, fmt.Errorf("take snapshot: %w", derr)
-		}
-		if n.instant()-begun > snapshotPatience || !pause(ctx, retryPause) {
-			return nil, fmt.Errorf("take snapshot: %w", err)
-		}
-	}
-}
-
-// takeSnapshot has Raft take a snapshot. Raft takes one at a time, and also those whose callers have given up. So only one caller asks Raft, and
-// the others wait for their turn.
-func (n *Node) takeSnapshot(ctx context.Context, r *raft.Raft) (future raft.SnapshotFuture, err error) {
-	select {
-	case n.snapshotting <- struct{}{}:
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
-	}
-	asked := make(chan raft.SnapshotFuture, 1)
-	if err := await(ctx, func() error {
-		defer func() { <-n.snapshotting }()
-		f := r.Snapshot() // waits while Raft takes another
-		asked <- f
-		return f.Error()
-	}); err != nil {
-		return nil, err
-	}
-	return <-asked, nil
-}
-
-func openSnapshot(future raft.SnapshotFuture) (io.ReadCloser, error) {
-	_, r, err := future.Open()
-	if err != nil {
-		return nil, fmt.Errorf("open snapshot: %w", err)
-	}
-	return r, nil
-}
 
 // metaSeal is the checksum of what is known about a Raft snapshot when its files are created: all of meta.json except the size and the
 // checksum of the state, which are only known at the end. It is calculated from the text of the file, so a version of Raft's library whose

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/fnv"
+	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -244,4 +245,34 @@ func (n *Node) Founding() (f Founding, ok bool) {
 	}
 	sortMembers(f.Nodes)
 	return f, true
+}
+
+// joiningPatience is how long a node may take to join a cluster before it warns: people often start the nodes one after the other.
+const joiningPatience = 3 * time.Minute
+
+// waiting is why a node is not in a cluster yet, or why the cluster still has its old address or vote.
+type waiting struct {
+	since  time.Time // zero: all is well
+	told   string    // the error that was logged last
+	warned bool      // whether it was logged as a warning
+}
+
+// tell logs what the node waits for: each reason once, and again as a warning when the node has waited for too long.
+func (w *waiting) tell(log *slog.Logger, what string, err error) {
+	if err == nil {
+		*w = waiting{}
+		return
+	}
+	if w.since.IsZero() {
+		w.since = time.Now()
+	}
+	level := slog.LevelInfo
+	if time.Since(w.since) >= joiningPatience {
+		level = slog.LevelWarn
+	}
+	if err.Error() == w.told && (w.warned || level < slog.LevelWarn) {
+		return
+	}
+	w.told, w.warned = err.Error(), level >= slog.LevelWarn
+	log.Log(context.Background(), level, what, "error", err)
 }

@@ -1,0 +1,94 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// snapshotPatience is how long the node tries again when Raft refuses to take a snapshot: shortly after a change of the membership it can take none
+// before the next entry.
+const snapshotPatience = 5 * time.Second
+
+// Snapshot takes a snapshot of this node's state and opens it, for fsm.VerifySnapshot and Restore. A consistent one has everything that was committed
+// before the call, another one what this node has. It becomes the newest snapshot on the node's own disk, so a slow reader keeps no state in memory.
+// The caller closes it. Errors are those of View, or say why Raft takes no snapshot. ctx limits the time for taking it, not for reading.
+func (n *Node) Snapshot(ctx context.Context, consistent bool) (io.ReadCloser, error) {
+	if consistent {
+		if err := n.catchUp(ctx); err != nil {
+			return nil, err
+		}
+	}
+	r := n.raft.Load()
+	if r == nil {
+		return nil, fmt.Errorf("take snapshot: %w", ErrNotRunning)
+	}
+	for begun := n.instant(); ; {
+		future, err := n.takeSnapshot(ctx, r)
+		if err == nil {
+			return openSnapshot(future)
+		}
+		if derr := n.divergence(); derr != nil {
+			return nil, fmt.Errorf("take snapshot: %w", derr)
+		}
+		if n.instant()-begun > snapshotPatience || !pause(ctx, retryPause) {
+			return nil, fmt.Errorf("take snapshot: %w", err)
+		}
+	}
+}
+
+// takeSnapshot has Raft take a snapshot. Raft takes one at a time, and also those whose callers have given up. So only one caller asks Raft, and
+// the others wait for their turn.
+func (n *Node) takeSnapshot(ctx context.Context, r *raft.Raft) (future raft.SnapshotFuture, err error) {
+	select {
+	case n.snapshotting <- struct{}{}:
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+	asked := make(chan raft.SnapshotFuture, 1)
+	if err := await(ctx, func() error {
+		defer func() { <-n.snapshotting }()
+		f := r.Snapshot() // waits while Raft takes another
+		asked <- f
+		return f.Error()
+	}); err != nil {
+		return nil, err
+	}
+	return <-asked, nil
+}
+
+func openSnapshot(future raft.SnapshotFuture) (io.ReadCloser, error) {
+	_, r, err := future.Open()
+	if err != nil {
+		return nil, fmt.Errorf("open snapshot: %w", err)
+	}
+	return r, nil
+}
+
+// longestSnapshotWait limits the pause before the node tries again to take a snapshot. It pauses because on a full disk each attempt takes,
+// for a moment, space that the log needs.
+const longestSnapshotWait = time.Minute
+
+// snapshotByBytes takes a snapshot when the log has grown by so many octets: Raft counts only entries.
+func (n *Node) snapshotByBytes(ctx context.Context) {
+	for wait := time.Second; pause(ctx, wait); {
+		due, err := n.stores.snapshotDue(n.cfg.SnapshotBytes)
+		if err != nil {
+			n.log.Warn("cannot find out whether a snapshot is due; retrying", "error", err)
+		}
+		if !due {
+			wait = time.Second
+			continue
+		}
+		// Shortly after a change of the membership there can be none: it is tried again.
+		if err := await(ctx, n.raft.Load().Snapshot().Error); err == nil {
+			wait = time.Second
+		} else if ctx.Err() == nil {
+			wait = min(2*wait, longestSnapshotWait)
+			n.log.Debug("cannot take a snapshot yet; retrying", "error", err, "wait", wait)
+		}
+	}
+}
