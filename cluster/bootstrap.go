@@ -23,16 +23,16 @@ func (n *Node) maintainMembership(ctx context.Context) {
 	var watching sync.WaitGroup
 	watching.Go(func() { n.watchSuccessors(ctx) })
 	defer watching.Wait()
-	waits, told := waiting{}, foreignTold{}
+	waits, others := waiting{}, otherClustersLog{}
 	for {
 		what, err := n.joinOrFound(ctx)
 		if errors.Is(err, ErrRemoved) && !n.removed.Swap(true) {
 			n.log.Error("node was removed from its cluster; to let it join again, stop it, set cluster.bootstrap_expect: 0 and empty its data directory", "data_dir", n.cfg.DataDir, "error", err)
 		} else if ctx.Err() == nil {
-			waits.tell(n.log, what, err)
+			waits.log(n.log, what, err)
 		}
 		n.setUnclear(err)
-		told.look(n)
+		others.look(n)
 		wait := n.cfg.JoinInterval
 		if !n.hasState.Load() {
 			wait /= 4 // nothing else can be done before
@@ -253,12 +253,12 @@ const joiningPatience = 3 * time.Minute
 // waiting is why a node is not in a cluster yet, or why the cluster still has its old address or vote.
 type waiting struct {
 	since  time.Time // zero: all is well
-	told   string    // the error that was logged last
+	logged string    // the error that was logged last
 	warned bool      // whether it was logged as a warning
 }
 
-// tell logs what the node waits for: each reason once, and again as a warning when the node has waited for too long.
-func (w *waiting) tell(log *slog.Logger, what string, err error) {
+// log logs what the node waits for: each reason once, and again as a warning when the node has waited for too long.
+func (w *waiting) log(log *slog.Logger, what string, err error) {
 	if err == nil {
 		*w = waiting{}
 		return
@@ -270,9 +270,9 @@ func (w *waiting) tell(log *slog.Logger, what string, err error) {
 	if time.Since(w.since) >= joiningPatience {
 		level = slog.LevelWarn
 	}
-	if err.Error() == w.told && (w.warned || level < slog.LevelWarn) {
+	if err.Error() == w.logged && (w.warned || level < slog.LevelWarn) {
 		return
 	}
-	w.told, w.warned = err.Error(), level >= slog.LevelWarn
+	w.logged, w.warned = err.Error(), level >= slog.LevelWarn
 	log.Log(context.Background(), level, what, "error", err)
 }

@@ -17,10 +17,10 @@ const wallInterval = 5 * time.Second
 
 // keepClock settles where the term's clock begins, if that is still open, and then slews it towards the voters' wall clocks.
 func (n *Node) keepClock(ctx context.Context, settled bool) {
-	told := ""
+	logged := ""
 	for interval := n.cfg.ProofInterval; ; interval = wallInterval {
 		if settled {
-			told = n.slewClock(ctx, told)
+			logged = n.slewClock(ctx, logged)
 		} else if settled = n.settleClock(ctx); !settled {
 			interval = n.cfg.ProofInterval
 		}
@@ -31,11 +31,11 @@ func (n *Node) keepClock(ctx context.Context, settled bool) {
 }
 
 // slewClock asks the voters for their wall clocks and lets the term's clock come closer to them if a majority agrees. It logs which
-// of them are far from cluster time when that is not what was told last, and returns what it is.
-func (n *Node) slewClock(ctx context.Context, told string) string {
+// of them are far from cluster time when that is not what was logged last, and returns what it is.
+func (n *Node) slewClock(ctx context.Context, logged string) string {
 	voters, err := n.voters()
 	if err != nil {
-		return told
+		return logged
 	}
 	var walls []wallReport
 	for _, a := range n.askClocks(ctx, voters, false) {
@@ -44,18 +44,18 @@ func (n *Node) slewClock(ctx context.Context, told string) string {
 	at := n.instant()
 	median, v := compareWallClocks(walls, len(voters), n.cfg.ClockMaxStep, at)
 	if v == unheard {
-		return told
+		return logged
 	}
 	var now binding.Time
 	n.proposer.adjust(func(s *stamper) { now = s.follow(median, v, n.cfg.ClockMaxStep, at) })
 	if now == 0 { // the term has ended
-		return told
+		return logged
 	}
-	return n.tellWalls(walls, now, at, told)
+	return n.logWallClocks(walls, now, at, logged)
 }
 
-// tellWalls logs which wall clocks are further from cluster time than ClockMaxStep, once, and once when none is.
-func (n *Node) tellWalls(walls []wallReport, now binding.Time, at time.Duration, told string) string {
+// logWallClocks logs which wall clocks are further from cluster time than ClockMaxStep, once, and once when none is.
+func (n *Node) logWallClocks(walls []wallReport, now binding.Time, at time.Duration, logged string) string {
 	var names, offsets []string
 	for _, w := range walls {
 		if off := w.wall.Add(at - w.at).Sub(now); off.Abs() > n.cfg.ClockMaxStep {
@@ -66,7 +66,7 @@ func (n *Node) tellWalls(walls []wallReport, now binding.Time, at time.Duration,
 	slices.Sort(names)
 	slices.Sort(offsets)
 	switch wrong := strings.Join(names, ", "); {
-	case wrong == told:
+	case wrong == logged:
 	case wrong == "":
 		n.log.Info("all wall clocks agree with cluster time again")
 		return wrong
@@ -75,14 +75,14 @@ func (n *Node) tellWalls(walls []wallReport, now binding.Time, at time.Duration,
 			"wall_clock_minus_cluster_time", strings.Join(offsets, ", "))
 		return wrong
 	}
-	return told
+	return logged
 }
 
 // stragglerGrace is how long the leader waits for more clocks when a majority of the voters has answered.
 const stragglerGrace = 50 * time.Millisecond
 
 // askClocks asks servers, this node included, for their clocks. Who does not answer soon is left out: when a majority has answered,
-// the others have a moment left, or, if witness is set and nobody has told of a clock that ran on, the whole time.
+// the others have a moment left, or, if witness is set and nobody has reported a clock that ran on, the whole time.
 func (n *Node) askClocks(ctx context.Context, servers []raft.Server, witness bool) []termAnswer {
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.HeartbeatTimeout)
 	defer cancel()

@@ -14,7 +14,7 @@ import (
 
 // surroundings is what a Discovery may know besides: *membership.Gossip does.
 type surroundings interface {
-	// Seeds is who is at the addresses that the node is told to join.
+	// Seeds is who is at the addresses that the node is configured to join.
 	Seeds() []membership.Seed
 	// Foreign is every node of another cluster that gossips with this one's.
 	Foreign() []membership.Peer
@@ -24,7 +24,7 @@ type surroundings interface {
 type settled struct {
 	Member
 	cluster string // empty: it does not know it yet
-	silent  bool   // only gossip tells it; the node itself does not answer
+	silent  bool   // only gossip reports it; the node itself does not answer
 }
 
 // key is the same for all nodes of one cluster that a new node has found. Of those that do not know their cluster yet each counts alone.
@@ -40,7 +40,7 @@ var errNotLooked = errors.New("still looking for other nodes")
 // error when the node has to wait, or an operator has to decide.
 //
 // Gossip may bring nodes of any cluster that has the same name and hears this one's. So those count that are found at the addresses that the
-// node is told to join, and then all others of their cluster. Where it is told of nobody but itself, a cluster is meant
+// node is configured to join, and then all others of their cluster. Where it is configured with no address but its own, a cluster is meant
 // that has a member at this node's address, whose disk was emptied then.
 func (n *Node) meant(ctx context.Context, founded []settled) ([]Member, error) {
 	if len(founded) == 0 {
@@ -85,7 +85,7 @@ func (n *Node) meant(ctx context.Context, founded []settled) ([]Member, error) {
 	return answering(ours, strings.Join(clusters, "")), nil
 }
 
-// founds reports whether the node may found a cluster though it hears another one. One that founds alone does not, while it is told of
+// founds reports whether the node may found a cluster though it hears another one. One that founds alone does not, while it is configured with
 // others: they may only be late.
 func (n *Node) founds(others bool) bool {
 	return !n.cfg.NonVoter && (n.cfg.BootstrapExpect > 1 || n.cfg.BootstrapExpect == 1 && !others)
@@ -106,8 +106,8 @@ func (n *Node) unheard() (out []string) {
 	return out
 }
 
-// named is which of the nodes are at the addresses that this one is told to join; others: it is told of somebody else than itself. A
-// Discovery that does not know it has only such nodes, and where somebody answers at an address who cannot be told, it may be any.
+// named is which of the nodes are at the addresses that this one is configured to join; others: one of the addresses is not its own. A
+// Discovery that does not know it has only such nodes, and where somebody answers at an address who cannot be identified, it may be any.
 func (n *Node) named(founded []settled) (named []settled, others bool) {
 	s, ok := n.deps.Discovery.(surroundings)
 	if !ok {
@@ -179,7 +179,7 @@ func answering(nodes []settled, cluster string) []Member {
 	return out
 }
 
-// describeClusters says which node is of which cluster, for the error of a new node that cannot tell which cluster it is to join.
+// describeClusters says which node is of which cluster, for the error of a new node that cannot decide which cluster it is to join.
 func describeClusters(nodes []settled) string {
 	members := map[string][]Member{}
 	for _, s := range nodes {

@@ -36,16 +36,16 @@ const endedWithin = 10 * time.Second
 
 // overdue is what a leader waits for, because leases ran out while there was none.
 type overdue struct {
-	began   time.Duration            // when this leader knew the cluster time
-	now     binding.Time             // the cluster time then; the newest log entry may be from before the outage
-	last    binding.Time             // when a leader last ended the leases that had run out
-	revived map[string]uint64        // leases by source, if the state was restored or recovered and no leader has ended any since
-	fed     map[string]binding.Time  // by source: when the cluster took its newest batch before the outage
-	sources string                   // the sources of the leases, for messages
-	seen    map[string]time.Duration // by source: when an agent of it was connected last; only awaitNews uses it
-	absent  map[string]time.Duration // by source: how long the leader had waited when it last had no agent; only awaitNews uses it
-	ranOut  bool                     // false: the leader waits only because the state was restored or recovered
-	told    map[string]bool          // by source: whether its agents have reported everything; only awaitNews uses it
+	began    time.Duration            // when this leader knew the cluster time
+	now      binding.Time             // the cluster time then; the newest log entry may be from before the outage
+	last     binding.Time             // when a leader last ended the leases that had run out
+	revived  map[string]uint64        // leases by source, if the state was restored or recovered and no leader has ended any since
+	fed      map[string]binding.Time  // by source: when the cluster took its newest batch before the outage
+	sources  string                   // the sources of the leases, for messages
+	seen     map[string]time.Duration // by source: when an agent of it was connected last; only awaitAgents uses it
+	absent   map[string]time.Duration // by source: how long the leader had waited when it last had no agent; only awaitAgents uses it
+	ranOut   bool                     // false: the leader waits only because the state was restored or recovered
+	reported map[string]bool          // by source: whether its agents have reported everything; only awaitAgents uses it
 }
 
 // String says what the leader waits for, in messages to people.
@@ -64,7 +64,7 @@ func (n *Node) beginTime(now binding.Time) {
 		return
 	}
 	o := &overdue{began: n.instant(), now: now, revived: n.revived(), fed: n.newestBatches(),
-		seen: map[string]time.Duration{}, absent: map[string]time.Duration{}, told: map[string]bool{}}
+		seen: map[string]time.Duration{}, absent: map[string]time.Duration{}, reported: map[string]bool{}}
 	o.last = n.lastEnded()
 	by := o.left()
 	if now.Sub(o.last) >= n.cfg.OutageGap {
@@ -134,9 +134,9 @@ func (n *Node) maintainLimit() uint32 {
 	return n.cfg.MaintainLimit
 }
 
-// awaitNews waits until the agents have reported which leases were renewed while there was no leader. Then it ends the leases that nobody
+// awaitAgents waits until the agents have reported which leases were renewed while there was no leader. Then it ends the leases that nobody
 // has renewed, and lets the nodes answer.
-func (n *Node) awaitNews(ctx context.Context) {
+func (n *Node) awaitAgents(ctx context.Context) {
 	o := n.overdue.Load()
 	if o == nil {
 		return
@@ -146,7 +146,7 @@ func (n *Node) awaitNews(ctx context.Context) {
 		if n.instant()-time.Duration(n.proposer.last.Load()) >= n.cfg.TickInterval {
 			n.tick(ctx)
 		}
-		if why = n.newsIsIn(o); why == "" && !pause(ctx, newsInterval) {
+		if why = n.agentsReported(o); why == "" && !pause(ctx, newsInterval) {
 			return
 		}
 	}
@@ -167,9 +167,9 @@ func (n *Node) awaitNews(ctx context.Context) {
 	n.log.Info("nodes answer relays again; the leases that nobody renewed have ended", "because", why, "leases_ended", ended, "waited", (n.instant() - o.began).Round(time.Millisecond))
 }
 
-// newsIsIn returns why the leader need not wait any longer; empty: it must still wait. Each source has limits of its own: if its agent
+// agentsReported returns why the leader need not wait any longer; empty: it must still wait. Each source has limits of its own: if its agent
 // never connects again, the leader mostly waits only for AwaitAgents.
-func (n *Node) newsIsIn(o *overdue) string {
+func (n *Node) agentsReported(o *overdue) string {
 	now, clock := n.instant(), n.sm.Clock()
 	ranOut, batches := n.overdueLeases(max(o.now, clock).Add(min(n.cfg.AwaitAgents, agentsReturn)), o), n.newestBatches()
 	waited, waits := now-o.began, false
@@ -181,9 +181,9 @@ func (n *Node) newsIsIn(o *overdue) string {
 		} else {
 			o.absent[source] = waited // an agent that connects late has not been silent until then
 		}
-		o.told[source] = o.told[source] || current
+		o.reported[source] = o.reported[source] || current
 		switch {
-		case o.told[source]:
+		case o.reported[source]:
 		case now-max(o.began, o.seen[source]) >= n.patience(ranOut[source] > 0):
 			gone[source] = count
 		case waited < n.patience(ranOut[source] > 0): // the other agent of a pair may still connect

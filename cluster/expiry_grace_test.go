@@ -60,7 +60,7 @@ func leaderAfterOutage(s *afterOutage, feeds func(source string) (connected, cur
 func TestWaitForAgentsWithALateClock(t *testing.T) {
 	s := newAfterOutage("kea")
 	n := leaderAfterOutage(s, func(string) (bool, bool) { return true, false })
-	if why := n.newsIsIn(n.overdue.Load()); why != "" {
+	if why := n.agentsReported(n.overdue.Load()); why != "" {
 		t.Errorf("the leader does not wait: %s", why)
 	}
 }
@@ -83,7 +83,7 @@ func TestWaitForMillionsOfLeases(t *testing.T) {
 		s.last["kea"] = s.clock.Add(-tc.silent)
 		o := *n.overdue.Load()
 		o.began -= tc.waited
-		if why := n.newsIsIn(&o); (why == "") != tc.want {
+		if why := n.agentsReported(&o); (why == "") != tc.want {
 			t.Errorf("after %v, and %v without a batch, the leader waits: %v (%s), want %v", tc.waited, tc.silent, why == "", why, tc.want)
 		}
 	}
@@ -96,14 +96,14 @@ func TestWaitForALateAgent(t *testing.T) {
 	s.clock = s.clock.Add(2 * time.Hour)
 	n.origin = n.origin.Add(-4 * time.Minute)
 	for _, connected = range []bool{false, true} {
-		if why := n.newsIsIn(n.overdue.Load()); why != "" {
+		if why := n.agentsReported(n.overdue.Load()); why != "" {
 			t.Errorf("after 4 minutes, connected %v: the leader ends leases: %s", connected, why)
 		}
 	}
-	if n.origin = n.origin.Add(-2 * time.Minute); n.newsIsIn(n.overdue.Load()) != "" {
+	if n.origin = n.origin.Add(-2 * time.Minute); n.agentsReported(n.overdue.Load()) != "" {
 		t.Error("the agent has no time to report")
 	}
-	if n.origin = n.origin.Add(-3 * time.Minute); n.newsIsIn(n.overdue.Load()) == "" {
+	if n.origin = n.origin.Add(-3 * time.Minute); n.agentsReported(n.overdue.Load()) == "" {
 		t.Error("the leader still waits 5 minutes after the agent has connected")
 	}
 }
@@ -114,10 +114,10 @@ func TestWaitForTheOtherAgentOfAPair(t *testing.T) {
 	n := leaderAfterOutage(s, func(string) (bool, bool) { return true, false })
 	n.cfg.AwaitAgents = time.Hour
 	s.clock = s.clock.Add(2 * time.Hour)
-	if n.origin = n.origin.Add(-59 * time.Minute); n.newsIsIn(n.overdue.Load()) != "" {
+	if n.origin = n.origin.Add(-59 * time.Minute); n.agentsReported(n.overdue.Load()) != "" {
 		t.Error("the leader ends leases before AwaitAgents is over")
 	}
-	if n.origin = n.origin.Add(-time.Minute); n.newsIsIn(n.overdue.Load()) == "" {
+	if n.origin = n.origin.Add(-time.Minute); n.agentsReported(n.overdue.Load()) == "" {
 		t.Error("the leader still waits")
 	}
 }
@@ -148,7 +148,7 @@ func TestWaitForEachSourceSeparately(t *testing.T) {
 	} {
 		wait(tc.wait)
 		feeds["kea"], feeds["gone"] = tc.kea, tc.gone
-		if why := n.newsIsIn(o); (why == "") != tc.want {
+		if why := n.agentsReported(o); (why == "") != tc.want {
 			t.Errorf("after %v more, with %+v, the leader waits: %v (%s), want %v", tc.wait, feeds, why == "", why, tc.want)
 		}
 	}
@@ -206,7 +206,7 @@ func TestWaitForAgentsAfterARestoration(t *testing.T) {
 			if o := n.overdue.Load(); o != nil {
 				o := *o
 				o.began -= waited
-				waits = n.newsIsIn(&o) == ""
+				waits = n.agentsReported(&o) == ""
 			}
 			if want := waited < tc.waits; waits != want {
 				t.Errorf("%+v, after %v: the leader waits: %v", tc, waited, waits)

@@ -49,7 +49,7 @@ func (n *Node) startTerm(ctx context.Context) (stop func()) {
 }
 
 // lead does the leader's work of one term. Others may propose and ask for read indexes only after the term's first entry is
-// applied: the state machine is not told of Raft's own entries at the beginning of a term, so a read index taken there would
+// applied: the state machine does not get Raft's own entries at the beginning of a term, so a read index taken there would
 // be one that no state machine ever reaches.
 func (n *Node) lead(ctx context.Context) {
 	term, ok := n.getReady(ctx)
@@ -68,7 +68,7 @@ func (n *Node) lead(ctx context.Context) {
 		return
 	}
 	var work sync.WaitGroup
-	work.Go(func() { n.tellCommits(ctx, term) })
+	work.Go(func() { n.notifyCommits(ctx, term) })
 	n.readyTerm.Store(term)
 	n.changed.notify()
 	n.log.Info("node leads the cluster", "term", term)
@@ -80,16 +80,16 @@ func (n *Node) lead(ctx context.Context) {
 	work.Wait()
 }
 
-// tellCommits tells followers that have readers of each commit of the term immediately, until ctx ends.
-func (n *Node) tellCommits(ctx context.Context, term uint64) {
+// notifyCommits notifies followers that have readers of each commit of the term immediately, until ctx ends.
+func (n *Node) notifyCommits(ctx context.Context, term uint64) {
 	r := n.raft.Load()
 	addr, _ := r.LeaderWithID()
 	l := transport.Leader{Cluster: n.cfg.ClusterName, ID: raft.ServerID(n.ID()), Address: addr, Term: term, TLS: n.deps.TLS}
-	h, err := transport.NewHerald(l, committedIn(r, term), n.deps.Intercept, n.log, n.raftLogger())
+	h, err := transport.NewCommitNotifier(l, committedIn(r, term), n.deps.Intercept, n.log, n.raftLogger())
 	if err == nil {
-		n.proposer.herald.Store(h)
+		n.proposer.notifier.Store(h)
 		err = h.Run(ctx)
-		n.proposer.herald.Store(nil)
+		n.proposer.notifier.Store(nil)
 	}
 	if err != nil {
 		n.log.Warn("cannot tell followers of commits immediately; Raft tells them up to 20 ms later", "error", err)
@@ -200,7 +200,7 @@ func (n *Node) proposeAndWait(ctx context.Context, entry []byte) (fsm.Result, er
 // follower that is a little slower would fall ever further behind, and its relays would wait.
 func (n *Node) maintain(ctx context.Context) {
 	for {
-		n.awaitNews(ctx)
+		n.awaitAgents(ctx)
 		idle := n.instant() - time.Duration(n.proposer.last.Load())
 		rest, began := max(n.cfg.TickInterval-idle, n.cfg.TickInterval/4), n.instant()
 		if (idle >= n.cfg.TickInterval || n.sm.MaintenanceDue()) && n.tick(ctx) {

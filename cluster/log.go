@@ -112,7 +112,7 @@ func slogLevel(l hclog.Level) slog.Level {
 	return slog.LevelInfo
 }
 
-// lacksEntry is a warning of Raft's library: a follower heard of a commit before it had the entry (see transport.Herald). That is normal while its
+// lacksEntry is a warning of Raft's library: a follower heard of a commit before it had the entry (see transport.CommitNotifier). That is normal while its
 // disk is busy. If the entry is really missing, the leader warns that it sends older ones.
 const lacksEntry = "failed to get previous log"
 

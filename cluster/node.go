@@ -25,7 +25,7 @@ import (
 // Deps is what a node works with.
 type Deps struct {
 	Logger    *slog.Logger
-	Clock     *Clock            // told by the state machine of every applied entry
+	Clock     *Clock            // the state machine reports every applied entry to it
 	Listener  net.Listener      // for Raft; closed by Run
 	TLS       *mtls.Credentials // of Raft's connections; nil: clear text
 	Peers     Peers             // nil only for a node that is alone
@@ -45,47 +45,60 @@ type Node struct {
 	log  *slog.Logger
 	sm   StateMachine
 
-	origin   time.Time                 // of monotonic instants
-	raft     atomic.Pointer[raft.Raft] // nil before the snapshot is restored
-	voting   atomic.Pointer[raft.Raft] // the same, but set as soon as Raft runs
-	began    time.Duration             // when Raft began to run; set before raft
-	stores   *stores                   // set before raft
-	link     *transport.Transport      // Raft's; set before raft
-	asker    transport.IndexAsker      // asks other nodes for read indexes without gRPC; nil: none; set before raft
-	asked    *questions                // what Raft has not answered yet
-	proposer *proposer
-	reads    *sharedCalls // of ReadIndex on any node
-	proofs   *sharedCalls // of ReadIndex on the leader
-
-	leadTerm     atomic.Uint64 // the term in which this node leads and has applied all that came before; 0: none
-	readyTerm    atomic.Uint64 // leadTerm, once the first entry of the term is applied: see lead
-	freshAt      atomic.Int64  // instant of the newest proof of freshness; negative: none
-	busyUntil    atomic.Int64  // the last read's instant plus idleAfter
-	carried      atomic.Pointer[carried]
-	clockOpen    atomic.Bool // this node leads, and where its term's clock begins is not settled
-	jump         atomic.Pointer[jump]
-	overdue      atomic.Pointer[overdue] // what this node waits for as leader; nil: nothing
-	unconfirmed  atomic.Bool             // the leader confirms no reads yet: see overdue
-	draining     atomic.Bool             // not ready, and giving leadership away
-	handingOver  atomic.Bool             // leadership is being handed over just now
-	stopping     atomic.Bool             // takes no more proposals, and asks Raft for nothing else
-	removed      atomic.Bool
-	isolated     atomic.Bool // no majority of the voters answers: see lookAround
-	hasState     atomic.Bool
-	diverged     atomic.Pointer[error]  // why nothing may be served: see Diverged
-	founders     atomic.Pointer[string] // digest of the founders that this node sees
-	unclear      atomic.Pointer[string] // why it is not clear which cluster to join: see meant
-	changed      *broadcast             // leader, or readiness to take proposals
-	readiness    *broadcast             // kinds of Reasons
-	ready        chan struct{}
-	readyOnce    sync.Once
-	fatal        chan error    // the first error that ends the node
-	admission    sync.Mutex    // one change of membership at a time
-	snapshotting chan struct{} // full while a caller of Snapshot has Raft take one
-	voteRequests sync.Map      // by node id: whether the node asked this leader for a vote
-
+	// Identity.
 	idMu sync.Mutex
 	id   Identity
+
+	// Raft, and how the node starts and stops: run.go, start.go, transfer.go, diverged.go.
+	origin      time.Time                 // of monotonic instants
+	raft        atomic.Pointer[raft.Raft] // nil before the snapshot is restored
+	voting      atomic.Pointer[raft.Raft] // the same, but set as soon as Raft runs
+	began       time.Duration             // when Raft began to run; set before raft
+	link        *transport.Transport      // Raft's; set before raft
+	asked       *questions                // what Raft has not answered yet
+	draining    atomic.Bool               // not ready, and giving leadership away
+	handingOver atomic.Bool               // leadership is being handed over just now
+	stopping    atomic.Bool               // takes no more proposals, and asks Raft for nothing else
+	diverged    atomic.Pointer[error]     // why nothing may be served: see Diverged
+	fatal       chan error                // the first error that ends the node
+
+	// The data directory: snapshot.go.
+	stores       *stores       // set before raft
+	snapshotting chan struct{} // full while a caller of Snapshot has Raft take one
+
+	// Membership: bootstrap.go, discovery.go, join.go.
+	hasState     atomic.Bool            // the node has a Raft log or a snapshot
+	removed      atomic.Bool            // the node was removed from its cluster
+	founders     atomic.Pointer[string] // digest of the founders that this node sees
+	unclear      atomic.Pointer[string] // why it is not clear which cluster to join: see meant
+	admission    sync.Mutex             // one change of membership at a time
+	voteRequests sync.Map               // by node id: whether the node asked this leader for a vote
+
+	// Leading: lead.go, propose.go.
+	proposer  *proposer
+	leadTerm  atomic.Uint64 // the term in which this node leads and has applied all that came before; 0: none
+	readyTerm atomic.Uint64 // leadTerm, once the first entry of the term is applied: see lead
+	changed   *broadcast    // leader, or readiness to take proposals
+
+	// Reads: read.go, read_forward.go, read_staleness.go.
+	asker     transport.IndexAsker // asks other nodes for read indexes without gRPC; nil: none; set before raft
+	reads     *sharedCalls         // of ReadIndex on any node
+	proofs    *sharedCalls         // of ReadIndex on the leader
+	freshAt   atomic.Int64         // instant of the newest proof of freshness; negative: none
+	busyUntil atomic.Int64         // the last read's instant plus idleAfter
+
+	// Cluster time and expiry: clock_start.go, expiry_grace.go.
+	carried     atomic.Pointer[carried]
+	clockOpen   atomic.Bool // this node leads, and where its term's clock begins is not settled
+	jump        atomic.Pointer[jump]
+	overdue     atomic.Pointer[overdue] // what this node waits for as leader; nil: nothing
+	unconfirmed atomic.Bool             // the leader confirms no reads yet: see overdue
+
+	// Readiness: readiness.go.
+	isolated  atomic.Bool // no majority of the voters answers: see checkIsolation
+	readiness *broadcast  // kinds of Reasons
+	ready     chan struct{}
+	readyOnce sync.Once
 }
 
 // Open reads or makes the node's identity and checks the configuration. It starts nothing; Run does.
@@ -132,7 +145,7 @@ func Open(cfg Config, sm StateMachine, deps Deps) (*Node, error) {
 	return n, nil
 }
 
-// Ready is closed when the node first could answer: restored, replayed and provably up to date. Reasons tells the present.
+// Ready is closed when the node first could answer: restored, replayed and provably up to date. Reasons reports whether it can now.
 func (n *Node) Ready() <-chan struct{} { return n.ready }
 
 // ID is the node's id: a UUID, the Raft server id.
@@ -206,7 +219,7 @@ func (n *Node) self() membership.Peer {
 	}
 }
 
-// announce tells the gossip what has changed about this node.
+// announce sends what has changed about this node by gossip.
 func (n *Node) announce() error {
 	if n.deps.Discovery == nil {
 		return nil
@@ -263,7 +276,7 @@ type StateMachine interface {
 	Wait(ctx context.Context, index uint64) error
 	// View is the state after the newest applied entry.
 	View() *store.View
-	// Feed tells of changes when a view shows them.
+	// Feed reports changes when a view shows them.
 	Feed() *watch.Feed
 	// Clock is the clock of the newest applied entry.
 	Clock() binding.Time

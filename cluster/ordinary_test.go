@@ -81,17 +81,17 @@ func TestFoundingIsNoWarning(t *testing.T) {
 		var w waiting
 		for _, nodes := range []string{"1 node", "2 nodes"} {
 			for range 10 {
-				w.tell(to, "cannot create the cluster yet", errors.New(nodes))
+				w.log(to, "cannot create the cluster yet", errors.New(nodes))
 				<-time.After(time.Second)
 			}
 		}
-		w.tell(to, "", nil)
+		w.log(to, "", nil)
 		if got := log.String(); strings.Count(got, "level=INFO") != 2 || strings.Count(got, "\n") != 2 {
 			t.Errorf("want 2 lines at INFO:\n%s", got)
 		}
 		log.Reset()
 		for range 2 * int(joiningPatience/time.Second) {
-			w.tell(to, "cannot create the cluster yet", errors.New("2 nodes"))
+			w.log(to, "cannot create the cluster yet", errors.New("2 nodes"))
 			<-time.After(time.Second)
 		}
 		if got := log.String(); strings.Count(got, "level=INFO") != 1 || strings.Count(got, "level=WARN") != 1 || strings.Count(got, "\n") != 2 {

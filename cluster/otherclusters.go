@@ -41,25 +41,25 @@ func whereabouts(nodes []Member) []string {
 	return out
 }
 
-// foreignTold remembers which other clusters the log has, and which nodes they had at the last look.
-type foreignTold map[string]*foreignSeen
+// otherClustersLog remembers which other clusters the log has, and which nodes they had at the last look.
+type otherClustersLog map[string]*otherClusterSeen
 
-type foreignSeen struct {
-	nodes []string
-	told  bool
+type otherClusterSeen struct {
+	nodes  []string
+	logged bool
 }
 
 // look logs each other cluster in this node's gossip once, when no more of its nodes turn up.
-func (f foreignTold) look(n *Node) {
+func (f otherClustersLog) look(n *Node) {
 	for _, c := range n.OtherClusters() {
 		seen := f[c.ID]
 		if seen == nil {
-			seen = &foreignSeen{}
+			seen = &otherClusterSeen{}
 			f[c.ID] = seen
 		}
 		nodes := whereabouts(c.Nodes)
-		if !seen.told && slices.Equal(seen.nodes, nodes) {
-			seen.told = true
+		if !seen.logged && slices.Equal(seen.nodes, nodes) {
+			seen.logged = true
 			n.log.Warn("nodes of another cluster are in this cluster's gossip; correct cluster.join on the nodes of one of the two (docs/operations.md)",
 				"cluster", n.ClusterID(), "other", c.ID, "nodes", nodes)
 		}

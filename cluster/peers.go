@@ -40,7 +40,7 @@ type Reader struct {
 
 // Discovery is how a node finds others: *membership.Gossip. All of it is advice.
 type Discovery interface {
-	// Announce sets what is told of this node, before and during Run.
+	// Announce sets what gossip says about this node, before and during Run.
 	Announce(self membership.Peer) error
 	// Run takes part in the gossip until ctx ends.
 	Run(ctx context.Context) error

@@ -46,13 +46,13 @@ func (p *Pending) Wait(ctx context.Context) (fsm.Result, error) {
 
 // proposer puts entries into the log in the order of their stamps.
 type proposer struct {
-	flight *semaphore.Weighted
-	turn   chan struct{} // held while stamping and queueing: stamps and log have one order
-	stamps *stamper      // guarded by turn; nil while no term is ready
-	settle chan *Pending
-	asked  *questions                       // counts each until it is settled
-	last   atomic.Int64                     // monotonic instant of the last proposal
-	herald atomic.Pointer[transport.Herald] // tells followers what is committed; nil while no term is ready
+	flight   *semaphore.Weighted
+	turn     chan struct{} // held while stamping and queueing: stamps and log have one order
+	stamps   *stamper      // guarded by turn; nil while no term is ready
+	settle   chan *Pending
+	asked    *questions                               // counts each until it is settled
+	last     atomic.Int64                             // monotonic instant of the last proposal
+	notifier atomic.Pointer[transport.CommitNotifier] // sends the commit index to followers; nil while no term is ready
 }
 
 func newProposer(maxInFlight int64, asked *questions) *proposer {
@@ -182,8 +182,8 @@ func (pr *proposer) finish(p *Pending) {
 		p.err = fmt.Errorf("propose: %w", proposalError(err))
 	} else if r, ok := p.future.Response().(fsm.Result); ok {
 		p.result = r
-		if h := pr.herald.Load(); h != nil {
-			h.Tell()
+		if h := pr.notifier.Load(); h != nil {
+			h.Notify()
 		}
 	} else {
 		p.err = fmt.Errorf("propose: %w: unexpected answer of the state machine: %T", ErrUnknown, p.future.Response())
@@ -195,9 +195,9 @@ func (pr *proposer) finish(p *Pending) {
 // nearlyAll is how many entries a follower may lack and still hear of commits immediately: about as many as are usually on their way to it.
 const nearlyAll = 64
 
-// tellOf adds a server to those that hear of commits immediately, if its log is nearly complete: see Herald.Follow.
-func (pr *proposer) tellOf(s raft.Server, by Reader) {
-	if h := pr.herald.Load(); h != nil {
+// notifyReader adds a server to those that hear of commits immediately, if its log is nearly complete: see CommitNotifier.Follow.
+func (pr *proposer) notifyReader(s raft.Server, by Reader) {
+	if h := pr.notifier.Load(); h != nil {
 		h.Follow(s.ID, s.Address, by.LastIndex+nearlyAll, by.Idle)
 	}
 }

@@ -129,9 +129,9 @@ func (n *Node) ServeReadIndexFor(ctx context.Context, clusterID string, by Reade
 	}
 	if s, ok := find(servers, by.NodeID); ok && by.NodeID != n.ID() {
 		if by.Idle {
-			defer n.proposer.tellOf(s, by) // at the end, so that it is told of at least the index that this call returns
+			defer n.proposer.notifyReader(s, by) // at the end, so that it is sent at least the index that this call returns
 		} else {
-			n.proposer.tellOf(s, by)
+			n.proposer.notifyReader(s, by)
 		}
 		if s.Suffrage == raft.Voter && majorityOfTwo(servers, n.ID()) && n.Term() == ri.Term {
 			return ri, false, nil

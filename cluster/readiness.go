@@ -66,8 +66,8 @@ func (n *Node) Reasons() []string {
 // before, during and after Run.
 func (n *Node) ReadinessChanged() <-chan struct{} { return n.readiness.wait() }
 
-// watchReadiness tells of every change of Reasons until ctx ends. It is the only place that looks again and again; everybody
-// else waits to be told.
+// watchReadiness signals every change of Reasons until ctx ends. It is the only place that looks again and again; everybody
+// else waits for that signal.
 func (n *Node) watchReadiness(ctx context.Context) {
 	tick := time.NewTicker(readinessInterval)
 	defer tick.Stop()

@@ -186,16 +186,16 @@ func (n *Node) discover(ctx context.Context) {
 	if n.deps.Discovery == nil {
 		return
 	}
-	for told := ""; ctx.Err() == nil; pause(ctx, n.cfg.JoinInterval) {
+	for logged := ""; ctx.Err() == nil; pause(ctx, n.cfg.JoinInterval) {
 		began := time.Now()
 		err := n.deps.Discovery.Run(ctx)
 		if err == nil || ctx.Err() != nil {
-			told = ""
+			logged = ""
 			continue
 		}
-		if now := gossipTrouble(err); now != told || time.Since(began) > gossipWorked {
+		if now := gossipTrouble(err); now != logged || time.Since(began) > gossipWorked {
 			n.log.Error("gossip failed; trying again until it works", "error", err)
-			told = now
+			logged = now
 		}
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// commitTimeout is how long the leader waits for another entry before it tells its followers what was committed. Reads on a follower wait
+// commitTimeout is how long the leader waits for another entry before it sends the commit index to its followers. Reads on a follower wait
 // for that, at least once a second, because even an idle cluster commits its time. With Raft's default of 50 ms every hundredth answer
 // would be noticeably late.
 const commitTimeout = 10 * time.Millisecond

@@ -131,7 +131,7 @@ func (c *Conn) identifyPeer(chains [][]*x509.Certificate) error {
 
 // dial is the TLS handshake of a connection that was dialled.
 func (c *Conn) dial(ctx context.Context) error {
-	if !c.credentials.ways.useTLS(c.credentials.Mode(), c.addr) {
+	if !c.credentials.fallbacks.useTLS(c.credentials.Mode(), c.addr) {
 		c.stream = c.Conn
 		return nil
 	}

@@ -45,20 +45,20 @@ func TestEachModeMeetsEachMode(t *testing.T) {
 func TestPreferReachesANodeThatKnowsNoTLS(t *testing.T) {
 	w := newWorld(t)
 	client := w.load(Node, "n2", func(c *Config) { c.Mode = Prefer })
-	if client.ways.useTLS(Prefer, "node.example:5470") == false {
+	if client.fallbacks.useTLS(Prefer, "node.example:5470") == false {
 		t.Fatal("a node that prefers TLS begins in clear text")
 	}
 	conn := client.Client(nil, Raft, "node.example:5470")
 	conn.secure = true
 	client.failed(conn, os.ErrDeadlineExceeded)
-	if !client.ways.useTLS(Prefer, "node.example:5470") {
+	if !client.fallbacks.useTLS(Prefer, "node.example:5470") {
 		t.Error("a slow peer is taken for one that knows no TLS")
 	}
 	client.failed(conn, syscall.ECONNRESET)
-	if client.ways.useTLS(Prefer, "node.example:5470") {
+	if client.fallbacks.useTLS(Prefer, "node.example:5470") {
 		t.Error("a peer that ended a TLS connection is not tried in clear text")
 	}
-	if client.ways.useTLS(Required, "node.example:5470") == false {
+	if client.fallbacks.useTLS(Required, "node.example:5470") == false {
 		t.Error("a node that requires TLS would speak clear text")
 	}
 }

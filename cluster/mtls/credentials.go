@@ -38,17 +38,17 @@ type Config struct {
 
 // Credentials is the own side of every connection on the cluster's ports. Any number of goroutines may use it. Make one with Load.
 type Credentials struct {
-	begun    time.Time
-	told     func(port Port, peer net.Addr, why error) // of refused connections; nil: nobody
-	relays   func() []*x509.Certificate
-	store    *keyfile.Store
-	rules    atomic.Pointer[rules]
-	log      *slog.Logger
-	metrics  *Metrics
-	refused  refusals
-	warnings certificate.EndWarnings
-	ways     ways
-	open     openConns
+	begun     time.Time
+	told      func(port Port, peer net.Addr, why error) // of refused connections; nil: nobody
+	relays    func() []*x509.Certificate
+	store     *keyfile.Store
+	rules     atomic.Pointer[rules]
+	log       *slog.Logger
+	metrics   *Metrics
+	refused   refusals
+	warnings  certificate.EndWarnings
+	fallbacks fallbacks
+	open      openConns
 }
 
 // rules are the parts that a reload of the configuration may change.

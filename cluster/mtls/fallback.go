@@ -13,30 +13,30 @@ import (
 // While a cluster changes to TLS, a node may meet others that take only the other way: the released version takes clear text alone, and
 // one that is a step ahead TLS alone. A peer that has refused one way is dialled the other way for so long.
 const (
-	otherWay = 30 * time.Second
-	maxWays  = 256 // addresses that are remembered
+	fallbackTime = 30 * time.Second
+	maxFallbacks = 256 // addresses that are remembered
 )
 
-// ways remembers which way addresses are dialled that have refused the other one. The zero value is ready for use.
-type ways struct {
+// fallbacks remembers the addresses that have refused TLS or clear text, and are dialled with the other. The zero value is ready for use.
+type fallbacks struct {
 	mu    sync.Mutex
-	known map[string]way
+	known map[string]fallback
 }
 
-type way struct {
+type fallback struct {
 	tls   bool
 	until time.Time
 }
 
 // useTLS reports whether addr is dialled with TLS.
-func (w *ways) useTLS(mode Mode, addr string) bool {
+func (f *fallbacks) useTLS(mode Mode, addr string) bool {
 	switch mode {
 	case Required:
 		return true
 	case Accept, Prefer:
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		if k := w.known[addr]; time.Now().Before(k.until) {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		if k := f.known[addr]; time.Now().Before(k.until) {
 			return k.tls
 		}
 		return mode == Prefer
@@ -45,13 +45,13 @@ func (w *ways) useTLS(mode Mode, addr string) bool {
 }
 
 // refused notes which way addr has refused.
-func (w *ways) refused(addr string, byTLS bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.known == nil || len(w.known) >= maxWays {
-		w.known = map[string]way{}
+func (f *fallbacks) refused(addr string, byTLS bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.known == nil || len(f.known) >= maxFallbacks {
+		f.known = map[string]fallback{}
 	}
-	w.known[addr] = way{tls: !byTLS, until: time.Now().Add(otherWay)}
+	f.known[addr] = fallback{tls: !byTLS, until: time.Now().Add(fallbackTime)}
 }
 
 // refusal reports whether an error means that a peer does not take this way of connecting, rather than that it is slow, or gone.

@@ -96,7 +96,7 @@ func (c *Credentials) fit(conn *Conn) bool {
 		case conn.port == HTTP:
 			return true
 		case dialled:
-			return !c.ways.useTLS(mode, conn.addr)
+			return !c.fallbacks.useTLS(mode, conn.addr)
 		default:
 			return mode != Required
 		}

@@ -52,7 +52,7 @@ func (c *Credentials) failed(conn *Conn, err error) {
 		if mode := c.Mode(); mode != Accept && mode != Prefer || !refusal(err) {
 			return
 		}
-		c.ways.refused(conn.addr, conn.secure)
+		c.fallbacks.refused(conn.addr, conn.secure)
 		if conn.secure && c.refused.due(conn.addr, time.Now()) {
 			c.log.Warn("a node does not accept TLS; connecting in clear text (not allowed once cluster.tls.mode is required)", "port", string(conn.port), "peer", conn.addr, "error", err)
 		}

@@ -14,10 +14,10 @@ import (
 	"github.com/leasehold/leasehold/cluster/mtls"
 )
 
-// Herald tells those followers of one leader that have readers immediately how far the log is committed. Raft tells them with its next
+// CommitNotifier sends a leader's commit index immediately to those followers that have readers. Raft sends it with its next
 // message, up to 20 ms later, and until then they do not apply the entries. It sends a message that Raft itself could send: AppendEntries without
 // entries, after the newest committed one. A follower that lacks this entry, or is in another term, refuses the message.
-type Herald struct {
+type CommitNotifier struct {
 	leader    Leader
 	sender    *Transport
 	link      raft.Transport // sender, or what was put around it
@@ -28,7 +28,7 @@ type Herald struct {
 	followers map[raft.ServerID]*follower
 }
 
-// Leader describes the leader whose commits a Herald reports.
+// Leader describes the leader whose commits a CommitNotifier reports.
 type Leader struct {
 	Cluster string             // the cluster's name
 	ID      raft.ServerID      // the leader's
@@ -37,17 +37,17 @@ type Leader struct {
 	TLS     *mtls.Credentials  // nil: clear text
 }
 
-// follower is a server that a Herald reports commits to.
+// follower is a server that a CommitNotifier reports commits to.
 type follower struct {
 	addr  raft.ServerAddress
-	told  uint64 // up to where it knows that the log is committed
+	known uint64 // up to where it knows that the log is committed
 	wants uint64 // up to where it wants to know
-	busy  bool   // it is being told
+	busy  bool   // a message to it is under way
 }
 
-// NewHerald makes a Herald, which tells nobody before Run. committed returns how far the leader's log is committed. Tests use intercept to put faults
-// between the Herald and its connections; nil: none.
-func NewHerald(l Leader, committed func() uint64, intercept func(raft.Transport) raft.Transport, log *slog.Logger, raftLog hclog.Logger) (*Herald, error) {
+// NewCommitNotifier makes a CommitNotifier, which sends nothing before Run. committed returns how far the leader's log is committed. Tests use intercept to put faults
+// between the CommitNotifier and its connections; nil: none.
+func NewCommitNotifier(l Leader, committed func() uint64, intercept func(raft.Transport) raft.Transport, log *slog.Logger, raftLog hclog.Logger) (*CommitNotifier, error) {
 	layer, err := NewLayer(newDeaf(), string(l.Address), l.Cluster, string(l.ID), log)
 	if err != nil {
 		return nil, err
@@ -55,91 +55,91 @@ func NewHerald(l Leader, committed func() uint64, intercept func(raft.Transport)
 	if l.TLS != nil {
 		layer.Secure(l.TLS)
 	}
-	h := &Herald{leader: l, sender: New(layer, raftLog), committed: committed, news: make(chan struct{}, 1), followers: map[raft.ServerID]*follower{}}
-	h.link = h.sender
+	c := &CommitNotifier{leader: l, sender: New(layer, raftLog), committed: committed, news: make(chan struct{}, 1), followers: map[raft.ServerID]*follower{}}
+	c.link = c.sender
 	if intercept != nil {
-		h.link = intercept(h.sender)
+		c.link = intercept(c.sender)
 	}
-	return h, nil
+	return c, nil
 }
 
-// Follow makes the Herald tell a server of commits from now on, until that fails once. An idle server is told only of what is committed now: a message
+// Follow makes the CommitNotifier notify a server of commits from now on, until that fails once. An idle server is notified only of what is committed now: a message
 // for each commit would be a tenth of its work. A server is not added if its log, with the entries on their way to it (reaches), ends before the
 // newest commit.
-func (h *Herald) Follow(id raft.ServerID, addr raft.ServerAddress, reaches uint64, idle bool) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	index, f := h.committed(), h.followers[id]
+func (c *CommitNotifier) Follow(id raft.ServerID, addr raft.ServerAddress, reaches uint64, idle bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	index, f := c.committed(), c.followers[id]
 	if f == nil || f.addr != addr {
 		if reaches < index {
 			return
 		}
 		f = &follower{addr: addr}
-		h.followers[id] = f
+		c.followers[id] = f
 	}
 	if f.wants = math.MaxUint64; idle {
 		f.wants = index
 	}
-	if !f.busy && f.told < index {
-		h.Tell()
+	if !f.busy && f.known < index {
+		c.Notify()
 	}
 }
 
-// Tell makes the Herald check how far the log is committed. It does not wait.
-func (h *Herald) Tell() {
+// Notify makes the CommitNotifier check how far the log is committed. It does not wait.
+func (c *CommitNotifier) Notify() {
 	select {
-	case h.news <- struct{}{}:
+	case c.news <- struct{}{}:
 	default:
 	}
 }
 
-// Run tells followers of commits until ctx ends.
-func (h *Herald) Run(ctx context.Context) error {
-	var telling sync.WaitGroup
+// Run notifies followers of commits until ctx ends.
+func (c *CommitNotifier) Run(ctx context.Context) error {
+	var sending sync.WaitGroup
 	for ctx.Err() == nil {
 		select {
-		case <-h.news:
+		case <-c.news:
 		case <-ctx.Done():
 			continue
 		}
-		h.mu.Lock()
-		index := h.committed()
-		for id, f := range h.followers {
-			if !f.busy && f.told < min(index, f.wants) {
+		c.mu.Lock()
+		index := c.committed()
+		for id, f := range c.followers {
+			if !f.busy && f.known < min(index, f.wants) {
 				f.busy = true
-				telling.Go(func() { h.tell(id, f, index) })
+				sending.Go(func() { c.send(id, f, index) })
 			}
 		}
-		h.mu.Unlock()
+		c.mu.Unlock()
 	}
-	h.sender.HangUp()
-	telling.Wait()
-	return h.sender.Close()
+	c.sender.HangUp()
+	sending.Wait()
+	return c.sender.Close()
 }
 
-// tell tells one follower. If that refuses or does not answer, only Raft tells it of commits, until the next Follow.
-func (h *Herald) tell(id raft.ServerID, f *follower, index uint64) {
+// send sends the commit index to one follower. If that refuses or does not answer, only Raft notifies it of commits, until the next Follow.
+func (c *CommitNotifier) send(id raft.ServerID, f *follower, index uint64) {
 	req := &raft.AppendEntriesRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(h.leader.ID), Addr: []byte(h.leader.Address)},
-		Term:      h.leader.Term, PrevLogEntry: index, PrevLogTerm: h.leader.Term, LeaderCommitIndex: index,
+		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(c.leader.ID), Addr: []byte(c.leader.Address)},
+		Term:      c.leader.Term, PrevLogEntry: index, PrevLogTerm: c.leader.Term, LeaderCommitIndex: index,
 	}
 	var resp raft.AppendEntriesResponse
-	err := h.link.AppendEntries(id, f.addr, req, &resp)
-	h.mu.Lock()
-	defer h.mu.Unlock()
+	err := c.link.AppendEntries(id, f.addr, req, &resp)
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	f.busy = false
 	if err != nil || !resp.Success {
-		if h.followers[id] == f {
-			delete(h.followers, id)
+		if c.followers[id] == f {
+			delete(c.followers, id)
 		}
 		return
 	}
-	if f.told = index; min(h.committed(), f.wants) > index {
-		h.Tell()
+	if f.known = index; min(c.committed(), f.wants) > index {
+		c.Notify()
 	}
 }
 
-// deaf is a listener to which nobody can connect: a Herald only sends.
+// deaf is a listener to which nobody can connect: a CommitNotifier only sends.
 type deaf struct {
 	closed context.Context
 	close  context.CancelFunc
@@ -168,3 +168,20 @@ func (d deaf) Close() error {
 
 // Addr is no address: nobody can connect.
 func (deaf) Addr() net.Addr { return address("") }
+
+// Herald is the old name of CommitNotifier.
+//
+// Deprecated: Use CommitNotifier.
+type Herald = CommitNotifier
+
+// NewHerald is the old name of NewCommitNotifier.
+//
+// Deprecated: Use NewCommitNotifier.
+func NewHerald(l Leader, committed func() uint64, intercept func(raft.Transport) raft.Transport, log *slog.Logger, raftLog hclog.Logger) (*CommitNotifier, error) {
+	return NewCommitNotifier(l, committed, intercept, log, raftLog)
+}
+
+// Tell is the old name of Notify.
+//
+// Deprecated: Use Notify.
+func (c *CommitNotifier) Tell() { c.Notify() }

@@ -11,12 +11,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestHeraldTellsOfCommits tells a follower of one commit after the other, until it refuses one, or is idle.
-func TestHeraldTellsOfCommits(t *testing.T) {
+// TestCommitNotifierSendsCommits notifies a follower of one commit after the other, until it refuses one, or is idle.
+func TestCommitNotifierSendsCommits(t *testing.T) {
 	to, busy := newTestTransport(t, "c", "b"), newTestTransport(t, "c", "c")
 	var committed atomic.Uint64
 	committed.Store(10)
-	h, err := NewHerald(Leader{Cluster: "c", ID: "a", Address: "a:1/a:2/name", Term: 7}, committed.Load, nil, slog.New(slog.DiscardHandler), hclog.NewNullLogger())
+	h, err := NewCommitNotifier(Leader{Cluster: "c", ID: "a", Address: "a:1/a:2/name", Term: 7}, committed.Load, nil, slog.New(slog.DiscardHandler), hclog.NewNullLogger())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,7 +36,7 @@ func TestHeraldTellsOfCommits(t *testing.T) {
 	}
 	next := func(success bool) *raft.AppendEntriesRequest { return nextOf(to, success) }
 	h.Follow("b", to.LocalAddr(), 9, false) // lacks too much
-	h.Tell()
+	h.Notify()
 	h.Follow("b", to.LocalAddr(), 10, false)
 	r := next(true)
 	if r.LeaderCommitIndex != 10 || r.PrevLogEntry != 10 || r.PrevLogTerm != 7 || r.Term != 7 || len(r.Entries) != 0 ||
@@ -44,7 +44,7 @@ func TestHeraldTellsOfCommits(t *testing.T) {
 		t.Errorf("the follower was told %+v", r)
 	}
 	committed.Store(12)
-	h.Tell()
+	h.Notify()
 	if r := next(false); r.LeaderCommitIndex != 12 {
 		t.Errorf("the follower was told of %d, want 12", r.LeaderCommitIndex)
 	}
@@ -54,7 +54,7 @@ func TestHeraldTellsOfCommits(t *testing.T) {
 		h.mu.Unlock()
 	}
 	committed.Store(13)
-	h.Tell()
+	h.Notify()
 	committed.Store(14)
 	h.Follow("b", to.LocalAddr(), 14, false)
 	if r := next(true); r.LeaderCommitIndex != 14 {
@@ -63,7 +63,7 @@ func TestHeraldTellsOfCommits(t *testing.T) {
 	h.Follow("b", to.LocalAddr(), 14, true)
 	committed.Store(15)
 	h.Follow("c", busy.LocalAddr(), 15, false)
-	nextOf(busy, false) // so the Herald has seen this commit
+	nextOf(busy, false) // so the CommitNotifier has seen this commit
 	committed.Store(16)
 	h.Follow("b", to.LocalAddr(), 16, true)
 	if r := next(true); r.LeaderCommitIndex != 16 {
@@ -71,7 +71,7 @@ func TestHeraldTellsOfCommits(t *testing.T) {
 	}
 	h.Follow("b", to.LocalAddr(), 1, false) // it is known, so its log does not matter
 	committed.Store(17)
-	h.Tell()
+	h.Notify()
 	if r := next(true); r.LeaderCommitIndex != 17 {
 		t.Errorf("the follower that has a reader again was told of %d, want 17", r.LeaderCommitIndex)
 	}

@@ -24,7 +24,7 @@ type IndexRequest struct {
 	ClusterID string // as that node knows it; at most 255 octets
 	TermOnly  bool
 	LastIndex uint64 // of the asking node's log
-	Idle      bool   // nobody reads from the asking node: see Herald.Follow
+	Idle      bool   // nobody reads from the asking node: see CommitNotifier.Follow
 }
 
 // IndexAnswer is the answer to an IndexRequest.
