@@ -43,7 +43,7 @@ test-others:
 		$(LONGEST) $$(grep -vE '$(WATCHED)' <<<"$$all")
 
 bench: build ## the performance ladder, beside its references in the same run; it fails if a ratio got worse than the committed one
-	./bin/leasehold bench --out bench/latest.json --baseline cmd/leasehold/ladder/baseline.json
+	./bin/leasehold bench --out bench/latest.json --baseline cmd/leasehold/internal/bench/baseline.json
 
 faults: DEBIAN += buildah
 faults: packages ## what lasts too long for make test: the path to relays interrupted for 5, 15 and 60 s, two Keas cut apart for 2 minutes, a million leases for a node that joins, what takes long to compile

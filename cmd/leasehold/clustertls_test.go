@@ -43,18 +43,9 @@ func clusterFolders(t *testing.T) (ours, others string) {
 	return ours, others
 }
 
-// noIdentity takes away what the test's environment says of certificates.
-func noIdentity(t *testing.T) {
-	for _, name := range []string{cli.CertificateVariable, cli.KeyVariable, cli.CAVariable} {
-		t.Setenv(name, "") // puts back what is there now
-		clitest.Must(t, os.Unsetenv(name))
-	}
-	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
-}
-
 // TestWhoNodesAreShown: the command line counts before the environment, and that before the user's file.
 func TestWhoNodesAreShown(t *testing.T) {
-	noIdentity(t)
+	clitest.NoIdentity(t)
 	ours, others := clusterFolders(t)
 	secure := (&clitest.StatusServer{Leader: "node1"}).Start(t, nodeTLS(t, ours, mtls.Required))
 	plain := (&clitest.StatusServer{Leader: "node1"}).Start(t)
@@ -148,7 +139,7 @@ func TestRootOfANodeSeesItsCluster(t *testing.T) {
 // TestStatusBesideAnAgent: where there is no node, `leasehold status` asks the nodes that the agent feeds, and shows them its certificate. Others
 // do not: an agent may do no more, and what changes a cluster is never sent where nobody has named it.
 func TestStatusBesideAnAgent(t *testing.T) {
-	noIdentity(t)
+	clitest.NoIdentity(t)
 	ours, _ := clusterFolders(t)
 	secure := (&clitest.StatusServer{Leader: "node1", Fed: []string{"kea-a"}, Trouble: "not for agents"}).Start(t, nodeTLS(t, ours, mtls.Required))
 	t.Setenv(cli.NodeFileVariable, filepath.Join(ours, "leasehold.yaml"))
@@ -183,4 +174,13 @@ func TestFeedersShowTheirCertificate(t *testing.T) {
 	if _, _, err := inProcess(t, "query", "address", "2001:db8::1", "--server", "[::1]:1", "--tls"); err == nil || !strings.Contains(err.Error(), "--tls needs --tls-cert") {
 		t.Errorf("query: %v", err)
 	}
+}
+
+func makeTLS(t *testing.T, dir string, args ...string) string {
+	t.Helper()
+	out, said, err := inProcess(t, append(append([]string{"tls"}, args...), "--dir", dir)...)
+	if err != nil {
+		t.Fatalf("tls %q: %v\n%s", args, err, said)
+	}
+	return out
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/daemon"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/server"
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/kea"
 	"github.com/leasehold/leasehold/internal/connlimit"
@@ -83,10 +83,10 @@ func allMetrics() (ofNode, ofAgent *describedMetrics) {
 	rpc.NewMetrics(ofNode)
 	mtls.NewMetrics(ofNode)
 	ingest.NewMetrics(ofNode)
-	node.RegisterNodeMetrics(ofNode, nil, nil)
-	node.NewRaftMetrics(ofNode)
-	(&node.Process{}).RegisterGossipMetric(ofNode)
-	(&node.Process{}).RegisterDrainMetric(ofNode)
+	server.RegisterNodeMetrics(ofNode, nil, nil)
+	server.NewRaftMetrics(ofNode)
+	(&server.Process{}).RegisterGossipMetric(ofNode)
+	(&server.Process{}).RegisterDrainMetric(ofNode)
 	feed.NewMetrics(ofAgent)
 	kea.NewMetrics(ofAgent)
 	for _, of := range []*describedMetrics{ofNode, ofAgent} {

@@ -3,9 +3,15 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/demo"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/requests"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/agent"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/bench"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/operator"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/query"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/ready"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/server"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/status"
 )
 
 // Help lists commands in the order in which they are added, and not by name.
@@ -19,14 +25,14 @@ func addGrouped(root *cobra.Command, version string) {
 		commands  []*cobra.Command
 	}{
 		{"look", "Look at a cluster:", []*cobra.Command{
-			statusCommand(), requests.QueryCommand(), requests.WatchCommand(), bindingsCommand(), sourcesCommand(), linksCommand(), membersCommand(), readyCommand(),
+			status.Command(), query.QueryCommand(), query.WatchCommand(), status.BindingsCommand(), status.SourcesCommand(), status.LinksCommand(), operator.MembersCommand(), ready.Command(),
 		}},
 		{"run", "Run nodes, and feed them:", []*cobra.Command{
-			node.ServerCommand(version), feedCommand(), initCommand(), configCommand(), tlsCommand(), deployCommand(),
+			server.ServerCommand(version), agent.Command(), setup.InitCommand(), setup.ConfigCommand(), setup.TLSCommand(), setup.DeployCommand(),
 		}},
-		{"try", "Try it on this machine:", []*cobra.Command{demo.DemoCommand(), devCommand(), benchCommand()}},
+		{"try", "Try it on this machine:", []*cobra.Command{dev.DemoCommand(), dev.Command(), bench.Command()}},
 		{"change", "Change a cluster, save it, rescue it:", []*cobra.Command{
-			transferCommand(), joinCommand(), leaveCommand(), removeCommand(), snapshotCommand(), recoverCommand(),
+			operator.TransferCommand(), operator.JoinCommand(), operator.LeaveCommand(), operator.RemoveCommand(), operator.SnapshotCommand(), operator.RecoverCommand(),
 		}},
 		{more, "More:", []*cobra.Command{versionCommand(version), manCommand()}},
 	} {

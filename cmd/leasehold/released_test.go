@@ -20,7 +20,8 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/health"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/requests"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/agent"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/query"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 	peerv1 "github.com/leasehold/leasehold/proto/peer/v1"
@@ -81,10 +82,10 @@ func exitLinesOf(t *testing.T, root *cobra.Command) (out []string) {
 		command, when string
 		status        int
 	}{
-		{"query", "nothing found", requests.ExitNothing},
-		{"query", "every server answered with an error status", requests.ExitRefused},
-		{"watch", "every server answered with an error status", requests.ExitRefused},
-		{"feed push", "everything but the lines that were refused", exitLines},
+		{"query", "nothing found", query.ExitNothing},
+		{"query", "every server answered with an error status", query.ExitRefused},
+		{"watch", "every server answered with an error status", query.ExitRefused},
+		{"feed push", "everything but the lines that were refused", agent.ExitLines},
 		{"ready", "it is not", 1},
 	} {
 		c, _, err := root.Find(strings.Fields(e.command))

@@ -15,7 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/raftlog"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/laptop"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/fsm"
 )
 
@@ -83,7 +83,7 @@ func TestReleasedDataOpens(t *testing.T) {
 		for _, from := range []string{"data", "snapshot"} {
 			t.Run(filepath.Base(dir)+" "+from, func(t *testing.T) {
 				t.Parallel()
-				c, err := laptop.New(laptop.Config{Binary: clitest.Binary(t), Dir: t.TempDir(), Nodes: 1, Set: []string{"cluster.await_agents=1s"}})
+				c, err := localcluster.New(localcluster.Config{Binary: clitest.Binary(t), Dir: t.TempDir(), Nodes: 1, Set: []string{"cluster.await_agents=1s"}})
 				clitest.Must(t, err)
 				t.Cleanup(func() { clitest.Must(t, c.Close()) })
 				n := c.Nodes[0]

@@ -19,9 +19,11 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/agent"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/bench"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/certfolder"
-	"github.com/leasehold/leasehold/cmd/leasehold/ladder"
-	"github.com/leasehold/leasehold/cmd/leasehold/laptop"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/operator"
 	"github.com/leasehold/leasehold/fsm"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/requestor"
@@ -31,11 +33,11 @@ import (
 func jsonLines(t *testing.T, root *cobra.Command) []string {
 	t.Helper()
 	out := slices.Concat(
-		fieldsOf(t, "leasehold snapshot save", snapshotJSON("file", filled[fsm.SnapshotInfo]())),
-		fieldsOf(t, "leasehold snapshot inspect", snapshotJSON("file", filled[fsm.SnapshotInfo]())),
-		fieldsOf(t, "leasehold snapshot restore", restoredJSON(filled[cluster.Restored]())),
-		fieldsOf(t, "leasehold recover", recoveredJSON(filled[cluster.Recovered]())),
-		fieldsOf(t, "leasehold recover inspect", inspectionJSON(filled[cluster.Inspection]())),
+		fieldsOf(t, "leasehold snapshot save", operator.SnapshotJSON("file", filled[fsm.SnapshotInfo]())),
+		fieldsOf(t, "leasehold snapshot inspect", operator.SnapshotJSON("file", filled[fsm.SnapshotInfo]())),
+		fieldsOf(t, "leasehold snapshot restore", operator.RestoredJSON(filled[cluster.Restored]())),
+		fieldsOf(t, "leasehold recover", operator.RecoveredJSON(filled[cluster.Recovered]())),
+		fieldsOf(t, "leasehold recover inspect", operator.InspectionJSON(filled[cluster.Inspection]())),
 		fieldsOf(t, "leasehold tls ca", filled[certfolder.Files]()),
 		fieldsOf(t, "leasehold tls server", filled[certfolder.Files]()),
 		fieldsOf(t, "leasehold tls requestor", filled[certfolder.Files]()),
@@ -44,9 +46,9 @@ func jsonLines(t *testing.T, root *cobra.Command) []string {
 		fieldsOf(t, "leasehold tls feeder", filled[certfolder.Issued]()),
 		fieldsOf(t, "leasehold tls operator", filled[certfolder.Issued]()),
 		fieldsOf(t, "leasehold tls reader", filled[certfolder.Issued]()),
-		fieldsOf(t, "leasehold feed push --ack", filled[ackLine]()),
-		fieldsOf(t, "cluster.json", filled[laptop.Cluster]()),
-		fieldsOf(t, "bench/latest.json", filled[[]ladder.Row]()),
+		fieldsOf(t, "leasehold feed push --ack", filled[agent.AckLine]()),
+		fieldsOf(t, "cluster.json", filled[localcluster.Cluster]()),
+		fieldsOf(t, "bench/latest.json", filled[[]bench.Row]()),
 		relayLines(t),
 	)
 	address := serveFilled(t)

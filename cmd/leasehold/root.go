@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 )
 
-// newRoot builds the tree of all commands of leasehold. Each verb is in a file of its own.
+// newRoot builds the tree of all commands of leasehold. The commands themselves are in the packages below internal.
 func newRoot(version string) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "leasehold",

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"net"
@@ -12,10 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
-	"github.com/spf13/cobra"
 )
 
 // TestWrongArgumentsTellTheUsage: whoever calls a command wrongly is told how it is called.
@@ -98,49 +97,6 @@ func TestFeedOnceGivesUpByDefault(t *testing.T) {
 	clitest.Must(t, err)
 	if patience, err := c.Flags().GetDuration("give-up"); err != nil || patience <= 0 || patience > 5*time.Minute {
 		t.Errorf("without --give-up it tries for %v, %v", patience, err)
-	}
-}
-
-// TestStatusAsksOnWhereNoLeaderIsKnown: a node that has only just started does not answer for the cluster, unless it is all there is.
-func TestStatusAsksOnWhereNoLeaderIsKnown(t *testing.T) {
-	started, member := (&clitest.StatusServer{}).Start(t), (&clitest.StatusServer{Leader: "node2"}).Start(t)
-	for _, c := range []struct {
-		cluster []string
-		leader  string
-	}{
-		{[]string{started, member}, "node2"},
-		{[]string{member, started}, "node2"},
-		{[]string{started}, ""},
-	} {
-		r, _, err := askStatus(t.Context(), cli.AdminCall{Cluster: c.cluster, Timeout: time.Minute}, false)
-		if err != nil {
-			t.Fatalf("status: %v", err)
-		}
-		if r.GetLeader() != c.leader {
-			t.Errorf("leader %q, want %q", r.GetLeader(), c.leader)
-		}
-	}
-}
-
-// TestStatusAsksOnWhereNobodySpeaks: a node whose host is gone, and a port where something else listens, cost no answer of the next.
-func TestStatusAsksOnWhereNobodySpeaks(t *testing.T) {
-	silent, err := net.Listen("tcp", "127.0.0.1:0") // connects, and says nothing
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer silent.Close()
-	member := (&clitest.StatusServer{Leader: "node2"}).Start(t)
-	call := cli.AdminCall{Cluster: []string{silent.Addr().String(), member}, Timeout: 10 * time.Second}
-	r, _, err := askStatus(t.Context(), call, false)
-	if err != nil || r.GetLeader() != "node2" {
-		t.Errorf("leader %q, error %v", r.GetLeader(), err)
-	}
-	err = call.Do(t.Context(), func(ctx context.Context, admin adminv1.AdminClient) error {
-		_, err := admin.Status(ctx, &adminv1.StatusRequest{})
-		return err
-	})
-	if err != nil {
-		t.Errorf("a command fails, although one node answers: %v", err)
 	}
 }
 
@@ -250,5 +206,17 @@ func TestFeedOnce(t *testing.T) {
 	}
 	if server.Agents.Load() != 0 {
 		t.Error("the cluster would miss the commands when they have ended")
+	}
+}
+
+// TestBindingsNamesTheFlagOfAValue: a value alone is what `leasehold query` takes.
+func TestBindingsNamesTheFlagOfAValue(t *testing.T) {
+	for value, want := range map[string]string{
+		"2001:db8:1::1001": "bindings --address 2001:db8:1::1001\n", "00:03:00:01:02:00:00:00:00:01": "bindings --client-id 00:03:00:01:02:00:00:00:00:01\n",
+		"2001:db8:1::/64": "bindings --link 2001:db8:1::\n", "kea-a": "takes only flags\n",
+	} {
+		if _, _, err := inProcess(t, "bindings", value); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("error %v, want %q", err, want)
+		}
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/bench"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/ladder"
 )
 
 // TestBenchTellsWhatNodesDid runs a small benchmark. Its notes name the nodes' work, so the metrics that it reads are there.
@@ -18,20 +18,20 @@ func TestBenchTellsWhatNodesDid(t *testing.T) {
 		t.Skip("it takes all processors for a minute: make faults runs it, with LEASEHOLD_LONG")
 	}
 	binary, file := clitest.Binary(t), filepath.Join(t.TempDir(), "figures.json")
-	bench := exec.CommandContext(t.Context(), binary, "bench", "--bindings", "2000", "--only", "subscriptions,addresses,links", "--dir", ".", "--windows", "2", "--against", binary, "--out", file)
-	bench.Dir = t.TempDir()
-	if out, err := bench.CombinedOutput(); err != nil {
+	cmd := exec.CommandContext(t.Context(), binary, "bench", "--bindings", "2000", "--only", "subscriptions,addresses,links", "--dir", ".", "--windows", "2", "--against", binary, "--out", file)
+	cmd.Dir = t.TempDir()
+	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	rows, err := ladder.Read(file)
+	rows, err := bench.Read(file)
 	clitest.Must(t, err)
 	for _, key := range []string{"addresses", "links.subnets", "against.ingest", "against.renewals"} {
-		if !slices.ContainsFunc(rows, func(r ladder.Row) bool { return r.Key == key && r.Ratio > 0 }) {
+		if !slices.ContainsFunc(rows, func(r bench.Row) bool { return r.Key == key && r.Ratio > 0 }) {
 			t.Errorf("no figure %s with a reference: %+v", key, rows)
 		}
 	}
 	for _, work := range []string{"garbage collection on node", "state comparison on node"} {
-		if !slices.ContainsFunc(rows, func(r ladder.Row) bool { return strings.Contains(r.Note, work) }) {
+		if !slices.ContainsFunc(rows, func(r bench.Row) bool { return strings.Contains(r.Note, work) }) {
 			t.Errorf("no note says %q: %+v", work, rows)
 		}
 	}

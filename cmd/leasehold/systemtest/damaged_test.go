@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/laptop"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/feed/synthetic"
 )
 
@@ -35,7 +35,7 @@ func damage(t *testing.T, path string, at int) {
 }
 
 // newestSnapshot waits until a node has a snapshot and returns its directory.
-func newestSnapshot(t *testing.T, n *laptop.Node) string {
+func newestSnapshot(t *testing.T, n *localcluster.Node) string {
 	t.Helper()
 	var found []string
 	clitest.Until(t, clitest.Deadline(t, time.Minute), n.Name+" has a snapshot", func() bool {
@@ -53,7 +53,7 @@ func snapshotNumbers(path string) []uint64 {
 }
 
 // wholeLog is all that a node has logged.
-func wholeLog(t *testing.T, n *laptop.Node) string {
+func wholeLog(t *testing.T, n *localcluster.Node) string {
 	t.Helper()
 	told, err := n.Log()
 	if err != nil {
@@ -96,7 +96,7 @@ func TestDamagedNodeRefuses(t *testing.T) {
 }
 
 // requireRefused starts a node and fails unless it ends with status 1, after it has named the damaged file and the way out.
-func requireRefused(t *testing.T, n *laptop.Node, path string) {
+func requireRefused(t *testing.T, n *localcluster.Node, path string) {
 	t.Helper()
 	before := len(wholeLog(t, n))
 	if err := n.Start(); err != nil {

@@ -17,7 +17,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/agent"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/laptop"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/synthetic"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
@@ -38,10 +38,10 @@ func needMounts(t *testing.T, programs ...string) {
 
 // onDisks starts a cluster whose nodes keep their data on file systems of their own, which mount mounts. They are taken off
 // after the nodes have ended.
-func onDisks(t *testing.T, nodes int, mount func(t *testing.T, dir string)) *laptop.Cluster {
+func onDisks(t *testing.T, nodes int, mount func(t *testing.T, dir string)) *localcluster.Cluster {
 	t.Helper()
 	dir := t.TempDir()
-	c, err := laptop.New(laptop.Config{Binary: clitest.Binary(t), Dir: dir, Nodes: nodes})
+	c, err := localcluster.New(localcluster.Config{Binary: clitest.Binary(t), Dir: dir, Nodes: nodes})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,7 +68,7 @@ func onDisks(t *testing.T, nodes int, mount func(t *testing.T, dir string)) *lap
 	return c
 }
 
-func dataOf(n *laptop.Node) string { return filepath.Join(filepath.Dir(n.Config), n.Name) }
+func dataOf(n *localcluster.Node) string { return filepath.Join(filepath.Dir(n.Config), n.Name) }
 
 func command(t *testing.T, name string, args ...string) {
 	t.Helper()
@@ -78,7 +78,7 @@ func command(t *testing.T, name string, args ...string) {
 }
 
 // leads is the node that leads, as one of those says that run; nil for none.
-func leads(t *testing.T, c *laptop.Cluster, but *laptop.Node) *laptop.Node {
+func leads(t *testing.T, c *localcluster.Cluster, but *localcluster.Node) *localcluster.Node {
 	for _, asked := range c.Nodes {
 		if !asked.Running() || asked == but {
 			continue
@@ -96,9 +96,9 @@ func leads(t *testing.T, c *laptop.Cluster, but *laptop.Node) *laptop.Node {
 }
 
 // pick waits for a leader and returns it, or a follower.
-func pick(t *testing.T, c *laptop.Cluster, leader bool) *laptop.Node {
+func pick(t *testing.T, c *localcluster.Cluster, leader bool) *localcluster.Node {
 	t.Helper()
-	var found *laptop.Node
+	var found *localcluster.Node
 	clitest.Until(t, clitest.Deadline(t, time.Minute), "there is a leader", func() bool { found = leads(t, c, nil); return found != nil })
 	for _, n := range c.Nodes {
 		if (n == found) == leader {
@@ -181,7 +181,7 @@ func TestFullDisk(t *testing.T) {
 }
 
 // logOf is what a node has logged.
-func logOf(t *testing.T, n *laptop.Node) string {
+func logOf(t *testing.T, n *localcluster.Node) string {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join(filepath.Dir(n.Config), n.Name+".log"))
 	if err != nil {
@@ -198,7 +198,7 @@ type feeder struct {
 	last   *synthetic.Source
 }
 
-func startFeeder(t *testing.T, c *laptop.Cluster, leases int, seed uint64) *feeder {
+func startFeeder(t *testing.T, c *localcluster.Cluster, leases int, seed uint64) *feeder {
 	t.Helper()
 	f := &feeder{stop: make(chan struct{}), ended: make(chan error, 1)}
 	ctx := clitest.Deadline(t, 5*time.Minute)
@@ -223,7 +223,7 @@ func startFeeder(t *testing.T, c *laptop.Cluster, leases int, seed uint64) *feed
 	return f
 }
 
-func (f *feeder) feed(ctx context.Context, c *laptop.Cluster) error {
+func (f *feeder) feed(ctx context.Context, c *localcluster.Cluster) error {
 	a, err := feed.New(agent.FeedConfig("stalled", c.GRPC(), 0, slog.New(slog.DiscardHandler), nil), f.last)
 	if err != nil {
 		return err
@@ -279,7 +279,7 @@ func TestStalledDisk(t *testing.T) {
 		n = pick(t, c, true)
 		thaw = freeze(t, dataOf(n))
 		began := time.Now()
-		var next *laptop.Node
+		var next *localcluster.Node
 		clitest.Until(t, clitest.Deadline(t, time.Minute), "another leads", func() bool { next = leads(t, c, n); return next != nil && next != n })
 		t.Logf("%s leads %v after the disk of %s stood still", next.Name, time.Since(began).Round(time.Millisecond), n.Name)
 		f.progress(t, "feeding goes on without the old leader's disk", 1000)

@@ -13,7 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/raftlog"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/laptop"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/feed/synthetic"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -71,7 +71,7 @@ func TestDivergedNodeTakesItselfOut(t *testing.T) {
 }
 
 // requireStaysOut wants a node that has diverged not to start again.
-func requireStaysOut(t *testing.T, n *laptop.Node) {
+func requireStaysOut(t *testing.T, n *localcluster.Node) {
 	t.Helper()
 	why, err := os.ReadFile(filepath.Join(n.DataDir(), "diverged.txt"))
 	if err != nil || !strings.Contains(string(why), "diverged from the cluster") {

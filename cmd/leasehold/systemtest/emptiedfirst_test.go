@@ -7,14 +7,14 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/laptop"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 )
 
 // TestEmptiedFirstNodeJoinsAgain grows a cluster from one node, whose cluster.join names only itself. Then the node's data directory is emptied as
 // docs/recovery.md says, with cluster.bootstrap_expect: 0: it creates no second cluster, but joins the others.
 func TestEmptiedFirstNodeJoinsAgain(t *testing.T) {
 	t.Parallel()
-	c, err := laptop.New(laptop.Config{Binary: clitest.Binary(t), Dir: t.TempDir(), Nodes: 1, Set: quick})
+	c, err := localcluster.New(localcluster.Config{Binary: clitest.Binary(t), Dir: t.TempDir(), Nodes: 1, Set: quick})
 	clitest.Must(t, err)
 	t.Cleanup(func() { clitest.Must(t, c.Close()) })
 	first := c.Nodes[0]

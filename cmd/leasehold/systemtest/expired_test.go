@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/laptop"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
@@ -40,14 +40,14 @@ func TestExpiredCertificates(t *testing.T) {
 	end := time.Now().Add(lasting)
 	certificate, key := issue(mtls.Node, "node", lasting)
 	authorities := write("ca.pem", own.Certificate)
-	c := startConfigured(t, laptop.Config{Binary: clitest.Binary(t), Dir: filepath.Join(dir, "cluster"), Nodes: 3,
+	c := startConfigured(t, localcluster.Config{Binary: clitest.Binary(t), Dir: filepath.Join(dir, "cluster"), Nodes: 3,
 		Set: []string{fmt.Sprintf("cluster.tls={mode: required, certificate: %q, key: %q, ca: %q}", certificate, key, authorities)}})
 	ctx := clitest.Deadline(t, 2*time.Minute)
 	clitest.Until(t, ctx, "the certificates have expired", func() bool { return time.Now().After(end.Add(time.Second)) })
 	clitest.Must(t, c.Nodes[0].Stop(time.Minute))
 	clitest.Must(t, c.Nodes[0].Start())
 
-	answers := func(n *laptop.Node) error {
+	answers := func(n *localcluster.Node) error {
 		q := requestor.Query{Type: dhcpv6.QueryByRelayID, RelayID: cli.NewDUID()}
 		return requestor.QueryAny(clitest.Deadline(t, time.Minute), []string{n.LeasequeryTCP}, requestor.Config{ClientID: cli.NewDUID()}, q, nil)
 	}
@@ -57,7 +57,7 @@ func TestExpiredCertificates(t *testing.T) {
 		}
 	}
 	operator, operatorKey := issue(mtls.Operator, "alice", time.Hour)
-	ask := func(n *laptop.Node) (int, string) {
+	ask := func(n *localcluster.Node) (int, string) {
 		status, out, errs := clitest.Run(t, "status", "--timeout", "30s", "--cluster", n.GRPC, "--cluster-cert", operator, "--cluster-key", operatorKey, "--cluster-ca", authorities)
 		return status, out + errs
 	}

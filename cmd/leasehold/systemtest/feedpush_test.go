@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/laptop"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/fsm"
 )
 
@@ -19,7 +19,7 @@ import (
 const linesRefused = 3
 
 // pushed runs `leasehold feed push` with an input, and gives its exit status and what it printed.
-func pushed(t *testing.T, c *laptop.Cluster, in string, args ...string) (status int, out, errs string) {
+func pushed(t *testing.T, c *localcluster.Cluster, in string, args ...string) (status int, out, errs string) {
 	t.Helper()
 	cmd := exec.CommandContext(clitest.Deadline(t, time.Minute), clitest.Binary(t), append([]string{"feed", "push", "--cluster", strings.Join(c.GRPC(), ",")}, args...)...)
 	var stdout, stderr strings.Builder

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/laptop"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 )
 
 // startedProgram is a program that a test has started, and what it prints.
@@ -73,7 +73,7 @@ func TestServerFindsItsConfiguration(t *testing.T) {
 	if status != 1 || !strings.Contains(said, m.path("leasehold.yaml")+": no such file") || !strings.Contains(said, "leasehold dev") {
 		t.Errorf("without a configuration: status %d, %s", status, said)
 	}
-	c, err := laptop.New(laptop.Config{Dir: m.dir, Nodes: 1}) // for a configuration with ports that nobody else takes
+	c, err := localcluster.New(localcluster.Config{Dir: m.dir, Nodes: 1}) // for a configuration with ports that nobody else takes
 	clitest.Must(t, err)
 	defer func() { clitest.Must(t, c.Close()) }()
 	clitest.Must(t, os.Rename(c.Nodes[0].Config, m.path("leasehold.yaml")))

@@ -8,12 +8,12 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/laptop"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 )
 
 // startFormerAgent has the agent of a former version feed a cluster until the test ends. The function that it returns states a lease, waits
 // until it is acknowledged and every node has it, and ends it.
-func startFormerAgent(t *testing.T, binary string, c *laptop.Cluster) func() {
+func startFormerAgent(t *testing.T, binary string, c *localcluster.Cluster) func() {
 	t.Helper()
 	agent := exec.Command(binary, "feed", "push", "--ack", "--quiet", "--give-up", "1m", "--source", "former", "--cluster", strings.Join(c.GRPC(), ","))
 	in, err := agent.StdinPipe()

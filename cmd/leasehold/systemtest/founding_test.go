@@ -7,13 +7,13 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/laptop"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 )
 
 // TestStatusBeforeThereIsACluster: who starts the first nodes sees how many are missing, and then every node with its version.
 func TestStatusBeforeThereIsACluster(t *testing.T) {
 	t.Parallel()
-	c, err := laptop.New(laptop.Config{Binary: clitest.Binary(t), Dir: t.TempDir(), Nodes: 3})
+	c, err := localcluster.New(localcluster.Config{Binary: clitest.Binary(t), Dir: t.TempDir(), Nodes: 3})
 	clitest.Must(t, err)
 	defer func() { clitest.Must(t, c.Close()) }()
 	clitest.Must(t, c.Nodes[0].Start())

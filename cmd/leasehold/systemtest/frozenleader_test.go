@@ -11,12 +11,12 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/laptop"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
 // laptopTarget is a cluster on loopback as its clients see it.
-func laptopTarget(c *laptop.Cluster, bound time.Duration) soakTarget {
+func laptopTarget(c *localcluster.Cluster, bound time.Duration) soakTarget {
 	target := soakTarget{bound: bound, dial: []grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}, requestor: requestor.Config{ClientID: cli.NewDUID()}}
 	for _, n := range c.Nodes {
 		target.servers = append(target.servers, soakServer{name: n.Name, grpc: n.GRPC, leasequery: n.LeasequeryTCP})

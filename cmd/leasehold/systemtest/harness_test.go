@@ -16,21 +16,21 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/agent"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/laptop"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/feed"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
 // startCluster runs a cluster of processes until the test ends.
-func startCluster(t testing.TB, nodes int, set ...string) *laptop.Cluster {
+func startCluster(t testing.TB, nodes int, set ...string) *localcluster.Cluster {
 	t.Helper()
-	return startConfigured(t, laptop.Config{Binary: clitest.Binary(t), Dir: t.TempDir(), Nodes: nodes, Set: set})
+	return startConfigured(t, localcluster.Config{Binary: clitest.Binary(t), Dir: t.TempDir(), Nodes: nodes, Set: set})
 }
 
 // startConfigured is startCluster for another binary, or in a folder that has something in it.
-func startConfigured(t testing.TB, cfg laptop.Config) *laptop.Cluster {
+func startConfigured(t testing.TB, cfg localcluster.Config) *localcluster.Cluster {
 	t.Helper()
-	c, err := laptop.New(cfg)
+	c, err := localcluster.New(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +46,7 @@ func startConfigured(t testing.TB, cfg laptop.Config) *laptop.Cluster {
 }
 
 // newAgent makes a feeder of a source.
-func newAgent(t testing.TB, c *laptop.Cluster, name string, s feed.Source) *feed.Agent {
+func newAgent(t testing.TB, c *localcluster.Cluster, name string, s feed.Source) *feed.Agent {
 	t.Helper()
 	a, err := feed.New(agent.FeedConfig(name, c.GRPC(), 0, slog.New(slog.DiscardHandler), nil), s)
 	if err != nil {
@@ -56,13 +56,13 @@ func newAgent(t testing.TB, c *laptop.Cluster, name string, s feed.Source) *feed
 }
 
 // adminOf is a client of one node's administration.
-func adminOf(t testing.TB, n *laptop.Node) adminv1.AdminClient {
+func adminOf(t testing.TB, n *localcluster.Node) adminv1.AdminClient {
 	t.Helper()
 	return adminv1.NewAdminClient(connOf(t, n))
 }
 
 // connOf is a connection to a node's gRPC, for as long as the test runs.
-func connOf(t testing.TB, n *laptop.Node) *grpc.ClientConn {
+func connOf(t testing.TB, n *localcluster.Node) *grpc.ClientConn {
 	t.Helper()
 	conn, err := grpc.NewClient(n.GRPC, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
@@ -92,7 +92,7 @@ func whenLed(t testing.TB, ctx context.Context, what string, call func() error) 
 
 // requireSameState waits until all nodes have applied the same and fails unless their states are equal. It returns how many
 // bindings there are.
-func requireSameState(t testing.TB, c *laptop.Cluster) uint64 {
+func requireSameState(t testing.TB, c *localcluster.Cluster) uint64 {
 	t.Helper()
 	ctx := clitest.Deadline(t, time.Minute)
 	for _, n := range c.Nodes { // a read that begins now sees everything acknowledged, on every node
@@ -130,7 +130,7 @@ func requireSameState(t testing.TB, c *laptop.Cluster) uint64 {
 }
 
 // listed is everything that a node lists, by address or prefix: the client and IAID that have it.
-func listed(t testing.TB, n *laptop.Node) (out map[string]string) {
+func listed(t testing.TB, n *localcluster.Node) (out map[string]string) {
 	t.Helper()
 	ctx, admin := clitest.Deadline(t, time.Minute), adminOf(t, n)
 	whenLed(t, ctx, "list bindings of "+n.Name, func() error {
@@ -158,7 +158,7 @@ func listed(t testing.TB, n *laptop.Node) (out map[string]string) {
 }
 
 // requireRejoins wants the others to have everything while a node is out, and the node to have it too once it began anew.
-func requireRejoins(t *testing.T, c *laptop.Cluster, n *laptop.Node, bindings int) {
+func requireRejoins(t *testing.T, c *localcluster.Cluster, n *localcluster.Node, bindings int) {
 	t.Helper()
 	for _, other := range c.Nodes {
 		if other == n {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/laptop"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 )
 
 // TestJournalPriorities: where systemd's journal reads standard error each line says its priority; elsewhere, as in a file, none does.
@@ -19,7 +19,7 @@ func TestJournalPriorities(t *testing.T) {
 	t.Parallel()
 	binary, dir := clitest.Binary(t), t.TempDir()
 	running := startCluster(t, 1).Nodes[0]
-	c, err := laptop.New(laptop.Config{Binary: binary, Dir: dir, Nodes: 1, Set: []string{"requestors=[]"}})
+	c, err := localcluster.New(localcluster.Config{Binary: binary, Dir: dir, Nodes: 1, Set: []string{"requestors=[]"}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/agent"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/laptop"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
@@ -31,7 +31,7 @@ type seenLease struct {
 
 // fedSample is a cluster that has the leases of the sample file.
 type fedSample struct {
-	cluster     *laptop.Cluster
+	cluster     *localcluster.Cluster
 	leases      []fileLease
 	newest      int64
 	before, fed time.Time // the file's newest transaction was made to be between them

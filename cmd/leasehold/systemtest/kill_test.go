@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/laptop"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/synthetic"
 )
@@ -77,7 +77,7 @@ func TestKillAnyNodeDuringIngest(t *testing.T) {
 }
 
 // requireListed wants the last node to list what was fed, and nothing else. The others do too if they have the same state.
-func requireListed(t *testing.T, c *laptop.Cluster, source *synthetic.Source) {
+func requireListed(t *testing.T, c *localcluster.Cluster, source *synthetic.Source) {
 	t.Helper()
 	want := wantListed(source)
 	if got := listed(t, c.Nodes[len(c.Nodes)-1]); !maps.Equal(want, got) {
@@ -86,7 +86,7 @@ func requireListed(t *testing.T, c *laptop.Cluster, source *synthetic.Source) {
 }
 
 // feedWhileKilling feeds the source, kills two nodes, one after the other, at moments chosen by rng, and starts each again.
-func feedWhileKilling(t *testing.T, c *laptop.Cluster, source *synthetic.Source, rng *rand.Rand) {
+func feedWhileKilling(t *testing.T, c *localcluster.Cluster, source *synthetic.Source, rng *rand.Rand) {
 	t.Helper()
 	ctx := clitest.Deadline(t, 5*time.Minute)
 	agent := newAgent(t, c, "killed", source)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/laptop"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 )
 
 // TestLostQuorumIsRecovered loses a majority of a cluster for good. The survivor with the newest log goes on by the operator's word;
@@ -27,7 +27,7 @@ func TestLostQuorumIsRecovered(t *testing.T) {
 			}
 			requireRefusedWhileItRuns(t, c.Nodes[0])
 			newest := newestOf(t, c.Nodes[:tc.survivors])
-			others := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *laptop.Node) bool { return n == newest })
+			others := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *localcluster.Node) bool { return n == newest })
 			for _, n := range others {
 				clitest.Must(t, os.Rename(n.DataDir(), n.DataDir()+".lost"))
 			}
@@ -60,7 +60,7 @@ func TestLostQuorumIsRecovered(t *testing.T) {
 	}
 }
 
-func requireRefusedWhileItRuns(t *testing.T, n *laptop.Node) {
+func requireRefusedWhileItRuns(t *testing.T, n *localcluster.Node) {
 	t.Helper()
 	if status, _, stderr := clitest.Run(t, "recover", "--config", n.Config); status == 0 || !strings.Contains(stderr, "if the node still runs, stop it first") {
 		t.Errorf("recover a node that runs: %d, %s", status, stderr)
@@ -68,7 +68,7 @@ func requireRefusedWhileItRuns(t *testing.T, n *laptop.Node) {
 }
 
 // newestOf stops the survivors and finds the one with the newest log.
-func newestOf(t *testing.T, survivors []*laptop.Node) (newest *laptop.Node) {
+func newestOf(t *testing.T, survivors []*localcluster.Node) (newest *localcluster.Node) {
 	t.Helper()
 	var best inspectionReport
 	for _, n := range survivors {
@@ -87,7 +87,7 @@ func newestOf(t *testing.T, survivors []*laptop.Node) (newest *laptop.Node) {
 }
 
 // recoverNode recovers a stopped node, after what must be refused was refused, and returns where its history begins.
-func recoverNode(t *testing.T, n *laptop.Node, others []*laptop.Node) (sinceMS int64) {
+func recoverNode(t *testing.T, n *localcluster.Node, others []*localcluster.Node) (sinceMS int64) {
 	t.Helper()
 	args := []string{"recover", "--config", n.Config}
 	if status, _, stderr := clitest.Run(t, args...); status == 0 || !strings.Contains(stderr, "name every other member") || !strings.Contains(stderr, "Nothing was changed") {
@@ -109,7 +109,7 @@ func recoverNode(t *testing.T, n *laptop.Node, others []*laptop.Node) (sinceMS i
 
 // requireLeftBehind starts the others with their old disks, all at once: a majority of the cluster that was. Each of them ends
 // and says why, and the recovered cluster has the leader and the term that it had.
-func requireLeftBehind(t *testing.T, survivor *laptop.Node, lost []*laptop.Node) {
+func requireLeftBehind(t *testing.T, survivor *localcluster.Node, lost []*localcluster.Node) {
 	t.Helper()
 	var before, after statusReport
 	requireJSON(t, &before, "status", "--json", "--cluster="+survivor.GRPC)

@@ -18,8 +18,8 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/agent"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/requests"
-	"github.com/leasehold/leasehold/cmd/leasehold/laptop"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/query"
 	"github.com/leasehold/leasehold/feed/synthetic"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
@@ -70,14 +70,14 @@ func TestNodeIsAddedReplacedAndWiped(t *testing.T) {
 		t.Errorf("remove of an ambiguous name: %d, %s", status, stderr)
 	}
 	requireOut(t, "remove", two.ID, grpc)
-	c.Nodes = slices.DeleteFunc(c.Nodes, func(n *laptop.Node) bool { return n == two })
+	c.Nodes = slices.DeleteFunc(c.Nodes, func(n *localcluster.Node) bool { return n == two })
 	clitest.Until(t, clitest.Deadline(t, time.Minute), "there are four voters", func() bool { return len(voterIDs(membersOf(t, c.Nodes[0]))) == 4 })
 	requireSame(t, c, 4000)
 	testWipedInPart(t, c, four)
 }
 
 // testWipedInPart takes away parts of what a node has on disk: it refuses to start, and says what to do.
-func testWipedInPart(t *testing.T, c *laptop.Cluster, n *laptop.Node) {
+func testWipedInPart(t *testing.T, c *localcluster.Cluster, n *localcluster.Node) {
 	t.Helper()
 	clitest.Must(t, n.Stop(time.Minute))
 	for _, lost := range []struct{ file, says string }{{"raft.db", "could vote twice"}, {"identity.json", "the id of the node is unknown"}} {
@@ -126,7 +126,7 @@ func TestEveryAddressChanges(t *testing.T) {
 		clitest.Must(t, n.Move())
 	}
 	newest := newestOf(t, c.Nodes)
-	others := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *laptop.Node) bool { return n == newest })
+	others := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *localcluster.Node) bool { return n == newest })
 	recoverNode(t, newest, others)
 	clitest.Must(t, newest.Start())
 	clitest.Must(t, newest.AwaitReady(clitest.Deadline(t, time.Minute)))
@@ -170,7 +170,7 @@ func TestLeaveIsForGoodAndStopIsNot(t *testing.T) {
 		clitest.Must(t, err)
 		return strings.Contains(log[len(before):], "was removed from its cluster") && strings.Contains(log[len(before):], leader.DataDir())
 	})
-	rest := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *laptop.Node) bool { return n == leader })
+	rest := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *localcluster.Node) bool { return n == leader })
 	clitest.Must(t, leader.Stop(time.Minute))
 	clitest.Must(t, leader.Wipe())
 	clitest.Must(t, leader.Start())
@@ -196,9 +196,9 @@ func TestRegion(t *testing.T) {
 	impatient := append(slices.Clone(quick), "read.max_staleness=3s", "read.hold=1s")
 	c := startCluster(t, 3, impatient...)
 	source := feedAll(t, c.GRPC(), 1000)
-	far := []*laptop.Node{addNode(t, c, append(impatient, "cluster.non_voter=true")...), addNode(t, c, append(impatient, "cluster.non_voter=true")...)}
+	far := []*localcluster.Node{addNode(t, c, append(impatient, "cluster.non_voter=true")...), addNode(t, c, append(impatient, "cluster.non_voter=true")...)}
 	voters := voterIDs(membersOf(t, c.Nodes[0]))
-	ask := func(n *laptop.Node) (status int, stderr string) {
+	ask := func(n *localcluster.Node) (status int, stderr string) {
 		status, _, stderr = clitest.Run(t, "query", "address", source.Client(1).Address.String(), "--server", n.LeasequeryTCP, "--rounds=1")
 		return status, stderr
 	}
@@ -226,7 +226,7 @@ func TestRegion(t *testing.T) {
 			r := readyz(t, n)
 			return strings.Contains(r, "stale") && strings.Contains(r, "no leader")
 		})
-		if status, stderr := ask(n); status != requests.ExitRefused && status != 1 || !strings.Contains(stderr, "QueryTerminated") {
+		if status, stderr := ask(n); status != query.ExitRefused && status != 1 || !strings.Contains(stderr, "QueryTerminated") {
 			t.Errorf("%s answers %d without a quorum: %s", n.Name, status, stderr)
 		}
 	}
@@ -238,7 +238,7 @@ func TestRegion(t *testing.T) {
 }
 
 // testVoteByConfiguration gives a non-voter a vote by its configuration, and takes it again.
-func testVoteByConfiguration(t *testing.T, c *laptop.Cluster, n *laptop.Node) {
+func testVoteByConfiguration(t *testing.T, c *localcluster.Cluster, n *localcluster.Node) {
 	t.Helper()
 	for _, nonVoter := range []bool{false, true} {
 		clitest.Must(t, n.Stop(time.Minute))
@@ -252,7 +252,7 @@ func testVoteByConfiguration(t *testing.T, c *laptop.Cluster, n *laptop.Node) {
 }
 
 // addNode adds a node to the cluster and waits until it is ready.
-func addNode(t *testing.T, c *laptop.Cluster, set ...string) *laptop.Node {
+func addNode(t *testing.T, c *localcluster.Cluster, set ...string) *localcluster.Node {
 	t.Helper()
 	n, err := c.Add(append(slices.Clone(quick), set...)...)
 	clitest.Must(t, err)
@@ -262,7 +262,7 @@ func addNode(t *testing.T, c *laptop.Cluster, set ...string) *laptop.Node {
 }
 
 // requireNoVote waits until the status lists a member that was just admitted: it must be without a vote.
-func requireNoVote(t *testing.T, c *laptop.Cluster, id string) {
+func requireNoVote(t *testing.T, c *localcluster.Cluster, id string) {
 	t.Helper()
 	clitest.Until(t, clitest.Deadline(t, time.Minute), id+" is listed", func() bool {
 		n, listed := statusOf(t, c, id)
@@ -274,7 +274,7 @@ func requireNoVote(t *testing.T, c *laptop.Cluster, id string) {
 }
 
 // requirePromotion waits until a member has its vote.
-func requirePromotion(t *testing.T, c *laptop.Cluster, id string) {
+func requirePromotion(t *testing.T, c *localcluster.Cluster, id string) {
 	t.Helper()
 	seen := ""
 	clitest.Until(t, clitest.Deadline(t, 10*time.Minute), id+" has a vote", func() bool {
@@ -288,7 +288,7 @@ func requirePromotion(t *testing.T, c *laptop.Cluster, id string) {
 }
 
 // statusOf is a member's part of the status.
-func statusOf(t *testing.T, c *laptop.Cluster, id string) (n nodeReport, listed bool) {
+func statusOf(t *testing.T, c *localcluster.Cluster, id string) (n nodeReport, listed bool) {
 	t.Helper()
 	var s statusReport
 	requireJSON(t, &s, "status", "--json", "--cluster="+strings.Join(c.GRPC(), ","))
@@ -301,7 +301,7 @@ func statusOf(t *testing.T, c *laptop.Cluster, id string) (n nodeReport, listed 
 }
 
 // watchVoters looks at the membership until the function that it returns is called: the named ones are voters all the time.
-func watchVoters(t *testing.T, c *laptop.Cluster, names ...string) (stop func()) {
+func watchVoters(t *testing.T, c *localcluster.Cluster, names ...string) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var watching sync.WaitGroup
 	watching.Go(func() {
@@ -350,7 +350,7 @@ func feedAll(t *testing.T, grpc []string, leases int) *synthetic.Source {
 	return source
 }
 
-func requireSame(t *testing.T, c *laptop.Cluster, leases uint64) {
+func requireSame(t *testing.T, c *localcluster.Cluster, leases uint64) {
 	t.Helper()
 	if n := requireSameState(t, c); n != leases {
 		t.Errorf("%d bindings, want %d", n, leases)
@@ -358,7 +358,7 @@ func requireSame(t *testing.T, c *laptop.Cluster, leases uint64) {
 }
 
 // membersOf is the membership as a node knows it.
-func membersOf(t *testing.T, n *laptop.Node) []*adminv1.Member {
+func membersOf(t *testing.T, n *localcluster.Node) []*adminv1.Member {
 	t.Helper()
 	r, err := adminOf(t, n).Members(clitest.Deadline(t, time.Minute), &adminv1.MembersRequest{})
 	clitest.Must(t, err)
@@ -395,7 +395,7 @@ func requireOut(t *testing.T, args ...string) {
 }
 
 // readyz is what a node says of its readiness; empty when it cannot be asked.
-func readyz(t *testing.T, n *laptop.Node) string {
+func readyz(t *testing.T, n *localcluster.Node) string {
 	t.Helper()
 	client := http.Client{Timeout: 5 * time.Second}
 	defer client.CloseIdleConnections()

@@ -8,7 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/laptop"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 )
 
 // TestNewNodeJoinsTheClusterThatIsMeant: a line of join was copied from production's configuration to staging's, so each hears the
@@ -17,14 +17,14 @@ func TestNewNodeJoinsTheClusterThatIsMeant(t *testing.T) {
 	t.Parallel()
 	production, staging := startCluster(t, 1, quick...), startCluster(t, 1, quick...)
 	copied := "cluster.join=[" + gossipOf(t, production) + "]"
-	for _, c := range []*laptop.Cluster{production, staging} {
+	for _, c := range []*localcluster.Cluster{production, staging} {
 		clitest.Must(t, c.Nodes[0].Stop(time.Minute))
 		clitest.Must(t, c.Nodes[0].Configure(copied))
 		clitest.Must(t, c.Nodes[0].Start())
 		clitest.Must(t, c.Nodes[0].AwaitReady(clitest.Deadline(t, time.Minute)))
 	}
 	ids := map[string]bool{}
-	for _, c := range []*laptop.Cluster{production, staging} {
+	for _, c := range []*localcluster.Cluster{production, staging} {
 		id := otherClusterOf(t, c)
 		ids[id] = true
 		added := addNode(t, c)
@@ -60,7 +60,7 @@ func TestNewNodeJoinsTheClusterThatIsMeant(t *testing.T) {
 }
 
 // gossipOf is where the first node of a cluster gossips.
-func gossipOf(t *testing.T, c *laptop.Cluster) string {
+func gossipOf(t *testing.T, c *localcluster.Cluster) string {
 	t.Helper()
 	cfg, _, err := config.Load(c.Nodes[0].Config, nil)
 	clitest.Must(t, err)
@@ -68,7 +68,7 @@ func gossipOf(t *testing.T, c *laptop.Cluster) string {
 }
 
 // otherClusterOf is the id of the cluster that a cluster hears besides itself, once its log has told of it.
-func otherClusterOf(t *testing.T, c *laptop.Cluster) string {
+func otherClusterOf(t *testing.T, c *localcluster.Cluster) string {
 	t.Helper()
 	clitest.Until(t, clitest.Deadline(t, time.Minute), "the log tells of the other cluster", func() bool {
 		log, err := c.Nodes[0].Log()

@@ -8,7 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/requests"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/query"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -28,7 +28,7 @@ func TestGuess(t *testing.T) {
 		"00:04:f2:12:34:56": "grep -i 00:04:f2:12:34:56", "0004.f212.3456": "is a MAC address",
 		"2001:db8:1000:1001": "is `::` missing?", "2001:db8:1000:1001/64": "is `::` missing?",
 	} {
-		questions, err := requests.Guess(value)
+		questions, err := query.Guess(value)
 		var got []string
 		for _, q := range questions {
 			got = append(got, q.Kind+" "+q.Value)
@@ -77,7 +77,7 @@ func TestQueryWithoutType(t *testing.T) {
 		"a prefix of 64":     {[]string{"2001:db8:1::/64"}, 0, "query address 2001:db8:1::"},
 		"a prefix of 56":     {[]string{"2001:db8:1::/56"}, 0, "query address 2001:db8:1::"},
 		"a link of 56":       {[]string{"2001:db8:2::/56"}, 0, "query link-address 2001:db8:2::"},
-		"nobody's":           {[]string{"2001:db8:3::/56"}, requests.ExitNothing, "nothing found"},
+		"nobody's":           {[]string{"2001:db8:3::/56"}, query.ExitNothing, "nothing found"},
 		"a relay":            {[]string{"00:02:aa"}, 0, "query relay-id 00:02:aa"},
 		"a link by a prefix": {[]string{"link-address", "2001:db8:2::/64"}, 0, ""},
 		"a MAC":              {[]string{"00:0c:01:02:03:3F"}, 1, "bindings | grep -i 00:0c:01:02:03:3f"},
@@ -125,7 +125,7 @@ func TestWatchWithoutType(t *testing.T) {
 		"00:02:aa":        {dhcpv6.QueryByRelayID, "may be a relay's DUID, so this is asked: watch relay-id 00:02:aa\n"},
 	} {
 		status, _, errs := clitest.Run(t, "watch", "--server", server, value)
-		if kind := dhcpv6.QueryType(subscribed.Load()); status != requests.ExitRefused || kind != want.kind || !strings.Contains(errs, want.says) {
+		if kind := dhcpv6.QueryType(subscribed.Load()); status != query.ExitRefused || kind != want.kind || !strings.Contains(errs, want.says) {
 			t.Errorf("%s: status %d, subscribed by %v, want %v and %q; it said\n%s", value, status, kind, want.kind, want.says, errs)
 		}
 	}

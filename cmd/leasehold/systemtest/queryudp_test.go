@@ -15,7 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/requests"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/query"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
@@ -119,8 +119,8 @@ func (f *fedSample) queryCommandUDP(t *testing.T) {
 		status int
 		says   string
 	}{
-		"nothing found": {[]string{"client-id", "00:02:aa"}, requests.ExitNothing, "nothing found"},
-		"refused":       {[]string{"address", "3fff::1"}, requests.ExitRefused, "NotConfigured"},
+		"nothing found": {[]string{"client-id", "00:02:aa"}, query.ExitNothing, "nothing found"},
+		"refused":       {[]string{"address", "3fff::1"}, query.ExitRefused, "NotConfigured"},
 		"by relay-id":   {[]string{"relay-id", "00:02:aa"}, 1, "relay-id needs TCP: over UDP there are only queries by address and by client-id"},
 		"by link":       {[]string{"link-address", "2001:db8::"}, 1, "link-address needs TCP"},
 		"with TLS":      {[]string{"client-id", "00:02:aa", "--tls"}, 1, "--tls goes with TCP"},

@@ -19,8 +19,8 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node"
-	"github.com/leasehold/leasehold/cmd/leasehold/laptop"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/server"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
@@ -28,7 +28,7 @@ import (
 
 // awaitHealth waits until a node says over HTTP and over gRPC that it is ready, or, if kind is not empty, that it is not for a
 // reason of that kind. Whatever it says, it is alive.
-func awaitHealth(t *testing.T, n *laptop.Node, kind string) {
+func awaitHealth(t *testing.T, n *localcluster.Node, kind string) {
 	t.Helper()
 	conn, err := grpc.NewClient(n.GRPC, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
@@ -54,7 +54,7 @@ func awaitHealth(t *testing.T, n *laptop.Node, kind string) {
 }
 
 // httpGet is the answer of a node; 0 for none.
-func httpGet(ctx context.Context, n *laptop.Node, path string) (code int, body string) {
+func httpGet(ctx context.Context, n *localcluster.Node, path string) (code int, body string) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.HTTP+path, nil)
 	if err != nil {
 		return 0, ""
@@ -72,7 +72,7 @@ func httpGet(ctx context.Context, n *laptop.Node, path string) (code int, body s
 }
 
 // askOnce asks one node for an address that nobody has.
-func askOnce(ctx context.Context, n *laptop.Node) error {
+func askOnce(ctx context.Context, n *localcluster.Node) error {
 	conn, err := requestor.Dial(ctx, n.LeasequeryTCP, requestor.Config{ClientID: cli.NewDUID()})
 	if err != nil {
 		return err
@@ -100,8 +100,8 @@ func TestReadinessOfNodes(t *testing.T) {
 	if err := askOnce(ctx, first); err != nil {
 		t.Errorf("ask a node that drains: %v", err)
 	}
-	if _, metrics := httpGet(ctx, first, "/metrics"); !strings.Contains(metrics, "\n"+node.MetricDrain+" ") || strings.Contains(metrics, "\n"+node.MetricDrain+" 0\n") {
-		t.Errorf("%s does not say that the node drains", node.MetricDrain)
+	if _, metrics := httpGet(ctx, first, "/metrics"); !strings.Contains(metrics, "\n"+server.MetricDrain+" ") || strings.Contains(metrics, "\n"+server.MetricDrain+" 0\n") {
+		t.Errorf("%s does not say that the node drains", server.MetricDrain)
 	}
 	signalNode(t, first, syscall.SIGTERM) // ten minutes are not waited for
 	awaitEnd(t, ctx, first)
@@ -132,21 +132,21 @@ func TestReadinessOfNodes(t *testing.T) {
 	}
 }
 
-func startNode(t *testing.T, n *laptop.Node) {
+func startNode(t *testing.T, n *localcluster.Node) {
 	t.Helper()
 	if err := n.Start(); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func signalNode(t *testing.T, n *laptop.Node, s syscall.Signal) {
+func signalNode(t *testing.T, n *localcluster.Node, s syscall.Signal) {
 	t.Helper()
 	if err := n.Signal(s); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func awaitEnd(t *testing.T, ctx context.Context, n *laptop.Node) {
+func awaitEnd(t *testing.T, ctx context.Context, n *localcluster.Node) {
 	t.Helper()
 	clitest.Until(t, ctx, n.Name+" has ended", func() bool { return !n.Running() })
 }
@@ -154,7 +154,7 @@ func awaitEnd(t *testing.T, ctx context.Context, n *laptop.Node) {
 // TestStopBeforeReady stops a node that waits for others to found a cluster with: nobody has to move away from it.
 func TestStopBeforeReady(t *testing.T) {
 	t.Parallel()
-	c, err := laptop.New(laptop.Config{Binary: clitest.Binary(t), Dir: t.TempDir(), Nodes: 3, Set: []string{"drain={delay: 10m, timeout: 10m}"}})
+	c, err := localcluster.New(localcluster.Config{Binary: clitest.Binary(t), Dir: t.TempDir(), Nodes: 3, Set: []string{"drain={delay: 10m, timeout: 10m}"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -195,7 +195,7 @@ func TestStopTellsSystemd(t *testing.T) {
 			}
 		}
 	}
-	c, err := laptop.New(laptop.Config{Binary: program, Dir: t.TempDir(), Nodes: 1, Set: []string{"drain={delay: 10m, timeout: 2s}"}})
+	c, err := localcluster.New(localcluster.Config{Binary: program, Dir: t.TempDir(), Nodes: 1, Set: []string{"drain={delay: 10m, timeout: 2s}"}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/requests"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/query"
 )
 
 // TestReadmeBegins does what the README begins with, word for word, on a machine where nothing else listens, and then what the help of query
@@ -41,7 +41,7 @@ func TestReadmeBegins(t *testing.T) {
 		t.Errorf("%s\n%s", lines[3], said)
 	}
 	examples := 0
-	for line := range strings.SplitSeq(requests.QueryCommand().Example, "\n") {
+	for line := range strings.SplitSeq(query.QueryCommand().Example, "\n") {
 		if !strings.Contains(line, " query ") || strings.Contains(line, "--server") {
 			continue
 		}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/laptop"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/synthetic"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
@@ -39,7 +39,7 @@ func TestRejoinUnderLoad(t *testing.T) {
 	}
 	t.Logf("%d bindings are there after %v", bindings, time.Since(begin).Round(time.Millisecond))
 	leader, term := leaderOf(t, c), termOf(t, c.Nodes[0])
-	others := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *laptop.Node) bool { return n == leader })
+	others := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *localcluster.Node) bool { return n == leader })
 	out, asked := others[0], others[1]
 
 	stopRenewals := renewAlways(t, c, source)
@@ -68,7 +68,7 @@ func TestRejoinUnderLoad(t *testing.T) {
 	}
 }
 
-func termOf(t *testing.T, n *laptop.Node) (term uint64) {
+func termOf(t *testing.T, n *localcluster.Node) (term uint64) {
 	t.Helper()
 	ctx, admin := clitest.Deadline(t, time.Minute), adminOf(t, n)
 	whenLed(t, ctx, "status of "+n.Name, func() error {
@@ -80,7 +80,7 @@ func termOf(t *testing.T, n *laptop.Node) (term uint64) {
 }
 
 // timeAnswers asks a node for one lease after the other over UDP until the function that it returns is called. Each must be answered.
-func timeAnswers(t *testing.T, n *laptop.Node, source *synthetic.Source) (stop func()) {
+func timeAnswers(t *testing.T, n *localcluster.Node, source *synthetic.Source) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var asking sync.WaitGroup
 	var took []time.Duration
@@ -107,7 +107,7 @@ func timeAnswers(t *testing.T, n *laptop.Node, source *synthetic.Source) (stop f
 }
 
 // renewAlways renews the leases, 14,000 a second, until the function that it returns is called.
-func renewAlways(t *testing.T, c *laptop.Cluster, source *synthetic.Source) (stop func()) {
+func renewAlways(t *testing.T, c *localcluster.Cluster, source *synthetic.Source) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	agent := newAgent(t, c, "many", renewals{source})

@@ -18,13 +18,13 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/laptop"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
 // racingNode runs a node that the race detector watches, fed with the sample.
-func racingNode(t *testing.T, set ...string) *laptop.Node {
+func racingNode(t *testing.T, set ...string) *localcluster.Node {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("whole processes are left out of short runs")
@@ -35,7 +35,7 @@ func racingNode(t *testing.T, set ...string) *laptop.Node {
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build: %v\n%s", err, out)
 	}
-	n := startConfigured(t, laptop.Config{Binary: binary, Dir: t.TempDir(), Nodes: 1, Set: set}).Nodes[0]
+	n := startConfigured(t, localcluster.Config{Binary: binary, Dir: t.TempDir(), Nodes: 1, Set: set}).Nodes[0]
 	t.Cleanup(func() {
 		if log := nodeLog(t, n); strings.Contains(log, "DATA RACE") {
 			t.Errorf("the race detector found something:\n%s", log)
@@ -45,7 +45,7 @@ func racingNode(t *testing.T, set ...string) *laptop.Node {
 	return n
 }
 
-func nodeLog(t *testing.T, n *laptop.Node) string {
+func nodeLog(t *testing.T, n *localcluster.Node) string {
 	t.Helper()
 	log, err := n.Log()
 	if err != nil {
@@ -56,7 +56,7 @@ func nodeLog(t *testing.T, n *laptop.Node) string {
 
 // reconfigure lays keys over the node's file, or writes text behind it, and sends SIGHUP. It returns what the node logs until it has said
 // what it makes of it.
-func reconfigure(t *testing.T, n *laptop.Node, text string, sets ...string) string {
+func reconfigure(t *testing.T, n *localcluster.Node, text string, sets ...string) string {
 	t.Helper()
 	data, err := os.ReadFile(n.Config)
 	if err != nil {
@@ -157,7 +157,7 @@ func TestReload(t *testing.T) {
 }
 
 // askAlways asks over TCP, on one connection and on new ones, and over UDP, until the function that it returns is called. All must be answered.
-func askAlways(t *testing.T, n *laptop.Node) (stop func()) {
+func askAlways(t *testing.T, n *localcluster.Node) (stop func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(clitest.Deadline(t, 2*time.Minute))
 	var asking sync.WaitGroup

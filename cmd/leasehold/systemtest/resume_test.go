@@ -14,7 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/laptop"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
@@ -109,7 +109,7 @@ func (r *resumption) requireRestored(t *testing.T, base uint32) {
 }
 
 // requireCatchesUp subscribes from a base time: told is every client that has changed since, as it is now, and nobody else.
-func (r *resumption) requireCatchesUp(t *testing.T, n *laptop.Node, from uint32) {
+func (r *resumption) requireCatchesUp(t *testing.T, n *localcluster.Node, from uint32) {
 	t.Helper()
 	want := r.changedSince(t, from)
 	told, truth := map[string]bool{}, r.server.holders()
@@ -146,7 +146,7 @@ func (r *resumption) requireCatchesUp(t *testing.T, n *laptop.Node, from uint32)
 
 // requireMissing subscribes from a base time that the cluster cannot go on from, knowing something that is not so: it is told that data
 // is missing, and ends with what the cluster has.
-func (r *resumption) requireMissing(t *testing.T, n *laptop.Node, from uint32) {
+func (r *resumption) requireMissing(t *testing.T, n *localcluster.Node, from uint32) {
 	t.Helper()
 	table, missing := requestor.NewReplica(0), 0
 	r.subscribeInto(t, n, table, from, func(e *requestor.Event) bool {
@@ -219,7 +219,7 @@ func (f *onlooker) requireMissed(t *testing.T) {
 }
 
 // requireHas waits until the onlooker knows exactly what a node has.
-func (f *onlooker) requireHas(t *testing.T, n *laptop.Node) {
+func (f *onlooker) requireHas(t *testing.T, n *localcluster.Node) {
 	t.Helper()
 	want := f.state(t, n)
 	ctx := clitest.Deadline(t, time.Minute)
@@ -274,7 +274,7 @@ func requireSameHoldings(t *testing.T, who string, got, want *requestor.Replica)
 }
 
 // ask asks a node, and tells of each client of the answer.
-func (r *resumption) ask(t *testing.T, n *laptop.Node, q requestor.Query, each func(*requestor.Client) error) {
+func (r *resumption) ask(t *testing.T, n *localcluster.Node, q requestor.Query, each func(*requestor.Client) error) {
 	t.Helper()
 	ctx := clitest.Deadline(t, time.Minute)
 	conn, err := requestor.Dial(ctx, n.LeasequeryTCP, r.config)
@@ -286,7 +286,7 @@ func (r *resumption) ask(t *testing.T, n *laptop.Node, q requestor.Query, each f
 }
 
 // state is what a node has.
-func (r *resumption) state(t *testing.T, n *laptop.Node) *requestor.Replica {
+func (r *resumption) state(t *testing.T, n *localcluster.Node) *requestor.Replica {
 	t.Helper()
 	table, q := requestor.NewReplica(0), r.query
 	q.BaseTime = true
@@ -321,12 +321,12 @@ func (r *resumption) newestSecond(t *testing.T, duid string) uint32 {
 }
 
 // subscribe subscribes at a node until done.
-func (r *resumption) subscribe(t *testing.T, n *laptop.Node, from uint32, done func(*requestor.Event) bool) {
+func (r *resumption) subscribe(t *testing.T, n *localcluster.Node, from uint32, done func(*requestor.Event) bool) {
 	t.Helper()
 	r.subscribeInto(t, n, nil, from, done)
 }
 
-func (r *resumption) subscribeInto(t *testing.T, n *laptop.Node, table *requestor.Replica, from uint32, done func(*requestor.Event) bool) {
+func (r *resumption) subscribeInto(t *testing.T, n *localcluster.Node, table *requestor.Replica, from uint32, done func(*requestor.Event) bool) {
 	t.Helper()
 	q := requestor.ActiveQuery{Query: r.query, Table: table}
 	q.StartTime = &from

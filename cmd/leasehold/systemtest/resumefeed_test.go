@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/laptop"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/feed"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
@@ -20,7 +20,7 @@ import (
 
 // resumption is a cluster that is fed batch by batch, each in seconds of its own, and what subscribers are told of it.
 type resumption struct {
-	c      *laptop.Cluster
+	c      *localcluster.Cluster
 	server *scripted
 	query  requestor.Query
 	config requestor.Config

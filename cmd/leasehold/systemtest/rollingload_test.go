@@ -18,7 +18,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/agent"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/laptop"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
@@ -64,7 +64,7 @@ func (y *toll) took(d time.Duration) {
 // load is what a cluster has to bear while its nodes are stopped and started: requestors that ask all the time, and feeders.
 type load struct {
 	t       *testing.T
-	cluster *laptop.Cluster
+	cluster *localcluster.Cluster
 	streams []*stream
 	tolls   []*toll
 	stop    context.CancelFunc
@@ -73,7 +73,7 @@ type load struct {
 }
 
 // startLoad feeds what the queries ask for, and then asks and feeds until finish.
-func startLoad(t *testing.T, c *laptop.Cluster, limit time.Duration) *load {
+func startLoad(t *testing.T, c *localcluster.Cluster, limit time.Duration) *load {
 	t.Helper()
 	ctx, cancel := context.WithCancel(clitest.Deadline(t, limit))
 	l := &load{t: t, cluster: c, stop: cancel}

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/laptop"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -13,7 +13,7 @@ import (
 const stopTime = 30 * time.Second
 
 // restart stops a node in order, and starts it again once it has ended.
-func restart(t *testing.T, n *laptop.Node, leads bool) {
+func restart(t *testing.T, n *localcluster.Node, leads bool) {
 	t.Helper()
 	began := time.Now()
 	if err := n.Stop(stopTime); err != nil {
@@ -30,9 +30,9 @@ func restart(t *testing.T, n *laptop.Node, leads bool) {
 }
 
 // leaderOf is the node that leads, as the first one says.
-func leaderOf(t *testing.T, c *laptop.Cluster) *laptop.Node {
+func leaderOf(t *testing.T, c *localcluster.Cluster) *localcluster.Node {
 	t.Helper()
-	var leader *laptop.Node
+	var leader *localcluster.Node
 	ctx := clitest.Deadline(t, time.Minute)
 	clitest.Until(t, ctx, "there is a leader", func() bool {
 		r, err := adminOf(t, c.Nodes[0]).Status(ctx, &adminv1.StatusRequest{})

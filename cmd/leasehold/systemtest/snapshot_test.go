@@ -14,7 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/laptop"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 )
 
 // TestClusterIsRestoredFromASnapshot: a cluster is saved, goes on, and is lost as a whole. One node is restored from the file, the others
@@ -52,7 +52,7 @@ func TestClusterIsRestoredFromASnapshot(t *testing.T) {
 	if now.SinceMS != r.HistorySinceMS || now.SinceMS <= before.ClockMS || now.ClockMS < now.SinceMS || now.ServerDUID != before.ServerDUID || now.ClusterID != r.ClusterID {
 		t.Errorf("status %+v after the restoration, %+v before", now, before)
 	}
-	for _, n := range []*laptop.Node{c.Nodes[0], c.Nodes[2]} {
+	for _, n := range []*localcluster.Node{c.Nodes[0], c.Nodes[2]} {
 		clitest.Must(t, n.Start())
 	}
 	clitest.Must(t, c.AwaitReady(clitest.Deadline(t, time.Minute)))
@@ -76,7 +76,7 @@ type feeding struct {
 }
 
 // startStream feeds a stream into a cluster, whatever becomes of that, until the test ends, and waits until some of it is there.
-func startStream(t *testing.T, c *laptop.Cluster) *feeding {
+func startStream(t *testing.T, c *localcluster.Cluster) *feeding {
 	t.Helper()
 	f := &feeding{newStream(1), make(chan error, 1)}
 	agent := newAgent(t, c, f.name(), f.stream)
@@ -105,14 +105,14 @@ func (f *feeding) end(t *testing.T) map[string]string {
 	return want
 }
 
-func clusterStatus(t *testing.T, n *laptop.Node) (s statusReport) {
+func clusterStatus(t *testing.T, n *localcluster.Node) (s statusReport) {
 	t.Helper()
 	requireJSON(t, &s, "status", "--json", "--cluster", n.GRPC)
 	return s
 }
 
 // epochOf is the newest epoch of a source, once the node knows of that.
-func epochOf(t *testing.T, n *laptop.Node, source string) (epoch string) {
+func epochOf(t *testing.T, n *localcluster.Node, source string) (epoch string) {
 	t.Helper()
 	clitest.Until(t, clitest.Deadline(t, time.Minute), n.Name+" knows the source "+source, func() bool {
 		var all struct {
@@ -131,7 +131,7 @@ func epochOf(t *testing.T, n *laptop.Node, source string) (epoch string) {
 }
 
 // requireDamagedAreRefused: a snapshot that is cut, has a flipped bit, or is none is named with what is wrong, and nothing is left of it.
-func requireDamagedAreRefused(t *testing.T, n *laptop.Node, file string) {
+func requireDamagedAreRefused(t *testing.T, n *localcluster.Node, file string) {
 	t.Helper()
 	whole, err := os.ReadFile(file)
 	clitest.Must(t, err)

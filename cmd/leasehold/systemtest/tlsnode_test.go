@@ -16,7 +16,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/agent"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/laptop"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
 	"github.com/leasehold/leasehold/protocol/starttls"
@@ -26,7 +26,7 @@ import (
 type tlsNode struct {
 	t    *testing.T
 	dir  string
-	node *laptop.Node
+	node *localcluster.Node
 }
 
 // path is a file of certificates.
@@ -82,7 +82,7 @@ func (n *tlsNode) shows() string {
 }
 
 // metricOf is the value of a sample in what a node exports, "" if it is not there.
-func metricOf(t *testing.T, n *laptop.Node, name string) string {
+func metricOf(t *testing.T, n *localcluster.Node, name string) string {
 	t.Helper()
 	_, all := httpGet(clitest.Deadline(t, time.Minute), n, "/metrics")
 	for line := range strings.Lines(all) {

@@ -15,7 +15,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/laptop"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 )
 
 // settings are the keys of a piece of configuration, each as --set takes it.
@@ -41,7 +41,7 @@ func settings(t *testing.T, text string) []string {
 func TestTLSPageWorks(t *testing.T) {
 	dir := t.TempDir()
 	binary := clitest.Binary(t)
-	var node *laptop.Node
+	var node *localcluster.Node
 	run := func(script string) {
 		t.Helper()
 		replaced := []string{"2001:db8::1 ", "::1 "}
@@ -59,7 +59,7 @@ func TestTLSPageWorks(t *testing.T) {
 		t.Fatalf("docs/tls.md has %d scripts and %d pieces of configuration, want 3 and 1", len(scripts), len(configuration))
 	}
 	run(scripts[0])
-	c := startConfigured(t, laptop.Config{Binary: binary, Dir: dir, Nodes: 1, Set: settings(t, configuration[0])})
+	c := startConfigured(t, localcluster.Config{Binary: binary, Dir: dir, Nodes: 1, Set: settings(t, configuration[0])})
 	feedDev(t, c.GRPC()...)
 	node = c.Nodes[0]
 	run(scripts[1])

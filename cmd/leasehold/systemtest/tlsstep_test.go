@@ -13,7 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/laptop"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
 
@@ -56,9 +56,9 @@ func awaitStep(t *testing.T, ctx context.Context, node string, from int, log fun
 // names them, and goes on as before. After the step between it does as told.
 func TestStepForWhichANodeIsNotReady(t *testing.T) {
 	t.Parallel()
-	c := startConfigured(t, laptop.Config{Binary: clitest.Binary(t), Dir: t.TempDir(), Nodes: 3, Set: []string{clusterTLS(t, mtls.Accept)}})
+	c := startConfigured(t, localcluster.Config{Binary: clitest.Binary(t), Dir: t.TempDir(), Nodes: 3, Set: []string{clusterTLS(t, mtls.Accept)}})
 	ctx := clitest.Deadline(t, 10*time.Minute)
-	change := func(n *laptop.Node, mode mtls.Mode, want ...string) {
+	change := func(n *localcluster.Node, mode mtls.Mode, want ...string) {
 		t.Helper()
 		before, err := n.Log()
 		clitest.Must(t, err)

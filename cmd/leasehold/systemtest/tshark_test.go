@@ -18,7 +18,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/demo"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
@@ -165,7 +165,7 @@ func TestDissectedAnswersEqualTheLeaseFile(t *testing.T) {
 	f := feedSample(t, "relay_data=always")
 	node := f.cluster.Nodes[1]
 	port := netip.MustParseAddrPort(node.LeasequeryTCP).Port()
-	queries := demo.DemoQueries()
+	queries := dev.DemoQueries()
 	wantDone := 0
 	file := capture(t, node.LeasequeryTCP, func() {
 		for _, a := range linkAddresses() {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/laptop"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/fsm"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
@@ -79,10 +79,10 @@ func TestRollingUpgrade(t *testing.T) {
 	for _, from := range formerVersions() {
 		t.Run(from, func(t *testing.T) {
 			former := formerBinary(t, from)
-			c := startConfigured(t, laptop.Config{Binary: former, Dir: t.TempDir(), Nodes: 3, Set: []string{"drain={delay: 1s, timeout: 2s}", "bulk.max_connections=100"}})
+			c := startConfigured(t, localcluster.Config{Binary: former, Dir: t.TempDir(), Nodes: 3, Set: []string{"drain={delay: 1s, timeout: 2s}", "bulk.max_connections=100"}})
 			l := startLoad(t, c, 10*time.Minute)
 			leader := leaderOf(t, c)
-			replace := func(n *laptop.Node, binary string) {
+			replace := func(n *localcluster.Node, binary string) {
 				n.Replace(binary)
 				restart(t, n, n == leader)
 			}
@@ -120,9 +120,9 @@ func TestRollingUpgrade(t *testing.T) {
 }
 
 // leaderLast is the nodes with the leader at the end.
-func leaderLast(c *laptop.Cluster, leader *laptop.Node) []*laptop.Node {
+func leaderLast(c *localcluster.Cluster, leader *localcluster.Node) []*localcluster.Node {
 	out := slices.Clone(c.Nodes)
-	slices.SortStableFunc(out, func(a, b *laptop.Node) int {
+	slices.SortStableFunc(out, func(a, b *localcluster.Node) int {
 		switch leader {
 		case a:
 			return 1
@@ -135,7 +135,7 @@ func leaderLast(c *laptop.Cluster, leader *laptop.Node) []*laptop.Node {
 }
 
 // awaitLevel waits until every node uses a format level.
-func awaitLevel(t *testing.T, c *laptop.Cluster, level uint32) {
+func awaitLevel(t *testing.T, c *localcluster.Cluster, level uint32) {
 	t.Helper()
 	ctx := clitest.Deadline(t, time.Minute)
 	clitest.Until(t, ctx, fmt.Sprintf("all nodes use format level %d", level), func() bool {

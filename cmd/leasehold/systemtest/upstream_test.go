@@ -19,7 +19,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/laptop"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/upstream"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
@@ -56,7 +56,7 @@ func TestClusterIsNotFedFromItself(t *testing.T) {
 }
 
 // ownDUID tells the DUID that a cluster answers with.
-func ownDUID(t *testing.T, c *laptop.Cluster) func(context.Context) ([]byte, error) {
+func ownDUID(t *testing.T, c *localcluster.Cluster) func(context.Context) ([]byte, error) {
 	admin := adminOf(t, c.Nodes[0])
 	return func(ctx context.Context) ([]byte, error) {
 		s, err := admin.Status(ctx, &adminv1.StatusRequest{})
@@ -67,7 +67,7 @@ func ownDUID(t *testing.T, c *laptop.Cluster) func(context.Context) ([]byte, err
 // upstreamCopy is a cluster that is fed from another by leasequery.
 type upstreamCopy struct {
 	name   string
-	node   *laptop.Node
+	node   *localcluster.Node
 	source *upstream.Source
 	agent  *feed.Agent
 	skew   time.Duration // what the source measured when its first statement was whole: the clocks are one, so it is the error of its times
@@ -132,7 +132,7 @@ func awaitChanges(t *testing.T, s *campus, how string) {
 }
 
 // startCopy starts a cluster of one node and its feeder, and waits until it is whole once.
-func startCopy(t *testing.T, original *laptop.Cluster, name string, change func(*upstream.Config)) *upstreamCopy {
+func startCopy(t *testing.T, original *localcluster.Cluster, name string, change func(*upstream.Config)) *upstreamCopy {
 	t.Helper()
 	c := startCluster(t, 1)
 	config := campusUpstream(original.Leasequery())
@@ -160,7 +160,7 @@ func startCopy(t *testing.T, original *laptop.Cluster, name string, change func(
 }
 
 // requireEqual waits until the copy has what the original has, and tells the difference when it stays.
-func (u *upstreamCopy) requireEqual(t *testing.T, original *laptop.Cluster) {
+func (u *upstreamCopy) requireEqual(t *testing.T, original *localcluster.Cluster) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -196,7 +196,7 @@ type surveyed struct {
 	told     map[string]string
 }
 
-func survey(t *testing.T, n *laptop.Node) surveyed {
+func survey(t *testing.T, n *localcluster.Node) surveyed {
 	t.Helper()
 	out := surveyed{bindings: map[string]*adminv1.Binding{}, newest: map[string]int64{}, told: map[string]string{}}
 	s, err := adminOf(t, n).ListBindings(clitest.Deadline(t, time.Minute), &adminv1.ListBindingsRequest{Consistent: true})

@@ -10,14 +10,14 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/requests"
-	"github.com/leasehold/leasehold/cmd/leasehold/laptop"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/query"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
 // followed is a cluster that lets requestors subscribe in clear, fed from a file.
-func followed(t *testing.T, nodes int, set ...string) (*laptop.Cluster, *keaFile) {
+func followed(t *testing.T, nodes int, set ...string) (*localcluster.Cluster, *keaFile) {
 	t.Helper()
 	c := startCluster(t, nodes, append([]string{"active.enabled=true", "active.insecure=true", "bulk.max_connections=100"}, set...)...)
 	f := newKeaFile(t)
@@ -128,7 +128,7 @@ func TestWatchRecoversMissingData(t *testing.T) {
 }
 
 // awaitForgotten waits until a node no longer knows all that has changed since a base time.
-func awaitForgotten(t *testing.T, n *laptop.Node, since uint32) {
+func awaitForgotten(t *testing.T, n *localcluster.Node, since uint32) {
 	t.Helper()
 	link, err := cli.ParseAddress(watchedLink)
 	if err != nil {
@@ -173,8 +173,8 @@ func TestWatchIsRefused(t *testing.T) {
 			t.Fatal(err)
 		}
 		status, out, errs := clitest.Run(t, "watch", "--server", n.LeasequeryTCP)
-		if status != requests.ExitRefused || out != "" || !strings.Contains(errs, want[0]) || !strings.Contains(errs, want[1]) {
-			t.Errorf("%s: status %d, want %d and %s\n%s%s", set, status, requests.ExitRefused, want, out, errs)
+		if status != query.ExitRefused || out != "" || !strings.Contains(errs, want[0]) || !strings.Contains(errs, want[1]) {
+			t.Errorf("%s: status %d, want %d and %s\n%s%s", set, status, query.ExitRefused, want, out, errs)
 		}
 	}
 }

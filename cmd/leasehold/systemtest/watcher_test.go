@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/laptop"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 )
 
 // watchedLink is an address on the link of subnet 1 of the sample's configuration, where keaFile has its leases.
@@ -245,7 +245,7 @@ func (w *watcher) until(what string, condition func() bool) {
 }
 
 // server is the node that is followed, by what was said of it last.
-func (w *watcher) server(c *laptop.Cluster) *laptop.Node {
+func (w *watcher) server(c *localcluster.Cluster) *localcluster.Node {
 	w.t.Helper()
 	var address string
 	w.until("a server is followed", func() bool { // standard error may come behind standard output
@@ -257,7 +257,7 @@ func (w *watcher) server(c *laptop.Cluster) *laptop.Node {
 		}
 		return whole
 	})
-	i := slices.IndexFunc(c.Nodes, func(n *laptop.Node) bool { return n.LeasequeryTCP == address })
+	i := slices.IndexFunc(c.Nodes, func(n *localcluster.Node) bool { return n.LeasequeryTCP == address })
 	if i < 0 {
 		w.t.Fatalf("%q is followed, which is none of the nodes", address)
 	}

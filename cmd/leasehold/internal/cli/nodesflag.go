@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
-	"github.com/leasehold/leasehold/cmd/leasehold/laptop"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 )
 
 // ClusterVariable is the environment variable that names nodes as --cluster does.
@@ -184,7 +184,7 @@ func clientFile() string {
 func (f *NodesFlag) FromNode() {
 	file := nodeFile()
 	own, err := config.LocalNode(file)
-	*f.Nodes = slices.Clone(laptop.UsualGRPC)
+	*f.Nodes = slices.Clone(localcluster.UsualGRPC)
 	if f.Local {
 		*f.Nodes = (*f.Nodes)[:1]
 	}

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
-	"github.com/leasehold/leasehold/cmd/leasehold/laptop"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 )
 
 // Program is the import path of the program.
@@ -100,7 +100,7 @@ func Run(t testing.TB, args ...string) (status int, stdout, stderr string) {
 }
 
 // JSONLines returns the lines that a command prints with --json when it asks a node, sorted.
-func JSONLines(t testing.TB, n *laptop.Node, args ...string) []string {
+func JSONLines(t testing.TB, n *localcluster.Node, args ...string) []string {
 	t.Helper()
 	status, out, errs := Run(t, append(args, "--json", "--cluster", n.GRPC)...)
 	if status != 0 {

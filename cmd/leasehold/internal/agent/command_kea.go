@@ -1,0 +1,66 @@
+package agent
+
+import (
+	"errors"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+)
+
+func feedKeaCommand() *cobra.Command {
+	var j KeaImport
+	var f feederFlags
+	var k config.Kea
+	var leases []string
+	c := &cobra.Command{
+		Use:   "kea [--leases FILE] [--control unix:PATH|URL] [--push HOST:PORT] --source NAME",
+		Short: "Feed the leases of ISC Kea, 2.2 to 3.3",
+		Long: "Feed the leases of ISC Kea in one or more of three ways: follow its lease file (--leases); ask its command API, with the\n" +
+			"hook lease_cmds (--control); be a backup peer of its HA hook (--push). docs/kea.md says what each knows and needs.\n" +
+			"Passwords and certificates need a configuration file: leasehold feed --config.\n\n" +
+			"With --once the command reads the lease files once and ends. Leases that are no longer in the files are removed. A line\n" +
+			"that cannot be read is reported and left out; then no lease is removed. No lease is removed either if some have expired\n" +
+			"since Kea's newest entry, because the clock of this machine may be ahead.\n\n" +
+			"Kea records the relay data that relays ask for only with \"store-extended-info\": true.",
+		Example: "  leasehold feed kea --leases /var/lib/kea/kea-leases6.csv --control unix:/run/kea/kea6-ctrl-socket \\\n" +
+			"      --source kea-a --cluster 192.0.2.1:5470,192.0.2.2:5470\n" +
+			"  leasehold feed kea --control http://192.0.2.10:8001/ --push 192.0.2.20:5478 --source kea-a --cluster 192.0.2.1:5470",
+		Args: noArguments(behindLeases),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			j.Out = cmd.OutOrStdout()
+			j.Files, j.KeaConfig, j.Source, j.Cluster, j.Flag = leases, k.Config, f.source, f.cluster, f.flag
+			if j.Once {
+				return j.RunOnce(cmd, k)
+			}
+			if err := onlyWith(cmd, "once", "shift-times", "give-up", "quiet"); err != nil {
+				return err
+			}
+			if err := onlyWith(cmd, "push", "push-early"); err != nil {
+				return err
+			}
+			if len(leases) > 1 {
+				return cli.WithUsage(cmd, errors.New("use --once to read several lease files; without it, only one can be followed"))
+			} else if len(leases) == 1 {
+				k.Leases = leases[0]
+			}
+			k.Resync = f.resync
+			return f.run(cmd, config.Source{Kea: &k})
+		},
+	}
+	f.add(c, "1h with --leases, else 1m, or less often where that would cost Kea much")
+	fl := c.Flags()
+	fl.StringArrayVar(&leases, "leases", nil, "Kea's lease file, to follow or, with --once, to read")
+	fl.StringVar(&k.Control.URL, "control", "", "Kea's command API: unix:PATH of its socket, or an http:// or https:// URL")
+	fl.StringVar(&k.Push.Listen, "push", "", "address to listen on as a backup peer of Kea's HA hook, host:port")
+	fl.BoolVar(&k.Push.Early, "push-early", false, "answer Kea before the cluster has a change: faster, but only for wait-backup-ack false")
+	fl.StringVar(&k.Config, "kea-config", "", "Kea's configuration file, whose subnets and shared networks become links")
+	fl.BoolVar(&j.Once, "once", false, "read the lease files once, then end")
+	fl.BoolVar(&j.Shift, "shift-times", false, "with --once: replay an old file as if its newest transaction were now")
+	fl.DurationVar(&j.GiveUp, "give-up", time.Minute, "with --once: end with an error when no node has accepted anything for this long; 0 tries forever")
+	fl.BoolVarP(&j.Quiet, "quiet", "q", false, "with --once: show no progress, and print only warnings and errors")
+	c.MarkFlagsOneRequired("leases", "control", "push")
+	return c
+}

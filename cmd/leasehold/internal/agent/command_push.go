@@ -1,0 +1,128 @@
+package agent
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/jsonlines"
+	"github.com/leasehold/leasehold/fsm/binding"
+)
+
+// ExitLines is the exit status when everything was taken but some lines, or a full statement was not completed.
+const ExitLines = 3
+
+// jsonImport feeds JSON lines.
+type jsonImport struct {
+	source  string
+	cluster []string
+	flag    *cli.NodesFlag // that says them
+	giveUp  time.Duration
+	resync  bool
+	links   bool
+	ack     bool
+	quiet   bool
+	in      io.Reader
+	out     io.Writer
+}
+
+func pushCommand() *cobra.Command {
+	var j jsonImport
+	c := &cobra.Command{
+		Use:   "push --source NAME",
+		Short: "Feed leases read as JSON lines from standard input",
+		Long: "Read changes from standard input, one JSON object a line, and feed them within 20 ms. A lease needs address or prefix,\n" +
+			"duid, iaid and valid; docs/ingest.md describes every member, and how to send ends and links. Empty lines and lines that\n" +
+			"begin with # are skipped.\n\n" +
+			"If a line cannot be used, standard error shows its number and the wrong field; the other lines are fed. With --resync the\n" +
+			"input is the complete list of the source's leases: others are removed at its end, unless it is empty or a line was refused.\n\n" +
+			"Exit status: 0 everything is in the cluster, on a majority of its nodes; 3 everything but the lines that were refused; 1\n" +
+			"otherwise.",
+		Example: `  echo '{"address":"2001:db8::1","duid":"00:03:00:01:02:00:00:00:00:01","iaid":1,"valid":7200}' | leasehold feed push --source ipam` + "\n" +
+			`  echo '{"change":"end","address":"2001:db8::1","reason":"released"}' | leasehold feed push --source ipam` + "\n" +
+			`  leasehold bindings --json --cluster OTHER:5470 | leasehold feed push --source copy --resync`,
+		Args: noArguments("the input comes from standard input, as in: leasehold feed push --source NAME < FILE"),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := onlyWith(cmd, "resync", "links"); err != nil {
+				return err
+			}
+			j.in, j.out = cmd.InOrStdin(), cmd.OutOrStdout()
+			return j.run(cmd.Context())
+		},
+	}
+	fl := c.Flags()
+	fl.StringVar(&j.source, "source", "", "a name of your choice for the origin of the leases")
+	j.flag = cli.AddNodesFlag(c, &j.cluster, "")
+	fl.DurationVar(&j.giveUp, "give-up", 0, "end with an error when nothing was acknowledged for this long; 0 tries forever")
+	fl.BoolVar(&j.resync, "resync", false, "the input is the complete list of leases: remove those that are not in it")
+	fl.BoolVar(&j.links, "links", false, "with --resync: also remove links that are not in the input")
+	fl.BoolVar(&j.ack, "ack", false, `print {"acknowledged":LINE} when that line and all before it are in the cluster, and {"refused":LINE,…}`)
+	fl.BoolVarP(&j.quiet, "quiet", "q", false, "print only warnings and errors")
+	_ = c.MarkFlagRequired("source") // the flag was defined above
+	return c
+}
+
+// AckLine is a line of what --ack prints.
+type AckLine struct {
+	Acknowledged int    `json:"acknowledged,omitempty"`
+	Refused      int    `json:"refused,omitempty"`
+	Field        string `json:"field,omitempty"`
+	Error        string `json:"error,omitempty"`
+}
+
+// run feeds the cluster with the input of `leasehold feed push` to its end.
+func (j *jsonImport) run(ctx context.Context) error {
+	level := slog.LevelInfo
+	if j.quiet {
+		level = slog.LevelWarn
+	}
+	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}))
+	cfg := jsonlines.Config{Input: j.in, Resync: j.resync, Links: j.links, Logger: log}
+	if j.ack {
+		enc := json.NewEncoder(j.out)
+		tell := func(a AckLine) {
+			if err := enc.Encode(a); err != nil {
+				log.Error("cannot print an acknowledgement", "error", err)
+			}
+		}
+		cfg.Acknowledged = func(line int) { tell(AckLine{Acknowledged: line}) }
+		cfg.Report = func(e *jsonlines.LineError) {
+			tell(AckLine{Refused: e.Line, Field: e.Field, Error: e.Err.Error()})
+		}
+	}
+	source := jsonlines.New(cfg)
+	defer source.Close()
+	fed, err := RunCommand(ctx, j.flag, FeedConfig(j.source, j.cluster, j.giveUp, log, nil), source)
+	if err != nil {
+		return GaveUp(err, j.flag)
+	}
+	return j.conclude(source.Totals(), fed.Totals(), log)
+}
+
+// conclude tells what came of the input of `leasehold feed push`, and gives the exit status.
+func (j *jsonImport) conclude(read jsonlines.Totals, fed feed.Totals, log *slog.Logger) error {
+	log.Info("everything is in the cluster", "source", j.source, "lines", read.Lines, "refused", read.Refused+fed.Refused,
+		"leases", fed.Leases, "ends", fed.Ends, "links", fed.Links, "changed", fed.Counts.Changed, "unchanged", fed.Counts.Unchanged,
+		"ignored", fed.Counts.Ignored, "removed", fed.Counts.Swept)
+	lines := binding.FormatCount(read.Lines, "line", "lines")
+	switch refused := read.Refused + fed.Refused; {
+	case read.Incomplete > 0 && read.Lines == 0:
+		return cli.ExitStatus{Code: ExitLines, Message: "the input has no lines, so nothing was removed. If the source really has no leases, send the lines " +
+			`{"change":"begin"} and {"change":"complete"} without --resync`}
+	case read.Cut:
+		return cli.ExitStatus{Code: ExitLines, Message: `the input ended before {"change":"complete"}; the resync is incomplete, and nothing was removed`}
+	case read.Incomplete > 0:
+		return cli.ExitStatus{Code: ExitLines, Message: fmt.Sprintf("%d of %s refused; the resync is incomplete, and nothing was removed", refused, lines)}
+	case refused > 0:
+		return cli.ExitStatus{Code: ExitLines, Message: fmt.Sprintf("%d of %s refused", refused, lines)}
+	}
+	return nil
+}

@@ -1,0 +1,229 @@
+package bench
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"os"
+	"runtime"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/bench/growth"
+	"github.com/leasehold/leasehold/protocol/dhcpv6"
+	"github.com/leasehold/leasehold/protocol/requestor"
+)
+
+// crowdRelays is how many relays restart at once: more than the nodes take connections, as in a regional outage.
+const crowdRelays = 900
+
+// restarted is what a crowd of relays that restarted together saw.
+type restarted struct {
+	took    []time.Duration // until each had its whole answer, sorted
+	refused int             // connections that a server closed without an answer, and that the relay tried again
+	gaveUp  int             // relays that had no answer after all their attempts
+}
+
+func (r *restarted) quantile(percent int) time.Duration { return percentile(r.took, percent) }
+
+// relays has many relays ask for their leases at the same moment, each on a new connection, and waits until the last has them.
+func (m *benchRun) relays() error {
+	if err := m.fill(m.Bindings); err != nil {
+		return err
+	}
+	if err := m.gather(); err != nil {
+		return err
+	}
+	queries := make([][]byte, m.crowd.relays)
+	for i := range queries {
+		var err error
+		if queries[i], err = frame(1, dhcpv6.QueryByRelayID, dhcpv6.RelayID(m.crowd.id(i)).AppendBinary); err != nil {
+			return err
+		}
+	}
+	prepared, err := recordAnswer(m.ctx, m.cluster.Nodes[0].LeasequeryTCP, queries[0])
+	if err != nil {
+		return err
+	}
+	reference, err := newPreparedServer(prepared)
+	if err != nil {
+		return err
+	}
+	defer reference.stop()
+	return m.inTurns(func() ([]Row, error) { return m.relaysTurn(reference.listener.Addr().String(), queries) })
+}
+
+// relaysTurn lets the relays restart once against the reference, a server's address, and once against the nodes.
+func (m *benchRun) relaysTurn(reference string, queries [][]byte) ([]Row, error) {
+	theirs, err := restartTogether(m.ctx, []string{reference}, queries, m.crowd.clients)
+	if err != nil {
+		return nil, err
+	}
+	ownBefore, err := processorTime(os.Getpid())
+	if err != nil {
+		return nil, err
+	}
+	processor, err := newMeter(m.cluster.Nodes...)
+	if err != nil {
+		return nil, err
+	}
+	ours, err := restartTogether(m.ctx, m.cluster.Leasequery(), queries, m.crowd.clients)
+	if err != nil {
+		return nil, err
+	}
+	each, err := processor.each(float64(len(queries)))
+	if err != nil {
+		return nil, err
+	}
+	own, err := processorTime(os.Getpid())
+	if err != nil {
+		return nil, err
+	}
+	if ours.gaveUp > 0 {
+		return nil, fmt.Errorf("%d of %d relays had no answer after %d rounds through all nodes", ours.gaveUp, len(queries), requestor.DefaultRounds)
+	}
+	note := fmt.Sprintf("a server that sends a prepared answer; %d connections to the nodes were closed without an answer and tried again", ours.refused)
+	name := fmt.Sprintf("%d relays of %d clients restart at once", len(queries), m.crowd.clients)
+	// Here the relays share the processors with the nodes. And they need as long to begin as with prepared answers.
+	work := microseconds(each) + (own-ownBefore)/time.Duration(len(queries))
+	model := growth.Outage{Relays: len(queries), Nodes: benchNodes, Connections: benchConnections, Cores: float64(runtime.NumCPU()) / benchNodes, Work: work, Spread: theirs.quantile(100), Patience: relayPatience()}
+	reckoned := model.Simulate()
+	return []Row{
+		row("relays.last", name+", until the last has its answer", ms(ours.quantile(100)), "ms", ms(theirs.quantile(100)), note).costing(each, m.step),
+		row("relays.p50", name+", p50", ms(ours.quantile(50)), "ms", ms(theirs.quantile(50)), note),
+		row("relays.p99", name+", p99", ms(ours.quantile(99)), "ms", ms(theirs.quantile(99)), note),
+		row("relays.model", "the same, as the model of outages calculates it", ms(reckoned.Last), "ms", ms(ours.quantile(100)), fmt.Sprintf("what was measured, with %v of processor time each", work.Round(time.Microsecond))),
+	}, nil
+}
+
+// restartTogether sends each query of the benchmark on a connection of its own, all at the same moment, the first to the first server, the next
+// to the next. Who is refused asks the next server, and waits after a round through all, as requestor.QueryAny does.
+func restartTogether(ctx context.Context, servers []string, queries [][]byte, clients int) (r restarted, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
+	var mu sync.Mutex
+	var all sync.WaitGroup
+	start := make(chan struct{})
+	var begin time.Time
+	for i, query := range queries {
+		all.Go(func() {
+			<-start
+			refused, answered := askUntilAnswered(ctx, servers, i, query, clients)
+			took := time.Since(begin)
+			mu.Lock()
+			defer mu.Unlock()
+			r.refused += refused
+			if !answered {
+				r.gaveUp++
+				return
+			}
+			r.took = append(r.took, took)
+		})
+	}
+	begin = time.Now()
+	close(start)
+	all.Wait()
+	slices.Sort(r.took)
+	if len(r.took) == 0 {
+		err = errors.New("no relay had an answer")
+	}
+	return r, err
+}
+
+func askUntilAnswered(ctx context.Context, servers []string, first int, query []byte, clients int) (refused int, answered bool) {
+	wait := requestor.DefaultMinBackoff
+	for round := range requestor.DefaultRounds {
+		for i := range servers {
+			var s stream
+			if err := askOnce(ctx, servers[(first+i)%len(servers)], query, &s); err == nil && s.messages == clients {
+				return refused, true
+			}
+			refused++
+		}
+		if round == requestor.DefaultRounds-1 {
+			break
+		}
+		pause := time.NewTimer(wait*9/10 + rand.N(wait/5))
+		select {
+		case <-pause.C:
+		case <-ctx.Done():
+		}
+		pause.Stop()
+		wait = min(2*wait, requestor.DefaultMaxBackoff)
+	}
+	return refused, false
+}
+
+// askOnce asks one query of the benchmark on a connection of its own and counts the answer.
+func askOnce(ctx context.Context, server string, query []byte, s *stream) error {
+	conn, err := dialClear(ctx, server)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	if _, err := conn.Write(query); err != nil {
+		return err
+	}
+	return readAnswer(bufio.NewReaderSize(conn, 16<<10), s)
+}
+
+// recordAnswer gives the octets of the whole answer to a query, for the benchmark's reference.
+func recordAnswer(ctx context.Context, server string, query []byte) ([]byte, error) {
+	conn, err := dialClear(ctx, server)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	if _, err := conn.Write(query); err != nil {
+		return nil, err
+	}
+	var octets bytes.Buffer
+	var s stream
+	if err := readAnswer(bufio.NewReader(io.TeeReader(conn, &octets)), &s); err != nil {
+		return nil, err
+	}
+	return octets.Bytes(), nil
+}
+
+// preparedServer answers every query with octets that it has ready: what no server can beat.
+type preparedServer struct {
+	listener net.Listener
+	all      sync.WaitGroup
+}
+
+func newPreparedServer(answer []byte) (*preparedServer, error) {
+	l, err := net.Listen("tcp", "[::1]:0")
+	if err != nil {
+		return nil, fmt.Errorf("reference for many relays: %w", err)
+	}
+	p := &preparedServer{listener: l}
+	p.all.Go(func() {
+		for {
+			conn, err := l.Accept()
+			if err != nil {
+				return
+			}
+			p.all.Go(func() {
+				defer conn.Close()
+				for b, err := readFrame(conn, nil); err == nil; b, err = readFrame(conn, b) {
+					if _, err := conn.Write(answer); err != nil {
+						return // a relay that leaves early asks again, and counts it
+					}
+				}
+			})
+		}
+	})
+	return p, nil
+}
+
+func (p *preparedServer) stop() {
+	p.listener.Close()
+	p.all.Wait()
+}

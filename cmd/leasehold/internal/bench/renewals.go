@@ -1,0 +1,127 @@
+package bench
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"path/filepath"
+	"time"
+
+	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/synthetic"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/binding"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
+	"github.com/leasehold/leasehold/protocol/dhcpv6"
+)
+
+// renewals has all leases stated again with newer transactions, as when every client renews.
+func (m *benchRun) renewals() error {
+	if err := m.fill(m.Bindings); err != nil {
+		return err
+	}
+	source, err := m.leases(m.Bindings)
+	if err != nil {
+		return err
+	}
+	entry, err := logEntry(source, bareEntryBindings)
+	if err != nil {
+		return err
+	}
+	bare, err := bareRaft(m.ctx, filepath.Join(m.Dir, "bare-renewals"), entry, referenceTime)
+	if err != nil {
+		return err
+	}
+	processor, err := newMeter(m.cluster.Nodes...)
+	if err != nil {
+		return err
+	}
+	took, err := m.feed(m.ctx, "ladder", &part{source: source})
+	if err != nil {
+		return err
+	}
+	each, err := processor.each(float64(m.Bindings))
+	if err != nil {
+		return err
+	}
+	r := row("renewals", "renewals, three nodes, fsync, acknowledged by a majority", float64(m.Bindings)/took.Seconds(), "bindings/s", bare,
+		fmt.Sprintf("bare raft with the same entries, of %d octets for %d bindings", len(entry), bareEntryBindings))
+	m.note(r.costing(each, m.step))
+	return nil
+}
+
+// logEntry is what the nodes write into their logs for the first n generated leases of the benchmark.
+func logEntry(source *synthetic.Source, n int) ([]byte, error) {
+	changes := make([]fsm.Change, 0, n)
+	for i := range n / 2 {
+		c := source.Client(i)
+		relay := source.Relay(c.Relay)
+		var options []byte
+		for _, o := range []struct {
+			code  dhcpv6.OptionCode
+			value []byte
+		}{{dhcpv6.OptionInterfaceID, c.InterfaceID}, {dhcpv6.OptionRemoteID, c.RemoteID}, {dhcpv6.OptionRelayID, relay.ID}} {
+			var err error
+			if options, err = dhcpv6.AppendOption(options, o.code, o.value); err != nil {
+				return nil, err
+			}
+		}
+		b := binding.Binding{Kind: binding.NA, Prefix: netip.PrefixFrom(c.Address, 128), DUID: c.DUID, IAID: c.IAID, Preferred: 43200, Valid: 86400,
+			Chain: binding.AppendChain(nil, netip.Addr{}, []binding.Level{{Link: relay.Link, Peer: c.Peer, Options: options}})}
+		changes = append(changes, fsm.Change{Change: binding.Change{Event: binding.Upsert, Binding: b}})
+		b.Kind, b.Prefix = binding.PD, c.Prefix
+		changes = append(changes, fsm.Change{Change: binding.Change{Event: binding.Upsert, Binding: b}})
+	}
+	entry, err := fsm.AppendChanges(nil, fsm.Session{Source: "ladder", Epoch: 1, Sequence: 1}, changes)
+	if err != nil {
+		return nil, fmt.Errorf("make a log entry: %w", err)
+	}
+	return entry, nil
+}
+
+const (
+	renewalRate  = 14_000                // bindings/s: so often ten million bindings renew with lifetimes of 24 minutes
+	renewalPause = 10 * time.Millisecond // between batches
+)
+
+// renewing states the benchmark's leases again and again at renewalRate, until ctx ends.
+type renewing struct{ source *synthetic.Source }
+
+// Run renews the benchmark's leases.
+func (r renewing) Run(ctx context.Context, sink feed.Sink) error {
+	s := &pacedSink{partSink: partSink{Sink: sink}, begin: time.Now()}
+	for {
+		if err := r.source.Run(ctx, s); err != nil {
+			return err
+		}
+	}
+}
+
+// pacedSink lets renewalRate changes through a second.
+type pacedSink struct {
+	partSink
+	begin  time.Time
+	stated int
+}
+
+// Change states a renewal of the benchmark, and waits for the next batch's time after the last of a batch.
+func (s *pacedSink) Change(ctx context.Context, c *ingestv1.Change) error {
+	if err := s.Sink.Change(ctx, c); err != nil {
+		return err
+	}
+	s.stated++
+	if s.stated%int(renewalRate*renewalPause/time.Second) != 0 {
+		return nil
+	}
+	if err := s.Flush(ctx); err != nil {
+		return err
+	}
+	wait := time.NewTimer(time.Until(s.begin.Add(time.Duration(s.stated) * time.Second / renewalRate)))
+	defer wait.Stop()
+	select {
+	case <-wait.C:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

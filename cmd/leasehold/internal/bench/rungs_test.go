@@ -1,0 +1,41 @@
+package bench
+
+import (
+	"os"
+	"strings"
+	"testing"
+	"time"
+)
+
+// TestChosenParts: parts are measured in the ladder's own order, whatever order they are named in, and a wrong name is told with the right ones.
+func TestChosenParts(t *testing.T) {
+	chosen, err := choose([]string{"udp", "ingest"})
+	if err != nil || len(chosen) != 2 || chosen[0].name != "ingest" || chosen[1].name != "udp" {
+		t.Errorf("%v, %v", chosen, err)
+	}
+	if all, err := choose(nil); err != nil || len(all) != len(rungs()) {
+		t.Errorf("without names: %d parts, %v", len(all), err)
+	}
+	if _, err := choose([]string{"tcp"}); err == nil || !strings.Contains(err.Error(), `"tcp"`) || !strings.Contains(err.Error(), "udp") {
+		t.Errorf("error %v, want one that names the wrong part and the right ones", err)
+	}
+}
+
+// TestProcessorTime: work of this process is seen in what /proc tells of it.
+func TestProcessorTime(t *testing.T) {
+	before, err := processorTime(os.Getpid())
+	if err != nil {
+		t.Skip(err)
+	}
+	for begin := time.Now(); time.Since(begin) < time.Minute; {
+		if yardstick() <= 0 {
+			t.Fatal("a step takes no time")
+		}
+		if now, err := processorTime(os.Getpid()); err != nil {
+			t.Fatal(err)
+		} else if now > before {
+			return
+		}
+	}
+	t.Error("a minute of work took no processor time")
+}

@@ -1,0 +1,185 @@
+package dev
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/agent"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
+	"github.com/leasehold/leasehold/feed/kea"
+	"github.com/leasehold/leasehold/fsm/binding"
+)
+
+// devReadyTimeout is how long a cluster on this machine may take to be ready.
+const devReadyTimeout = time.Minute
+
+// devFlags holds the flags of the dev command.
+type devFlags struct {
+	dir   string
+	nodes int
+	kea   []string
+	shift bool
+
+	sample bool
+
+	shiftSaid bool // whether the command line says anything about shift
+	set       []string
+}
+
+// Command returns the command `leasehold dev`.
+func Command() *cobra.Command {
+	var f devFlags
+	c := &cobra.Command{
+		Use:   "dev [--data-dir FOLDER]",
+		Short: "Run a cluster on this machine, on loopback",
+		Long: "Run a cluster on this machine, each node as a process with its own loopback ports. When all nodes are ready and have the\n" +
+			"leases of every file, the command prints their addresses, which are also in cluster.json in its folder. An interrupt stops\n" +
+			"the nodes. A killed node stays down until you start it: `leasehold server --config FILE`, with its file.\n\n" +
+			"Without --data-dir everything is in a temporary folder, which is removed at the end.\n\n" +
+			"Any program on this machine may ask everything and subscribe, over TCP and UDP. If the ports are free, the first three\n" +
+			"nodes have the addresses that commands ask by default. --set changes the configuration of all nodes.",
+		Example: "  leasehold dev --sample\n" +
+			"  leasehold dev --kea-leases /var/lib/kea/kea-leases6.csv\n" +
+			"  leasehold dev --data-dir /tmp/leasehold --set bulk.max_connections=200",
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			f.shiftSaid = cmd.Flags().Changed("shift-times")
+			return f.run(cmd.Context(), cmd.OutOrStdout())
+		},
+	}
+	fl := c.Flags()
+	fl.StringVar(&f.dir, "data-dir", "", "folder for everything the cluster keeps (default: a temporary one)")
+	fl.IntVar(&f.nodes, "nodes", 3, "how many nodes")
+	fl.StringArrayVar(&f.kea, "kea-leases", nil, "a Kea lease file to feed once, as source dev (leasehold feed kea follows one)")
+	fl.BoolVar(&f.sample, "sample", false, "feed the leases of a real Kea, which are built into the program, as if they were new")
+	fl.BoolVar(&f.shift, "shift-times", false, "feed the files as if their newest transaction were now")
+	fl.StringArrayVar(&f.set, "set", nil, "configuration key=value for every node")
+	c.MarkFlagsMutuallyExclusive("sample", "kea-leases")
+	return c
+}
+
+func (f *devFlags) run(ctx context.Context, out io.Writer) (err error) {
+	defer cli.IgnoreSIGPIPE()()
+	for _, s := range f.set {
+		if key, at, _ := strings.Cut(s, "="); f.nodes > 1 && strings.HasSuffix(key, ".listen") && !strings.HasSuffix(at, ":0") {
+			return fmt.Errorf("--set %s: all %d nodes would listen there; add --nodes 1", s, f.nodes)
+		}
+	}
+	for _, file := range f.kea {
+		if err := readable(file); err != nil {
+			return fmt.Errorf("--kea-leases: %w", err)
+		}
+	}
+	binary, err := os.Executable()
+	if err != nil {
+		return fmt.Errorf("find this program: %w", err)
+	}
+	temporary := f.dir == ""
+	if temporary {
+		if f.dir, err = os.MkdirTemp("", "leasehold-dev-"); err != nil {
+			return fmt.Errorf("make a folder for the cluster: %w", err)
+		}
+		defer func() { err = errors.Join(err, os.RemoveAll(f.dir)) }()
+	}
+	cluster, err := localcluster.New(localcluster.Config{Binary: binary, Dir: f.dir, Nodes: f.nodes, Usual: true,
+		// A trial that is started again feeds its sources only when the nodes are ready, so they must not wait long for agents.
+		Set: append([]string{"active.enabled=true", "active.insecure=true", "cluster.await_agents=30s"}, f.set...)})
+	if err != nil {
+		return err
+	}
+	started := false
+	defer func() {
+		err = errors.Join(err, cluster.Close())
+		if !started { // so that the user can run the same command again
+			err = errors.Join(err, cluster.Discard())
+		}
+	}()
+	ready, cancel := context.WithTimeoutCause(ctx, devReadyTimeout, fmt.Errorf("not ready within %v", devReadyTimeout))
+	defer cancel()
+	if err := cluster.Start(ready); err != nil {
+		return stopped(ctx, err)
+	}
+	if err := f.feed(ctx, cluster, out); err != nil {
+		return stopped(ctx, err)
+	}
+	if err := cluster.WriteFile(); err != nil {
+		return err
+	}
+	started = true
+	fmt.Fprintf(out, "%s ready; %s/cluster.json says where to reach the cluster\n", binding.FormatCount(len(cluster.Nodes), "node is", "nodes are"), f.dir)
+	for _, n := range cluster.Nodes {
+		fmt.Fprintf(out, "  %s  pid %d  leasequery %s  grpc %s  http %s\n", n.Name, n.PID, n.LeasequeryTCP, n.GRPC, n.HTTP)
+	}
+	if err := tellDev(ctx, out, cluster); err != nil {
+		return stopped(ctx, err)
+	}
+	fmt.Fprint(out, "Ctrl-C stops the nodes")
+	if temporary {
+		fmt.Fprintf(out, ", and removes %s (--data-dir keeps it)", f.dir)
+	}
+	fmt.Fprintln(out)
+	tellEnds(ctx, out, cluster)
+	fmt.Fprintln(out, "stopping")
+	return nil
+}
+
+// readable returns why `leasehold dev` cannot read a lease file. It only opens regular files: a pipe can be opened only once.
+func readable(file string) error {
+	info, err := os.Stat(file)
+	if err != nil || !info.Mode().IsRegular() {
+		return err
+	}
+	opened, err := os.Open(file)
+	if err != nil {
+		return err
+	}
+	return opened.Close()
+}
+
+// staleRatio is how many leases of a file must have run out for each in force before the file counts as an old one.
+const staleRatio = 9
+
+// feed feeds the cluster of `leasehold dev` with the lease files, if there are any. Files in which hardly anything is in
+// force any more are old ones: unless that was forbidden they are replayed as if they were new, because on a laptop nobody
+// wants an empty cluster.
+func (f *devFlags) feed(ctx context.Context, cluster *localcluster.Cluster, out io.Writer) (err error) {
+	job := agent.KeaImport{Files: f.kea, Once: true, Shift: f.shift, Source: "dev", Cluster: cluster.GRPC(), Out: out, Quiet: true}
+	if f.sample {
+		var own, leases string // not in f.dir: the user may have files with the same names there
+		if own, err = os.MkdirTemp("", "leasehold-sample-"); err != nil {
+			return fmt.Errorf("make a folder for the sample: %w", err)
+		}
+		defer func() { err = errors.Join(err, os.RemoveAll(own)) }()
+		if leases, job.KeaConfig, err = kea.WriteRecorded(own); err != nil {
+			return err
+		}
+		job.Files, job.Shift = []string{leases}, true
+	}
+	if len(job.Files) == 0 {
+		return nil
+	}
+	read, err := job.Run(ctx)
+	if err != nil || job.Shift || f.shiftSaid || read.Expired <= staleRatio*read.Leases {
+		return err
+	}
+	fmt.Fprintln(out, "nearly all of these leases have run out: they are fed again as if the newest transaction were now (--shift-times=false keeps the times)")
+	job.Shift = true
+	_, err = job.Run(ctx)
+	return err
+}
+
+// stopped is the error with which `leasehold dev` ends: none when an interrupt was the reason.
+func stopped(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return nil
+	}
+	return err
+}

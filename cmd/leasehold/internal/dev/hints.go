@@ -1,0 +1,115 @@
+package dev
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// tellDev prints commands that look at a cluster on this machine, to be typed as they are.
+func tellDev(ctx context.Context, out io.Writer, cluster *localcluster.Cluster) error {
+	lease, err := anyLease(ctx, cluster)
+	if err != nil {
+		return err
+	}
+	asked := askedUnnamed()
+	unnamed := asked[0] == cluster.GRPC()[0]
+	section := func(title string, commands ...string) {
+		fmt.Fprintf(out, "\n%s:\n", title)
+		if hasIdentity() {
+			fmt.Fprintf(out, "  export %s=\n", cli.CertificateVariable) // this cluster speaks clear text
+		}
+		if !unnamed {
+			fmt.Fprintf(out, "  export %s=%s\n", cli.ClusterVariable, strings.Join(cluster.GRPC(), ","))
+		}
+		for _, c := range commands {
+			fmt.Fprintf(out, "  %s %s\n", os.Args[0], c)
+		}
+	}
+	server := " --server '" + strings.Join(cluster.Leasequery(), ",") + "'" // a shell may take brackets for a pattern
+	if lease != "" {
+		section("In another terminal", "status", "query "+lease+server, "watch"+server)
+	} else {
+		section("There are no leases yet. In another terminal, follow those of a Kea on this machine",
+			"feed kea --leases /var/lib/kea/kea-leases6.csv --kea-config /etc/kea/kea-dhcp6.conf --source kea-a --cluster "+strings.Join(cluster.GRPC(), ","))
+		section("While that runs, in a third terminal", "status", "bindings", "query ADDRESS"+server, "watch"+server)
+	}
+	if nodes := cluster.GRPC(); unnamed && len(nodes) > 1 && !slices.Contains(asked, nodes[1]) {
+		fmt.Fprintf(out, "\nIf you stop the first node, add%s to query and watch, and type this for other commands:\n  export %s=%s\n",
+			server, cli.ClusterVariable, strings.Join(nodes, ","))
+	}
+	_, err = fmt.Fprintln(out)
+	return err
+}
+
+// tellEnds prints which nodes of a cluster on this machine end, and how to start them again, until ctx ends.
+func tellEnds(ctx context.Context, out io.Writer, cluster *localcluster.Cluster) {
+	var told sync.WaitGroup
+	for _, n := range cluster.Nodes {
+		told.Go(func() {
+			select {
+			case <-n.Exited():
+				fmt.Fprintf(out, "%s ended. To start it again, type in another terminal: %s server --config %s\nStop it there before you stop `leasehold dev`\n", n.Name, os.Args[0], n.Config)
+			case <-ctx.Done():
+			}
+		})
+	}
+	<-ctx.Done()
+	told.Wait()
+}
+
+// hasIdentity tells whether commands show nodes a certificate unless they are told otherwise.
+func hasIdentity() bool {
+	f := cli.NodesFlag{Nodes: new([]string)}
+	return f.IdentityFromUser() == nil && f.Identity != (config.Identity{})
+}
+
+// askedUnnamed returns the nodes that commands ask which are told none, `leasehold status` among them.
+func askedUnnamed() []string {
+	f := cli.NodesFlag{Nodes: new([]string), Agent: true}
+	if err := f.FromUser(); err != nil {
+		return []string{""}
+	}
+	if f.From == "" {
+		f.FromNode()
+	}
+	return *f.Nodes
+}
+
+// anyLease is the address of a lease that the cluster of `leasehold dev` has, or of a delegated prefix; empty if it has
+// none.
+func anyLease(ctx context.Context, cluster *localcluster.Cluster) (lease string, err error) {
+	call := cli.AdminCall{Cluster: cluster.GRPC()}
+	err = call.Do(ctx, func(ctx context.Context, admin adminv1.AdminClient) error {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		stream, err := admin.ListBindings(ctx, &adminv1.ListBindingsRequest{Consistent: true})
+		if err != nil {
+			return err
+		}
+		r, err := stream.Recv()
+		switch {
+		case errors.Is(err, io.EOF):
+			return nil
+		case err != nil:
+			return err
+		case len(r.GetBindings()) > 0:
+			b := r.GetBindings()[0]
+			if lease = b.GetAddress(); lease == "" {
+				lease, _, _ = strings.Cut(b.GetPrefix(), "/")
+			}
+		}
+		return nil
+	})
+	return lease, err
+}

@@ -1,0 +1,52 @@
+package localcluster
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"os"
+	"syscall"
+)
+
+// hold reserves a TCP port for a node on this machine, with a socket that is bound to the port but does not listen. A program that uses
+// SO_REUSEADDR, as Go does, can still listen there. With this option the port can be reserved even if it has connections in TIME-WAIT, as
+// after a restart. But then two programs could reserve the same port. So each also holds an abstract unix socket with the port in its name.
+func hold(a netip.AddrPort) (io.Closer, error) {
+	name, err := net.Listen("unix", "@leasehold port "+a.String())
+	if err != nil {
+		return nil, fmt.Errorf("hold port %v: %w", a, err)
+	}
+	port, err := bind(a)
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("hold port %v: %w", a, err), name.Close())
+	}
+	return held{port, name}, nil
+}
+
+func bind(a netip.AddrPort) (io.Closer, error) {
+	family, to := syscall.AF_INET6, syscall.Sockaddr(&syscall.SockaddrInet6{Port: int(a.Port()), Addr: a.Addr().As16()})
+	if a.Addr().Is4() {
+		family, to = syscall.AF_INET, &syscall.SockaddrInet4{Port: int(a.Port()), Addr: a.Addr().As4()}
+	}
+	fd, err := syscall.Socket(family, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return nil, fmt.Errorf("open a socket: %w", err)
+	}
+	port := os.NewFile(uintptr(fd), "held port")
+	err = syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1)
+	if err == nil {
+		err = syscall.Bind(fd, to)
+	}
+	if err != nil {
+		return nil, errors.Join(err, port.Close())
+	}
+	return port, nil
+}
+
+// held is a reserved port, and the unix socket with its name.
+type held struct{ port, name io.Closer }
+
+// Close gives the port up, so that other programs can reserve it.
+func (h held) Close() error { return errors.Join(h.port.Close(), h.name.Close()) }

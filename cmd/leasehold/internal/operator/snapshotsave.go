@@ -1,0 +1,175 @@
+package operator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/fsm"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+func snapshotSaveCommand() *cobra.Command {
+	var call cli.AdminCall
+	var force, consistent bool
+	c := &cobra.Command{
+		Use:   "save FILE|-",
+		Short: "Save the whole state of the cluster to a file, from one node",
+		Long: "Save the whole state of the cluster (bindings, links, sources and settings) to a file or to standard output. The node that\n" +
+			"is asked writes a snapshot to its own disk, and sends it. Everything is verified: the file gets its name only when it is\n" +
+			"complete.",
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			s := saver{file: args[0], force: force, consistent: consistent}
+			info, err := s.save(cmd, &call)
+			if err != nil {
+				return err
+			}
+			out := cmd.OutOrStdout()
+			if s.file == standardStream {
+				out = cmd.ErrOrStderr()
+			}
+			if call.JSON {
+				return cli.PrintJSON(out, SnapshotJSON(s.file, info))
+			}
+			return printSnapshot(out, "saved", info)
+		},
+	}
+	call.Flags(c)
+	c.Flags().Lookup("timeout").DefValue = "0s"
+	call.Timeout = 0
+	c.Flags().BoolVar(&force, "force", false, "replace an existing file")
+	c.Flags().BoolVar(&consistent, "consistent", true, "first wait until the node has everything that was acknowledged")
+	return c
+}
+
+// saver saves a snapshot.
+type saver struct {
+	file              string
+	force, consistent bool
+}
+
+func (s *saver) save(cmd *cobra.Command, call *cli.AdminCall) (fsm.SnapshotInfo, error) {
+	if s.file == standardStream {
+		return s.fetch(cmd.Context(), call, cmd.OutOrStdout(), nil)
+	}
+	if err := s.checkFree(); err != nil {
+		return fsm.SnapshotInfo{}, err
+	}
+	temporary, err := os.CreateTemp(filepath.Dir(s.file), "."+filepath.Base(s.file)+".new-*") // 0600: it has every client's lease
+	if err != nil {
+		return fsm.SnapshotInfo{}, err
+	}
+	info, err := s.fetch(cmd.Context(), call, temporary, func() error { return empty(temporary) })
+	if err == nil {
+		err = temporary.Sync()
+	}
+	if err = errors.Join(err, temporary.Close()); err == nil {
+		err = s.name(temporary.Name())
+	}
+	if err != nil {
+		if rerr := os.Remove(temporary.Name()); !errors.Is(rerr, fs.ErrNotExist) {
+			err = errors.Join(err, rerr)
+		}
+		return fsm.SnapshotInfo{}, err
+	}
+	return info, nil
+}
+
+// checkFree refuses a name for the file of `leasehold snapshot save` that is taken.
+func (s *saver) checkFree() error {
+	info, err := os.Lstat(s.file)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err != nil:
+		return err
+	case !info.Mode().IsRegular():
+		return fmt.Errorf("%s exists and is not a regular file", s.file)
+	case !s.force:
+		return fmt.Errorf("%s exists: use another name, or --force to replace it", s.file)
+	}
+	return nil
+}
+
+// name gives the temporary file of `leasehold snapshot save` its name, for good.
+func (s *saver) name(temporary string) error {
+	if err := s.checkFree(); err != nil { // somebody may have taken it meanwhile
+		return err
+	}
+	if err := os.Rename(temporary, s.file); err != nil {
+		return err
+	}
+	dir, err := os.Open(filepath.Dir(s.file))
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
+}
+
+// empty empties the file of `leasehold snapshot save` that has to be fetched anew.
+func empty(f *os.File) error {
+	_, err := f.Seek(0, io.SeekStart)
+	return errors.Join(err, f.Truncate(0))
+}
+
+// fetch streams a snapshot from a node to out and verifies it. again makes out as it was before, when another node is asked;
+// without it another is asked only as long as nothing was written.
+func (s *saver) fetch(ctx context.Context, call *cli.AdminCall, out io.Writer, again func() error) (info fsm.SnapshotInfo, err error) {
+	err = call.Do(ctx, func(ctx context.Context, admin adminv1.AdminClient) error {
+		if again != nil {
+			if err := again(); err != nil {
+				return err
+			}
+		}
+		stream, err := admin.SaveSnapshot(ctx, &adminv1.SaveSnapshotRequest{Consistent: s.consistent})
+		if err != nil {
+			return err
+		}
+		r := &pieceReader{stream: stream}
+		info, err = fsm.VerifySnapshot(io.TeeReader(r, out))
+		switch {
+		case r.err != nil && again == nil && r.begun:
+			return fmt.Errorf("%w: %w", cli.ErrInterrupted, cli.CallError{Err: r.err})
+		case r.err != nil:
+			return r.err
+		}
+		return err
+	})
+	return info, err
+}
+
+// pieceReader reads what SaveSnapshot streams.
+type pieceReader struct {
+	stream interface {
+		Recv() (*adminv1.SaveSnapshotResponse, error)
+	}
+	piece []byte
+	begun bool
+	err   error // of the call
+}
+
+// Read reads on in the snapshot that a node sends.
+func (p *pieceReader) Read(b []byte) (int, error) {
+	for len(p.piece) == 0 {
+		r, err := p.stream.Recv()
+		if errors.Is(err, io.EOF) {
+			return 0, io.EOF
+		}
+		if err != nil {
+			p.err = err
+			return 0, err
+		}
+		p.piece, p.begun = r.GetData(), true
+	}
+	n := copy(b, p.piece)
+	p.piece = p.piece[n:]
+	return n, nil
+}

@@ -1,0 +1,91 @@
+package query
+
+import (
+	"encoding/hex"
+	"fmt"
+	"io"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/protocol/requestor"
+)
+
+// clientPrinter prints the clients of an answer.
+type clientPrinter struct {
+	w       io.Writer
+	json    bool
+	left    *leftOut
+	clients int
+	line    []byte
+
+	asked netip.Prefix // what was asked for by its first address; the zero value: no prefix
+	part  string       // says that the answer is only about a part of it
+}
+
+func (p *clientPrinter) print(c *requestor.Client) error {
+	if p.left.client(c) {
+		return nil
+	}
+	p.clients++
+	p.part = partOf(p.asked, c)
+	p.line = p.line[:0]
+	if p.json {
+		var err error
+		if p.line, err = c.AppendJSON(p.line); err != nil {
+			return err
+		}
+		p.line = append(p.line, '\n')
+	} else {
+		p.line = appendClient(p.line, c)
+	}
+	_, err := p.w.Write(p.line)
+	return err
+}
+
+// partOf tells a user who asked for a prefix that the answer has only the lease at its first address, and how to get the others; empty if
+// the client has the whole prefix.
+func partOf(asked netip.Prefix, c *requestor.Client) string {
+	if !asked.IsValid() || asked.IsSingleIP() || slices.ContainsFunc(c.Prefixes, func(d requestor.Prefix) bool {
+		return d.Prefix.Bits() <= asked.Bits() && d.Prefix.Contains(asked.Addr())
+	}) {
+		return ""
+	}
+	link := "LINK (`leasehold links` lists them)"
+	if len(c.Addresses) > 0 {
+		link = c.Addresses[0].Address.String()
+	}
+	return fmt.Sprintf("this is only the lease at %v, not all leases in %v. For all leases on its link: leasehold query link-address %s", asked.Addr(), asked, link)
+}
+
+// appendClient writes a client of a server's answer for people: a line for the client, then one for each binding and relay.
+func appendClient(b []byte, c *requestor.Client) []byte {
+	b = fmt.Appendf(b, "client %s  last heard of %v ago\n", binding.FormatDUID(c.DUID), time.Duration(c.LastTransaction)*time.Second)
+	for _, a := range c.Addresses {
+		b = fmt.Appendf(b, "  address %-39v  preferred %s  valid %s\n", a.Address, cli.Seconds(a.Preferred), cli.Seconds(a.Valid))
+	}
+	for _, p := range c.Prefixes {
+		b = fmt.Appendf(b, "  prefix  %-39v  preferred %s  valid %s\n", p.Prefix, cli.Seconds(p.Preferred), cli.Seconds(p.Valid))
+	}
+	return appendDetails(b, c)
+}
+
+// appendDetails writes the options and relays of a client in a server's answer for people, a line each.
+func appendDetails(b []byte, c *requestor.Client) []byte {
+	for _, o := range c.Options {
+		b = fmt.Appendf(b, "  option  %d  %s\n", o.Code, hex.EncodeToString(o.Data))
+	}
+	if !c.HasRelay {
+		return b
+	}
+	for _, l := range c.Relay.Levels {
+		b = fmt.Appendf(b, "  relay   hop %d  link %v  peer %v", l.HopCount, l.Link, l.Peer)
+		for _, o := range l.Options {
+			b = fmt.Appendf(b, "  %d=%s", o.Code, hex.EncodeToString(o.Data))
+		}
+		b = append(b, '\n')
+	}
+	return b
+}

@@ -1,0 +1,74 @@
+package server
+
+import (
+	"cmp"
+	"log/slog"
+	"runtime"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/daemon"
+	"github.com/leasehold/leasehold/internal/connlimit"
+	"github.com/leasehold/leasehold/protocol/bulk"
+)
+
+// Descriptors that a node needs whatever its configuration says.
+const (
+	ownFiles    = 160 // disk, listeners, connections to and from other nodes, and the 32 at Raft's port that have sent nothing yet
+	closingBulk = 48  // connections of relays that are refused or made room, and have not ended yet
+	gossipConns = 32
+	minRelays   = 10 // BULK_LQ_MAX_CONNS of RFC 5460 5.6: a node keeps so many even if nothing is left
+)
+
+// budget divides the files that the process may open among its ports, so that no port can use up those of the others, or of the disk.
+type budget struct {
+	http, grpc, gossip connlimit.Limit
+	reserved           int // for all but relays
+	strangers          int // tls.max_strangers, lowered to what fits; like that key it counts until the next start
+}
+
+func newBudget(cfg *config.Config, files int) budget {
+	grpc := min(max(files/4, 16), 4096)
+	b := budget{
+		http:   daemon.HTTPLimit(files),
+		grpc:   connlimit.Limit{Total: grpc, PerPeer: grpc / 2},
+		gossip: connlimit.Limit{Total: gossipConns, PerPeer: gossipConns / 2},
+	}
+	b.reserved = ownFiles + closingBulk + b.http.Total + b.grpc.Total + b.gossip.Total
+	if cfg.UDP.Enabled {
+		b.reserved += cmp.Or(cfg.UDP.Sockets, runtime.GOMAXPROCS(0)) + len(cfg.UDP.Multicast)
+	}
+	if left := files - b.reserved; cfg.TLS.Mode != config.TLSOff {
+		b.strangers = min(cfg.TLS.MaxStrangers, max(left-cfg.Bulk.MaxConnections, left/4, 1))
+	}
+	return b
+}
+
+// fit lowers the limits for relays to what is left of files, and warns if it does.
+func (b budget) fit(c bulk.Config, files int, log *slog.Logger) bulk.Config {
+	strangers := 0
+	if c.TLS.Credentials != nil {
+		strangers = max(c.TLS.MaxStrangers, 0)
+	}
+	needed := b.reserved + strangers + c.MaxConnections
+	lower := func(key string, limit *int, to int) {
+		if to < *limit {
+			log.Warn("lowered "+key+", because the process may not open enough files; raise LimitNOFILE of the unit, or ulimit -n, and restart",
+				"configured", *limit, "lowered_to", to, "open_files", files, "open_files_advised", advisedFiles(needed-b.http.Total-b.grpc.Total))
+			*limit = to
+		}
+	}
+	if strangers > 0 && b.strangers > 0 {
+		lower("tls.max_strangers", &c.TLS.MaxStrangers, b.strangers)
+	}
+	configured := c.MaxConnections
+	lower("bulk.max_connections", &c.MaxConnections, max(files-b.reserved-b.strangers, minRelays))
+	if c.Active.Enabled && c.MaxConnections < configured {
+		// In the same proportion, but not below half: subscriptions are never idle, and must leave room for the queries with which relays recover.
+		share := int64(min(c.Active.MaxSubscriptions, configured)) * int64(c.MaxConnections) / int64(configured)
+		lower("active.max_subscriptions", &c.Active.MaxSubscriptions, max(int(share), c.MaxConnections/2, 1))
+	}
+	return c
+}
+
+// advisedFiles returns a limit that leaves so many files beside the HTTP and gRPC ports, which take up to 5/16 of it.
+func advisedFiles(others int) int { return others*16/11 + 32 }

@@ -1,0 +1,37 @@
+package server
+
+import (
+	"log/slog"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/protocol/starttls"
+)
+
+func TestLimitsFitTheFilesOfTheProcess(t *testing.T) {
+	for _, strangers := range []int{0, 16, 5000} {
+		cfg := config.Default()
+		cfg.UDP.Sockets, cfg.Bulk.MaxConnections = 2, 2000
+		cfg.Active.Enabled, cfg.Active.MaxSubscriptions = true, 1000
+		cfg.TLS.Mode, cfg.TLS.MaxStrangers = config.TLSOptional, strangers
+		fit := func(files int) string {
+			var log strings.Builder
+			b := newBudget(&cfg, files)
+			c := b.fit(BulkConfig(cfg, &starttls.Credentials{}), files, slog.New(slog.NewTextHandler(&log, nil)))
+			if b.reserved+max(c.TLS.MaxStrangers, 0)+c.MaxConnections > files || c.MaxConnections < 300 || c.Active.MaxSubscriptions != c.MaxConnections/2 {
+				t.Errorf("%d files: %+v, %+v", files, b, c)
+			}
+			return log.String()
+		}
+		advice := regexp.MustCompile(`bulk.max_connections.*LimitNOFILE.* configured=2000 .*open_files_advised=(\d+)`).FindStringSubmatch(fit(1024))
+		if advice == nil {
+			t.Fatalf("%d strangers: no advice in %q", strangers, fit(1024))
+		}
+		if files, _ := strconv.Atoi(advice[1]); fit(files) != "" {
+			t.Errorf("with the advised %d files: %s", files, fit(files))
+		}
+	}
+}

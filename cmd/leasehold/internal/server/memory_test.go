@@ -1,0 +1,22 @@
+package server_test
+
+import (
+	"runtime"
+	"testing"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/server"
+)
+
+func TestHeadroomShrinksAsTheHeapGrows(t *testing.T) {
+	for _, tc := range []struct {
+		live uint64
+		want int
+	}{{0, 100}, {1 << 20, 100}, {64 << 20, 100}, {128 << 20, 50}, {320 << 20, 20}, {640 << 20, 10}, {10 << 30, 7}} {
+		if got := server.HeadroomPercent(tc.live); got != tc.want {
+			t.Errorf("%d octets live: %d %%, want %d", tc.live, got, tc.want)
+		}
+	}
+	if runtime.GC(); server.LiveHeap() == 0 {
+		t.Error("the runtime does not tell how large the heap is")
+	}
+}

@@ -1,0 +1,77 @@
+package setup
+
+import (
+	"fmt"
+	"os"
+	"os/signal"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/agent"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+)
+
+// ConfigCommand returns the command `leasehold config`.
+func ConfigCommand() *cobra.Command {
+	c := &cobra.Command{Use: "config", Short: "Check configuration files and print the reference"}
+	var sets []string
+	var feeder bool
+	check := &cobra.Command{
+		Use:   "check FILE",
+		Short: "Report every error in a configuration file",
+		Args:  cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			signal.Reset(os.Interrupt, syscall.SIGTERM, syscall.SIGHUP) // there is nothing to clean up, and reading a pipe can take forever
+			if err := cmd.Context().Err(); err != nil {
+				return err
+			}
+			var warnings []config.Problem
+			if feeder {
+				var f config.Feeder
+				f, warnings, err = config.LoadFeeder(args[0], sets)
+				warnings = append(warnings, slices.Concat(f.Absent(), f.Unseen(), f.Certificates(time.Now()))...)
+				if err == nil {
+					refused, partly := agent.CheckFiles(cmd.Context(), &f)
+					warnings = append(warnings, partly...)
+					if refused = slices.Concat(f.Unreadable(), f.Orphans(), refused); len(refused) > 0 {
+						err = &config.Error{File: args[0], Problems: refused}
+					}
+				}
+			} else {
+				var c config.Config
+				c, warnings, err = config.Load(args[0], sets)
+				warnings = append(warnings, c.Certificates(time.Now())...)
+			}
+			for _, w := range warnings {
+				fmt.Fprintf(cmd.ErrOrStderr(), "%s: warning: %s\n", args[0], cli.Lines(w.String()))
+			}
+			if err != nil {
+				return err
+			}
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s: good\n", args[0])
+			return err
+		},
+	}
+	check.Flags().StringArrayVar(&sets, "set", nil, "override a key of the file: key=value")
+	check.Flags().BoolVar(&feeder, "feed", false, "the file is that of an agent, for leasehold feed")
+	reference := &cobra.Command{
+		Use:   "reference",
+		Short: "Print the commented reference configuration",
+		Args:  cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			text := config.Reference()
+			if feeder {
+				text = config.FeederReference()
+			}
+			_, err := cmd.OutOrStdout().Write(text)
+			return err
+		},
+	}
+	reference.Flags().BoolVar(&feeder, "feed", false, "print the reference of an agent, for leasehold feed")
+	c.AddCommand(check, reference)
+	return c
+}

@@ -1,0 +1,123 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/clusterfiles"
+)
+
+// InitCommand returns the command `leasehold init`.
+func InitCommand() *cobra.Command {
+	var dir string
+	var told clusterfiles.Cluster
+	var kea, isc, relays []string
+	c := &cobra.Command{
+		Use:   "init NODE=ADDRESS... --relays PREFIX",
+		Short: "Write all files of a new cluster: a folder for each machine",
+		Long: "Write a folder for each machine of a cluster, with its configuration, certificates and keys. Copy each folder to its\n" +
+			"machine and install the package there. All connections use TLS, and each certificate says what its holder may do.\n\n" +
+			"A node is NAME=ADDRESS. ADDRESS is the IPv4 or IPv6 address, or the DNS name, at which all others reach it; if NAME is\n" +
+			"that DNS name, NAME is enough. Use three nodes or five. --kea and --isc-dhcp name DHCP servers in the same way; each gets\n" +
+			"an agent beside it. Two that share their leases are one source: SOURCE/NAME=ADDRESS.\n\n" +
+			"Run it again to add nodes, DHCP servers and operators. Existing files stay, with two exceptions: renewed certificates\n" +
+			"and keys replace former ones, and the lists of nodes in client.yaml (operators) and feed.yaml (agents) get the new nodes,\n" +
+			"unless you have changed the list. If you correct an address in cluster.yaml and delete the node's folder, all files get that\n" +
+			"address. The --out folder has the authority and all keys: keep it safe, and away from the nodes.",
+		Example: "  leasehold init node1=2001:db8::1 node2=2001:db8::2 node3=2001:db8::3 --kea kea1=2001:db8::10 --relays 2001:db8:ffff::/48\n" +
+			"  leasehold init node4=2001:db8::4 node5=2001:db8::5\n" +
+			"  leasehold init --kea pair/kea2=2001:db8::20 --kea pair/kea3=2001:db8::30 --operator alice",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			told.Operators = separate(told.Operators)
+			if err := parseMachines(&told, separate(args), separate(kea), separate(isc), separate(relays)); err != nil {
+				return cli.WithUsage(cmd, err)
+			}
+			w, err := clusterfiles.Write(dir, &told)
+			if err != nil {
+				return err
+			}
+			_, err = fmt.Fprint(cmd.OutOrStdout(), w.Next(findsName(cmd.Context(), cmd.OutOrStdout())))
+			return err
+		},
+	}
+	fl := c.Flags()
+	fl.StringArrayVar(&relays, "relays", nil, "prefix or address from which relays ask; may be repeated, or a list with commas. Other addresses get no answers")
+	fl.StringArrayVar(&kea, "kea", nil, "a DHCP server with ISC Kea, NAME=ADDRESS; may be repeated, or a list with commas")
+	fl.StringArrayVar(&isc, "isc-dhcp", nil, "a DHCP server with ISC dhcpd, NAME=ADDRESS; may be repeated, or a list with commas")
+	fl.StringArrayVar(&told.Operators, "operator", nil, "a person who may administer the cluster; may be repeated, or a list with commas (default: one called "+clusterfiles.Operator+")")
+	fl.StringVar(&told.Name, "name", "", "the cluster's name (default: leasehold)")
+	fl.StringVar(&dir, "out", "cluster", "folder to write to")
+	return c
+}
+
+// findsName asks DNS for the names of machines, for a few seconds in all. It is for people: a script that writes files does not wait for DNS, and
+// for it every name is found, as is one that was not looked up in time.
+func findsName(ctx context.Context, out io.Writer) func(string) bool {
+	end := time.Now().Add(5 * time.Second)
+	return func(name string) bool {
+		if f, ok := out.(*os.File); !ok || !term.IsTerminal(int(f.Fd())) {
+			return true
+		}
+		within, cancel := context.WithDeadline(ctx, end)
+		defer cancel()
+		_, err := net.DefaultResolver.LookupHost(within, name)
+		return !unknownName(err)
+	}
+}
+
+// unknownName reports whether DNS has answered that there is no such name. A slow or broken DNS server does not say that.
+func unknownName(err error) bool {
+	answer, ok := errors.AsType[*net.DNSError](err)
+	return ok && answer.IsNotFound
+}
+
+// separate splits values at commas: users may repeat a flag, or give it a list.
+func separate(given []string) (out []string) {
+	for _, list := range given {
+		for one := range strings.SplitSeq(list, ",") {
+			out = append(out, strings.TrimSpace(one))
+		}
+	}
+	return out
+}
+
+// parseMachines reads what `leasehold init` is told.
+func parseMachines(told *clusterfiles.Cluster, nodes, kea, isc, relays []string) error {
+	for _, s := range nodes {
+		n, err := clusterfiles.ParseNode(s)
+		if err != nil {
+			return err
+		}
+		told.Nodes = append(told.Nodes, n)
+	}
+	for i, s := range slices.Concat(kea, isc) {
+		kind := clusterfiles.Kea
+		if i >= len(kea) {
+			kind = clusterfiles.ISCDHCP
+		}
+		server, err := clusterfiles.ParseServer(kind, s)
+		if err != nil {
+			return err
+		}
+		told.Servers = append(told.Servers, server)
+	}
+	for _, s := range relays {
+		p, err := clusterfiles.ParseRelays(s)
+		if err != nil {
+			return err
+		}
+		told.Relays = append(told.Relays, p)
+	}
+	return nil
+}

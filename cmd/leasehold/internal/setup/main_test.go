@@ -1,0 +1,16 @@
+package setup
+
+import (
+	"testing"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/query"
+)
+
+func TestMain(m *testing.M) { clitest.Main(m) }
+
+// inProcess runs a command line in the test's own process.
+func inProcess(t *testing.T, args ...string) (stdout, stderr string, err error) {
+	t.Helper()
+	return clitest.Execute(t, clitest.Root(InitCommand(), TLSCommand(), ConfigCommand(), query.QueryCommand()), args...)
+}

@@ -1,0 +1,244 @@
+package status
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/query"
+	"github.com/leasehold/leasehold/fsm/binding"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// bindingFilter holds the flags of the bindings command.
+type bindingFilter struct {
+	address, clientID, relayID, remoteID, link, source string
+	consistent, conflicts                              bool
+}
+
+// noBindingArgs refuses arguments of `leasehold bindings`, and names the flag that takes the value of the first one.
+func noBindingArgs(cmd *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return nil
+	}
+	meant, err := query.Guess(args[0])
+	if err != nil {
+		return fmt.Errorf("%q is an argument, and this command takes only flags", args[0])
+	}
+	flag := meant[0].Kind
+	if flag == "link-address" {
+		flag = "link"
+	}
+	return fmt.Errorf("a value needs its flag: %s --%s %s", cmd.CommandPath(), flag, meant[0].Value)
+}
+
+// BindingsCommand returns the command `leasehold bindings`.
+func BindingsCommand() *cobra.Command {
+	var call cli.AdminCall
+	var f bindingFilter
+	c := &cobra.Command{
+		Use:   "bindings",
+		Short: "List the bindings that a node holds",
+		Long: "List the bindings that a node holds. A binding is a lease in force: an address or prefix with its client, link, remaining\n" +
+			"lifetime, when the client last spoke to its DHCP server, and the source that sent it. Up to 100,000 are sorted by address;\n" +
+			"more come in the order in which the node keeps them.\n\n" +
+			"With --conflicts list where sources disagree, and which of them won.",
+		SuggestFor: []string{"get", "leases", "list"},
+		Args:       noBindingArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			req, err := f.request()
+			if err != nil {
+				return err
+			}
+			if f.conflicts {
+				return f.listConflicts(cmd, &call)
+			}
+			query.TellOneLink(cmd, f.link)
+			return call.Do(cmd.Context(), func(ctx context.Context, admin adminv1.AdminClient) error {
+				listed, err := listBindings(ctx, admin, req, cmd.OutOrStdout(), call.JSON)
+				if err == nil && listed == 0 {
+					if strings.Contains(f.address, "/") {
+						cli.Fprintf(cmd.ErrOrStderr(), "leasehold: no binding has the first address of %s. For all on that link: %s --link %s\n", f.address, cmd.CommandPath(), f.address)
+					}
+					noteUnknownSource(ctx, admin, f.source, cmd.ErrOrStderr())
+				}
+				return err
+			})
+		},
+	}
+	call.Flags(c)
+	c.Flags().Lookup("timeout").DefValue = "0s"
+	call.Timeout = 0
+	c.Flags().StringVar(&f.address, "address", "", "only the binding of this address or delegated prefix, or the delegated prefix that contains it")
+	c.Flags().StringVar(&f.clientID, "client-id", "", "only this client, its DUID in hex")
+	c.Flags().StringVar(&f.relayID, "relay-id", "", "only bindings that came through this relay, its DUID in hex")
+	c.Flags().StringVar(&f.remoteID, "remote-id", "", "only bindings with this remote-id, ENTERPRISE:HEX")
+	c.Flags().StringVar(&f.link, "link", "", "only bindings on the link of this address or prefix")
+	c.Flags().StringVar(&f.source, "source", "", "only bindings of this source")
+	c.Flags().BoolVar(&f.consistent, "consistent", true, "first wait until the node has everything that was acknowledged")
+	c.Flags().BoolVar(&f.conflicts, "conflicts", false, "only bindings on which sources disagree, with the entries that lost")
+	return c
+}
+
+func (f *bindingFilter) request() (*adminv1.ListBindingsRequest, error) {
+	req := &adminv1.ListBindingsRequest{Source: f.source, Consistent: f.consistent}
+	if f.link != "" {
+		a, err := query.ParsePlace(f.link)
+		if err != nil {
+			return nil, fmt.Errorf("--link: %w", err)
+		}
+		req.Link = a.String()
+	}
+	if f.address != "" {
+		a, err := query.ParsePlace(f.address)
+		if err != nil {
+			return nil, fmt.Errorf("--address: %w", err)
+		}
+		req.Address = a.AsSlice()
+	}
+	var err error
+	if req.Duid, err = binding.ParseHex(f.clientID); err != nil {
+		return nil, fmt.Errorf("--client-id: %w", err)
+	}
+	if req.RelayId, err = binding.ParseHex(f.relayID); err != nil {
+		return nil, fmt.Errorf("--relay-id: %w", err)
+	}
+	if f.remoteID != "" {
+		if req.RemoteId, err = cli.ParseRemoteID(f.remoteID); err != nil {
+			return nil, fmt.Errorf("--remote-id: %w", err)
+		}
+	}
+	return req, nil
+}
+
+// bindingObject is a line of `bindings --json`.
+type bindingObject struct {
+	Address         string `json:"address,omitempty"`
+	Prefix          string `json:"prefix,omitempty"`
+	DUID            string `json:"duid"`
+	IAID            uint32 `json:"iaid"`
+	Link            string `json:"link"`
+	Preferred       uint32 `json:"preferred"`
+	Valid           uint32 `json:"valid"`
+	LastTransaction int64  `json:"last_transaction"`
+	State           string `json:"state"`
+	Source          string `json:"source"`
+	Temporary       bool   `json:"temporary,omitempty"`
+}
+
+// mostSorted is how many bindings are sorted by address, which costs some 50 MB. A longer list is printed as it comes.
+const mostSorted = 100_000
+
+// listBindings prints the bindings that a node returns, and returns their number.
+func listBindings(ctx context.Context, admin adminv1.AdminClient, req *adminv1.ListBindingsRequest, out io.Writer, asJSON bool) (listed int, err error) {
+	stream, err := admin.ListBindings(ctx, req)
+	if err != nil {
+		return 0, err
+	}
+	w := bufio.NewWriterSize(out, 1<<16)
+	var held []*adminv1.Binding
+	for {
+		r, err := stream.Recv()
+		switch ended := errors.Is(err, io.EOF); {
+		case ended && listed <= mostSorted:
+			slices.SortStableFunc(held, func(a, b *adminv1.Binding) int { return placeOf(a).Compare(placeOf(b)) })
+			return listed, cmp.Or(printBindings(w, held, asJSON), w.Flush())
+		case ended:
+			return listed, w.Flush()
+		case err != nil && listed > mostSorted: // another node would begin again, behind what is printed
+			if asJSON { // a line without its end, so that no program takes the list for complete
+				_, _ = w.WriteString("{")
+			}
+			_ = w.Flush() // the interruption is reported
+			return listed, fmt.Errorf("%w: %w", cli.ErrInterrupted, cli.CallError{Err: err})
+		case err != nil:
+			return listed, err
+		}
+		listed += len(r.GetBindings())
+		if held = append(held, r.GetBindings()...); listed <= mostSorted {
+			continue
+		}
+		if err := printBindings(w, held, asJSON); err != nil {
+			return listed, err
+		}
+		held = nil
+	}
+}
+
+// placeOf is the prefix of a binding; an address is one by itself.
+func placeOf(b *adminv1.Binding) netip.Prefix {
+	if b.GetPrefix() != "" {
+		p, _ := netip.ParsePrefix(b.GetPrefix()) // a node writes only good ones
+		return p
+	}
+	a, _ := netip.ParseAddr(b.GetAddress())
+	return netip.PrefixFrom(a, a.BitLen())
+}
+
+func printBindings(w io.Writer, list []*adminv1.Binding, asJSON bool) (err error) {
+	enc := json.NewEncoder(w)
+	for _, b := range list {
+		if asJSON {
+			err = enc.Encode(bindingJSON(b))
+		} else {
+			err = printBinding(w, b)
+		}
+		if err != nil {
+			return fmt.Errorf("write binding: %w", err)
+		}
+	}
+	return nil
+}
+
+// noteUnknownSource explains an empty list: if no source has the requested name, it says so, and names the existing sources.
+func noteUnknownSource(ctx context.Context, admin adminv1.AdminClient, name string, to io.Writer) {
+	if name == "" {
+		return
+	}
+	r, err := admin.Sources(ctx, &adminv1.SourcesRequest{})
+	if err != nil {
+		return // the answer was complete without this
+	}
+	var names []string
+	for _, s := range r.GetSources() {
+		if s.GetName() == name {
+			return
+		}
+		names = append(names, s.GetName())
+	}
+	there := "none has fed the cluster yet"
+	if len(names) > 0 {
+		there = "there are " + strings.Join(names, ", ")
+	}
+	cli.Fprintf(to, "leasehold: no source is called %q; %s\n", name, there)
+}
+
+func bindingJSON(b *adminv1.Binding) bindingObject {
+	return bindingObject{
+		Address: b.GetAddress(), Prefix: b.GetPrefix(), DUID: binding.FormatDUID(b.GetDuid()), IAID: b.GetIaid(), Link: b.GetLink(),
+		Preferred: b.GetPreferred(), Valid: b.GetValid(), LastTransaction: binding.Time(b.GetLastTransactionMs()).Seconds(), State: b.GetState(),
+		Source: b.GetSource(), Temporary: b.GetTemporary(),
+	}
+}
+
+func printBinding(w io.Writer, b *adminv1.Binding) error {
+	what := b.GetAddress()
+	if what == "" {
+		what = b.GetPrefix()
+	}
+	_, err := cli.Fprintf(w, "%-40s client %s  iaid %d  link %s  valid %s of %s  since %s  %s\n", what, binding.FormatDUID(b.GetDuid()), b.GetIaid(),
+		b.GetLink(), cli.Seconds(b.GetRemainingValid()), cli.Seconds(b.GetValid()),
+		time.UnixMilli(b.GetLastTransactionMs()).UTC().Format(time.RFC3339), b.GetSource())
+	return err
+}

@@ -1,0 +1,129 @@
+package status
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/cluster/mtls"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/fsm/binding"
+)
+
+// SourcesCommand returns the command `leasehold sources`.
+func SourcesCommand() *cobra.Command {
+	var call cli.AdminCall
+	c := &cobra.Command{
+		Use:   "sources",
+		Short: "List the DHCP servers that feed the cluster, and their agents",
+		Long: "List the sources that have fed the cluster and, below each, what its agents report. An agent that has gone is shown for\n" +
+			"ten minutes. If it was the source's last one, it is shown until an agent feeds the source again. After a change of\n" +
+			"leader an agent may be \"not back yet\" for some seconds, until it reconnects.\n\n" +
+			"LAG is the age of the oldest change that the cluster has not acknowledged. REFUSED counts the changes that the cluster\n" +
+			"refused and, after the plus, the DHCP server's records that could not be read: the agent's log names them. SKEW is the\n" +
+			"clock of the agent's machine minus the leader's, SERVER SKEW that of the DHCP server: leases are right in any case.\n" +
+			"TROUBLE says what does not work.",
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return call.Do(cmd.Context(), func(ctx context.Context, admin adminv1.AdminClient) error {
+				r, err := admin.Sources(ctx, &adminv1.SourcesRequest{})
+				if err != nil {
+					return err
+				}
+				if call.JSON {
+					return cli.PrintJSON(cmd.OutOrStdout(), sourcesJSON(r))
+				}
+				rows := make([][]string, 0, len(r.GetSources()))
+				for _, s := range r.GetSources() {
+					rows = append(rows, []string{s.GetName(), fmt.Sprint(s.GetBindings()), formatTime(s.GetLastBatchMs()), formatTime(s.GetLastResyncMs()),
+						cli.YesNo(s.GetResyncing())})
+				}
+				if err := cli.PrintTable(cmd.OutOrStdout(), []string{"SOURCE", "BINDINGS", "LAST NEWS", "LAST RESYNC", "RESYNCING"}, rows); err != nil {
+					return err
+				}
+				if len(rows) == 0 { // on standard error, because scripts read the table
+					fmt.Fprintln(cmd.ErrOrStderr(), "leasehold: no agent has fed this cluster yet. On the agent's machine, `systemctl status leasehold-feed` says why")
+				}
+				return printAgents(cmd.OutOrStdout(), r)
+			})
+		},
+	}
+	call.Flags(c)
+	c.AddCommand(forgetCommand())
+	return c
+}
+
+// troubledPatience is how long `leasehold status`, which has printed its table, waits for what the agents report.
+const troubledPatience = 5 * time.Second
+
+// printTroubled ends `leasehold status` with how many sources have trouble. Where that is not known it prints nothing.
+func printTroubled(ctx context.Context, w io.Writer, call cli.AdminCall) error {
+	as, err := call.Flag.Credentials(nil)
+	if err != nil {
+		return err
+	}
+	if as != nil {
+		if own, err := as.Own(); err == nil && own.Role == mtls.Feeder { // the nodes' logs would tell of the attempt
+			_, err := fmt.Fprintln(w, "\nAn agent cannot list sources. For its own state: `systemctl status leasehold-feed`")
+			return err
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, troubledPatience)
+	defer cancel()
+	troubled := 0
+	err = call.Do(ctx, func(ctx context.Context, admin adminv1.AdminClient) error {
+		r, err := admin.Sources(ctx, &adminv1.SourcesRequest{})
+		for _, s := range r.GetSources() {
+			if slices.ContainsFunc(s.GetAgents(), func(a *adminv1.Agent) bool { return a.GetTrouble() != "" }) {
+				troubled++
+			}
+		}
+		return err
+	})
+	if err != nil || troubled == 0 {
+		return nil
+	}
+	_, err = fmt.Fprintf(w, "\n`leasehold sources` has remarks on %s\n", binding.FormatCount(troubled, "source", "sources"))
+	return err
+}
+
+type sourceObject struct {
+	Name         string `json:"name"`
+	Bindings     uint64 `json:"bindings"`
+	Epoch        string `json:"epoch"`
+	Sequence     uint64 `json:"sequence"`
+	LastBatchMS  int64  `json:"last_batch_ms"`
+	LastResyncMS int64  `json:"last_resync_ms"`
+	Resyncing    bool   `json:"resyncing"`
+
+	Agents []agentObject `json:"agents"`
+}
+
+type sourcesObject struct {
+	Sources       []sourceObject `json:"sources"`
+	AgentsMissing string         `json:"agents_missing,omitempty"` // why no agents are listed
+	LeadingMS     uint64         `json:"leading_ms,omitempty"`     // how long the leader has led
+}
+
+func sourcesJSON(r *adminv1.SourcesResponse) sourcesObject {
+	out := []sourceObject{}
+	for _, s := range r.GetSources() {
+		out = append(out, sourceObject{Name: s.GetName(), Bindings: s.GetBindings(), Epoch: fmt.Sprintf("%016x", s.GetEpoch()),
+			Sequence: s.GetSequence(), LastBatchMS: s.GetLastBatchMs(), LastResyncMS: s.GetLastResyncMs(), Resyncing: s.GetResyncing(), Agents: agentsJSON(s)})
+	}
+	return sourcesObject{Sources: out, AgentsMissing: r.GetAgentsMissing(), LeadingMS: r.GetLeadingMs()}
+}
+
+// formatTime writes milliseconds since 1970 for the table of `leasehold sources`; 0 is never.
+func formatTime(ms int64) string {
+	if ms == 0 {
+		return "never"
+	}
+	return time.UnixMilli(ms).UTC().Format(time.RFC3339)
+}

@@ -1,0 +1,66 @@
+package status
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/grpc"
+
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/fsm/binding"
+)
+
+// forgetObject is what `sources forget --json` prints.
+type forgetObject struct {
+	Source string `json:"source"`
+	Ended  uint64 `json:"ended"`
+	Passed uint64 `json:"passed"`
+}
+
+func forgetCommand() *cobra.Command {
+	var call cli.AdminCall
+	var missing, all bool
+	var agent string
+	c := &cobra.Command{
+		Use:   "forget SOURCE --missing|--agent NAME|--all",
+		Short: "Remove leases of a source, if you know that they have ended",
+		Long: "End leases that the cluster keeps because no source has reported their end. Relays that subscribe learn this, and withdraw\n" +
+			"the routes. If a DHCP server is gone for good, do not forget its leases: clients still use them, and they expire by\n" +
+			"themselves.\n\n" +
+			"--missing ends leases that a DHCP server had and no longer lists. Check first: if the server lost its lease database, its\n" +
+			"clients still use them. TROUBLE in `leasehold sources` says how many there are. --agent ends the leases that this agent\n" +
+			"was the last to send. --all ends all leases and links of the source. Stop the agents first.\n\n" +
+			"A lease that another source or agent has also sent does not end: it passes to that one. This needs format level 7. Afterwards\n" +
+			"all agents that still run send their leases again.",
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if all == (missing || agent != "") {
+				return cli.WithUsage(cmd, errors.New("set what to forget: --missing, --agent NAME, or --all"))
+			}
+			return call.Ask(cmd.Context(), func(ctx context.Context, conn grpc.ClientConnInterface) error {
+				r, err := adminv1.NewSourcesClient(conn).Forget(ctx, &adminv1.ForgetRequest{Source: args[0], Missing: missing, Instance: agent})
+				if err != nil {
+					return err
+				}
+				if call.JSON {
+					return cli.PrintJSON(cmd.OutOrStdout(), forgetObject{args[0], r.GetEnded(), r.GetPassed()})
+				}
+				text := fmt.Sprintf("%s of %s ended", binding.FormatCount(r.GetEnded(), "lease", "leases"), args[0])
+				if r.GetPassed() > 0 {
+					text += fmt.Sprintf("; %d passed to other sources or agents that also have them", r.GetPassed())
+				}
+				_, err = fmt.Fprintln(cmd.OutOrStdout(), text)
+				return err
+			})
+		},
+	}
+	call.Flags(c)
+	c.Flags().BoolVar(&missing, "missing", false, "the leases that a DHCP server had and no longer lists")
+	c.Flags().StringVar(&agent, "agent", "", "the leases that this agent was the last to send")
+	c.Flags().BoolVar(&all, "all", false, "all leases and links of the source")
+	return c
+}

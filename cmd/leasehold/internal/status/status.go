@@ -1,0 +1,263 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/peer"
+
+	"github.com/leasehold/leasehold/cluster/mtls"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// Command returns the command `leasehold status`.
+func Command() *cobra.Command {
+	var call cli.AdminCall
+	var hash bool
+	c := &cobra.Command{
+		Use:   "status",
+		Short: "Show the state of every node",
+		Long: "Show the state of every node. APPLIED is the newest log entry that it has applied, FRESH how long ago it last proved that it\n" +
+			"lacks no change.",
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			r, shown, err := askStatus(cmd.Context(), call, hash)
+			if err != nil {
+				return err
+			}
+			if r.GetLeader() == "" && r.GetFounding() == nil { // also with --json: the exit status only says whether a node has answered
+				why := "no node that was asked knows a leader. The cluster has one only while a majority of its voters run and reach each other"
+				if call.Flag.OwnNode() && ownRemoved(cmd.Context()) {
+					why = "this machine's node was removed from the cluster. To ask another: --cluster HOST"
+				}
+				fmt.Fprintln(cmd.ErrOrStderr(), "leasehold: "+why)
+			}
+			if unnamed := call.Flag.Unnamed(); unnamed != "" && term.IsTerminal(int(os.Stderr.Fd())) { // scripts may take what is said there for an error
+				fmt.Fprintln(cmd.ErrOrStderr(), "leasehold: "+unnamed)
+			}
+			if call.JSON {
+				return cli.PrintJSON(cmd.OutOrStdout(), statusJSON(r))
+			}
+			if err := printStatus(cmd.OutOrStdout(), r, shown); err != nil || r.GetLeader() == "" {
+				return err
+			}
+			return printTroubled(cmd.Context(), cmd.OutOrStdout(), call)
+		},
+	}
+	call.Flags(c)
+	call.Flag.Agent = true // its certificate is good for this
+	c.Flags().BoolVar(&hash, "state-hash", false, "compute a hash of each node's whole state; equal states have equal hashes")
+	return c
+}
+
+// askStatus asks the nodes in turn, for `leasehold status`, until one knows a leader: a node that has only just started
+// knows of no member yet. Where none knows a leader, the answer that tells of the most nodes counts. shown is the certificate of
+// the node that gave it; nil without TLS.
+func askStatus(ctx context.Context, call cli.AdminCall, hash bool) (best *adminv1.StatusResponse, shown *x509.Certificate, err error) {
+	err = call.Do(ctx, func(ctx context.Context, admin adminv1.AdminClient) error {
+		var node peer.Peer
+		r, err := admin.Status(ctx, &adminv1.StatusRequest{StateHash: hash}, grpc.Peer(&node))
+		if err != nil {
+			return err
+		}
+		if best == nil || r.GetLeader() != "" || told(r) > told(best) {
+			best, shown = r, nil
+			if info, ok := node.AuthInfo.(mtls.AuthInfo); ok {
+				shown = info.Conn.PeerCertificate()
+			}
+		}
+		if r.GetLeader() == "" {
+			return cli.ErrAskNext
+		}
+		return nil
+	})
+	if best != nil {
+		return best, shown, nil
+	}
+	return nil, nil, err
+}
+
+// told is of how many nodes an answer to `leasehold status` tells.
+func told(r *adminv1.StatusResponse) int {
+	return len(r.GetNodes()) + len(r.GetFounding().GetNodes())
+}
+
+// statusObject is what `status --json` prints.
+type statusObject struct {
+	ClusterID  string        `json:"cluster_id"`
+	Leader     string        `json:"leader"`
+	Term       uint64        `json:"term"`
+	ServerDUID string        `json:"server_duid"`
+	ClockMS    int64         `json:"clock_ms"`
+	SinceMS    int64         `json:"history_since_ms"`
+	Nodes      []nodeObject  `json:"nodes"`
+	Others     []otherObject `json:"other_clusters,omitempty"`
+
+	Founding *foundingObject `json:"founding,omitempty"` // only before there is a cluster
+}
+
+type foundingObject struct {
+	Expected uint32       `json:"expected"`
+	Nodes    []nodeObject `json:"nodes"`
+}
+
+type nodeObject struct {
+	ID           string   `json:"id"`
+	Name         string   `json:"name"`
+	State        string   `json:"state"`
+	Voter        bool     `json:"voter"`
+	AppliedIndex uint64   `json:"applied_index"`
+	FreshMS      uint64   `json:"fresh_ms"` // 2^64-1: never, or not known; scripts find such nodes by `> 30000`
+	Bindings     uint64   `json:"bindings"`
+	Ready        bool     `json:"ready"`
+	Reasons      []string `json:"reasons,omitempty"`
+	Version      string   `json:"version,omitempty"`
+	RaftAddress  string   `json:"raft_address,omitempty"`
+	GRPCAddress  string   `json:"grpc_address,omitempty"`
+	StateHash    string   `json:"state_hash,omitempty"`
+	Level        uint32   `json:"format_level,omitempty"`
+	MaxLevel     uint32   `json:"max_format_level,omitempty"`
+	WallOffsetMS int64    `json:"wall_offset_ms"`
+	TLSMode      string   `json:"tls_mode,omitempty"`
+	TLSNotAfter  int64    `json:"tls_not_after,omitempty"` // seconds since 1970
+	Policy       string   `json:"policy,omitempty"`        // equal where requestors can move to another node
+}
+
+func statusJSON(r *adminv1.StatusResponse) statusObject {
+	o := statusObject{ClusterID: r.GetClusterId(), Leader: r.GetLeader(), Term: r.GetTerm(), ServerDUID: fmt.Sprintf("%x", r.GetServerDuid()),
+		ClockMS: r.GetClockMs(), SinceMS: r.GetHistorySinceMs(), Nodes: nodesJSON(r.GetNodes())}
+	o.Others = otherClusters(r.GetOtherClusters())
+	if f := r.GetFounding(); f != nil {
+		o.Founding = &foundingObject{Expected: f.GetExpected(), Nodes: nodesJSON(f.GetNodes())}
+	}
+	return o
+}
+
+func nodesJSON(nodes []*adminv1.NodeStatus) []nodeObject {
+	out := []nodeObject{}
+	for _, n := range nodes {
+		out = append(out, nodeObject{
+			ID: n.GetId(), Name: n.GetName(), State: n.GetState(), Voter: n.GetVoter(), AppliedIndex: n.GetAppliedIndex(),
+			FreshMS: n.GetFreshMs(), Bindings: n.GetBindings(), Ready: n.GetReady(), Reasons: n.GetReasons(), Version: n.GetVersion(),
+			RaftAddress: n.GetRaftAddress(), GRPCAddress: n.GetGrpcAddress(), StateHash: n.GetStateHash(),
+			Level: n.GetFormatLevel(), MaxLevel: n.GetMaxFormatLevel(), WallOffsetMS: n.GetWallOffsetMs(),
+			TLSMode: n.GetTlsMode(), TLSNotAfter: n.GetTlsNotAfter(), Policy: n.GetPolicy(),
+		})
+	}
+	return out
+}
+
+func printStatus(w io.Writer, r *adminv1.StatusResponse, shown *x509.Certificate) error {
+	if f := r.GetFounding(); f != nil {
+		return printFounding(w, f)
+	}
+	leader := r.GetLeader()
+	if leader == "" {
+		leader = "none"
+	}
+	cli.Fprintf(w, "cluster %s  leader %s  term %d  server DUID %s\n\n", orDash(r.GetClusterId()), leader, r.GetTerm(), orDash(fmt.Sprintf("%x", r.GetServerDuid())))
+	head := []string{"NODE", "STATE", "VOTER", "APPLIED", "FRESH", "BINDINGS", "VERSION", "READY"}
+	secure := slices.ContainsFunc(r.GetNodes(), usesTLS)
+	if secure {
+		head = append(head, "TLS")
+	}
+	rows := make([][]string, 0, len(r.GetNodes()))
+	for _, n := range r.GetNodes() {
+		row := []string{n.GetName(), n.GetState(), cli.YesNo(n.GetVoter()), fmt.Sprint(n.GetAppliedIndex()), freshness(n.GetFreshMs()),
+			fmt.Sprint(n.GetBindings()), cmp.Or(n.GetVersion(), "-"), readyOrWhy(n)}
+		if n.GetState() == "unreachable" { // what it has is not known
+			row[3], row[4], row[5] = "-", "-", "-"
+		}
+		if secure {
+			row = append(row, cmp.Or(n.GetTlsMode(), "-"))
+		}
+		if n.GetStateHash() != "" {
+			row = append(row, n.GetStateHash()[:min(16, len(n.GetStateHash()))])
+		}
+		rows = append(rows, row)
+	}
+	if err := cli.PrintTable(w, head, rows); err != nil {
+		return err
+	}
+	printUnreachable(w, r.GetNodes())
+	printCutOff(w, r)
+	printFirstEnd(w, r.GetNodes(), shown, time.Now())
+	printWallClocks(w, r.GetNodes())
+	printPolicies(w, r.GetNodes())
+	printOtherClusters(w, r.GetOtherClusters())
+	return nil
+}
+
+// printFounding says below `leasehold status` what a node waits for that is in no cluster yet.
+func printFounding(w io.Writer, f *adminv1.Founding) error {
+	rows := make([][]string, 0, len(f.GetNodes()))
+	founders := 0
+	for _, n := range f.GetNodes() {
+		if n.GetVoter() {
+			founders++
+		}
+		rows = append(rows, []string{n.GetName(), n.GetState(), n.GetGrpcAddress(), cmp.Or(n.GetVersion(), "-"), readyOrWhy(n)})
+	}
+	switch {
+	case f.GetExpected() == 0:
+		fmt.Fprint(w, "no cluster yet: the node waits to join one\n\n")
+	case founders == int(f.GetExpected()):
+		cli.Fprintf(w, "no cluster yet: all %d nodes are there, and begin it now\n\n", founders)
+	default:
+		cli.Fprintf(w, "no cluster yet: it begins when exactly %d nodes are there (cluster.bootstrap_expect); now there are %d\n\n", f.GetExpected(), founders)
+	}
+	if err := cli.PrintTable(w, []string{"NODE", "STATE", "GRPC", "VERSION", "READY"}, rows); err != nil {
+		return err
+	}
+	printMissingFounders(w, f)
+	return nil
+}
+
+// readyOrWhy is, for `leasehold status`, whether a node is ready, and if not why.
+func readyOrWhy(n *adminv1.NodeStatus) string {
+	if n.GetState() == "unreachable" { // the reason is printed below the table
+		return "does not answer"
+	}
+	if len(n.GetReasons()) == 0 {
+		return cli.YesNo(n.GetReady())
+	}
+	return cli.YesNo(n.GetReady()) + " (" + strings.Join(n.GetReasons(), "; ") + ")"
+}
+
+// wallClockAlarm is by how much a node's wall clock may differ from cluster time before status says so.
+const wallClockAlarm = time.Minute
+
+// printWallClocks says below the table of `leasehold status` whose wall clocks differ much from cluster time.
+func printWallClocks(w io.Writer, nodes []*adminv1.NodeStatus) {
+	space := "\n"
+	for _, n := range nodes {
+		off, side := time.Duration(n.GetWallOffsetMs())*time.Millisecond, "ahead of"
+		if off < 0 {
+			side = "behind"
+		}
+		if off.Abs() > wallClockAlarm {
+			cli.Fprintf(w, space+"the wall clock of %s is %v %s cluster time\n", n.GetName(), off.Abs().Round(time.Second), side)
+			space = ""
+		}
+	}
+}
+
+// freshness writes, for `leasehold status`, the age of the newest proof that a node was up to date.
+func freshness(ms uint64) string {
+	if ms == math.MaxUint64 {
+		return "never"
+	}
+	return fmt.Sprintf("%d ms", ms)
+}
