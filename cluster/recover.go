@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/leasehold/leasehold/cluster/internal/raftlogger"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
 )
@@ -192,7 +193,7 @@ func rewrite(p *plan, st *stores, logger *slog.Logger) (since binding.Time, err 
 	refuse := func(err error) { panic(errHalted{err}) }
 	machine := &recoveredMachine{FSM: fsm.New(fsm.Config{Logger: logger, Halt: refuse, Diverged: refuse})}
 	conf := raft.DefaultConfig()
-	conf.LocalID, conf.Logger, conf.NoLegacyTelemetry = raft.ServerID(p.NewID), raftLogger(logger), true
+	conf.LocalID, conf.Logger, conf.NoLegacyTelemetry = raft.ServerID(p.NewID), raftlogger.New(logger, raftlogger.Options{}), true
 	_, tr := raft.NewInmemTransport("") // only to write addresses; nothing is sent
 	defer func() { err = errors.Join(err, tr.Close()) }()
 	old, err := st.snapshots.names()

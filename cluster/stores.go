@@ -15,6 +15,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/leasehold/leasehold/cluster/internal/raftlogger"
 	"github.com/leasehold/leasehold/cluster/raftlog"
 )
 
@@ -126,7 +127,7 @@ func (s *stores) open(dir string, logger *slog.Logger, broken func(error)) error
 	if err := removeUnfinished(filepath.Join(dir, snapshotsDir), logger); err != nil {
 		return err
 	}
-	files, err := raft.NewFileSnapshotStoreWithLogger(dir, retainSnapshots, raftLogger(logger))
+	files, err := raft.NewFileSnapshotStoreWithLogger(dir, retainSnapshots, raftlogger.New(logger, raftlogger.Options{}))
 	if err != nil {
 		return fmt.Errorf("open snapshots in %q: %w", dir, err)
 	}

@@ -11,44 +11,16 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/leasehold/leasehold/cluster/internal/raftlogger"
 	"github.com/leasehold/leasehold/cluster/transport"
 )
-
-// TestRaftWarnsOnlyOfTrouble: what belongs to a healthy start is no warning, and what lasts is one.
-func TestRaftWarnsOnlyOfTrouble(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var log bytes.Buffer
-		l := raftLogger(slog.New(slog.NewTextHandler(&log, nil)))
-		l.Warn("no known peers, aborting election")
-		l.Warn("heartbeat timeout reached, starting election", "last-leader-addr", raft.ServerAddress(""), "last-leader-id", raft.ServerID(""))
-		l.Warn("failed to contact", "server-id", raft.ServerID("b"), "time", 610*time.Millisecond)
-		for range 8 { // of two elections a minute apart
-			l.Error("failed to make requestVote RPC", "error", errors.New("connection refused"))
-			<-time.After(time.Second)
-			l.Named("x").Error("failed to make requestVote RPC", "error", errors.New("connection refused"))
-			<-time.After(time.Minute)
-		}
-		if got := log.String(); strings.Count(got, "level=INFO") != 19 || strings.Count(got, "\n") != 19 {
-			t.Errorf("want 19 lines at INFO:\n%s", got)
-		}
-		log.Reset()
-		l.Warn("heartbeat timeout reached, starting election", "last-leader-addr", raft.ServerAddress("a:1"), "last-leader-id", raft.ServerID("a"))
-		l.Warn("failed to contact", "server-id", raft.ServerID("b"), "time", 1800*time.Millisecond)
-		for range 12 {
-			l.Error("failed to make requestVote RPC", "error", errors.New("connection refused"))
-			<-time.After(time.Second)
-		}
-		if got := log.String(); strings.Count(got, "level=WARN") != 2 || strings.Count(got, "level=ERROR") != 2 {
-			t.Errorf("want 2 lines at WARN, and 2 at ERROR after 10 s:\n%s", got)
-		}
-	})
-}
 
 // TestSilentMemberIsOneWarning: Raft's library says many times that a member does not answer, and never what to do.
 func TestSilentMemberIsOneWarning(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		const unansweredPause = 10 * time.Minute
 		var log bytes.Buffer
-		l := &bridge{to: slog.New(slog.NewTextHandler(&log, nil)), lasting: &persistence{addressee: new(Node).addressee}}
+		l := raftlogger.New(slog.New(slog.NewTextHandler(&log, nil)), raftlogger.Options{MemberName: new(Node).memberName})
 		at := place{raft: "192.0.2.2:5471", grpc: "192.0.2.2:5470", name: "node2"}.address()
 		for range 9 {
 			l.Error("failed to heartbeat to", "peer", at, "error", errors.New("connection refused"))
@@ -73,7 +45,7 @@ func TestOldLeaderBlamesNoMember(t *testing.T) {
 	}
 }
 
-// TestFoundingIsNoWarning: a node tells what it waits for, and warns when that takes too long.
+// TestFoundingIsNoWarning: a node logs what it waits for, and warns when that takes too long.
 func TestFoundingIsNoWarning(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer

@@ -1,13 +1,11 @@
-package cluster
+package raftlogger
 
 import (
-	"errors"
-	"io"
+	"cmp"
 	"log/slog"
-	"sync"
-	"syscall"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 )
 
@@ -38,9 +36,9 @@ var passing = map[string]bool{
 // ordinary reports whether a warning of Raft's library is never trouble by itself.
 func ordinary(msg string, args []any) bool {
 	switch msg {
-	case "no known peers, aborting election": // the node is in no cluster yet, and maintainMembership says why
+	case "no known peers, aborting election": // the node is in no cluster yet, and logs why
 		return true
-	case "clearing log suffix": // entries of an earlier leader that no majority had: nobody was told that they are committed
+	case "clearing log suffix": // entries of an earlier leader that no majority had: they were never reported as committed
 		return true
 	case "heartbeat timeout reached, starting election": // the node has just started, and has not had a leader yet
 		return argument[raft.ServerID](args) == ""
@@ -50,45 +48,25 @@ func ordinary(msg string, args []any) bool {
 	return false
 }
 
-// unanswered has what Raft's library logs of a member that does not answer the leader, again and again. Operators are told once, in plain words.
+// unanswered has what Raft's library logs of a member that does not answer the leader, again and again. One warning in plain words replaces them.
 var unanswered = map[string]bool{"failed to contact": true, "failed to heartbeat to": true, "failed to appendEntries to": true}
 
 // unansweredPause is how long the leader does not warn again of the same member.
 const unansweredPause = 10 * time.Minute
 
-// addressee is the name of the member that a line of Raft's library is about; empty if that is not known.
-func (n *Node) addressee(args []any) string {
-	at := argument[raft.ServerAddress](args)
-	if s := argument[raft.Server](args); s.Address != "" {
-		at = s.Address
-	}
-	if id := argument[raft.ServerID](args); id != "" {
-		s, _ := n.server(string(id))
-		at = s.Address
-	}
-	return placeOf(at).name
-}
-
 // replaces reports whether a warning of ours says what this one of Raft's library does, and logs it if it is due.
-func (p *persistence) replaces(log *slog.Logger, msg string, args []any) bool {
-	if !unanswered[msg] || p.addressee == nil {
+func (s *sink) replaces(msg string, args []any) bool {
+	if !unanswered[msg] || s.MemberName == nil {
 		return false
 	}
-	name := p.addressee(args)
+	name := s.MemberName(argument[raft.ServerID](args), cmp.Or(argument[raft.Server](args).Address, argument[raft.ServerAddress](args)))
 	if name == "" {
 		return false
 	}
-	p.mu.Lock()
-	told, known := p.told[name]
-	due := !known || time.Since(told) >= unansweredPause
-	if due {
-		if p.told == nil {
-			p.told = map[string]time.Time{}
-		}
-		p.told[name] = time.Now()
-	}
-	p.mu.Unlock()
-	if due {
+	warned, known := s.warned[name]
+	if !known || time.Since(warned) >= unansweredPause {
+		s.warned[name] = time.Now()
+		log := s.to
 		if err := argument[error](args); err != nil { // perhaps it runs, and refuses
 			log = log.With("error", err)
 		}
@@ -107,51 +85,49 @@ func argument[T any](args []any) (out T) {
 	return out
 }
 
-// hungUp reports whether an error only means that the other node has closed the connection, or cannot be reached. That node's log says why, and
-// the leader warns of members that do not answer.
-func hungUp(err error) bool {
-	if hidden, ok := err.(interface{ Cause() error }); ok { // of go-msgpack, in the middle of a message
-		err = hidden.Cause()
-	}
-	for _, end := range []error{syscall.ECONNRESET, syscall.EPIPE, syscall.ETIMEDOUT, syscall.EHOSTUNREACH, io.EOF, io.ErrUnexpectedEOF} {
-		if errors.Is(err, end) {
-			return true
-		}
-	}
-	return false
-}
-
-// persistence remembers since when each message in passing has been coming.
-type persistence struct {
-	mu    sync.Mutex
-	lines map[string]span // by message
-
-	addressee func(args []any) string // see Node.addressee; nil: not known
-	told      map[string]time.Time    // when the log last had that a member does not answer, by its name
-}
-
 type span struct{ first, last time.Time }
 
 // lasts notes that a message has come, and reports whether it has been coming for longer than is normal.
-func (p *persistence) lasts(msg string) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+func (s *sink) lasts(msg string) bool {
 	now := time.Now()
-	s := p.lines[msg]
-	if now.Sub(s.last) > passingGap {
-		s.first = now
+	seen := s.passing[msg]
+	if now.Sub(seen.last) > passingGap {
+		seen.first = now
 	}
-	s.last = now
-	if p.lines == nil {
-		p.lines = map[string]span{}
-	}
-	p.lines[msg] = s
-	return now.Sub(s.first) >= passingPatience
+	seen.last = now
+	s.passing[msg] = seen
+	return now.Sub(seen.first) >= passingPatience
 }
 
-// level is the level of a warning or an error of Raft's library in the node's log.
-func (p *persistence) level(l slog.Level, msg string, args []any) slog.Level {
-	if ordinary(msg, args) || passing[msg] && !p.lasts(msg) {
+// lacksEntry is a warning of Raft's library: a follower heard of a commit before it had the entry (see transport.CommitNotifier). That is normal while its
+// disk is busy. If the entry is really missing, the leader warns that it sends older ones.
+const lacksEntry = "failed to get previous log"
+
+func slogLevel(l hclog.Level) slog.Level {
+	switch l {
+	case hclog.Trace:
+		return slog.LevelDebug - 4
+	case hclog.Debug:
+		return slog.LevelDebug
+	case hclog.Warn:
+		return slog.LevelWarn
+	case hclog.Error:
+		return slog.LevelError
+	}
+	return slog.LevelInfo
+}
+
+// level is the level that a message of Raft's library has in the node's log.
+func (s *sink) level(level hclog.Level, msg string, args []any) slog.Level {
+	l := slogLevel(level)
+	switch {
+	case msg == lacksEntry:
+		return slog.LevelDebug
+	case l < slog.LevelWarn:
+		return l
+	case s.Planned != nil && s.Planned(msg, args):
+		return slog.LevelDebug
+	case ordinary(msg, args), passing[msg] && !s.lasts(msg), s.replaces(msg, args):
 		return slog.LevelInfo
 	}
 	return l

@@ -1,0 +1,104 @@
+package cluster
+
+import (
+	"errors"
+	"io"
+	"syscall"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"github.com/leasehold/leasehold/cluster/internal/raftlogger"
+	"github.com/leasehold/leasehold/cluster/transport"
+)
+
+// raftLogger is where Raft's library logs while the node runs.
+func (n *Node) raftLogger() hclog.Logger {
+	return raftlogger.New(n.log, raftlogger.Options{Planned: n.planned, MemberName: n.memberName})
+}
+
+// planned reports whether an error of Raft's library was to be expected: this node or the other one stops as planned, or the transport has
+// deliberately not sent a message.
+func (n *Node) planned(msg string, args []any) bool {
+	switch msg {
+	case "peer has newer term, stopping replication": // the new leader, to which this node has handed leadership over
+		return n.draining.Load()
+	case "failed to accept connection", "failed to decode incoming command", "failed to flush response", "failed to take snapshot",
+		"failed to appendEntries to", "failed to pipeline appendEntries", "failed to start pipeline replication to", "failed to heartbeat to",
+		"failed to make requestVote RPC", "failed to install snapshot", "failed to send snapshot to", "failed to contact",
+		"heartbeat timeout reached, starting election":
+	case "failed to contact quorum of nodes, stepping down": // if there is no new leader soon, Raft logs other warnings
+		return n.quorumStops()
+	default:
+		return false
+	}
+	if n.stopping.Load() {
+		return true
+	}
+	for _, a := range args {
+		planned := false
+		switch a := a.(type) {
+		case error:
+			planned = errors.Is(a, transport.ErrReplaced) || errors.Is(a, transport.ErrRestoring) || errors.Is(a, transport.ErrDeposed) ||
+				(msg == "failed to decode incoming command" || msg == "failed to flush response") && hungUp(a)
+		case raft.Server:
+			planned = n.leaves(a.Address)
+		case raft.ServerAddress:
+			planned = n.leaves(a)
+		case raft.ServerID:
+			planned = n.peers()[string(a)].Stopping
+		}
+		if planned {
+			return true
+		}
+	}
+	return false
+}
+
+// quorumStops reports whether so many voters stop, or have stopped, as planned that the rest is no majority.
+func (n *Node) quorumStops() bool {
+	voters, err := n.voters()
+	if err != nil {
+		return true // Raft has ended
+	}
+	peers, stay := n.peers(), 0
+	for _, v := range voters {
+		if id := string(v.ID); !peers[id].Stopping && (id != n.ID() || !n.draining.Load()) {
+			stay++
+		}
+	}
+	return !isMajority(stay, len(voters))
+}
+
+// leaves reports whether the member at an address has said by gossip that it stops, and has not started again.
+func (n *Node) leaves(at raft.ServerAddress) bool {
+	for _, p := range n.peers() {
+		if p.RaftAddress == placeOf(at).raft {
+			return p.Stopping
+		}
+	}
+	return false
+}
+
+// hungUp reports whether an error only means that the other node has closed the connection, or cannot be reached. That node's log says why, and
+// the leader warns of members that do not answer.
+func hungUp(err error) bool {
+	if hidden, ok := err.(interface{ Cause() error }); ok { // of go-msgpack, in the middle of a message
+		err = hidden.Cause()
+	}
+	for _, end := range []error{syscall.ECONNRESET, syscall.EPIPE, syscall.ETIMEDOUT, syscall.EHOSTUNREACH, io.EOF, io.ErrUnexpectedEOF} {
+		if errors.Is(err, end) {
+			return true
+		}
+	}
+	return false
+}
+
+// memberName is the name of the member with the id or, if that is empty, at the address; empty if it is not known.
+func (n *Node) memberName(id raft.ServerID, at raft.ServerAddress) string {
+	if id != "" {
+		s, _ := n.server(string(id))
+		at = s.Address
+	}
+	return placeOf(at).name
+}
