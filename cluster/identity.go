@@ -1,13 +1,14 @@
 package cluster
 
 import (
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/google/uuid"
 
 	"github.com/leasehold/leasehold/cluster/raftlog"
 )
@@ -35,33 +36,6 @@ const identityFormat = 1
 type storedIdentity struct {
 	Format int `json:"format"`
 	Identity
-}
-
-// newUUID is a random UUID (RFC 9562 5.4, version 4), as nodes and clusters have as their id.
-func newUUID() [16]byte {
-	var u [16]byte
-	rand.Read(u[:]) // never fails
-	u[6] = u[6]&0x0f | 0x40
-	u[8] = u[8]&0x3f | 0x80
-	return u
-}
-
-func formatUUID(u [16]byte) string {
-	return fmt.Sprintf("%x-%x-%x-%x-%x", u[:4], u[4:6], u[6:8], u[8:10], u[10:])
-}
-
-func validUUID(s string) bool {
-	if len(s) != 36 {
-		return false
-	}
-	for i, c := range []byte(s) {
-		if dash := i == 8 || i == 13 || i == 18 || i == 23; dash != (c == '-') {
-			return false
-		} else if !dash && (c < '0' || c > '9') && (c < 'a' || c > 'f') {
-			return false
-		}
-	}
-	return true
 }
 
 // loadIdentity reads the node's identity in its data directory, or makes a new one where there is neither identity nor log.
@@ -121,7 +95,7 @@ func newIdentity(dir string) (Identity, error) {
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return Identity{}, fmt.Errorf("make data directory: %w", err)
 	}
-	id := Identity{NodeID: formatUUID(newUUID())}
+	id := Identity{NodeID: uuid.NewString()}
 	return id, id.save(dir)
 }
 
@@ -159,4 +133,10 @@ func replaceFile(path string, b []byte) (err error) {
 		return err
 	}
 	return syncDir(filepath.Dir(path))
+}
+
+// validUUID reports whether s is a UUID in the one spelling that ids have: lower case, with hyphens. Ids are compared as text.
+func validUUID(s string) bool {
+	u, err := uuid.Parse(s)
+	return err == nil && u.String() == s
 }

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/google/uuid"
 )
 
 func TestIdentityIsMadeOnceAndKept(t *testing.T) {
@@ -27,14 +29,14 @@ func TestIdentityIsMadeOnceAndKept(t *testing.T) {
 }
 
 func TestIdentityRefuses(t *testing.T) {
-	const uuid = "01234567-89ab-4def-8123-456789abcdef"
+	const id = "01234567-89ab-4def-8123-456789abcdef"
 	for _, tc := range []struct {
 		name  string
 		files map[string]string
 		want  []string // in the error
 	}{
-		{"log gone", map[string]string{identityFile: `{"node_id":"` + uuid + `","has_log":true}`}, []string{logFile, "is gone", uuid, "with a new id"}},
-		{"log gone, cluster known", map[string]string{identityFile: `{"node_id":"` + uuid + `","cluster_id":"c"}`}, []string{logFile, "is gone"}},
+		{"log gone", map[string]string{identityFile: `{"node_id":"` + id + `","has_log":true}`}, []string{logFile, "is gone", id, "with a new id"}},
+		{"log gone, cluster known", map[string]string{identityFile: `{"node_id":"` + id + `","cluster_id":"c"}`}, []string{logFile, "is gone"}},
 		{"identity gone", map[string]string{logFile: "x"}, []string{logFile, identityFile, "the id of the node is unknown"}},
 		{"identity torn", map[string]string{identityFile: `{"node_`}, []string{identityFile, "restore the file"}},
 		{"identity is no UUID", map[string]string{identityFile: `{"node_id":"node1"}`}, []string{`"node1"`, "UUID"}},
@@ -60,7 +62,7 @@ func TestIdentityRefuses(t *testing.T) {
 
 func TestIdentityWithLogIsLoaded(t *testing.T) {
 	dir := t.TempDir()
-	want := Identity{NodeID: formatUUID(newUUID()), ClusterID: formatUUID(newUUID()), HasLog: true}
+	want := Identity{NodeID: uuid.NewString(), ClusterID: uuid.NewString(), HasLog: true}
 	if err := want.save(dir); err != nil {
 		t.Fatal(err)
 	}
@@ -91,5 +93,14 @@ func TestConfigTellsEverythingThatIsWrong(t *testing.T) {
 	good.Name, good.DataDir, good.GRPCAddress = "n", "d", "h:1"
 	if err := good.check(); err != nil {
 		t.Errorf("default configuration: %v", err)
+	}
+}
+
+func TestIDHasOneSpelling(t *testing.T) {
+	const id = "01234567-89ab-4def-8123-456789abcdef"
+	for _, s := range []string{id, "", id[1:], strings.ToUpper(id), "{" + id + "}", "urn:uuid:" + id, strings.ReplaceAll(id, "-", "")} {
+		if got := validUUID(s); got != (s == id) {
+			t.Errorf("%q is valid: %v", s, got)
+		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/google/uuid"
 	"github.com/hashicorp/raft"
 )
 
@@ -171,7 +172,7 @@ func newPlan(r Recovery, i Inspection) (*plan, error) {
 	if err := r.everyOther(i); err != nil {
 		return nil, err
 	}
-	p := &plan{OldID: i.NodeID, NewID: formatUUID(newUUID()), Address: string(self.place().address())}
+	p := &plan{OldID: i.NodeID, NewID: uuid.NewString(), Address: string(self.place().address())}
 	for _, m := range i.Members {
 		if m.ID != i.NodeID {
 			p.Lost = append(p.Lost, lost{m.ID, m.Name, m.GRPCAddress})

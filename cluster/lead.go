@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/cluster/transport"
@@ -150,7 +151,7 @@ func (n *Node) getReady(ctx context.Context) (term uint64, ok bool) {
 // ended first.
 func (n *Node) found(ctx context.Context) bool {
 	for n.sm.Settings().ClusterID == "" {
-		s := fsm.Settings{ClusterID: formatUUID(newUUID()), ServerDUID: n.cfg.ServerDUID, CatchUp: n.cfg.CatchUp}
+		s := fsm.Settings{ClusterID: uuid.NewString(), ServerDUID: n.cfg.ServerDUID, CatchUp: n.cfg.CatchUp}
 		if len(s.ServerDUID) == 0 {
 			s.ServerDUID = newServerDUID()
 		}
@@ -169,7 +170,7 @@ func (n *Node) found(ctx context.Context) bool {
 
 // newServerDUID makes the DUID by which all nodes of a new cluster answer relays: a DUID-UUID (RFC 6355), which is type 4 and a UUID.
 func newServerDUID() []byte {
-	u := newUUID()
+	u := uuid.New()
 	return append([]byte{0, 4}, u[:]...)
 }
 

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/google/uuid"
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/fsm"
@@ -45,7 +46,7 @@ type Restored struct {
 // directory without an identity, in which no node starts. Errors wrap fsm.ErrCorrupt for a snapshot that is damaged, fsm.ErrVersion
 // for one that a newer version wrote, ErrInvalid for a directory that is not empty or an address that is none.
 func Restore(ctx context.Context, r Restoration, from io.Reader, logger *slog.Logger) (_ Restored, err error) {
-	id := Identity{NodeID: formatUUID(newUUID()), ClusterID: formatUUID(newUUID()), HasLog: true}
+	id := Identity{NodeID: uuid.NewString(), ClusterID: uuid.NewString(), HasLog: true}
 	self := JoinRequest{ID: id.NodeID, Name: r.Name, RaftAddress: r.RaftAddress, GRPCAddress: r.GRPCAddress}
 	if err := self.check(); err != nil {
 		return Restored{}, fmt.Errorf("restore: %w", err)
