@@ -118,7 +118,7 @@ func (f *devFlags) run(ctx context.Context, out io.Writer) (err error) {
 	for _, n := range cluster.Nodes {
 		fmt.Fprintf(out, "  %s  pid %d  leasequery %s  grpc %s  http %s\n", n.Name, n.PID, n.LeasequeryTCP, n.GRPC, n.HTTP)
 	}
-	if err := tellDev(ctx, out, cluster); err != nil {
+	if err := printHints(ctx, out, cluster); err != nil {
 		return stopped(ctx, err)
 	}
 	fmt.Fprint(out, "Ctrl-C stops the nodes")
@@ -126,7 +126,7 @@ func (f *devFlags) run(ctx context.Context, out io.Writer) (err error) {
 		fmt.Fprintf(out, ", and removes %s (--data-dir keeps it)", f.dir)
 	}
 	fmt.Fprintln(out)
-	tellEnds(ctx, out, cluster)
+	reportExits(ctx, out, cluster)
 	fmt.Fprintln(out, "stopping")
 	return nil
 }

@@ -16,8 +16,8 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// tellDev prints commands that look at a cluster on this machine, to be typed as they are.
-func tellDev(ctx context.Context, out io.Writer, cluster *localcluster.Cluster) error {
+// printHints prints commands that look at a cluster on this machine, to be typed as they are.
+func printHints(ctx context.Context, out io.Writer, cluster *localcluster.Cluster) error {
 	lease, err := anyLease(ctx, cluster)
 	if err != nil {
 		return err
@@ -52,11 +52,11 @@ func tellDev(ctx context.Context, out io.Writer, cluster *localcluster.Cluster) 
 	return err
 }
 
-// tellEnds prints which nodes of a cluster on this machine end, and how to start them again, until ctx ends.
-func tellEnds(ctx context.Context, out io.Writer, cluster *localcluster.Cluster) {
-	var told sync.WaitGroup
+// reportExits prints which nodes of a cluster on this machine end, and how to start them again, until ctx ends.
+func reportExits(ctx context.Context, out io.Writer, cluster *localcluster.Cluster) {
+	var waiting sync.WaitGroup
 	for _, n := range cluster.Nodes {
-		told.Go(func() {
+		waiting.Go(func() {
 			select {
 			case <-n.Exited():
 				fmt.Fprintf(out, "%s ended. To start it again, type in another terminal: %s server --config %s\nStop it there before you stop `leasehold dev`\n", n.Name, os.Args[0], n.Config)
@@ -65,16 +65,16 @@ func tellEnds(ctx context.Context, out io.Writer, cluster *localcluster.Cluster)
 		})
 	}
 	<-ctx.Done()
-	told.Wait()
+	waiting.Wait()
 }
 
-// hasIdentity tells whether commands show nodes a certificate unless they are told otherwise.
+// hasIdentity reports whether commands show nodes a certificate by default.
 func hasIdentity() bool {
 	f := cli.NodesFlag{Nodes: new([]string)}
 	return f.IdentityFromUser() == nil && f.Identity != (config.Identity{})
 }
 
-// askedUnnamed returns the nodes that commands ask which are told none, `leasehold status` among them.
+// askedUnnamed returns the nodes that commands such as `leasehold status` ask by default.
 func askedUnnamed() []string {
 	f := cli.NodesFlag{Nodes: new([]string), Agent: true}
 	if err := f.FromUser(); err != nil {

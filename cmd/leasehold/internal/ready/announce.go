@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	hookTimeout = 5 * time.Second // for a command of --up or --down
-	tellRetry   = time.Second     // after something could not be told
+	hookTimeout   = 5 * time.Second // for a command of --up or --down
+	announceRetry = time.Second     // after an announcement failed
 )
 
 // readiness is how much a node wants relays. Its number is what a track file holds.
@@ -26,14 +26,14 @@ const (
 	isGone   readiness = 3 // not here: it is draining, hangs or does not run
 )
 
-// announcement is where readiness is told.
+// announcement is where readiness is announced.
 type announcement struct {
 	file     string // holds the number of the readiness; empty: none
 	up, down string // shell commands, for ready and not; empty: none
 }
 
-// publish tells the programs beside the node, such as keepalived, whether it is ready. What can be told is, whatever fails
-// beside it.
+// publish announces to the programs beside the node, such as keepalived, whether it is ready. If the file or the command fails, the
+// other is still used.
 func (a announcement) publish(ctx context.Context, r readiness) error {
 	command := a.down
 	if r == isReady {
@@ -49,7 +49,7 @@ func (a announcement) publish(ctx context.Context, r readiness) error {
 	return errors.Join(errs...)
 }
 
-// writeAtOnce replaces a file that tells of a node's readiness, so that a reader sees the old text or the new.
+// writeAtOnce replaces a file that holds a node's readiness, so that a reader sees the old text or the new.
 func writeAtOnce(path, text string) error {
 	if err := os.WriteFile(path+".new", []byte(text), 0o644); err != nil {
 		return fmt.Errorf("write track file: %w", err)
@@ -71,8 +71,8 @@ func runHook(ctx context.Context, command string) error {
 	return nil
 }
 
-// announcer tells of a node's readiness as it changes. A slow command holds up the next telling, never who calls want: of several
-// changes in the meantime only the last is told.
+// announcer announces a node's readiness as it changes. A slow command holds up the next announcement, never the caller of want: of several
+// changes in the meantime only the last is announced.
 type announcer struct {
 	to     announcement
 	repeat time.Duration
@@ -85,13 +85,13 @@ type announcer struct {
 	why   string
 }
 
-// newAnnouncer makes what tells of a node's readiness, at each change and again every repeat, if that is not 0. It starts
+// newAnnouncer returns an announcer of a node's readiness, at each change and again every repeat, if that is not 0. It starts
 // nothing.
 func newAnnouncer(to announcement, repeat time.Duration, log *slog.Logger) *announcer {
 	return &announcer{to: to, repeat: repeat, log: log, wake: make(chan struct{}, 1)}
 }
 
-// want says what is to be told of the node's readiness.
+// want sets the readiness to announce.
 func (a *announcer) want(is readiness, why string) {
 	a.mu.Lock()
 	changed := !a.known || is != a.is
@@ -111,28 +111,28 @@ func (a *announcer) wanted() (known bool, is readiness, why string) {
 	return a.known, a.is, a.why
 }
 
-// run tells whether the node is ready until ctx ends; then it tells that the node is gone. Before want was first called
-// nothing is told: what was told before stands until the node was asked.
+// run announces whether the node is ready until ctx ends; then it announces that the node is gone. Before want was first called
+// nothing is announced: the former announcement stands until the node was asked.
 func (a *announcer) run(ctx context.Context) {
 	again := time.NewTimer(0)
 	defer again.Stop()
-	var told bool
+	var announced bool
 	var last readiness
 	for {
 		select {
 		case <-a.wake:
 		case <-again.C:
 		case <-ctx.Done():
-			_ = a.publishChange(context.WithoutCancel(ctx), isGone, "the agent ends", !told || last != isGone) // it was logged
+			_ = a.publishChange(context.WithoutCancel(ctx), isGone, "the agent ends", !announced || last != isGone) // it was logged
 			return
 		}
 		next := a.repeat
 		if known, is, why := a.wanted(); known {
-			err := a.publishChange(ctx, is, why, !told || is != last)
+			err := a.publishChange(ctx, is, why, !announced || is != last)
 			if err != nil {
-				next = tellRetry
+				next = announceRetry
 			}
-			told, last = err == nil, is
+			announced, last = err == nil, is
 		}
 		if next > 0 {
 			again.Reset(next)
@@ -144,7 +144,7 @@ func (a *announcer) run(ctx context.Context) {
 func (a *announcer) publishChange(ctx context.Context, is readiness, why string, news bool) error {
 	err := a.to.publish(ctx, is)
 	switch {
-	case err != nil && ctx.Err() != nil: // broken off; the end is told next
+	case err != nil && ctx.Err() != nil: // broken off; the end is announced next
 	case err != nil:
 		a.log.Error("cannot announce readiness", "error", err)
 	case news && is == isReady:
