@@ -115,7 +115,7 @@ func TestPageHasItsFigures(t *testing.T) {
 	}
 }
 
-// TestAdvice: a cluster that grows by 260 octets a binding gets machines that fit, and relays get their routes.
+// TestAdvice: a cluster that grows by 260 octets a binding gets machines that fit.
 func TestAdvice(t *testing.T) {
 	rows := []Row{
 		row("renewals", "", 1, "bindings/s", 0, "").costing(9, 1),
@@ -133,7 +133,7 @@ func TestAdvice(t *testing.T) {
 	}
 	got := Advice(rows)
 	for _, want := range []string{
-		"|bindings|1 million|4 million|10 million|form|", "linear, within 0 %", "|5 million|4 GB|10 GB|2|1000 Mbit/s|", "|nodes|`bulk.max_connections: 10`|100|1000|", "|7|",
+		"|bindings|1 million|4 million|10 million|\n|---|---|---|---|\n|memory of a node, MB|310|1090|2650|\n", "|5 million|4 GB|10 GB|2|1000 Mbit/s|",
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in\n%s", want, got)
@@ -141,5 +141,14 @@ func TestAdvice(t *testing.T) {
 	}
 	if Advice(rows[:5]) != "" {
 		t.Error("advice without costs that grow")
+	}
+}
+
+// TestFormerOutageMarker: a page that has the marker of an older version gets the measured restart of relays there, and no other figure.
+func TestFormerOutageMarker(t *testing.T) {
+	rows := []Row{row("ingest", "", 1, "bindings/s", 0, ""), row("relays.last", "", 970, "ms", 0, "")}
+	page, err := fillTables([]byte("<!-- bench: outage -->\nold\n<!-- bench end -->\n"), rows)
+	if err != nil || !bytes.Contains(page, []byte("|970 ms|")) || bytes.Contains(page, []byte("bindings/s")) {
+		t.Errorf("%v:\n%s", err, page)
 	}
 }

@@ -16,7 +16,7 @@ import (
 var pageTable = regexp.MustCompile(`(?s)(<!-- bench: (\w+) -->\n).*?(<!-- bench end -->)`)
 
 // FillPage writes tables of the benchmark's figures into a Markdown page, each between "<!-- bench: NAME -->" and "<!-- bench end -->". The
-// names are figures, bindings, requestors, relays, sizing and outage.
+// names are figures, bindings, requestors, relays and sizing. The former name outage gives the measured restart of relays.
 func FillPage(file string, rows []Row) error {
 	page, err := os.ReadFile(file)
 	if err != nil {
@@ -41,13 +41,13 @@ func fillTables(page []byte, rows []Row) ([]byte, error) {
 		table := ""
 		switch name := string(part[2]); name {
 		case "figures":
-			table = figuresTable(rows)
+			table = figuresTable(rows, "")
 		case "bindings", "requestors", "relays":
 			table = growthTable(rows, name)
 		case "sizing":
 			table = sizingTable(rows)
 		case "outage":
-			table = outageTable(rows)
+			table = figuresTable(rows, "relays.")
 		default:
 			wrong = fmt.Errorf("no table %q", name)
 		}
@@ -65,65 +65,57 @@ func fillTables(page []byte, rows []Row) ([]byte, error) {
 // unmeasured replaces a table for which the benchmark has no figures.
 const unmeasured = "Not measured here: `leasehold bench --growth` prints it.\n"
 
-// pageLine is a line in the table of figures. It may have several figures of one kind.
-type pageLine struct {
-	what      string
-	keys      []string
-	reference string
-}
+// pageLine is a line in the table of figures.
+type pageLine struct{ key, what, reference string }
 
 func pageLines() []pageLine {
 	return []pageLine{
-		{"new bindings into three nodes, acknowledged by a majority", []string{"ingest"}, "Raft alone, 200 octets a binding"},
-		{"renewals", []string{"renewals"}, "Raft alone, the same entries"},
-		{"new bindings, renewals, in new clusters", []string{"against.ingest", "against.renewals"}, "the build of `--against`"},
-		{"changes of a client that has had 16,000 addresses", []string{"addresses"}, "clients with 16 each"},
-		{"ready after a planned restart of all nodes, with half of the bindings", []string{"restart"}, "Raft alone has a leader"},
-		{"memory of a node", []string{"memory.smallest", "memory.largest"}, ""},
-		{"bulk answer, one connection", []string{"bulk"}, "prepared frames of the same size"},
-		{"short bulk answers, one after the other", []string{"bulk.short"}, "prepared answers"},
-		{"bulk answer inside TLS 1.3", []string{"tls"}, "without TLS"},
-		{"bulk answer with one lease: p50, p99", []string{"latency.p50", "latency.p99"}, "loopback echo"},
-		{"UDP by address, one node", []string{"udp"}, "UDP echo with the same I/O"},
-		{"the same at half that rate: p50, p99", []string{"udp.p50", "udp.p99"}, "the echo at that rate"},
-		{"900 relays restart at once: p50, last", []string{"relays.p50", "relays.last"}, "prepared answers"},
-		{"100 subscribers, 5,000 changes/s, from acknowledgement to socket: p50, p99, slowest", []string{"subscriptions.p50", "subscriptions.p99", "subscriptions.max"}, "loopback echo"},
-		{"2,000 subnets with 200,000 bindings change: processor time of all nodes", []string{"links.subnets"}, "200 subnets"},
-		{"a shared network with a million bindings gets a subnet: until all have moved", []string{"links.network"}, ""},
-		{"slowest query during these two changes", []string{"links.subnets-wait", "links.network-wait"}, ""},
-		{"bulk answer under 14,000 renewals/s", []string{"together.bulk-renewals"}, "without renewals"},
+		{"ingest", "new bindings into three nodes, acknowledged by a majority", "Raft alone, 200 octets a binding"},
+		{"renewals", "renewals", "Raft alone, the same entries"},
+		{"against.ingest", "new bindings, in a new cluster", "the build of `--against`"},
+		{"against.renewals", "renewals, in a new cluster", "the build of `--against`"},
+		{"addresses", "changes of a client that has had 16,000 addresses", "clients with 16 each"},
+		{"restart", "ready after a planned restart of all nodes, with half of the bindings", "Raft alone has a leader"},
+		{"memory.smallest", "memory of the smallest node", ""},
+		{"memory.largest", "memory of the largest node", ""},
+		{"bulk", "bulk answer, one connection", "prepared frames of the same size"},
+		{"bulk.short", "short bulk answers, one after the other", "prepared answers"},
+		{"tls", "bulk answer inside TLS 1.3", "without TLS"},
+		{"latency.p50", "bulk answer with one lease, p50", "loopback echo"},
+		{"latency.p99", "bulk answer with one lease, p99", "loopback echo"},
+		{"udp", "UDP by address, one node", "UDP echo with the same I/O"},
+		{"udp.p50", "UDP at half that rate, p50", "the echo at that rate"},
+		{"udp.p99", "UDP at half that rate, p99", "the echo at that rate"},
+		{"relays.p50", "900 relays restart at once, p50", "prepared answers"},
+		{"relays.last", "900 relays restart at once, until the last has its answer", "prepared answers"},
+		{"subscriptions.p50", "100 subscribers, 5,000 changes/s, from acknowledgement to socket, p50", "loopback echo"},
+		{"subscriptions.p99", "the same, p99", "loopback echo"},
+		{"subscriptions.max", "the same, slowest", "loopback echo"},
+		{"links.subnets", "2,000 subnets with 200,000 bindings change: processor time of all nodes", "200 subnets"},
+		{"links.subnets-wait", "slowest query while these subnets change", ""},
+		{"links.network", "a shared network with a million bindings gets a subnet: until all have moved", ""},
+		{"links.network-wait", "slowest query while these bindings move", ""},
+		{"together.bulk-renewals", "bulk answer under 14,000 renewals/s", "without renewals"},
 	}
 }
 
-// figuresTable shows the benchmark's figures beside their references.
-func figuresTable(rows []Row) string {
+// figuresTable shows the figures whose keys begin with prefix, each beside its reference.
+func figuresTable(rows []Row, prefix string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "|%s bindings|Leasehold|processor time each|reference|\n|---|---|---|---|\n", size(figure(rows, "bindings").Value))
 	for _, l := range pageLines() {
-		var values, references []string
-		first := figure(rows, l.keys[0])
-		if first.Key == "" {
-			continue // not measured
-		}
-		for _, key := range l.keys {
-			r := figure(rows, key)
-			if r.Key == "" {
-				values = append(values, "-")
-				continue
-			}
-			values = append(values, number(r.Value))
-			if r.Reference != 0 {
-				references = append(references, number(r.Reference))
-			}
+		r := figure(rows, l.key)
+		if r.Key == "" || !strings.HasPrefix(r.Key, prefix) {
+			continue
 		}
 		processor, reference := "", ""
-		if first.Processor != 0 {
-			processor = number(first.Processor) + " µs"
+		if r.Processor != 0 {
+			processor = number(r.Processor) + " µs"
 		}
-		if len(references) > 0 {
-			reference = strings.Join(references, ", ") + ": " + l.reference
+		if r.Reference != 0 {
+			reference = number(r.Reference) + ": " + l.reference
 		}
-		fmt.Fprintf(&b, "|%s|%s %s|%s|%s|\n", l.what, strings.Join(values, ", "), first.Unit, processor, reference)
+		fmt.Fprintf(&b, "|%s|%s %s|%s|%s|\n", l.what, number(r.Value), r.Unit, processor, reference)
 	}
 	return b.String()
 }
@@ -163,7 +155,7 @@ func growthKeys(rows []Row, of string) (keys []string) {
 	return keys
 }
 
-// growthTable shows the figures that the benchmark measured at several sizes, and the form of their growth.
+// growthTable shows the figures that the benchmark measured at several sizes.
 func growthTable(rows []Row, of string) string {
 	var b strings.Builder
 	for i, key := range growthKeys(rows, of) {
@@ -173,9 +165,9 @@ func growthTable(rows []Row, of string) string {
 			sizes, values = append(sizes, size(p.Size)), append(values, number(p.Cost))
 		}
 		if i == 0 {
-			fmt.Fprintf(&b, "|%s|%s|form|\n|---|%s---|\n", of, strings.Join(sizes, "|"), strings.Repeat("---|", len(points)))
+			fmt.Fprintf(&b, "|%s|%s|\n|---|%s\n", of, strings.Join(sizes, "|"), strings.Repeat("---|", len(points)))
 		}
-		fmt.Fprintf(&b, "|%s, %s|%s|%v|\n", first.Name, first.Unit, strings.Join(values, "|"), growth.Fit(points))
+		fmt.Fprintf(&b, "|%s, %s|%s|\n", first.Name, first.Unit, strings.Join(values, "|"))
 	}
 	return b.String()
 }

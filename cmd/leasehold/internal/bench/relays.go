@@ -9,13 +9,10 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
-	"os"
-	"runtime"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/bench/growth"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
@@ -65,10 +62,6 @@ func (m *benchRun) relaysTurn(reference string, queries [][]byte) ([]Row, error)
 	if err != nil {
 		return nil, err
 	}
-	ownBefore, err := processorTime(os.Getpid())
-	if err != nil {
-		return nil, err
-	}
 	processor, err := newMeter(m.cluster.Nodes...)
 	if err != nil {
 		return nil, err
@@ -81,24 +74,15 @@ func (m *benchRun) relaysTurn(reference string, queries [][]byte) ([]Row, error)
 	if err != nil {
 		return nil, err
 	}
-	own, err := processorTime(os.Getpid())
-	if err != nil {
-		return nil, err
-	}
 	if ours.gaveUp > 0 {
 		return nil, fmt.Errorf("%d of %d relays had no answer after %d rounds through all nodes", ours.gaveUp, len(queries), requestor.DefaultRounds)
 	}
 	note := fmt.Sprintf("a server that sends a prepared answer; %d connections to the nodes were closed without an answer and tried again", ours.refused)
 	name := fmt.Sprintf("%d relays of %d clients restart at once", len(queries), m.crowd.clients)
-	// Here the relays share the processors with the nodes. And they need as long to begin as with prepared answers.
-	work := microseconds(each) + (own-ownBefore)/time.Duration(len(queries))
-	model := growth.Outage{Relays: len(queries), Nodes: benchNodes, Connections: benchConnections, Cores: float64(runtime.NumCPU()) / benchNodes, Work: work, Spread: theirs.quantile(100), Patience: relayPatience()}
-	reckoned := model.Simulate()
 	return []Row{
 		row("relays.last", name+", until the last has its answer", ms(ours.quantile(100)), "ms", ms(theirs.quantile(100)), note).costing(each, m.step),
 		row("relays.p50", name+", p50", ms(ours.quantile(50)), "ms", ms(theirs.quantile(50)), note),
 		row("relays.p99", name+", p99", ms(ours.quantile(99)), "ms", ms(theirs.quantile(99)), note),
-		row("relays.model", "the same, as the model of outages calculates it", ms(reckoned.Last), "ms", ms(ours.quantile(100)), fmt.Sprintf("what was measured, with %v of processor time each", work.Round(time.Microsecond))),
 	}, nil
 }
 

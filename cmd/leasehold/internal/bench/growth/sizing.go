@@ -4,8 +4,8 @@ import "math"
 
 // Costs are measured costs that decide which machine a node needs.
 type Costs struct {
-	Memory  Curve   // MB of a node, by bindings
-	Disk    Curve   // MB of its data folder, by bindings
+	Memory  Line    // MB of a node, by bindings
+	Disk    Line    // MB of its data folder, by bindings
 	Renewal float64 // µs of processor time of one node for a renewal
 	Message float64 // octets of one client in a bulk answer
 }
