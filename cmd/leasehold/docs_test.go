@@ -69,13 +69,13 @@ func TestReadmeConfiguration(t *testing.T) {
 // describedMetrics takes down what is registered.
 type describedMetrics struct {
 	prometheus.Registerer
-	names map[string]bool
-	descs []string // as (*prometheus.Desc).String writes them: labels included
+	names, histograms map[string]bool
+	descs             []string // as (*prometheus.Desc).String writes them: labels included
 }
 
 // allMetrics are those of a node, and those of an agent.
 func allMetrics() (ofNode, ofAgent *describedMetrics) {
-	ofNode, ofAgent = &describedMetrics{names: map[string]bool{}}, &describedMetrics{names: map[string]bool{}}
+	ofNode, ofAgent = &describedMetrics{names: map[string]bool{}, histograms: map[string]bool{}}, &describedMetrics{names: map[string]bool{}, histograms: map[string]bool{}}
 	bulk.NewMetrics(ofNode)
 	leasequery.NewMetrics(ofNode)
 	udp.NewMetrics(ofNode)
@@ -106,6 +106,10 @@ func (d *describedMetrics) Register(c prometheus.Collector) error {
 		_, name, _ := strings.Cut(desc.String(), `fqName: "`)
 		name, _, _ = strings.Cut(name, `"`)
 		d.names[name] = true
+		switch c.(type) {
+		case prometheus.Histogram, *prometheus.HistogramVec:
+			d.histograms[name] = true
+		}
 		d.descs = append(d.descs, desc.String())
 	}
 	return nil

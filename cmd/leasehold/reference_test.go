@@ -1,0 +1,162 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"flag"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/leasehold/leasehold/cluster/mtls"
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+)
+
+var updateReference = flag.Bool("update-reference", false, "write the pages of docs/reference again")
+
+const howToUpdate = "go test -run TestReferenceIsCurrent ./cmd/leasehold -args -update-reference"
+
+// TestReferenceIsCurrent: the pages of docs/reference are what the commands, the reference configurations and the metrics give today.
+func TestReferenceIsCurrent(t *testing.T) {
+	dir := filepath.Join(clitest.Repository(t), "docs", "reference")
+	for name, page := range map[string]string{"commands.md": commandsPage(t), "configuration.md": configurationPage(t), "metrics.md": metricsPage(t)} {
+		file, want := filepath.Join(dir, name), []byte(page+"\n<!-- Generated, do not edit: "+howToUpdate+" -->\n")
+		if *updateReference {
+			clitest.Must(t, os.MkdirAll(dir, 0o755))
+			clitest.Must(t, os.WriteFile(file, want, 0o644))
+		}
+		got, err := os.ReadFile(file)
+		clitest.Must(t, err)
+		if !bytes.Equal(got, want) {
+			t.Errorf("docs/reference/%s is stale. Run: %s", name, howToUpdate)
+		}
+	}
+}
+
+// commandsPage has the help of every command. Help is laid out for a terminal, so it stays preformatted.
+func commandsPage(t *testing.T) string {
+	root := newRoot("reference")
+	root.InitDefaultHelpCmd()
+	root.InitDefaultCompletionCmd("reference")
+	root.InitDefaultVersionFlag()
+	var index, sections strings.Builder
+	var add func(*cobra.Command)
+	add = func(c *cobra.Command) {
+		fmt.Fprintf(&index, "|[`%s`](#%s)|%s|\n", c.CommandPath(), strings.ReplaceAll(c.CommandPath(), " ", "-"), c.Short)
+		var help strings.Builder
+		c.InitDefaultHelpFlag()
+		c.SetOut(&help)
+		clitest.Must(t, c.Help())
+		fmt.Fprintf(&sections, "\n## %s\n\n```text\n%s\n```\n", c.CommandPath(), strings.TrimSpace(help.String()))
+		c.Flags().VisitAll(func(f *pflag.Flag) {
+			if f.Hidden {
+				fmt.Fprintf(&sections, "\nAlso accepted: `--%s` (%s).\n", f.Name, cmp.Or(f.Deprecated, f.Usage))
+			}
+		})
+		for _, sub := range c.Commands() {
+			add(sub)
+		}
+	}
+	add(root)
+	return "# Commands\n\nEvery command with its flags, as `--help` prints it.\n\n|command|what it does|\n|---|---|\n" + index.String() + sections.String()
+}
+
+// clientReference is the reference of client.yaml, which no command prints.
+const clientReference = `# gRPC addresses of nodes, host or host:port (5470 without one), tried in turn. It may be left out if tls is set.
+cluster: ["127.0.0.1:5470"]
+
+# The user's certificate, if the cluster uses TLS. PEM files; relative paths start from this file's folder. Empty: clear text.
+tls:
+  certificate: ""
+  key: ""
+  ca: "" # the authorities of the cluster
+`
+
+// configurationPage has the commented reference of each configuration file. It fails the test if one of them lacks a key.
+func configurationPage(t *testing.T) string {
+	var b strings.Builder
+	b.WriteString("# Configuration\n\nEvery key of the three configuration files: of a [node](#node), an [agent](#agent) and a [user](#user).\n")
+	for _, file := range []struct {
+		title, use, text string
+		keys             reflect.Type
+	}{
+		{"Node", "`leasehold server` reads this file, usually `/etc/leasehold/leasehold.yaml`. `leasehold config reference` prints the text below.",
+			string(config.Reference()), reflect.TypeFor[config.Config]()},
+		{"Agent", "`leasehold feed --config` reads this file, usually `/etc/leasehold/feed.yaml`. `leasehold config reference --feed` prints the text below.",
+			string(config.FeederReference()), reflect.TypeFor[config.Feeder]()},
+		{"User", "The commands that call a cluster read `~/.config/leasehold/client.yaml`. Flags and environment variables come [before it](commands.md#leasehold).",
+			clientReference, reflect.TypeFor[config.Client]()},
+	} {
+		fmt.Fprintf(&b, "\n## %s\n\n%s\n\n```yaml\n%s```\n\nThe full names of these keys:\n", file.title, file.use, file.text)
+		for _, line := range keyLines("", file.keys) {
+			key := strings.TrimPrefix(line, "key ")
+			last := strings.LastIndex(key, ".")
+			if !regexp.MustCompile(`\b` + key[last+1:] + `:`).MatchString(file.text) {
+				t.Errorf("%s: the reference lacks the key %s", file.title, key)
+			}
+			if last < 0 {
+				fmt.Fprintf(&b, "\n- `%s`", key)
+			} else {
+				fmt.Fprintf(&b, ", `%s`", key)
+			}
+		}
+		b.WriteString("\n")
+	}
+	return b.String()
+}
+
+// metricsPage has the metrics that a node and an agent register, and those that the libraries add.
+func metricsPage(t *testing.T) string {
+	node, agent := allMetrics()
+	mtls.NewMetrics(agent) // only an agent with a certificate has them
+	library, err := os.ReadFile("systemtest/testdata/librarymetrics.txt")
+	clitest.Must(t, err)
+	return "# Metrics\n\nNodes and agents serve their metrics for Prometheus at `/metrics`, on the address of `http.listen`. " +
+		"Those of TLS and UDP are there only if these are configured, and one with labels may be absent until it has a value. " +
+		"Both also serve the usual `go_*` and `process_*`.\n\n## Node\n\n" + metricsTable(t, node) + "\n## Agent\n\n" + metricsTable(t, agent) +
+		"\n## Raft and gossip libraries\n\nA node also serves what hashicorp/raft and hashicorp/memberlist measure, under their own names. " +
+		"Their times are in milliseconds. Prefer a metric of the first table where there is one. " +
+		"A running cluster has the following; others appear with rare events, such as a snapshot.\n\n- `" +
+		strings.Join(strings.Fields(string(library)), "`\n- `") + "`\n"
+}
+
+func metricsTable(t *testing.T, of *describedMetrics) string {
+	pattern := regexp.MustCompile(`^Desc\{fqName: "(.*?)", help: ("(?:\\.|[^"\\])*"), .*constLabels: \{(.*)\}, variableLabels: \{(.*)\}\}$`)
+	help, labels := map[string]string{}, map[string][]string{}
+	for _, desc := range of.descs {
+		m := pattern.FindStringSubmatch(desc)
+		text, err := strconv.Unquote(m[2])
+		clitest.Must(t, err)
+		name := m[1]
+		help[name] = strings.ReplaceAll(text, "|", `\|`)
+		for label := range strings.SplitSeq(m[3]+","+m[4], ",") {
+			if quoted := "`" + label + "`"; label != "" && !slices.Contains(labels[name], quoted) {
+				labels[name] = append(labels[name], quoted)
+			}
+		}
+	}
+	var b strings.Builder
+	b.WriteString("|metric|type|labels|meaning|\n|---|---|---|---|\n")
+	for _, name := range slices.Sorted(maps.Keys(help)) {
+		kind := "gauge"
+		switch {
+		case of.histograms[name]:
+			kind = "histogram"
+		case strings.HasSuffix(name, "_total"): // TestMetricsFollowConventions holds the names to that
+			kind = "counter"
+		}
+		fmt.Fprintf(&b, "|`%s`|%s|%s|%s|\n", name, kind, strings.Join(labels[name], ", "), help[name])
+	}
+	return b.String()
+}
