@@ -5,22 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"log/slog"
-	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
-	metrics "github.com/hashicorp/go-metrics/compat"
+	"github.com/hashicorp/go-metrics/compat"
 	"github.com/hashicorp/raft"
 
+	"github.com/leasehold/leasehold/cluster/internal/storage"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
 )
-
-// divergedFile is in the data directory of a node that took itself out: it says why. While it is there the node does not start.
-const divergedFile = "diverged.txt"
 
 // Diverged takes the node out of service because its state machine has applied other entries than a majority of the voters. err wraps
 // fsm.ErrDiverged. It may be called on any goroutine. When it returns, the node gives no views and no read
@@ -33,7 +28,7 @@ func (n *Node) Diverged(err error) {
 	}
 	n.changed.notify()
 	n.log.Error("node has diverged from its cluster; stopping it", "error", err)
-	if serr := replaceFile(filepath.Join(n.cfg.DataDir, divergedFile), []byte(err.Error()+"\n")); serr != nil {
+	if serr := storage.MarkDiverged(n.cfg.DataDir, err); serr != nil {
 		err = errors.Join(err, fmt.Errorf("note in the data directory that the node has diverged: %w", serr))
 	}
 	n.fail(err)
@@ -45,18 +40,6 @@ func (n *Node) divergence() error {
 		return *err
 	}
 	return nil
-}
-
-// checkNotDiverged refuses a data directory whose node has taken itself out of service, because its state differed from that of the others.
-func checkNotDiverged(dir string) error {
-	why, err := os.ReadFile(filepath.Join(dir, divergedFile))
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return nil
-	case err != nil:
-		return fmt.Errorf("check whether the node has diverged: %w", err)
-	}
-	return fmt.Errorf("node has %w: %s; %s says: %.1000s", fsm.ErrDiverged, joinAgain(dir), divergedFile, why)
 }
 
 // servableView is the state machine's view, unless nothing may be shown. It looks last: what was found out before the view was
@@ -80,14 +63,14 @@ type guardedMachine struct {
 }
 
 // begin restores the newest snapshot.
-func (g *guardedMachine) begin(from *startReader) error {
+func (g *guardedMachine) begin(from *storage.SnapshotReader) error {
 	defer close(g.restored)
 	if from == nil {
 		return nil
 	}
 	defer from.Close() // no error is lost: the state machine has closed it already, and reported damage
 	begun := time.Now()
-	g.node.log.Info("restoring the newest snapshot", "file", from.file.Name())
+	g.node.log.Info("restoring the newest snapshot", "file", from.Name())
 	if g.unread = g.StateMachine.Restore(from); g.unread != nil {
 		return g.unread
 	}

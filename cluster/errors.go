@@ -4,9 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
-	"sync/atomic"
-	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -57,65 +54,4 @@ func changeError(what string, err error) error {
 		return fmt.Errorf("%s: %w: %w", what, ErrUnknown, err)
 	}
 	return fmt.Errorf("%s: %w", what, proposalError(err))
-}
-
-// disk remembers the first error of the disk with the Raft log. After a failed write nothing more is written: Raft may then believe that
-// its log has entries that the disk lacks, and only a restart reads the log from the disk again.
-type disk struct {
-	failed atomic.Pointer[error] // the first failed write; after it no write is tried
-	told   atomic.Pointer[error] // the first error of any kind, which has ended the node
-	broken func(error)
-	tell   func(error) error // adds to an error what the operator should do; nil: adds nothing
-
-	mu    sync.Mutex
-	busy  int       // writes under way
-	moved time.Time // when the disk last made progress: a write ended, or one began while there was no other
-}
-
-// do has package raftlog write to the node's disk, unless a write has failed before.
-func (d *disk) do(what string, write func() error) error {
-	if err := d.failed.Load(); err != nil {
-		return *err
-	}
-	d.count(1)
-	err := write()
-	d.count(-1)
-	if err == nil {
-		return nil
-	}
-	err = d.fail(fmt.Errorf("%s: %w", what, err))
-	d.failed.CompareAndSwap(nil, &err)
-	return err
-}
-
-// fail ends the node with the first error of the disk that has its Raft log, and returns the error as the operator should see it. After an
-// error of reading, writes are still allowed: the disk has everything that Raft has written, and Raft must store votes and terms until it
-// has stopped.
-func (d *disk) fail(err error) error {
-	if d.tell != nil {
-		err = d.tell(err)
-	}
-	if d.told.CompareAndSwap(nil, &err) {
-		d.broken(err)
-	}
-	return err
-}
-
-func (d *disk) count(n int) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.busy == 0 || n < 0 {
-		d.moved = time.Now()
-	}
-	d.busy += n
-}
-
-// stalled is for how long the disk with the node's Raft log has made no progress although writes wait for it; 0 when none do.
-func (d *disk) stalled() time.Duration {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.busy == 0 {
-		return 0
-	}
-	return time.Since(d.moved)
 }

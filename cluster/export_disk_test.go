@@ -8,24 +8,27 @@ import (
 	"log/slog"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/leasehold/leasehold/cluster/internal/storage"
 )
 
 // Rebuild has a state machine take what a stopped node's directory has: the newest snapshot and then the log behind it. It
 // returns what else the directory has, in words: all of the log, and the term and vote.
 func Rebuild(dir string, sm raft.FSM) (rest string, err error) {
-	st, err := openStores(dir, slog.New(slog.DiscardHandler), func(error) {})
+	st, err := storage.Open(dir, storage.Options{Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		return "", err
 	}
-	defer func() { err = errors.Join(err, st.bolt.Close()) }()
-	metas, err := st.snapshots.List()
+	defer func() { err = errors.Join(err, st.Close()) }()
+	log, stable, snapshots := st.Stores()
+	metas, err := snapshots.List()
 	if err != nil {
 		return "", err
 	}
 	var snapshot uint64
 	for _, m := range metas {
 		var from io.ReadCloser
-		if _, from, err = st.snapshots.Open(m.ID); err != nil {
+		if _, from, err = snapshots.Open(m.ID); err != nil {
 			return "", err
 		}
 		if err := sm.Restore(from); err != nil {
@@ -34,15 +37,15 @@ func Rebuild(dir string, sm raft.FSM) (rest string, err error) {
 		snapshot = m.Index
 		rest = fmt.Sprint(m.Configuration, m.ConfigurationIndex, m.Term)
 	}
-	first, ferr := st.bolt.FirstIndex()
-	last, lerr := st.bolt.LastIndex()
+	first, ferr := log.FirstIndex()
+	last, lerr := log.LastIndex()
 	if err := errors.Join(ferr, lerr); err != nil {
 		return "", err
 	}
 	hash := crc32.NewIEEE()
 	for i := first; i <= last; i++ {
 		var l raft.Log
-		if err := st.log.GetLog(i, &l); err != nil {
+		if err := log.GetLog(i, &l); err != nil {
 			return "", err
 		}
 		fmt.Fprint(hash, l)
@@ -50,17 +53,17 @@ func Rebuild(dir string, sm raft.FSM) (rest string, err error) {
 			sm.Apply(&l)
 		}
 	}
-	term, terr := st.stable.GetUint64([]byte("CurrentTerm"))
-	candidate, cerr := st.stable.Get([]byte(keyLastVoteCand))
-	voted, verr := st.stable.GetUint64([]byte(keyLastVoteTerm))
+	term, terr := stable.GetUint64([]byte("CurrentTerm"))
+	candidate, cerr := stable.Get([]byte("LastVoteCand"))
+	voted, verr := stable.GetUint64([]byte("LastVoteTerm"))
 	return fmt.Sprintf("%s, log %d to %d (%x), term %d, vote %q in %d", rest, first, last, hash.Sum(nil), term, candidate, voted), errors.Join(terr, cerr, verr)
 }
 
 // OpenDisk opens and closes the stores in a directory.
 func OpenDisk(dir string, logger *slog.Logger) error {
-	st, err := openStores(dir, logger, func(error) {})
+	st, err := storage.Open(dir, storage.Options{Logger: logger})
 	if err != nil {
 		return err
 	}
-	return st.bolt.Close()
+	return st.Close()
 }

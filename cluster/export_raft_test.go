@@ -29,7 +29,10 @@ func (n *Node) Patience() (heartbeat, election time.Duration) {
 func (n *Node) CommittedIn(term uint64) func() uint64 { return committedIn(n.raft.Load(), term) }
 
 // FirstIndex is the index of the first entry that is left of the node's log.
-func (n *Node) FirstIndex() (uint64, error) { return n.stores.bolt.FirstIndex() }
+func (n *Node) FirstIndex() (uint64, error) {
+	log, _, _ := n.storage.Stores()
+	return log.FirstIndex()
+}
 
 // KeepsLog reports whether the node, as leader, keeps its log for a server that catches up.
 func (n *Node) KeepsLog() bool {

@@ -1,24 +1,29 @@
 package cluster
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"regexp"
 	"testing"
 	"time"
+
+	"github.com/leasehold/leasehold/cluster/internal/storage"
 )
 
 // BreakDisk closes the log under the node, so that its next write fails like that of a broken disk.
-func (n *Node) BreakDisk() error { return n.stores.bolt.Close() }
+func (n *Node) BreakDisk() error { return n.storage.Close() }
 
 // BreakOffRecovery does a recovery up to where Raft's files have been rewritten and the identity has not.
 func BreakOffRecovery(t testing.TB, r Recovery) {
 	t.Helper()
 	logger := slog.New(slog.DiscardHandler)
-	id, st, err := openStopped(r.DataDir, logger)
+	id, st, err := storage.OpenStopped(r.DataDir, logger)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,7 +31,7 @@ func BreakOffRecovery(t testing.TB, r Recovery) {
 	if err == nil {
 		_, err = rewrite(p, st, logger)
 	}
-	if err := errors.Join(err, st.bolt.Close()); err != nil {
+	if err := errors.Join(err, st.Close()); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -34,16 +39,16 @@ func BreakOffRecovery(t testing.TB, r Recovery) {
 // RepeatSnapshot adds a copy of a snapshot, as the node would have taken it if its wall clock had been ahead.
 func RepeatSnapshot(t testing.TB, path string, ahead time.Duration) {
 	t.Helper()
-	n, ok := parseName(filepath.Base(path))
-	if !ok {
-		t.Fatalf("%q is no snapshot", path)
+	var term, index, ms int64
+	if _, err := fmt.Sscanf(filepath.Base(path), "%d-%d-%d", &term, &index, &ms); err != nil {
+		t.Fatalf("%q is no snapshot: %v", path, err)
 	}
-	id := fmt.Sprintf("%d-%d-%d", n.term, n.index, n.time+uint64(ahead.Milliseconds()))
+	id := fmt.Sprintf("%d-%d-%d", term, index, ms+ahead.Milliseconds())
 	to := filepath.Join(filepath.Dir(path), id)
 	if err := os.CopyFS(to, os.DirFS(path)); err != nil {
 		t.Fatal(err)
 	}
-	b, err := os.ReadFile(filepath.Join(to, metaFile))
+	b, err := os.ReadFile(filepath.Join(to, "meta.json"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -55,8 +60,15 @@ func RepeatSnapshot(t testing.TB, path string, ahead time.Duration) {
 	if b, err = json.Marshal(meta); err != nil {
 		t.Fatal(err)
 	}
-	seal, err := metaSeal(b)
-	if err := errors.Join(err, os.WriteFile(filepath.Join(to, metaFile), b, 0o600), os.WriteFile(filepath.Join(to, metaSealFile), []byte(seal), 0o600)); err != nil {
+	if err := writeMeta(to, b); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// writeMeta writes the meta.json of a snapshot with its checksum, which leaves out the checksum and the size of the state.
+func writeMeta(dir string, meta []byte) error {
+	known := regexp.MustCompile(`"CRC":"[^"]*",|,"CRC":"[^"]*"`).ReplaceAll(bytes.TrimSpace(meta), nil)
+	known = regexp.MustCompile(`"Size":\d+`).ReplaceAll(known, []byte(`"Size":0`))
+	seal := fmt.Appendf(nil, "%08x\n", crc32.Checksum(known, crc32.MakeTable(crc32.Castagnoli)))
+	return errors.Join(os.WriteFile(filepath.Join(dir, "meta.json"), meta, 0o600), os.WriteFile(filepath.Join(dir, "meta.crc"), seal, 0o600))
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/leasehold/leasehold/cluster/internal/storage"
 	"github.com/leasehold/leasehold/cluster/membership"
 	"github.com/leasehold/leasehold/cluster/transport"
 )
@@ -75,7 +76,7 @@ func (n *Node) confirmRemoval(ctx context.Context, id string) error {
 
 // check returns what is wrong with a node's request to join, before Node.Join or a recovery uses it.
 func (r *JoinRequest) check() error {
-	if !validUUID(r.ID) {
+	if !storage.ValidID(r.ID) {
 		return fmt.Errorf("%w: node id %q is not a UUID", ErrInvalid, r.ID)
 	}
 	for _, a := range []string{r.RaftAddress, r.GRPCAddress} {

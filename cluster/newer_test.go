@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/cluster/raftlog"
-	"github.com/leasehold/leasehold/fsm"
 )
 
 // restoreReleased restores the snapshot of the released version into a data directory.
@@ -33,15 +32,15 @@ func restoreReleased(t *testing.T, log *slog.Logger) (dir string) {
 func TestNewerFilesAreNotDamaged(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
 	dir := restoreReleased(t, log)
-	metas, err := filepath.Glob(filepath.Join(dir, snapshotsDir, "*", metaFile))
+	metas, err := filepath.Glob(filepath.Join(dir, "snapshots", "*", "meta.json"))
 	if err != nil || len(metas) != 1 {
 		t.Fatalf("snapshots %q, %v", metas, err)
 	}
 	write := func(file string, b []byte) {
 		t.Helper()
 		err := os.WriteFile(file, b, 0o600)
-		if seal, serr := metaSeal(b); filepath.Base(file) == metaFile {
-			err = errors.Join(err, serr, os.WriteFile(filepath.Join(filepath.Dir(file), metaSealFile), []byte(seal), 0o600))
+		if filepath.Base(file) == "meta.json" {
+			err = errors.Join(err, writeMeta(filepath.Dir(file), b))
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -53,9 +52,9 @@ func TestNewerFilesAreNotDamaged(t *testing.T) {
 	}{
 		{metas[0], `"Index":`, `"Learned":{"a":[1, 2]},"Index":`, nil},
 		{metas[0], `"Version":1,`, `"Version":2,`, raftlog.ErrNewer},
-		{filepath.Join(dir, identityFile), `"format": 1,`, ``, nil},
-		{filepath.Join(dir, identityFile), `"node_id"`, `"learned": 1, "node_id"`, nil},
-		{filepath.Join(dir, identityFile), `"format": 1,`, `"format": 2, "node_id": 7,`, raftlog.ErrNewer},
+		{filepath.Join(dir, "identity.json"), `"format": 1,`, ``, nil},
+		{filepath.Join(dir, "identity.json"), `"node_id"`, `"learned": 1, "node_id"`, nil},
+		{filepath.Join(dir, "identity.json"), `"format": 1,`, `"format": 2, "node_id": 7,`, raftlog.ErrNewer},
 	} {
 		before, err := os.ReadFile(tc.file)
 		if err != nil {
@@ -70,34 +69,5 @@ func TestNewerFilesAreNotDamaged(t *testing.T) {
 			t.Errorf("%s in place of %s: %v, want %v", tc.new, tc.old, err, tc.want)
 		}
 		write(tc.file, before)
-	}
-}
-
-// TestSnapshotOfANewerVersionIsRefusedFirst changes the version in a snapshot: the node refuses it before Raft, which would write to the directory, runs.
-func TestSnapshotOfANewerVersionIsRefusedFirst(t *testing.T) {
-	log := slog.New(slog.DiscardHandler)
-	dir := restoreReleased(t, log)
-	st, err := openStores(dir, log, func(err error) { t.Error(err) })
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer st.bolt.Close()
-	whole, err := st.snapshots.openNewest()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := whole.Close(); err != nil {
-		t.Error(err)
-	}
-	state, err := os.ReadFile(whole.file.Name())
-	if err != nil {
-		t.Fatal(err)
-	}
-	state[9] = 99
-	if err := os.WriteFile(whole.file.Name(), state, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := st.snapshots.openNewest(); !errors.Is(err, fsm.ErrVersion) || errors.Is(err, raftlog.ErrDamaged) {
-		t.Errorf("snapshot of version 99: %v", err)
 	}
 }

@@ -10,16 +10,16 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/fsm/store"
-	"github.com/leasehold/leasehold/fsm/watch"
-
 	"github.com/hashicorp/raft"
 
+	"github.com/leasehold/leasehold/cluster/internal/storage"
 	"github.com/leasehold/leasehold/cluster/membership"
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cluster/transport"
+	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/fsm/watch"
 )
 
 // Deps is what a node works with.
@@ -63,8 +63,8 @@ type Node struct {
 	fatal       chan error                // the first error that ends the node
 
 	// The data directory: snapshot.go.
-	stores       *stores       // set before raft
-	snapshotting chan struct{} // full while a caller of Snapshot has Raft take one
+	storage      *storage.Storage // set before raft
+	snapshotting chan struct{}    // full while a caller of Snapshot has Raft take one
 
 	// Membership: bootstrap.go, discovery.go, join.go.
 	hasState     atomic.Bool            // the node has a Raft log or a snapshot
@@ -118,10 +118,10 @@ func Open(cfg Config, sm StateMachine, deps Deps) (*Node, error) {
 	if cfg.RaftAddress == "" {
 		cfg.RaftAddress = deps.Listener.Addr().String()
 	}
-	if err := checkNotDiverged(cfg.DataDir); err != nil {
+	if err := storage.CheckNotDiverged(cfg.DataDir); err != nil {
 		return nil, err
 	}
-	id, err := loadIdentity(cfg.DataDir)
+	id, err := storage.LoadIdentity(cfg.DataDir)
 	if err != nil {
 		return nil, err
 	}
@@ -177,28 +177,6 @@ func (n *Node) Drain() {
 	}
 	n.changed.notify()
 	n.readiness.notify()
-}
-
-func (n *Node) identity() Identity {
-	n.idMu.Lock()
-	defer n.idMu.Unlock()
-	return n.id
-}
-
-// setIdentity changes and saves the identity.
-func (n *Node) setIdentity(change func(*Identity)) error {
-	n.idMu.Lock()
-	defer n.idMu.Unlock()
-	id := n.id
-	change(&id)
-	if id == n.id {
-		return nil
-	}
-	if err := id.save(n.cfg.DataDir); err != nil {
-		return err
-	}
-	n.id = id
-	return nil
 }
 
 // fail ends the node with err, unless another error is ending it already.

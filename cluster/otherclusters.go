@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/leasehold/leasehold/cluster/internal/storage"
 )
 
 // OtherCluster is a cluster that is not this node's, and its nodes that gossip with this one's.
@@ -124,7 +126,7 @@ func (n *Node) successor(ctx context.Context) (seen bool, err error) {
 		if _, err := n.deps.Peers.Join(ctx, m.GRPCAddress, n.joinRequest()); errors.Is(err, ErrRemoved) {
 			n.removed.Store(true)
 			return true, fmt.Errorf("%w: node %s, now at the address of %s (%s), continues the cluster without this node: %s",
-				ErrRemoved, d.NodeID, m.Name, m.ID, joinAgain(n.cfg.DataDir))
+				ErrRemoved, d.NodeID, m.Name, m.ID, storage.JoinAgainHint(n.cfg.DataDir))
 		}
 	}
 	return seen, nil

@@ -6,15 +6,14 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/hashicorp/raft"
 
-	"github.com/leasehold/leasehold/cluster/internal/raftlogger"
+	"github.com/leasehold/leasehold/cluster/internal/storage"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
 )
@@ -52,15 +51,15 @@ type Recovered struct {
 //
 // If a recovery is interrupted, the next call finishes it by the same plan, unless a lost member answers again.
 func Recover(ctx context.Context, r Recovery, logger *slog.Logger) (_ Recovered, err error) {
-	id, st, err := openStopped(r.DataDir, logger)
+	id, st, err := storage.OpenStopped(r.DataDir, logger)
 	if err != nil {
 		return Recovered{}, fmt.Errorf("recover: %w", err)
 	}
-	defer func() { err = errors.Join(err, st.bolt.Close()) }()
-	if err := checkNotDiverged(r.DataDir); err != nil {
+	defer func() { err = errors.Join(err, st.Close()) }()
+	if err := storage.CheckNotDiverged(r.DataDir); err != nil {
 		return Recovered{}, fmt.Errorf("recover: %w", err)
 	}
-	plan, err := readPlan(r.DataDir)
+	plan, err := storage.ReadRecoveryPlan(r.DataDir)
 	if err != nil {
 		return Recovered{}, fmt.Errorf("recover: %w", err)
 	}
@@ -70,18 +69,18 @@ func Recover(ctx context.Context, r Recovery, logger *slog.Logger) (_ Recovered,
 		}
 	} else if err := r.areLost(ctx, id.ClusterID, plan.Lost); err != nil { // they may have come back since, and have a quorum
 		return Recovered{}, fmt.Errorf("recover: finish an interrupted recovery: %w\nIf the other nodes have a leader (leasehold status), do not recover: %s, "+
-			"and start it. If they have none, stop them and run this again", err, joinAgain(r.DataDir))
+			"and start it. If they have none, stop them and run this again", err, storage.JoinAgainHint(r.DataDir))
 	}
-	last, since, err := execute(r.DataDir, plan, id, st, logger)
+	last, since, err := execute(plan, id, st, logger)
 	if err != nil {
 		return Recovered{}, fmt.Errorf("recover: %w: a copy of the state before the recovery is in %q", err, plan.Backup)
 	}
 	return Recovered{OldID: plan.OldID, NewID: plan.NewID, Backup: plan.Backup, LastIndex: last, HistorySince: since,
-		Members: offlineMembers(plan.servers())}, nil
+		Members: offlineMembers(plan.Servers())}, nil
 }
 
 // begin plans a recovery, copies the node's files, and saves the plan.
-func begin(ctx context.Context, r Recovery, id Identity, st *stores) (*plan, error) {
+func begin(ctx context.Context, r Recovery, id Identity, st *storage.Storage) (*storage.RecoveryPlan, error) {
 	i, err := inspect(id, st)
 	if err != nil {
 		return nil, err
@@ -93,18 +92,14 @@ func begin(ctx context.Context, r Recovery, id Identity, st *stores) (*plan, err
 	if err := r.areLost(ctx, id.ClusterID, p.Lost); err != nil {
 		return nil, err
 	}
-	p.Backup = filepath.Join(r.DataDir, "before-recovery-"+time.Now().UTC().Format("20060102T150405.000Z"))
-	if err := backup(r.DataDir, p.Backup); err != nil {
-		return nil, errors.Join(fmt.Errorf("copy the node's files: %w: nothing was changed", err), os.RemoveAll(p.Backup))
-	}
-	return p, p.save(r.DataDir)
+	return p, st.BeginRecovery(p)
 }
 
 // aliveTimeout is how long a member may take to say that it is alive, and its machine to accept a connection.
 const aliveTimeout = 3 * time.Second
 
 // areLost refuses to give up members that answer, and to begin a second cluster beside one that was recovered already.
-func (r *Recovery) areLost(ctx context.Context, clusterID string, members []lost) error {
+func (r *Recovery) areLost(ctx context.Context, clusterID string, members []storage.LostMember) error {
 	if r.Peers == nil {
 		return nil
 	}
@@ -123,7 +118,7 @@ func (r *Recovery) areLost(ctx context.Context, clusterID string, members []lost
 }
 
 // isLost refuses to give up a member if anything answers at its address: only silence counts as a loss.
-func (r *Recovery) isLost(ctx context.Context, clusterID string, m lost) error {
+func (r *Recovery) isLost(ctx context.Context, clusterID string, m storage.LostMember) error {
 	asked, cancel := context.WithTimeout(ctx, aliveTimeout)
 	defer cancel()
 	d, err := r.Peers.Describe(asked, m.GRPCAddress, false)
@@ -137,7 +132,7 @@ func (r *Recovery) isLost(ctx context.Context, clusterID string, m lost) error {
 			m.Name, m.ID, m.GRPCAddress, d.State)
 	case d.ClusterID == clusterID && d.ClusterID != "":
 		return fmt.Errorf("%w: the cluster was already recovered on another node, %s, now at the address of %s, %s: %s", ErrInvalid,
-			d.NodeID, m.Name, m.GRPCAddress, joinAgain(r.DataDir))
+			d.NodeID, m.Name, m.GRPCAddress, storage.JoinAgainHint(r.DataDir))
 	}
 	return nil
 }
@@ -153,7 +148,7 @@ func listens(ctx context.Context, addr string) bool {
 }
 
 // execute carries out a planned recovery. It may be repeated. last is the newest entry, since where the history begins.
-func execute(dir string, p *plan, id Identity, st *stores, logger *slog.Logger) (last uint64, since binding.Time, err error) {
+func execute(p *storage.RecoveryPlan, id Identity, st *storage.Storage, logger *slog.Logger) (last uint64, since binding.Time, err error) {
 	if since, err = rewrite(p, st, logger); err != nil {
 		return 0, 0, err
 	}
@@ -161,26 +156,18 @@ func execute(dir string, p *plan, id Identity, st *stores, logger *slog.Logger) 
 	if err != nil {
 		return 0, 0, err
 	}
-	if want := offlineMembers(p.servers()); !slices.Equal(i.Members, want) {
+	if want := offlineMembers(p.Servers()); !slices.Equal(i.Members, want) {
 		return 0, 0, fmt.Errorf("the membership on disk is %+v, want %+v", i.Members, want)
 	}
 	id.NodeID, id.HasLog = p.NewID, true
-	if err := id.save(dir); err != nil {
-		return 0, 0, err
-	}
-	if err := os.Remove(filepath.Join(dir, planFile)); err != nil {
-		return 0, 0, fmt.Errorf("end recovery: %w", err)
-	}
-	return i.LastIndex, since, syncDir(dir)
+	return i.LastIndex, since, st.EndRecovery(id)
 }
 
 // errHalted is thrown by the state machine of a recovery at an entry that it cannot apply.
 type errHalted struct{ error }
 
-// rewrite has Raft put the whole state into a snapshot with the new membership, and empty the log. It returns where the history begins. It
-// deletes all older snapshots; the backup has them. If the wall clock was fast when one of them was taken, it would otherwise count as
-// newer than the new one.
-func rewrite(p *plan, st *stores, logger *slog.Logger) (since binding.Time, err error) {
+// rewrite replaces the log and the snapshots by one snapshot with the new membership. It returns where the history begins.
+func rewrite(p *storage.RecoveryPlan, st *storage.Storage, logger *slog.Logger) (since binding.Time, err error) {
 	defer func() {
 		switch x := recover().(type) {
 		case nil:
@@ -192,36 +179,8 @@ func rewrite(p *plan, st *stores, logger *slog.Logger) (since binding.Time, err 
 	}()
 	refuse := func(err error) { panic(errHalted{err}) }
 	machine := &recoveredMachine{FSM: fsm.New(fsm.Config{Logger: logger, Halt: refuse, Diverged: refuse})}
-	conf := raft.DefaultConfig()
-	conf.LocalID, conf.Logger, conf.NoLegacyTelemetry = raft.ServerID(p.NewID), raftlogger.New(logger, raftlogger.Options{}), true
-	_, tr := raft.NewInmemTransport("") // only to write addresses; nothing is sent
-	defer func() { err = errors.Join(err, tr.Close()) }()
-	old, err := st.snapshots.names()
-	if err != nil {
-		return 0, err
-	}
-	newest := min(1, len(old)) // Raft needs this one. It keeps only the two newest, so the older ones go first
-	if err := st.snapshots.drop(old[newest:]); err != nil {
-		return 0, err
-	}
-	if err := raft.RecoverCluster(conf, machine, st.log, st.stable, st.snapshots, tr, raft.Configuration{Servers: p.servers()}); err != nil {
-		return 0, fmt.Errorf("rewrite raft log and snapshots: %w", err)
-	}
-	return machine.succession.HistorySince, st.snapshots.drop(old[:newest])
-}
-
-// drop deletes snapshots from a stopped node's disk. After a crash each is complete, or marked as unfinished.
-func (s *snapshotStore) drop(names []name) error {
-	for _, n := range names {
-		path := filepath.Join(s.dir, n.text)
-		if err := os.Rename(path, path+unfinished); err != nil {
-			return fmt.Errorf("delete old snapshot: %w", err)
-		}
-		if err := errors.Join(syncDir(s.dir), os.RemoveAll(path+unfinished)); err != nil {
-			return fmt.Errorf("delete old snapshot: %w", err)
-		}
-	}
-	return nil
+	err = st.Rewrite(p, machine)
+	return machine.succession.HistorySince, err
 }
 
 // recoveredMachine is the state machine of a cluster that goes on although some of what it acknowledged may be lost. The snapshot that it makes
@@ -239,4 +198,44 @@ func (l *recoveredMachine) Snapshot() (raft.FSMSnapshot, error) {
 		return nil, fmt.Errorf("take over the state: %w", err)
 	}
 	return l.FSM.Snapshot()
+}
+
+// newPlan plans a recovery that makes this node the one voter of a cluster of its own, under a new id.
+func newPlan(r Recovery, i Inspection) (*storage.RecoveryPlan, error) {
+	self := JoinRequest{ID: i.NodeID, Name: r.Name, RaftAddress: r.RaftAddress, GRPCAddress: r.GRPCAddress}
+	if err := self.check(); err != nil {
+		return nil, err
+	}
+	if err := r.everyOther(i); err != nil {
+		return nil, err
+	}
+	p := &storage.RecoveryPlan{OldID: i.NodeID, NewID: uuid.NewString(), Address: string(self.place().address())}
+	for _, m := range i.Members {
+		if m.ID != i.NodeID {
+			p.Lost = append(p.Lost, storage.LostMember{ID: m.ID, Name: m.Name, GRPCAddress: m.GRPCAddress})
+		}
+	}
+	return p, nil
+}
+
+// everyOther returns an error unless the recovery names exactly all other members as lost: so the operator confirms each loss, and a typing
+// error changes nothing.
+func (r *Recovery) everyOther(i Inspection) error {
+	lost := map[string]bool{}
+	for _, name := range r.Lost {
+		m, err := lookup(i.Members, name)
+		switch {
+		case err != nil:
+			return fmt.Errorf("lost %s: %w", name, err)
+		case m.ID == i.NodeID:
+			return fmt.Errorf("%w: %s is this node: run the recovery on the node that continues, and name only the others as lost", ErrInvalid, name)
+		}
+		lost[m.ID] = true
+	}
+	for _, m := range i.Members {
+		if m.ID != i.NodeID && !lost[m.ID] {
+			return fmt.Errorf("%w: %s (%s) is not named as lost: name every other member", ErrInvalid, m.Name, m.ID)
+		}
+	}
+	return nil
 }

@@ -8,11 +8,11 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
-	"path/filepath"
 
 	"github.com/google/uuid"
 	"github.com/hashicorp/raft"
 
+	"github.com/leasehold/leasehold/cluster/internal/storage"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
 )
@@ -51,8 +51,7 @@ func Restore(ctx context.Context, r Restoration, from io.Reader, logger *slog.Lo
 	if err := self.check(); err != nil {
 		return Restored{}, fmt.Errorf("restore: %w", err)
 	}
-	made, err := emptyDir(r.DataDir)
-	if err != nil {
+	if err := checkEmpty(r.DataDir); err != nil {
 		return Restored{}, fmt.Errorf("restore: %w", err)
 	}
 	machine, err := readState(ctx, from, id.ClusterID, logger)
@@ -61,8 +60,14 @@ func Restore(ctx context.Context, r Restoration, from io.Reader, logger *slog.Lo
 	}
 	done := Restored{NodeID: id.NodeID, ClusterID: id.ClusterID, SavedCluster: machine.Settings().ClusterID, Level: machine.Level(), Saved: machine.Clock()}
 	servers := []raft.Server{{ID: raft.ServerID(id.NodeID), Address: self.place().address(), Suffrage: raft.Voter}}
-	if err := writeRestored(r.DataDir, id, machine, servers, logger); err != nil {
-		return Restored{}, errors.Join(fmt.Errorf("restore: %w: what was written is removed again", err), clearDir(r.DataDir, made))
+	state, err := machine.Snapshot()
+	if err != nil {
+		return Restored{}, fmt.Errorf("restore: %w: nothing was written", err)
+	}
+	defer state.Release()
+	meta := raft.SnapshotMeta{Index: machine.succession.Index, Term: machine.succession.Term, Configuration: raft.Configuration{Servers: servers}}
+	if err := storage.Create(r.DataDir, id, meta, state, logger); err != nil {
+		return Restored{}, fmt.Errorf("restore: %w", err)
 	}
 	v := machine.View()
 	defer v.Release()
@@ -71,34 +76,21 @@ func Restore(ctx context.Context, r Restoration, from io.Reader, logger *slog.Lo
 	return done, nil
 }
 
-// emptyDir refuses to restore a cluster into a data directory that has something in it. missing: there is none, and whoever makes it may
-// remove it.
-func emptyDir(dir string) (missing bool, err error) {
+// checkEmpty refuses to restore a cluster into a data directory that has something in it.
+func checkEmpty(dir string) error {
 	entries, err := os.ReadDir(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return true, nil
+		return nil
 	case err != nil:
-		return false, fmt.Errorf("read data directory: %w", err)
+		return fmt.Errorf("read data directory: %w", err)
 	}
 	for _, e := range entries {
 		if e.Name() != "lost+found" { // of a file system that is mounted here
-			return false, fmt.Errorf("%w: data directory %q is not empty, it contains %q: restore into an empty one", ErrInvalid, dir, e.Name())
+			return fmt.Errorf("%w: data directory %q is not empty, it contains %q: restore into an empty one", ErrInvalid, dir, e.Name())
 		}
 	}
-	return false, nil
-}
-
-// clearDir removes from the data directory what a failed restoration of a cluster has made.
-func clearDir(dir string, whole bool) error {
-	if whole {
-		return os.RemoveAll(dir)
-	}
-	var errs []error
-	for _, name := range []string{identityFile, logFile, snapshotsDir} {
-		errs = append(errs, os.RemoveAll(filepath.Join(dir, name)))
-	}
-	return errors.Join(errs...)
+	return nil
 }
 
 // readState reads the whole snapshot from which a cluster is to be restored.
@@ -125,98 +117,4 @@ func (u untilDone) Read(b []byte) (int, error) {
 		return 0, context.Cause(u.ctx)
 	}
 	return u.from.Read(b)
-}
-
-// writeRestored writes what the first node of a restored cluster begins with: log, term, snapshot and, last, the identity.
-func writeRestored(dir string, id Identity, machine *recoveredMachine, servers []raft.Server, logger *slog.Logger) (err error) {
-	if err := os.MkdirAll(dir, 0o750); err != nil {
-		return fmt.Errorf("make data directory: %w", err)
-	}
-	state, err := machine.Snapshot()
-	if err != nil {
-		return err
-	}
-	defer state.Release()
-	st, err := openStores(dir, logger, func(error) {}) // whoever writes gets the error too
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, st.bolt.Close()) }()
-	// Raft goes on with the term after this one: entries after the snapshot must not be of an older term than it.
-	end := machine.succession
-	if err := st.stable.SetUint64([]byte(keyCurrentTerm), end.Term); err != nil {
-		return err
-	}
-	_, tr := raft.NewInmemTransport("") // only to write addresses; nothing is sent
-	defer func() { err = errors.Join(err, tr.Close()) }()
-	sink, err := st.snapshots.Create(raft.SnapshotVersionMax, end.Index, end.Term, raft.Configuration{Servers: servers}, 1, tr)
-	if err != nil {
-		return err
-	}
-	if err := state.Persist(sink); err != nil {
-		return err
-	}
-	return id.save(dir)
-}
-
-// backup copies identity, log and snapshots of a stopped node into a new folder. What is never written again is linked where
-// that can be.
-func backup(dir, to string) error {
-	if err := os.Mkdir(to, 0o750); err != nil {
-		return fmt.Errorf("make %q: %w", to, err)
-	}
-	for _, name := range []string{identityFile, logFile} {
-		if err := copyFile(filepath.Join(dir, name), filepath.Join(to, name)); err != nil {
-			return err
-		}
-	}
-	from := filepath.Join(dir, snapshotsDir)
-	err := filepath.WalkDir(from, func(path string, d fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		rel, err := filepath.Rel(dir, path)
-		if err != nil {
-			return err
-		}
-		if d.IsDir() {
-			return os.Mkdir(filepath.Join(to, rel), 0o750)
-		}
-		if os.Link(path, filepath.Join(to, rel)) == nil {
-			return nil
-		}
-		return copyFile(path, filepath.Join(to, rel))
-	})
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("copy %q: %w", from, err)
-	}
-	return errors.Join(syncDir(to), syncDir(dir))
-}
-
-func copyFile(from, to string) (err error) {
-	in, err := os.Open(from)
-	if err != nil {
-		return fmt.Errorf("copy: %w", err)
-	}
-	defer in.Close()
-	out, err := os.OpenFile(to, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o640)
-	if err != nil {
-		return fmt.Errorf("copy: %w", err)
-	}
-	defer func() { err = errors.Join(err, out.Close()) }()
-	if _, err := io.Copy(out, in); err != nil {
-		return fmt.Errorf("copy %q: %w", from, err)
-	}
-	if err := out.Sync(); err != nil {
-		return fmt.Errorf("copy %q: %w", from, err)
-	}
-	return nil
-}
-
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }

@@ -10,11 +10,17 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/leasehold/leasehold/cluster/internal/storage"
 	"github.com/leasehold/leasehold/cluster/transport"
 )
 
 // leadershipQueue buffers Raft's news of leadership: Raft's main loop waits when it is full.
 const leadershipQueue = 64
+
+const (
+	keptSnapshots = 2 // times Config.SnapshotBytes of log are kept for a follower that catches up
+	diskPatience  = 2 // election timeouts that a leader's disk may stand still before another is to be elected
+)
 
 // Run opens the log, restores the newest snapshot and takes part in the cluster until ctx ends or the node cannot go on. Then
 // it hands over leadership, waits for what is under way and closes everything. It returns nil when ctx ended it, and the
@@ -27,16 +33,16 @@ func (n *Node) Run(ctx context.Context) (err error) {
 		endWatch()
 		watching.Wait()
 	}()
-	st, err := openStores(n.cfg.DataDir, n.log, n.fail)
+	st, err := storage.Open(n.cfg.DataDir, storage.Options{Logger: n.log, Failed: n.fail})
 	if err != nil {
 		return errors.Join(err, n.deps.Listener.Close())
 	}
 	defer func() {
-		if cerr := st.bolt.Close(); cerr != nil {
+		if cerr := st.Close(); cerr != nil {
 			err = errors.Join(err, fmt.Errorf("close raft log: %w", cerr))
 		}
 	}()
-	n.stores = st
+	n.storage = st
 	if err := n.look(); err != nil {
 		return errors.Join(err, n.deps.Listener.Close())
 	}
@@ -48,25 +54,21 @@ func (n *Node) Run(ctx context.Context) (err error) {
 		layer.Secure(n.deps.TLS)
 	}
 	tr := transport.New(layer, n.raftLogger())
-	tr.Hold(func() bool { return st.log.disk.stalled() > diskPatience*n.cfg.ElectionTimeout })
+	tr.Hold(func() bool { return st.Stalled() > diskPatience*n.cfg.ElectionTimeout })
 	tr.KnowTerm(n.Term)
 	tr.KnowLog(func(index, leads uint64) (uint64, bool) {
-		term, ok := st.term(index)
+		term, ok := st.Term(index)
 		r := n.raft.Load()
 		return term, ok && r != nil && r.CurrentTerm() == leads
 	})
-	tr.KeepLog(st.reaches)
+	tr.KeepLog(st.Reaches)
 	tr.AnswerIndexes(n.serveIndex)
-	st.log.needed = func() (uint64, bool) {
+	st.KeepLog(keptSnapshots*n.cfg.SnapshotBytes, func() (leads bool, first uint64, catchesUp bool) {
 		r := n.raft.Load()
-		leads := r != nil && r.State() == raft.Leader // only a leader keeps entries for others: a follower may have to delete entries that were never committed
-		index, ok := tr.Needed()
-		ok = st.log.keeps(leads && ok, keptSnapshots*n.cfg.SnapshotBytes)
-		if end := st.log.snapshot.Load(); leads && end != nil && (!ok || end.Index < index) {
-			index, ok = end.Index, true // after sending the newest snapshot, the leader needs the snapshot's last entry to continue
-		}
-		return index, ok
-	}
+		leads = r != nil && r.State() == raft.Leader
+		first, catchesUp = tr.Needed()
+		return leads, first, catchesUp
+	})
 	defer func() { err = errors.Join(err, tr.Close()) }()
 	notify := make(chan bool, leadershipQueue)
 	r, err := n.startRaft(ctx, tr, notify)
@@ -81,7 +83,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 
 // look finds out whether the node has state, and notes that it has a log from now on: what it does with it may bind it.
 func (n *Node) look() error {
-	has, err := n.stores.hasState()
+	has, err := n.storage.HasState()
 	if err != nil {
 		return err
 	}
@@ -140,9 +142,9 @@ func (n *Node) stop(r *raft.Raft) error {
 	}
 	n.stopping.Store(true)
 	unanswered := n.asked.answered(ctx)
-	n.stores.snapshots.hurry.Store(true)
+	n.storage.HurrySnapshots()
 	n.finalSnapshot(r)
-	n.stores.snapshots.ending.Store(true) // Raft waits for one that is being written or received
+	n.storage.AbortSnapshots() // Raft waits for one that is being written or received
 	ended := r.Shutdown()
 	n.link.HangUp() // Raft waits for its goroutines, and they for peers that may be gone
 	if err := ended.Error(); err != nil {
@@ -161,19 +163,20 @@ const noFinalSnapshot = "cannot take a last snapshot; the next start may take lo
 
 // finalSnapshot takes a snapshot before a planned stop if the log has grown: the node restores that faster than it would replay the log.
 func (n *Node) finalSnapshot(r *raft.Raft) {
-	if n.stores.log.disk.told.Load() != nil {
+	if n.storage.Err() != nil {
 		return
 	}
 	ctx, cancel := context.WithTimeoutCause(context.Background(), finalSnapshotTimeout, errors.New("snapshot takes too long"))
 	defer cancel()
-	// The log before a snapshot that is being written is no longer in log.bytes. If that snapshot were broken off, all of it would be replayed.
-	for n.stores.snapshots.covering.Load() >= finalSnapshotEntries {
+	// Wait for a snapshot that is being written: if it were broken off, all of the log before it would be replayed.
+	after, pending := n.storage.LogSinceSnapshot()
+	for ; pending >= finalSnapshotEntries; after, pending = n.storage.LogSinceSnapshot() {
 		if !pause(ctx, retryPause) {
 			n.log.Info(noFinalSnapshot, "error", context.Cause(ctx))
 			return
 		}
 	}
-	if n.stores.log.bytes.Load() < finalSnapshotEntries {
+	if after < finalSnapshotEntries {
 		return
 	}
 	if err := await(ctx, func() error { return r.Snapshot().Error() }); err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {

@@ -75,7 +75,7 @@ const longestSnapshotWait = time.Minute
 // snapshotByBytes takes a snapshot when the log has grown by so many octets: Raft counts only entries.
 func (n *Node) snapshotByBytes(ctx context.Context) {
 	for wait := time.Second; pause(ctx, wait); {
-		due, err := n.stores.snapshotDue(n.cfg.SnapshotBytes)
+		due, err := n.storage.SnapshotDue(n.cfg.SnapshotBytes)
 		if err != nil {
 			n.log.Warn("cannot find out whether a snapshot is due; retrying", "error", err)
 		}

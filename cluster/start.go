@@ -11,9 +11,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/leasehold/leasehold/cluster/raftlog"
+	"github.com/leasehold/leasehold/cluster/internal/storage"
 	"github.com/leasehold/leasehold/cluster/transport"
-	"github.com/leasehold/leasehold/fsm"
 )
 
 // commitTimeout is how long the leader waits for another entry before it sends the commit index to its followers. Reads on a follower wait
@@ -42,22 +41,8 @@ func (n *Node) startRaft(ctx context.Context, tr *transport.Transport, notify ch
 		link = n.deps.Intercept(tr)
 	}
 	n.asker, _ = link.(transport.IndexAsker)
-	newest, err := n.stores.snapshots.openNewest()
-	if errors.Is(err, fsm.ErrVersion) {
-		if damage := n.checkNewest(); damage != nil {
-			err = damage
-		}
-	}
-	if err != nil {
-		return nil, withRepairHint(n.cfg.DataDir, fmt.Errorf("start raft on %q: %w", n.cfg.DataDir, err))
-	}
 	machine := &guardedMachine{StateMachine: n.sm, node: n, restored: make(chan struct{})}
-	r, err := n.stores.start(n.cfg.DataDir, func() (*raft.Raft, error) {
-		return raft.NewRaft(conf, machine, n.stores.cached, n.stores.stable, n.stores.snapshots, tr.Pace(link, transport.Pacing{Commits: n.mostCommits, MayLead: n.mayLead}))
-	})
-	if err != nil && newest != nil {
-		err = errors.Join(err, newest.file.Close())
-	}
+	r, newest, err := n.storage.StartRaft(conf, machine, tr.Pace(link, transport.Pacing{Commits: n.mostCommits, MayLead: n.mayLead}))
 	if err != nil {
 		return nil, err
 	}
@@ -66,7 +51,7 @@ func (n *Node) startRaft(ctx context.Context, tr *transport.Transport, notify ch
 	restoring, restored := context.WithCancel(context.Background())
 	var watching sync.WaitGroup
 	watching.Go(func() { n.watchLeader(restoring, r, nil) })
-	waiting := context.AfterFunc(ctx, func() { n.stores.snapshots.ending.Store(true) })
+	waiting := context.AfterFunc(ctx, n.storage.AbortSnapshots)
 	err = machine.begin(newest)
 	waiting()
 	restored()
@@ -74,32 +59,16 @@ func (n *Node) startRaft(ctx context.Context, tr *transport.Transport, notify ch
 	switch {
 	case err == nil:
 		return r, nil
-	case errors.Is(err, errStopping):
+	case errors.Is(err, storage.ErrStopping):
 		n.log.Info("stopping before the newest snapshot is restored")
 		err = nil
 	default:
-		err = fmt.Errorf("start raft on %q: cannot restore snapshot file %q: %w", n.cfg.DataDir, newest.file.Name(), err)
-		if !errors.Is(err, fsm.ErrVersion) && !errors.Is(err, raftlog.ErrDamaged) {
-			err = fmt.Errorf("%w. If the file is damaged: %s", err, repairHint(n.cfg.DataDir))
-		}
+		err = newest.Explain(err)
 	}
-	n.stores.snapshots.ending.Store(true)
+	n.storage.AbortSnapshots()
 	ended := r.Shutdown()
 	tr.HangUp() // see stop
-	return nil, errors.Join(withRepairHint(n.cfg.DataDir, err), ended.Error())
-}
-
-// checkNewest reads the newest snapshot and returns an error if it is damaged: a damaged one may look like a snapshot of a newer version.
-func (n *Node) checkNewest() error {
-	metas, err := n.stores.snapshots.List()
-	if err != nil || len(metas) == 0 {
-		return err
-	}
-	_, state, err := n.stores.snapshots.Open(metas[0].ID)
-	if err != nil {
-		return err
-	}
-	return state.Close()
+	return nil, errors.Join(err, ended.Error())
 }
 
 const (

@@ -1,9 +1,11 @@
-package cluster
+package storage
 
 import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"runtime"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -28,7 +30,7 @@ const (
 // Only Raft's main goroutine uses it.
 type voteStore struct {
 	raft.StableStore
-	term    uint64 // told and not yet written
+	term    uint64 // set by Raft and not yet written
 	pending bool
 }
 
@@ -93,4 +95,27 @@ func (s *voteStore) vote() ([]byte, error) {
 		return nil, fmt.Errorf("read vote: record of %d octets", len(b))
 	}
 	return b, nil
+}
+
+// stableStore ends the node when a term or vote cannot be written: Raft would go on with what it only remembers.
+type stableStore struct {
+	raft.StableStore
+	disk    *disk
+	started atomic.Bool // from now on Raft's main goroutine is the only one that writes
+}
+
+// Set has package raftlog write a value of Raft's own, such as its vote, unless the node's disk has failed.
+func (s *stableStore) Set(key, v []byte) error {
+	return s.disk.do("write raft vote", func() error { return s.StableStore.Set(key, v) })
+}
+
+// SetUint64 has package raftlog write a number of Raft's own. When that fails for the term, Raft panics, in its main goroutine, where
+// nobody can catch it. The node is about to end in an orderly way then, and has logged why: so the goroutine ends here, with all that it has
+// deferred.
+func (s *stableStore) SetUint64(key []byte, v uint64) error {
+	err := s.disk.do("write raft term", func() error { return s.StableStore.SetUint64(key, v) })
+	if err != nil && string(key) == keyCurrentTerm && s.started.Load() {
+		runtime.Goexit()
+	}
+	return err
 }

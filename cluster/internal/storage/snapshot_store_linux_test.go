@@ -1,4 +1,4 @@
-package cluster
+package storage
 
 import (
 	"errors"
@@ -15,7 +15,7 @@ import (
 // TestSnapshotThatNobodyMayOpenIsNotDamaged looks at a whole snapshot when the process has no file descriptor left: nobody must be
 // told to empty the directory.
 func TestSnapshotThatNobodyMayOpenIsNotDamaged(t *testing.T) {
-	st := openTestStores(t, t.TempDir())
+	st := openTestStorage(t, t.TempDir())
 	_, tr := raft.NewInmemTransport("")
 	sink, err := st.snapshots.Create(raft.SnapshotVersionMax, 5, 1, raft.Configuration{}, 1, tr)
 	if err != nil {

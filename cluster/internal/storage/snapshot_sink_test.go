@@ -1,9 +1,11 @@
-package cluster
+package storage
 
 import (
 	"errors"
+	"log/slog"
 	"os"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -21,7 +23,7 @@ func TestFailedSnapshotDoesNotCount(t *testing.T) {
 		"not to be written": {failToClose, before + meanwhile},
 	} {
 		t.Run(name, func(t *testing.T) {
-			st := openTestStores(t, t.TempDir())
+			st := openTestStorage(t, t.TempDir())
 			write := func(index uint64, octets int) {
 				if err := st.log.StoreLog(&raft.Log{Index: index, Term: 1, Data: make([]byte, octets)}); err != nil {
 					t.Fatal(err)
@@ -63,4 +65,36 @@ func failToClose(t *testing.T, s raft.SnapshotSink) error {
 		t.Error("finished a snapshot without a directory")
 	}
 	return nil
+}
+
+// TestSnapshotRestsBetweenSteps writes a large snapshot: the node rests after each step, unless it is about to stop.
+func TestSnapshotRestsBetweenSteps(t *testing.T) {
+	s, err := Open(t.TempDir(), Options{Logger: slog.New(slog.DiscardHandler), Failed: func(err error) { t.Error(err) }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.bolt.Close()
+	rests := 0
+	s.snapshots.rest = func(time.Duration) { rests++ }
+	for _, hurry := range []bool{false, true} {
+		s.snapshots.hurry.Store(hurry)
+		sink, err := s.snapshots.Create(raft.SnapshotVersionMax, 7, 1, raft.Configuration{}, 1, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for range 3*snapshotStep/(1<<20) + 1 {
+			if _, err := sink.Write(make([]byte, 1<<20)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := sink.Cancel(); err != nil {
+			t.Error(err)
+		}
+		if err := sink.Cancel(); err != nil {
+			t.Errorf("given up twice: %v", err)
+		}
+		if rests != 3 {
+			t.Errorf("%d rests, want 3, in a hurry: %v", rests, hurry)
+		}
+	}
 }

@@ -1,9 +1,11 @@
-package cluster
+package storage
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"io/fs"
 	"log/slog"
@@ -36,7 +38,7 @@ const (
 type snapshotStore struct {
 	raft.SnapshotStore
 	dir     string
-	stores  *stores
+	storage *Storage
 	logger  *slog.Logger
 	damaged atomic.Bool           // the newest snapshot was damaged while the node ran: it takes another
 	failed  atomic.Pointer[error] // the error about that damage
@@ -47,7 +49,8 @@ type snapshotStore struct {
 	covering atomic.Int64 // octets of log that the snapshots which are being written make needless
 }
 
-var errStopping = errors.New("the node is stopping")
+// ErrStopping is the error of reading or writing a snapshot after AbortSnapshots.
+var ErrStopping = errors.New("the node is stopping")
 
 // name is the name of a snapshot's directory: "term-index-milliseconds".
 type name struct {
@@ -84,7 +87,7 @@ func (s *snapshotStore) names() ([]name, error) {
 // verify looks at the files of all snapshots before the node uses them, and returns the newest; zero if there is none. The state itself is
 // verified when it is restored.
 func (s *snapshotStore) verify() (raft.SnapshotMeta, error) {
-	noted, _, err := s.stores.bolt.Snapshot()
+	noted, _, err := s.storage.bolt.Snapshot()
 	if err != nil {
 		return raft.SnapshotMeta{}, err
 	}
@@ -202,11 +205,11 @@ func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 // Create begins the files of a snapshot for Raft, and sets the count of octets of log since the newest snapshot to 0. If the snapshot is not
 // finished, the count continues from its old value.
 func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, cIndex uint64, tr raft.Transport) (_ raft.SnapshotSink, err error) {
-	counted := s.stores.log.bytes.Swap(0)
+	counted := s.storage.log.bytes.Swap(0)
 	s.covering.Add(counted)
 	defer func() {
 		if err != nil {
-			s.stores.log.bytes.Add(counted)
+			s.storage.log.bytes.Add(counted)
 			s.covering.Add(-counted)
 		}
 	}()
@@ -264,6 +267,64 @@ func removeUnfinished(dir string, logger *slog.Logger) error {
 			return fmt.Errorf("remove unfinished snapshot: %w", err)
 		}
 		logger.Info("removed unfinished snapshot", "path", path)
+	}
+	return nil
+}
+
+// metaSeal is the checksum of what is known about a Raft snapshot when its files are created: all of meta.json except the size and the
+// checksum of the state, which are only known at the end. It is calculated from the text of the file, so a version of Raft's library whose
+// struct has other fields gets the same result.
+func metaSeal(meta []byte) (string, error) {
+	d := json.NewDecoder(bytes.NewReader(meta))
+	if begin, err := d.Token(); err != nil || begin != json.Delim('{') {
+		return "", fmt.Errorf("no JSON object: %w", err)
+	}
+	var known []byte
+	for d.More() {
+		member, err := d.Token()
+		if err != nil {
+			return "", err
+		}
+		var value json.RawMessage
+		if err := d.Decode(&value); err != nil {
+			return "", err
+		}
+		switch member {
+		case "CRC":
+			continue
+		case "Size":
+			value = []byte("0") // as it was
+		}
+		known = fmt.Appendf(known, ",%q:%s", member, value)
+	}
+	if _, err := d.Token(); err != nil {
+		return "", err
+	}
+	if len(known) == 0 {
+		return "", fmt.Errorf("an empty object")
+	}
+	known[0] = '{'
+	return fmt.Sprintf("%08x\n", crc32.Checksum(append(known, '}'), crc32.MakeTable(crc32.Castagnoli))), nil
+}
+
+// stateDamaged is the error about a snapshot whose state is not what its checksum says, or that cannot be read.
+func (s *snapshotStore) stateDamaged(path string, err error) error {
+	if ofTheNode(err) {
+		return fmt.Errorf("read snapshot file %q: %w", path, err)
+	}
+	return s.fail(fmt.Errorf("snapshot file %q or its checksum in %q is %w: %w", path, filepath.Join(filepath.Dir(path), metaFile), raftlog.ErrDamaged, err))
+}
+
+// drop deletes snapshots from a stopped node's disk. After a crash each is complete, or marked as unfinished.
+func (s *snapshotStore) drop(names []name) error {
+	for _, n := range names {
+		path := filepath.Join(s.dir, n.text)
+		if err := os.Rename(path, path+unfinished); err != nil {
+			return fmt.Errorf("delete old snapshot: %w", err)
+		}
+		if err := errors.Join(syncDir(s.dir), os.RemoveAll(path+unfinished)); err != nil {
+			return fmt.Errorf("delete old snapshot: %w", err)
+		}
 	}
 	return nil
 }

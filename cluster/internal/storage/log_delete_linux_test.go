@@ -1,4 +1,4 @@
-package cluster
+package storage
 
 import (
 	"errors"
@@ -54,8 +54,8 @@ func BenchmarkWriteWhileDeleting(b *testing.B) {
 }
 
 // uncachedLog is a log of old entries, which a snapshot has replaced, and one more. Its file must be read from the disk.
-func uncachedLog(b *testing.B, old uint64) *stores {
-	st, err := openStores(b.TempDir(), slog.New(slog.DiscardHandler), func(err error) { b.Error(err) })
+func uncachedLog(b *testing.B, old uint64) *Storage {
+	st, err := Open(b.TempDir(), Options{Logger: slog.New(slog.DiscardHandler), Failed: func(err error) { b.Error(err) }})
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package cluster
+package storage
 
 import (
 	"os"
@@ -11,18 +11,18 @@ import (
 
 func TestIdentityIsMadeOnceAndKept(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "new")
-	first, err := loadIdentity(dir)
+	first, err := LoadIdentity(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !validUUID(first.NodeID) {
+	if !ValidID(first.NodeID) {
 		t.Errorf("node id %q is not a UUID", first.NodeID)
 	}
-	again, err := loadIdentity(dir)
+	again, err := LoadIdentity(dir)
 	if err != nil || again != first {
 		t.Errorf("identity of the same directory: %v, %v; want %v", again, err, first)
 	}
-	other, err := loadIdentity(t.TempDir())
+	other, err := LoadIdentity(t.TempDir())
 	if err != nil || other.NodeID == first.NodeID {
 		t.Errorf("identity of an empty directory: %v, %v; want another than %v", other, err, first)
 	}
@@ -47,7 +47,7 @@ func TestIdentityRefuses(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		_, err := loadIdentity(dir)
+		_, err := LoadIdentity(dir)
 		if err == nil {
 			t.Errorf("%s: no error", tc.name)
 			continue
@@ -63,13 +63,13 @@ func TestIdentityRefuses(t *testing.T) {
 func TestIdentityWithLogIsLoaded(t *testing.T) {
 	dir := t.TempDir()
 	want := Identity{NodeID: uuid.NewString(), ClusterID: uuid.NewString(), HasLog: true}
-	if err := want.save(dir); err != nil {
+	if err := SaveIdentity(dir, want); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(filepath.Join(dir, logFile), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := loadIdentity(dir); err != nil || got != want {
+	if got, err := LoadIdentity(dir); err != nil || got != want {
 		t.Errorf("identity = %v, %v; want %v", got, err, want)
 	}
 	left, err := filepath.Glob(filepath.Join(dir, "*.new-*"))
@@ -78,28 +78,10 @@ func TestIdentityWithLogIsLoaded(t *testing.T) {
 	}
 }
 
-func TestConfigTellsEverythingThatIsWrong(t *testing.T) {
-	c := DefaultConfig()
-	c.LeaderLease = 2 * c.HeartbeatTimeout
-	c.MaxEntry = int(c.MaxInFlight)
-	c.BootstrapExpect = 10
-	err := c.check()
-	for _, want := range []string{"name", "data directory", "gRPC address", "leader lease", "max in flight", "bootstrap_expect"} {
-		if err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("error %v does not name %q", err, want)
-		}
-	}
-	good := DefaultConfig()
-	good.Name, good.DataDir, good.GRPCAddress = "n", "d", "h:1"
-	if err := good.check(); err != nil {
-		t.Errorf("default configuration: %v", err)
-	}
-}
-
 func TestIDHasOneSpelling(t *testing.T) {
 	const id = "01234567-89ab-4def-8123-456789abcdef"
 	for _, s := range []string{id, "", id[1:], strings.ToUpper(id), "{" + id + "}", "urn:uuid:" + id, strings.ReplaceAll(id, "-", "")} {
-		if got := validUUID(s); got != (s == id) {
+		if got := ValidID(s); got != (s == id) {
 			t.Errorf("%q is valid: %v", s, got)
 		}
 	}

@@ -1,0 +1,90 @@
+package storage
+
+import (
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/hashicorp/raft"
+)
+
+func openTestStorage(t *testing.T, dir string) *Storage {
+	t.Helper()
+	st, err := Open(dir, Options{Logger: slog.New(slog.DiscardHandler), Failed: func(err error) { t.Errorf("disk: %v", err) }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := st.bolt.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	return st
+}
+
+func TestReplayCountsAsLogSinceSnapshot(t *testing.T) {
+	dir := t.TempDir()
+	st := openTestStorage(t, dir)
+	for i := range uint64(10) {
+		if err := st.log.StoreLog(&raft.Log{Index: i + 1, Data: make([]byte, 100)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := st.log.bytes.Load(); got != 1000 {
+		t.Errorf("octets written: %d, want 1000", got)
+	}
+	again := &Storage{bolt: st.bolt}
+	if err := again.open(dir, slog.New(slog.DiscardHandler), func(error) {}); err != nil {
+		t.Fatal(err)
+	}
+	var l raft.Log
+	for range 3 { // replayed, then read again for a follower
+		for i := range uint64(10) {
+			if err := again.cached.GetLog(i+1, &l); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	if got := again.log.bytes.Load(); got != 1000 {
+		t.Errorf("octets replayed: %d, want 1000", got)
+	}
+	for _, tc := range []struct {
+		most int64
+		due  bool
+	}{{1000, true}, {1001, false}} {
+		if due, err := again.SnapshotDue(tc.most); due != tc.due || err != nil {
+			t.Errorf("snapshot due with at most %d octets: %v, %v", tc.most, due, err)
+		}
+	}
+	again.log.bytes.Store(minSnapshotLog)
+	if due, err := again.SnapshotDue(1 << 40); !due || err != nil {
+		t.Errorf("first snapshot due after %d octets: %v, %v", minSnapshotLog, due, err)
+	}
+}
+
+func TestUnfinishedSnapshotsAreRemovedAtBoot(t *testing.T) {
+	dir := t.TempDir()
+	torn, whole := filepath.Join(dir, snapshotsDir, "2-9-1.tmp"), filepath.Join(dir, snapshotsDir, "keep")
+	for _, d := range []string{torn, whole} {
+		if err := os.MkdirAll(d, 0o750); err != nil {
+			t.Fatal(err)
+		}
+	}
+	openTestStorage(t, dir)
+	if _, err := os.Stat(torn); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("unfinished snapshot is still there: %v", err)
+	}
+	if _, err := os.Stat(whole); err != nil {
+		t.Errorf("another directory went too: %v", err)
+	}
+}
+
+func TestLogIsOpenOnce(t *testing.T) {
+	dir := t.TempDir()
+	openTestStorage(t, dir)
+	if _, err := Open(dir, Options{Logger: slog.New(slog.DiscardHandler), Failed: func(error) {}}); err == nil {
+		t.Error("a log was opened twice")
+	}
+}
