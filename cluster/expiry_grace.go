@@ -14,14 +14,14 @@ import (
 
 // After hours without a leader many leases have run out. Clients have renewed most of them, but the agents of the DHCP servers could not
 // report that. If the new leader ended these leases, relays would withdraw the routes of customers who are online. So it first waits until
-// the agents have reported the renewals (the "news" in the names below). Until then it ends no lease and confirms no read, so no node
+// the agents have reported the renewals (the "news" of AwaitsNews). Until then it ends no lease and confirms no read, so no node
 // answers relays. That is worth it only for leases that may have been renewed: see store.View.Overdue.
 //
 // A state that was restored or recovered may also have leases that another client has by now. So there the leader waits for the agents of all
 // sources.
 
-// newsInterval is how often the leader looks whether the agents have caught up.
-const newsInterval = 500 * time.Millisecond
+// agentsInterval is how often the leader looks whether the agents have caught up.
+const agentsInterval = 500 * time.Millisecond
 
 // awaitRevived is how long the leader of a restored cluster waits for an agent if none of its source's leases has run out. Agents that run try all
 // addresses every few seconds, and one that is lost costs them 4 s.
@@ -146,7 +146,7 @@ func (n *Node) awaitAgents(ctx context.Context) {
 		if n.instant()-time.Duration(n.proposer.last.Load()) >= n.cfg.TickInterval {
 			n.tick(ctx)
 		}
-		if why = n.agentsReported(o); why == "" && !pause(ctx, newsInterval) {
+		if why = n.agentsReported(o); why == "" && !pause(ctx, agentsInterval) {
 			return
 		}
 	}

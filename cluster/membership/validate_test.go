@@ -61,7 +61,7 @@ func checksummed(b []byte) []byte {
 
 func labelled(b []byte) []byte { return append([]byte{labelHeader, 4, 't', 'e', 's', 't'}, b...) }
 
-// aliveMessage tells of a node that speaks so many versions. Its address is of this machine, and nobody is there.
+// aliveMessage announces a node that speaks so many versions. Its address is of this machine, and nobody is there.
 func aliveMessage(tb testing.TB, id string, versions int) []byte {
 	const kind = 4
 	return encode(tb, kind, struct {

@@ -48,7 +48,7 @@ func TestSnapshotThatNobodyMayOpenIsNotDamaged(t *testing.T) {
 	}
 }
 
-// exhaust takes every file descriptor that the process may have, until it is told to give them back.
+// exhaust takes every file descriptor that the process may have, until restore is called.
 func exhaust(t *testing.T) (restore func()) {
 	t.Helper()
 	var before syscall.Rlimit
