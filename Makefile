@@ -52,7 +52,7 @@ faults: packages ## what lasts too long for make test: the path to relays interr
 	LEASEHOLD_ROUNDS=1 $(GO) test -count=1 -timeout 20m -run '^(TestSetOpenedWhileKeaRotates|TestEveryStepOfKeaBetweenAnyTwoOfTheFollower)$$' ./feed/kea
 	LEASEHOLD_OUTAGE=2m $(GO) test -count=1 -timeout 10m -run '^TestPairCutApart$$' -v ./feed/feedtest
 	@mkdir -p .tools
-	$(GO) build -modfile=tools/grpcurl/go.mod -o .tools/ github.com/fullstorydev/grpcurl/cmd/grpcurl
+	$(GO) build -modfile=internal/tools/grpcurl/go.mod -o .tools/ github.com/fullstorydev/grpcurl/cmd/grpcurl
 	PATH="$(CURDIR)/.tools:$$PATH" LEASEHOLD_LONG=1 $(GO) test -count=1 -timeout 20m -run '^(TestIngestPageWorks|TestCoredhcpExample|TestKubernetes|TestCompose|TestPullAlone|TestDelay|TestRate|TestRejoinUnderLoad|TestBenchTellsWhatNodesDid)$$' -v ./cmd/leasehold/systemtest ./feed/feedtest
 
 # No part of make test: Debian replaces these packages, so the result can change without a commit.
@@ -60,7 +60,7 @@ interop: DEBIAN += mariadb-server
 interop: packages ## the tests with real servers against each Kea in KEA, also with PostgreSQL and MariaDB; needs root on Debian
 	@[ "$$(id -u)" = 0 ] || { echo "make interop needs root, for network namespaces"; exit 1; }
 	@set -e; for suite in $(KEA); do \
-		bin=$$(tools/kea/unpack $$suite .tools/kea/$$suite); echo "== Kea $$($$bin/kea-dhcp6 -v), of $$suite"; \
+		bin=$$(internal/tools/kea/unpack $$suite .tools/kea/$$suite); echo "== Kea $$($$bin/kea-dhcp6 -v), of $$suite"; \
 		PATH="$$bin:$$PATH" LEASEHOLD_INTEROP=1 CGO_ENABLED=0 $(GO) test -count=1 -p 1 -parallel 3 -timeout 30m ./feed/feedtest ./feed/kea; done
 
 fuzz: ## each fuzz target for FUZZTIME
@@ -75,18 +75,18 @@ verify: packages ## formatting, vet, lint, the shape of the tree, what was relea
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo "not gofmt'd:"; gofmt -l $$(git ls-files '*.go'); exit 1; }
 	$(GO) vet ./...
 	$(MAKE) lint
-	$(GO) test -vet=off -count=1 .
+	$(GO) test -vet=off -count=1 ./internal/repotest
 	$(GO) test -vet=off -count=1 -run '^(TestReleased.*|TestNewerFilesAreNotDamaged|TestRollingUpgrade)$$' ./cmd/leasehold ./cluster ./cmd/leasehold/systemtest
 	@$(MAKE) proto && git diff --exit-code -- proto || { echo "generated code is out of date: make proto"; exit 1; }
 	$(GO) mod tidy -diff
 	$(GO) mod verify
 
 lint: ## staticcheck, every check of it
-	$(GO) tool -modfile=tools/staticcheck/go.mod staticcheck -checks 'all,-ST1003,-ST1005' ./...
+	$(GO) tool -modfile=internal/tools/staticcheck/go.mod staticcheck -checks 'all,-ST1003,-ST1005' ./...
 
 proto: ## generate Go from the .proto files
 	@mkdir -p .tools
-	$(GO) build -modfile=tools/protogen/go.mod -o .tools/ google.golang.org/protobuf/cmd/protoc-gen-go google.golang.org/grpc/cmd/protoc-gen-go-grpc
+	$(GO) build -modfile=internal/tools/protogen/go.mod -o .tools/ google.golang.org/protobuf/cmd/protoc-gen-go google.golang.org/grpc/cmd/protoc-gen-go-grpc
 	PATH="$(CURDIR)/.tools:$$PATH" protoc -I proto --go_out=proto --go_opt=paths=source_relative --go-grpc_out=proto --go-grpc_opt=paths=source_relative $(PROTO:proto/%=%)
 
 # Daemons among them are installed and not started: tests start their own, in namespaces.

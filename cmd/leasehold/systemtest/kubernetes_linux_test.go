@@ -153,7 +153,7 @@ func (k *kubernetes) apply() {
 		args = append(args, filepath.Join(k.dir, "deploy/kubernetes", file))
 	}
 	var objects []object
-	clitest.Must(t, json.Unmarshal([]byte(goCommand(t, filepath.Join(root, "tools/manifests"), nil, args...)), &objects))
+	clitest.Must(t, json.Unmarshal([]byte(goCommand(t, filepath.Join(root, "internal/tools/manifests"), nil, args...)), &objects))
 	k.take(what, objects)
 }
 

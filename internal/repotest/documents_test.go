@@ -1,4 +1,4 @@
-package leasehold_test
+package repotest_test
 
 import (
 	"go/ast"

@@ -1,6 +1,4 @@
-// Package leasehold_test guards the shape of the source tree: which package may import which, that every exported name is
-// documented, and that files and functions stay of a size that can be read.
-package leasehold_test
+package repotest_test
 
 import (
 	"go/ast"

@@ -1,4 +1,4 @@
-module github.com/leasehold/leasehold/tools/staticcheck
+module github.com/leasehold/leasehold/internal/tools/staticcheck
 
 go 1.26.0
 

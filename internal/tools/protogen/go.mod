@@ -1,4 +1,4 @@
-module github.com/leasehold/leasehold/tools/protogen
+module github.com/leasehold/leasehold/internal/tools/protogen
 
 go 1.26.0
 

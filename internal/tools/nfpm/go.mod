@@ -1,4 +1,4 @@
-module github.com/leasehold/leasehold/tools/nfpm
+module github.com/leasehold/leasehold/internal/tools/nfpm
 
 go 1.26.4
 

@@ -1,4 +1,4 @@
-module github.com/leasehold/leasehold/tools/manifests
+module github.com/leasehold/leasehold/internal/tools/manifests
 
 go 1.26.0
 

@@ -1,4 +1,4 @@
-package leasehold_test
+package repotest_test
 
 import (
 	"fmt"
@@ -196,7 +196,7 @@ func opensSocket(pkg, name string) bool {
 // conformanceRows are the ids of every row that there must be, in order.
 func conformanceRows(t *testing.T) []string {
 	t.Helper()
-	b, err := os.ReadFile("testdata/conformance.txt")
+	b, err := os.ReadFile("internal/repotest/testdata/conformance.txt")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-module github.com/leasehold/leasehold/tools/grpcurl
+module github.com/leasehold/leasehold/internal/tools/grpcurl
 
 go 1.26.0
 
