@@ -46,7 +46,7 @@ type entry struct {
 //	30 mark        8
 //	38 address     as many octets as the length has significant ones
 //	   until       6   only of an end
-//	   second      8   only of a lease in force that has a second reporter: see second.go
+//	   second      8   only of a lease in force that has a second reporter: see source_second.go
 const (
 	entryHead  = 38
 	entryUntil = 6

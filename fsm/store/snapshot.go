@@ -28,7 +28,7 @@ import (
 //	  last       8   end of its last resync
 //	  swept          how far its sweep has got: place 8, kind 1, address 16, length 1, mark 8, DUID behind 1 octet of length
 //	links            4 octets of length, then the link table
-//	statements       of version 2: 4 octets of length, then what statementcodec.go says
+//	statements       of version 2: 4 octets of length, then what resync_codec.go says
 //	records          in order, each: size 2, place 8, then that many octets of record
 //	end          2   size 0
 //	records      8   how many
