@@ -34,6 +34,8 @@ func (s *Store) homeBeside(e *entry, anchor binding.LinkID) binding.LinkID {
 
 // PreferProof makes the link that a lease proves go before the one that its source names, from now on (see link.Table.Home).
 // Maintain moves the bindings that are there already, a bit at a time.
+//
+// Deprecated: use SetLevel(6), which also switches on the rules of the levels below.
 func (s *Store) PreferProof() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

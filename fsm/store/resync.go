@@ -48,6 +48,8 @@ func (p proof) covers(stamp uint32) bool {
 
 // JudgeSilence makes the end of a full statement end only what its server is known to have given up. Before, it ended everything that
 // the statement lacked.
+//
+// Deprecated: use SetLevel(6), which also switches on the rules of the levels below.
 func (s *Store) JudgeSilence() {
 	if s.judges {
 		return

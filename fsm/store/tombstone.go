@@ -42,15 +42,21 @@ func (s *Store) end(src *source, c *binding.Change) outcome {
 
 // KeepLastTransaction makes ends that no source reports keep the client's last transaction from now on. Before, they had the time
 // of the end in its place.
+//
+// Deprecated: use SetLevel(3), which also switches on the rules of the levels below.
 func (s *Store) KeepLastTransaction() { s.keepLast = true }
 
 // ReviveSwept makes what a sweep has ended anybody's to state from now on. Before, a sweep stood in the way of what other sources
 // had said before it.
+//
+// Deprecated: use SetLevel(4), which also switches on the rules of the levels below.
 func (s *Store) ReviveSwept() { s.revive = true }
 
 // TakeExpiryForSilence makes an expiry, whoever finds it, no word of the client from now on: it ends only what its own source owns, and
 // news of other sources is weighed against the client's last transaction. Before, it was weighed as news of its own time. And what a
 // sweep is about to end does not go on to another link any more, where the sweep might have been.
+//
+// Deprecated: use SetLevel(5), which also switches on the rules of the levels below.
 func (s *Store) TakeExpiryForSilence() { s.silent = true }
 
 // finish turns a binding in force into an end that no source reports, kept in its client's record until it is pruned. live may not

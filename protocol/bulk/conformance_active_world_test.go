@@ -32,7 +32,7 @@ type moving struct {
 func newMoving() *moving {
 	m := &moving{store: store.New(), feed: watch.New(0), clock: now, source: "kea"}
 	m.store.CollectMarks(m.feed.Size())
-	m.store.KeepLastTransaction()
+	m.store.SetLevel(3) // ends keep the client's last transaction
 	m.store.SetHistory(10 * time.Minute)
 	return m
 }
