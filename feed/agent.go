@@ -11,6 +11,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"golang.org/x/time/rate"
+
+	"github.com/leasehold/leasehold/feed/internal/loglimit"
 	"github.com/leasehold/leasehold/feed/internal/retry"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -34,13 +37,15 @@ var errClockSet = errors.New("somebody set the clock of this machine or of the D
 
 // Agent feeds a cluster with what a source states.
 type Agent struct {
-	config   Config
-	source   Source
-	ledger   totalsCounter
-	standing agentStatus
-	outage   outageLog
-	now      func() time.Time
-	clock    *clockCheck
+	config Config
+	source Source
+	totals totalsCounter
+	status agentStatus
+	outage outageLog
+	now    func() time.Time
+	clock  *clockCheck
+
+	complaints *rate.Limiter // of refused changes that are logged
 
 	at      int       // index of the address in use
 	failed  int       // sessions that failed since the cluster last took what there was
@@ -54,23 +59,23 @@ func New(config Config, source Source) (*Agent, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Agent{config: config, source: source, now: time.Now, clock: newClockCheck(), standing: agentStatus{due: make(chan struct{}, 1)},
-		outage: outageLog{advice: config.Advice}}, nil
+	return &Agent{config: config, source: source, now: time.Now, clock: newClockCheck(), status: agentStatus{due: make(chan struct{}, 1)},
+		outage: outageLog{advice: config.Advice}, complaints: loglimit.New()}, nil
 }
 
 // log is the log of what concerns the source.
 func (a *Agent) log() *slog.Logger { return a.config.Logger.With("source", a.config.Source) }
 
 // Totals is what the agent has done so far. It may be called at any time from any goroutine.
-func (a *Agent) Totals() Totals { return a.ledger.read(a.now()) }
+func (a *Agent) Totals() Totals { return a.totals.read(a.now()) }
 
 // Run feeds until the source has said everything and the cluster has acknowledged it: nil. Otherwise the error is the source's, or
 // the end of ctx, or wraps ErrGaveUp or ErrRefused. Run is called once. When ctx ends, what the source has stated by then is still
 // sent, for Config.Linger at most.
 func (a *Agent) Run(ctx context.Context) error {
-	a.ledger.start(a.now())
+	a.totals.start(a.now())
 	a.outage.begin(a.now())
-	defer func() { a.ledger.end(a.now()) }()
+	defer func() { a.totals.end(a.now()) }()
 	if a.config.Metrics != nil {
 		a.config.Metrics.follow(a)
 	}
@@ -106,9 +111,9 @@ func (a *Agent) deliver(ctx context.Context, w *window, epoch uint64) error {
 	for {
 		node := a.config.Cluster[a.at]
 		s := &session{config: a.config, window: w, agent: a, node: node, epoch: epoch, now: a.now}
-		a.standing.connecting(node)
+		a.status.connecting(node)
 		err := s.run(ctx, node)
-		a.standing.disconnected(err)
+		a.status.disconnected(err)
 		if err == nil {
 			return nil
 		}
@@ -148,18 +153,12 @@ func (a *Agent) recover(ctx context.Context, w *window, err error, welcomed bool
 	return a.pause(ctx, err)
 }
 
-// maxLogged is how many refused changes are logged one by one, so that a source of them does not fill the log.
-const maxLogged = 100
-
 // refuse reports a change of the source that will not reach the cluster.
 func (a *Agent) refuse(c *ingestv1.Change, err error) {
 	var refused uint64
-	a.ledger.add(func(t *Totals) { t.Refused++; refused = t.Refused })
-	switch {
-	case refused <= maxLogged:
-		a.log().Error("a change was refused; skipping it", "change", describe(c), "error", err)
-	case refused == maxLogged+1:
-		a.log().Error("more changes are refused; counting them without logging", "error", err)
+	a.totals.add(func(t *Totals) { t.Refused++; refused = t.Refused })
+	if a.complaints.Allow() {
+		a.log().Error("a change was refused; skipping it", "change", describe(c), "error", err, "refused", refused)
 	}
 }
 

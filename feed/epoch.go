@@ -8,9 +8,9 @@ import (
 // runEpoch runs the source once, with a session number of its own.
 func (a *Agent) runEpoch(ctx context.Context) error {
 	w := newWindow(a.config.MaxPending)
-	a.ledger.add(func(t *Totals) { t.Epochs++; t.Leases, t.Ends, t.Links = 0, 0, 0 })
-	a.standing.begin(w)
-	defer a.standing.begin(nil)
+	a.totals.add(func(t *Totals) { t.Epochs++; t.Leases, t.Ends, t.Links = 0, 0, 0 })
+	a.status.begin(w)
+	defer a.status.begin(nil)
 	sending, stop := context.WithCancelCause(context.WithoutCancel(ctx)) // may outlive ctx by Config.Linger
 	defer stop(nil)
 	stating, cancel := context.WithCancelCause(ctx)
@@ -21,7 +21,7 @@ func (a *Agent) runEpoch(ctx context.Context) error {
 		cancel(err) // of no effect when the source has ended
 		delivered <- err
 	}()
-	s := &sink{config: a.config, window: w, bodies: newBufferPool(a.config.BatchOctets), now: a.now, refused: a.refuse, stated: a.standing.stated,
+	s := &sink{config: a.config, window: w, bodies: newBufferPool(a.config.BatchOctets), now: a.now, refused: a.refuse, stated: a.status.stated,
 		clock: a.clock}
 	err := a.runSource(stating, s)
 	switch {
@@ -33,7 +33,7 @@ func (a *Agent) runEpoch(ctx context.Context) error {
 		<-delivered
 		return err
 	default:
-		a.standing.look(a.condition()) // for the last report
+		a.status.look(a.condition()) // for the last report
 		w.close()
 		select {
 		case err := <-delivered:

@@ -15,14 +15,14 @@ const lookEvery = time.Second
 const maxTrouble = 1024
 
 // Status is where the agent stands now. It may be called at any time from any goroutine.
-func (a *Agent) Status() Status { return a.standing.read(a.now()) }
+func (a *Agent) Status() Status { return a.status.read(a.now()) }
 
 // Reasons is why the agent is not ready, for people: it has no session, or the cluster has not acknowledged a whole resync of this
 // epoch, or the source is kept from its server. None: it is ready.
-func (a *Agent) Reasons() []string { return a.standing.reasons() }
+func (a *Agent) Reasons() []string { return a.status.reasons() }
 
 // ReadinessChanged is closed at the next change of what Reasons says. A source's trouble is noticed within a second.
-func (a *Agent) ReadinessChanged() <-chan struct{} { return a.standing.watch() }
+func (a *Agent) ReadinessChanged() <-chan struct{} { return a.status.watch() }
 
 // condition is what the source says of itself.
 func (a *Agent) condition() Condition {
@@ -39,15 +39,15 @@ func (a *Agent) observe(ctx context.Context) {
 	defer look.Stop()
 	told, change := a.now(), time.Time{} // when the last report was requested, and the time of the newest change then
 	for {
-		if node := a.standing.awaited(); node != "" {
+		if node := a.status.awaited(); node != "" {
 			a.outage.silent(a.log(), node, a.now())
 		}
-		a.standing.look(a.condition())
+		a.status.look(a.condition())
 		a.clock.look()
 		// Report the first change after a quiet time immediately: until the next report, the cluster shows the time of the change before.
 		if now, newest := a.now(), a.Status().LastChange; now.Sub(told) >= a.config.ReportEvery || newest.Sub(change) >= a.config.ReportEvery {
 			told, change = now, newest
-			signal(a.standing.due)
+			signal(a.status.due)
 		}
 		select {
 		case <-look.C:

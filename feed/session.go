@@ -118,8 +118,8 @@ func (s *session) handshake() error {
 		return err
 	}
 	s.welcomed, s.reports = true, welcome.GetTakesReports()
-	s.agent.standing.connected(s.node)
-	s.agent.ledger.add(func(t *Totals) { t.Sessions++ })
+	s.agent.status.connected(s.node)
+	s.agent.totals.add(func(t *Totals) { t.Sessions++ })
 	s.acked = done != tally{}
 	s.recordAck(done, nil)
 	if s.acked || s.window.idle() {
@@ -131,8 +131,8 @@ func (s *session) handshake() error {
 
 // recordAck adds what a node has acknowledged to the agent's totals, status and progress.
 func (s *session) recordAck(done tally, ack *ingestv1.Ack) {
-	s.agent.ledger.acknowledge(done, ack)
-	s.agent.standing.acknowledged(done, s.now())
+	s.agent.totals.acknowledge(done, ack)
+	s.agent.status.acknowledged(done, s.now())
 	if done.leases > 0 {
 		s.config.Progress.Add(int64(done.leases))
 	}
@@ -141,7 +141,7 @@ func (s *session) recordAck(done tally, ack *ingestv1.Ack) {
 // send sends what the window gives until all is acknowledged, and then closes the sending side. answered is read only to know
 // that the receiver has ended: its error is put back.
 func (s *session) send(ctx context.Context, answered chan error) error {
-	signal(s.agent.standing.due)
+	signal(s.agent.status.due)
 	for {
 		if err := s.report(); err != nil {
 			return err
@@ -154,8 +154,8 @@ func (s *session) send(ctx context.Context, answered chan error) error {
 			select {
 			case <-s.window.ready:
 				continue
-			case <-s.agent.standing.due:
-				signal(s.agent.standing.due)
+			case <-s.agent.status.due:
+				signal(s.agent.status.due)
 				continue
 			case err := <-answered:
 				answered <- err
@@ -170,7 +170,7 @@ func (s *session) send(ctx context.Context, answered chan error) error {
 		r := &request{header: b.appendHeader(make([]byte, 0, 32), sequence, s.now()), body: b.body}
 		octets := uint64(len(r.header) + r.body.Len())
 		// Counted before it goes: its acknowledgement may be counted before SendMsg returns.
-		s.agent.ledger.add(func(t *Totals) { t.Batches++; t.Octets += octets })
+		s.agent.totals.add(func(t *Totals) { t.Batches++; t.Octets += octets })
 		err := s.stream.SendMsg(r)
 		b.body.Free()
 		if err != nil {
@@ -183,7 +183,7 @@ func (s *session) send(ctx context.Context, answered chan error) error {
 // is received from.
 func (s *session) closeSend() error {
 	s.watch.look()
-	signal(s.agent.standing.due)
+	signal(s.agent.status.due)
 	if err := s.report(); err != nil {
 		return err
 	}
@@ -193,7 +193,7 @@ func (s *session) closeSend() error {
 // report sends the node the agent's report if one is due.
 func (s *session) report() error {
 	select {
-	case <-s.agent.standing.due:
+	case <-s.agent.status.due:
 	default:
 		return nil
 	}
@@ -237,7 +237,7 @@ func (s *session) take(answer *ingestv1.FeedResponse) error {
 		s.acked = true
 		s.recordAck(done, r.Ack)
 	case *ingestv1.FeedResponse_Rewind:
-		s.agent.ledger.add(func(t *Totals) { t.Rewinds++ })
+		s.agent.totals.add(func(t *Totals) { t.Rewinds++ })
 		return s.window.rewind(r.Rewind.GetNextSequence())
 	default:
 		return fmt.Errorf("unexpected answer %T: %w", r, errProtocol)

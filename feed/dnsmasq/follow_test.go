@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leasehold/leasehold/feed/internal/loglimit"
 	"github.com/leasehold/leasehold/feed/leasetest"
 )
 
@@ -267,12 +268,12 @@ func TestManyBadLinesDoNotFillTheLog(t *testing.T) {
 	source, err := New(Config{Leases: "leases", Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	must(t, err)
 	var text strings.Builder
-	for i := range 10 * maxLogged {
+	for i := range 10 * loglimit.Burst {
 		fmt.Fprintf(&text, "7200 %d 2001:db8::%x * 00:02\n", i, i+1) // of a dnsmasq without a clock
 	}
 	s := parseLeases([]byte(text.String()))
 	source.report(s.problems)
-	if n := strings.Count(log.String(), "\n"); n < maxLogged || n > maxLogged+10 || source.Totals().Refused != 10*maxLogged {
+	if n := strings.Count(log.String(), "\n"); n < loglimit.Burst || n > loglimit.Burst+10 || source.Totals().Refused != 10*loglimit.Burst {
 		t.Errorf("%d lines logged, %+v", n, source.Totals())
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/doorbell"
+	"github.com/leasehold/leasehold/feed/internal/loglimit"
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
@@ -33,12 +34,6 @@ type Config struct {
 	Logger *slog.Logger    // nil: none
 	Report func(LineError) // is told of each line that cannot be used, once as long as it is there; nil: they are logged
 }
-
-// Of bad input maxLogged pieces are logged, and then one each logPause; all are counted.
-const (
-	maxLogged = 100
-	logPause  = 30 * time.Second
-)
 
 // bell wakes whoever waits for the file to change.
 type bell interface {
@@ -97,7 +92,7 @@ func New(config Config) (*Source, error) {
 	config.Resync = cmp.Or(config.Resync, DefaultResync)
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
 	s := &Source{config: config, complained: map[string]bool{}, troubles: feed.NewTroubles(config.Logger),
-		complaints: rate.NewLimiter(rate.Every(logPause), maxLogged)}
+		complaints: loglimit.New()}
 	s.newBell = func() bell { return doorbell.New(config.Leases, config.Logger) }
 	s.known = newLeaseTable(func(err error) { s.troubles.Set(stateFile, err) })
 	return s, nil

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed/doorbell"
+	"github.com/leasehold/leasehold/feed/internal/loglimit"
 	"github.com/leasehold/leasehold/feed/leasetest"
 	"github.com/leasehold/leasehold/feed/text"
 )
@@ -197,10 +198,10 @@ func TestManyBadRecordsDoNotFillTheLog(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i := range 10 * maxLogged {
+	for i := range 10 * loglimit.Burst {
 		source.bad(&RecordError{File: "leases", Line: i + 1, Err: ErrRelays, Kept: i%2 == 0})
 	}
-	if n := strings.Count(log.String(), "\n"); n < maxLogged || n > maxLogged+10 || source.Condition().Refused != 5*maxLogged {
+	if n := strings.Count(log.String(), "\n"); n < loglimit.Burst || n > loglimit.Burst+10 || source.Condition().Refused != 5*loglimit.Burst {
 		t.Errorf("%d lines logged, %+v", n, source.Totals())
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/doorbell"
+	"github.com/leasehold/leasehold/feed/internal/loglimit"
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
@@ -36,12 +37,6 @@ type Config struct {
 	Logger    *slog.Logger       // nil: none
 	Report    func(*RecordError) // is told of each record that cannot be used or not wholly; nil: they are logged
 }
-
-// Of bad input maxLogged pieces are logged, and then one each logPause; all are counted.
-const (
-	maxLogged = 100
-	logPause  = 30 * time.Second
-)
 
 // bell wakes whoever waits for the file to change.
 type bell interface {
@@ -113,7 +108,7 @@ func New(config Config) (*Source, error) {
 	config.Resync = cmp.Or(config.Resync, DefaultResync)
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
 	s := &Source{config: config, troubles: feed.NewTroubles(config.Logger), notices: feed.NewTroubles(config.Logger),
-		advice: feed.NewTroubles(config.Logger), complaints: rate.NewLimiter(rate.Every(logPause), maxLogged)}
+		advice: feed.NewTroubles(config.Logger), complaints: loglimit.New()}
 	s.notices.Set(leaseFile, nil) // set first, so that it comes before other notices
 	s.newBell = func() bell { return doorbell.New(config.Leases, config.Logger) }
 	return s, nil

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/internal/loglimit"
 	"github.com/leasehold/leasehold/feed/internal/retry"
 	"github.com/leasehold/leasehold/fsm/binding"
 )
@@ -118,7 +119,7 @@ func (f *follower) links() (links []binding.Link, known bool) {
 	}
 	f.source.notices.Set(fixedHost, read.fixed.unseen())
 	f.source.advice.Set(cache, read.cache.notice())
-	skipped := read.skipped[:min(len(read.skipped), maxLogged)]
+	skipped := read.skipped[:min(len(read.skipped), loglimit.Burst)]
 	if text := fmt.Sprint(skipped); text != f.source.skipped {
 		f.source.skipped = text
 		for _, err := range skipped {

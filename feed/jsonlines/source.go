@@ -11,7 +11,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/internal/loglimit"
 	"github.com/leasehold/leasehold/feed/internal/shared"
 	"github.com/leasehold/leasehold/fsm/binding"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
@@ -35,7 +38,7 @@ type Config struct {
 	// refused; nil: nobody is.
 	Acknowledged func(line int)
 	Report       func(*LineError) // told of each line that was refused, in order; nil: nobody is
-	Logger       *slog.Logger     // gets the first hundred lines that were refused; nil: none
+	Logger       *slog.Logger     // gets the first hundred lines that were refused, then one each 30 s; nil: none
 }
 
 // Source reads JSON lines. It is a feed.Reporter.
@@ -46,6 +49,8 @@ type Source struct {
 	stop   sync.Once
 	done   chan struct{}
 	now    func() time.Time
+
+	complaints *rate.Limiter // of refused lines that are logged
 
 	// Of the goroutine of Run.
 	pending    []item // stated and not acknowledged
@@ -83,20 +88,14 @@ const inputs = 64
 // New makes a source of changes in JSON lines; it starts nothing.
 func New(config Config) *Source {
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
-	s := &Source{config: config, read: make(chan input, inputs), done: make(chan struct{}), now: time.Now}
+	s := &Source{config: config, read: make(chan input, inputs), done: make(chan struct{}), now: time.Now, complaints: loglimit.New()}
 	return s
 }
 
-// maxLogged is how many refused lines are logged one by one, so that a file of another kind does not fill the log.
-const maxLogged = 100
-
-// refuse counts a line of JSON that is left out, and tells of it.
+// refuse counts a line of JSON that is left out, and reports it.
 func (s *Source) refuse(e *LineError) {
-	switch refused := s.refused.Add(1); {
-	case refused <= maxLogged:
-		s.config.Logger.Warn("cannot use a line; skipping it", "line", e.Line, "field", e.Field, "error", e.Err)
-	case refused == maxLogged+1:
-		s.config.Logger.Warn("cannot use more lines; counting them without logging", "line", e.Line)
+	if refused := s.refused.Add(1); s.complaints.Allow() {
+		s.config.Logger.Warn("cannot use a line; skipping it", "line", e.Line, "field", e.Field, "error", e.Err, "refused", refused)
 	}
 	if s.config.Report != nil {
 		s.config.Report(e)

@@ -16,6 +16,7 @@ import (
 	"go.uber.org/goleak"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/leasehold/leasehold/feed/internal/loglimit"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -328,7 +329,7 @@ func TestAFloodOfBadLines(t *testing.T) {
 	if r.totals.Refused != 1000 || len(r.bad) != 1000 || len(r.book.said) != 1 {
 		t.Errorf("%+v, %d reports, stated %q", r.totals, len(r.bad), r.book.said)
 	}
-	if n := strings.Count(log.String(), "\n"); n != maxLogged+1 || !strings.Contains(log.String(), "line=100 ") {
+	if n := strings.Count(log.String(), "\n"); n < loglimit.Burst || n > loglimit.Burst+10 || !strings.Contains(log.String(), "line=100 ") {
 		t.Errorf("%d lines of log", n)
 	}
 }

@@ -187,8 +187,8 @@ func TestPushesThatDoNotCome(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.ways = s.newReaders()
-		reader := s.ways[0].way.(*pages.PageReader)
+		s.readers = s.newReaders()
+		reader := s.readers[0].way.(*pages.PageReader)
 		for i, step := range []struct {
 			happens func()
 			silent  bool
@@ -196,7 +196,7 @@ func TestPushesThatDoNotCome(t *testing.T) {
 			{func() {}, false},
 			{func() { k.granted.Add(1) }, true},
 			{func() {}, true},
-			{func() { k.granted.Add(1); s.ledger.add(func(t *ServerTotals) { t.Pushed++ }) }, false},
+			{func() { k.granted.Add(1); s.counter.add(func(t *ServerTotals) { t.Pushed++ }) }, false},
 		} {
 			step.happens()
 			if err := reader.Statement(t.Context(), "a test", func(context.Context, record.Chunk) error { return nil }); err != nil {

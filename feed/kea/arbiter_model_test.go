@@ -110,15 +110,15 @@ func newModelRun(t *rapid.T, conns int, followed, asking bool) *modelRun {
 	if m.server, err = NewServer(ServerConfig{Leases: "x", now: now}); err != nil {
 		t.Fatal(err)
 	}
-	m.server.recent = newArbiter(followed, asking)
+	m.server.arbiter = newArbiter(followed, asking)
 	m.pump = newPump(m.server, m.sink)
 	if followed {
 		m.file = &readerRun{way: quiet{}, file: true, ring: make(chan struct{}, 1)}
-		m.server.ways = append(m.server.ways, m.file)
+		m.server.readers = append(m.server.readers, m.file)
 	}
 	if asking {
 		m.pages = &readerRun{way: quiet{}, ring: make(chan struct{}, 1)}
-		m.server.ways = append(m.server.ways, m.pages)
+		m.server.readers = append(m.server.readers, m.pages)
 	}
 	return m
 }
@@ -198,8 +198,8 @@ func (m *modelRun) askStep() {
 		m.question = nil
 		return
 	}
-	if q, ok := m.server.reread.next(); ok {
-		m.server.reread.begin()
+	if q, ok := m.server.lookup.next(); ok {
+		m.server.lookup.begin()
 		m.question = &lookupResult{lookupRequest: q, asked: m.kea.now}
 		if r, ok := m.kea.leases[q.prefix.Addr()]; ok {
 			m.question.row = &r
@@ -209,7 +209,7 @@ func (m *modelRun) askStep() {
 
 // settle lets everything arrive that is on its way.
 func (m *modelRun) settle() {
-	for m.page != nil || m.question != nil || slices.ContainsFunc(m.kea.sent, func(s []pendingPush) bool { return len(s) > 0 }) || len(m.server.reread.waiting) > 0 ||
+	for m.page != nil || m.question != nil || slices.ContainsFunc(m.kea.sent, func(s []pendingPush) bool { return len(s) > 0 }) || len(m.server.lookup.waiting) > 0 ||
 		(m.file != nil && m.told < len(m.kea.file)) {
 		m.kea.now = m.kea.now.Add(time.Microsecond)
 		switch rapid.IntRange(0, 3).Draw(m.t, "arrival") {

@@ -50,9 +50,9 @@ func TestStatementMemoryWithADatabase(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.recent = newArbiter(false, true)
+		s.arbiter = newArbiter(false, true)
 		w, p := s.newReaders()[0], newPump(s, sink)
-		s.ways = append(s.ways, w)
+		s.readers = append(s.readers, w)
 		seen := map[uint64]bool{0: true}
 		for i, step := range []struct {
 			happens func()
@@ -99,14 +99,14 @@ func TestLeasesLostInAFailover(t *testing.T) {
 	if got := sink.Seen().Steps[before:]; !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
-	if n := len(h.pump.reread.waiting); n != 0 {
+	if n := len(h.pump.lookup.waiting); n != 0 {
 		t.Errorf("Kea is asked for %d leases", n)
 	}
 	h.push(numbered(4, someCLTT-20))
-	if len(h.pump.reread.waiting) != 1 {
+	if len(h.pump.lookup.waiting) != 1 {
 		t.Fatal("Kea is not asked for a lease that came late")
 	}
-	if err := h.pump.answered(t.Context(), lookupResult{lookupRequest: h.pump.reread.waiting[0], asked: h.tick()}); err != nil {
+	if err := h.pump.answered(t.Context(), lookupResult{lookupRequest: h.pump.lookup.waiting[0], asked: h.tick()}); err != nil {
 		t.Fatal(err)
 	}
 	if ends := sink.Seen().Ends; len(ends) != 0 {

@@ -114,7 +114,7 @@ func comparer(t *testing.T, kea *control.Control, sink *leasetest.Sink) func() s
 	}
 	w, p := s.newReaders()[0], newPump(s, sink)
 	w.way.(*pages.PageReader).Config.Lag = time.Millisecond
-	s.ways = append(s.ways, w)
+	s.readers = append(s.readers, w)
 	return func() string {
 		t.Helper()
 		if err := w.way.(*pages.PageReader).Statement(t.Context(), "a test", func(ctx context.Context, c record.Chunk) error { return p.chunk(ctx, w, c) }); err != nil {

@@ -23,7 +23,7 @@ type Config struct {
 	ShiftTimes bool                  // replay the files as if their newest transaction were now
 	Logger     *slog.Logger          // nil: none
 	Progress   feed.Progress         // of reading; nil: none
-	Report     func(*scan.LineError) // told of each line that is left out or loses a field; nil: the first maxLogged are logged
+	Report     func(*scan.LineError) // told of each line that is left out or loses a field; nil: the first hundred are logged
 }
 
 // Memfile is a feed.Source that reads Kea's lease files once.

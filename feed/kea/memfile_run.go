@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/internal/loglimit"
 	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
@@ -146,7 +147,7 @@ func (p *memfileRun) report(e *scan.LineError) {
 	switch logger := p.memfile.config.Logger; {
 	case p.memfile.config.Report != nil:
 		p.memfile.config.Report(e)
-	case p.reported > leasefile.MaxLogged:
+	case p.reported > loglimit.Burst:
 	default:
 		logger.Warn(e.Outcome(), "file", e.File, "line", e.Line, "field", e.Field, "error", e.Err)
 	}
@@ -155,8 +156,8 @@ func (p *memfileRun) report(e *scan.LineError) {
 // summarize logs what was found in Kea's lease file.
 func (p *memfileRun) summarize() {
 	t := p.Totals
-	if p.reported > leasefile.MaxLogged && p.memfile.config.Report == nil {
-		p.memfile.config.Logger.Warn("too many bad lines; logged only the first ones", "logged", leasefile.MaxLogged, "bad", p.reported)
+	if p.reported > loglimit.Burst && p.memfile.config.Report == nil {
+		p.memfile.config.Logger.Warn("too many bad lines; logged only the first ones", "logged", loglimit.Burst, "bad", p.reported)
 	}
 	p.memfile.config.Logger.Info("read Kea's lease files", "files", t.Files, "rows", t.Rows, "leases", t.Leases, "links", t.Links,
 		"expired", t.Expired, "skipped", t.Skipped, "without_relays", t.WithoutRelays, "without_name", t.WithoutName)

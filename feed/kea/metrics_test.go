@@ -19,7 +19,7 @@ func TestMetricsShowWhatServersHaveDone(t *testing.T) {
 			t.Fatal(err)
 		}
 		n := uint64(100 * i)
-		s.ledger.add(func(t *ServerTotals) {
+		s.counter.add(func(t *ServerTotals) {
 			*t = ServerTotals{Requests: n + 1, Unread: n + 2, Turned: n + 3, Pushed: n + 4, Degraded: n + 5, Late: n + 6, LeftOut: n + 7, Asked: n + 8, Gaps: n + 9}
 		})
 		m.Follow(source, s)

@@ -168,7 +168,7 @@ func TestBreaker(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.recent = newArbiter(false, false)
+		s.arbiter = newArbiter(false, false)
 		sink := newClusterSink(time.Now)
 		sink.comesBack(false)
 		ctx, cancel := context.WithCancel(t.Context())
@@ -216,9 +216,9 @@ func TestWhatThereIsNoRoomForIsMadeGood(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.recent = newArbiter(false, true)
+		s.arbiter = newArbiter(false, true)
 		w := &readerRun{way: quiet{}, ring: make(chan struct{}, 1), chunks: make(chan record.Chunk)}
-		s.ways = []*readerRun{w}
+		s.readers = []*readerRun{w}
 		sink := newClusterSink(time.Now)
 		sink.comesBack(false)
 		ctx, cancel := context.WithCancel(t.Context())

@@ -46,7 +46,7 @@ func (n *connections) admit(ctx context.Context, c net.Conn) context.Context {
 	}
 	n.mu.Unlock()
 	if turned != nil {
-		n.server.ledger.add(func(t *ServerTotals) { t.Turned++ })
+		n.server.counter.add(func(t *ServerTotals) { t.Turned++ })
 		n.server.warnLimited("Too many connections to the listener for pushes: one is closed", "from", turned.RemoteAddr(), "most", pushConns)
 		n.server.pushMissed() // it may have been Kea's
 		_ = turned.Close()    // its goroutine finds out, and StateClosed follows

@@ -43,7 +43,7 @@ const resultError = 1
 
 // ServeHTTP answers one command that Kea pushes.
 func (h *pushHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	h.server.ledger.add(func(t *ServerTotals) { t.Requests++ })
+	h.server.counter.add(func(t *ServerTotals) { t.Requests++ })
 	switch {
 	case !h.admitted(r):
 		w.Header().Set("WWW-Authenticate", `Basic realm="leasehold"`)
@@ -123,7 +123,7 @@ func write(w http.ResponseWriter, status int, answer any) {
 
 // badRequest logs a push of Kea that cannot be read.
 func (s *Server) badRequest(r *http.Request, err error) {
-	s.ledger.add(func(t *ServerTotals) { t.Unread++ })
+	s.counter.add(func(t *ServerTotals) { t.Unread++ })
 	s.warnLimited("cannot read a request to the listener for pushes; refusing it", "from", r.RemoteAddr, "error", err)
 }
 
@@ -177,7 +177,7 @@ func (h *pushHandler) submit(rows []record.Row, octets int, arrived time.Time, c
 	if len(rows) == 0 {
 		return ""
 	}
-	s.ledger.add(func(t *ServerTotals) { t.Pushed += uint64(len(rows)) })
+	s.counter.add(func(t *ServerTotals) { t.Pushed += uint64(len(rows)) })
 	p := &pendingPush{rows: rows, count: len(rows), octets: octets, arrived: arrived, conn: conn, stated: make(chan (<-chan struct{}), 1)}
 	hold := pushHold
 	if s.breaker.tripped() {
@@ -188,7 +188,7 @@ func (h *pushHandler) submit(rows []record.Row, octets int, arrived time.Time, c
 	if !s.queue.put(p) {
 		s.breaker.trip() // first: what is missed is made good when the cluster is back
 		s.pushMissed()
-		s.ledger.add(func(t *ServerTotals) { t.Late++ })
+		s.counter.add(func(t *ServerTotals) { t.Late++ })
 		return "the cluster does not acknowledge, and the queue for it is full"
 	}
 	if s.config.PushEarly && !s.queue.overloaded() {
@@ -204,7 +204,7 @@ func (h *pushHandler) submit(rows []record.Row, octets int, arrived time.Time, c
 			return "this agent is stopping"
 		case <-timer.C:
 			s.breaker.trip()
-			s.ledger.add(func(t *ServerTotals) { t.Late++ })
+			s.counter.add(func(t *ServerTotals) { t.Late++ })
 			return "the cluster did not acknowledge in time; still trying"
 		}
 	}

@@ -251,10 +251,10 @@ func TestTornRequestIsMadeGoodAtOnce(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.recent = newArbiter(false, true)
+		s.arbiter = newArbiter(false, true)
 		w := newReaderRun(false, false)
 		w.way = quiet{}
-		s.ways = []*readerRun{w}
+		s.readers = []*readerRun{w}
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)
 		go func() { done <- newPump(s, newClusterSink(time.Now)).run(ctx) }()

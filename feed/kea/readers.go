@@ -54,7 +54,7 @@ func (s *Server) newReaders() (ways []*readerRun) {
 		add(func(glances <-chan struct{}) record.LeaseReader {
 			var pushes func() uint64
 			if s.config.Push != nil && s.config.Leases == "" { // a lease file has every change
-				pushes = func() uint64 { return s.ledger.read().Pushed }
+				pushes = func() uint64 { return s.counter.read().Pushed }
 			}
 			reader := pages.NewPageReader(pages.PageReaderConfig{Control: s.config.Control, KeaConfig: s.config.KeaConfig, Page: s.config.Page, Every: s.config.Resync, Sooner: s.sooner,
 				Glances: glances, Once: s.config.Leases != "", Memory: &s.listed, Ledger: &s.inForce, Pushes: pushes, Report: s.badRecord, Logger: s.log})
@@ -144,7 +144,7 @@ func (w *readerRun) out(ctx context.Context, c record.Chunk) error {
 func (s *Server) pollSoon() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, w := range s.ways {
+	for _, w := range s.readers {
 		select {
 		case w.glances <- struct{}{}:
 		default:

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/internal/loglimit"
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
@@ -58,17 +59,17 @@ const (
 // pushes are kept.
 type Server struct {
 	config      ServerConfig
-	sooner      bool // see pageReaderConfig
+	sooner      bool // see pages.PageReaderConfig
 	log         *slog.Logger
 	queue       *queue
 	breaker     breaker
 	clock       clock // Kea's clock, as its pushes show it
 	written     clock // Kea's clock, as its lease file and its lists show it; some may be old, because an operator has added them
 	steps       clockSteps
-	ledger      serverCounter
+	counter     serverCounter
 	complaints  *rate.Limiter // of bad input that is logged
-	recent      *arbiter
-	reread      *leaseLookup
+	arbiter     *arbiter
+	lookup      *leaseLookup
 	strays      strays          // the pump's, but for notice
 	foreigners  foreigners      // of the listener for pushes
 	senders     senders         // who pushes to the same listener
@@ -82,10 +83,10 @@ type Server struct {
 	subnets     map[string]bool // the ids that links or leases have had; only Run uses it
 	subnetAdded bool            // a lease has added one; only Run uses it
 	unpushed    atomic.Bool     // with pushes alone: Kea's configuration file turns them off
-	held        []*pendingPush  // what was stated and is not known to be acknowledged, in order; Run's
+	pending     []*pendingPush  // what was stated and is not known to be acknowledged, in order; Run's
 
-	mu   sync.Mutex
-	ways []*readerRun // of the present run
+	mu      sync.Mutex
+	readers []*readerRun // of the present run
 }
 
 // NewServer makes the live source of Kea's leases; it starts nothing and opens nothing. The error wraps ErrConfig.
@@ -112,8 +113,8 @@ func NewServer(config ServerConfig) (*Server, error) {
 	}
 	s := &Server{
 		config: config, sooner: sooner, log: config.Logger, queue: newQueue(), subnets: map[string]bool{},
-		recent: newArbiter(config.Leases != "", config.Control != nil),
-		reread: newLeaseLookup(), large: make(chan struct{}, pushLarge), complaints: rate.NewLimiter(rate.Every(leasefile.LineLogPause), leasefile.MaxLogged),
+		arbiter: newArbiter(config.Leases != "", config.Control != nil),
+		lookup:  newLeaseLookup(), large: make(chan struct{}, pushLarge), complaints: loglimit.New(),
 	}
 	return s, nil
 }
@@ -123,16 +124,16 @@ var _ feed.Reporter = (*Server)(nil)
 // Run states what Kea has and what changes, until ctx ends. See feed.Source.
 func (s *Server) Run(ctx context.Context, sink feed.Sink) error {
 	ctx, cancel := context.WithCancel(ctx)
-	p, ways := newPump(s, sink), s.newReaders()
+	p, readers := newPump(s, sink), s.newReaders()
 	s.mu.Lock()
-	s.ways = ways // nobody else writes it
+	s.readers = readers // nobody else writes it
 	s.mu.Unlock()
 	var group sync.WaitGroup
-	for _, w := range ways {
+	for _, w := range readers {
 		group.Go(func() { w.run(ctx, s.log) })
 	}
 	if s.config.Control != nil {
-		group.Go(func() { s.reread.run(ctx, s.config.Control, s.warnLimited, p.answers) })
+		group.Go(func() { s.lookup.run(ctx, s.config.Control, s.warnLimited, p.answers) })
 	}
 	defer group.Wait()
 	defer cancel()
@@ -142,7 +143,7 @@ func (s *Server) Run(ctx context.Context, sink feed.Sink) error {
 // Condition is how the following of Kea goes now; it may be called at any time from any goroutine.
 func (s *Server) Condition() feed.Condition {
 	s.steps.look(s.config.now()) // the agent asks every few seconds, also while the pump waits for the cluster
-	c := feed.Condition{Refused: s.ledger.read().Refused}
+	c := feed.Condition{Refused: s.counter.read().Refused}
 	c.Skew, c.Measured = s.skew()
 	if s.config.Control != nil {
 		if state := s.config.Control.PairState.Load(); state != nil {
@@ -151,7 +152,7 @@ func (s *Server) Condition() feed.Condition {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, w := range s.ways {
+	for _, w := range s.readers {
 		if trouble := w.trouble(); !strings.Contains(c.Trouble, trouble) { // a Kea that is away is the trouble of each
 			c.Trouble = scan.Join(c.Trouble, trouble)
 		}
@@ -166,7 +167,7 @@ func (s *Server) Condition() feed.Condition {
 		c.Trouble = scan.Join(c.Trouble, ErrNoUpdates.Error())
 	}
 	c.Notice = scan.Join(c.Notice, s.strays.notice())
-	if foreign := s.foreigners.trouble(); s.ledger.read().Pushed == 0 {
+	if foreign := s.foreigners.trouble(); s.counter.read().Pushed == 0 {
 		c.Trouble = scan.Join(c.Trouble, foreign)
 	} else {
 		c.Notice = scan.Join(c.Notice, foreign) // only a notice: the right server pushes too

@@ -483,7 +483,7 @@ func TestTroubleIsToldOnce(t *testing.T) {
 		{"", "Kea is away", "Kea is away"},
 		{"no file", "", "no file"},
 	} {
-		s := &Server{config: ServerConfig{now: time.Now}, ways: []*readerRun{{way: stuck(tc.file)}, {way: stuck(tc.pages)}}}
+		s := &Server{config: ServerConfig{now: time.Now}, readers: []*readerRun{{way: stuck(tc.file)}, {way: stuck(tc.pages)}}}
 		if got := s.Condition().Trouble; got != tc.want {
 			t.Errorf("%q and %q: %q, want %q", tc.file, tc.pages, got, tc.want)
 		}

@@ -11,8 +11,8 @@ import (
 
 // chunk takes what one of the ways by which Kea's leases come says.
 func (p *pump) chunk(ctx context.Context, w *readerRun, c record.Chunk) error {
-	p.recent.advance(p.config.now())
-	p.steps.look(p.recent.now)
+	p.arbiter.advance(p.config.now())
+	p.steps.look(p.arbiter.now)
 	switch {
 	case c.Begin != nil:
 		return p.begin(ctx, w, c.Begin)
@@ -40,8 +40,8 @@ func (p *pump) chunk(ctx context.Context, w *readerRun, c record.Chunk) error {
 
 // pages is the way by Kea's memory; nil: Kea cannot be asked.
 func (p *pump) pages() *readerRun {
-	if n := len(p.ways); n > 0 && !p.ways[n-1].file {
-		return p.ways[n-1]
+	if n := len(p.readers); n > 0 && !p.readers[n-1].file {
+		return p.readers[n-1]
 	}
 	return nil
 }
@@ -52,14 +52,14 @@ func (p *pump) pages() *readerRun {
 func (p *pump) begin(ctx context.Context, w *readerRun, b *record.ResyncStart) error {
 	if p.open == w {
 		p.open = nil
-		p.recent.endResync()
+		p.arbiter.endResync()
 	}
-	if b.Loaded.After(p.recent.loaded) {
-		p.recent.loaded = b.Loaded
+	if b.Loaded.After(p.arbiter.loaded) {
+		p.arbiter.loaded = b.Loaded
 	}
 	if !b.Partial && !p.config.Control.Informed() && p.senders.notice() != "" {
 		// This agent has also stated leases that only the HA partner has. They must not end because this agent's own Kea does not list them.
-		b.Memory, b.Since = feed.NewMemory(), p.recent.now
+		b.Memory, b.Since = feed.NewMemory(), p.arbiter.now
 	}
 	p.checkClock()
 	p.sql = b.SQL
@@ -69,13 +69,13 @@ func (p *pump) begin(ctx context.Context, w *readerRun, b *record.ResyncStart) e
 				return err
 			}
 			p.memory = b.Memory
-			if w.file && b.Since.After(p.recent.loaded) {
-				p.recent.loaded = b.Since // Kea writes a lease before it pushes it, so one that the file does not have is lost
+			if w.file && b.Since.After(p.arbiter.loaded) {
+				p.arbiter.loaded = b.Since // Kea writes a lease before it pushes it, so one that the file does not have is lost
 			}
 		}
 		if !b.Partial {
-			p.recent.begin()
-			p.open, p.looked, p.vague = w, p.recent.now, false
+			p.arbiter.begin()
+			p.open, p.looked, p.vague = w, p.arbiter.now, false
 			p.strays.begin(b.Links, b.Linked, b.Reserved)
 		}
 		if err := feed.BeginStatement(ctx, p.sink, feed.Statement{Links: b.Linked && !b.Partial, Memory: b.Memory, Clock: true, Skew: p.significantSkew()}); err != nil {
@@ -95,7 +95,7 @@ func (p *pump) begin(ctx context.Context, w *readerRun, b *record.ResyncStart) e
 func (p *pump) doubted(ctx context.Context) error {
 	if p.open != nil {
 		p.open = nil
-		p.recent.endResync()
+		p.arbiter.endResync()
 	}
 	return feed.BeginStatement(ctx, p.sink, feed.Statement{Memory: feed.NewMemory()})
 }
@@ -104,7 +104,7 @@ func (p *pump) doubted(ctx context.Context) error {
 // that does not end. Beside the leases that Kea had before, it would be taken for a proof that Kea still has these.
 func (p *pump) apart(ctx context.Context, since time.Time) error {
 	begun := false
-	for _, s := range p.recent.known {
+	for _, s := range p.arbiter.known {
 		if !s.live || s.arrived.Before(since) || p.writer.expired(&s.row) {
 			continue
 		}
@@ -114,7 +114,7 @@ func (p *pump) apart(ctx context.Context, since time.Time) error {
 				return err
 			}
 		}
-		if err := p.writer.write(ctx, &s.row, p.recent.now); err != nil {
+		if err := p.writer.write(ctx, &s.row, p.arbiter.now); err != nil {
 			return err
 		}
 	}
@@ -131,30 +131,30 @@ func (p *pump) end(ctx context.Context, w *readerRun) error {
 		return nil
 	}
 	if !p.sql { // with a database, a lease that Kea does not list may be lost: Kea is not asked about it, and it does not end
-		err := p.recent.notResynced(p.looked, w.file, func(r *record.Row, ask bool) error {
+		err := p.arbiter.notResynced(p.looked, w.file, func(r *record.Row, ask bool) error {
 			if ask {
 				p.ask(r, pages.LagAsk, false)
 			}
-			return p.writer.write(ctx, r, p.recent.now)
+			return p.writer.write(ctx, r, p.arbiter.now)
 		})
 		if err != nil {
 			return err
 		}
 	}
 	p.open = nil
-	p.recent.endResync()
+	p.arbiter.endResync()
 	p.strays.end(p.log)
 	if p.vague {
 		w.want()
 	}
-	p.ledger.add(func(t *ServerTotals) { t.Resyncs++ })
+	p.counter.add(func(t *ServerTotals) { t.Resyncs++ })
 	p.checkClock()
 	return p.sink.EndResync(ctx)
 }
 
 // requestResync has Kea asked for everything: the lease file does not tell it.
 func (p *pump) requestResync(why string) {
-	p.ledger.add(func(t *ServerTotals) { t.Gaps++ })
+	p.counter.add(func(t *ServerTotals) { t.Gaps++ })
 	pages := p.pages()
 	if pages == nil {
 		p.log.Warn("the lease file may be incomplete, and the source has no command API of Kea; leases may be missing until clients renew them", "reason", why)
@@ -169,17 +169,17 @@ func (p *pump) events(ctx context.Context, c record.Chunk) error {
 	for i := range c.Rows {
 		r := &c.Rows[i]
 		if r.Leased() {
-			p.written.note(r.Transaction(), p.recent.now)
+			p.written.note(r.Transaction(), p.arbiter.now)
 		}
-		if !p.recent.event(r).take {
-			p.ledger.add(func(t *ServerTotals) { t.LeftOut++ })
+		if !p.arbiter.event(r).take {
+			p.counter.add(func(t *ServerTotals) { t.LeftOut++ })
 			continue
 		}
 		p.inForce.Note(r)
 		if r.State == record.StateReclaimed {
 			continue // when Kea forgets an expired lease, it writes a line with the lifetime 0, as if it had been released
 		}
-		if err := p.writer.write(ctx, r, p.recent.now); err != nil {
+		if err := p.writer.write(ctx, r, p.arbiter.now); err != nil {
 			return err
 		}
 	}
@@ -196,7 +196,7 @@ func (p *pump) snapshotRows(ctx context.Context, w *readerRun, c record.Chunk) e
 	}
 	if newest := newestOf(c.Rows); !w.file && newest > 0 {
 		p.written.note(newest, c.Asked) // Kea has it, so its clock is at least so far
-		if file, ok := p.ways[0].way.(*fileReader); ok {
+		if file, ok := p.readers[0].way.(*fileReader); ok {
 			file.evidence.list(newest)
 		}
 	}
@@ -204,14 +204,14 @@ func (p *pump) snapshotRows(ctx context.Context, w *readerRun, c record.Chunk) e
 		if p.open == w {
 			p.strays.note(&c.Rows[i])
 		}
-		v := p.recent.look(&c.Rows[i], c.Asked, w.file)
+		v := p.arbiter.look(&c.Rows[i], c.Asked, w.file)
 		p.vague = p.vague || (v.vague && !w.file)
 		r := v.again
 		switch {
 		case v.take:
 			r = &c.Rows[i]
 		default:
-			p.ledger.add(func(t *ServerTotals) { t.LeftOut++ })
+			p.counter.add(func(t *ServerTotals) { t.LeftOut++ })
 			if p.sql {
 				continue // Kea may have lost the renewal: the known lease stays, but is not repeated, because that would prove that Kea has it
 			}
@@ -230,7 +230,7 @@ func (p *pump) snapshotRows(ctx context.Context, w *readerRun, c record.Chunk) e
 func (p *pump) endUnlisted(ctx context.Context, c record.Chunk) error {
 	for i := range c.Rows {
 		r := &c.Rows[i]
-		if !p.recent.answer(r.Prefix.Addr(), nil, c.Asked).take {
+		if !p.arbiter.answer(r.Prefix.Addr(), nil, c.Asked).take {
 			continue
 		}
 		if err := p.writer.write(ctx, r, c.Asked); err != nil {
@@ -242,16 +242,16 @@ func (p *pump) endUnlisted(ctx context.Context, c record.Chunk) error {
 
 // answered states what Kea said of a lease.
 func (p *pump) answered(ctx context.Context, a lookupResult) error {
-	p.recent.advance(p.config.now())
+	p.arbiter.advance(p.config.now())
 	if a.lost {
 		p.pushMissed()
 		return nil
 	}
-	r, known := a.row, max(a.at, p.recent.transaction(a.prefix.Addr()))
+	r, known := a.row, max(a.at, p.arbiter.transaction(a.prefix.Addr()))
 	if (a.alone || a.late && p.sql) && (r == nil || r.Transaction() < known) {
 		return nil // the known lease may be from the HA partner, or Kea's database has lost it since
 	}
-	if !p.recent.answer(a.prefix.Addr(), r, a.asked).take {
+	if !p.arbiter.answer(a.prefix.Addr(), r, a.asked).take {
 		return nil
 	}
 	if r == nil {

@@ -167,4 +167,4 @@ func (l *serverCounter) read() ServerTotals {
 }
 
 // Totals is what was done with Kea's leases so far; it may be called at any time from any goroutine.
-func (s *Server) Totals() ServerTotals { return s.ledger.read() }
+func (s *Server) Totals() ServerTotals { return s.counter.read() }

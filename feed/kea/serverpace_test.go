@@ -87,7 +87,7 @@ func TestConnectionsOfKeaTell(t *testing.T) {
 		t.Fatal(err)
 	}
 	w := newReaderRun(false, false)
-	s.ways = []*readerRun{w}
+	s.readers = []*readerRun{w}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(ctx) }()

@@ -56,7 +56,7 @@ func (p *pump) run(ctx context.Context) error {
 		if err := p.pushes(ctx); err != nil {
 			return err
 		}
-		if p.subnetAdded && len(p.ways) == 0 {
+		if p.subnetAdded && len(p.readers) == 0 {
 			if err := p.readLinks(ctx); err != nil {
 				return err
 			}
@@ -71,8 +71,8 @@ func (p *pump) run(ctx context.Context) error {
 // step waits for what Kea tells next, and takes it.
 func (p *pump) step(ctx context.Context, resync <-chan time.Time) error {
 	var acknowledged <-chan struct{}
-	if len(p.held) > 0 {
-		acknowledged = p.held[0].receipt
+	if len(p.pending) > 0 {
+		acknowledged = p.pending[0].receipt
 	}
 	var lapsed <-chan time.Time // a lease has run out that has another one of its network behind it: a quiet Kea tells nothing of that
 	if due := p.writer.shared.Due(); due > 0 {
@@ -87,9 +87,9 @@ func (p *pump) step(ctx context.Context, resync <-chan time.Time) error {
 	case <-acknowledged:
 		p.acknowledged()
 	case c := <-file:
-		return p.chunk(ctx, p.ways[0], c)
+		return p.chunk(ctx, p.readers[0], c)
 	case c := <-pages:
-		return p.chunk(ctx, p.ways[len(p.ways)-1], c)
+		return p.chunk(ctx, p.readers[len(p.readers)-1], c)
 	case a := <-p.answers:
 		return p.answered(ctx, a)
 	case <-p.flush.C:
@@ -100,9 +100,9 @@ func (p *pump) step(ctx context.Context, resync <-chan time.Time) error {
 		}
 		return p.soon(ctx)
 	case <-resync:
-		if len(p.ways) > 0 && p.ways[0].file { // pages alone have their own schedule
-			p.ways[len(p.ways)-1].want()
-		} else if len(p.ways) == 0 { // the configuration file may have changed
+		if len(p.readers) > 0 && p.readers[0].file { // pages alone have their own schedule
+			p.readers[len(p.readers)-1].want()
+		} else if len(p.readers) == 0 { // the configuration file may have changed
 			return p.readLinks(ctx)
 		}
 	}
@@ -111,7 +111,7 @@ func (p *pump) step(ctx context.Context, resync <-chan time.Time) error {
 
 // channels are where the chunks of Kea's lease file and of its pages come from.
 func (p *pump) channels() (file, pages <-chan record.Chunk) {
-	for _, w := range p.ways {
+	for _, w := range p.readers {
 		if w.file {
 			file = w.chunks
 		} else {
@@ -123,22 +123,22 @@ func (p *pump) channels() (file, pages <-chan record.Chunk) {
 
 // resume states what an earlier run had stated of Kea's leases and nobody has acknowledged.
 func (p *pump) resume(ctx context.Context) error {
-	p.recent.endResync() // a statement of the earlier run came to no end
-	p.recent.advance(p.config.now())
-	for _, h := range p.held {
+	p.arbiter.endResync() // a statement of the earlier run came to no end
+	p.arbiter.advance(p.config.now())
+	for _, h := range p.pending {
 		h.receipt = nil
 		for i := range h.rows {
-			if r := &h.rows[i]; p.recent.current(r) {
+			if r := &h.rows[i]; p.arbiter.current(r) {
 				if err := p.writer.write(ctx, r, h.arrived); err != nil {
 					return err
 				}
 			}
 		}
 	}
-	if err := p.deliver(ctx, p.held); err != nil {
+	if err := p.deliver(ctx, p.pending); err != nil {
 		return err
 	}
-	if len(p.ways) > 0 {
+	if len(p.readers) > 0 {
 		return nil
 	}
 	return p.readLinks(ctx)
@@ -180,15 +180,15 @@ func (p *pump) pushes(ctx context.Context) error {
 		return nil
 	}
 	p.unpushed.Store(false) // whatever its configuration said, Kea pushes now
-	p.recent.advance(p.config.now())
-	first := len(p.held)
-	p.held = append(p.held, waiting...) // if ctx ends, the next run states them
+	p.arbiter.advance(p.config.now())
+	first := len(p.pending)
+	p.pending = append(p.pending, waiting...) // if ctx ends, the next run states them
 	for _, h := range waiting {
 		p.decidePushes(h)
 	}
 	rows := 0
-	for i := first; i < len(p.held); i++ {
-		h := p.held[i]
+	for i := first; i < len(p.pending); i++ {
+		h := p.pending[i]
 		for j := range h.rows {
 			if err := p.writer.write(ctx, &h.rows[j], h.arrived); err != nil {
 				return err
@@ -210,10 +210,10 @@ func (p *pump) pushes(ctx context.Context) error {
 // undelivered are the last of the first n pushes of Kea, as far as they have no receipt.
 func (p *pump) undelivered(n int) []*pendingPush {
 	from := n
-	for from > 0 && p.held[from-1].receipt == nil {
+	for from > 0 && p.pending[from-1].receipt == nil {
 		from--
 	}
-	return p.held[from:n]
+	return p.pending[from:n]
 }
 
 // soon sends the cluster what was stated of Kea's leases and nobody waits for: at once, but no more often than every
@@ -234,7 +234,7 @@ func (p *pump) soon(ctx context.Context) error {
 // send sends the cluster what was stated of Kea's leases.
 func (p *pump) send(ctx context.Context) error {
 	p.armed, p.sent = false, time.Now()
-	if pushes := p.undelivered(len(p.held)); len(pushes) > 0 {
+	if pushes := p.undelivered(len(p.pending)); len(pushes) > 0 {
 		return p.deliver(ctx, pushes)
 	}
 	return p.sink.Flush(ctx)
@@ -247,7 +247,7 @@ func (p *pump) decidePushes(h *pendingPush) {
 	for i := range h.rows {
 		r := &h.rows[i]
 		late := r.Leased() && h.arrived.Add(skew).Sub(time.Unix(r.Transaction(), 0)) > lateAfter
-		v := p.recent.push(r, h.arrived, h.conn, late)
+		v := p.arbiter.push(r, h.arrived, h.conn, late)
 		if v.ask {
 			p.ask(r, 0, late)
 		}
@@ -255,7 +255,7 @@ func (p *pump) decidePushes(h *pendingPush) {
 			taken = append(taken, *r)
 			p.inForce.Note(r)
 		} else {
-			p.ledger.add(func(t *ServerTotals) { t.LeftOut++ })
+			p.counter.add(func(t *ServerTotals) { t.LeftOut++ })
 		}
 	}
 	h.rows = taken
@@ -263,7 +263,7 @@ func (p *pump) decidePushes(h *pendingPush) {
 
 // ask lets leaseLookup ask Kea for a lease, after a pause. In a pair, Kea first needs time to get what its HA partner has just given.
 func (p *pump) ask(r *record.Row, after time.Duration, late bool) {
-	p.ledger.add(func(t *ServerTotals) { t.Asked++ })
+	p.counter.add(func(t *ServerTotals) { t.Asked++ })
 	q := lookupRequest{prefix: r.Prefix, kind: r.Kind, at: r.Transaction(), late: late}
 	if p.config.Control != nil {
 		if q.kea = p.config.Control.Last.Load(); q.kea != nil && q.kea.Paired() {
@@ -271,7 +271,7 @@ func (p *pump) ask(r *record.Row, after time.Duration, late bool) {
 		}
 	}
 	q.due = p.config.now().Add(after)
-	if !p.reread.add(q) {
+	if !p.lookup.add(q) {
 		p.pushMissed()
 	}
 }
@@ -279,7 +279,7 @@ func (p *pump) ask(r *record.Row, after time.Duration, late bool) {
 // acknowledged lets go of Kea's pushes that the cluster has.
 func (p *pump) acknowledged() {
 	n := 0
-	for _, h := range p.held {
+	for _, h := range p.pending {
 		select {
 		case <-h.receipt: // never ready without a receipt
 		default:
@@ -293,8 +293,8 @@ func (p *pump) acknowledged() {
 }
 
 func (p *pump) release(n int) {
-	clear(p.held[:n])
-	p.held = p.held[n:]
+	clear(p.pending[:n])
+	p.pending = p.pending[n:]
 	if n > 0 && p.breaker.close() {
 		p.log.Info("the cluster acknowledges again; pushes from Kea are again answered when it has their leases")
 	}

@@ -77,7 +77,7 @@ func latePushes(t *testing.T, h *hand) {
 	h.now = h.now.Add(time.Hour)
 	const lag = 180
 	for i := 1; i <= 3; i++ {
-		if rows := []record.Row{numbered(i, h.now.Unix())}; len(h.pump.ways) > 1 {
+		if rows := []record.Row{numbered(i, h.now.Unix())}; len(h.pump.readers) > 1 {
 			h.say(h.file, record.Chunk{Rows: rows, Events: true})
 		} else {
 			h.say(h.pages, record.Chunk{Rows: rows, Asked: h.now})
@@ -86,7 +86,7 @@ func latePushes(t *testing.T, h *hand) {
 		h.pump.clock.note(old.Transaction(), h.now)
 		h.push(old)
 	}
-	if len(h.pump.ways) > 1 {
+	if len(h.pump.readers) > 1 {
 		h.holds(1, 2, 3) // without a lease file, Kea is asked about the others
 	}
 	if d, ok := h.pump.skew(); !ok || d.Abs() > time.Second {

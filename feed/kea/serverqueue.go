@@ -164,12 +164,12 @@ func (p *pump) resyncAfterMisses() {
 	}
 	p.mended = now
 	p.breaker.resyncRequested()
-	p.ledger.add(func(t *ServerTotals) { t.Gaps++ })
+	p.counter.add(func(t *ServerTotals) { t.Gaps++ })
 	switch {
-	case len(p.ways) == 0:
+	case len(p.readers) == 0:
 		p.log.Error("pushes from Kea were lost; cannot read the leases again without the lease file or Kea's command API")
-	case !p.ways[0].file:
+	case !p.readers[0].file:
 		p.log.Warn("pushes from Kea were lost; reading all leases again")
-		p.ways[0].want()
+		p.readers[0].want()
 	}
 }

@@ -104,15 +104,15 @@ func TestPartnersLeaseIsNotEnded(t *testing.T) {
 			}
 			h.push(numbered(1, someCLTT-60))
 			h.holds(1)
-			if lag := h.pump.reread.waiting[0].due.Sub(h.now); lag != tc.lag {
+			if lag := h.pump.lookup.waiting[0].due.Sub(h.now); lag != tc.lag {
 				t.Errorf("Kea is asked after %v, want %v", lag, tc.lag)
 			}
-			h.pump.reread.waiting[0].due = time.Time{}
+			h.pump.lookup.waiting[0].due = time.Time{}
 			ctx, cancel := context.WithCancel(t.Context())
 			answers, done := make(chan lookupResult), make(chan struct{})
 			go func() {
 				defer close(done)
-				h.pump.reread.run(ctx, h.pump.config.Control, func(string, ...any) {}, answers)
+				h.pump.lookup.run(ctx, h.pump.config.Control, func(string, ...any) {}, answers)
 			}()
 			a := <-answers
 			cancel()

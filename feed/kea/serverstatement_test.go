@@ -39,14 +39,14 @@ func newHand(t *testing.T, followed bool) *hand {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.recent = newArbiter(followed, true)
+	s.arbiter = newArbiter(followed, true)
 	h.pump = newPump(s, h.sink)
 	h.file, h.pages = newReaderRun(true, false), newReaderRun(false, followed)
 	h.file.way, h.pages.way = quiet{}, quiet{}
 	if followed {
-		s.ways = append(s.ways, h.file)
+		s.readers = append(s.readers, h.file)
 	}
-	s.ways = append(s.ways, h.pages)
+	s.readers = append(s.readers, h.pages)
 	return h
 }
 
@@ -126,7 +126,7 @@ func TestWhatWasJustPushedIsNotSwept(t *testing.T) {
 	h.say(h.pages, record.Chunk{Rows: []record.Row{numbered(2, someCLTT)}, Asked: h.tick()})
 	h.say(h.pages, record.Chunk{End: true})
 	h.holds(1, 2)
-	q, ok := h.pump.reread.next()
+	q, ok := h.pump.lookup.next()
 	if !ok || q.prefix != numbered(1, 0).Prefix || q.due.Sub(h.now) != pages.LagAsk {
 		t.Errorf("asked for: %+v, %v", q, ok)
 	}
@@ -236,7 +236,7 @@ func TestLongStatementForgetsNothing(t *testing.T) {
 	h.holds(1, 2)
 	h.now = h.now.Add(time.Minute)
 	h.push(numbered(3, h.now.Unix()))
-	if n := len(h.pump.recent.known); n != 1 {
+	if n := len(h.pump.arbiter.known); n != 1 {
 		t.Errorf("%d addresses are remembered", n)
 	}
 }
@@ -280,7 +280,7 @@ func TestKeaLostItsNewestLeases(t *testing.T) {
 		h.say(h.pages, record.Chunk{Begin: &record.ResyncStart{Memory: 2, Loaded: begun}})
 		h.say(h.pages, record.Chunk{End: true})
 	}
-	if asked := h.pump.reread.waiting; len(asked) != 1 || asked[0].prefix != numbered(2, someCLTT).Prefix {
+	if asked := h.pump.lookup.waiting; len(asked) != 1 || asked[0].prefix != numbered(2, someCLTT).Prefix {
 		t.Errorf("Kea is asked about %v", asked)
 	}
 }
@@ -292,7 +292,7 @@ func TestKeaWithAnOldLeaseFile(t *testing.T) {
 		h := newHand(t, followed)
 		way := h.pages
 		if followed {
-			way, h.pump.ways = h.file, []*readerRun{h.file}
+			way, h.pump.readers = h.file, []*readerRun{h.file}
 		}
 		h.say(way, record.Chunk{Begin: &record.ResyncStart{Memory: 1}})
 		h.say(way, record.Chunk{End: true})

@@ -57,7 +57,7 @@ func (w *writer) write(ctx context.Context, r *record.Row, noticed time.Time) er
 
 // lapsed reports leases that are in force in a network where a newer one has run out.
 func (w *writer) lapsed(ctx context.Context, now time.Time) error {
-	for _, left := range w.shared.Overdue(w.server.recent.statement, now.Unix()) {
+	for _, left := range w.shared.Overdue(w.server.arbiter.statement, now.Unix()) {
 		if err := w.grant(ctx, left, now); err != nil {
 			return err
 		}
@@ -70,7 +70,7 @@ func (w *writer) meet(r *record.Row, now time.Time) bool {
 	if r.Shared {
 		w.shared.Expect(r.Prefix)
 	}
-	newest := w.shared.Meet(shared.Lease[record.Row]{Prefix: r.Prefix, Renewed: r.Transaction(), Until: r.Until(), List: w.server.recent.statement,
+	newest := w.shared.Meet(shared.Lease[record.Row]{Prefix: r.Prefix, Renewed: r.Transaction(), Until: r.Until(), List: w.server.arbiter.statement,
 		Older: r.Older, Report: *r}, now.Unix())
 	if other, first := w.shared.Other(r.Prefix); first {
 		w.server.log.Warn(shared.Warning, "error", scan.ErrorShared(other, r.Prefix))
@@ -81,7 +81,7 @@ func (w *writer) meet(r *record.Row, now time.Time) bool {
 // leave reports the end of a lease of Kea's, and the lease that is still in force in the same network.
 func (w *writer) leave(ctx context.Context, r *record.Row, now, noticed time.Time) error {
 	known, network := w.shared.Has(r.Prefix), r.Prefix.Masked()
-	ended, left := w.shared.Leave(r.Prefix, w.server.recent.statement, now.Unix())
+	ended, left := w.shared.Leave(r.Prefix, w.server.arbiter.statement, now.Unix())
 	if !ended {
 		return nil
 	}
@@ -93,10 +93,10 @@ func (w *writer) leave(ctx context.Context, r *record.Row, now, noticed time.Tim
 		return w.grant(ctx, left, now)
 	case !known || r.Prefix == network:
 	case w.server.config.Control != nil: // Kea may have an older lease without such bits, which nobody kept
-		w.server.reread.add(lookupRequest{prefix: network, kind: r.Kind, at: r.Transaction(), due: w.server.config.now()})
-	case len(w.server.ways) > 0 && now.Sub(w.reread) > time.Minute: // its lease file has it
+		w.server.lookup.add(lookupRequest{prefix: network, kind: r.Kind, at: r.Transaction(), due: w.server.config.now()})
+	case len(w.server.readers) > 0 && now.Sub(w.reread) > time.Minute: // its lease file has it
 		w.reread = now
-		w.server.ways[0].want()
+		w.server.readers[0].want()
 	}
 	return nil
 }
@@ -105,10 +105,10 @@ func (w *writer) leave(ctx context.Context, r *record.Row, now, noticed time.Tim
 func (w *writer) grant(ctx context.Context, r *record.Row, now time.Time) error {
 	w.server.noteSubnet(r.Subnet)
 	if r.RelaysFail != nil {
-		w.server.ledger.add(func(t *ServerTotals) { t.Degraded++ })
+		w.server.counter.add(func(t *ServerTotals) { t.Degraded++ })
 	}
 	if err := w.change.Fill(r, 0, now.UnixMilli()); err != nil {
-		w.server.ledger.add(func(t *ServerTotals) { t.Degraded++ })
+		w.server.counter.add(func(t *ServerTotals) { t.Degraded++ })
 		w.server.log.Debug("cannot use the name of a lease; feeding the lease without it", "address", r.Prefix, "error", err)
 	}
 	return w.sink.Change(ctx, &w.change.Message)
@@ -161,12 +161,12 @@ func (w *writer) links(ctx context.Context, links []binding.Link) error {
 // badLine is told of a line of Kea's lease file that cannot be used.
 func (s *Server) badLine(e *scan.LineError) {
 	if !e.Kept {
-		s.ledger.add(func(t *ServerTotals) { t.Refused++ })
+		s.counter.add(func(t *ServerTotals) { t.Refused++ })
 	}
 }
 
 // badRecord is told of a lease in Kea's JSON that cannot be used.
 func (s *Server) badRecord(e *control.RecordError) {
-	s.ledger.add(func(t *ServerTotals) { t.Refused++ })
+	s.counter.add(func(t *ServerTotals) { t.Refused++ })
 	s.logBad(e)
 }

@@ -126,7 +126,7 @@ func TestOlderLeaseIsAskedFor(t *testing.T) {
 	released := delegated(1, someCLTT)
 	released.State = record.StateReleased
 	h.say(h.file, record.Chunk{Rows: []record.Row{delegated(0, someCLTT-9), numbered(9, someCLTT), delegated(1, someCLTT), released}, Events: true})
-	if q, ok := h.pump.reread.next(); ok {
+	if q, ok := h.pump.lookup.next(); ok {
 		t.Errorf("Kea is asked for %v, which is known", q.prefix)
 	}
 	other := delegated(0, someCLTT-9)
@@ -134,7 +134,7 @@ func TestOlderLeaseIsAskedFor(t *testing.T) {
 	h = newHand(t, true)
 	h.pump.config.Control = new(control.Control)
 	h.say(h.file, record.Chunk{Rows: []record.Row{delegated(0, someCLTT-9), other, delegated(1, someCLTT), released}, Events: true})
-	q, ok := h.pump.reread.next()
+	q, ok := h.pump.lookup.next()
 	if !ok || q.prefix.String() != inOneNetwork[0] {
 		t.Fatalf("Kea is asked for %v, %v", q.prefix, ok)
 	}

@@ -9,7 +9,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/internal/loglimit"
 	"github.com/leasehold/leasehold/feed/internal/retry"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/protocol/requestor"
@@ -21,33 +24,31 @@ const (
 	maxPause = time.Minute
 )
 
-// maxLogged is how many flaws in what the server says are logged one by one.
-const maxLogged = 100
-
 // errSelf says that the server is the cluster that is fed.
 var errSelf = errors.New("this is the cluster that is fed: it has the same server DUID")
 
 // Source states what a server tells by leasequery. It is a feed.Reporter.
 type Source struct {
-	config    Config
-	queries   []query
-	away      []bool       // by query: the server turned it away when there was no subscription
-	crowded   bool         // the server had no room for the subscriptions when they were tried last
-	doubtful  int          // statements in a row that have left doubts
-	slowest   atomic.Int64 // the longest that the server took for the first message to a query: nanoseconds
-	known     *table
-	statement uint32               // number of the newest
-	runs      atomic.Uint32        // number of the newest run: see released
-	waiting   map[place]waitingEnd // kept from one statement to the next
-	resume    []*uint32            // by subscription: the base time from which that of the next statement continues; nil: from when it begins
-	failing   []time.Time          // by query: since when it has failed each time; zero: it has not
-	ended     bool                 // whether a statement was completed, so that known has everything that the cluster knows
-	first     int                  // number of the server that is asked first
-	clock     clock
-	refused   atomic.Uint64
-	own       atomic.Pointer[[]byte]
-	troubles  troubles
-	conns     requestor.Connections // to the server; none stays open where nothing is to be asked soon
+	config     Config
+	queries    []query
+	away       []bool       // by query: the server turned it away when there was no subscription
+	crowded    bool         // the server had no room for the subscriptions when they were tried last
+	doubtful   int          // statements in a row that have left doubts
+	slowest    atomic.Int64 // the longest that the server took for the first message to a query: nanoseconds
+	known      *table
+	statement  uint32               // number of the newest
+	runs       atomic.Uint32        // number of the newest run: see released
+	waiting    map[place]waitingEnd // kept from one statement to the next
+	resume     []*uint32            // by subscription: the base time from which that of the next statement continues; nil: from when it begins
+	failing    []time.Time          // by query: since when it has failed each time; zero: it has not
+	ended      bool                 // whether a statement was completed, so that known has everything that the cluster knows
+	first      int                  // number of the server that is asked first
+	clock      clock
+	refused    atomic.Uint64
+	complaints *rate.Limiter // of refusals that are logged
+	own        atomic.Pointer[[]byte]
+	troubles   troubles
+	conns      requestor.Connections // to the server; none stays open where nothing is to be asked soon
 }
 
 var _ feed.Reporter = (*Source)(nil)
@@ -59,7 +60,7 @@ func New(config Config) (*Source, error) {
 		return nil, err
 	}
 	return &Source{config: config, queries: queries, away: make([]bool, len(queries)), known: newTable(config.MaxBindings),
-		waiting: map[place]waitingEnd{}, failing: make([]time.Time, len(queries))}, nil
+		waiting: map[place]waitingEnd{}, failing: make([]time.Time, len(queries)), complaints: loglimit.New()}, nil
 }
 
 // Condition is how the copying from the upstream server goes now; it may be called at any time from any goroutine.
@@ -194,15 +195,12 @@ func (s *Source) check(duid []byte) error {
 // valid.
 func (s *Source) refuse(c *requestor.Client, p netip.Prefix, err error) {
 	n := s.refused.Add(1)
-	if n > maxLogged {
+	if !s.complaints.Allow() {
 		return
 	}
-	attrs := []any{"client", binding.FormatDUID(c.DUID), "error", err}
+	attrs := []any{"client", binding.FormatDUID(c.DUID), "error", err, "refused", n}
 	if p.IsValid() {
 		attrs = append(attrs, "binding", p.String())
 	}
 	s.config.Logger.Warn("cannot use all that the server sent about a client; skipping the rest", attrs...)
-	if n == maxLogged {
-		s.config.Logger.Warn("this was the last such message; counting the others without logging")
-	}
 }

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/leasehold/leasehold/feed/doorbell"
+	"github.com/leasehold/leasehold/feed/internal/loglimit"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
@@ -20,7 +21,6 @@ const (
 	FollowPoll     = time.Second           // how often a file is looked at of which the kernel does not tell
 	statementPause = 50 * time.Millisecond // between two full statements, at least
 	LongestRest    = 5 * time.Second       // between two attempts at one, unless something happens to the files
-	LineLogPause   = 30 * time.Second      // between two lines that are logged, after the first maxLogged
 	TailRows       = 512                   // rows of a chunk, at most
 )
 
@@ -75,7 +75,7 @@ type FollowCounts struct {
 // NewFollower makes a Follower of Kea's lease file; it starts nothing.
 func NewFollower(config FollowConfig) *Follower {
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
-	f := &Follower{Config: config, Disk: RealDisk{}, Clock: time.Now, Rows: TailRows, limit: rate.NewLimiter(rate.Every(LineLogPause), MaxLogged)}
+	f := &Follower{Config: config, Disk: RealDisk{}, Clock: time.Now, Rows: TailRows, limit: loglimit.New()}
 	f.NewBell = func() Bell { return doorbell.New(config.Path, config.Logger) }
 	return f
 }
@@ -189,6 +189,3 @@ type outError struct{ err error }
 
 func (e *outError) Error() string { return e.err.Error() }
 func (e *outError) Unwrap() error { return e.err }
-
-// MaxLogged is how many bad lines are logged, so that a file of them does not fill the log.
-const MaxLogged = 100

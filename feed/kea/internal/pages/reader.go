@@ -15,7 +15,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
 
-// What a pageReaderConfig without a value means.
+// What a PageReaderConfig without a value means.
 const (
 	defaultPage  = 200              // leases: Kea answers no client while it makes a page, some 10 ms for so many
 	defaultEvery = time.Hour        // between full statements that nothing asks for
@@ -34,7 +34,7 @@ type PageReaderConfig struct {
 	Poll      time.Duration                     // between looks at Kea's health, when nothing else suggests one; 0: idlePoll
 	Glances   <-chan struct{}                   // a receive tells that Kea may have ended or begun; nil: nobody tells
 	Once      bool                              // read makes one statement, and returns: somebody else keeps the schedule and looks at Kea
-	Lag       time.Duration                     // until Kea has what its HA partner did; 0: lagAsk
+	Lag       time.Duration                     // until Kea has what its HA partner did; 0: LagAsk
 	Stale     time.Duration                     // after which a statement that the cluster has not acknowledged is too old to be put right; 0: defaultStale
 	Retry     time.Duration                     // after a failure, doubled with each up to lastRetry; 0: firstRetry
 	Pause     func(time.Duration) time.Duration // between pages, by how long the last one took; nil: as pagePace says
@@ -190,7 +190,7 @@ func (w *PageReader) introduce(ctx context.Context) {
 // scheduled is the reason of a statement that nothing asks for.
 const scheduled = "the schedule"
 
-// idleFactor is how many times as long as Kea was busy with a statement it is left alone after it, where pageReaderConfig.sooner is set: a hundredth of
+// idleFactor is how many times as long as Kea was busy with a statement it is left alone after it, where PageReaderConfig.Sooner is set: a hundredth of
 // its time is for pages.
 const idleFactor = 100
 
