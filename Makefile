@@ -1,4 +1,4 @@
-# Leasehold. `make demo` shows it; `make test` proves it. On a bare machine only Go, make and git are needed.
+# Leasehold. `make run` shows it; `make test` proves it. On a bare machine only Go, make and git are needed.
 SHELL       := /bin/bash
 GO          ?= go
 VERSION     ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
@@ -11,7 +11,7 @@ KEA         ?= bookworm trixie sid # releases of Debian, which have Kea 2.2, 2.6
 DIST        ?= deb/amd64 deb/arm64 rpm/amd64 rpm/arm64
 PROGRAMS    := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 freebsd/amd64 freebsd/arm64
 
-.PHONY: help build demo test race bench faults interop fuzz verify lint proto tidy clean packages dist release
+.PHONY: help build run demo quick test race bench faults interop fuzz verify lint proto tidy clean packages dist release
 
 help: ## list what can be made
 	@grep -E '^[a-z]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 12
@@ -22,8 +22,14 @@ build: bin/leasehold ## bin/leasehold, static, version stamped from git
 bin/leasehold:
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags "-s -w -X main.version=$(VERSION)" -o bin/leasehold ./cmd/leasehold
 
+run: build ## three nodes on this machine, with sample leases, until Ctrl-C
+	bin/leasehold dev --sample
+
 demo: build ## a three-node cluster on this machine, fed, asked, killed and asked again
 	./bin/leasehold demo
+
+quick: ## the tests that need neither root nor much time
+	CGO_ENABLED=0 $(GO) test -vet=off -short -p 3 -parallel 3 ./...
 
 test: packages ## every test, with the race detector for the state and the protocols
 	$(if $(PACKAGES),$(GO) test -race -shuffle=on $(PACKAGES),$(MAKE) -j2 test-watched test-others)
@@ -42,7 +48,7 @@ test-others:
 	all="$$($(GO) list ./...)" && CGO_ENABLED=0 $(GO) test -vet=off -shuffle=on -p 3 -parallel 3 -timeout 20m \
 		$(LONGEST) $$(grep -vE '$(WATCHED)' <<<"$$all")
 
-bench: build ## the performance ladder, beside its references in the same run; it fails if a ratio got worse than the committed one
+bench: build ## the benchmark, beside its references in the same run; it fails if a ratio got worse than the committed one
 	./bin/leasehold bench --out bench/latest.json --baseline cmd/leasehold/internal/bench/baseline.json
 
 faults: DEBIAN += buildah
@@ -71,12 +77,12 @@ fuzz: ## each fuzz target for FUZZTIME
 # Without cgo, as the program is built: what both need is compiled once. With more memory, which saves a tenth of the time.
 verify: export CGO_ENABLED = 0
 verify: export GOGC = 400
-verify: packages ## formatting, vet, lint, the shape of the tree, what was released, generated code, go.mod
+verify: packages ## formatting, vet, lint, the shape of the tree, what was released, generated code and reference, go.mod
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo "not gofmt'd:"; gofmt -l $$(git ls-files '*.go'); exit 1; }
 	$(GO) vet ./...
 	$(MAKE) lint
 	$(GO) test -vet=off -count=1 ./internal/repotest
-	$(GO) test -vet=off -count=1 -run '^(TestReleased.*|TestNewerFilesAreNotDamaged|TestRollingUpgrade)$$' ./cmd/leasehold ./cluster ./cmd/leasehold/systemtest
+	$(GO) test -vet=off -count=1 -run '^(TestReleased.*|TestReferenceIsCurrent|TestNewerFilesAreNotDamaged|TestRollingUpgrade)$$' ./cmd/leasehold ./cluster ./cmd/leasehold/systemtest
 	@$(MAKE) proto && git diff --exit-code -- proto || { echo "generated code is out of date: make proto"; exit 1; }
 	$(GO) mod tidy -diff
 	$(GO) mod verify

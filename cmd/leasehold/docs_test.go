@@ -55,11 +55,11 @@ func TestPolicyPage(t *testing.T) {
 	}
 }
 
-// TestReadmeConfiguration: the node that the README begins with has nothing wrong with it.
-func TestReadmeConfiguration(t *testing.T) {
-	blocks := clitest.CodeBlocks(t, "../README.md", "yaml")
+// TestConfigurationByHand: the node that docs/install.md writes by hand has nothing wrong with it.
+func TestConfigurationByHand(t *testing.T) {
+	blocks := clitest.CodeBlocks(t, "install.md", "yaml")
 	if len(blocks) != 1 {
-		t.Fatalf("the README has %d pieces of configuration, want 1", len(blocks))
+		t.Fatalf("docs/install.md has %d pieces of configuration, want 1", len(blocks))
 	}
 	if _, warnings, err := config.Parse("node1.yaml", []byte(blocks[0]), nil); err != nil || len(warnings) > 0 {
 		t.Errorf("%v, warnings %v", err, warnings)

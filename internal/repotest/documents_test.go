@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -39,5 +40,33 @@ func TestDocumentsNameTestsThatExist(t *testing.T) {
 	})
 	if err != nil || found == 0 {
 		t.Fatalf("found %d names of tests: %v", found, err)
+	}
+}
+
+// TestDocumentsNameFilesThatExist: a Go file that a design document names is in the tree.
+func TestDocumentsNameFilesThatExist(t *testing.T) {
+	var files []string
+	for _, f := range parseTree(t) {
+		files = append(files, "/"+filepath.ToSlash(f.fset.Position(f.ast.Package).Filename))
+	}
+	documents := []string{"CONTRIBUTING.md", "docs/architecture.md"}
+	for _, pattern := range []string{"*/DESIGN.md", "*/*/DESIGN.md"} {
+		found, _ := filepath.Glob(pattern) // the patterns are well-formed
+		documents = append(documents, found...)
+	}
+	if len(documents) < 5 {
+		t.Fatalf("found only %v", documents)
+	}
+	named := regexp.MustCompile("`(?:\\.\\./)*([\\w/]+\\.go)`")
+	for _, path := range documents {
+		b, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range named.FindAllStringSubmatch(string(b), -1) {
+			if !slices.ContainsFunc(files, func(f string) bool { return strings.HasSuffix(f, "/"+m[1]) }) {
+				t.Errorf("%s names %s, which is not there", path, m[1])
+			}
+		}
 	}
 }

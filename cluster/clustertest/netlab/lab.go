@@ -33,6 +33,9 @@ type Lab struct {
 // root, ip or nft.
 func New(tb testing.TB) *Lab {
 	tb.Helper()
+	if testing.Short() {
+		tb.Skip("network namespaces take too long for -short")
+	}
 	if os.Geteuid() != 0 {
 		tb.Skip("network namespaces need root")
 	}

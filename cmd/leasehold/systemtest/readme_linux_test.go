@@ -2,6 +2,7 @@ package systemtest
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -19,14 +20,16 @@ func TestReadmeBegins(t *testing.T) {
 	t.Parallel()
 	program, host := clitest.Binary(t), netlab.New(t).Host("laptop")
 	lines := strings.Split(strings.TrimSpace(strings.Join(clitest.CodeBlocks(t, "../README.md", "sh")[:2], "")), "\n")
-	if len(lines) != 4 || lines[0] != "make build" {
+	if len(lines) != 4 || !strings.HasPrefix(lines[0], "make run ") || !strings.HasPrefix(lines[1], "make test ") {
 		t.Fatalf("the README begins with %q", lines)
 	}
+	run, err := exec.Command("make", "-C", "../../..", "--no-print-directory", "--dry-run", "--assume-old=build", "run").Output()
+	clitest.Must(t, err)
 	typed := func(line string) []string {
 		line = "cd " + filepath.Dir(filepath.Dir(program)) + "\n" + strings.Replace(line, "bin/leasehold", "exec "+program, 1)
 		return []string{"-i", "HOME=/nowhere", "TMPDIR=" + t.TempDir(), "PATH=/bin:/usr/bin", cli.NodeFileVariable + "=" + os.DevNull, "sh", "-c", line}
 	}
-	dev := host.Start("env", typed(lines[1])...)
+	dev := host.Start("env", typed(strings.TrimSpace(string(run)))...)
 	clitest.Until(t, clitest.Deadline(t, time.Minute), "the nodes are ready", func() bool {
 		if !dev.Running() {
 			t.Fatalf("it ended: %s", dev.Output())
