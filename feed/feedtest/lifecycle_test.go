@@ -329,6 +329,11 @@ func (s *scene) operator() {
 	s.kea.Command("lease6-del", map[string]any{"ip-address": "2001:db8:1001::2:2"}, nil)
 	s.kea.Command("lease6-del", map[string]any{"ip-address": "2001:db8:a001:fff0::", "type": "IA_PD"}, nil)
 	s.equal("lease6-del")
+	s.kea.Command("lease6-add", lease(6, nil), nil)
+	s.kea.Command("lease6-add", lease(7, nil), nil)
+	s.equal("lease6-add of the newest leases")
+	s.kea.Command("lease6-del", map[string]any{"ip-address": "2001:db8:1001::2:6"}, nil)
+	s.equal("lease6-del of a lease that only one list had")
 }
 
 // wipe is what an operator does to all leases of a subnet. Kea does it to its lease file alone.

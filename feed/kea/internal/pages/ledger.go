@@ -161,7 +161,8 @@ func (l *Ledger) listed(rows []record.Row) {
 		case !l.sent:
 			before.list = l.list
 			l.leases[a] = before
-		case before.at == e.at && before.list == l.complete:
+		case before.at == e.at && before.list == l.complete && e.at < l.settled:
+			// The cluster takes no lease as proof that may have been given after the last list began.
 			l.repeated = max(l.repeated, e.at)
 		}
 		if l.sent {
