@@ -8,11 +8,13 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // TestEmptiedFounderWaitsForTheOthers grows a cluster that one node has founded alone. Then that node loses its disk while all others are down. It creates
 // no second cluster at once, but waits for the nodes that it is told to join, and joins them when they come.
 func TestEmptiedFounderWaitsForTheOthers(t *testing.T) {
+	slowtest.Skip(t)
 	c := clustertest.New(t, clustertest.Options{Voters: 1})
 	first := c.Member(0)
 	for range 2 {
@@ -51,6 +53,7 @@ func TestEmptiedFounderWaitsForTheOthers(t *testing.T) {
 
 // TestFirstNodeStartsAlone starts the first node of a cluster before the others, as scripts do: it is ready soon without them.
 func TestFirstNodeStartsAlone(t *testing.T) {
+	slowtest.Skip(t)
 	c := clustertest.Start(t, clustertest.Options{Voters: 1, Config: func(_ int, conf *cluster.Config) { conf.FoundAlone = 2 * time.Second }})
 	other := c.Add(func(conf *cluster.Config) { conf.BootstrapExpect = 0 })
 	first := c.Member(0)

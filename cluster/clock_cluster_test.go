@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // wrongClocks is a cluster whose wall clocks are all wrong by the same, and what its nodes log.
@@ -71,6 +72,7 @@ func (w *wrongClocks) requireTime(t *testing.T, leases uint64) {
 // TestAllWallClocksWrongAtElections: one time server is wrong for all, and leaders change, in order or killed. No lease ends by it, each
 // leader says by how much the clocks differ, and what runs out runs out.
 func TestAllWallClocksWrongAtElections(t *testing.T) {
+	slowtest.Skip(t)
 	w := newWrongClocks(t, 3, nil)
 	put(t, w.Cluster, func() []byte { return lease(t, 1, 1, 0, 10, 3600) })
 	elect := func(off time.Duration, change func()) {
@@ -94,6 +96,7 @@ func TestAllWallClocksWrongAtElections(t *testing.T) {
 
 // TestLeaderThatHasJustStartedAsksWhoRanOn: the only voter starts again, a year later by its wall clock; a node without a vote knows better.
 func TestLeaderThatHasJustStartedAsksWhoRanOn(t *testing.T) {
+	slowtest.Skip(t)
 	w := newWrongClocks(t, 1, nil)
 	voter := w.Member(0)
 	w.WaitReady(w.Add(func(c *cluster.Config) { c.NonVoter, c.BootstrapExpect = true, 0 }))
@@ -106,6 +109,7 @@ func TestLeaderThatHasJustStartedAsksWhoRanOn(t *testing.T) {
 // TestTimeAgreedOnByAMajorityIsTaken stops the cluster "for two days". Nobody has run on, so the next leader goes by the wall clocks as
 // soon as it hears them, and says what that ended.
 func TestTimeAgreedOnByAMajorityIsTaken(t *testing.T) {
+	slowtest.Skip(t)
 	w := newWrongClocks(t, 3, clustertest.SlowElections)
 	put(t, w.Cluster, func() []byte { return lease(t, 1, 1, 0, 10, 3600) })
 	put(t, w.Cluster, func() []byte { return lease(t, 1, 2, 10, 5, 1<<20) })

@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 func TestThreeNodesFoundOneCluster(t *testing.T) {
@@ -119,6 +120,7 @@ func TestDifferentExpectationsFoundNothing(t *testing.T) {
 }
 
 func TestRestartOfAllKeepsState(t *testing.T) {
+	slowtest.Skip(t)
 	c := clustertest.New(t, clustertest.Options{})
 	for i := range 20 {
 		putLease(t, c, uint64(i)+1, 10*i, 10)
@@ -168,6 +170,7 @@ func TestMinorityIsLostAndComesBack(t *testing.T) {
 }
 
 func TestKilledLeaderIsReplaced(t *testing.T) {
+	slowtest.Skip(t)
 	c := clustertest.New(t, clustertest.Options{})
 	putLease(t, c, 1, 0, 10)
 	old := c.Leader()
@@ -185,6 +188,7 @@ func TestKilledLeaderIsReplaced(t *testing.T) {
 }
 
 func TestStopHandsOverLeadership(t *testing.T) {
+	slowtest.Skip(t)
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections})
 	old := c.Leader()
 	term := old.Node().Term()
@@ -327,6 +331,7 @@ func TestLogGoneStartsNothing(t *testing.T) {
 }
 
 func TestHandoverToAChosenNode(t *testing.T) {
+	slowtest.Skip(t)
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections})
 	leader, to := c.Leader(), c.Followers()[1]
 	if _, err := leader.Node().TransferLeadership(deadline(t), to.Node().Name()); err != nil {
@@ -342,6 +347,7 @@ func TestHandoverToAChosenNode(t *testing.T) {
 }
 
 func TestSnapshotByBytesAndInstall(t *testing.T) {
+	slowtest.Skip(t)
 	c := clustertest.New(t, clustertest.Options{Config: func(_ int, c *cluster.Config) {
 		clustertest.SlowElections(0, c)
 		c.SnapshotBytes, c.TrailingLogs, c.SnapshotInterval = 64<<10, 4, time.Hour
@@ -370,6 +376,7 @@ func TestSnapshotByBytesAndInstall(t *testing.T) {
 }
 
 func TestAddressOfAMemberChanges(t *testing.T) {
+	slowtest.Skip(t)
 	c := clustertest.New(t, clustertest.Options{})
 	moved := c.Followers()[0]
 	moved.Kill()

@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/cluster/raftlog"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // smallSnapshots has nodes take snapshots all the time and keep little of the log behind them.
@@ -77,6 +78,7 @@ func rebuilt(dir string) (string, error) {
 // TestEveryFlippedBitOfADirectoryIsFoundOrHarmless flips bits, one at a time, all over the files of a stopped node: its
 // directory is refused, by the name of the file, or makes the state that it made before.
 func TestEveryFlippedBitOfADirectoryIsFoundOrHarmless(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	c := clustertest.New(t, clustertest.Options{Voters: 1, Config: func(i int, c *cluster.Config) {
 		smallSnapshots(i, c)
@@ -193,6 +195,7 @@ var damages = []struct {
 
 // TestDamagedDirectories does every kind of damage to the directory of a follower, which is then started.
 func TestDamagedDirectories(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	c := clustertest.New(t, clustertest.Options{Config: func(i int, c *cluster.Config) {
 		clustertest.SlowElections(i, c)
@@ -241,6 +244,7 @@ func TestDamagedDirectories(t *testing.T) {
 // TestSnapshotDamagedUnderANodeIsReplaced damages the newest snapshot of a leader that runs: a node that needs a snapshot gets
 // a whole one, because the leader takes another.
 func TestSnapshotDamagedUnderANodeIsReplaced(t *testing.T) {
+	slowtest.Skip(t)
 	c := clustertest.New(t, clustertest.Options{Config: smallSnapshots})
 	var seq uint64
 	leader := c.Leader()
@@ -261,6 +265,7 @@ func TestSnapshotDamagedUnderANodeIsReplaced(t *testing.T) {
 // TestLogDamagedUnderALeader changes an entry in the log of a leader that runs, which a follower then needs. The leader ends, and
 // says why; the other follower has what is missing.
 func TestLogDamagedUnderALeader(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections})
 	lagging := c.Followers()[0]

@@ -5,10 +5,12 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // While a node is away, all others move, and then it moves itself: its log has only addresses at which nobody is, and nobody knows its own.
 func TestNodeFindsAClusterThatHasMoved(t *testing.T) {
+	slowtest.Skip(t)
 	c := clustertest.New(t, clustertest.Options{})
 	away := c.Add(func(c *cluster.Config) { c.NonVoter = true }) // so that the others have a quorum while one of them moves
 	c.WaitReady(away)

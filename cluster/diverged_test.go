@@ -19,6 +19,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // meddled is a state machine that, when told to, applies one entry otherwise than the log has it.
@@ -85,6 +86,7 @@ func changeOctet(t *testing.T) func(*raft.Log) *raft.Log {
 }
 
 func TestNodeThatDivergedTakesItselfOut(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		leader bool

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // lines is a log that can be read while it is written.
@@ -38,6 +39,7 @@ func (l *lines) String() string {
 
 // TestLastTwoDrain: the third voter is dead, and the two that are left stop together.
 func TestLastTwoDrain(t *testing.T) {
+	slowtest.Skip(t)
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections})
 	leader, followers := c.Leader(), c.Followers()
 	followers[0].Kill()
@@ -54,6 +56,7 @@ func TestLastTwoDrain(t *testing.T) {
 
 // TestDrainWhileLeadershipIsOnItsWay: the node that is to lead begins to stop just then. It gives leadership to the one that stays, and that is all.
 func TestDrainWhileLeadershipIsOnItsWay(t *testing.T) {
+	slowtest.Skip(t)
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections})
 	leader := c.Leader()
 	var first atomic.Pointer[clustertest.Member]
@@ -80,6 +83,7 @@ func TestDrainWhileLeadershipIsOnItsWay(t *testing.T) {
 
 // TestRestartsFasterThanDrains: each node stops as soon as the one before is back, while that one's drain was not waited for.
 func TestRestartsFasterThanDrains(t *testing.T) {
+	slowtest.Skip(t)
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections})
 	term := c.Leader().Node().Term()
 	for i, m := range c.Members() {
@@ -95,6 +99,7 @@ func TestRestartsFasterThanDrains(t *testing.T) {
 
 // TestPlannedStopIsNoError stops one node after the other, as operators do. No node logs an error because of that.
 func TestPlannedStopIsNoError(t *testing.T) {
+	slowtest.Skip(t)
 	var errors lines
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections, Deps: func(_ *clustertest.Member, d *cluster.Deps) {
 		d.Logger = slog.New(slog.NewTextHandler(&errors, &slog.HandlerOptions{Level: slog.LevelError}))

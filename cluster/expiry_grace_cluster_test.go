@@ -8,11 +8,13 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // TestLeadersWaitForAgents stops the cluster for longer than some leases last. The next leader waits for the agent of these leases: for the first
 // time only until one should have come, then until it has told everything.
 func TestLeadersWaitForAgents(t *testing.T) {
+	slowtest.Skip(t)
 	var off atomic.Int64
 	var connected, current, limited atomic.Bool
 	c := clustertest.New(t, clustertest.Options{

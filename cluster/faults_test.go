@@ -14,11 +14,13 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/cluster/membership"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // TestBrokenDiskEndsTheNode breaks the disk of the leader, then of a follower: the node ends and says why, nothing that it
 // acknowledged is lost, and the others go on.
 func TestBrokenDiskEndsTheNode(t *testing.T) {
+	slowtest.Skip(t)
 	for _, who := range []string{"leader", "follower"} {
 		t.Run(who, func(t *testing.T) {
 			c := clustertest.New(t, clustertest.Options{})
@@ -49,6 +51,7 @@ func TestBrokenDiskEndsTheNode(t *testing.T) {
 // over and killed. A view must hold every batch that was acknowledged before it was asked for and none that was not yet
 // proposed when it was given.
 func TestReadsAreLinearizable(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	c := clustertest.New(t, clustertest.Options{Config: func(_ int, c *cluster.Config) {
 		c.MaxStaleness, c.ReadHold = 0, time.Second // every view proven
@@ -141,6 +144,7 @@ func disturb(ctx context.Context, c *clustertest.Cluster) {
 }
 
 func TestAddressOfALiveMemberIsNotGivenAway(t *testing.T) {
+	slowtest.Skip(t)
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections}) // who lives has as long to answer
 	for _, m := range c.Members() {
 		r := cluster.JoinRequest{ID: "01234567-89ab-4def-8123-456789abcdef", Name: "x", RaftAddress: m.RaftAddress(), GRPCAddress: "x.test:1", MaxLevel: fsm.MaxLevel}
@@ -176,6 +180,7 @@ func TestAmbiguousNameIsRefused(t *testing.T) {
 // TestClusterWorksWithoutGossip founds a cluster, then starts every node again deaf: without gossip and what it remembers of
 // it. Reads, writes, failover and the admission of a node that gossip cannot introduce need none of it.
 func TestClusterWorksWithoutGossip(t *testing.T) {
+	slowtest.Skip(t)
 	var deaf atomic.Bool
 	c := clustertest.New(t, clustertest.Options{Deps: func(_ *clustertest.Member, d *cluster.Deps) {
 		if deaf.Load() {

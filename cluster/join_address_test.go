@@ -8,6 +8,7 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // killUntilTried kills nodes, and waits until the leader has tried their addresses: see TestAddressOfAMemberChanges.
@@ -28,6 +29,7 @@ func killUntilTried(c *clustertest.Cluster, members ...*clustertest.Member) {
 // TestMembersSwapAddresses has two members ask for each other's address, while neither runs there: both stay members. When they then start at the
 // addresses that they had, they swap them back.
 func TestMembersSwapAddresses(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	for name, whole := range map[string]bool{"addresses of Raft": false, "all addresses and names": true} {
 		t.Run(name, func(t *testing.T) {
@@ -79,6 +81,7 @@ func TestMembersSwapAddresses(t *testing.T) {
 // TestNewNodeReplacesOneMember has a member move to the address of another, while neither runs. Then a new node joins there: the disk of one of the two
 // was wiped. The new node's gRPC address and name tell which one. The other stays a member, because it may still have its data.
 func TestNewNodeReplacesOneMember(t *testing.T) {
+	slowtest.Skip(t)
 	for name, movedIsWiped := range map[string]bool{"the one that moved": true, "the one that was there": false} {
 		t.Run(name, func(t *testing.T) {
 			c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections})

@@ -7,11 +7,13 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // TestReplacedLeaderOfAGrownCluster grows a cluster from three voters to five. Then three of them elect another leader, and the old leader and one
 // voter do not hear of it. Before the growth these two were a majority. Now the old leader must not let that voter confirm its term.
 func TestReplacedLeaderOfAGrownCluster(t *testing.T) {
+	slowtest.Skip(t)
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections})
 	old, voter := c.Leader(), c.Followers()[0]
 	for range 2 {

@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/cluster/transport"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // fastPath is the transport with the fast path for heartbeats put back on: they are handled on the connection's goroutine,
@@ -33,6 +34,7 @@ func (f fastPath) SetHeartbeatHandler(h func(raft.RPC)) { f.NetworkTransport.Set
 // it out. Without the fast path the
 // heartbeat goes through the main loop, which steps down first and refuses the entry.
 func TestDeposedLeaderStampsNothing(t *testing.T) {
+	slowtest.Skip(t)
 	for _, tc := range []struct {
 		name string
 		fast bool

@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // older is the state machine of a version that reads level 1 alone, and does not say so: it knows of no levels.
@@ -106,6 +107,7 @@ func (c *ageing) leadByNewer(t *testing.T) {
 }
 
 func TestLevelIsRaisedWhenEveryMemberReadsIt(t *testing.T) {
+	slowtest.Skip(t)
 	c := newAgeing(t, 2, 3)
 	c.Add(func(c *cluster.Config) { c.BootstrapExpect, c.NonVoter = 0, true })
 	c.WaitReady(c.Member(3))

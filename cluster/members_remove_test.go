@@ -11,11 +11,13 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // TestUncommittedRemovalIsNotFinal removes one of five nodes, and only that one gets the entry. It asks whether it was removed, and nobody confirms
 // it. Then the others elect another leader, which does not know of the removal: the node is still a member.
 func TestUncommittedRemovalIsNotFinal(t *testing.T) {
+	slowtest.Skip(t)
 	c := clustertest.New(t, clustertest.Options{Voters: 5, Config: clustertest.SlowElections})
 	old, removed := c.Leader(), c.Followers()[0]
 	c.Until("the format level is raised", func() bool { return old.FSM().Level() == fsm.MaxLevel }) // until then the leader changes no membership

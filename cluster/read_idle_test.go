@@ -10,6 +10,7 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/cluster/transport"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // idleQuestions counts the questions for read indexes in which a node says that it is idle, and the others.
@@ -29,6 +30,7 @@ func (q idleQuestions) AskIndex(ctx context.Context, id raft.ServerID, addr raft
 
 // TestFollowerSaysWhetherItHasReaders follows what the leader hears: it tells only followers with readers of each commit.
 func TestFollowerSaysWhetherItHasReaders(t *testing.T) {
+	slowtest.Skip(t)
 	var idle, busy atomic.Int64
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections, Deps: func(_ *clustertest.Member, d *cluster.Deps) {
 		intercept := d.Intercept

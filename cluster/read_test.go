@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 func shortHold(_ int, c *cluster.Config) {
@@ -22,6 +23,7 @@ func shortHold(_ int, c *cluster.Config) {
 // TestMinorityRefusesReads puts the leader alone. It may believe for a while that it leads, but proves no read index, and once
 // its proof of freshness has grown too old it shows nothing.
 func TestMinorityRefusesReads(t *testing.T) {
+	slowtest.Skip(t)
 	c := clustertest.New(t, clustertest.Options{Config: shortHold})
 	putLease(t, c, 1, 0, 10)
 	old := c.Leader()
@@ -87,6 +89,7 @@ func TestViewShowsWhatWasCommittedBefore(t *testing.T) {
 // TestOneWayCutIsSeenAsStale lets nothing but heartbeats reach a follower: it hears its leader all the time and still must not
 // take itself for up to date, which is what Raft's LastContact would say.
 func TestOneWayCutIsSeenAsStale(t *testing.T) {
+	slowtest.Skip(t)
 	c := clustertest.New(t, clustertest.Options{Config: func(i int, c *cluster.Config) {
 		clustertest.SlowElections(i, c)
 		shortHold(i, c)
@@ -135,6 +138,7 @@ func TestRefusedReadSaysWhy(t *testing.T) {
 
 // TestReadsAreHeldDuringAnElection asks while there is no leader: the answer waits and then shows everything.
 func TestReadsAreHeldDuringAnElection(t *testing.T) {
+	slowtest.Skip(t)
 	c := clustertest.New(t, clustertest.Options{Config: func(_ int, c *cluster.Config) { c.MaxStaleness, c.ReadHold = 0, 30*time.Second }})
 	putLease(t, c, 1, 0, 1)
 	leader := c.Leader()
@@ -196,6 +200,7 @@ func TestReadIndexRefusesAnotherCluster(t *testing.T) {
 
 // TestReadsShareARound asks many times at once: the voters are asked far less often.
 func TestReadsShareARound(t *testing.T) {
+	slowtest.Skip(t)
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections})
 	leader := c.Leader()
 	release := make(chan struct{})
@@ -235,6 +240,7 @@ func TestReadsShareARound(t *testing.T) {
 // TestVoterConfirmsTheTermItself asks the leader as its followers do. With three voters it answers a voter without asking others; a node that is no
 // voter gets a proven index.
 func TestVoterConfirmsTheTermItself(t *testing.T) {
+	slowtest.Skip(t)
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections})
 	leader, voter := c.Leader(), c.Followers()[0]
 	for _, tc := range []struct {
@@ -274,6 +280,7 @@ func (f formerLeader) ReadIndexFor(ctx context.Context, addr, clusterID string, 
 
 // TestVoterRefusesAFormerLeader: a voter that has moved on to another term does not confirm that of an earlier leader.
 func TestVoterRefusesAFormerLeader(t *testing.T) {
+	slowtest.Skip(t)
 	var over atomic.Bool
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections, Deps: func(_ *clustertest.Member, d *cluster.Deps) {
 		d.Peers = formerLeader{d.Peers.(cluster.WitnessPeers), &over}

@@ -7,11 +7,13 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // TestIsolatedIsTold: a node that reaches no majority says so long before its answers are too old, leader or follower; those who
 // only lack a leader stay ready.
 func TestIsolatedIsTold(t *testing.T) {
+	slowtest.Skip(t)
 	c := clustertest.New(t, clustertest.Options{Config: func(_ int, c *cluster.Config) { c.MaxStaleness = time.Hour }})
 	for _, leads := range []bool{false, true} {
 		leader := c.Leader()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // follow waits, by what a node tells and never by looking again and again, until its reasons are as wanted.
@@ -41,6 +42,7 @@ func has(kind string) func([]string) bool {
 func none(reasons []string) bool { return len(reasons) == 0 }
 
 func TestReadinessIsTold(t *testing.T) {
+	slowtest.Skip(t)
 	c := clustertest.New(t, clustertest.Options{Config: shortHold})
 	leader := c.Leader()
 	followers := c.Others(leader)
@@ -62,6 +64,7 @@ func TestReadinessIsTold(t *testing.T) {
 
 // TestDrainingLeaderGivesAwayAndAnswers sees that a leader that drains hands over at once, and goes on as a follower.
 func TestDrainingLeaderGivesAwayAndAnswers(t *testing.T) {
+	slowtest.Skip(t)
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections})
 	putLease(t, c, 1, 0, 1)
 	old, term := c.Leader(), c.Leader().Node().Term()
@@ -98,6 +101,7 @@ func TestDrainingLeaderGivesAwayAndAnswers(t *testing.T) {
 // TestLeadershipDoesNotGoRound lets all nodes drain at once, as when a site is shut down: the leader keeps leadership until one is
 // there that stays.
 func TestLeadershipDoesNotGoRound(t *testing.T) {
+	slowtest.Skip(t)
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections})
 	leader, followers := c.Leader(), c.Followers()
 	term := leader.Node().Term()

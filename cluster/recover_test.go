@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 func recovery(m *clustertest.Member, lost ...string) cluster.Recovery {
@@ -29,6 +30,7 @@ func recoverNode(t testing.TB, m *clustertest.Member, lost ...string) (cluster.R
 // TestRecoveredClusterIsNotDisturbedByTheLost: one of five goes on. Then the four others, a majority of the cluster that was, all
 // come back with their old logs: each finds out that it was left behind and ends, and the recovered cluster notices nothing.
 func TestRecoveredClusterIsNotDisturbedByTheLost(t *testing.T) {
+	slowtest.Skip(t)
 	c := clustertest.New(t, clustertest.Options{Voters: 5})
 	putLease(t, c, 1, 0, 100)
 	c.RequireSameState()
@@ -92,6 +94,7 @@ func TestRecoveredClusterIsNotDisturbedByTheLost(t *testing.T) {
 // TestUncommittedTailIsCommittedByRecovery: an entry that only the survivor has, and that no quorum acknowledged, is in the
 // recovered cluster, on every node.
 func TestUncommittedTailIsCommittedByRecovery(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections}) // time enough to propose when the leader is cut off
 	putLease(t, c, 1, 0, 100)
@@ -132,6 +135,7 @@ func TestUncommittedTailIsCommittedByRecovery(t *testing.T) {
 }
 
 func TestRecoveryRefuses(t *testing.T) {
+	slowtest.Skip(t)
 	var peers cluster.Peers // of node 1
 	c := clustertest.New(t, clustertest.Options{Deps: func(m *clustertest.Member, d *cluster.Deps) {
 		if m.Index == 1 {
@@ -187,6 +191,7 @@ func TestRecoveryRefuses(t *testing.T) {
 // TestBrokenOffRecovery: a node whose recovery was broken off does not start, and the next call ends it; but not while the others, which were thought
 // lost, run again: they have a quorum.
 func TestBrokenOffRecovery(t *testing.T) {
+	slowtest.Skip(t)
 	var peers cluster.Peers // of node 1
 	c := clustertest.New(t, clustertest.Options{Deps: func(m *clustertest.Member, d *cluster.Deps) {
 		if m.Index == 1 {
@@ -262,6 +267,7 @@ func TestRecoveryAfterAFastClock(t *testing.T) {
 
 // TestVoteFollowsConfiguration: a voter that is configured to have no vote gives it up, also when it leads; and takes it again.
 func TestVoteFollowsConfiguration(t *testing.T) {
+	slowtest.Skip(t)
 	var silent atomic.Bool
 	c := clustertest.New(t, clustertest.Options{Config: func(i int, c *cluster.Config) { c.NonVoter = i == 2 && silent.Load() }})
 	m := c.Member(2)
@@ -297,6 +303,7 @@ func TestVoteFollowsConfiguration(t *testing.T) {
 
 // TestRemovalThatWouldLoseTheQuorumIsRefused: with one of three dead, the dead one can be removed and no other.
 func TestRemovalThatWouldLoseTheQuorumIsRefused(t *testing.T) {
+	slowtest.Skip(t)
 	c := clustertest.New(t, clustertest.Options{})
 	followers := c.Followers()
 	dead, alive := followers[0], followers[1]

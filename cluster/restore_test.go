@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // savedSnapshot takes a snapshot of a node.
@@ -72,6 +73,7 @@ func requireSucceeded(t testing.TB, c *clustertest.Cluster, m *clustertest.Membe
 // TestRestoredClusterIsTheSavedOne: a snapshot is saved on a follower, more is changed, all is lost. One node is restored, others join
 // it empty: all have what was saved, under another cluster's id, and nobody takes anything from before for what it has.
 func TestRestoredClusterIsTheSavedOne(t *testing.T) {
+	slowtest.Skip(t)
 	c := clustertest.New(t, clustertest.Options{})
 	putLease(t, c, 1, 0, 100)
 	follower := c.Followers()[0]

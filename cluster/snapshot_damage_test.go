@@ -9,10 +9,12 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // TestDamageThatLooksLikeSomethingElse starts a node whose newest snapshot seems to be of a newer version, or has only a wrong checksum.
 func TestDamageThatLooksLikeSomethingElse(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	c := clustertest.New(t, clustertest.Options{Config: func(i int, c *cluster.Config) {
 		clustertest.SlowElections(i, c)

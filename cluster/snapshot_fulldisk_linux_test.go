@@ -11,11 +11,13 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // TestSnapshotOnFullDisk gives a follower's snapshots a disk that is too small for one. The node says so and goes on, and what
 // it has begun does not stay. When there is space, there is a snapshot.
 func TestSnapshotOnFullDisk(t *testing.T) {
+	slowtest.Skip(t)
 	if os.Geteuid() != 0 {
 		t.Skip("file systems can be mounted only by root")
 	}

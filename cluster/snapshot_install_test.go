@@ -8,6 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // TestForcedSnapshots cuts a follower off again and again, for as long as it takes the others to drop the log that it lacks,
@@ -15,6 +16,7 @@ import (
 // another snapshot is often due before the last has been installed. It catches up each time, by a snapshot, and ends with the
 // others' state.
 func TestForcedSnapshots(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	c := clustertest.New(t, clustertest.Options{Config: func(_ int, c *cluster.Config) {
 		c.SnapshotThreshold, c.SnapshotInterval, c.TrailingLogs = 8, 20*time.Millisecond, 2
@@ -70,6 +72,7 @@ func TestForcedSnapshots(t *testing.T) {
 // being installed by a follower. The leader keeps the log after the snapshot that the follower installs. Otherwise, if sending takes longer than the log
 // reaches back, the follower would need one snapshot after the other.
 func TestLogWaitsForASnapshotOnItsWay(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	c := clustertest.New(t, clustertest.Options{Config: func(i int, c *cluster.Config) {
 		clustertest.SlowElections(i, c)

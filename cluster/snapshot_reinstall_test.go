@@ -7,6 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // untilCompacted waits until the leader's log begins so late that a node which is away needs a snapshot. That is a moment after
@@ -27,6 +28,7 @@ func untilCompacted(t *testing.T, c *clustertest.Cluster, leader, away *clustert
 // that entry from the snapshot: else the leader goes back through its whole log, in vain, and sends the same snapshot, older now
 // than the follower's state, again and again.
 func TestLostAnswerAfterSnapshot(t *testing.T) {
+	slowtest.Skip(t)
 	c := clustertest.New(t, clustertest.Options{Config: func(_ int, c *cluster.Config) {
 		clustertest.SlowElections(0, c)
 		c.SnapshotBytes, c.TrailingLogs, c.SnapshotInterval = 64<<10, 4, time.Hour

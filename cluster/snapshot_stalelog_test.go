@@ -11,12 +11,14 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/cluster/raftlog"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // TestStaleLogBehindInstalledSnapshot cuts a leader off that has entries which nobody else gets, lets the others go on, and
 // compact their logs, and heals the cut: the old leader is sent a snapshot that its log contradicts. It must follow, and its log
 // must have nothing that the others' logs contradict: as a leader it would send that to others (hashicorp/raft#697).
 func TestStaleLogBehindInstalledSnapshot(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	for name, stale := range map[string]int{"log longer than the snapshot": 1000, "log shorter than the snapshot": 30} {
 		t.Run(name, func(t *testing.T) { testStaleLog(t, stale) })

@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/cluster/clustertest/history"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // chapter is how long faults go on before all is mended and everything is checked.
@@ -27,6 +28,7 @@ const chapters = 8
 // added and removed. At the end of each chapter everything is mended. Then every history must be linearizable, nothing that
 // was acknowledged may be lost, nothing may have expired early or not at all, and all nodes have one state hash.
 func TestRandomFaults(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	seed := clustertest.Seed(t)
 	for begin, n := time.Now(), uint64(0); time.Since(begin) < clustertest.SoakFor(t, 8*time.Second) && !t.Failed(); n += chapters {
@@ -152,6 +154,7 @@ func (l *laboratory) requireExpected(c *clients) {
 // TestMendingAfterALateRemoval: a leader that is cut off takes the removal of the spare node, and commits it when the cut is healed. Until
 // then that node is ready.
 func TestMendingAfterALateRemoval(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	l := newLaboratory(t, 1)
 	leader := l.c.Leader()

@@ -24,6 +24,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/health"
 	"github.com/leasehold/leasehold/cluster/rpc"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // gatedMachine is a state machine that waits before it restores, and before it applies, until the gate is opened.
@@ -164,6 +165,7 @@ func TestNotReadyWhileRestoringAndReplaying(t *testing.T) {
 // TestRestoringNodeVotes starts a node that needs long to restore its snapshot, and then another one. The two are a majority: the other one leads, not
 // the one that was there first, and what they commit is applied when the snapshot is restored. When the leader fails, the third one gets the vote.
 func TestRestoringNodeVotes(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	open := make(chan struct{})
 	close(open)

@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // endlessMachine is a state machine whose snapshots take for ever, as those of a large state on a slow disk nearly do.
@@ -84,6 +85,7 @@ func (s slowSnapshot) Persist(sink raft.SnapshotSink) error {
 // TestStopFinishesASnapshotOfMuchLog stops a node while it writes a snapshot that spares it much log at the next start. It finishes that snapshot,
 // and takes no other.
 func TestStopFinishesASnapshotOfMuchLog(t *testing.T) {
+	slowtest.Skip(t)
 	const much = 9 << 20
 	begun := make(chan struct{}, 10)
 	c := clustertest.New(t, clustertest.Options{

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // requireAnswers ends the test unless Raft answers everybody; all nodes have stopped.
@@ -37,6 +38,7 @@ func requireAnswers(t *testing.T, c *clustertest.Cluster) {
 // TestStopAnswersEverybody stops a new leader whose Raft has not yet looked at two requests: to say whether everything before its term is applied,
 // and to hand over leadership.
 func TestStopAnswersEverybody(t *testing.T) {
+	slowtest.Skip(t)
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections})
 	next, release := c.Followers()[0], make(chan struct{})
 	node := next.Node()

@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/cluster/transport"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // TestBatchIsAppliedOnceAcrossLeaders proposes one batch through three leaders.
@@ -42,6 +43,7 @@ func TestBatchIsAppliedOnceAcrossLeaders(t *testing.T) {
 // TestOldLeaderTellsOfNoLaterCommits: a leader may tell of commits only until its term ends, even if its goroutines run longer. If it told of a later
 // term's commit as its own, a follower that has not heard of that term would apply an entry that was never committed.
 func TestOldLeaderTellsOfNoLaterCommits(t *testing.T) {
+	slowtest.Skip(t)
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections})
 	putLease(t, c, 1, 0, 1)
 	old := c.Leader()
@@ -59,6 +61,7 @@ func TestOldLeaderTellsOfNoLaterCommits(t *testing.T) {
 
 // TestOldLeaderSendsNothing: the test sends as a goroutine of Raft does that has run longer than its node leads.
 func TestOldLeaderSendsNothing(t *testing.T) {
+	slowtest.Skip(t)
 	var links sync.Map // the transport of each member
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections, Deps: func(m *clustertest.Member, d *cluster.Deps) {
 		wire := d.Intercept
@@ -83,6 +86,7 @@ func TestOldLeaderSendsNothing(t *testing.T) {
 // TestUnknownOutcomeIsSentAgainOnce cuts the leader off with a batch under way. Its outcome is unknown; sent again to the new
 // leader it is there once, and the entry of the old leader is not.
 func TestUnknownOutcomeIsSentAgainOnce(t *testing.T) {
+	slowtest.Skip(t)
 	c := clustertest.New(t, clustertest.Options{})
 	putLease(t, c, 1, 0, 10)
 	old := c.Leader()
@@ -112,6 +116,7 @@ func TestUnknownOutcomeIsSentAgainOnce(t *testing.T) {
 
 // TestLeaderExpires waits until bindings of short lifetimes are removed, everywhere, by the leader's proposals alone.
 func TestLeaderExpires(t *testing.T) {
+	slowtest.Skip(t)
 	c := clustertest.New(t, clustertest.Options{Config: func(_ int, c *cluster.Config) { c.MaintainLimit = 7 }})
 	put(t, c, func() []byte { return lease(t, 1, 1, 0, 50, 1) })
 	put(t, c, func() []byte { return lease(t, 1, 2, 50, 5, 3600) })
@@ -123,6 +128,7 @@ func TestLeaderExpires(t *testing.T) {
 
 // TestTimeGoesOnWhenIdle proposes nothing: cluster time goes on at every node.
 func TestTimeGoesOnWhenIdle(t *testing.T) {
+	slowtest.Skip(t)
 	c := clustertest.New(t, clustertest.Options{})
 	for _, m := range c.Members() {
 		begin := m.FSM().Clock()
@@ -237,6 +243,7 @@ func (s *spy) RequestPreVote(id raft.ServerID, a raft.ServerAddress, req *raft.R
 
 // TestManyProposalsInFlightStayInOrder proposes many batches without waiting between them.
 func TestManyProposalsInFlightStayInOrder(t *testing.T) {
+	slowtest.Skip(t)
 	c := clustertest.New(t, clustertest.Options{Config: func(_ int, c *cluster.Config) {
 		c.MaxInFlight, c.MaxEntry = 64<<10, 32<<10
 		clustertest.SlowElections(0, c)
@@ -272,6 +279,7 @@ func TestManyProposalsInFlightStayInOrder(t *testing.T) {
 }
 
 func TestProposalsAreRefused(t *testing.T) {
+	slowtest.Skip(t)
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections})
 	if _, err := c.Followers()[0].Node().Propose(deadline(t), lease(t, 1, 1, 0, 1, 60)); !errors.Is(err, cluster.ErrNotLeader) {
 		t.Errorf("propose at a follower: %v", err)
@@ -290,6 +298,7 @@ func TestProposalsAreRefused(t *testing.T) {
 
 // TestPatienceBeginsWithTheFirstLeader restarts all nodes: they stand for election early, and wait as long as configured once somebody leads.
 func TestPatienceBeginsWithTheFirstLeader(t *testing.T) {
+	slowtest.Skip(t)
 	const lease, patience = 300 * time.Millisecond, time.Second
 	c := clustertest.New(t, clustertest.Options{Config: func(_ int, c *cluster.Config) {
 		c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLease = patience, 2*patience, lease

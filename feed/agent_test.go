@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/leasehold/leasehold/internal/slowtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -43,6 +44,7 @@ func TestFeedsEverythingOnce(t *testing.T) {
 // TestExactlyOnceInSpiteOfMischief: nodes break streams before and after applying, lose batches, rewind, end streams and forget
 // epochs, all at random; in the end every change was applied once, in order.
 func TestExactlyOnceInSpiteOfMischief(t *testing.T) {
+	slowtest.Skip(t)
 	for seed := range uint64(12) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 1))

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/leasehold/leasehold/internal/slowtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -155,6 +156,7 @@ func one(i int) func(context.Context, Sink) error {
 
 // TestTroubleIsReportedAtOnce: not only when the next report is due anyway.
 func TestTroubleIsReportedAtOnce(t *testing.T) {
+	slowtest.Skip(t)
 	reports := make(chan *ingestv1.Report, 1000)
 	config := testConfig(serve(t, &node{cluster: &cluster{}, reports: func(r *ingestv1.Report) { reports <- r }}))
 	config.ReportEvery = 24 * time.Hour
@@ -170,6 +172,7 @@ func TestTroubleIsReportedAtOnce(t *testing.T) {
 
 // TestFirstChangeIsReportedSoon: after a quiet time the cluster hears of a change before the next report is due.
 func TestFirstChangeIsReportedSoon(t *testing.T) {
+	slowtest.Skip(t)
 	reports := make(chan *ingestv1.Report, 1000)
 	config := testConfig(serve(t, &node{cluster: &cluster{}, reports: func(r *ingestv1.Report) { reports <- r }}))
 	config.ReportEvery = 24 * time.Hour

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // drawAnyChange is a valid change with fields of every size.
@@ -67,6 +68,7 @@ func drawAnyChange(t *rapid.T) Change {
 var sameOctets = []cmp.Option{cmpopts.EquateEmpty(), cmp.Comparer(func(a, b netip.Prefix) bool { return a == b }), cmp.Comparer(func(a, b netip.Addr) bool { return a == b })}
 
 func TestChangesComeBackAsTheyWent(t *testing.T) {
+	slowtest.Skip(t)
 	rapid.Check(t, func(t *rapid.T) {
 		changes := rapid.SliceOfN(rapid.Custom(drawAnyChange), 1, 12).Draw(t, "changes")
 		if rapid.Bool().Draw(t, "repeat") {

@@ -10,6 +10,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"pgregory.net/rapid"
+
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // drawHashedLog is a random log in which the level is raised somewhere and checkpoints, as leaders propose them, follow.
@@ -38,6 +40,7 @@ func drawHashedLog(t *rapid.T) []*raft.Log {
 }
 
 func TestRollingHashDoesNotDependOnCuts(t *testing.T) {
+	slowtest.Skip(t)
 	rapid.Check(t, func(t *rapid.T) {
 		logs := drawHashedLog(t)
 		whole := newFSM(t)

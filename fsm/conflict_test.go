@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // story makes a log of several sources, each with one session, whose news have times of their own.
@@ -113,6 +114,7 @@ func everywhere(t testingT, logs []*raft.Log) *FSM {
 // TestConflictCells applies every cell of the table of DESIGN.md, with batches of two sources. What is known is source m's, of
 // second 50; the news is m's own, or a lower or higher name's, of a second before, of the same and of one after.
 func TestConflictCells(t *testing.T) {
+	slowtest.Skip(t)
 	lease, given := upsert(1), release(1)
 	blank := given
 	blank.Binding.DUID, blank.Binding.IAID, blank.Reason = nil, 0, binding.Declined
@@ -203,6 +205,7 @@ func orders(f func([]said), done []said, left ...[]said) {
 
 // TestOrderOfArrivalDoesNotCount tells what sources say in every order that keeps theirs, and wants one outcome.
 func TestOrderOfArrivalDoesNotCount(t *testing.T) {
+	slowtest.Skip(t)
 	x, y, z, end := upsert(1), of(8, upsert(1)), of(9, upsert(1)), release(1)
 	duid := func(c Change) string { return fmt.Sprintf("%x", c.Binding.DUID) }
 	for _, tc := range []struct {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // conflictsOf tells the conflicts that a state machine knows, in short.
@@ -31,6 +32,7 @@ func conflictsOf(f *FSM) []string {
 
 // TestConflictsThatShow tells what sources say, and which conflicts are left. What has settled does not show.
 func TestConflictsThatShow(t *testing.T) {
+	slowtest.Skip(t)
 	lease, end := upsert(1), release(1)
 	longer, brief := lease, lease
 	longer.Binding.Valid = 7200

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // sample is a log with some of everything.
@@ -88,6 +89,7 @@ func refused(t *testing.T, f *FSM, snapshot []byte) error {
 }
 
 func TestDamagedSnapshotIsRefused(t *testing.T) {
+	slowtest.Skip(t)
 	f := newFSM(t)
 	f.ApplyBatch(sample(t))
 	good := snapshotOf(t, f)

@@ -7,6 +7,8 @@ import (
 	"io"
 	"testing"
 	"testing/iotest"
+
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 func TestVerifySnapshot(t *testing.T) {
@@ -26,6 +28,7 @@ func TestVerifySnapshot(t *testing.T) {
 
 // TestVerifySnapshotNoticesEverything: every cut and every octet that is not what was written, as Restore notices them.
 func TestVerifySnapshotNoticesEverything(t *testing.T) {
+	slowtest.Skip(t)
 	f := newFSM(t)
 	f.ApplyBatch(sample(t))
 	snapshot := snapshotOf(t, f)

@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/slowtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -77,6 +78,7 @@ func (g *group) listed(i int) *adminv1.SourcesResponse {
 
 // TestAgentsAreListedAtAnyNode: what agents report through any node is listed at every node, also after another node has come to lead.
 func TestAgentsAreListedAtAnyNode(t *testing.T) {
+	slowtest.Skip(t)
 	g := newGroup(t, 3)
 	lead := g.Leader().Index
 	first, second := (lead+1)%3, (lead+2)%3
@@ -220,6 +222,7 @@ func TestForgetKeepsLeasesOfARenamedSource(t *testing.T) {
 
 // TestSourcesWithoutLeader: the list is there, and says what is missing.
 func TestSourcesWithoutLeader(t *testing.T) {
+	slowtest.Skip(t)
 	g := newGroup(t, 3)
 	g.propose("kea", 1, has(0, "2001:db8::1/128", "client", nil))
 	g.RequireSameState()

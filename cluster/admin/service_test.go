@@ -18,10 +18,12 @@ import (
 	"github.com/leasehold/leasehold/cluster/rpc"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/slowtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
 func TestClusterIsAdministeredAtAnyNode(t *testing.T) {
+	slowtest.Skip(t)
 	g := newGroup(t, 3)
 	g.propose("kea", 1, has(binding.NA, "2001:db8::1/128", "client", nil))
 	ctx := patient(t)
@@ -258,6 +260,7 @@ func TestLongListComesInPieces(t *testing.T) {
 
 // Who asks for a list and does not read it keeps its view only for so long.
 func TestStalledReaderLosesItsList(t *testing.T) {
+	slowtest.Skip(t)
 	g := newGroup(t, 1)
 	fill(g, 20_000)
 	g.services[0].stall = time.Second

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/slowtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -29,6 +30,7 @@ func received(stream grpc.ServerStreamingClient[adminv1.SaveSnapshotResponse]) (
 
 // TestSaveSnapshotAtAnyNode: what any node streams is whole, has what was acknowledged before, and is the same state.
 func TestSaveSnapshotAtAnyNode(t *testing.T) {
+	slowtest.Skip(t)
 	g := newGroup(t, 3)
 	const n = 5000
 	fill(g, n)
@@ -75,6 +77,7 @@ func requireSavedWithoutQuorum(t *testing.T, g *group) {
 
 // Who asks for a snapshot and does not read it holds a file open only for so long.
 func TestStalledReaderLosesItsSnapshot(t *testing.T) {
+	slowtest.Skip(t)
 	g := newGroup(t, 1)
 	fill(g, 20_000)
 	g.services[0].stall = time.Second

@@ -12,6 +12,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/goleak"
+
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -115,6 +117,7 @@ func TestRunTellsWhyItCannotServe(t *testing.T) {
 
 // A connection that sends nothing does not hold up the end of Run, nor stay open behind it.
 func TestSilentConnectionDoesNotHoldUpTheEnd(t *testing.T) {
+	slowtest.Skip(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

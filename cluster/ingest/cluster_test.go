@@ -19,6 +19,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/rpc"
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/slowtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -204,6 +205,7 @@ func (c *trio) run(a *feed.Agent) {
 }
 
 func TestClusterIsFedThroughAnyNode(t *testing.T) {
+	slowtest.Skip(t)
 	c := newTrio(t, clustertest.SlowElections) // each feed is one session, as long as the leader stays
 	for i := range c.addresses {
 		a := c.agent("kea", i, &stated{n: 3000})
@@ -225,6 +227,7 @@ func TestClusterIsFedThroughAnyNode(t *testing.T) {
 // The leader, or a follower that passes the session on, dies in the middle of a resync: the feeder goes on at another node, and
 // every lease is there once.
 func TestNodeDiesInTheMiddleOfAFeed(t *testing.T) {
+	slowtest.Skip(t)
 	const n = 6000
 	for _, victim := range []string{"leader", "follower in between", "leader behind a follower"} {
 		t.Run(victim, func(t *testing.T) {

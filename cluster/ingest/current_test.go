@@ -6,11 +6,13 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/slowtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
 // TestFeederHasReportedEverything follows what the leader knows of a feeder that has just started, from its first word to a busy day.
 func TestFeederHasReportedEverything(t *testing.T) {
+	slowtest.Skip(t)
 	n := newLone(t)
 	s := New(n, n.state, nil, nil, nil)
 	addr := serve(t, s)

@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/rpc"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/slowtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -147,6 +148,7 @@ func TestRefusalComesThroughTheFollower(t *testing.T) {
 }
 
 func TestSessionIsPassedOnOnce(t *testing.T) {
+	slowtest.Skip(t)
 	_, _, leader := lonely(t)
 	_, _, middle := following(t, leader)
 	_, _, addr := following(t, middle)
@@ -194,6 +196,7 @@ func TestSessionEndsWithItsLeader(t *testing.T) {
 }
 
 func TestUnreachableLeaderIsUnavailable(t *testing.T) {
+	slowtest.Skip(t)
 	_, _, addr := following(t, "127.0.0.1:1")
 	if err := call(t, addr, "kea", 1).failed(); status.Code(err) != codes.Unavailable {
 		t.Errorf("session ended with %v, want Unavailable", err)

@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/slowtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -134,6 +135,7 @@ func waiting(m *clustertest.Member) bool {
 // TestLeasesRenewedDuringAPowerCut: all nodes are off for longer than leases last. The DHCP server and its agent run on, and clients renew. When the
 // nodes come back, nobody is told that a lease has ended, although the leader changes while it waits for the agent.
 func TestLeasesRenewedDuringAPowerCut(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	const leases = 300
 	c := newTrio(t, func(i int, conf *cluster.Config) {
@@ -171,6 +173,7 @@ func TestLeasesRenewedDuringAPowerCut(t *testing.T) {
 
 // TestLeasesRenewedWithoutAQuorum is the same for nodes that run on, but have no leader for longer than leases last.
 func TestLeasesRenewedWithoutAQuorum(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	const leases = 100
 	c := newTrio(t, func(i int, conf *cluster.Config) {

@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/slowtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -68,6 +69,7 @@ func (c *trio) others(source string) {
 // TestResyncIsBrokenOff: whatever happens to a resync, no lease goes that the source has, and after the next whole one the cluster
 // has what the source has.
 func TestResyncIsBrokenOff(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	const before, n = 1500, 500
 	once := func(f func()) func() error {

@@ -14,6 +14,8 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
+
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 func openTest(t testing.TB, path string) *Log {
@@ -167,6 +169,7 @@ func TestVoteOfASealedFileIsSafeInRaftBoltDB(t *testing.T) {
 // TestEveryFlippedBitIsFoundOrHarmless flips bits, one at a time, all over a file: it is refused, now or when the entry is
 // read, or what is read is what was written.
 func TestEveryFlippedBitIsFoundOrHarmless(t *testing.T) {
+	slowtest.Skip(t)
 	path := filepath.Join(t.TempDir(), "raft.db")
 	l := openTest(t, path)
 	fill(t, l, 120)
@@ -219,6 +222,7 @@ func TestEveryFlippedBitIsFoundOrHarmless(t *testing.T) {
 // TestEveryFlippedBitBeforeTheVoteIsFoundOrHarmless flips every bit of what leads to the term and the vote: a node that did not
 // find them would vote twice in one term.
 func TestEveryFlippedBitBeforeTheVoteIsFoundOrHarmless(t *testing.T) {
+	slowtest.Skip(t)
 	path := filepath.Join(t.TempDir(), "raft.db")
 	l := openTest(t, path)
 	fill(t, l, 3)

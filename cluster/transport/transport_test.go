@@ -14,6 +14,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"go.uber.org/goleak"
+
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -155,6 +157,7 @@ func FuzzPreamble(f *testing.F) {
 
 // TestConnectionsAreBounded opens more connections than a layer holds: the surplus is closed, the others stay.
 func TestConnectionsAreBounded(t *testing.T) {
+	slowtest.Skip(t)
 	l := newTestLayer(t, "c", "b")
 	accepted := make(chan error, 1)
 	go func() {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // TestWrongArgumentsTellTheUsage: whoever calls a command wrongly is told how it is called.
@@ -102,6 +103,7 @@ func TestFeedOnceGivesUpByDefault(t *testing.T) {
 
 // TestSlowNodes: who sets a short time is told which node did not keep it, and one that gives no connection does not use up the next one's.
 func TestSlowNodes(t *testing.T) {
+	slowtest.Skip(t)
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	clitest.Must(t, err)
 	defer silent.Close()

@@ -13,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // readAll reads a file that grows in the given pieces; whole says that it does not grow after them.
@@ -55,6 +56,7 @@ func sample(t testing.TB, name string) string {
 }
 
 func TestEveryTruncation(t *testing.T) {
+	slowtest.Skip(t)
 	text := sample(t, "dhcpd6.leases")
 	want, problems := readAll(true, text)
 	if len(want) != 31 || len(problems) > 0 {

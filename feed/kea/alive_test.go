@@ -22,6 +22,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // running runs a server until the test ends.
@@ -40,6 +41,7 @@ func running(t *testing.T, config ServerConfig) (*Server, *leasetest.Sink) {
 // TestEvidenceFindsKeasFile: Kea's configuration names no folder. The file that Kea writes is followed, wherever it is; a copy that lacks
 // Kea's newest lease is trouble until it grows.
 func TestEvidenceFindsKeasFile(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	k, now := newKea(t, map[string]any{"lease-database": map[string]any{"type": "memfile", "name": "moved.csv", "lfc-interval": 0}}), time.Now()
 	written, copied := filepath.Join(k.dir, "moved.csv"), filepath.Join(t.TempDir(), "moved.csv")

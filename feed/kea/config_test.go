@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/keaconfig"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // linkText writes a link on one line.
@@ -107,6 +108,7 @@ func TestConfigAsPeopleWriteIt(t *testing.T) {
 }
 
 func TestBadConfig(t *testing.T) {
+	slowtest.Skip(t)
 	in := func(dhcp6 string) string { return "{\n \"Dhcp6\": {\n" + dhcp6 + "\n }\n}" }
 	for name, tc := range map[string]struct {
 		text         string

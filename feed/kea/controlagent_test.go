@@ -17,6 +17,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
+	"github.com/leasehold/leasehold/internal/slowtest"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
 
@@ -88,6 +89,7 @@ func issue(t *testing.T, a *authority.Authority, o authority.Order) authority.Pa
 }
 
 func TestControlAgent(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	k := newKea(t, nil)
 	k.start()

@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // newPair makes two Keas of one hot-standby pair, each with the HA hook's own listener, on loopback. The one that is held, if any, stays in
@@ -47,6 +48,7 @@ func newPair(t *testing.T, held int) (keas [2]*keaProcess, urls [2]string) {
 
 // TestWalkOfAPair goes through what an agent beside a standby sees: it begins, fetches its primary's leases, has them all, loses the primary.
 func TestWalkOfAPair(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	keas, urls := newPair(t, 1)
 	primary, standby := keas[0], keas[1]
@@ -83,6 +85,7 @@ func TestWalkOfAPair(t *testing.T) {
 
 // TestWalkOfAServerThatNeverSynchronised: it was away, its partner served, and is not there when it comes back.
 func TestWalkOfAServerThatNeverSynchronised(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	keas, urls := newPair(t, 0)
 	b := &book{}

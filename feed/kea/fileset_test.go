@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // setContents are the leases of an opened set, read naively.
@@ -42,6 +43,7 @@ func setContents(t *testing.T, files []leasefile.LeaseFile) map[netip.Addr]entry
 // TestSetOpenedWhileKeaRotates lets the server take any number of steps at once at any two moments of opening the files. What is
 // opened is what they said at some moment of that. LEASEHOLD_ROUNDS has all of them tried, not a random eighth.
 func TestSetOpenedWhileKeaRotates(t *testing.T) {
+	slowtest.Skip(t)
 	root := t.TempDir()
 	synctest.Test(t, func(t *testing.T) { // so that nobody waits for the pause between two attempts
 		openBetweenSteps(t, root)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // journeys are scripts of a server on a new file set.
@@ -100,6 +101,7 @@ func begin(t testing.TB) *server {
 // makes its first statement, and when it is at rest. Then the server goes on step by step, a step for each or for every third of
 // the follower's.
 func TestEveryStepOfKeaBetweenAnyTwoOfTheFollower(t *testing.T) {
+	slowtest.Skip(t)
 	every, early := 1, 1
 	if os.Getenv("LEASEHOLD_ROUNDS") == "" {
 		every, early = 50, 3 // not on every occasion

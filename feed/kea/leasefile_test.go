@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/keaconfig"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // TestLeaseFileThatKeaDoesNotWrite: both files are named, and the same file by another path is none of these.
@@ -182,6 +183,7 @@ func TestKeaConfigurationIsReadAgain(t *testing.T) {
 // TestRefusedFileBesideKea: while people look for the right file, the cluster gets what Kea gives, again and again. Only the first time is logged, and
 // the trouble stays.
 func TestRefusedFileBesideKea(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	k := newKea(t, nil)
 	k.start()

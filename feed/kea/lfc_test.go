@@ -13,12 +13,14 @@ import (
 
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // TestKeaCompactsToTheSame lets Kea's own lease file cleanup read a file and write what is left of it: this reader must find the
 // same leases in both, in whatever order the lines are, and with lines among them that Kea refuses. (States and types that do not
 // exist are not among them: Kea 2.2 lets those pass.)
 func TestKeaCompactsToTheSame(t *testing.T) {
+	slowtest.Skip(t)
 	lfc, err := exec.LookPath("kea-lfc")
 	if err != nil {
 		t.Skip("kea-lfc is not installed (Debian package kea-dhcp6-server)")

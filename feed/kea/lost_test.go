@@ -19,6 +19,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 const leaseHeader = "address,duid,valid_lifetime,expire,subnet_id,pref_lifetime,lease_type,iaid,prefix_len,fqdn_fwd,fqdn_rev,hostname,hwaddr,state,user_context,hwtype,hwaddr_source\n"
@@ -42,6 +43,7 @@ func putFile(t *testing.T, path, text string) {
 // TestHalfFailedReloadEndsNothing: Kea has opened another lease file when its reload fails. Whatever that file lacks stays, and a lease
 // that an operator deletes goes, before and afterwards.
 func TestHalfFailedReloadEndsNothing(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		subnets int

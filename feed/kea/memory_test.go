@@ -18,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // runServer runs a server against a sink that keeps what a cluster would, until the test ends.
@@ -48,6 +49,7 @@ func await(t *testing.T, sink *leasetest.Sink, before leasetest.Seen, leases int
 
 // TestWhatALeaseFileForgot: what is missing in a file that Kea has written all the time has ended; what another file lacks is kept.
 func TestWhatALeaseFileForgot(t *testing.T) {
+	slowtest.Skip(t)
 	const header = "address,duid,valid_lifetime,expire,subnet_id,pref_lifetime,lease_type,iaid,prefix_len,fqdn_fwd,fqdn_rev,hostname,hwaddr,state,user_context,hwtype,hwaddr_source\n"
 	expire := time.Now().Unix() + 7000
 	line := func(i int) string {
@@ -489,6 +491,7 @@ func TestFastClockEndsNothing(t *testing.T) {
 // TestReloadThatFailedLate: Kea has opened a new lease database before something else in its configuration turns out to be wrong. It keeps that one,
 // and tells nothing of it: by its own word it runs as before, and only its count has the leases still.
 func TestReloadThatFailedLate(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	k := newKea(t, nil)
 	k.start()

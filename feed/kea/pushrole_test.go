@@ -4,11 +4,14 @@ import (
 	"net"
 	"strings"
 	"testing"
+
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // TestKeaServesAlthoughTheRoleIsWrong: a Kea that has been told that this agent is its standby takes it for down, and serves alone. It
 // would wait for ever for a peer that says that it is a backup.
 func TestKeaServesAlthoughTheRoleIsWrong(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	keas, urls := newPair(t, -1)
 	l, err := net.Listen("tcp", strings.TrimSuffix(strings.TrimPrefix(urls[1], "http://"), "/"))

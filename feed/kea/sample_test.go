@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/testing/protocmp"
 
+	"github.com/leasehold/leasehold/internal/slowtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -211,6 +212,7 @@ func TestSampleEqualsWhatKeaItselfSays(t *testing.T) {
 }
 
 func TestColumnsInAnyOrder(t *testing.T) {
+	slowtest.Skip(t)
 	now := time.Unix(0, 0)
 	for _, s := range samples {
 		plain := firstLines(t, filepath.Join(s.folder, "kea-leases6.csv"), s.lines)

@@ -23,6 +23,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -46,6 +47,7 @@ var fractions = regexp.MustCompile(`,(\d+),`)
 
 // TestLeaseFileSavedAgain: however people, Windows and spreadsheets save a lease file, it says the same.
 func TestLeaseFileSavedAgain(t *testing.T) {
+	slowtest.Skip(t)
 	text := savedSample(t)
 	header, rows, _ := strings.Cut(text, "\n")
 	commas := spreadsheet(t, text, ',')

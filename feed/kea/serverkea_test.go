@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // inForce is what lease6-get-all says of leases in force, in the words of the cluster's set.
@@ -37,6 +38,7 @@ func (k *keaProcess) inForce() map[string]string {
 // TestServerBesideARealKea goes through what an operator does to a Kea, and holds the cluster against lease6-get-all after each step: by
 // the lease file with Kea's socket beside it, by the file alone, and by pages alone.
 func TestServerBesideARealKea(t *testing.T) {
+	slowtest.Skip(t)
 	for _, way := range []string{"file and control", "file", "pages"} {
 		t.Run(way, func(t *testing.T) {
 			t.Parallel()

@@ -18,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // hand is a pump that a test leads by hand.
@@ -308,6 +309,7 @@ func TestKeaWithAnOldLeaseFile(t *testing.T) {
 
 // TestPageOlderThanWhatIsRememberedIsReadAgain because nobody knows what was pushed after it.
 func TestPageOlderThanWhatIsRememberedIsReadAgain(t *testing.T) {
+	slowtest.Skip(t)
 	h := newHand(t, false)
 	h.say(h.pages, record.Chunk{Begin: &record.ResyncStart{}})
 	asked := h.tick()

@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // inOneNetwork are prefixes that Kea takes for different ones, and routers do not.
@@ -190,6 +191,7 @@ func TestLeasesOfOneNetworkInTheFile(t *testing.T) {
 
 // TestNewerLeaseOfANetworkRunsOut: Kea tells nothing of that, and the cluster gets the older one at once.
 func TestNewerLeaseOfANetworkRunsOut(t *testing.T) {
+	slowtest.Skip(t)
 	now := time.Now().Unix()
 	line := func(i int, valid int64) string {
 		return sampleRow(map[string]string{"address": strings.TrimSuffix(inOneNetwork[i], "/56"), "duid": fmt.Sprintf("00:03:%02x", i), "lease_type": "2",

@@ -21,6 +21,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // book is what a consumer of a way makes of it.
@@ -117,6 +118,7 @@ func follow(t *testing.T, config pages.PageReaderConfig, b *book) (w *pages.Page
 }
 
 func TestWalkEqualsGetAll(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	k := newKea(t, nil)
 	k.start()
@@ -142,6 +144,7 @@ func TestWalkEqualsGetAll(t *testing.T) {
 }
 
 func TestWalkOfChangingKea(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	k := newKea(t, nil)
 	k.start()
@@ -180,6 +183,7 @@ func TestWalkOfChangingKea(t *testing.T) {
 }
 
 func TestWalkBeginsAnewWhenKeaRestarts(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	k := newKea(t, nil)
 	k.start()

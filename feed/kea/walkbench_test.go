@@ -8,11 +8,13 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // TestHowLongAPageStallsKea prints how long Kea takes for pages of several sizes, in which it answers nobody else: the reason for
 // defaultPage. LEASEHOLD_ROUNDS makes the database larger, by thousands of leases.
 func TestHowLongAPageStallsKea(t *testing.T) {
+	slowtest.Skip(t)
 	thousands := 2
 	if n, err := strconv.Atoi(os.Getenv("LEASEHOLD_ROUNDS")); err == nil && n > 0 {
 		thousands = n

@@ -5,11 +5,13 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // TestEverythingDueIsFound has so many clients that their pages lie three nodes deep. Those in the first pages end first, and these pages go;
 // what is due behind them must still be found.
 func TestEverythingDueIsFound(t *testing.T) {
+	slowtest.Skip(t)
 	const clients, first, last, start = 100_000, 2000, 1000, binding.Time(1_000_000)
 	s := New()
 	grant := func(clock binding.Time, duids []string, valid func(i int) uint32) {

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // selected counts the leases in force that a query by the link-address gets.
@@ -38,6 +39,7 @@ func addresses(subnet, n int) (out []binding.Change) {
 // TestChangedLinksMoveAPartAtATime: no log entry moves more than a part of the bindings, and meanwhile a link-address selects at least what it
 // does both before and afterwards, and nothing that it selects at neither time.
 func TestChangedLinksMoveAPartAtATime(t *testing.T) {
+	slowtest.Skip(t)
 	const (
 		each       = 3 * reviewLimit * reviewShare / 2
 		a, b, c    = "2001:db8:0:1::/64", "2001:db8:0:2::/64", "2001:db8:0:3::/64"

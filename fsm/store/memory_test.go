@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // checkMemory returns an error unless each page and leaf that the pools have handed out is in a tree, kept for a view, or free. The garbage
@@ -64,6 +65,7 @@ func checkMemory(s *Store) error {
 // TestMemoryOfViewsGoesBack has views keep many more pages and leaves than the store keeps for later use. After their release the system
 // gets that memory back, and then it is used again, while an older view and the state stay as they are.
 func TestMemoryOfViewsGoesBack(t *testing.T) {
+	slowtest.Skip(t)
 	s := New()
 	write(s, 5000, 200)
 	oldest := s.View()

@@ -9,10 +9,12 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // TestOnlyReadsNoOtherLeases: who looks up each lease of a client that has hundreds is not shown all the others each time.
 func TestOnlyReadsNoOtherLeases(t *testing.T) {
+	slowtest.Skip(t)
 	s := crowdedClient(300)
 	var all, c binding.Client
 	before := s.View()

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // crowdedChange is news of one of a few hundred clients, whose records fill some dozens of pages.
@@ -33,6 +34,7 @@ func crowdedChange(r *rand.Rand, clock binding.Time) binding.Change {
 // TestBatchEqualsItsChanges applies the same changes together and one by one. Paths noted for a batch must do no harm when its earlier changes have
 // moved the records and pairs.
 func TestBatchEqualsItsChanges(t *testing.T) {
+	slowtest.Skip(t)
 	for seed := range uint64(20) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		whole, single := New(), New()

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // TestReadersWhileWriting has readers take views, hold several at once and read them twice, while bindings come, are renewed
@@ -171,6 +172,7 @@ func FuzzRestore(f *testing.F) {
 
 // TestRestoreOfEveryPrefixFails cuts a snapshot short at every octet.
 func TestRestoreOfEveryPrefixFails(t *testing.T) {
+	slowtest.Skip(t)
 	s := New()
 	write(s, 10, 1)
 	v := s.Snapshot()

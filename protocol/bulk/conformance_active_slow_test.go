@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/slowtest"
 	"github.com/leasehold/leasehold/protocol/active"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/starttls"
@@ -16,6 +17,7 @@ import (
 // A subscriber that was slow gets the newest state of all that it missed: nothing is left out, and what has changed a thousand times is told
 // once (RFC 7653 7).
 func TestRFC7653SlowSubscriberGetsTheNewestState(t *testing.T) {
+	slowtest.Skip(t)
 	m := activeHouse(t)
 	s := serveState(t, m, inClear(), leasequery.Config{})
 	w := dialWire(t, s.addr)
@@ -80,6 +82,7 @@ func TestRFC7653ChangeIsToldAtOnce(t *testing.T) {
 // What a subscriber that reads nothing costs is bounded, whatever it sends, however long the messages are, and whatever changes: 256 KiB with
 // its receiver, its sender and what the subscription keeps; no view, and nothing that grows.
 func TestRule14StalledSubscribersAreBounded(t *testing.T) {
+	slowtest.Skip(t)
 	const conns = 20
 	for _, sealed := range []bool{false, true} {
 		m := activeHouse(t)

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/slowtest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
@@ -106,6 +107,7 @@ func TestRule25DataMissingAtTheBeginning(t *testing.T) {
 
 // A subscriber that read nothing for so long that ends were forgotten is told so in a DATA, and goes on.
 func TestRule25DataMissingMidway(t *testing.T) {
+	slowtest.Skip(t)
 	m := activeHouse(t)
 	s := serveState(t, m, inClear(), leasequery.Config{})
 	w := dialWire(t, s.addr)

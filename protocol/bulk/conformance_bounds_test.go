@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // RFC 5460 7.1: octets that trickle do not renew the time in which a message must be there.
@@ -38,6 +40,7 @@ func TestRule14SingleOctetsDoNotRenew(t *testing.T) {
 // RFC 5460 7.3: while as many queries run as may, the socket is not read: the peer's writes block, and everything is answered
 // later, in its order.
 func TestRule12NothingIsReadPastTheLimit(t *testing.T) {
+	slowtest.Skip(t)
 	const behind = 600 // of 60,000 octets each: more than all buffers between
 	s := serve(t, large(t), Config{MaxQueriesPerConnection: 1})
 	w := dialWire(t, s.addr)

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // descriptors is how many file descriptors the process has open; ok is false where the system does not tell.
@@ -133,6 +135,7 @@ func TestConnectionLimitHolds(t *testing.T) {
 
 // A server that is stopped with a thousand connections of every kind is gone within its time.
 func TestShutdownWithManyConnections(t *testing.T) {
+	slowtest.Skip(t)
 	s := serve(t, many(t, 20_000, 10), Config{MaxConnections: 300, MaxConnectionsPerRequestor: 300, MaxQueriesPerRequestor: 300, DrainTimeout: 100 * time.Millisecond})
 	stop := make(chan struct{})
 	var connections sync.WaitGroup

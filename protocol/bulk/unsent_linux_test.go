@@ -5,10 +5,13 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // Only a little of a long answer that nobody reads waits in the kernel, which may have to keep it for hundreds of vanished relays.
 func TestStalledReaderHoldsLittleInTheKernel(t *testing.T) {
+	slowtest.Skip(t)
 	s := serve(t, large(t), Config{})
 	w := dialWire(t, s.addr)
 	w.send(lqMsg(1, lq(qLink, "2001:db8:ffff::1")))

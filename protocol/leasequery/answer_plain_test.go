@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/internal/slowtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
@@ -99,6 +100,7 @@ func motley(t *testing.T, r *rand.Rand, clients int) stored {
 
 // TestRunSaysWhatNextSays: the short way and the long one give the same octets, whatever is asked and wherever a buffer ends.
 func TestRunSaysWhatNextSays(t *testing.T) {
+	slowtest.Skip(t)
 	remote := cat(u32(9), []byte("port-1"))
 	restricted := &leasequery.Requestor{Restricted: &leasequery.Restriction{RelayIDs: [][]byte{[]byte("relay-1")}}}
 	for seed := range uint64(4) {

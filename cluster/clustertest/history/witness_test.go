@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // drawn is a history of a group that does everything at one moment, as clients would see it whose operations take up to wide
@@ -68,6 +70,7 @@ func TestWitnessAgreesWithPorcupine(t *testing.T) {
 
 // TestWideHistoriesAreDecided has so many operations that overlap that porcupine alone would not end.
 func TestWideHistoriesAreDecided(t *testing.T) {
+	slowtest.Skip(t)
 	for seed := range uint64(5) {
 		for _, wrong := range []bool{false, true} {
 			ops := drawn(rand.New(rand.NewPCG(seed, 0)), 400, 1500, wrong)

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // ofGo are words that only who reads the program knows.
@@ -21,6 +23,7 @@ var free = []string{"name", "data_dir", "user", "instance", "server_name", "pass
 
 // TestWrongForms gives each key of the references a value that it cannot have: the error names the key, where it is, and what is wanted.
 func TestWrongForms(t *testing.T) {
+	slowtest.Skip(t)
 	for name, tc := range map[string]struct {
 		reference []byte
 		parse     func([]byte) error

@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -34,6 +35,7 @@ const soakChapters = 5
 // does not say when it did: there every read is taken for one that may be as old as read.max_staleness before its call. The
 // other half of the time it is 0: then every answer was proven, and every read is strict.
 func TestRandomFaultsOfProcesses(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	seed := clustertest.Seed(t)
 	for i, tc := range []struct {

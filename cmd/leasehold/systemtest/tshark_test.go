@@ -19,12 +19,14 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev"
+	"github.com/leasehold/leasehold/internal/slowtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
 // TestDissectorDefects proves that tshark complains about messages that are right, and what it says then.
 func TestDissectorDefects(t *testing.T) {
+	slowtest.Skip(t)
 	requireTshark(t)
 	const port = 5470
 	done := []byte{

@@ -16,10 +16,12 @@ import (
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/kea"
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // TestLeaseFileMountedAlone: Kea and dhcpd replace their files, dnsmasq does not. A single reading of Kea's file then removes no lease.
 func TestLeaseFileMountedAlone(t *testing.T) {
+	slowtest.Skip(t)
 	const inside = "LEASEHOLD_TEST_OWN_MOUNTS"
 	if os.Getenv(inside) == "" {
 		again := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")

@@ -18,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/agent"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/daemon"
 	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // logLines hands on what is logged, a line at a time.
@@ -38,6 +39,7 @@ func (speechless) Run(ctx context.Context, _ feed.Sink) error {
 
 // TestFeederTellsItsReadiness: what is told changes with the agents, and follows the last of several quick changes.
 func TestFeederTellsItsReadiness(t *testing.T) {
+	slowtest.Skip(t)
 	lines := make(logLines, 100)
 	log := slog.New(slog.NewTextHandler(lines, nil))
 	f := &agent.FeederProcess{Log: log, Supervisor: daemon.SystemdNotifier{Log: log}, Running: agent.NewRunning(1), Sources: []agent.FeederSource{{Name: "kea"}}}
@@ -72,6 +74,7 @@ func TestFeederTellsItsReadiness(t *testing.T) {
 
 // TestStatusLineHasTheNewestReason: the cluster stays out of reach, but for other reasons.
 func TestStatusLineHasTheNewestReason(t *testing.T) {
+	slowtest.Skip(t)
 	socket := filepath.Join(t.TempDir(), "s")
 	systemd, err := net.ListenPacket("unixgram", socket)
 	if err != nil {

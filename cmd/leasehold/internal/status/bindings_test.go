@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -34,6 +35,7 @@ func TestBindingsNamesTheSources(t *testing.T) {
 // TestBindingsAreSorted: by address, and not as text. A list that is too long for that comes as the node sends it, and does not begin again at
 // another node, behind what is printed.
 func TestBindingsAreSorted(t *testing.T) {
+	slowtest.Skip(t)
 	few := []*adminv1.Binding{{Address: "2001:db8::10"}, {Prefix: "2001:db8:1::/56"}, {Address: "2001:db8::9"}, {Prefix: "2001:db8::/48"}}
 	out, _, err := inProcess(t, "bindings", "--cluster", (&clitest.StatusServer{Bindings: few}).Start(t))
 	var got []string
