@@ -14,7 +14,7 @@ var ErrNewer = errors.New("written by a newer version")
 const format = 1
 
 // formatMark is a format as raft.db has it: in the sequence number of bucket "conf", which bbolt keeps and nobody else uses.
-// raft-boltdb cannot set it, so a file that this version makes has 0, which means format 1. A version with a newer format must set it.
+// So raft-boltdb, and our first version, which refused keys that it did not know, read the file as before. Theirs have 0.
 // The upper half is the complement of the lower, so that damage is not taken for a newer format.
 func formatMark(format uint32) uint64 { return uint64(^format)<<32 | uint64(format) }
 

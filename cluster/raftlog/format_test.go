@@ -26,7 +26,11 @@ func TestNewerVersionWasHere(t *testing.T) {
 	}
 	mark := func(n uint64) {
 		t.Helper()
-		asReleased(t, path, func(tx *bbolt.Tx) error { return tx.Bucket(bucketConf).SetSequence(n) })
+		l := openTest(t, path)
+		err := l.update("mark", func(tx *bbolt.Tx, _ *extent) error { return tx.Bucket(bucketConf).SetSequence(n) })
+		if err := errors.Join(err, l.Close()); err != nil {
+			t.Fatal(err)
+		}
 	}
 	if err := l.Close(); err != nil {
 		t.Fatal(err)

@@ -4,36 +4,32 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+	"go.etcd.io/bbolt"
 )
 
-// Set stores a value, such as Raft's vote, on disk. raft-boltdb alone, without this package, would find 8 octets more
+// Set stores a value, such as Raft's vote, on disk. raft-boltdb, were the file given back to it, would find 8 octets more
 // after the value: a vote then names a candidate that nobody is, so that the vote is refused to whoever asks for it again in
 // its term. That is safe.
 func (l *Log) Set(key, value []byte) error {
-	return l.write("write to", func(tx uint64) (spans, error) {
-		if err := l.announce(l.spans.extent(tx + 2)); err != nil {
-			return nil, err
-		}
-		return l.spans, l.put(key, value)
-	})
+	sealed := appendSeal(append(make([]byte, 0, len(value)+sealSize), value...), key)
+	return l.update("write to", func(tx *bbolt.Tx, _ *extent) error { return tx.Bucket(bucketConf).Put(key, sealed) })
 }
 
 // Get is the value of a key that Raft stored on disk; ErrKeyNotFound, not wrapped, if there is none.
 func (l *Log) Get(key []byte) (value []byte, err error) {
-	err = l.guard(func() (err error) {
-		value, err = l.store.Get(key)
-		return err
+	err = l.view(func(tx *bbolt.Tx) error {
+		sealed := tx.Bucket(bucketConf).Get(key)
+		if sealed == nil {
+			return ErrKeyNotFound
+		}
+		v, err := openSeal(key, sealed)
+		if err != nil {
+			return l.damage("%s: %w", key, err)
+		}
+		value = append(make([]byte, 0, len(v)), v...)
+		return nil
 	})
-	if err == raftboltdb.ErrKeyNotFound {
-		return nil, ErrKeyNotFound
-	} else if err != nil {
-		return nil, err
-	}
-	if value, err = openSeal(key, value); err != nil {
-		return nil, l.damage("%s: %w", key, err)
-	}
-	return value, nil
+	return value, err
 }
 
 // SetUint64 stores a number, such as Raft's term, on disk. raft-boltdb reads it.

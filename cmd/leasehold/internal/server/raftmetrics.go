@@ -106,7 +106,6 @@ func collectRaftMetrics(registry *prometheus.Registry) error {
 	}
 	c := gometrics.DefaultConfig("leasehold")
 	c.EnableHostname, c.EnableRuntimeMetrics = false, false
-	c.BlockedPrefixes = []string{"leasehold.raft.boltdb"} // several samples for each entry, under names that would have to stay
 	if _, err := gometrics.NewGlobal(c, raftSink{sink, NewRaftMetrics(registry)}); err != nil {
 		return fmt.Errorf("collect raft's metrics: %w", err)
 	}
