@@ -4,7 +4,7 @@
 //
 //	Source.Run → Sink (encodes, makes batches) → window (batches not acknowledged yet) → session (one stream to one node)
 //
-// To state a lease means to report it as it is now. A full statement, also called resync, states all leases of a server between a begin and
+// To state a lease means to report it as it is now. A resync (Statement) states all leases of a server between a begin and
 // an end. The cluster then ends the leases that are missing between them, unless the server may have lost these: see Statement.
 //
 // These rules always hold:
@@ -19,7 +19,7 @@
 //
 // When a session ends, the agent continues at the next node, by the numbers of the batches. While no node answers, the source continues
 // until Config.MaxPending is reached, and then waits for as long as it takes. If the cluster no longer knows the numbers, the source begins
-// again with a full statement. When an agent's context ends, it still tries to send what was stated, for at most Config.Linger. An agent
+// again with a resync. When an agent's context ends, it still tries to send what was stated, for at most Config.Linger. An agent
 // reports its own state to the cluster (Report), to its process (Status, Reasons) and to Prometheus (Metrics).
 //
 // Sources can use Persistent, which restarts a source that fails, and Troubles, which collects problems for Condition. The packages below

@@ -9,6 +9,6 @@
 //	{"change":"complete"}
 //
 // docs/ingest.md describes every member. A line that cannot be used is reported with its number and the name of the member, and counted; the other
-// lines still count. But if a line between begin and complete was refused, the full statement is not completed: the cluster would
+// lines still count. But if a line between begin and complete was refused, the resync is not completed: the cluster would
 // remove the lease of that line.
 package jsonlines

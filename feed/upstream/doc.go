@@ -16,13 +16,13 @@
 //     have come through several.
 //   - The link is the one that the query asked about, or the configured one that has the client's address.
 //
-// A full statement ends missing bindings only if each of its queries was answered completely. If a binding of the statement before is
+// A resync ends missing bindings only if each of its queries was answered completely. If a binding of the statement before is
 // missing, all queries but the last are sent once more: the client may have moved to the relay of an earlier query after that was answered.
 // If a server goes away, an answer ends with an error or a query is refused, Condition reports that, and nothing ends.
 //
 // Where several queries have subscriptions, and a client moves from one query to another, the first may report its end long before the second
 // reports the client. So an end that a subscription reports waits until every query has reported everything up to that time: see waitingEnd. A
-// full statement follows the same rule; there, the time is that of the last query's first answer.
+// resync follows the same rule; there, the time is that of the last query's first answer.
 //
 // Leasequery does not say whether the server was restarted, or has lost data. So these statements have no feed.Statement.Memory. A missing
 // binding ends if the server still reports another one, unchanged, that is as new and was granted before any possible loss of data: the

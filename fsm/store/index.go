@@ -132,14 +132,6 @@ func (p *pairPath) settle() bool {
 
 func (p *pairPath) pair() pair { return p.leaf.p[p.i] }
 
-// has reports whether the index has the pair.
-func (t *pairTree) has(k pair) bool {
-	t.catchUp()
-	var p pairPath
-	p.seek(t.root, t.height, k)
-	return p.settle() && p.pair() == k
-}
-
 // seekThing leads p to where the index has a pair of the thing, or would be; it reports whether there is one.
 func (t *pairTree) seekThing(p *pairPath, thing uint32) bool {
 	p.seek(t.root, t.height, pair{thing: thing})

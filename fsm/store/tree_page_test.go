@@ -244,3 +244,11 @@ func samePairs(t *rapid.T, root pairRoot, want []pair) {
 		t.Fatalf("%d pairs, want %d", i, len(want))
 	}
 }
+
+// has reports whether the index has the pair.
+func (t *pairTree) has(k pair) bool {
+	t.catchUp()
+	var p pairPath
+	p.seek(t.root, t.height, k)
+	return p.settle() && p.pair() == k
+}

@@ -56,7 +56,7 @@ type Process struct {
 	now   atomic.Pointer[config.Config] // what it goes by since the newest reload
 	peers *rpc.Peers
 
-	supervisor daemon.SystemdNotifier
+	systemd    daemon.SystemdNotifier
 	drainBegan atomic.Int64   // Unix nanoseconds; 0: no planned stop
 	ending     sync.WaitGroup // of answers of a state that was found to be wrong
 }
@@ -77,7 +77,7 @@ func assemble(ctx context.Context, cfg config.Config, version string, log *slog.
 	if err != nil {
 		return nil, err
 	}
-	n := &Process{cfg: cfg, log: log, tls: credentials, supervisor: daemon.SystemdNotifier{Log: log}}
+	n := &Process{cfg: cfg, log: log, tls: credentials, systemd: daemon.SystemdNotifier{Log: log}}
 	if err := n.secure(registry); err != nil {
 		return nil, err
 	}

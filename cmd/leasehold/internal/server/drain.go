@@ -21,7 +21,7 @@ const MetricDrain = "leasehold_drain_seconds"
 func (n *Process) drain(hurry <-chan os.Signal, failed chan *daemon.Service) {
 	n.drainBegan.Store(time.Now().UnixNano())
 	n.log.Info("drain begins: the node is not ready; answering while addresses move", "delay", n.cfg.Drain.Delay, "timeout", n.cfg.Drain.Timeout)
-	n.supervisor.Stopping(n.cfg.Drain.Delay + n.cfg.Drain.Timeout + stopMargin)
+	n.systemd.Stopping(n.cfg.Drain.Delay + n.cfg.Drain.Timeout + stopMargin)
 	n.node.Drain()
 	select {
 	case <-n.node.Ready():

@@ -108,7 +108,7 @@ func (n *Process) run(ctx context.Context, hangup <-chan os.Signal) error {
 	watching.Go(func() { n.watchGossipKeys(watch) })
 	watching.Go(func() { n.administration.FollowLeadership(watch) })
 	watching.Go(func() { n.ingest.FollowAgents(watch) })
-	n.supervisor.Started()
+	n.systemd.Started()
 	hurry := make(chan os.Signal, 2)
 	defer signal.Stop(hurry)
 	select {
@@ -130,7 +130,7 @@ func (n *Process) run(ctx context.Context, hangup <-chan os.Signal) error {
 // watchReadiness keeps the gRPC health service, and systemd, in step with /readyz.
 func (n *Process) watchReadiness(ctx context.Context) {
 	var alive <-chan time.Time
-	if every := n.supervisor.Watchdog(); every > 0 {
+	if every := n.systemd.Watchdog(); every > 0 {
 		ticker := time.NewTicker(every)
 		defer ticker.Stop()
 		alive = ticker.C
@@ -139,11 +139,11 @@ func (n *Process) watchReadiness(ctx context.Context) {
 		changed := n.node.ReadinessChanged()
 		reasons := n.node.Reasons()
 		n.rpc.SetServing(len(reasons) == 0)
-		n.supervisor.Status(reasons)
+		n.systemd.Status(reasons)
 		select {
 		case <-changed:
 		case <-alive:
-			n.supervisor.Alive()
+			n.systemd.Alive()
 		case <-ctx.Done():
 			return
 		}
