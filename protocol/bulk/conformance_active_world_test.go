@@ -27,6 +27,8 @@ type moving struct {
 	clock binding.Time
 	age   time.Duration // of the proof of freshness; negative: none
 	fail  error         // what View returns, if not nil
+
+	running time.Time // up to when the clock has followed real time, under asked; zero: it stands still between entries
 }
 
 func newMoving() *moving {
@@ -53,7 +55,16 @@ func (m *moving) ServerDUID() []byte      { return clusterID }
 func (m *moving) Now() binding.Time {
 	m.asked.Lock()
 	defer m.asked.Unlock()
+	m.run()
 	return m.clock
+}
+
+// run moves a running clock by the real time that has passed. The caller holds asked.
+func (m *moving) run() {
+	if !m.running.IsZero() {
+		passed := time.Since(m.running).Truncate(time.Millisecond)
+		m.clock, m.running = m.clock+binding.Time(passed.Milliseconds()), m.running.Add(passed)
+	}
 }
 
 func (m *moving) Fresh() (time.Duration, bool) {
@@ -80,6 +91,7 @@ func (m *moving) failing(err error) {
 func (m *moving) tick(ms int) binding.Time {
 	m.asked.Lock()
 	defer m.asked.Unlock()
+	m.run()
 	m.clock += binding.Time(ms)
 	return m.clock
 }

@@ -40,6 +40,7 @@ type overloaded struct {
 
 func newOverloaded(t *testing.T, seed uint64) *overloaded {
 	o := &overloaded{moving: newMoving(), t: t, patience: 100 * time.Millisecond, random: rand.New(rand.NewPCG(seed, 0)), hosts: map[string]*served{}}
+	o.running = time.Now() // Watch takes a clock that stands still for 5 s for one that was set back
 	o.clients = []int{15, 1000}[o.random.IntN(2)]
 	o.feed = watch.New(300) // who is slow falls behind it
 	o.store.CollectMarks(o.feed.Size())
