@@ -7,6 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // endOf is the newest end of client n's address, of whoever had it.
@@ -98,6 +99,7 @@ func TestEndsOfALevelBeforeStay(t *testing.T) {
 
 // TestRestoreEqualsReplayWhenLevelsAreRaised raises the level somewhere in a log, and takes a snapshot somewhere.
 func TestRestoreEqualsReplayWhenLevelsAreRaised(t *testing.T) {
+	slowtest.Skip(t)
 	own := 0
 	rapid.Check(t, func(t *rapid.T) {
 		b := drawMoves(t)

@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // fed is all that the feed has behind a number.
@@ -24,6 +25,7 @@ func fed(t testingT, f *FSM, after uint64) []binding.Mark {
 // TestFeedIsTheSameOnEveryNode applies a log on nodes that Raft hands it to in other batches. One of them restores a snapshot in
 // between: behind that its feed is the others'.
 func TestFeedIsTheSameOnEveryNode(t *testing.T) {
+	slowtest.Skip(t)
 	total := 0
 	rapid.Check(t, func(t *rapid.T) {
 		logs := drawMoves(t).logs

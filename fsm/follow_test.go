@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // follower is a subscriber that knows a state machine by its feed and by Oldest and At alone. What it was told is in its table; it
@@ -239,6 +240,7 @@ func drawMovedChanges(t *rapid.T) []Change {
 // applied, snapshots restored and connections lost at any base time that they were told. At the end they have exactly the state,
 // although feeds of a few changes overflow again and again.
 func TestFollowersEndWithTheState(t *testing.T) {
+	slowtest.Skip(t)
 	var overflows, missing, told int
 	rapid.Check(t, func(t *rapid.T) {
 		logs := drawMoves(t).logs

@@ -10,6 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/klauspost/compress/s2"
 	"pgregory.net/rapid"
+
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // leaseEntry is a sealed log entry with so many leases.
@@ -82,6 +84,7 @@ func TestDamagedPackedEntry(t *testing.T) {
 // TestStateKeepsNothingOfUnpackedEntries packs every entry of a log, and overwrites the room for unpacking after each. The state must be that of the
 // plain log.
 func TestStateKeepsNothingOfUnpackedEntries(t *testing.T) {
+	slowtest.Skip(t)
 	used := false
 	rapid.Check(t, func(t *rapid.T) {
 		logs := drawLog(t)

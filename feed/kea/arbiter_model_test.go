@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // modelKea is a Kea: what it has, what it wrote into its file, and the pushes that are on their way.
@@ -253,6 +254,7 @@ func (quiet) Trouble() string { return "" }
 // that may happen. With the file the end is Kea's without further ado; with pages after one more statement, because Kea does not push
 // everything. Where it does, the answers to what nobody can tell are enough.
 func TestWhateverOrderTheFinalStateIsKeas(t *testing.T) {
+	slowtest.Skip(t)
 	for _, tc := range []struct {
 		name             string
 		conns            int

@@ -37,6 +37,7 @@ func (h *hand) client() int {
 
 // TestLeasesOfOneNetwork: whatever becomes of the leases, and however Kea tells of it, the cluster has the one in force that was renewed last.
 func TestLeasesOfOneNetwork(t *testing.T) {
+	slowtest.Skip(t)
 	for name, followed := range map[string]bool{"lease file": true, "push": false} {
 		t.Run(name, func(t *testing.T) {
 			rapid.Check(t, func(rt *rapid.T) {

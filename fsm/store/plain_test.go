@@ -9,11 +9,13 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // TestPlainClientsAreThoseOfNext: a walk that AppendPlain and Next share comes to the same clients as one of Next alone, also where places
 // and relay-ids have the same hashes.
 func TestPlainClientsAreThoseOfNext(t *testing.T) {
+	slowtest.Skip(t)
 	plain := 0
 	rapid.Check(t, func(t *rapid.T) {
 		s := newStore(hasher{values: rapid.SampledFrom([]uint32{0, 2}).Draw(t, "hashes")})

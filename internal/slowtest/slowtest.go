@@ -3,7 +3,8 @@ package slowtest
 
 import "testing"
 
-// Skip skips the test with -short. It is for tests that take more than about a second.
+// Skip skips the test with -short. It is for tests that take more than about a second, and for properties that check which cases
+// occurred: with -short, rapid tries only a fifth of them.
 func Skip(tb testing.TB) {
 	tb.Helper()
 	if testing.Short() {

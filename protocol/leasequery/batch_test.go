@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/internal/slowtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
@@ -27,6 +28,7 @@ func parsed(t testing.TB, message []byte, r *leasequery.Requestor) leasequery.Re
 // TestBatchAnswersAsOneByOne: whatever was answered before from the same memory, an answer of a batch has the octets that it has
 // alone, from the real store.
 func TestBatchAnswersAsOneByOne(t *testing.T) {
+	slowtest.Skip(t)
 	found := map[byte]int{}
 	rapid.Check(t, func(rt *rapid.T) {
 		s := drawScene(rt)

@@ -13,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/slowtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
@@ -189,6 +190,7 @@ func asIn(part []*binding.Entry, end *binding.Entry) *binding.Entry {
 // looking at every binding and every end finds, an old owner's end before the new owner's lease, and to a restricted requestor of
 // nothing else.
 func TestBulkOfASpanTellsWhatALinearScanFinds(t *testing.T) {
+	slowtest.Skip(t)
 	counts := map[string]int{}
 	rapid.Check(t, func(t *rapid.T) {
 		h, nodes, clock := drawWorld(t)

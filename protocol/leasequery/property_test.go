@@ -12,6 +12,7 @@ import (
 	other "github.com/insomniacslk/dhcp/dhcpv6"
 	"pgregory.net/rapid"
 
+	"github.com/leasehold/leasehold/internal/slowtest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
 )
@@ -141,6 +142,7 @@ func (r reader) relay(v []byte) []string {
 // TestAnswersAreThoseOfALinearScan: whatever the state and the question, the answer's octets, read by another decoder, are what
 // looking at every binding gives.
 func TestAnswersAreThoseOfALinearScan(t *testing.T) {
+	slowtest.Skip(t)
 	all, found := []string{"status", "links", "nothing", "client", "clients"}, map[string]int{}
 	check := func(t *rapid.T) {
 		s := drawScene(t)
@@ -181,6 +183,7 @@ func kindOf(o outcome) string {
 // TestRestrictedRequestorSeesOnlyItsOwn: no address, prefix, client-id, option or relay of a binding that a restricted requestor
 // does not relay is in any octet of its answers.
 func TestRestrictedRequestorSeesOnlyItsOwn(t *testing.T) {
+	slowtest.Skip(t)
 	hidden, shown := 0, 0
 	rapid.Check(t, func(t *rapid.T) {
 		s := drawScene(t)

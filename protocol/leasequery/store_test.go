@@ -14,6 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/internal/slowtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
@@ -57,6 +58,7 @@ func (s *scene) store(t *rapid.T) stored {
 // TestAnswersFromTheRealStore is TestAnswersAreThoseOfALinearScan with the store in place of the slice. Which client of a link comes
 // first is the store's own business.
 func TestAnswersFromTheRealStore(t *testing.T) {
+	slowtest.Skip(t)
 	found := map[string]int{}
 	check := func(t *rapid.T) {
 		s := drawScene(t)

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 func cutSpace(s string) (before, after string, found bool) { return strings.Cut(s, " ") }
@@ -91,6 +92,7 @@ func drawWorld(t *rapid.T) (h *history, nodes []*node, clock binding.Time) {
 // TestSubscriberEndsWithTheState: whatever happens, and wherever a requestor goes on with the base time that it had, it ends with what
 // a look at every binding gives.
 func TestSubscriberEndsWithTheState(t *testing.T) {
+	slowtest.Skip(t)
 	counts := map[string]int{}
 	rapid.Check(t, func(t *rapid.T) {
 		h, nodes, clock := drawWorld(t)

@@ -13,12 +13,14 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/slowtest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
 // TestSubscriptionOfExcerptsTellsTheSame: a subscription that leaves out ends of clients, whatever happened, and one that always reads them
 // whole have the same messages, octet for octet, at each call.
 func TestSubscriptionOfExcerptsTellsTheSame(t *testing.T) {
+	slowtest.Skip(t)
 	messages, left := 0, 0
 	rapid.Check(t, func(t *rapid.T) {
 		h, nodes, clock := drawWorld(t)

@@ -6,12 +6,14 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/leasehold/leasehold/internal/slowtest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
 // TestSubscriptionsThatShareWhatTheySawTellTheSame: subscriptions by relay-id, which skip what others have found to be another relay's, have the
 // same messages, octet for octet, as those that look at every change.
 func TestSubscriptionsThatShareWhatTheySawTellTheSame(t *testing.T) {
+	slowtest.Skip(t)
 	messages, skipped := 0, 0
 	rapid.Check(t, func(t *rapid.T) {
 		h, nodes, clock := drawWorld(t)
