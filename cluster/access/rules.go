@@ -28,6 +28,7 @@ type rule struct {
 func methodRules() map[string]rule {
 	node, feeder := []mtls.Role{mtls.Node}, []mtls.Role{mtls.Feeder}
 	operator, looksOn := []mtls.Role{mtls.Operator}, []mtls.Role{mtls.Operator, mtls.Reader, mtls.Node} // Node: root on a node's machine may use the node's certificate to look at the cluster
+	// A node may do these in its own name: it could do them anyway, by passing them on. docs/security.md says what its key is worth.
 	manages := []mtls.Role{mtls.Operator, mtls.Node}
 	everyRole := []mtls.Role{mtls.Node, mtls.Feeder, mtls.Operator, mtls.Reader}
 	return map[string]rule{

@@ -24,7 +24,6 @@ contents:
   - { src: deploy/package/feed-group.conf, dst: /usr/lib/systemd/system/leasehold-feed.service.d/group.conf, file_info: *file }
   - { src: deploy/package/feed-kea.conf, dst: /usr/lib/systemd/system/leasehold-feed.service.d/kea.conf, file_info: *file, packager: rpm }
   - { src: deploy/package/sysusers.conf, dst: /usr/lib/sysusers.d/leasehold.conf, file_info: *file }
-  - { src: deploy/package/tmpfiles.conf, dst: /usr/lib/tmpfiles.d/leasehold.conf, file_info: *file }
   # Not a configuration file to dpkg and rpm: dpkg would ask what to do about one that was there before the package, as on a node that was
   # set up by hand. The script copies it to where there is none.
   - { src: deploy/package/leasehold.yaml, dst: /usr/share/leasehold/leasehold.yaml, file_info: *file }

@@ -193,4 +193,10 @@ END
 	p.await("the new node is ready", func() (string, error) { return m.Try("leasehold ready") }, func(string) bool { return true })
 	p.await("the cluster has dhcpd's lease", func() (string, error) { return p.onDesk("leasehold bindings --source dhcp1") },
 		func(out string) bool { return strings.Contains(out, "2001:db8:2::1 ") })
+	p.run(m, `reads() { # as the user and with the groups of a service
+  status=/proc/$(systemctl show --property MainPID --value $1)/status
+  setpriv $(awk '/^Uid/ {print "--reuid", $2} /^Gid/ {print "--regid", $2} /^Groups/ {g = 65534; for (i = 2; i <= NF; i++) g = g "," $i; print "--groups", g}' $status) test -r /etc/leasehold/$2
+}
+reads leasehold cluster-tls/node6.key && reads leasehold-feed feed-tls/dhcp1.key &&
+! reads leasehold feed-tls/dhcp1.key && ! reads leasehold-feed cluster-tls/node6.key && ! reads leasehold-feed cluster-tls/gossip.keys`)
 }

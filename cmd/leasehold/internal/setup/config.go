@@ -17,7 +17,7 @@ import (
 
 // ConfigCommand returns the command `leasehold config`.
 func ConfigCommand() *cobra.Command {
-	c := &cobra.Command{Use: "config", Short: "Check configuration files and print the reference"}
+	c := &cobra.Command{Use: "config", Short: "Check and protect configuration files, and print the reference"}
 	var sets []string
 	var feeder bool
 	check := &cobra.Command{
@@ -72,6 +72,6 @@ func ConfigCommand() *cobra.Command {
 		},
 	}
 	reference.Flags().BoolVar(&feeder, "feed", false, "print the reference of an agent, for leasehold feed")
-	c.AddCommand(check, reference)
+	c.AddCommand(check, reference, configProtectCommand())
 	return c
 }

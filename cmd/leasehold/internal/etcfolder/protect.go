@@ -1,0 +1,139 @@
+package etcfolder
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+)
+
+// Names in the folder.
+const (
+	nodeFile  = "leasehold.yaml"
+	agentFile = "feed.yaml"
+	agentKeys = "feed-tls" // of `leasehold init`
+)
+
+// Owners are the numbers of those who get the files.
+type Owners struct {
+	NodeUser, NodeGroup, AgentGroup int
+}
+
+// folder is a folder whose files get their owners.
+type folder struct {
+	Owners
+	dir         string
+	root        *os.Root
+	node, agent map[string]bool // the paths that each one's configuration names
+}
+
+// Protect gives all that is in a folder to root, and lets one group read it: the agent's for feed.yaml, the files that it names and those in
+// feed-tls; the node's for all others. It changes nothing outside the folder, and goes on after an error. A service never loses access to a
+// file of its own meanwhile, so both may run it at once.
+func Protect(dir string, o Owners) error {
+	dir, err := filepath.Abs(dir)
+	if err == nil {
+		dir, err = filepath.EvalSymlinks(dir)
+	}
+	f := folder{Owners: o, dir: dir}
+	if err == nil {
+		f.root, err = os.OpenRoot(dir)
+	}
+	if err != nil {
+		return fmt.Errorf("open the folder: %w", err)
+	}
+	defer f.root.Close()
+	var nodeErr, agentErr error
+	f.node, nodeErr = named(filepath.Join(dir, nodeFile))
+	f.agent, agentErr = named(filepath.Join(dir, agentFile))
+	errs := []error{nodeErr, agentErr}
+	found := map[string]fs.FileInfo{}
+	_ = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error { // the errors are in errs
+		var info fs.FileInfo
+		if err == nil {
+			info, err = d.Info()
+		}
+		switch {
+		case err != nil:
+			errs = append(errs, err)
+		case info.IsDir():
+			found[path] = info
+		case info.Mode().IsRegular():
+			found[path] = info
+			// While a configuration cannot be read, each service keeps what it has.
+			user, group := owner(info)
+			if below(filepath.Join(dir, agentKeys), path) || agentErr != nil && group == o.AgentGroup {
+				f.agent[path] = true
+			}
+			if nodeErr != nil && user == o.NodeUser {
+				f.node[path] = true
+			}
+		}
+		return nil
+	})
+	for _, path := range slices.Backward(slices.Sorted(maps.Keys(found))) { // files are closed before their folder opens
+		errs = append(errs, f.set(path, found[path]))
+	}
+	return errors.Join(append(errs, f.outside())...)
+}
+
+// set gives a file or a folder its owner and mode.
+func (f *folder) set(path string, info fs.FileInfo) error {
+	user, group, mode := 0, f.NodeGroup, 0o640|info.Mode()&0o100|info.Mode()&0o100>>3
+	switch {
+	case info.IsDir():
+		mode = 0o750
+		for file := range f.agent {
+			if below(path, file) {
+				mode = 0o751 // the agent passes through
+			}
+		}
+	case !f.agent[path]:
+	case public(path): // such as the authority's certificate, which the node may need too
+		mode = 0o644
+	case f.node[path]: // one key for both
+		user, group, mode = f.NodeUser, f.AgentGroup, 0o440
+	default:
+		group = f.AgentGroup
+	}
+	name, err := filepath.Rel(f.dir, path)
+	if hasUser, hasGroup := owner(info); err == nil && (hasUser != user || hasGroup != group) {
+		err = f.root.Lchown(name, user, group)
+	}
+	if err == nil && info.Mode().Perm() != mode {
+		err = f.root.Chmod(name, mode)
+	}
+	if err != nil {
+		return fmt.Errorf("set who may read %s: %w", path, err)
+	}
+	return nil
+}
+
+// outside reports the agent's files in other folders that it could read only as a member of the node's group.
+func (f *folder) outside() error {
+	var errs []error
+	for _, file := range slices.Sorted(maps.Keys(f.agent)) {
+		for path, need := file, fs.FileMode(0o004); !below(f.dir, file) && path != filepath.Dir(path); path, need = filepath.Dir(path), 0o001 {
+			info, err := os.Stat(path)
+			if err != nil {
+				continue // the agent reports it
+			}
+			if _, group := owner(info); group == f.NodeGroup && info.Mode()&need == 0 {
+				errs = append(errs, fmt.Errorf("the agent needs %s, which belongs to the node's group: give it to the agent's group", path))
+			}
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func below(dir, path string) bool { return strings.HasPrefix(path, dir+string(filepath.Separator)) }
+
+func owner(info fs.FileInfo) (user, group int) {
+	s := info.Sys().(*syscall.Stat_t)
+	return int(s.Uid), int(s.Gid)
+}

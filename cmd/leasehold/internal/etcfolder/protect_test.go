@@ -1,0 +1,100 @@
+package etcfolder
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+)
+
+var owners = Owners{NodeUser: 11, NodeGroup: 12, AgentGroup: 13}
+
+// What a file's owner, group and mode are.
+const (
+	nodes, agents, both, all = "0:12 640", "0:13 640", "11:13 440", "0:12 644"
+	closed, passable         = "0:12 750", "0:12 751"
+)
+
+const certificate = "-----BEGIN CERTIFICATE-----\n"
+
+// write makes a folder with files that everybody can read.
+func write(t *testing.T, files map[string]string) string {
+	t.Helper()
+	dir := t.TempDir()
+	if err := os.Chown(dir, owners.NodeUser, owners.NodeGroup); err != nil {
+		t.Skip("needs root")
+	}
+	for name, text := range files {
+		clitest.Must(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755))
+		clitest.Must(t, os.WriteFile(filepath.Join(dir, name), []byte(strings.ReplaceAll(text, "DIR", dir)), 0o644))
+	}
+	return dir
+}
+
+func require(t *testing.T, dir string, want map[string]string) {
+	t.Helper()
+	for name, want := range want {
+		info, err := os.Stat(filepath.Join(dir, name))
+		clitest.Must(t, err)
+		user, group := owner(info)
+		if got := fmt.Sprintf("%d:%d %o", user, group, info.Mode().Perm()); got != want {
+			t.Errorf("%s is %s, want %s", name, got, want)
+		}
+	}
+}
+
+func TestEachServiceGetsItsOwnFiles(t *testing.T) {
+	for name, tc := range map[string]struct{ files, want map[string]string }{
+		"a node alone": {
+			map[string]string{nodeFile: "key: tls/a.key", "tls/a.key": "", "tls/a.pem": certificate},
+			map[string]string{".": closed, "tls": closed, nodeFile: nodes, "tls/a.key": nodes, "tls/a.pem": nodes},
+		},
+		"as init writes them": {
+			map[string]string{nodeFile: "key: cluster-tls/a.key", agentFile: "key: feed-tls/b.key", "cluster-tls/a.key": "", "feed-tls/b.key": "", "feed-tls/former.key": ""},
+			map[string]string{".": passable, "cluster-tls": closed, "feed-tls": passable, nodeFile: nodes, "cluster-tls/a.key": nodes,
+				agentFile: agents, "feed-tls/b.key": agents, "feed-tls/former.key": agents},
+		},
+		"all in one folder": {
+			map[string]string{nodeFile: "{key: tls/a.key, ca: tls/ca.pem, other: tls/host.pem}",
+				agentFile:   "{tls: {key: DIR/tls/b.key, ca: tls/ca.pem}, sources: [{password_file: password, key: tls/host.pem, unused: 1}]}",
+				"tls/a.key": "", "tls/b.key": "", "tls/ca.pem": certificate, "tls/host.pem": certificate + "-----BEGIN PRIVATE KEY-----", "password": "", "unused": ""},
+			map[string]string{"tls": passable, "tls/a.key": nodes, "tls/b.key": agents, "tls/ca.pem": all, "tls/host.pem": both, "password": agents, "unused": nodes},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := write(t, tc.files)
+			for range 2 {
+				clitest.Must(t, Protect(dir, owners))
+				require(t, dir, tc.want)
+			}
+		})
+	}
+}
+
+func TestAMistakeTakesNoKeyAway(t *testing.T) {
+	dir := write(t, map[string]string{nodeFile: "key: host.key", agentFile: "[b.key, host.key]", "b.key": "", "host.key": ""})
+	clitest.Must(t, Protect(dir, owners))
+	for _, file := range []string{nodeFile, agentFile} {
+		clitest.Must(t, os.WriteFile(filepath.Join(dir, file), []byte("key: ["), 0o600))
+		if err := Protect(dir, owners); err == nil || !strings.Contains(err.Error(), file) {
+			t.Errorf("%v, want an error that names %s", err, file)
+		}
+		require(t, dir, map[string]string{".": passable, agentFile: agents, "b.key": agents, "host.key": both})
+	}
+}
+
+func TestFilesElsewhereStayAsTheyAre(t *testing.T) {
+	elsewhere := write(t, map[string]string{"b.key": ""})
+	key := filepath.Join(elsewhere, "b.key")
+	clitest.Must(t, os.Chown(key, 0, owners.NodeGroup))
+	clitest.Must(t, os.Chmod(key, 0o640))
+	dir := write(t, map[string]string{agentFile: "key: link"})
+	clitest.Must(t, os.Symlink(key, filepath.Join(dir, "link")))
+	if err := Protect(dir, owners); err == nil || !strings.Contains(err.Error(), "b.key, which belongs to the node's group") {
+		t.Errorf("%v, want an error that names the key", err)
+	}
+	require(t, elsewhere, map[string]string{"b.key": nodes})
+}
