@@ -40,7 +40,7 @@ type Config struct {
 	AwaitNews          time.Duration // how long it waits at most for agents to report everything
 	MaintainLimit      uint32        // entries of the store that one tick may expire, sweep or prune; all else waits meanwhile
 	MaxInFlight        int64         // octets proposed and not yet committed and applied
-	MaxEntry           int           // octets of one log entry
+	MaxEntry           int           // octets of one log entry that Propose takes
 	FoundAlone         time.Duration // how long a node with BootstrapExpect 1 waits for nodes that it is told to join, before it founds a cluster
 	JoinInterval       time.Duration // how often a node tries to found, join or correct its membership
 	AdmitInterval      time.Duration // how often the leader looks at non-voters that want a vote

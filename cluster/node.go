@@ -94,6 +94,8 @@ type Node struct {
 	overdue     atomic.Pointer[overdue] // what this node waits for as leader; nil: nothing
 	unconfirmed atomic.Bool             // the leader confirms no reads yet: see overdue
 
+	documents *enforcer // documents.go
+
 	// Readiness: readiness.go.
 	isolated  atomic.Bool // no majority of the voters answers: see checkIsolation
 	readiness *broadcast  // kinds of Reasons
@@ -131,9 +133,9 @@ func Open(cfg Config, sm StateMachine, deps Deps) (*Node, error) {
 	}
 	n := &Node{
 		cfg: cfg, deps: deps, sm: sm, id: id,
-		log:     deps.Logger.With("node", cfg.Name),
-		origin:  time.Now(),
-		asked:   newQuestions(),
+		log:    deps.Logger.With("node", cfg.Name),
+		origin: time.Now(),
+		asked:  newQuestions(), documents: newEnforcer(sm),
 		changed: newBroadcast(), readiness: newBroadcast(),
 		ready: make(chan struct{}),
 		fatal: make(chan error, 1), snapshotting: make(chan struct{}, 1),
@@ -221,6 +223,9 @@ func (n *Node) Describe(ctx context.Context, stateHash bool) (Description, error
 	}
 	if n.deps.Policy != nil {
 		d.Policy = n.deps.Policy()
+	}
+	for kind := range d.Documents {
+		d.Documents[kind] = n.documents.inForce[kind].Load()
 	}
 	d.Checkpoint, _ = n.sm.Checkpoint()
 	if view := n.founders.Load(); view != nil && !d.HasState {

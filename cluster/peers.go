@@ -88,10 +88,11 @@ type Description struct {
 	Level           uint32 // the format level that is active in its log; 0 of a version that knows of none: the first
 	MaxLevel        uint32 // the highest that it reads; 0 likewise
 	Checkpoint      fsm.Checkpoint
-	WallOffset      time.Duration // its wall clock minus cluster time; 0 of a version that does not say
-	TLSMode         mtls.Mode     // of the cluster's own ports; empty of a version that knows no TLS there
-	TLSNotAfter     time.Time     // when the first of its certificates and authorities for them ends; zero: it has none
-	Policy          string        // digest of which requestors may ask it, and what; empty of a version that does not say
+	WallOffset      time.Duration             // its wall clock minus cluster time; 0 of a version that does not say
+	TLSMode         mtls.Mode                 // of the cluster's own ports; empty of a version that knows no TLS there
+	TLSNotAfter     time.Time                 // when the first of its certificates and authorities for them ends; zero: it has none
+	Policy          string                    // digest of which requestors may ask it, and what; empty of a version that does not say
+	Documents       [fsm.DocumentKinds]uint64 // the versions that it has in force
 }
 
 // JoinRequest asks for a place in the cluster.

@@ -67,6 +67,9 @@ func newProposer(maxInFlight int64, asked *questions) *proposer {
 // again. Propose waits while too much is in flight, and while a leader that has just started does not know the time.
 // Errors: ErrNotLeader, ErrBusy, ErrInvalid, ErrNotRunning or ctx's; after any of them the entry is certainly not in the log.
 func (n *Node) Propose(ctx context.Context, entry []byte) (*Pending, error) {
+	if len(entry) == 0 || len(entry) > n.cfg.MaxEntry {
+		return nil, fmt.Errorf("propose: %w: entry of %d octets, want 1 to %d", ErrInvalid, len(entry), n.cfg.MaxEntry)
+	}
 	for waiting := true; waiting; {
 		changed := n.changed.wait()
 		if waiting = n.clockOpen.Load() && n.accepting() == nil; waiting {
@@ -94,14 +97,11 @@ func (n *Node) timed() error {
 
 // propose is Propose with another check of whether the node takes entries: the leader's own come before all others of its term.
 func (n *Node) propose(ctx context.Context, entry []byte, accepting func() error) (*Pending, error) {
-	if len(entry) == 0 || len(entry) > n.cfg.MaxEntry {
-		return nil, fmt.Errorf("propose: %w: entry of %d octets, want 1 to %d", ErrInvalid, len(entry), n.cfg.MaxEntry)
-	}
 	if err := accepting(); err != nil {
 		return nil, fmt.Errorf("propose: %w", err)
 	}
 	pr := n.proposer
-	p := &Pending{cost: int64(len(entry)) + entryOverhead, done: make(chan struct{})}
+	p := &Pending{cost: min(int64(len(entry))+entryOverhead, n.cfg.MaxInFlight), done: make(chan struct{})}
 	if err := pr.flight.Acquire(ctx, p.cost); err != nil {
 		return nil, fmt.Errorf("propose: wait for room in flight: %w", err)
 	}

@@ -94,7 +94,9 @@ func (n *Node) proveFresh(ctx context.Context) error {
 	if err := n.sm.Wait(ctx, ri.Index); err != nil {
 		return fmt.Errorf("wait for index %d: %w", ri.Index, err)
 	}
-	n.freshSince(asked)
+	if n.documentsInForce() { // else a node that was away would be ready before it obeys
+		n.freshSince(asked)
+	}
 	return n.confirmMembership(before, ri)
 }
 

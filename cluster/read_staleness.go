@@ -37,7 +37,13 @@ func (n *Node) prove(ctx context.Context) {
 	for {
 		changed := n.changed.wait()
 		proof, cancel := context.WithTimeout(ctx, indexTimeout)
+		asked := n.instant()
 		err := n.proveFresh(proof)
+		if err == nil {
+			if err = n.awaitDocuments(proof); err == nil {
+				n.freshSince(asked)
+			}
+		}
 		cancel()
 		n.unconfirmed.Store(errors.Is(err, ErrNotFresh))
 		if err == nil {

@@ -106,7 +106,7 @@ func (n *Node) serve(ctx context.Context, r *raft.Raft, notify <-chan bool) erro
 	for _, loop := range []func(context.Context){
 		func(ctx context.Context) { n.followLeadership(ctx, notify) },
 		func(ctx context.Context) { n.watchLeader(ctx, r, time.After(n.firstElection())) },
-		n.reads.run, n.proofs.run, n.prove, n.maintainMembership, n.snapshotByBytes, n.discover,
+		n.reads.run, n.proofs.run, n.prove, n.maintainMembership, n.snapshotByBytes, n.discover, n.enforceDocuments,
 	} {
 		running.Go(func() { loop(loops) })
 	}

@@ -20,7 +20,7 @@ type Result struct {
 	Superseded   bool   // the end of a resync after which another began, or that never began: it swept nothing
 	Void         bool   // then: because the format level was raised to StatementLevel after its begin; make another
 	More         bool   // a tick has left something that is due
-	Err          error  // why it was refused, wrapping ErrTooManySources or ErrSettled
+	Err          error  // why it was refused, wrapping ErrTooManySources, ErrSettled or ErrOutdated
 }
 
 // Apply applies one entry of the log. It returns a Result.
@@ -98,6 +98,9 @@ func (f *FSM) applyEntry(e opened, r *Result) error {
 	}
 	if e.kind == TypeForget && f.level.Load() >= provenLevel {
 		return f.applyForget(e, r)
+	}
+	if e.kind == TypeDocument && f.level.Load() >= documentLevel {
+		return f.applyDocument(e, r)
 	}
 	if !e.ignorable {
 		return fmt.Errorf("%w: unknown type of entry: %s", ErrVersion, runNewer)

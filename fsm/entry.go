@@ -11,7 +11,7 @@ import (
 
 // Limits on one entry of the log.
 const (
-	MaxEntry   = 256 << 10 // octets, header included
+	MaxEntry   = 256 << 10 // octets, header included; an entry with a document has MaxDocument instead
 	MaxChanges = 1024      // changes in an entry
 	MaxSource  = 255       // octets of a source's name
 )
@@ -35,9 +35,10 @@ const (
 	TypeLevel       Type = 6 // the format level is raised; came with level 2
 	TypeCheckpoint  Type = 7 // what a majority of the voters has applied; came with level 2
 	TypeForget      Type = 8 // an operator ends bindings of a source; came with level 6
+	TypeDocument    Type = 9 // an operator replaces a document; came with level 8
 )
 
-var typeNames = [...]string{"", "changes", "resync-begin", "resync-end", "tick", "settings", "level", "checkpoint", "forget"}
+var typeNames = [...]string{"", "changes", "resync-begin", "resync-end", "tick", "settings", "level", "checkpoint", "forget", "document"}
 
 // String returns the name of the log entry's type in lower case.
 func (t Type) String() string {
@@ -121,9 +122,13 @@ func open(entry, room []byte) (opened, error) {
 		payload:   entry[entryHeader:],
 	}
 	stored := binary.BigEndian.Uint32(entry[offCRC:])
+	limit := MaxEntry
+	if e.kind == TypeDocument {
+		limit = maxDocumentEntry
+	}
 	switch sum := checksum(entry); {
-	case len(entry) > MaxEntry:
-		return e, fmt.Errorf("%w: %d octets, more than %d", ErrCorrupt, len(entry), MaxEntry)
+	case len(entry) > limit:
+		return e, fmt.Errorf("%w: %d octets, more than %d", ErrCorrupt, len(entry), limit)
 	case stored != sum:
 		return e, fmt.Errorf("%w: checksum %08x, computed %08x", ErrCorrupt, stored, sum)
 	case entry[offFlags]&^(flagIgnorable|flagPacked) != 0 || entry[5]|entry[6]|entry[7] != 0:

@@ -53,6 +53,7 @@ type FSM struct {
 	mark     Checkpoint // the newest
 	covered  uint64     // the weight of what was applied between it and the one before
 
+	documents  atomic.Pointer[documents]
 	level      atomic.Uint32
 	news       atomic.Uint64 // the weight of what was applied since the newest checkpoint
 	clock      atomic.Int64
@@ -70,6 +71,7 @@ func New(config Config) *FSM {
 	}
 	f := &FSM{config: config, sources: sources{}, feed: watch.New(config.FeedSize), unpacked: make([]byte, MaxEntry)}
 	f.level.Store(FirstLevel)
+	f.setDocuments([DocumentKinds]Document{})
 	s := store.New()
 	s.SetHistory(DefaultCatchUp)
 	s.CollectMarks(f.feed.Size())

@@ -14,18 +14,19 @@ import (
 // A new level is one more number here and a row in snapshotVersions, which says how a snapshot is written at it. Whoever
 // proposes a type of entry that came with a level looks at FSM.Level first.
 const (
-	FirstLevel   uint32 = 1 // changes, resyncs, ticks and settings
-	hashedLevel  uint32 = 2 // applied entries are hashed, checkpoints compare the hashes; levels can be raised
-	lastLevel    uint32 = 3 // ends that no source reports keep the client's last transaction
-	sweptLevel   uint32 = 4 // what a sweep has ended any source may state again
-	silentLevel  uint32 = 5 // an expiry is no news of the client
-	provenLevel  uint32 = 6 // what a lease proves goes before what its source says, and silence of a server ends only what it knew
-	boundedLevel uint32 = 7 // bindings move to other links a part at a time; leases keep their relays, and a second reporter
-	MaxLevel     uint32 = boundedLevel
+	FirstLevel    uint32 = 1 // changes, resyncs, ticks and settings
+	hashedLevel   uint32 = 2 // applied entries are hashed, checkpoints compare the hashes; levels can be raised
+	lastLevel     uint32 = 3 // ends that no source reports keep the client's last transaction
+	sweptLevel    uint32 = 4 // what a sweep has ended any source may state again
+	silentLevel   uint32 = 5 // an expiry is no news of the client
+	provenLevel   uint32 = 6 // what a lease proves goes before what its source says, and silence of a server ends only what it knew
+	boundedLevel  uint32 = 7 // bindings move to other links a part at a time; leases keep their relays, and a second reporter
+	documentLevel uint32 = 8 // the cluster keeps documents: its policy, and revoked certificates
+	MaxLevel      uint32 = documentLevel
 )
 
 // snapshotVersions is the version of the snapshots that are written at each level.
-var snapshotVersions = [MaxLevel + 1]uint16{FirstLevel: 1, hashedLevel: 2, lastLevel: 3, sweptLevel: 3, silentLevel: 3, provenLevel: 4, boundedLevel: 5}
+var snapshotVersions = [MaxLevel + 1]uint16{FirstLevel: 1, hashedLevel: 2, lastLevel: 3, sweptLevel: 3, silentLevel: 3, provenLevel: 4, boundedLevel: 5, documentLevel: 6}
 
 // Level is the level that is active: what the log has raised it to.
 func (f *FSM) Level() uint32 { return f.level.Load() }

@@ -14,11 +14,12 @@ import (
 
 // snapshot is the state after one entry, to be written out while the state machine goes on.
 type snapshot struct {
-	header   header
-	settings []byte
-	sources  []byte
-	chain    []byte // empty at a level without
-	view     *store.View
+	header    header
+	settings  []byte
+	sources   []byte
+	chain     []byte     // empty at a level without
+	documents *documents // nil at a level without
+	view      *store.View
 }
 
 // Snapshot takes the state as it is: a view of the store, and copies of the settings and sessions, which are small.
@@ -30,6 +31,9 @@ func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
 	}
 	if s.header.level >= provenLevel {
 		s.chain = binary.BigEndian.AppendUint64(s.chain, uint64(f.Ended()))
+	}
+	if s.header.level >= documentLevel {
+		s.documents = f.documents.Load()
 	}
 	if f.settings.ClusterID != "" {
 		s.settings = f.settings.append(nil)
@@ -56,26 +60,22 @@ func (s *snapshot) write(w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	for _, section := range []struct {
+	type section struct {
 		kind byte
 		data io.WriterTo
-	}{
-		{sectionSettings, bytes.NewReader(s.settings)},
-		{sectionSources, bytes.NewReader(s.sources)},
-		{sectionStore, s.view},
-	} {
+	}
+	sections := []section{{sectionSettings, bytes.NewReader(s.settings)}, {sectionSources, bytes.NewReader(s.sources)}, {sectionStore, s.view}}
+	if len(s.chain) > 0 {
+		sections = append(sections, section{sectionChain, bytes.NewReader(s.chain)})
+	}
+	if s.documents != nil {
+		sections = append(sections, section{sectionDocuments, bytes.NewReader(s.documents.append(nil))})
+	}
+	for _, section := range sections {
 		if err := b.section(section.kind); err != nil {
 			return err
 		}
 		if _, err := section.data.WriteTo(b); err != nil {
-			return err
-		}
-	}
-	if len(s.chain) > 0 {
-		if err := b.section(sectionChain); err != nil {
-			return err
-		}
-		if _, err := b.Write(s.chain); err != nil {
 			return err
 		}
 	}
@@ -108,6 +108,7 @@ func (f *FSM) Restore(from io.ReadCloser) error {
 	f.mu.Lock()
 	f.settings, f.sources, f.mark, f.covered = r.settings, r.sources, r.mark, 0
 	f.mu.Unlock()
+	f.setDocuments(r.documents)
 	f.clock.Store(int64(r.header.clock))
 	f.maintained.Store(0)
 	f.ended.Store(int64(r.ended))
@@ -121,16 +122,17 @@ func (f *FSM) Restore(from io.ReadCloser) error {
 
 // restored is what a snapshot holds.
 type restored struct {
-	header   header
-	settings Settings
-	sources  sources
-	store    *store.Store
-	chain    uint64
-	mark     Checkpoint
-	ended    binding.Time
+	header    header
+	settings  Settings
+	sources   sources
+	store     *store.Store
+	chain     uint64
+	mark      Checkpoint
+	ended     binding.Time
+	documents [DocumentKinds]Document
 }
 
-// maxSmallSection is how large a section may be that is read in one piece.
+// maxSmallSection is how large settings, sessions and the rolling hash may be in a snapshot.
 const maxSmallSection = 1 << 20
 
 func readSnapshot(from io.Reader) (restored, error) {
@@ -139,7 +141,7 @@ func readSnapshot(from io.Reader) (restored, error) {
 		return restored{}, err
 	}
 	r := restored{header: h}
-	settings, err := b.small(sectionSettings)
+	settings, err := b.whole(sectionSettings, maxSmallSection)
 	if err != nil {
 		return restored{}, err
 	}
@@ -151,7 +153,7 @@ func readSnapshot(from io.Reader) (restored, error) {
 	if id, _ := parseUUID(r.settings.ClusterID); id != h.cluster {
 		return restored{}, fmt.Errorf("%w: header of cluster %s, settings of %s", ErrCorrupt, formatUUID(h.cluster), r.settings.ClusterID)
 	}
-	sessions, err := b.small(sectionSources)
+	sessions, err := b.whole(sectionSources, maxSmallSection)
 	if err != nil {
 		return restored{}, err
 	}
@@ -165,12 +167,21 @@ func readSnapshot(from io.Reader) (restored, error) {
 		return restored{}, fmt.Errorf("bindings: %w", err)
 	}
 	if h.level >= hashedLevel {
-		chain, err := b.small(sectionChain)
+		chain, err := b.whole(sectionChain, maxSmallSection)
 		if err != nil {
 			return restored{}, err
 		}
 		if r.chain, r.mark, r.ended, err = parseChain(chain, h.level); err != nil {
 			return restored{}, fmt.Errorf("rolling hash: %w", err)
+		}
+	}
+	if h.level >= documentLevel {
+		documents, err := b.whole(sectionDocuments, maxDocumentsSection)
+		if err != nil {
+			return restored{}, err
+		}
+		if r.documents, err = parseDocuments(documents); err != nil {
+			return restored{}, fmt.Errorf("documents: %w", err)
 		}
 	}
 	if h.level < provenLevel { // the header has the time of the newest entry, which may come from a leader that ended nothing, or from Succeed
@@ -179,10 +190,10 @@ func readSnapshot(from io.Reader) (restored, error) {
 	return r, b.close()
 }
 
-// small reads a section of the snapshot in one piece.
-func (b *blockReader) small(kind byte) ([]byte, error) {
+// whole reads a section of the snapshot in one piece, of at most limit octets.
+func (b *blockReader) whole(kind byte, limit int64) ([]byte, error) {
 	if err := b.section(kind); err != nil {
 		return nil, err
 	}
-	return io.ReadAll(io.LimitReader(b, maxSmallSection))
+	return io.ReadAll(io.LimitReader(b, limit))
 }

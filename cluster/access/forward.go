@@ -41,6 +41,12 @@ func (g *Guard) onBehalf(ctx context.Context, method string) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, onBehalfKey, url.Values{"role": {by.Role}, "name": {by.Name}, "from": {by.From}}.Encode())
 }
 
+// Caller is who has made the gRPC call of ctx, also if a node has passed it on.
+func Caller(ctx context.Context) audit.Who {
+	c := newCall(ctx, rule{})
+	return c.by(ctx)
+}
+
 // by is who a call is from: whoever has called the node that passes it on, if it is a node that says so.
 func (c *call) by(ctx context.Context) audit.Who {
 	by := c.caller()

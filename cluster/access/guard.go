@@ -67,7 +67,11 @@ type call struct {
 
 // callOf looks up who calls a method of gRPC.
 func (g *Guard) callOf(ctx context.Context, method string) call {
-	c := call{rule: ruleOf(g.methods, method), port: mtls.GRPC, addr: address("")}
+	return newCall(ctx, ruleOf(g.methods, method))
+}
+
+func newCall(ctx context.Context, r rule) call {
+	c := call{rule: r, port: mtls.GRPC, addr: address("")}
 	if p, ok := peer.FromContext(ctx); ok {
 		c.addr = p.Addr
 	}

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/status"
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/forward"
@@ -86,25 +85,7 @@ const leaderHold = 5 * time.Second
 
 // atLeader carries out an operator's command: by here if this node leads, else by there, which forwards it to the leader, once.
 func atLeader[T any](ctx context.Context, s *Service, forwarded bool, here func() (T, error), there func(grpc.ClientConnInterface) (T, error)) (T, error) {
-	var none T
-	addr, err := forward.Await(ctx, s.node, forwarded, s.hold)
-	if err != nil {
-		return none, fmt.Errorf("find the leader: %w", err)
-	}
-	if addr == "" {
-		return here()
-	}
-	conn, err := s.dialer.Conn(addr)
-	if err != nil {
-		return none, fmt.Errorf("forward the call to the leader at %s: %w", addr, err)
-	}
-	out, err := there(conn)
-	if err != nil {
-		p := status.Convert(err).Proto() // as it was, but for who said so
-		p.Message = fmt.Sprintf("leader at %s: %s", addr, p.GetMessage())
-		return none, status.FromProto(p).Err()
-	}
-	return out, nil
+	return forward.Call(ctx, s.node, s.dialer, forwarded, s.hold, here, there)
 }
 
 // Join admits to the cluster a node that asks for it.

@@ -32,6 +32,14 @@ type Who struct {
 	Through string // the name of the node that has passed the call on; empty: it came directly
 }
 
+// String names who did something, for people: "operator alice", or the address in clear text.
+func (w Who) String() string {
+	if w.Name == "" {
+		return w.From
+	}
+	return w.Role + " " + w.Name
+}
+
 // Record is a line of the audit log.
 type Record struct {
 	Node    string // that writes the line

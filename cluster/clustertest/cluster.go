@@ -28,7 +28,8 @@ type Options struct {
 	Peers  func(m *Member) cluster.Peers    // how node m asks others; nil: direct calls
 	// Machine puts something between node m and its state machine at each start; nil: nothing.
 	Machine func(m *Member, sm *fsm.FSM) cluster.StateMachine
-	GRPC    func(i int) string // gRPC address of node i; nil: a made-up one that only direct calls understand
+	Opened  func(m *Member, n *cluster.Node) // is called at each start of node m, before it runs; nil: nothing
+	GRPC    func(i int) string               // gRPC address of node i; nil: a made-up one that only direct calls understand
 }
 
 // SlowElections is an Options.Config that leaves a busy machine the time to keep its leader: for tests that want none to change.

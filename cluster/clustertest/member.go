@@ -125,6 +125,9 @@ func (m *Member) TryStart() error {
 	if err != nil {
 		return errors.Join(err, deps.Listener.Close())
 	}
+	if o.Opened != nil {
+		o.Opened(m, node)
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	m.mu.Lock()
 	m.cancel, m.ended, m.err = cancel, make(chan struct{}), nil

@@ -32,6 +32,7 @@ func mappings() []mapping {
 		{cluster.ErrRemoved, codes.FailedPrecondition, "REMOVED"},
 		{cluster.ErrLastVoter, codes.FailedPrecondition, "LAST_VOTER"},
 		{cluster.ErrQuorum, codes.FailedPrecondition, "QUORUM"},
+		{fsm.ErrOutdated, codes.Aborted, "OUTDATED"},
 		{cluster.ErrNoMember, codes.NotFound, "NO_MEMBER"},
 		{cluster.ErrInvalid, codes.InvalidArgument, "INVALID"},
 		{binding.ErrInvalid, codes.InvalidArgument, "INVALID_BINDING"},

@@ -88,6 +88,7 @@ func (p *Peers) Describe(ctx context.Context, addr string, stateHash bool) (clus
 		Checkpoint: fsm.Checkpoint{Index: r.GetCheckpointIndex(), Hash: r.GetCheckpointHash()},
 		WallOffset: time.Duration(r.GetWallOffsetMs()) * time.Millisecond, TLSMode: mtls.Mode(r.GetTlsMode()), Policy: r.GetPolicy(),
 	}
+	copy(d.Documents[:], r.GetDocuments())
 	if end := r.GetTlsNotAfter(); end != 0 {
 		d.TLSNotAfter = time.Unix(end, 0)
 	}

@@ -41,7 +41,7 @@ func description() cluster.Description {
 	return cluster.Description{NodeID: "id-1", Name: "node1", ClusterID: "c", State: "follower", Voter: true,
 		AppliedIndex: 7, Fresh: 250 * time.Millisecond, Bindings: 3, Ready: true, Reasons: []string{"a", "b"}, Version: "v1",
 		BootstrapExpect: 3, RaftAddress: "r:1", GRPCAddress: "g:1", HasState: true,
-		Level: 2, MaxLevel: 3, Checkpoint: fsm.Checkpoint{Index: 5, Hash: 1<<64 - 1}}
+		Level: 2, MaxLevel: 3, Documents: [fsm.DocumentKinds]uint64{7, 8}, Checkpoint: fsm.Checkpoint{Index: 5, Hash: 1<<64 - 1}}
 }
 
 func (n *node) ServeReadIndex(_ context.Context, clusterID string) (cluster.ReadIndex, error) {

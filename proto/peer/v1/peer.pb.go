@@ -328,6 +328,7 @@ type DescribeResponse struct {
 	TlsMode         string                 `protobuf:"bytes,23,opt,name=tls_mode,json=tlsMode,proto3" json:"tls_mode,omitempty"`                          // of the cluster's own ports: off, accept, prefer or required; empty of a version that knows no TLS there
 	TlsNotAfter     int64                  `protobuf:"zigzag64,24,opt,name=tls_not_after,json=tlsNotAfter,proto3" json:"tls_not_after,omitempty"`         // when the first of its certificates and authorities for them ends, seconds since 1970; 0: it has none
 	Policy          string                 `protobuf:"bytes,25,opt,name=policy,proto3" json:"policy,omitempty"`                                           // digest of which requestors may ask it, and what; empty of a version that does not say
+	Documents       []uint64               `protobuf:"varint,26,rep,packed,name=documents,proto3" json:"documents,omitempty"`                             // the versions that it has in force: of the policy, of the revoked certificates
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -537,6 +538,13 @@ func (x *DescribeResponse) GetPolicy() string {
 	return ""
 }
 
+func (x *DescribeResponse) GetDocuments() []uint64 {
+	if x != nil {
+		return x.Documents
+	}
+	return nil
+}
+
 var File_peer_v1_peer_proto protoreflect.FileDescriptor
 
 const file_peer_v1_peer_proto_rawDesc = "" +
@@ -562,7 +570,7 @@ const file_peer_v1_peer_proto_rawDesc = "" +
 	"\bclock_ms\x18\x04 \x01(\x12R\aclockMs\"0\n" +
 	"\x0fDescribeRequest\x12\x1d\n" +
 	"\n" +
-	"state_hash\x18\x01 \x01(\bR\tstateHash\"\x97\x06\n" +
+	"state_hash\x18\x01 \x01(\bR\tstateHash\"\xb5\x06\n" +
 	"\x10DescribeResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1d\n" +
@@ -591,7 +599,8 @@ const file_peer_v1_peer_proto_rawDesc = "" +
 	"\x0ewall_offset_ms\x18\x16 \x01(\x12R\fwallOffsetMs\x12\x19\n" +
 	"\btls_mode\x18\x17 \x01(\tR\atlsMode\x12\"\n" +
 	"\rtls_not_after\x18\x18 \x01(\x12R\vtlsNotAfter\x12\x16\n" +
-	"\x06policy\x18\x19 \x01(\tR\x06policy2\xfc\x01\n" +
+	"\x06policy\x18\x19 \x01(\tR\x06policy\x12\x1c\n" +
+	"\tdocuments\x18\x1a \x03(\x04R\tdocuments2\xfc\x01\n" +
 	"\x04Peer\x12V\n" +
 	"\tReadIndex\x12#.leasehold.peer.v1.ReadIndexRequest\x1a$.leasehold.peer.v1.ReadIndexResponse\x12G\n" +
 	"\x04Term\x12\x1e.leasehold.peer.v1.TermRequest\x1a\x1f.leasehold.peer.v1.TermResponse\x12S\n" +

@@ -1,0 +1,212 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/leasehold/leasehold/fsm"
+)
+
+// documentStore is a state machine that keeps documents: *fsm.FSM.
+type documentStore interface {
+	Document(fsm.DocumentKind) fsm.Document
+	DocumentsChanged() <-chan struct{}
+}
+
+// enforcer puts the documents of a node in force. That may take a while, so it is not done where the log is applied.
+type enforcer struct {
+	store   documentStore // nil: the state machine keeps none
+	enforce [fsm.DocumentKinds]func(fsm.Document) error
+	inForce [fsm.DocumentKinds]atomic.Uint64 // versions
+	done    *broadcast
+	editing chan struct{} // full while this node, as leader, changes a document
+}
+
+func newEnforcer(sm StateMachine) *enforcer {
+	store, _ := sm.(documentStore)
+	return &enforcer{store: store, done: newBroadcast(), editing: make(chan struct{}, 1)}
+}
+
+// Document returns the newest document of a kind that this node has applied.
+func (n *Node) Document(kind fsm.DocumentKind) fsm.Document {
+	if n.documents.store == nil {
+		return fsm.Document{}
+	}
+	return n.documents.store.Document(kind)
+}
+
+// EnforceDocument sets the function that puts documents of a kind in force on this node. It must be called before Run.
+//
+// The function is called for each newer version, from one goroutine; versions that follow each other quickly may be skipped. While
+// the log is replayed it may get old versions. A node that starts or catches up is not ready before it has returned for the newest.
+// An error is logged and the node goes on: else one bad document would stop all nodes.
+func (n *Node) EnforceDocument(kind fsm.DocumentKind, enforce func(fsm.Document) error) {
+	n.documents.enforce[kind] = enforce
+}
+
+// enforceDocuments puts each new document in force until ctx ends.
+func (n *Node) enforceDocuments(ctx context.Context) {
+	e := n.documents
+	for e.store != nil {
+		changed := e.store.DocumentsChanged()
+		for kind := range fsm.DocumentKinds {
+			d := e.store.Document(kind)
+			if d.Version == e.inForce[kind].Load() {
+				continue
+			}
+			if e.enforce[kind] != nil {
+				if err := e.enforce[kind](d); err != nil {
+					n.log.Error("cannot put a change of the cluster's rules in force", "version", d.Version, "error", err)
+				}
+			}
+			e.inForce[kind].Store(d.Version)
+			e.done.notify()
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// documentsInForce reports whether all documents that this node has applied are in force.
+func (n *Node) documentsInForce() bool {
+	for kind := range fsm.DocumentKinds {
+		if n.documents.inForce[kind].Load() < n.Document(kind).Version {
+			return false
+		}
+	}
+	return true
+}
+
+// awaitDocuments waits until the documents are in force that this node has applied at the call.
+func (n *Node) awaitDocuments(ctx context.Context) error {
+	for kind := range fsm.DocumentKinds {
+		for version := n.Document(kind).Version; ; {
+			done := n.documents.done.wait()
+			if n.documents.inForce[kind].Load() >= version {
+				break
+			}
+			select {
+			case <-done:
+			case <-ctx.Done():
+				return fmt.Errorf("wait until the cluster's rules are in force: %w", context.Cause(ctx))
+			}
+		}
+	}
+	return nil
+}
+
+// ChangeDocument replaces a document by what change makes of the newest version, on the leader. If change returns nil data, the
+// document stays. It returns the document when every member that is ready has it in force.
+//
+// Errors: change's; ErrTooOld, which names the members to upgrade; ErrNotLeader, ErrBusy, ErrUnknown, binding.ErrInvalid or ctx's.
+func (n *Node) ChangeDocument(ctx context.Context, kind fsm.DocumentKind, author string, change func(fsm.Document) ([]byte, error)) (fsm.Document, error) {
+	d, err := n.storeDocument(ctx, kind, author, change)
+	if err != nil {
+		return fsm.Document{}, err
+	}
+	if err := n.awaitMembers(ctx, kind, d.Version); err != nil {
+		return fsm.Document{}, fmt.Errorf("version %d is stored, but not yet in force on every node: %w", d.Version, err)
+	}
+	return d, nil
+}
+
+func (n *Node) storeDocument(ctx context.Context, kind fsm.DocumentKind, author string, change func(fsm.Document) ([]byte, error)) (fsm.Document, error) {
+	if err := n.awaitDocumentLevel(ctx); err != nil {
+		return fsm.Document{}, err
+	}
+	select {
+	case n.documents.editing <- struct{}{}:
+		defer func() { <-n.documents.editing }()
+	case <-ctx.Done():
+		return fsm.Document{}, fmt.Errorf("wait for another change: %w", context.Cause(ctx))
+	}
+	// A deposed leader must not answer "nothing to change" from an old copy. Only Raft is asked: reads may be held for agents.
+	if _, err := n.proposeAndWait(ctx, fsm.AppendTick(nil, 0)); err != nil {
+		return fsm.Document{}, err
+	}
+	old := n.Document(kind)
+	data, err := change(old)
+	if err != nil || data == nil {
+		return old, err
+	}
+	author = strings.ToValidUTF8(author[:min(len(author), fsm.MaxAuthor)], "")
+	entry, err := fsm.AppendDocument(nil, kind, fsm.Document{Version: old.Version + 1, Author: author, Data: data})
+	if err != nil {
+		return fsm.Document{}, err
+	}
+	if _, err := n.proposeAndWait(ctx, entry); err != nil {
+		return fsm.Document{}, err
+	}
+	return n.Document(kind), nil
+}
+
+// awaitDocumentLevel waits until the format level of documents is active, if every member reads it. Else it names those that do not.
+func (n *Node) awaitDocumentLevel(ctx context.Context) error {
+	for n.sm.Level() < fsm.DocumentLevel {
+		if err := n.leading(); err != nil {
+			return err
+		}
+		var steps []string
+		members, reads := n.Members(), map[string]uint32{}
+		for d := range n.describeAll(ctx, members) {
+			reads[d.Member.ID] = reportedLevel(d.MaxLevel)
+		}
+		for _, m := range members {
+			if level, answers := reads[m.ID]; !answers {
+				steps = append(steps, fmt.Sprintf("start or remove %s, which does not answer", m.Name))
+			} else if level < fsm.DocumentLevel {
+				steps = append(steps, "upgrade "+m.Name)
+			}
+		}
+		if len(steps) > 0 {
+			return fmt.Errorf("%w: this needs format level %d, and the cluster is at level %d: %s",
+				ErrTooOld, fsm.DocumentLevel, n.sm.Level(), strings.Join(steps, "; "))
+		}
+		if !pause(ctx, retryPause) {
+			return fmt.Errorf("wait for format level %d: %w", fsm.DocumentLevel, context.Cause(ctx))
+		}
+	}
+	return nil
+}
+
+// memberPause is how long the leader waits before it asks members again which documents they have in force.
+const memberPause = 10 * time.Millisecond
+
+// awaitMembers waits until each member has a version of a document in force, or is not ready. A member that does not answer may be cut
+// off and still count itself ready. It is awaited until gossip has given it up, or it must have noticed (see checkIsolation).
+func (n *Node) awaitMembers(ctx context.Context, kind fsm.DocumentKind, version uint64) error {
+	isolated := n.instant() + 2*n.cfg.HeartbeatTimeout + indexTimeout + reachTimeout
+	done := map[string]bool{}
+	for {
+		waiting := slices.DeleteFunc(n.Members(), func(m Member) bool { return done[m.ID] })
+		asking, cancel := context.WithCancel(ctx)
+		needed := map[string]bool{}
+		for _, m := range waiting {
+			if m.Gossip != "dead" && m.Gossip != "left" {
+				needed[m.ID] = true
+			}
+		}
+		behind := false
+		for d := range n.describeAll(asking, waiting) {
+			done[d.Member.ID] = d.Documents[kind] >= version || !d.Ready
+			behind = behind || !done[d.Member.ID]
+			if delete(needed, d.Member.ID); len(needed) == 0 {
+				break
+			}
+		}
+		cancel()
+		if !behind && (len(needed) == 0 || n.instant() > isolated) {
+			return nil
+		}
+		if !pause(ctx, memberPause) {
+			return context.Cause(ctx)
+		}
+	}
+}

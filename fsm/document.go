@@ -1,0 +1,127 @@
+package fsm
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+)
+
+// DocumentLevel is the format level from which on documents may be proposed.
+const DocumentLevel = documentLevel
+
+// Limits on a document.
+const (
+	MaxDocument = 2 << 20 // octets of its data
+	MaxAuthor   = 255     // octets
+
+	maxDocumentEntry = entryHeader + 3*binary.MaxVarintLen64 + 1 + MaxAuthor + MaxDocument
+)
+
+// ErrOutdated is why a document is refused that was not made from the newest version.
+var ErrOutdated = errors.New("the document has changed meanwhile")
+
+// DocumentKind says what a document is for.
+type DocumentKind uint8
+
+// The kinds of document. Their numbers are in logs and snapshots, and never change.
+const (
+	DocumentPolicy      DocumentKind = iota // who may ask, and what they see
+	DocumentRevocations                     // certificates that are refused
+	DocumentKinds                           // how many kinds there are
+)
+
+// Document is something that operators decide for the whole cluster. The state machine keeps it without understanding it, so that
+// checking it is no part of applying the log.
+type Document struct {
+	Version uint64       // counts its changes; 0: it was never set
+	Author  string       // who changed it last
+	Time    binding.Time // cluster time of that change
+	Data    []byte       // shared: must not be changed
+}
+
+// documents are the newest documents. They are replaced as a whole, so readers need no lock.
+type documents struct {
+	byKind   [DocumentKinds]Document
+	replaced chan struct{} // closed when there are newer ones
+}
+
+// Document returns the newest document of a kind that has been applied.
+func (f *FSM) Document(kind DocumentKind) Document { return f.documents.Load().byKind[kind] }
+
+// DocumentsChanged is closed at the next change of any document: take it, look, then wait.
+func (f *FSM) DocumentsChanged() <-chan struct{} { return f.documents.Load().replaced }
+
+func (f *FSM) setDocuments(byKind [DocumentKinds]Document) {
+	if old := f.documents.Swap(&documents{byKind, make(chan struct{})}); old != nil {
+		close(old.replaced)
+	}
+}
+
+// AppendDocument appends a log entry that replaces a document. It takes effect only if d.Version is the next one, else its Result
+// has ErrOutdated. d.Time is not read. The error wraps binding.ErrInvalid.
+//
+// The payload: the kind, 1 octet; the version, a varint; author and data, each after its length, a varint.
+func AppendDocument(dst []byte, kind DocumentKind, d Document) ([]byte, error) {
+	switch {
+	case kind >= DocumentKinds:
+		return dst, fmt.Errorf("document entry: %w: kind %d", binding.ErrInvalid, kind)
+	case len(d.Author) > MaxAuthor:
+		return dst, fmt.Errorf("document entry: %w: author of %d octets, want at most %d", binding.ErrInvalid, len(d.Author), MaxAuthor)
+	case len(d.Data) > MaxDocument:
+		return dst, fmt.Errorf("document entry: %w: %d octets, want at most %d", binding.ErrInvalid, len(d.Data), MaxDocument)
+	}
+	return d.append(append(appendEntryHeader(dst, TypeDocument), byte(kind))), nil
+}
+
+func (d Document) append(dst []byte) []byte {
+	return appendText(appendText(binary.AppendUvarint(dst, d.Version), d.Author), d.Data)
+}
+
+func (c *cursor) document() Document {
+	return Document{Version: c.uvarint("version"), Author: string(c.octets(MaxAuthor, "author")), Data: bytes.Clone(c.octets(MaxDocument, "document"))}
+}
+
+func (f *FSM) applyDocument(e opened, r *Result) error {
+	c := newCursor(e.payload)
+	kind := DocumentKind(c.octet("kind"))
+	if kind >= DocumentKinds {
+		c.fail("kind")
+	}
+	d := c.document()
+	if err := c.err(); err != nil {
+		return err
+	}
+	f.store.Load().Advance(r.Index, r.Clock)
+	all := f.documents.Load().byKind
+	if now := all[kind].Version; d.Version != now+1 {
+		r.Err = fmt.Errorf("%w: it has version %d", ErrOutdated, now)
+		return nil
+	}
+	d.Time = r.Clock
+	all[kind] = d
+	f.setDocuments(all)
+	return nil
+}
+
+// maxDocumentsSection is how large the documents of a snapshot can be.
+const maxDocumentsSection = int64(DocumentKinds) * maxDocumentEntry
+
+// append appends the documents for a snapshot, in the order of their kinds: each as in its log entry without the kind, then its time, 8 octets.
+func (all *documents) append(dst []byte) []byte {
+	for _, d := range all.byKind {
+		dst = binary.BigEndian.AppendUint64(d.append(dst), uint64(d.Time))
+	}
+	return dst
+}
+
+func parseDocuments(b []byte) (all [DocumentKinds]Document, err error) {
+	c := newCursor(b)
+	for kind := range all {
+		all[kind] = c.document()
+		all[kind].Time = binding.Time(c.uint64("time"))
+	}
+	return all, c.err()
+}
