@@ -67,11 +67,14 @@ func (c *Conn) Handshake(ctx context.Context) error {
 		} else {
 			c.err = c.dial(ctx)
 		}
-		if c.err != nil {
-			c.credentials.failed(c, c.err)
-			return
+		if c.err == nil {
+			c.credentials.open.add(c)
+			c.err = c.credentials.checkRevoked(c.peer) // again: EndRevoked did not see the connection during its handshake
 		}
-		c.credentials.open.add(c)
+		if c.err != nil {
+			c.credentials.open.remove(c)
+			c.credentials.failed(c, c.err)
+		}
 	})
 	return c.err
 }

@@ -22,6 +22,7 @@ type Config struct {
 	Certificate string       // PEM file: the own certificate, then what leads from it to its root
 	Key         string       // PEM file: its key
 	CA          string       // PEM file: the authorities of the cluster; two side by side while one takes the place of the other
+	CRL         string       // file of their revocation lists, in PEM or DER; empty: none
 	Cluster     string       // of a node: the cluster's name; empty for who only connects to nodes, and has it in the certificate
 	Mode        Mode         // of a node; a feeder and an operator always use TLS: Required
 	Grants      []Grant      // of a node: roles of certificates that name none
@@ -32,6 +33,9 @@ type Config struct {
 	// cluster's ports, and files that would make one valid are refused. nil: there are none.
 	RelayAuthorities func() []*x509.Certificate
 
+	// Revoked returns why a peer's certificate is revoked, or nil; see also Credentials.EndRevoked. nil: only CRL revokes.
+	Revoked func(peer *x509.Certificate, role Role) error
+
 	// Refused is called with each connection that is refused before anything can be asked over it; nil: nobody is told.
 	Refused func(port Port, peer net.Addr, why error)
 }
@@ -41,6 +45,7 @@ type Credentials struct {
 	begun     time.Time
 	told      func(port Port, peer net.Addr, why error) // of refused connections; nil: nobody
 	relays    func() []*x509.Certificate
+	revoked   func(*x509.Certificate, Role) error // may be nil
 	store     *keyfile.Store
 	rules     atomic.Pointer[rules]
 	log       *slog.Logger
@@ -65,12 +70,12 @@ func Load(cfg Config) (*Credentials, error) {
 	if cfg.Cluster != "" {
 		usages = append(usages, x509.ExtKeyUsageServerAuth)
 	}
-	c := &Credentials{begun: time.Now(), log: cfg.Logger, metrics: cfg.Metrics, told: cfg.Refused, open: newOpenConns()}
+	c := &Credentials{begun: time.Now(), log: cfg.Logger, metrics: cfg.Metrics, told: cfg.Refused, revoked: cfg.Revoked, open: newOpenConns()}
 	if c.relays = cfg.RelayAuthorities; c.relays == nil {
 		c.relays = func() []*x509.Certificate { return nil }
 	}
 	c.rules.Store(&rules{mode: cfg.Mode, cluster: cfg.Cluster, grants: cfg.Grants})
-	files := keyfile.Files{Certificate: cfg.Certificate, Key: cfg.Key, CA: cfg.CA, Usages: usages}
+	files := keyfile.Files{Certificate: cfg.Certificate, Key: cfg.Key, CA: cfg.CA, CRL: cfg.CRL, Usages: usages}
 	if cfg.Cluster != "" {
 		files.Check = func(m *keyfile.Material) error {
 			if err := c.checkOwn(m); err != nil {
@@ -118,7 +123,7 @@ func (c *Credentials) Own() (Identity, error) {
 func (c *Credentials) Strict() *Credentials {
 	r := *c.rules.Load()
 	r.mode = Required
-	strict := &Credentials{store: c.store, relays: c.relays, log: c.log, metrics: c.metrics, open: newOpenConns()}
+	strict := &Credentials{store: c.store, relays: c.relays, revoked: c.revoked, log: c.log, metrics: c.metrics, open: newOpenConns()}
 	strict.rules.Store(&r)
 	return strict
 }
@@ -129,6 +134,7 @@ func (c *Credentials) Reconfigure(mode Mode, grants []Grant) {
 	r := *c.rules.Load()
 	r.mode, r.grants = mode, grants
 	c.rules.Store(&r)
+	c.EndRevoked() // a grant may give a role for which the name is revoked
 	c.open.recheck()
 }
 
@@ -170,6 +176,7 @@ func (c *Credentials) Reload() error {
 func (c *Credentials) reload() (changed bool, err error) {
 	if changed, err = c.store.Reload(); changed && err == nil {
 		c.metrics.show(c)
+		c.EndRevoked()
 		c.open.recheck()
 	}
 	return changed, err

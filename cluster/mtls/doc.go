@@ -9,5 +9,5 @@
 //     no new certificate.
 //   - A cluster changes from clear text to TLS while it runs: see Mode.
 //   - Files are read again when they change. Then connections whose other end no longer passes the check are closed, one after the
-//     other.
+//     other. Those of a revoked certificate are closed at once.
 package mtls

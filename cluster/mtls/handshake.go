@@ -23,6 +23,7 @@ func (c *Credentials) serverConfig(port Port) *tls.Config {
 	case !valid(m):
 		config.ClientAuth = tls.RequireAnyClientCert // identifyPeer checks the chain
 	}
+	config.VerifyConnection = func(s tls.ConnectionState) error { return c.checkRevoked(s.PeerCertificates) } // here, so that the peer gets an alert
 	return config
 }
 
@@ -51,6 +52,9 @@ func (c *Credentials) checkNode(m *keyfile.Material, s tls.ConnectionState, addr
 		return err
 	}
 	if err := c.checkChains(chains); err != nil {
+		return err
+	}
+	if err := c.checkRevoked(s.PeerCertificates); err != nil {
 		return err
 	}
 	r := c.rules.Load()

@@ -78,7 +78,7 @@ func (c *Credentials) Refused(port Port, peer net.Addr, err error) {
 // explain adds to what crypto/tls says what it means here.
 func explain(err error) error {
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" {
-		return fmt.Errorf("%w; the peer does not accept this node's certificate: compare cluster.tls.ca on both sides", err)
+		return fmt.Errorf("%w; the peer does not accept this node's certificate: compare cluster.tls.ca on both sides, and see `leasehold tls revoked`", err)
 	}
 	return err
 }

@@ -95,7 +95,7 @@ type block struct {
 
 var (
 	// boundary also matches a line with a wrong number of dashes, or with those of a word processor, so that its block is not taken for text.
-	boundary = regexp.MustCompile(`[-–—]+(BEGIN|END) ((?:[A-Z0-9]+ )*(?:CERTIFICATE|KEY))[-–—]{1,5}|-----(BEGIN|END) ([A-Z0-9 #.]+)-----|-----(BEG)`)
+	boundary = regexp.MustCompile(`[-–—]+(BEGIN|END) ((?:[A-Z0-9]+ )*(?:CERTIFICATE|KEY|CRL))[-–—]{1,5}|-----(BEGIN|END) ([A-Z0-9 #.]+)-----|-----(BEG)`)
 	comment  = regexp.MustCompile(`(?m)^[ \t]*#.*$`)
 
 	errNoEnd   = errors.New("its END line is missing or damaged; is the file cut off?")
@@ -113,6 +113,11 @@ func readPEM(name string) ([]block, error) {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}
+	return blocksOf(raw), nil
+}
+
+// blocksOf is readPEM for the octets of a file.
+func blocksOf(raw []byte) []block {
 	text := comment.ReplaceAllString(ascii(raw), "") // a certificate that is commented out must not be trusted
 	var blocks []block
 	line, counted, body := 1, 0, 0
@@ -129,7 +134,7 @@ func readPEM(name string) ([]block, error) {
 			blocks = append(blocks, block{line: line, label: label, err: errNoBegin})
 		}
 	}
-	return blocks, nil
+	return blocks
 }
 
 func (b block) isKey() bool { return strings.HasSuffix(b.label, "PRIVATE KEY") }

@@ -25,6 +25,7 @@ type Files struct {
 	Certificate string             // the certificate to show, then what leads from it to its root
 	Key         string             // its private key
 	CA          string             // the authorities whose certificates the other side must show
+	CRL         string             // revocation lists of those authorities, see ReadCRLs; empty: none
 	Usages      []x509.ExtKeyUsage // what the certificate must be good for
 
 	// Check returns why files that can be read are of no use together, and names the file; nil: they always are.
@@ -37,14 +38,16 @@ type Material struct {
 	Chain       []*x509.Certificate // of Certificate, parsed
 	CA          []*x509.Certificate // the authorities
 	Authorities *x509.CertPool      // the same, for crypto/x509
+	CRLs        certificate.CRLs    // what the authorities have revoked
 	NotBefore   time.Time           // when all of the shown certificates have begun
 	NotAfter    time.Time           // when the first of the shown certificates ends
 	CANotAfter  time.Time           // when the first of the authorities ends
 }
 
-// equal reports whether both have the same certificates, and so the same key.
+// equal reports whether both have the same certificates, and so the same key, and the same are revoked.
 func (m *Material) equal(other *Material) bool {
-	return slices.EqualFunc(m.Chain, other.Chain, (*x509.Certificate).Equal) && slices.EqualFunc(m.CA, other.CA, (*x509.Certificate).Equal)
+	return slices.EqualFunc(m.Chain, other.Chain, (*x509.Certificate).Equal) && slices.EqualFunc(m.CA, other.CA, (*x509.Certificate).Equal) &&
+		m.CRLs.Equal(other.CRLs)
 }
 
 // read reads and checks the files. Its errors name the file.
@@ -64,6 +67,15 @@ func (f *Files) read() (*Material, error) {
 	}
 	m := &Material{Certificate: pair, Chain: chain, CA: ca, Authorities: certificate.Pool(ca),
 		NotBefore: certificate.LastBegin(chain), NotAfter: certificate.FirstEnd(chain), CANotAfter: certificate.FirstEnd(ca)}
+	if f.CRL != "" {
+		lists, err := ReadCRLs(f.CRL)
+		if err != nil {
+			return nil, fmt.Errorf("TLS: %w", err)
+		}
+		if m.CRLs, err = certificate.NewCRLs(lists, slices.Concat(ca, chain[1:])); err != nil {
+			return nil, fmt.Errorf("TLS: %s: %w in %s", f.CRL, err, f.CA)
+		}
+	}
 	if f.Check != nil {
 		if err := f.Check(m); err != nil {
 			return nil, fmt.Errorf("TLS: %w", err)

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/certificate"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/starttls"
 )
@@ -17,6 +18,7 @@ const (
 	endStartTLS  reason = "starttls"  // STARTTLS was not the first message, came twice, or had data after it
 	endHandshake reason = "handshake" // TLS was not set up in time
 	endTruncated reason = "truncated" // the TCP connection ended without close_notify
+	endRevoked   reason = "revoked"   // the requestor's certificate was revoked
 	endTLS       reason = "tls"       // the requestor sent data that is not TLS
 )
 
@@ -144,7 +146,7 @@ func (c *conn) handshake() error {
 	})
 	if err != nil {
 		level := slog.LevelDebug // any host could fill the log
-		if errors.Is(err, starttls.ErrStranger) {
+		if errors.Is(err, starttls.ErrStranger) || errors.Is(err, certificate.ErrRevoked) {
 			level = slog.LevelInfo
 		}
 		c.log.Log(c.ctx, level, "TLS handshake failed; closing the connection", "names", who.names, "error", err)
@@ -168,5 +170,10 @@ func (c *conn) handshake() error {
 	c.idleSince, c.quietSince = now, now
 	c.armRead(now)
 	c.mu.Unlock()
+	log := c.log
+	c.rules.config.TLS.Credentials.OnRevoked(c.ctx, t, func(why error) {
+		log.Warn("ending a connection", "error", why)
+		c.end(endRevoked, "the certificate of this requestor is revoked")
+	})
 	return nil
 }

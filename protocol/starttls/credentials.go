@@ -19,14 +19,16 @@ const DefaultHandshakeTimeout = 10 * time.Second
 const pollEvery = 10 * time.Second
 
 // Credentials is what a server shows and whom it believes. Handshakes take what is the newest when they begin; connections that have
-// theirs behind them are not touched by a change. Any number of goroutines may use it. Make one with Load.
+// theirs behind them end only by a revocation. Any number of goroutines may use it. Make one with Load.
 type Credentials struct {
 	log     *slog.Logger
 	metrics *Metrics
 	files   Files
 	store   *keyfile.Store
 	accept  func([]*x509.Certificate) error // nil: all authorities of requestors are accepted
-	buffers sync.Pool                       // of *[]byte: for what Conns have sealed
+	revoked func(*x509.Certificate) error   // nil: only the CRL file revokes
+	open    watched
+	buffers sync.Pool // of *[]byte: for what Conns have sealed
 
 	warnings, caWarnings certificate.EndWarnings
 }
@@ -115,6 +117,7 @@ func (c *Credentials) reload() (changed bool, err error) {
 		c.metrics.reloads.WithLabelValues("failed").Inc()
 	default:
 		c.metrics.reloads.WithLabelValues("ok").Inc()
+		c.EndRevoked()
 		c.showEnds()
 	}
 	return changed, err
@@ -128,6 +131,9 @@ func (c *Credentials) config(verify func(names []string) error) *tls.Config {
 	config.ClientAuth, config.ClientCAs = tls.RequireAndVerifyClientCert, m.Authorities
 	config.VerifyConnection = func(s tls.ConnectionState) error {
 		if err := certificate.Strong(s.VerifiedChains); err != nil {
+			return err
+		}
+		if err := c.checkRevoked(s.PeerCertificates); err != nil {
 			return err
 		}
 		return verify(Names(s.PeerCertificates[0]))

@@ -15,6 +15,7 @@ const (
 	HandshakeOK          = "ok"
 	HandshakeTimeout     = "timeout"     // not complete in time, or the connection had to end
 	HandshakeCertificate = "certificate" // the requestor's does not lead to an authority, has expired, or is not for clients
+	HandshakeRevoked     = "revoked"     // the requestor's certificate is revoked
 	HandshakeStranger    = "stranger"    // no name in it, and no source address, is in the policy
 	HandshakeInjected    = "injected"    // octets had come before STARTTLS was answered
 	HandshakeFailed      = "failed"      // anything else, such as no certificate, an old version, or what is no handshake at all
@@ -63,6 +64,8 @@ func handshakeResult(err error) string {
 		return HandshakeTimeout
 	case errors.Is(err, ErrStranger):
 		return HandshakeStranger
+	case errors.Is(err, certificate.ErrRevoked):
+		return HandshakeRevoked
 	case invalid || errors.Is(err, certificate.ErrWeakKey):
 		return HandshakeCertificate
 	}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/leasehold/leasehold/cluster/membership"
 	"github.com/leasehold/leasehold/cluster/mtls"
@@ -21,6 +22,7 @@ type ClusterTLS struct {
 	Certificate string    `yaml:"certificate"` // PEM file: the node's certificate and what leads to its root
 	Key         string    `yaml:"key"`         // PEM file: the key of the certificate
 	CA          string    `yaml:"ca"`          // PEM file: the authorities of the cluster
+	CRL         string    `yaml:"crl"`         // file: their revocation lists
 }
 
 // Gossip is where nodes find each other, and the keys that seal what they say.
@@ -58,6 +60,7 @@ func (c *checker) clusterTLS(cfg *Config) {
 			c.clusterFile(f.key, *f.path)
 		}
 	}
+	c.crl("cluster.tls.crl", &t.CRL, used)
 	if used && len(c.errors) == before {
 		if credentials, err := mtls.Load(cfg.ClusterCredentials()); err != nil {
 			c.errorf("cluster.tls", "%v", err)
@@ -115,6 +118,8 @@ func (c *checker) access(key string, a Access) {
 	for i, n := range a.Names {
 		if certificate.KindOf(n) == certificate.NoName {
 			c.errorf(fmt.Sprintf("%s.names[%d]", key, i), "%q is no DNS name, URI, address or mail address", n)
+		} else if strings.HasPrefix(n, mtls.Scheme+"://") {
+			c.warnf(fmt.Sprintf("%s.names[%d]", key, i), "%q has no effect: a certificate that names a role keeps it; `leasehold tls revoke` refuses the certificate", n)
 		}
 	}
 }
@@ -122,7 +127,7 @@ func (c *checker) access(key string, a Access) {
 // ClusterCredentials is what package mtls is told of the configuration.
 func (c *Config) ClusterCredentials() mtls.Config {
 	t := c.Cluster.TLS
-	return mtls.Config{Certificate: t.Certificate, Key: t.Key, CA: t.CA, Cluster: c.Cluster.Name, Mode: t.Mode, Grants: c.Grants()}
+	return mtls.Config{Certificate: t.Certificate, Key: t.Key, CA: t.CA, CRL: t.CRL, Cluster: c.Cluster.Name, Mode: t.Mode, Grants: c.Grants()}
 }
 
 // Grants are the roles that the configuration gives.

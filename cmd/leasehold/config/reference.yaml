@@ -34,6 +34,8 @@ cluster:
     certificate: ""
     key: ""
     ca: ""
+    # Revocation lists (CRLs) of those authorities, in PEM or DER. It is read again when it changes. `leasehold tls revoke` needs none.
+    crl: ""
 
 # By default Raft, gRPC, gossip and HTTP listen on loopback only. On any other address the node starts only with
 # cluster.tls.mode: required and gossip.keys, or with `insecure: true`.
@@ -165,6 +167,8 @@ tls:
   key: ""
   # The authorities that sign requestors' certificates.
   requestor_ca: ""
+  # Their revocation lists (CRLs), in PEM or DER. Connections of revoked certificates end. `leasehold tls revoke` needs none.
+  crl: ""
   handshake_timeout: 10s
   # How many connections from unknown addresses (in no `prefixes` of `requestors`) may wait at once to show a certificate.
   max_strangers: 16

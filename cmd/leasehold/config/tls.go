@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/keyfile"
 	"github.com/leasehold/leasehold/protocol/starttls"
 )
 
@@ -26,6 +27,7 @@ type TLS struct {
 	Certificate      string        `yaml:"certificate"`  // PEM file: the node's certificate and what leads to its root
 	Key              string        `yaml:"key"`          // PEM file: the key of the certificate
 	RequestorCA      string        `yaml:"requestor_ca"` // PEM file: whose certificates requestors must show
+	CRL              string        `yaml:"crl"`          // file: revocation lists of those authorities
 	HandshakeTimeout time.Duration `yaml:"handshake_timeout"`
 	MaxStrangers     int           `yaml:"max_strangers"` // connections at once, before their handshake, from addresses that no stanza has
 }
@@ -57,6 +59,7 @@ func (c *checker) tls(cfg *Config) {
 			c.file(f.key, *f.path)
 		}
 	}
+	c.crl("tls.crl", &t.CRL, used)
 	if !used || len(c.errors) > before {
 		return
 	}
@@ -67,7 +70,24 @@ func (c *checker) tls(cfg *Config) {
 
 // Files are the files that the configuration names for TLS.
 func (t *TLS) Files() starttls.Files {
-	return starttls.Files{Certificate: t.Certificate, Key: t.Key, RequestorCA: t.RequestorCA}
+	return starttls.Files{Certificate: t.Certificate, Key: t.Key, RequestorCA: t.RequestorCA, CRL: t.CRL}
+}
+
+// crl checks a file of revocation lists, which is optional.
+func (c *checker) crl(key string, path *string, used bool) {
+	c.absolute(path)
+	if *path == "" || !used {
+		return
+	}
+	lists, err := keyfile.ReadCRLs(*path)
+	if err != nil {
+		c.errorf(key, "%v", err)
+	}
+	for _, l := range lists {
+		if !l.NextUpdate.IsZero() && time.Now().After(l.NextUpdate) {
+			c.warnf(key, "the CRL of %q was to be replaced on %s; it still counts, but lacks later revocations", l.Issuer, l.NextUpdate.Format(time.DateOnly))
+		}
+	}
 }
 
 // file wants a configured file to be there.

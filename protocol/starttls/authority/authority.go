@@ -10,12 +10,10 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"math/big"
 	"time"
-)
 
-// backdate is how long before now a new certificate becomes valid, because clocks differ.
-const backdate = time.Hour
+	"github.com/leasehold/leasehold/internal/certificate"
+)
 
 // Pair is a certificate and its key, in PEM.
 type Pair struct{ Certificate, Key []byte }
@@ -28,10 +26,7 @@ type Authority struct {
 
 // New makes a certificate authority with its own certificate, which is valid for the time valid. The caller must keep the returned pair.
 func New(name string, valid time.Duration) (*Authority, Pair, error) {
-	template, err := newTemplate(name, valid)
-	if err != nil {
-		return nil, Pair{}, err
-	}
+	template := newTemplate(name, valid)
 	template.IsCA, template.BasicConstraintsValid, template.MaxPathLenZero = true, true, true
 	template.KeyUsage = x509.KeyUsageCertSign | x509.KeyUsageCRLSign
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -63,18 +58,14 @@ func Parse(p Pair) (*Authority, error) {
 func (a *Authority) NotAfter() time.Time { return a.certificate.NotAfter }
 
 // newTemplate returns the fields that all certificates have in common.
-func newTemplate(name string, valid time.Duration) (*x509.Certificate, error) {
-	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
-	if err != nil {
-		return nil, fmt.Errorf("make a serial number: %w", err)
-	}
+func newTemplate(name string, valid time.Duration) *x509.Certificate {
 	now := time.Now()
 	return &x509.Certificate{
-		SerialNumber: serial.Add(serial, big.NewInt(1)),
+		SerialNumber: certificate.NewSerial(now),
 		Subject:      pkix.Name{CommonName: name},
-		NotBefore:    now.Add(-backdate),
+		NotBefore:    now.Add(-certificate.Backdate),
 		NotAfter:     now.Add(valid),
-	}, nil
+	}
 }
 
 // sign makes a certificate with its key.

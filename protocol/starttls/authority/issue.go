@@ -43,10 +43,7 @@ func (a *Authority) Issue(o Order) (Pair, error) {
 	if len(o.Names) == 0 {
 		return Pair{}, fmt.Errorf("%w: none given", ErrNames)
 	}
-	template, err := newTemplate(o.Names[0], o.Valid)
-	if err != nil {
-		return Pair{}, err
-	}
+	template := newTemplate(o.Names[0], o.Valid)
 	for _, name := range o.Names {
 		if err := addName(template, name); err != nil {
 			return Pair{}, err
@@ -56,7 +53,7 @@ func (a *Authority) Issue(o Order) (Pair, error) {
 		template.NotAfter = a.certificate.NotAfter
 	}
 	if o.Valid <= 0 {
-		template.NotBefore = template.NotAfter.Add(-backdate)
+		template.NotBefore = template.NotAfter.Add(-certificate.Backdate)
 	}
 	template.BasicConstraintsValid = true
 	template.KeyUsage = x509.KeyUsageDigitalSignature
