@@ -2,7 +2,11 @@ package access
 
 import (
 	"cmp"
+	"crypto/x509"
+	"fmt"
+	"strings"
 
+	"github.com/leasehold/leasehold/internal/certificate"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -23,8 +27,20 @@ func object(request any) string {
 		return r.GetHello().GetSource()
 	case *adminv1.ListBindingsRequest:
 		return chosen(r)
+	case interface {
+		GetTarget() *adminv1.RevocationTarget
+	}:
+		return revoked(r.GetTarget())
 	}
 	return ""
+}
+
+// revoked names the certificate or the holder that a revocation is about.
+func revoked(t *adminv1.RevocationTarget) string {
+	if c, err := x509.ParseCertificate(t.GetCertificate()); err == nil {
+		return fmt.Sprintf("%X of %s", c.SerialNumber.Bytes(), strings.Join(certificate.Names(c), ", "))
+	}
+	return strings.TrimPrefix(t.GetRole()+"/"+t.GetName(), "/")
 }
 
 func chosen(r *adminv1.ListBindingsRequest) string {

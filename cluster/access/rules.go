@@ -53,6 +53,12 @@ func methodRules() map[string]rule {
 		adminv1.Admin_ListConflicts_FullMethodName: {does: "list conflicts between sources", roles: operator, action: audit.ListConflicts},
 		adminv1.Admin_SaveSnapshot_FullMethodName:  {does: "save a snapshot", roles: operator, action: audit.SaveSnapshot},
 
+		adminv1.Revocations_Revoke_FullMethodName:          {does: "revoke a certificate", roles: operator, passedOn: true, action: audit.Revoke},
+		adminv1.Revocations_PlanRevocation_FullMethodName:  {does: "revoke a certificate", roles: operator, passedOn: true},
+		adminv1.Revocations_Unrevoke_FullMethodName:        {does: "take back a revocation", roles: operator, passedOn: true, action: audit.Unrevoke},
+		adminv1.Revocations_ListRevocations_FullMethodName: {does: "list the revoked certificates", roles: []mtls.Role{mtls.Operator, mtls.Node}}, // a node that was away asks the others
+		adminv1.Revocations_NodeCertificate_FullMethodName: {does: "ask a node for its certificate", roles: node},
+
 		healthv1.Health_Check_FullMethodName: {does: "ask whether a node is ready", roles: everyRole},
 		healthv1.Health_List_FullMethodName:  {does: "ask whether a node is ready", roles: everyRole},
 		healthv1.Health_Watch_FullMethodName: {does: "ask whether a node is ready", roles: everyRole},

@@ -47,6 +47,11 @@ var mayCall = map[string]string{
 	"/leasehold.admin.v1.Admin/ListConflicts":                          "operator",
 	"/leasehold.admin.v1.Admin/SaveSnapshot":                           "operator",
 	"/leasehold.admin.v1.Sources/Forget":                               "operator, passing on",
+	"/leasehold.admin.v1.Revocations/Revoke":                           "operator, passing on",
+	"/leasehold.admin.v1.Revocations/PlanRevocation":                   "operator, passing on",
+	"/leasehold.admin.v1.Revocations/Unrevoke":                         "operator, passing on",
+	"/leasehold.admin.v1.Revocations/ListRevocations":                  "node, operator",
+	"/leasehold.admin.v1.Revocations/NodeCertificate":                  "node",
 	"/grpc.health.v1.Health/Check":                                     "feeder, node, operator, reader",
 	"/grpc.health.v1.Health/List":                                      "feeder, node, operator, reader",
 	"/grpc.health.v1.Health/Watch":                                     "feeder, node, operator, reader",
@@ -77,6 +82,7 @@ func registerOwn(s grpc.ServiceRegistrar) {
 	ingestv1.RegisterIngestServer(s, feeds{})
 	adminv1.RegisterAdminServer(s, adminv1.UnimplementedAdminServer{})
 	adminv1.RegisterSourcesServer(s, adminv1.UnimplementedSourcesServer{})
+	adminv1.RegisterRevocationsServer(s, adminv1.UnimplementedRevocationsServer{})
 	peerv1.RegisterPeerServer(s, peerv1.UnimplementedPeerServer{})
 }
 

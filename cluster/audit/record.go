@@ -18,6 +18,8 @@ const (
 	SaveSnapshot       Action = "save snapshot"
 	ForgetSource       Action = "forget source"
 	Feed               Action = "feed" // a session of a source begins
+	Revoke             Action = "revoke certificate"
+	Unrevoke           Action = "unrevoke certificate"
 	ListBindings       Action = "list bindings"
 	ListConflicts      Action = "list conflicts"
 	Reload             Action = "reload configuration"

@@ -24,7 +24,9 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/certfolder"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/operator"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/revoke"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/revocation"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
@@ -46,6 +48,9 @@ func jsonLines(t *testing.T, root *cobra.Command) []string {
 		fieldsOf(t, "leasehold tls feeder", filled[certfolder.Issued]()),
 		fieldsOf(t, "leasehold tls operator", filled[certfolder.Issued]()),
 		fieldsOf(t, "leasehold tls reader", filled[certfolder.Issued]()),
+		fieldsOf(t, "leasehold tls revoke", filled[revocation.Entry]()),
+		fieldsOf(t, "leasehold tls revoked", filled[revocation.Entry]()),
+		fieldsOf(t, "leasehold tls unrevoke", filled[revoke.Unrevoked]()),
 		fieldsOf(t, "leasehold feed push --ack", filled[agent.AckLine]()),
 		fieldsOf(t, "cluster.json", filled[localcluster.Cluster]()),
 		fieldsOf(t, "bench/latest.json", filled[[]bench.Row]()),

@@ -169,6 +169,7 @@ func (n *Process) assembleServices(machine *fsm.FSM, registry *prometheus.Regist
 	n.administration = admin.New(n.node, machine, n.ingest, n.peers, n.pool, n.log.With("part", "admin"))
 	adminv1.RegisterAdminServer(n.rpc, n.administration)
 	adminv1.RegisterSourcesServer(n.rpc, n.administration)
+	n.serveRevocations()
 	peerv1.RegisterPeerServer(n.rpc, rpc.NewPeerService(n.node))
 	engine := leasequery.New(EngineConfig(n.cfg, leasequery.NewMetrics(registry), n.log.With("part", "leasequery")), n.node)
 	answering := n.budget.fit(BulkConfig(n.cfg, n.tls), daemon.OpenFiles(), n.log)

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"crypto/x509"
 	"net"
 	"net/http"
 	"time"
@@ -13,6 +14,10 @@ import (
 	"github.com/leasehold/leasehold/cluster/membership"
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/revoke"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/revocation"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
 // security is who may connect to the cluster's own ports, and what they may do there.
@@ -20,11 +25,20 @@ type security struct {
 	credentials *mtls.Credentials // nil: clear text
 	guard       *access.Guard
 	audit       *audit.Log
+	revoked     *revocation.Store
+	revocations *revoke.Service
 }
 
 // secure loads the certificates of the cluster's own ports and opens the audit log.
 func (n *Process) secure(registry prometheus.Registerer) error {
 	s := &n.security
+	var err error
+	if s.revoked, err = revocation.Open(n.cfg.DataDir, n.endRevoked); err != nil {
+		return err
+	}
+	if n.tls != nil {
+		n.tls.RefuseRevoked(func(c *x509.Certificate) error { return s.revoked.Check(c, revocation.Relay) })
+	}
 	if n.cfg.Cluster.TLS.Mode.TakesTLS() {
 		c := n.cfg.ClusterCredentials()
 		c.Logger, c.Metrics = n.log.With("part", "cluster tls"), mtls.NewMetrics(registry)
@@ -32,7 +46,7 @@ func (n *Process) secure(registry prometheus.Registerer) error {
 		if n.tls != nil {
 			c.RelayAuthorities = n.tls.RequestorAuthorities
 		}
-		var err error
+		c.Revoked = func(c *x509.Certificate, role mtls.Role) error { return s.revoked.Check(c, string(role)) }
 		if s.credentials, err = mtls.Load(c); err != nil {
 			return err
 		}
@@ -40,12 +54,29 @@ func (n *Process) secure(registry prometheus.Registerer) error {
 			n.tls.CheckChangedAuthorities(s.credentials.CheckRelayAuthorities)
 		}
 	}
-	var err error
 	if s.audit, err = audit.Open(n.cfg.Audit.File, n.log); err != nil {
 		return err
 	}
 	s.guard = access.New(access.Config{Credentials: s.credentials, Audit: s.audit, Node: n.cfg.Name, Logger: n.log.With("part", "access")})
 	return nil
+}
+
+// endRevoked ends the connections of revoked certificates, at every port.
+func (n *Process) endRevoked() {
+	if n.security.credentials != nil {
+		n.security.credentials.EndRevoked()
+	}
+	if n.tls != nil {
+		n.tls.EndRevoked()
+	}
+}
+
+// serveRevocations lets operators revoke certificates, and puts the cluster's list in force on this node.
+func (n *Process) serveRevocations() {
+	s := &n.security
+	s.revocations = revoke.NewService(n.node, s.revoked, s.credentials, n.pool, n.log.With("part", "revocations"))
+	n.node.EnforceDocument(fsm.DocumentRevocations, s.revocations.Enforce)
+	adminv1.RegisterRevocationsServer(n.rpc, s.revocations)
 }
 
 // guardHTTP lets the guard see who asks over HTTP.

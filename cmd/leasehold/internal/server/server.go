@@ -106,6 +106,7 @@ func (n *Process) run(ctx context.Context, hangup <-chan os.Signal) error {
 	watching.Go(func() { boundHeadroom(watch) })
 	watching.Go(func() { n.reloadOnHangup(watch, hangup) })
 	watching.Go(func() { n.watchGossipKeys(watch) })
+	watching.Go(func() { n.security.revocations.FetchWhileBehind(watch) })
 	watching.Go(func() { n.administration.FollowLeadership(watch) })
 	watching.Go(func() { n.ingest.FollowAgents(watch) })
 	n.systemd.Started()

@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/certfolder"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/revoke"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
 
@@ -20,13 +21,14 @@ import (
 func TLSCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "tls",
-		Short: "Make certificates for nodes, feeders, operators and requestors",
+		Short: "Make and revoke certificates of nodes, feeders, operators and requestors",
 		Long: "Make certificate authorities, and certificates that they sign. There are two kinds, for different connections.\n\n" +
 			"Between nodes, feeders and operators (cluster.tls): cluster-ca makes the authority; node, feeder, operator and reader make\n" +
 			"certificates, which say what their holders may do; gossip-key makes the key by which nodes find each other.\n\n" +
 			"With relays on the leasequery port (tls, RFC 7653 9.1): ca makes the authority, server the certificate of a node,\n" +
 			"requestor that of a relay, known by the names in it. If you have an authority of your own, you need none of these three:\n" +
 			"nodes need server certificates, requestors client certificates, with their names in the subject alternative name.\n\n" +
+			"If a key of either kind is lost, revoke makes all nodes refuse its certificate.\n\n" +
 			"Files are PEM. Only the owner can read a key. Existing files are never overwritten, except with --renew. Keep the\n" +
 			"authorities' keys away from the nodes: anybody who has them can pose as anybody.",
 	}
@@ -35,6 +37,7 @@ func TLSCommand() *cobra.Command {
 		c.AddCommand(tlsMemberCommand(role))
 	}
 	c.AddCommand(tlsGossipKeyCommand(), tlsCACommand(), tlsIssueCommand(authority.Server), tlsIssueCommand(authority.Requestor))
+	c.AddCommand(revoke.Commands()...)
 	return c
 }
 

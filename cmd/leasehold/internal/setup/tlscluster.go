@@ -114,7 +114,7 @@ func tlsMemberCommand(role mtls.Role) *cobra.Command {
 	}
 	f.add(c, certfolder.MemberDays)
 	c.Flags().StringVar(&f.base, "out", "", "name of the files, without ending (default: NAME)")
-	c.Flags().BoolVar(&f.renew, "renew", false, "replace the files by a new certificate of the same holder"+as)
+	c.Flags().BoolVar(&f.renew, "renew", false, "replace the files by a new certificate of the same holder; the old one stays valid until it is revoked"+as)
 	return c
 }
 
@@ -178,7 +178,9 @@ func tlsGossipKeyCommand() *cobra.Command {
 // use says where the files of a certificate belong.
 func (f *memberFlags) use(holder *mtls.Identity) string {
 	if f.renew {
-		return "Copy both to where the former ones are. They are read within 10 seconds, without a restart.\n"
+		return "Copy both to where the former ones are. They are read within 10 seconds, without a restart.\n" +
+			"The former certificate stays valid until it ends. If its key is lost, revoke it; otherwise do so once the new one is in use:\n" +
+			"  leasehold tls revoke --before " + f.folder().Files(f.base).Certificate + "\n"
 	}
 	files := func(indent string) string {
 		return fmt.Sprintf("%scertificate: %s\n%skey: %s\n%sca: %s\n", indent, f.base+certfolder.CertEnding, indent, f.base+certfolder.KeyEnding, indent, certfolder.ClusterCA+certfolder.CertEnding)

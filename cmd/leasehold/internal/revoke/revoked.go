@@ -1,0 +1,104 @@
+package revoke
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/internal/revocation"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+func revokedCommand() *cobra.Command {
+	var call cli.AdminCall
+	c := &cobra.Command{
+		Use:   "revoked",
+		Short: "List the revoked certificates",
+		Long: "List what `leasehold tls revoke` has revoked, as it is in force on the node that answers. This works without a quorum.\n" +
+			"Certificates in CRL files are not listed. --json prints one object a line.",
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var list revocation.List
+			if err := ask(cmd.Context(), &call, func(ctx context.Context, c adminv1.RevocationsClient) error {
+				r, err := c.ListRevocations(ctx, &adminv1.ListRevocationsRequest{})
+				list = fromWire(r.GetRevocations()...)
+				return err
+			}); err != nil {
+				return err
+			}
+			return printList(cmd, list, call.JSON)
+		},
+	}
+	call.Flags(c)
+	return c
+}
+
+func printList(cmd *cobra.Command, list revocation.List, asJSON bool) error {
+	if asJSON {
+		for _, e := range list {
+			if err := cli.PrintJSON(cmd.OutOrStdout(), e); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	if len(list) == 0 {
+		_, err := fmt.Fprintln(cmd.OutOrStdout(), "no certificate is revoked")
+		return err
+	}
+	var rows [][]string
+	for _, e := range list {
+		which, ends := "all issued before "+e.Before.Format(time.RFC3339), "-"
+		if e.Digest != "" {
+			which, ends = e.Serial, e.NotAfter.Format(time.DateOnly)
+		}
+		rows = append(rows, []string{e.Name, cmp.Or(e.Role, "-"), which, ends, e.Time.Format(time.RFC3339), e.Author})
+	}
+	return cli.PrintTable(cmd.OutOrStdout(), []string{"NAME", "ROLE", "CERTIFICATE", "ENDS", "REVOKED", "BY"}, rows)
+}
+
+// Unrevoked is what `tls unrevoke --json` prints.
+type Unrevoked struct {
+	Removed   revocation.Entry `json:"removed"`
+	Remaining revocation.List  `json:"remaining"`
+}
+
+func unrevokeCommand() *cobra.Command {
+	var call cli.AdminCall
+	c := &cobra.Command{
+		Use:   "unrevoke CERTIFICATE-FILE|NAME|SERIAL",
+		Short: "Take back a revocation",
+		Long: "Take back a revocation that was a mistake. Name it as you did for revoke. For one certificate, its serial number from\n" +
+			"`leasehold tls revoked` works, too.\n\n" +
+			"NAME takes back only the newest revocation by that name. The command says which others still count for the holder.",
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			t, err := parseTarget(args[0], time.UnixMicro(0))
+			if err != nil {
+				return err
+			}
+			var done Unrevoked
+			if err := ask(cmd.Context(), &call, func(ctx context.Context, c adminv1.RevocationsClient) error {
+				r, err := c.Unrevoke(ctx, &adminv1.UnrevokeRequest{Target: t})
+				done = Unrevoked{fromWire(r.GetRemoved())[0], fromWire(r.GetRemaining()...)}
+				return err
+			}); err != nil {
+				return err
+			}
+			if call.JSON {
+				return cli.PrintJSON(cmd.OutOrStdout(), done)
+			}
+			cli.Fprintf(cmd.OutOrStdout(), "took back the revocation of %s\n", done.Removed.String())
+			for _, e := range done.Remaining {
+				cli.Fprintf(cmd.OutOrStdout(), "still revoked: %s\n", e.String())
+			}
+			return nil
+		},
+	}
+	addChangeFlags(&call, c)
+	return c
+}

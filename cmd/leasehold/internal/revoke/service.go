@@ -1,0 +1,156 @@
+package revoke
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/access"
+	"github.com/leasehold/leasehold/cluster/forward"
+	"github.com/leasehold/leasehold/cluster/mtls"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/certificate"
+	"github.com/leasehold/leasehold/internal/revocation"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// leaderHold is how long a call waits for a leader: an election.
+const leaderHold = 5 * time.Second
+
+// Service is the gRPC service Revocations of a node. Make one with NewService.
+type Service struct {
+	adminv1.UnimplementedRevocationsServer
+	node        *cluster.Node
+	store       *revocation.Store
+	credentials *mtls.Credentials // nil: TLS is off on the cluster's own ports
+	dialer      forward.Dialer
+	log         *slog.Logger
+}
+
+// NewService returns the service of a node, whose list in force is in store.
+func NewService(node *cluster.Node, store *revocation.Store, credentials *mtls.Credentials, dialer forward.Dialer, log *slog.Logger) *Service {
+	return &Service{node: node, store: store, credentials: credentials, dialer: dialer, log: log}
+}
+
+// Enforce puts a version of the replicated list in force: see cluster.Node.EnforceDocument.
+func (s *Service) Enforce(d fsm.Document) error {
+	list, err := revocation.Decode(d.Data)
+	if err != nil {
+		return err
+	}
+	return s.store.Take(revocation.Copy{Version: d.Version, ChangedMS: int64(d.Time), Entries: list})
+}
+
+// ListRevocations returns the list in force on this node.
+func (s *Service) ListRevocations(context.Context, *adminv1.ListRevocationsRequest) (*adminv1.ListRevocationsResponse, error) {
+	c := s.store.Current()
+	return &adminv1.ListRevocationsResponse{ClusterId: s.node.ClusterID(), Version: c.Version, ChangedMs: c.ChangedMS, Revocations: toWire(c.Entries...)}, nil
+}
+
+// Revoke adds an entry to the list.
+func (s *Service) Revoke(ctx context.Context, r *adminv1.RevokeRequest) (*adminv1.RevokeResponse, error) {
+	return forward.Call(ctx, s.node, s.dialer, r.GetForwarded(), leaderHold, func() (*adminv1.RevokeResponse, error) {
+		e, err := newEntry(ctx, r.GetTarget())
+		if err != nil {
+			return nil, err
+		}
+		if !r.GetForce() && mayBeNode(e) && s.plan(ctx, e).GetEndsQuorum() {
+			return nil, fmt.Errorf("%w: it needs a node that shows %s", cluster.ErrQuorum, e)
+		}
+		err = s.change(ctx, func(l revocation.List) (revocation.List, error) { return l.With(e) })
+		if errors.Is(err, revocation.ErrFull) {
+			return nil, status.Error(codes.ResourceExhausted, err.Error())
+		} else if err != nil {
+			return nil, err
+		}
+		return &adminv1.RevokeResponse{Revocation: toWire(e)[0]}, nil
+	}, func(conn grpc.ClientConnInterface) (*adminv1.RevokeResponse, error) {
+		r.Forwarded = true
+		return adminv1.NewRevocationsClient(conn).Revoke(ctx, r)
+	})
+}
+
+// newEntry returns the entry for a target, made by the caller of ctx.
+func newEntry(ctx context.Context, t *adminv1.RevocationTarget) (revocation.Entry, error) {
+	now := time.Now()
+	e, err := entryOf(t, now)
+	if err != nil {
+		return e, fmt.Errorf("%w: %w", cluster.ErrInvalid, err)
+	}
+	if e.Before.After(now.Add(certificate.Backdate)) { // the holder could get no new certificate until then
+		return e, fmt.Errorf("%w: %s is in the future for the leader; compare the clocks", cluster.ErrInvalid, e.Before.Format(time.RFC3339))
+	}
+	e.Author, e.Time = author(ctx), now.UTC().Truncate(time.Millisecond)
+	return e, nil
+}
+
+func author(ctx context.Context) string {
+	who := access.Caller(ctx)
+	return cmp.Or(who.Name, who.From)
+}
+
+// change replaces the list by what edit makes of it, on the leader.
+func (s *Service) change(ctx context.Context, edit func(revocation.List) (revocation.List, error)) error {
+	_, err := s.node.ChangeDocument(ctx, fsm.DocumentRevocations, author(ctx), func(d fsm.Document) ([]byte, error) {
+		old, err := revocation.Decode(d.Data)
+		if err != nil {
+			return nil, err
+		}
+		list, err := edit(old)
+		if err != nil || slices.Equal(list, old) {
+			return nil, err
+		}
+		return list.Encode()
+	})
+	return err
+}
+
+// Unrevoke removes an entry from the list.
+func (s *Service) Unrevoke(ctx context.Context, r *adminv1.UnrevokeRequest) (*adminv1.UnrevokeResponse, error) {
+	return forward.Call(ctx, s.node, s.dialer, r.GetForwarded(), leaderHold, func() (*adminv1.UnrevokeResponse, error) {
+		e, err := newEntry(ctx, r.GetTarget())
+		if err != nil {
+			return nil, err
+		}
+		out := &adminv1.UnrevokeResponse{}
+		return out, s.change(ctx, func(l revocation.List) (revocation.List, error) {
+			left, removed, ok := l.Without(e)
+			remaining := related(left, e, r.GetTarget())
+			out.Removed, out.Remaining = toWire(removed)[0], toWire(remaining...)
+			switch {
+			case ok:
+				return left, nil
+			case len(remaining) > 0:
+				return nil, status.Errorf(codes.NotFound, "no such entry, but one for %s: leasehold tls unrevoke %s", remaining[0], handle(remaining[0]))
+			}
+			return nil, status.Errorf(codes.NotFound, "%s is not revoked; `leasehold tls revoked` lists what is", cmp.Or(e.Serial, e.Holder()))
+		})
+	}, func(conn grpc.ClientConnInterface) (*adminv1.UnrevokeResponse, error) {
+		r.Forwarded = true
+		return adminv1.NewRevocationsClient(conn).Unrevoke(ctx, r)
+	})
+}
+
+// related returns the entries of a list that may revoke a target's certificate, or certificates of its holder. e is the target's own entry.
+func related(l revocation.List, e revocation.Entry, t *adminv1.RevocationTarget) revocation.List {
+	c, _ := x509.ParseCertificate(t.GetCertificate()) // nil for a holder
+	return slices.DeleteFunc(slices.Clone(l), func(other revocation.Entry) bool {
+		if c != nil {
+			return !other.Covers(c, other.Role)
+		}
+		return certificate.Fold(other.Name) != certificate.Fold(e.Name) || e.Role != "" && other.Role != "" && e.Role != other.Role
+	})
+}
+
+// handle is what `leasehold tls unrevoke` takes to remove an entry.
+func handle(e revocation.Entry) string { return cmp.Or(e.Serial, e.Holder()) }

@@ -1,0 +1,140 @@
+package revoke
+
+import (
+	"context"
+	"crypto/x509"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/forward"
+	"github.com/leasehold/leasehold/cluster/mtls"
+	"github.com/leasehold/leasehold/internal/revocation"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+const (
+	memberTimeout = time.Second // for a member's certificate: a revocation must not wait long for a lost node
+	fetchTimeout  = 2 * time.Second
+	fetchEvery    = time.Second
+)
+
+// NodeCertificate returns what this node shows to other nodes.
+func (s *Service) NodeCertificate(context.Context, *adminv1.NodeCertificateRequest) (*adminv1.NodeCertificateResponse, error) {
+	if s.credentials == nil {
+		return &adminv1.NodeCertificateResponse{ClearText: true}, nil
+	}
+	return &adminv1.NodeCertificateResponse{Certificate: s.credentials.Certificate().Raw, ClearText: s.credentials.Mode() != mtls.Required}, nil
+}
+
+// PlanRevocation says which members a revocation would shut out.
+func (s *Service) PlanRevocation(ctx context.Context, r *adminv1.PlanRevocationRequest) (*adminv1.PlanRevocationResponse, error) {
+	return forward.Call(ctx, s.node, s.dialer, r.GetForwarded(), leaderHold, func() (*adminv1.PlanRevocationResponse, error) {
+		e, err := newEntry(ctx, r.GetTarget())
+		if err != nil {
+			return nil, err
+		}
+		return s.plan(ctx, e), nil
+	}, func(conn grpc.ClientConnInterface) (*adminv1.PlanRevocationResponse, error) {
+		r.Forwarded = true
+		return adminv1.NewRevocationsClient(conn).PlanRevocation(ctx, r)
+	})
+}
+
+// plan asks each member for its certificate: that need not bear the member's name, and several members may share one.
+func (s *Service) plan(ctx context.Context, e revocation.Entry) *adminv1.PlanRevocationResponse {
+	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
+	defer cancel()
+	plan := &adminv1.PlanRevocationResponse{}
+	var asking sync.WaitGroup
+	for _, m := range s.node.Members() {
+		n := &adminv1.AffectedNode{Id: m.ID, Name: m.Name, GrpcAddress: m.GRPCAddress, Voter: m.Voter, Leader: m.ID == s.node.ID()}
+		plan.Nodes = append(plan.Nodes, n)
+		asking.Go(func() {
+			shown, err := s.certificateOf(ctx, m)
+			n.Answers, n.ClearText = err == nil, shown.GetClearText()
+			if c, err := x509.ParseCertificate(shown.GetCertificate()); err == nil {
+				n.ShutOut = e.Covers(c, string(mtls.Node))
+			} else if !n.Answers {
+				n.ShutOut = mayBeNode(e) && e.Name == m.Name
+			}
+		})
+	}
+	asking.Wait()
+	plan.EndsQuorum = endsQuorum(plan.GetNodes())
+	return plan
+}
+
+func (s *Service) certificateOf(ctx context.Context, m cluster.Member) (*adminv1.NodeCertificateResponse, error) {
+	if m.ID == s.node.ID() {
+		return s.NodeCertificate(ctx, nil)
+	}
+	conn, err := s.dialer.Conn(m.GRPCAddress)
+	if err != nil {
+		return nil, err
+	}
+	return adminv1.NewRevocationsClient(conn).NodeCertificate(ctx, &adminv1.NodeCertificateRequest{})
+}
+
+func mayBeNode(e revocation.Entry) bool { return e.Role == "" || e.Role == string(mtls.Node) }
+
+// endsQuorum reports whether voters are shut out, and the others that answer are no majority.
+func endsQuorum(nodes []*adminv1.AffectedNode) bool {
+	var voters, shutOut, left int
+	for _, n := range nodes {
+		if !n.GetVoter() {
+			continue
+		}
+		voters++
+		if n.GetShutOut() {
+			shutOut++
+		} else if n.GetAnswers() {
+			left++
+		}
+	}
+	return shutOut > 0 && left <= voters/2
+}
+
+// FetchWhileBehind takes newer lists from the other members while this node is not ready, until ctx ends. Raft alone is not enough for a
+// node that was away: its old list may refuse the leader, or there may be no leader.
+func (s *Service) FetchWhileBehind(ctx context.Context) {
+	if s.credentials == nil {
+		return // no list refuses a leader, and a member cannot be told from a stranger
+	}
+	tick := time.NewTicker(fetchEvery)
+	defer tick.Stop()
+	for {
+		if len(s.node.Reasons()) > 0 {
+			var asking sync.WaitGroup
+			for _, m := range s.node.Members() {
+				if m.ID != s.node.ID() && m.GRPCAddress != "" {
+					asking.Go(func() { s.fetch(ctx, m) })
+				}
+			}
+			asking.Wait()
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (s *Service) fetch(ctx context.Context, m cluster.Member) {
+	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+	defer cancel()
+	conn, err := s.dialer.Conn(m.GRPCAddress)
+	if err != nil {
+		return
+	}
+	r, err := adminv1.NewRevocationsClient(conn).ListRevocations(ctx, &adminv1.ListRevocationsRequest{})
+	if err != nil || r.GetClusterId() != s.node.ClusterID() {
+		return // Raft and gossip report members that do not answer
+	}
+	if err := s.store.Take(revocation.Copy{Version: r.GetVersion(), ChangedMS: r.GetChangedMs(), Entries: fromWire(r.GetRevocations()...)}); err != nil {
+		s.log.Error("the revoked certificates are in force only until the next start", "error", err)
+	}
+}

@@ -1,0 +1,79 @@
+package revoke
+
+import (
+	"crypto/x509"
+	"fmt"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/cluster/mtls"
+	"github.com/leasehold/leasehold/internal/certificate"
+	"github.com/leasehold/leasehold/internal/keyfile"
+	"github.com/leasehold/leasehold/internal/revocation"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// parseTarget reads a command's argument: a certificate's file, NAME, ROLE/NAME, or the URI of a role. What looks like a file must be one:
+// a mistyped path must not pass as a name that nobody has.
+//
+// now is this machine's time, not the leader's: certificates are usually made here, too.
+func parseTarget(arg string, now time.Time) (*adminv1.RevocationTarget, error) {
+	t := &adminv1.RevocationTarget{Name: arg, IssuedBeforeUs: now.UnixMicro()}
+	info, err := os.Stat(arg)
+	role, name, hasSlash := strings.Cut(arg, "/")
+	switch {
+	case err == nil && !info.IsDir(), slices.Contains([]string{".pem", ".crt", ".cer", ".key"}, strings.ToLower(filepath.Ext(arg))),
+		hasSlash && !revocation.IsRole(role) && certificate.KindOf(arg) != certificate.URIName:
+		c, err := readLeaf(arg)
+		if err != nil {
+			return nil, fmt.Errorf("%w\nwant the file of a certificate, NAME, or ROLE/NAME with the role node, feeder, operator, reader or relay", err)
+		}
+		return &adminv1.RevocationTarget{Certificate: c.Raw}, nil
+	case hasSlash && revocation.IsRole(role):
+		t.Role, t.Name = role, name
+	case role == mtls.Scheme+":":
+		u, err := url.Parse(arg)
+		if err != nil {
+			return nil, err
+		}
+		i, err := mtls.ParseIdentity(u)
+		if err != nil {
+			return nil, err
+		}
+		t.Role, t.Name = string(i.Role), i.Name
+	}
+	return t, nil
+}
+
+// olderThan returns the target of all certificates that the holder of a file's certificate got before it.
+func olderThan(file string) (*adminv1.RevocationTarget, error) {
+	c, err := readLeaf(file)
+	if err != nil {
+		return nil, err
+	}
+	e, err := revocation.OfCertificate(c)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+	if !e.HeldBy(c, "") {
+		return nil, fmt.Errorf("%s: the certificate has no subject alternative name, so its holder is not known", file)
+	}
+	return &adminv1.RevocationTarget{Role: e.Role, Name: e.Name, IssuedBeforeUs: certificate.Issued(c).UnixMicro()}, nil
+}
+
+// readLeaf returns the certificate of a file's holder; authorities may stand beside it.
+func readLeaf(file string) (*x509.Certificate, error) {
+	list, err := keyfile.ReadCertificates(file)
+	if err != nil {
+		return nil, err
+	}
+	leaves := slices.DeleteFunc(slices.Clone(list), func(c *x509.Certificate) bool { return c.IsCA })
+	if len(leaves) > 1 {
+		return nil, fmt.Errorf("%s has the certificates of %d holders: give each a file of its own", file, len(leaves))
+	}
+	return append(leaves, list[0])[0], nil
+}
