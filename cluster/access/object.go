@@ -11,7 +11,7 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// object is what a request is about, for the audit log: a member or a source. Of bindings it says which kind were asked for and never
+// object is what a request or its answer is about, for the audit log: a member, a source or a change. Of bindings it says which kind were asked for and never
 // whose, because that would be a customer's data.
 func object(request any) string {
 	switch r := request.(type) {
@@ -23,6 +23,8 @@ func object(request any) string {
 		return r.GetTo()
 	case *adminv1.ForgetRequest:
 		return r.GetSource()
+	case *adminv1.ChangePolicyResponse:
+		return r.GetSummary()
 	case *ingestv1.FeedRequest:
 		return r.GetHello().GetSource()
 	case *adminv1.ListBindingsRequest:

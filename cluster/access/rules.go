@@ -44,6 +44,11 @@ func methodRules() map[string]rule {
 		adminv1.Admin_TransferLeadership_FullMethodName: {does: "transfer leadership", roles: manages, passedOn: true, action: audit.TransferLeadership},
 		adminv1.Sources_Forget_FullMethodName:           {does: "forget leases of a source", roles: operator, passedOn: true, action: audit.ForgetSource},
 
+		adminv1.Policy_Get_FullMethodName:     {does: "read the policy", roles: operator, passedOn: true},
+		adminv1.Policy_Preview_FullMethodName: {does: "try a change of the policy", roles: operator, passedOn: true},
+		adminv1.Policy_Change_FullMethodName:  {does: "change the policy", roles: operator, passedOn: true, action: audit.ChangePolicy},
+		adminv1.Policy_Files_FullMethodName:   {does: "list the stanzas in the nodes' files", roles: looksOn},
+
 		adminv1.Admin_Status_FullMethodName:  {does: "see the state of the cluster", roles: everyRole}, // an agent that copies leases from another server checks that this is not its own cluster
 		adminv1.Admin_Members_FullMethodName: {does: "list the members", roles: looksOn},               // a new node looks for its address among them
 		adminv1.Admin_Links_FullMethodName:   {does: "list the links", roles: looksOn},

@@ -52,6 +52,10 @@ var mayCall = map[string]string{
 	"/leasehold.admin.v1.Revocations/Unrevoke":                         "operator, passing on",
 	"/leasehold.admin.v1.Revocations/ListRevocations":                  "node, operator",
 	"/leasehold.admin.v1.Revocations/NodeCertificate":                  "node",
+	"/leasehold.admin.v1.Policy/Get":                                   "operator, passing on",
+	"/leasehold.admin.v1.Policy/Preview":                               "operator, passing on",
+	"/leasehold.admin.v1.Policy/Change":                                "operator, passing on",
+	"/leasehold.admin.v1.Policy/Files":                                 "node, operator, reader",
 	"/grpc.health.v1.Health/Check":                                     "feeder, node, operator, reader",
 	"/grpc.health.v1.Health/List":                                      "feeder, node, operator, reader",
 	"/grpc.health.v1.Health/Watch":                                     "feeder, node, operator, reader",
@@ -63,6 +67,7 @@ var mayCall = map[string]string{
 // registerAll registers every service of a node, and one that nobody has thought of.
 func registerAll(s *grpc.Server) {
 	healthv1.RegisterHealthServer(s, health.NewServer())
+	adminv1.RegisterPolicyServer(s, adminv1.UnimplementedPolicyServer{})
 	reflection.Register(s)
 	registerOwn(s)
 	s.RegisterService(&grpc.ServiceDesc{ServiceName: "leasehold.access.test.Unknown", HandlerType: (*any)(nil), Methods: []grpc.MethodDesc{{

@@ -17,6 +17,7 @@ const (
 	TransferLeadership Action = "transfer leadership"
 	SaveSnapshot       Action = "save snapshot"
 	ForgetSource       Action = "forget source"
+	ChangePolicy       Action = "change policy"
 	Feed               Action = "feed" // a session of a source begins
 	Revoke             Action = "revoke certificate"
 	Unrevoke           Action = "unrevoke certificate"

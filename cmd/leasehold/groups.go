@@ -7,6 +7,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/bench"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/operator"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/query"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/ready"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/server"
@@ -32,7 +33,7 @@ func addGrouped(root *cobra.Command, version string) {
 		}},
 		{"try", "Try it on this machine:", []*cobra.Command{dev.DemoCommand(), dev.Command(), bench.Command()}},
 		{"change", "Change a cluster, save it, rescue it:", []*cobra.Command{
-			operator.TransferCommand(), operator.JoinCommand(), operator.LeaveCommand(), operator.RemoveCommand(), operator.SnapshotCommand(), operator.RecoverCommand(),
+			policy.RelaysCommand(), policy.Command(), operator.TransferCommand(), operator.JoinCommand(), operator.LeaveCommand(), operator.RemoveCommand(), operator.SnapshotCommand(), operator.RecoverCommand(),
 		}},
 		{more, "More:", []*cobra.Command{versionCommand(version), manCommand()}},
 	} {

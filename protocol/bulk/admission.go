@@ -155,6 +155,23 @@ func (a *admission) close() {
 	}
 }
 
+// Connection is an open TCP connection of a requestor that the policy knows.
+type Connection struct {
+	Address    netip.Addr
+	Names      []string // in the certificate that it showed
+	Subscribed bool
+}
+
+// Connections returns the open connections of known requestors, in no order.
+func (s *Server) Connections() (all []Connection) {
+	s.admission.each(func(c *conn) {
+		if c.requestor != nil {
+			all = append(all, Connection{c.peer.Addr(), c.names, c.subscribed()})
+		}
+	})
+	return all
+}
+
 // each calls f for every open TCP connection.
 func (a *admission) each(f func(*conn)) {
 	a.mu.Lock()

@@ -201,13 +201,13 @@ func (s *Server) admit(socket net.Conn) {
 }
 
 func (s *Server) admissible(socket net.Conn, peer netip.AddrPort) (*conn, string) {
+	if !s.answering() { // first: a node that starts may not have its policy yet
+		return nil, refusedStarting
+	}
 	r := s.rules.Load()
 	entry, ok := r.policy.Lookup(peer.Addr())
 	if !ok && r.config.TLS.MaxStrangers == 0 {
 		return nil, refusedStranger
-	}
-	if !s.answering() {
-		return nil, refusedStarting
 	}
 	if err := tune(socket, unsentOctets); err != nil {
 		s.log.Debug("cannot set the options of a new connection; closing it", "requestor", peer.String(), "error", err)

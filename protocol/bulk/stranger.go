@@ -20,7 +20,7 @@ const (
 // then a relay that the operator forgot to configure would never report why it gets no leases. So a few such requestors at a time may send
 // a query, and get NotAllowed; all others are closed at once.
 func (s *Server) turnAway(socket net.Conn, peer netip.AddrPort) {
-	if s.config().TLS.Mode == starttls.Required || !s.answering() || !s.admission.lodge(s, socket) {
+	if s.config().TLS.Mode == starttls.Required || !s.admission.lodge(s, socket) {
 		_ = socket.Close() // it was never used, so an error does not matter
 		return
 	}

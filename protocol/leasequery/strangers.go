@@ -48,7 +48,7 @@ func (s *Strangers) Asked(from netip.Addr) {
 		}
 	}
 	s.named[from] = now
-	s.log.Warn("refused a requestor that is not in the configuration; if it is yours, add its prefix to requestors[].prefixes",
+	s.log.Warn("refused a requestor that is not in the configuration; if it is yours, run: leasehold relays add NAME ADDRESS",
 		"requestor", from.String(), "prefix", netip.PrefixFrom(from.WithZone(""), from.BitLen()).String())
 }
 

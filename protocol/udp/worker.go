@@ -99,6 +99,9 @@ func (w *worker) take(d datagram.Datagram, now time.Time) {
 // vet returns why a datagram gets no answer from the UDP server, or "". The cheapest checks come first.
 func (w *worker) vet(q *query, truncated bool, now time.Time) (reason string) {
 	s := w.server
+	if !s.answering() { // first: a node that starts may not have its policy yet
+		return discardStarting
+	}
 	rules := s.rules.Load()
 	requestor, ok := rules.policy.Lookup(q.from.Addr)
 	if !ok {
@@ -109,8 +112,6 @@ func (w *worker) vet(q *query, truncated bool, now time.Time) (reason string) {
 	}
 	q.requestor = requestor
 	switch {
-	case !s.answering():
-		return discardStarting
 	case q.local.IsMulticast() && rules.config.Leader == nil:
 		return discardMulticast
 	case q.local.IsMulticast() && !rules.config.Leader():

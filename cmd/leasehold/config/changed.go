@@ -29,7 +29,7 @@ var counted = map[string]Effect{
 	"active.idle_interval": AtOnce, "active.data_timeout": AtOnce,
 	"udp.rate": AtOnce, "udp.burst": AtOnce, "udp.max_hops": AtOnce, "udp.hold": AtOnce,
 	"cluster.tls.mode": AtOnce, "gossip.keys": AtOnce, "access": AtOnce,
-	"server_duid": AtFounding, "cluster.bootstrap_expect": AtFounding, "active.catch_up": AtFounding,
+	"server_duid": AtFounding, "cluster.first_policy": AtFounding, "cluster.bootstrap_expect": AtFounding, "active.catch_up": AtFounding,
 }
 
 // Changes are the keys that differ from another configuration, in the order of Config's fields.

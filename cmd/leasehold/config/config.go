@@ -47,6 +47,7 @@ type Cluster struct {
 	NonVoter        bool          `yaml:"non_voter"`        // answers relays but has no vote
 	ClockMaxStep    time.Duration `yaml:"clock_max_step"`   // how far voters' wall clocks may differ for a new leader to believe them
 	AwaitAgents     time.Duration `yaml:"await_agents"`     // how long a leader waits for an agent to connect if leases ran out during an outage
+	FirstPolicy     string        `yaml:"first_policy"`     // file with the policy of a cluster that has never had one
 	TLS             ClusterTLS    `yaml:"tls"`
 }
 

@@ -25,7 +25,8 @@ func TestWarnings(t *testing.T) {
 		want [][2]string // key, part of the text
 	}{
 		"none":              {someone, nil},
-		"nobody may ask":    {"", [][2]string{{"requestors", "no relay may send"}}},
+		"no stanza":         {"", nil},
+		"no first policy":   {"cluster: {first_policy: gone.yaml}\n", [][2]string{{"cluster.first_policy", "does not exist"}}},
 		"a non-voter alone": {someone + "cluster: {non_voter: true}\n", [][2]string{{"cluster.join", "a new non-voter finds its cluster only"}}},
 		"active in clear":   {someone + many + "active: {enabled: true, insecure: true}\n", nil},
 		"active, all lost":  {someone + many + "active: {enabled: true}\n", [][2]string{{"active.enabled", "NotAllowed"}}},

@@ -18,6 +18,8 @@ cluster:
   join: []
   # A node without a vote answers relays like all others, but if it is lost or slow, the quorum does not suffer.
   non_voter: false
+  # A file as `leasehold policy get` prints it. A cluster that has never had a policy gets this one; later the file is ignored.
+  first_policy: ""
   # A new leader trusts the wall clocks of the voters only if those of a majority differ by no more than this.
   clock_max_step: 1m
   # If leases ran out while the cluster had no leader, clients may have renewed them. The new leader waits this long for the agents of

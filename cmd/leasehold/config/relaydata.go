@@ -23,8 +23,8 @@ const (
 // RelayData says when and where relay data is sent. In the file it is either the mode alone or a mapping; empty fields are as for
 // all requestors.
 type RelayData struct {
-	Mode  RelayDataMode  `yaml:"mode"`
-	Place RelayDataPlace `yaml:"place"`
+	Mode  RelayDataMode  `yaml:"mode" json:"mode,omitempty"`
+	Place RelayDataPlace `yaml:"place" json:"place,omitempty"`
 }
 
 // UnmarshalYAML reads how relay data is shown: `always` and `{mode: always, place: message}`.

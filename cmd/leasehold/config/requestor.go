@@ -10,30 +10,30 @@ import (
 
 // Requestor is a stanza of the requestor policy: who may ask, and what.
 type Requestor struct {
-	Name       string         `yaml:"name"`
-	Prefixes   []netip.Prefix `yaml:"prefixes"`
-	Names      []string       `yaml:"names"`       // DNS names, URIs, addresses or mail addresses in the certificate that it shows over TLS
-	QueryTypes []string       `yaml:"query_types"` // address, client-id, relay-id, link-address, remote-id; empty: all
-	Restricted *Restricted    `yaml:"restricted"`  // absent: sees everything
-	Sensitive  []uint16       `yaml:"sensitive_options"`
-	RelayData  RelayData      `yaml:"relay_data"` // empty: as for all
-	Relayed    string         `yaml:"relayed"`    // allow or refuse: relayed queries over UDP
-	Active     string         `yaml:"active"`     // allow or refuse: subscriptions
+	Name       string         `yaml:"name" json:"name,omitempty"`
+	Prefixes   []netip.Prefix `yaml:"prefixes" json:"prefixes,omitempty"`
+	Names      []string       `yaml:"names" json:"names,omitempty"`             // DNS names, URIs, addresses or mail addresses in the certificate that it shows over TLS
+	QueryTypes []string       `yaml:"query_types" json:"query_types,omitempty"` // address, client-id, relay-id, link-address, remote-id; empty: all
+	Restricted *Restricted    `yaml:"restricted" json:"restricted,omitempty"`   // absent: sees everything
+	Sensitive  []uint16       `yaml:"sensitive_options" json:"sensitive_options,omitempty"`
+	RelayData  RelayData      `yaml:"relay_data" json:"relay_data,omitzero"` // empty: as for all
+	Relayed    string         `yaml:"relayed" json:"relayed,omitempty"`      // allow or refuse: relayed queries over UDP
+	Active     string         `yaml:"active" json:"active,omitempty"`        // allow or refuse: subscriptions
 
-	ActiveSensitive         []uint16 `yaml:"active_sensitive_options"`
-	Rate                    float64  `yaml:"rate"`
-	Burst                   int      `yaml:"burst"`
-	MaxConnections          int      `yaml:"max_connections"`
-	MaxQueriesPerConnection int      `yaml:"max_queries_per_connection"`
-	MaxQueries              int      `yaml:"max_queries"`
-	MaxSubscriptions        int      `yaml:"max_subscriptions"`
+	ActiveSensitive         []uint16 `yaml:"active_sensitive_options" json:"active_sensitive_options,omitempty"`
+	Rate                    float64  `yaml:"rate" json:"rate,omitempty"`
+	Burst                   int      `yaml:"burst" json:"burst,omitempty"`
+	MaxConnections          int      `yaml:"max_connections" json:"max_connections,omitempty"`
+	MaxQueriesPerConnection int      `yaml:"max_queries_per_connection" json:"max_queries_per_connection,omitempty"`
+	MaxQueries              int      `yaml:"max_queries" json:"max_queries,omitempty"`
+	MaxSubscriptions        int      `yaml:"max_subscriptions" json:"max_subscriptions,omitempty"`
 }
 
 // Restricted names what a requestor relays; it sees nothing else. An empty stanza means: what came through the address it asks from.
 type Restricted struct {
-	Links     []netip.Prefix `yaml:"links"`     // prefixes that hold the link
-	RelayIDs  []string       `yaml:"relay_ids"` // hex
-	Addresses []netip.Addr   `yaml:"addresses"` // a relay's link-address, or the peer-address of the level above
+	Links     []netip.Prefix `yaml:"links" json:"links,omitempty"`         // prefixes that hold the link
+	RelayIDs  []string       `yaml:"relay_ids" json:"relay_ids,omitempty"` // hex
+	Addresses []netip.Addr   `yaml:"addresses" json:"addresses,omitempty"` // a relay's link-address, or the peer-address of the level above
 }
 
 // stanzas is what the check of one stanza knows of the others.

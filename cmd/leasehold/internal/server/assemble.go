@@ -21,6 +21,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/rpc"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/daemon"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/connlimit"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
@@ -43,6 +44,7 @@ type Process struct {
 	pool      *rpc.Pool
 	gossip    *membership.Gossip // nil on a node alone
 	node      *cluster.Node
+	machine   *fsm.FSM
 	rpc       *rpc.Server
 	ingest    *ingest.Service
 
@@ -54,6 +56,7 @@ type Process struct {
 	health *health.Server
 
 	now   atomic.Pointer[config.Config] // what it goes by since the newest reload
+	rules rules
 	peers *rpc.Peers
 
 	systemd    daemon.SystemdNotifier
@@ -69,15 +72,15 @@ func assemble(ctx context.Context, cfg config.Config, version string, log *slog.
 	if err := collectRaftMetrics(registry); err != nil {
 		return nil, err
 	}
-	policy, err := RequestorPolicy(cfg)
-	if err != nil {
-		return nil, err
-	}
 	credentials, err := loadCredentials(cfg.TLS, registry, log)
 	if err != nil {
 		return nil, err
 	}
 	n := &Process{cfg: cfg, log: log, tls: credentials, systemd: daemon.SystemdNotifier{Log: log}}
+	requestors, err := n.rules.begin(&cfg)
+	if err != nil {
+		return nil, err
+	}
 	if err := n.secure(registry); err != nil {
 		return nil, err
 	}
@@ -104,7 +107,7 @@ func assemble(ctx context.Context, cfg config.Config, version string, log *slog.
 	if err != nil {
 		return nil, err
 	}
-	n.assembleServices(machine, registry, policy)
+	n.assembleServices(machine, registry, requestors)
 	return n, nil
 }
 
@@ -119,7 +122,7 @@ func (n *Process) assembleNode(version string, gossipLimit *connlimit.Limiter) (
 	c.RaftAddress = cmp.Or(n.cfg.Raft.Advertise, n.listeners.raft.Addr().String())
 	c.GRPCAddress = cmp.Or(n.cfg.GRPC.Advertise, n.listeners.grpc.Addr().String())
 	deps := cluster.Deps{Logger: n.log.With("part", "cluster"), Clock: clock, Listener: n.listeners.raft, TLS: n.security.credentials, Peers: n.peers,
-		Policy: func() string { return policyDigest(*n.now.Load()) },
+		Policy: func() string { return *n.rules.digest.Load() },
 		Feeds:  func(source string) (connected, current bool) { return n.ingest.Feeds(source) }} // n.ingest is set before the node runs
 	if usesGossip(&n.cfg) {
 		encryption, err := encryptionOf(&n.cfg)
@@ -140,7 +143,7 @@ func (n *Process) assembleNode(version string, gossipLimit *connlimit.Limiter) (
 	if err != nil {
 		return nil, err
 	}
-	n.node = node
+	n.node, n.machine = node, machine
 	return machine, nil
 }
 
@@ -162,7 +165,7 @@ func (n *Process) halt(err error) {
 }
 
 // assembleServices builds the servers of the node's process.
-func (n *Process) assembleServices(machine *fsm.FSM, registry *prometheus.Registry, policy *leasequery.Policy) {
+func (n *Process) assembleServices(machine *fsm.FSM, registry *prometheus.Registry, requestors *leasequery.Policy) {
 	n.rpc = rpc.NewServerWith(n.log.With("part", "grpc"), rpc.NewMetrics(registry), n.security.credentials, n.security.guard)
 	n.ingest = ingest.New(n.node, machine, n.pool, n.log.With("part", "ingest"), ingest.NewMetrics(registry))
 	ingestv1.RegisterIngestServer(n.rpc, n.ingest)
@@ -174,8 +177,11 @@ func (n *Process) assembleServices(machine *fsm.FSM, registry *prometheus.Regist
 	engine := leasequery.New(EngineConfig(n.cfg, leasequery.NewMetrics(registry), n.log.With("part", "leasequery")), n.node)
 	answering := n.budget.fit(BulkConfig(n.cfg, n.tls), daemon.OpenFiles(), n.log)
 	answering.Answering = n.node.Ready()
-	n.bulk = bulk.New(answering, engine, policy, n.log.With("part", "bulk"), bulk.NewMetrics(registry))
-	n.assembleUDP(engine, policy, registry)
+	n.bulk = bulk.New(answering, engine, requestors, n.log.With("part", "bulk"), bulk.NewMetrics(registry))
+	n.assembleUDP(engine, requestors, registry)
+	n.node.EnforceDocument(fsm.DocumentPolicy, n.enforcePolicy)
+	adminv1.RegisterPolicyServer(n.rpc, &policy.Service{Node: n.node, Dialer: n.pool, Store: n.rules.store, Connected: n.bulk.Connections,
+		File: func() config.Policy { return n.now.Load().Policy() }})
 	RegisterNodeMetrics(registry, n.node, machine)
 	n.RegisterGossipMetric(registry)
 	n.RegisterDrainMetric(registry)

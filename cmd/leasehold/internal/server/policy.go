@@ -1,103 +1,83 @@
 package server
 
 import (
-	"cmp"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
-	"slices"
+	"sync"
+	"sync/atomic"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
-	"github.com/leasehold/leasehold/protocol/dhcpv6"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/daemon"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/policy"
+	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
-func relayDataMode(m config.RelayDataMode) leasequery.RelayDataMode {
-	switch m {
-	case config.Always:
-		return leasequery.RelayDataAlways
-	case config.OnRequest:
-		return leasequery.RelayDataOnRequest
-	}
-	return leasequery.RelayDataDefault
+// rules is who may ask the node: the cluster's policy, joined with the node's file.
+type rules struct {
+	store  *policy.Store
+	digest atomic.Pointer[string] // of both
+
+	mu      sync.Mutex    // held while either changes, until the servers have the result
+	cluster config.Policy // the version in force
 }
 
-func relayDataPlace(p config.RelayDataPlace) leasequery.RelayDataPlace {
-	switch p {
-	case config.InClientData:
-		return leasequery.RelayDataInClientData
-	case config.InMessage:
-		return leasequery.RelayDataInMessage
+// join returns the requestors of a version of the cluster's policy and of the node's file, which count from now on. mu is held.
+func (r *rules) join(cluster config.Policy, cfg *config.Config) (*leasequery.Policy, error) {
+	merged := policy.Merge(cluster, cfg.Policy())
+	requestors, err := policy.Requestors(merged, cfg.Active.Sensitive)
+	if err != nil {
+		return nil, err
 	}
-	return leasequery.RelayDataPlaceDefault
+	digest := policy.Digest(merged, cfg.Active.Sensitive)
+	r.cluster = cluster
+	r.digest.Store(&digest)
+	return requestors, nil
 }
 
-func optionCodes(codes []uint16) []dhcpv6.OptionCode {
-	var out []dhcpv6.OptionCode
-	for _, c := range codes {
-		out = append(out, dhcpv6.OptionCode(c))
+// begin returns who may ask before the node has read its log.
+func (r *rules) begin(cfg *config.Config) (_ *leasequery.Policy, err error) {
+	if r.store, err = policy.NewStore(cfg.Cluster.FirstPolicy); err != nil {
+		return nil, err
 	}
-	return out
+	first, err := r.store.Of(fsm.Document{})
+	if err != nil {
+		return nil, err
+	}
+	return r.join(first, cfg)
 }
 
-// RequestorPolicy is who may ask the node, and what. What the configuration says for all is in each stanza: so one change of
-// the policy changes all that a requestor is shown.
-func RequestorPolicy(cfg config.Config) (*leasequery.Policy, error) {
-	return leasequery.NewPolicy(requestors(cfg))
+// enforcePolicy puts a version of the cluster's policy in force.
+func (n *Process) enforcePolicy(d fsm.Document) error {
+	cluster, err := n.rules.store.Of(d)
+	if err != nil {
+		return err
+	}
+	n.rules.mu.Lock()
+	defer n.rules.mu.Unlock()
+	if err := n.reconfigure(cluster, n.now.Load()); err != nil {
+		return fmt.Errorf("apply the cluster's policy: %w", err)
+	}
+	n.log.Info("the cluster's policy is in force", "version", d.Version, "author", d.Author, "relays", len(cluster.Relays), "requestors", len(cluster.Requestors))
+	return nil
 }
 
-func requestors(cfg config.Config) (list []leasequery.Requestor) {
-	for i := range cfg.Requestors {
-		r := RequestorStanza(&cfg.Requestors[i])
-		r.Sensitive = append(r.Sensitive, optionCodes(cfg.Sensitive)...)
-		r.ActiveSensitive = append(r.ActiveSensitive, optionCodes(cfg.Active.Sensitive)...)
-		r.RelayData = cmp.Or(r.RelayData, relayDataMode(cfg.RelayData.Mode))
-		r.RelayDataPlace = cmp.Or(r.RelayDataPlace, relayDataPlace(cfg.RelayData.Place))
-		list = append(list, r)
-	}
-	return list
+// enforceFile puts the stanzas and limits of a configuration in force.
+func (n *Process) enforceFile(cfg *config.Config) error {
+	n.rules.mu.Lock()
+	defer n.rules.mu.Unlock()
+	return n.reconfigure(n.rules.cluster, cfg)
 }
 
-// policyDigest is equal on two nodes if a requestor that moves from one to the other may ask the same, and is shown the same. The order of
-// requestors, and of what each has, does not matter.
-func policyDigest(cfg config.Config) string {
-	var texts []string
-	for _, r := range requestors(cfg) {
-		lists := []string{sorted(r.Prefixes), sorted(r.Names), sorted(r.QueryTypes), sorted(r.Sensitive), sorted(r.ActiveSensitive)}
-		if x := r.Restricted; x != nil {
-			lists = append(lists, sorted(x.Links), sorted(x.RelayIDs), sorted(x.Addresses))
-		}
-		r.Rate, r.Burst, r.MaxConnections, r.MaxQueriesPerConnection, r.MaxQueries, r.MaxSubscriptions = 0, 0, 0, 0, 0, 0 // machines differ
-		r.Name, r.Prefixes, r.Names, r.QueryTypes, r.Sensitive, r.ActiveSensitive, r.Restricted = "", nil, nil, nil, nil, nil, nil
-		texts = append(texts, fmt.Sprintf("%+v %q", r, lists))
+// reconfigure gives the servers a new policy and configuration, also for open connections. rules.mu is held.
+func (n *Process) reconfigure(cluster config.Policy, cfg *config.Config) error {
+	requestors, err := n.rules.join(cluster, cfg)
+	if err != nil {
+		return err
 	}
-	sum := sha256.Sum256([]byte(sorted(texts)))
-	return hex.EncodeToString(sum[:8])
-}
-
-func sorted[T any](list []T) string {
-	var texts []string
-	for _, x := range list {
-		texts = append(texts, fmt.Sprint(x))
+	n.now.Store(cfg)
+	n.bulk.Reconfigure(n.budget.fit(BulkConfig(*cfg, n.tls), daemon.OpenFiles(), n.log), requestors)
+	if n.udp != nil {
+		n.udp.Reconfigure(udpConfig(*cfg), requestors)
 	}
-	slices.Sort(texts)
-	return fmt.Sprintf("%q", slices.Compact(texts))
-}
-
-// RequestorStanza is a stanza of the configuration as the policy takes it.
-func RequestorStanza(r *config.Requestor) leasequery.Requestor {
-	x := leasequery.Requestor{
-		Name: r.Name, Prefixes: r.Prefixes, Names: r.Names, Sensitive: optionCodes(r.Sensitive),
-		RelayData: relayDataMode(r.RelayData.Mode), RelayDataPlace: relayDataPlace(r.RelayData.Place), Relayed: r.Relayed == config.Allow,
-		NoActive: r.Active == config.Refuse, ActiveSensitive: optionCodes(r.ActiveSensitive), Rate: r.Rate, Burst: r.Burst,
-		MaxConnections: r.MaxConnections, MaxQueriesPerConnection: r.MaxQueriesPerConnection, MaxQueries: r.MaxQueries,
-		MaxSubscriptions: r.MaxSubscriptions,
-	}
-	for _, t := range r.QueryTypeNumbers() {
-		x.QueryTypes = append(x.QueryTypes, dhcpv6.QueryType(t))
-	}
-	if r.Restricted != nil {
-		x.Restricted = &leasequery.Restriction{Links: r.Restricted.Links, RelayIDs: r.Restricted.RelayIDBytes(), Addresses: r.Restricted.Addresses}
-	}
-	return x
+	return nil
 }

@@ -46,8 +46,7 @@ func (n *Process) reloadOnHangup(ctx context.Context, hangup <-chan os.Signal) {
 		select {
 		case <-hangup:
 			n.reloadTLS()
-			next := n.reload(ctx, *n.now.Load())
-			n.now.Store(&next)
+			n.reload(ctx, *n.now.Load())
 		case <-ctx.Done():
 			return
 		}
@@ -67,29 +66,21 @@ func (n *Process) reloadTLS() {
 	n.log.Info("SIGHUP: reloaded TLS files")
 }
 
-// reload reads the configuration again and takes over what a running node can, all of it or nothing. It returns what counts from now on:
-// the former configuration where the new one has a mistake.
-func (n *Process) reload(ctx context.Context, now config.Config) config.Config {
+// reload reads the configuration again and takes over what a running node can, all of it or nothing.
+func (n *Process) reload(ctx context.Context, now config.Config) {
 	next, warnings, err := config.Load(n.origin.file, n.origin.sets)
+	if err == nil {
+		err = n.reloadSecurity(ctx, &now, &next)
+	}
+	if err == nil {
+		err = n.enforceFile(&next)
+	}
 	if err != nil {
 		n.logMistakes(err)
-		return now
-	}
-	policy, err := RequestorPolicy(next)
-	if err != nil {
-		n.logMistakes(err)
-		return now
-	}
-	if err := n.reloadSecurity(ctx, &now, &next); err != nil {
-		n.logMistakes(err)
-		return now
+		return
 	}
 	for _, w := range warnings {
 		n.log.Warn("configuration", "file", n.origin.file, "problem", w.String())
-	}
-	n.bulk.Reconfigure(n.budget.fit(BulkConfig(next, n.tls), daemon.OpenFiles(), n.log), policy)
-	if n.udp != nil {
-		n.udp.Reconfigure(udpConfig(next), policy)
 	}
 	n.origin.level.Set(daemon.LevelOf(next.Log))
 	taken := []string{}
@@ -108,7 +99,6 @@ func (n *Process) reload(ctx context.Context, now config.Config) config.Config {
 		}
 	}
 	n.log.Info("SIGHUP: reloaded the configuration", "file", n.origin.file, "changed", taken)
-	return next
 }
 
 // logMistakes says why the new configuration was not taken, one line for each mistake.

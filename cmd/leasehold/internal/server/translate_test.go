@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/server"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
@@ -86,14 +87,14 @@ func TestNothingIsLostInTranslation(t *testing.T) {
 	var stanza config.Requestor
 	everyField(t, reflect.ValueOf(&stanza).Elem())
 	stanza.Relayed, stanza.Active = config.Allow, config.Refuse
-	requireEveryField(t, server.RequestorStanza(&stanza))
+	requireEveryField(t, policy.Stanza(&stanza))
 	cfg.RelayData, cfg.Sensitive = config.RelayData{Mode: config.Always, Place: config.InMessage}, []uint16{1}
 	cfg.Requestors = []config.Requestor{{Prefixes: stanza.Prefixes}}
-	policy, err := server.RequestorPolicy(cfg)
+	requestors, err := policy.Requestors(cfg.Policy(), cfg.Active.Sensitive)
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, _ := policy.Lookup(stanza.Prefixes[0].Addr())
+	r, _ := requestors.Lookup(stanza.Prefixes[0].Addr())
 	if len(r.Sensitive) != 1 || len(r.ActiveSensitive) != 1 || r.RelayData != leasequery.RelayDataAlways || r.RelayDataPlace != leasequery.RelayDataInMessage {
 		t.Errorf("what counts for all is not in the stanza: %+v", r)
 	}

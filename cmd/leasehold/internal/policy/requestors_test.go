@@ -1,4 +1,4 @@
-package server
+package policy
 
 import (
 	"os"
@@ -21,7 +21,7 @@ func TestPolicyDigest(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return policyDigest(cfg)
+		return Digest(cfg.Policy(), nil)
 	}
 	const a, b = `{name: a, prefixes: ["2001:db8::1/128", "2001:db8::2/128"], query_types: [address, client-id]}`, `{name: b, prefixes: ["2001:db8::3/128"], restricted: {links: ["2001:db8:1::/48"]}}`
 	want := load("["+a+", "+b+"]", "always")

@@ -1,0 +1,188 @@
+package config
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/netip"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+)
+
+// Limits on the cluster's policy.
+const (
+	MaxPolicy = 3 << 20 // octets, as JSON: about 30,000 relays
+	maxName   = 64      // octets of the name of a relay
+)
+
+// Policy is who may ask, and what they see: the cluster's policy, or what a node's file adds to it. The cluster stores it as JSON, so a
+// new field that restricts a requestor needs a new format level: older nodes would ignore it.
+type Policy struct {
+	Version    uint64      `yaml:"version" json:"version"` // of the cluster's policy that this one is, or was made from
+	RelayData  RelayData   `yaml:"relay_data" json:"relay_data,omitzero"`
+	Sensitive  []uint16    `yaml:"sensitive_options" json:"sensitive_options,omitempty"`
+	Requestors []Requestor `yaml:"requestors" json:"requestors,omitempty"`
+	Relays     []Relay     `yaml:"relays" json:"relays,omitempty"`
+}
+
+// Relay is a relay by name. It may ask from its addresses: with the rights of the stanza that covers them, else for everything.
+type Relay struct {
+	Name      string   `yaml:"name" json:"name"`
+	Addresses []string `yaml:"addresses" json:"addresses"`         // addresses or prefixes
+	RelayID   string   `yaml:"relay_id" json:"relay_id,omitempty"` // hex
+}
+
+// Prefixes are the addresses of a checked relay.
+func (r *Relay) Prefixes() []netip.Prefix {
+	out := make([]netip.Prefix, len(r.Addresses))
+	for i, a := range r.Addresses {
+		out[i], _ = parsePrefix(a)
+	}
+	return out
+}
+
+// RelayIDBytes is the relay-id of a checked relay; empty if it is not known.
+func (r *Relay) RelayIDBytes() []byte {
+	b, _ := parseHex(r.RelayID)
+	return b
+}
+
+// parsePrefix reads a prefix, or an address as the prefix that has it alone.
+func parsePrefix(s string) (netip.Prefix, error) {
+	if strings.Contains(s, "/") {
+		return netip.ParsePrefix(s)
+	}
+	a, err := netip.ParseAddr(strings.Trim(s, "[]"))
+	if err == nil && a.Zone() != "" {
+		err = errors.New("it has a zone")
+	}
+	a = a.Unmap()
+	return netip.PrefixFrom(a, a.BitLen()), err
+}
+
+// FormatPrefix writes a prefix as people write a relay's: one that has a single address as that address.
+func FormatPrefix(p netip.Prefix) string {
+	if p.IsSingleIP() {
+		return p.Addr().String()
+	}
+	return p.String()
+}
+
+// Policy is what a node's file adds to the cluster's policy. A default value of relay_data counts as not set.
+func (c *Config) Policy() Policy {
+	p, usual := Policy{Requestors: c.Requestors, Sensitive: c.Sensitive}, Default().RelayData
+	if c.RelayData.Mode != usual.Mode {
+		p.RelayData.Mode = c.RelayData.Mode
+	}
+	if c.RelayData.Place != usual.Place {
+		p.RelayData.Place = c.RelayData.Place
+	}
+	return p
+}
+
+// LoadPolicy reads and checks a policy file. The error is an *Error unless the file could not be read.
+func LoadPolicy(file string) (Policy, error) {
+	data, err := read(file)
+	if err != nil {
+		return Policy{}, err
+	}
+	p, _, err := parse(file, data, nil, Policy{}, (*checker).clusterPolicy)
+	return p, err
+}
+
+// Check checks a policy that is not from a file, and spells its relays' addresses and relay-ids in the usual way. The error is an *Error.
+func (p *Policy) Check() error {
+	var c checker
+	if c.clusterPolicy(p); len(c.errors) > 0 {
+		return newError("policy", c.errors)
+	}
+	return nil
+}
+
+func (c *checker) clusterPolicy(p *Policy) {
+	c.relayData("relay_data", p.RelayData, true)
+	seen := &stanzas{tls: TLSOptional, prefixes: map[netip.Prefix]string{}, names: map[string]string{}}
+	for i := range p.Requestors {
+		key, r := fmt.Sprintf("requestors[%d]", i), &p.Requestors[i]
+		c.printable(key+".name", r.Name)
+		for j, name := range r.Names {
+			c.printable(fmt.Sprintf("%s.names[%d]", key, j), name)
+		}
+		c.requestor(key, r, seen)
+	}
+	seen = &stanzas{prefixes: make(map[netip.Prefix]string, len(p.Relays)), names: make(map[string]string, len(p.Relays))}
+	for i := range p.Relays {
+		c.relay("relays["+strconv.Itoa(i)+"]", &p.Relays[i], seen)
+	}
+	c.policySize(p)
+}
+
+// printable refuses a name that logs and tables could not show as it is.
+func (c *checker) printable(key, name string) {
+	if !utf8.ValidString(name) || strings.ContainsFunc(name, func(r rune) bool { return !strconv.IsGraphic(r) }) {
+		c.errorf(key, "%+q has a control character", name)
+	}
+}
+
+func (c *checker) relay(key string, r *Relay, seen *stanzas) {
+	c.printable(key+".name", r.Name)
+	switch other, twice := seen.names[r.Name]; {
+	case r.Name == "" || len(r.Name) > maxName || r.Name != strings.TrimSpace(r.Name):
+		c.errorf(key+".name", "%q, want 1 to %d octets without a space at either end", r.Name, maxName)
+	case r.Name == "add" || r.Name == "remove":
+		c.errorf(key+".name", "%q is a command of `leasehold relays`: choose another name", r.Name)
+	case twice:
+		c.errorf(key+".name", "%q is already the name of %s", r.Name, other)
+	}
+	seen.names[r.Name] = key
+	if len(r.Addresses) == 0 {
+		c.errorf(key+".addresses", "is empty: set the addresses or prefixes that the relay asks from")
+	}
+	for i, a := range r.Addresses {
+		at := key + ".addresses[" + strconv.Itoa(i) + "]"
+		p, err := parsePrefix(a)
+		if err != nil {
+			c.errorf(at, "%q, want an address without a zone, or a prefix", a)
+			continue
+		}
+		c.prefix(at, "relay "+r.Name, p, seen)
+		r.Addresses[i] = FormatPrefix(p)
+	}
+	if id, err := parseHex(r.RelayID); err != nil || len(id) > 130 {
+		c.errorf(key+".relay_id", "%q, want 1 to 130 octets in hex", r.RelayID)
+	} else {
+		r.RelayID = fmt.Sprintf("%x", id)
+	}
+}
+
+// policySize refuses a policy above MaxPolicy, at its last entry.
+func (c *checker) policySize(p *Policy) {
+	b, err := json.Marshal(p)
+	if err != nil || len(b) <= MaxPolicy {
+		return // a number that JSON cannot have was refused before
+	}
+	key := fmt.Sprintf("requestors[%d]", len(p.Requestors)-1)
+	if len(p.Relays) > 0 {
+		key = fmt.Sprintf("relays[%d]", len(p.Relays)-1)
+	}
+	c.errorf(key, "the policy has %d octets as JSON, want at most %d: one stanza with a prefix can allow many relays", len(b), MaxPolicy)
+}
+
+// firstPolicy checks the file of cluster.first_policy, whose path becomes relative to the configuration file's folder. It may be missing:
+// a cluster that has a policy does not need it.
+func (c *checker) firstPolicy(file *string) {
+	if *file == "" {
+		return
+	}
+	if !filepath.IsAbs(*file) {
+		*file = filepath.Join(c.folder, *file)
+	}
+	if _, err := LoadPolicy(*file); errors.Is(err, fs.ErrNotExist) {
+		c.warnf("cluster.first_policy", "%s does not exist: a new cluster would have no relays", *file)
+	} else if err != nil {
+		c.errorf("cluster.first_policy", "%v", err)
+	}
+}

@@ -1,0 +1,99 @@
+package policy
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/fsm"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// level is the format level that the commands of this package need.
+const level = fsm.DocumentLevel
+
+// get asks for the cluster's policy.
+func get(ctx context.Context, call *cli.AdminCall) (p config.Policy, r *adminv1.GetPolicyResponse, err error) {
+	err = call.AskAtLevel(ctx, level, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
+		if r, err = adminv1.NewPolicyClient(conn).Get(ctx, &adminv1.GetPolicyRequest{}); err == nil {
+			p, err = fromJSON(r.GetPolicy())
+		}
+		return err
+	})
+	return p, r, err
+}
+
+// send sends a new policy: to be previewed if dryRun is set, else to replace the cluster's.
+func send(ctx context.Context, call *cli.AdminCall, p config.Policy, r *adminv1.ChangePolicyRequest, dryRun bool) (out *adminv1.ChangePolicyResponse, err error) {
+	if r.Policy, err = json.Marshal(p); err != nil {
+		return nil, fmt.Errorf("encode the policy: %w", err)
+	}
+	err = call.AskAtLevel(ctx, level, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
+		if client := adminv1.NewPolicyClient(conn); dryRun {
+			out, err = client.Preview(ctx, r)
+		} else {
+			out, err = client.Change(ctx, r)
+		}
+		return err
+	})
+	return out, err
+}
+
+// Edit lets edit change the cluster's policy, and stores the result. If somebody else changes the policy meanwhile, it begins again:
+// each time another change has succeeded, so all get their turn.
+func Edit(ctx context.Context, call *cli.AdminCall, dryRun bool, edit func(*config.Policy) error) (*adminv1.ChangePolicyResponse, error) {
+	for {
+		p, _, err := get(ctx, call)
+		if err != nil {
+			return nil, err
+		}
+		if err := edit(&p); err != nil {
+			return nil, err
+		}
+		out, err := send(ctx, call, p, &adminv1.ChangePolicyRequest{ShutOut: true}, dryRun)
+		if status.Code(err) != codes.Aborted {
+			return out, err
+		}
+	}
+}
+
+// changeObject is what the commands that change the policy print with --json.
+type changeObject struct {
+	Version uint64   `json:"version"`
+	DryRun  bool     `json:"dry_run"`
+	Changes []string `json:"changes"`
+	ShutOut []string `json:"shut_out,omitempty"`
+	Notes   []string `json:"notes,omitempty"`
+}
+
+// report prints the outcome of a change.
+func report(cmd *cobra.Command, call *cli.AdminCall, r *adminv1.ChangePolicyResponse, dryRun bool) error {
+	w := cmd.OutOrStdout()
+	if call.JSON {
+		return cli.PrintJSON(w, changeObject{r.GetVersion(), dryRun, append([]string{}, r.GetChanges()...), r.GetShutOut(), r.GetNotes()})
+	}
+	for _, line := range r.GetChanges() {
+		cli.Fprintf(w, "%s\n", line)
+	}
+	for _, who := range r.GetShutOut() {
+		cli.Fprintf(w, "shuts out %s\n", who)
+	}
+	for _, note := range r.GetNotes() {
+		cli.Fprintf(w, "note: %s\n", note)
+	}
+	outcome := "the policy has version %d now; every ready node obeys it\n"
+	if len(r.GetChanges()) == 0 {
+		outcome = "nothing to change: the policy has version %d\n"
+	} else if dryRun {
+		outcome = "nothing was changed: the policy has version %d\n"
+	}
+	_, err := fmt.Fprintf(w, outcome, r.GetVersion())
+	return err
+}

@@ -1,0 +1,137 @@
+package policy
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+	"github.com/leasehold/leasehold/protocol/leasequery"
+)
+
+// maxNotes is how many lines of one kind a change reports.
+const maxNotes = 20
+
+// effects returns the connected requestors that a new policy shuts out, and notes on where its changes do not have their full effect.
+func effects(next config.Policy, changes []change, files []*adminv1.PolicyFile) (shutOut, notes []string, err error) {
+	alone, err := Requestors(next, nil)
+	if err != nil {
+		return nil, nil, err
+	}
+	notes = stillCovered(next, changes, alone)
+	nodesOf := map[string][]string{} // by note
+	for _, f := range files {
+		if f.GetError() != "" {
+			notes = append(notes, fmt.Sprintf("%s does not answer. It obeys before it is ready again; its file was not compared", f.GetNode()))
+			continue
+		}
+		file, err := fromJSON(f.GetPolicy())
+		if err != nil {
+			return nil, nil, fmt.Errorf("file of %s: %w", f.GetNode(), err)
+		}
+		there := alone
+		if len(file.Requestors) > 0 {
+			if there, err = Requestors(Merge(next, config.Policy{Requestors: file.Requestors}), nil); err != nil {
+				return nil, nil, fmt.Errorf("file of %s: %w", f.GetNode(), err)
+			}
+		}
+		for _, note := range defeated(next, changes, file, alone, there) {
+			if !slices.Contains(nodesOf[note], f.GetNode()) {
+				nodesOf[note] = append(nodesOf[note], f.GetNode())
+			}
+		}
+		shutOut = append(shutOut, refusedBy(there, changes, f)...)
+	}
+	for note, nodes := range nodesOf {
+		notes = append(notes, fmt.Sprintf("the file of %s %s", strings.Join(nodes, ", "), note))
+	}
+	slices.Sort(notes)
+	slices.Sort(shutOut)
+	return first(slices.Compact(shutOut), maxNotes), first(slices.Compact(notes), maxNotes), nil
+}
+
+// refusedBy names the requestors connected to a node that a change takes away from, and that the node's new policy refuses.
+func refusedBy(there *leasequery.Policy, changes []change, f *adminv1.PolicyFile) (out []string) {
+	for _, c := range f.GetConnected() {
+		from, _ := netip.ParseAddr(c.GetAddress()) // a node wrote it
+		r, known := there.LookupNames(c.GetNames())
+		if !known {
+			r, known = there.Lookup(from)
+		}
+		if known && !(c.GetSubscribed() && r.NoActive) {
+			continue
+		}
+		for _, ch := range changes {
+			byAddress := slices.ContainsFunc(ch.prefixes, func(p netip.Prefix) bool { return p.Contains(from) })
+			if byAddress || len(ch.names) > 0 && len(c.GetNames()) > 0 {
+				out = append(out, fmt.Sprintf("%s (%s) at %s", from, cmp.Or(strings.Join(c.GetNames(), " "), ch.what), f.GetNode()))
+				break
+			}
+		}
+	}
+	return out
+}
+
+// stillCovered notes removed relays that a stanza of the cluster's policy still allows.
+func stillCovered(next config.Policy, changes []change, alone *leasequery.Policy) (notes []string) {
+	for _, c := range changes {
+		name, relay := strings.CutPrefix(c.what, "relay ")
+		if c.added || !relay || len(notes) > maxNotes {
+			continue
+		}
+		for _, p := range c.prefixes {
+			if r, ok := alone.Lookup(p.Addr()); ok && !slices.ContainsFunc(next.Relays, func(o config.Relay) bool { return o.Name == name }) {
+				notes = append(notes, fmt.Sprintf("%s may still ask: %s in the policy covers it", config.FormatPrefix(p), nameOf(r)))
+			}
+		}
+	}
+	return notes
+}
+
+// defeated says what a node's file has that counts instead of a change. alone is the new policy by itself, there the same with the
+// stanzas of the file.
+func defeated(next config.Policy, changes []change, file config.Policy, alone, there *leasequery.Policy) (notes []string) {
+	compare := func(who string, want, got *leasequery.Requestor) {
+		switch {
+		case got == nil || want != nil && sameEffect(want, got):
+		case want == nil:
+			notes = append(notes, fmt.Sprintf("still lets %s ask, by its stanza %s", who, nameOf(got)))
+		default:
+			notes = append(notes, fmt.Sprintf("has the stanza %s, which counts there for %s", nameOf(got), who))
+		}
+	}
+	for _, c := range changes {
+		if c.what == "relay_data" && Merge(next, file).RelayData != next.RelayData {
+			notes = append(notes, "sets relay_data, which counts there")
+		}
+		if c.what == "sensitive_options" && !c.added && slices.ContainsFunc(file.Sensitive, func(code uint16) bool { return fmt.Sprint(code) == c.value }) {
+			notes = append(notes, "still has "+c.value+" in sensitive_options")
+		}
+		for _, p := range c.prefixes {
+			want, _ := alone.Lookup(p.Addr())
+			got, _ := there.Lookup(p.Addr())
+			compare(config.FormatPrefix(p), want, got)
+		}
+		for _, name := range c.names {
+			want, _ := alone.LookupNames([]string{name})
+			got, _ := there.LookupNames([]string{name})
+			compare(name, want, got)
+		}
+	}
+	return notes
+}
+
+// sameEffect reports whether a requestor that should have the stanza want notices nothing of getting the other.
+func sameEffect(want, got *leasequery.Requestor) bool {
+	limits := func(r *leasequery.Requestor) [6]float64 {
+		return [...]float64{r.Rate, float64(r.Burst), float64(r.MaxConnections), float64(r.MaxQueries), float64(r.MaxQueriesPerConnection), float64(r.MaxSubscriptions)}
+	}
+	return want.SameRights(got) && want.RelayDataPlace == got.RelayDataPlace && (got.Relayed || !want.Relayed) && limits(want) == limits(got)
+}
+
+func nameOf(r *leasequery.Requestor) string {
+	return StanzaName(config.Requestor{Name: r.Name, Prefixes: r.Prefixes, Names: r.Names})
+}

@@ -1,0 +1,190 @@
+package policy
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/access"
+	"github.com/leasehold/leasehold/cluster/forward"
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/fsm"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+	"github.com/leasehold/leasehold/protocol/bulk"
+)
+
+const (
+	leaderHold  = 5 * time.Second // how long a call waits for a leader: an election
+	fileTimeout = time.Second     // for a member to send what its file has
+)
+
+// Service is the gRPC service Policy of a node.
+type Service struct {
+	adminv1.UnimplementedPolicyServer
+	Node      *cluster.Node
+	Dialer    forward.Dialer
+	Store     *Store
+	File      func() config.Policy     // what the node's file adds now
+	Connected func() []bulk.Connection // the requestors that are connected to the node
+}
+
+// Get returns the newest policy.
+func (s *Service) Get(ctx context.Context, r *adminv1.GetPolicyRequest) (*adminv1.GetPolicyResponse, error) {
+	return forward.Call(ctx, s.Node, s.Dialer, r.GetForwarded(), leaderHold, func() (*adminv1.GetPolicyResponse, error) {
+		d := s.Node.Document(fsm.DocumentPolicy)
+		p, err := s.Store.Of(d)
+		if err != nil {
+			return nil, err
+		}
+		b, err := json.Marshal(p)
+		return &adminv1.GetPolicyResponse{Policy: b, Author: d.Author, ChangedMs: int64(d.Time)}, err
+	}, func(conn grpc.ClientConnInterface) (*adminv1.GetPolicyResponse, error) {
+		r.Forwarded = true
+		return adminv1.NewPolicyClient(conn).Get(ctx, r)
+	})
+}
+
+// Preview returns what Change would do.
+func (s *Service) Preview(ctx context.Context, r *adminv1.ChangePolicyRequest) (*adminv1.ChangePolicyResponse, error) {
+	return forward.Call(ctx, s.Node, s.Dialer, r.GetForwarded(), leaderHold, func() (*adminv1.ChangePolicyResponse, error) {
+		out, _, err := s.plan(s.Node.Document(fsm.DocumentPolicy), r, s.files(ctx))
+		return out, err
+	}, func(conn grpc.ClientConnInterface) (*adminv1.ChangePolicyResponse, error) {
+		r.Forwarded = true
+		return adminv1.NewPolicyClient(conn).Preview(ctx, r)
+	})
+}
+
+// Change replaces the policy, and returns when every ready node obeys.
+func (s *Service) Change(ctx context.Context, r *adminv1.ChangePolicyRequest) (*adminv1.ChangePolicyResponse, error) {
+	return forward.Call(ctx, s.Node, s.Dialer, r.GetForwarded(), leaderHold, func() (out *adminv1.ChangePolicyResponse, err error) {
+		files := s.files(ctx)
+		d, err := s.Node.ChangeDocument(ctx, fsm.DocumentPolicy, access.Caller(ctx).String(), func(old fsm.Document) ([]byte, error) {
+			var next config.Policy
+			if out, next, err = s.plan(old, r, files); err != nil || len(out.GetChanges()) == 0 {
+				return nil, err
+			}
+			if len(out.GetShutOut()) > 0 && !r.GetShutOut() {
+				return nil, status.Error(codes.FailedPrecondition, shutsOut(out.GetShutOut()))
+			}
+			return encode(next)
+		})
+		if err != nil {
+			return nil, err
+		}
+		out.Version, out.Summary = d.Version, fmt.Sprintf("version %d: %s", d.Version, out.GetSummary())
+		return out, nil
+	}, func(conn grpc.ClientConnInterface) (*adminv1.ChangePolicyResponse, error) {
+		r.Forwarded = true
+		return adminv1.NewPolicyClient(conn).Change(ctx, r)
+	})
+}
+
+func shutsOut(requestors []string) string {
+	return "nothing was changed: this would shut out requestors that are connected now: " + strings.Join(requestors, ", ") + ". If you want that, use --force"
+}
+
+// plan checks a new policy, and compares it with the one in a document and with the members' files.
+func (s *Service) plan(d fsm.Document, r *adminv1.ChangePolicyRequest, files []*adminv1.PolicyFile) (*adminv1.ChangePolicyResponse, config.Policy, error) {
+	next, err := fromJSON(r.GetPolicy())
+	if err == nil {
+		err = next.Check()
+	}
+	if err != nil {
+		return nil, next, status.Error(codes.InvalidArgument, err.Error())
+	}
+	old, err := s.Store.Of(d)
+	if err != nil && !r.GetAnyVersion() { // with force it can be replaced
+		return nil, next, err
+	}
+	out, changes := &adminv1.ChangePolicyResponse{Version: d.Version, Summary: "no change"}, diff(old, next)
+	switch {
+	case len(changes) == 0: // also for a call that is repeated because its outcome was not known
+		return out, next, nil
+	case next.Version != d.Version && !r.GetAnyVersion():
+		return nil, next, status.Errorf(codes.Aborted, "nothing was changed: this policy was made from version %d, but the cluster has version %d%s. "+
+			"Make your change in what `leasehold policy get` prints now, or use --force to replace it", next.Version, d.Version, lastChange(d.Author, int64(d.Time)))
+	}
+	for _, c := range changes {
+		out.Changes = append(out.Changes, c.String())
+	}
+	out.Changes, out.Summary = first(out.Changes, maxChanges), summary(changes)
+	out.ShutOut, out.Notes, err = effects(next, changes, files)
+	return out, next, err
+}
+
+// maxChanges is how many lines of a difference are returned.
+const maxChanges = 2000
+
+// lastChange says who changed the policy last, and when; empty if nobody has.
+func lastChange(author string, ms int64) string {
+	if author == "" {
+		return ""
+	}
+	return fmt.Sprintf(", changed by %s at %s", author, time.UnixMilli(ms).UTC().Format(time.RFC3339))
+}
+
+// Files returns what the file of each member adds to the policy.
+func (s *Service) Files(ctx context.Context, r *adminv1.PolicyFilesRequest) (*adminv1.PolicyFilesResponse, error) {
+	if r.GetOwn() {
+		return &adminv1.PolicyFilesResponse{Files: []*adminv1.PolicyFile{s.ownFile()}}, nil
+	}
+	return &adminv1.PolicyFilesResponse{Files: s.files(ctx)}, nil
+}
+
+func (s *Service) ownFile() *adminv1.PolicyFile {
+	f := &adminv1.PolicyFile{Node: s.Node.Name(), Policy: []byte(compact(s.File()))}
+	for _, c := range s.Connected() {
+		f.Connected = append(f.Connected, &adminv1.ConnectedRequestor{Address: c.Address.String(), Names: c.Names, Subscribed: c.Subscribed})
+	}
+	return f
+}
+
+// files asks all members at once.
+func (s *Service) files(ctx context.Context) []*adminv1.PolicyFile {
+	ctx, cancel := context.WithTimeout(ctx, fileTimeout)
+	defer cancel()
+	members := s.Node.Members()
+	files := make([]*adminv1.PolicyFile, len(members))
+	var asking sync.WaitGroup
+	for i, m := range members {
+		asking.Go(func() {
+			var err error
+			if files[i], err = s.fileOf(ctx, m); err != nil {
+				files[i] = &adminv1.PolicyFile{Node: m.Name, Error: status.Convert(err).Message()}
+			}
+		})
+	}
+	asking.Wait()
+	slices.SortFunc(files, func(a, b *adminv1.PolicyFile) int { return strings.Compare(a.GetNode(), b.GetNode()) })
+	return files
+}
+
+func (s *Service) fileOf(ctx context.Context, m cluster.Member) (*adminv1.PolicyFile, error) {
+	if m.ID == s.Node.ID() {
+		return s.ownFile(), nil
+	}
+	conn, err := s.Dialer.Conn(m.GRPCAddress)
+	if err != nil {
+		return nil, err
+	}
+	r, err := adminv1.NewPolicyClient(conn).Files(ctx, &adminv1.PolicyFilesRequest{Own: true})
+	switch {
+	case status.Code(err) == codes.Unimplemented:
+		return nil, fmt.Errorf("it runs an older version: upgrade %s", m.Name)
+	case err != nil:
+		return nil, err
+	case len(r.GetFiles()) != 1:
+		return nil, fmt.Errorf("it sent %d files", len(r.GetFiles()))
+	}
+	return r.GetFiles()[0], nil
+}

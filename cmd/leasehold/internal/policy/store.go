@@ -1,0 +1,84 @@
+package policy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/fsm"
+)
+
+// Store returns the cluster's policy on a node, and decodes each version once. Any number of goroutines may use it.
+type Store struct {
+	first config.Policy // counts until the cluster has a policy
+
+	mu     sync.Mutex
+	newest config.Policy
+}
+
+// NewStore reads the file of cluster.first_policy, if there is one.
+func NewStore(firstPolicy string) (*Store, error) {
+	if firstPolicy == "" {
+		return &Store{}, nil
+	}
+	first, err := config.LoadPolicy(firstPolicy)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // the check of the configuration has warned of that
+		return nil, fmt.Errorf("cluster.first_policy: %w", err)
+	}
+	first.Version = 0
+	return &Store{first: first}, nil
+}
+
+// Of returns the policy in a document. Its lists are shared, and must not be changed.
+func (s *Store) Of(d fsm.Document) (config.Policy, error) {
+	if d.Version == 0 {
+		return s.first, nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.newest.Version != d.Version {
+		p, err := decode(d)
+		if err != nil {
+			return p, err
+		}
+		s.newest = p
+	}
+	return s.newest, nil
+}
+
+// firstPause is how often a node looks whether it can store the first policy.
+const firstPause = 250 * time.Millisecond
+
+// StoreFirst makes the first policy version 1 when this node leads a cluster that has none. It returns when the cluster has one, or ctx ends.
+// level is the cluster's format level.
+func (s *Store) StoreFirst(ctx context.Context, node *cluster.Node, level func() uint32, log *slog.Logger) {
+	if len(diff(config.Policy{}, s.first)) == 0 {
+		return
+	}
+	tick := time.NewTicker(firstPause)
+	defer tick.Stop()
+	for node.Document(fsm.DocumentPolicy).Version == 0 {
+		if node.IsLeader() && level() >= fsm.DocumentLevel {
+			_, err := node.ChangeDocument(ctx, fsm.DocumentPolicy, "cluster.first_policy of "+node.Name(), func(old fsm.Document) ([]byte, error) {
+				if old.Version > 0 {
+					return nil, nil
+				}
+				return encode(s.first)
+			})
+			if err != nil {
+				log.Debug("cannot store the first policy yet; retrying", "error", err)
+			}
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
