@@ -32,6 +32,9 @@ const (
 	isOther    = "its certificate is from none of the authorities in --cluster-ca: is it a node of this cluster?"
 )
 
+// RefusesCertificate reports whether an error of a call says that a node does not take the command's certificate. gRPC keeps only its text.
+func RefusesCertificate(err error) bool { return err != nil && strings.Contains(err.Error(), wantsOther) }
+
 // unheard begins what is said of a node that ends a connection before it has said anything.
 const unheard = "the node ended the connection at once"
 

@@ -133,8 +133,9 @@ func (r *revoker) send(ctx context.Context, request *adminv1.RevokeRequest, e re
 	}
 	err := ask(ctx, &r.call, revoke)
 	if err != nil && own {
-		if err = ask(ctx, &r.call, revoke); err != nil && strings.Contains(err.Error(), "tls: bad certificate") { // gRPC keeps only the alert's text
-			err = nil
+		if err = ask(ctx, &r.call, revoke); cli.RefusesCertificate(err) {
+			self, _ := r.call.As.Own() // without a role in the certificate, only the nodes know the name
+			e.Author, e.Time, err = self.Name, time.Now().UTC(), nil
 		}
 	}
 	if err != nil && request.GetForce() {

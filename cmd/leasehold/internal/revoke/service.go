@@ -59,6 +59,9 @@ func (s *Service) ListRevocations(context.Context, *adminv1.ListRevocationsReque
 
 // Revoke adds an entry to the list.
 func (s *Service) Revoke(ctx context.Context, r *adminv1.RevokeRequest) (*adminv1.RevokeResponse, error) {
+	// It may end its caller's own connection. The audit log must not say then that it has failed.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), changeTimeout)
+	defer cancel()
 	return forward.Call(ctx, s.node, s.dialer, r.GetForwarded(), leaderHold, func() (*adminv1.RevokeResponse, error) {
 		e, err := newEntry(ctx, r.GetTarget())
 		if err != nil {
