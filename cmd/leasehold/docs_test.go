@@ -29,19 +29,14 @@ import (
 
 // TestPolicyPage: what docs/policy.md shows can be used, and no field of a stanza is left out there.
 func TestPolicyPage(t *testing.T) {
-	dir := t.TempDir()
-	for _, args := range [][]string{{"ca"}, {"server", "node1.example", "--out", "node1"}} {
-		if _, said, err := inProcess(t, append(append([]string{"tls"}, args...), "--dir", filepath.Join(dir, "tls"))...); err != nil {
-			t.Fatalf("%v\n%s", err, said)
-		}
-	}
 	blocks := clitest.CodeBlocks(t, "policy.md", "yaml")
 	if len(blocks) != 1 {
 		t.Fatalf("docs/policy.md has %d pieces of configuration, want 1", len(blocks))
 	}
-	c, warnings, err := config.Parse(filepath.Join(dir, "node1.yaml"), []byte("name: node1\ndata_dir: /var/lib/leasehold\n"+blocks[0]), nil)
-	if err != nil || len(warnings) > 0 || len(c.Requestors) < 3 {
-		t.Errorf("%d stanzas, %v, warnings %v", len(c.Requestors), err, warnings)
+	file := filepath.Join(t.TempDir(), "policy.yaml")
+	clitest.Must(t, os.WriteFile(file, []byte(blocks[0]), 0o644))
+	if p, err := config.LoadPolicy(file); err != nil || len(p.Requestors) < 3 {
+		t.Errorf("%d stanzas, %v", len(p.Requestors), err)
 	}
 	text, err := os.ReadFile("../../docs/policy.md")
 	if err != nil {

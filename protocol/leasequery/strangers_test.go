@@ -22,7 +22,7 @@ func TestStrangersAreNamedOnceInAWhile(t *testing.T) {
 		for range 100 {
 			s.Asked(one)
 		}
-		if text := log.String(); !strings.Contains(text, "requestor=2001:db8::1") || !strings.Contains(text, "requestors[].prefixes") || lines() != 1 {
+		if text := log.String(); !strings.Contains(text, "requestor=2001:db8::1") || !strings.Contains(text, "leasehold relays add") || lines() != 1 {
 			t.Errorf("a stranger is named as\n%s", text)
 		}
 		s.Forget()

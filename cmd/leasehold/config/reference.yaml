@@ -194,7 +194,8 @@ audit:
 # The server DUID of all nodes, in hex. It is read only when the cluster is created; if it is empty, the cluster makes one.
 server_duid: ""
 
-# Who may ask: only these get answers. A name in the certificate decides before the address, and the longest matching prefix wins.
+# Who may ask this node, in addition to the cluster's policy (leasehold relays add, leasehold policy). Where both have the same prefix
+# or name, this file wins. A name in the certificate decides before the address, and the longest matching prefix wins.
 requestors:
   - name: access-routers
     prefixes: ["2001:db8:ffff::/48"]

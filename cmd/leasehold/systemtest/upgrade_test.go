@@ -70,7 +70,7 @@ func formerVersions() []string {
 
 // TestRollingUpgrade replaces the version that all nodes run, one node after the other and the leader last, while requestors ask
 // and feeders feed all the time. The first node goes back once: that must be possible until all have been replaced. Then the
-// cluster uses the new format, and goes on.
+// cluster uses the new format, the stanzas of the nodes' files move into its policy, and it goes on.
 //
 // The leader is the last because the oldest version hands leadership over only after it has refused its feeders, which then try
 // twice unless the nodes that they go to are new. From a release on, a new node leads before the last one is replaced, and an agent of
@@ -97,6 +97,7 @@ func TestRollingUpgrade(t *testing.T) {
 			for _, n := range order {
 				if n == leader && from != oldestVersion {
 					said()
+					requireUpgradeNamed(t, c, n)
 					ctx := clitest.Deadline(t, time.Minute)
 					clitest.Until(t, ctx, "leadership is handed over", func() bool { // under load a node may take too long to take it
 						_, err := adminOf(t, order[0]).TransferLeadership(ctx, &adminv1.TransferLeadershipRequest{To: order[0].Name})
@@ -111,6 +112,7 @@ func TestRollingUpgrade(t *testing.T) {
 			}
 			awaitLevel(t, c, fsm.MaxLevel)
 			said()
+			moveStanzas(t, c)
 			for range roundsOf(t, 1) {
 				restart(t, leaderOf(t, c), true)
 			}

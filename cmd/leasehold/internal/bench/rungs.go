@@ -28,6 +28,7 @@ func rungs() []rung {
 		{"together", "renewals, bulk answers, UDP and subscriptions at once, as shares of what each is alone", (*benchRun).everything},
 		{"addresses", "changes of a client that has had very many addresses", (*benchRun).addresses},
 		{"links", "many subnets change, and one large shared network, while relays ask", (*benchRun).relinks},
+		{"policy", "a policy with 20,000 relays: one more is added, and queries are answered", (*benchRun).policy},
 	}
 }
 

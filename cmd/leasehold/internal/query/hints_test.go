@@ -57,10 +57,10 @@ func TestHintsFitWhatFailed(t *testing.T) {
 // TestTheAddressToAllowIsNamed: who is refused reads which address the nodes have to know.
 func TestTheAddressToAllowIsNamed(t *testing.T) {
 	for from, want := range map[netip.Addr]string{
-		netip.MustParseAddr("2001:db8::5"): "which asks from 2001:db8::5. To allow it, add this line to `requestors` in the configuration of each node:\n  - {prefixes: [\"2001:db8::5/128\"]}\nIf there is NAT",
-		netip.MustParseAddr("192.0.2.5"):   "\n  - {prefixes: [\"192.0.2.5/32\"]}",
-		netip.MustParseAddr("::1"):         "add this line to `requestors` in its configuration:\n  - {name: this-machine, prefixes: [\"::1/128\"]}",
-		{}:                                 "add its address to `requestors` in the configuration of each node\nThen run",
+		netip.MustParseAddr("2001:db8::5"): "which asks from 2001:db8::5. To allow it, an operator runs:\n  leasehold relays add NAME 2001:db8::5\nIf there is NAT",
+		netip.MustParseAddr("192.0.2.5"):   "\n  leasehold relays add NAME 192.0.2.5\n",
+		netip.MustParseAddr("::1"):         "\n  leasehold relays add this-machine ::1\n",
+		{}:                                 "\n  leasehold relays add NAME ADDRESS\n",
 	} {
 		if got := allow(from); !strings.Contains(got, want) {
 			t.Errorf("%v: %s, want %s", from, got, want)

@@ -54,16 +54,15 @@ func strangers(failed *requestor.AttemptsError) string {
 // allow says how nodes let this machine ask, from that address, where it was refused. `leasehold init` does not let a node's own machine ask:
 // every user of the machine could then read all leases, without a certificate.
 func allow(from netip.Addr) string {
-	who, what, where, line := "Nodes do not answer this machine. To allow it,", "its address", "the configuration of each node", ""
-	switch prefixes := fmt.Sprintf("prefixes: [\"%v/%d\"]}", from, from.BitLen()); {
+	who, add := "Nodes do not answer this machine. To allow it", "NAME ADDRESS"
+	switch {
 	case from.IsLoopback():
-		who, what, where = "The node does not answer its own machine. To let all users of this machine ask,", "this line", "its configuration"
-		line = ":\n  - {name: this-machine, " + prefixes
+		who, add = "The node does not answer its own machine. To let all users of the nodes' machines ask", "this-machine "+from.String()
 	case from.IsValid():
-		who, what = fmt.Sprintf("Nodes do not answer this machine, which asks from %v. To allow it,", from), "this line"
-		line = ":\n  - {" + prefixes + "\nIf there is NAT on the way, the node's log has the address that it saw. If the address changes from day to day, allow its /64."
+		who = fmt.Sprintf("Nodes do not answer this machine, which asks from %v. To allow it", from)
+		add = "NAME " + from.String() + "\nIf there is NAT on the way, the node's log has the address that it saw. If the address changes from day to day, allow its /64."
 	}
-	return fmt.Sprintf("\n%s add %s to `requestors` in %s%s\nThen run `systemctl reload leasehold` there. `leasehold bindings` shows operators all leases", who, what, where, line)
+	return fmt.Sprintf("\n%s, an operator runs:\n  leasehold relays add %s\n`leasehold bindings` shows operators all leases", who, add)
 }
 
 // source is the address from which this machine asks a server, the zero value if unknown. A UDP socket that is only connected sends nothing.
@@ -109,7 +108,7 @@ func unknown(failed *requestor.AttemptsError, q requestor.Query) string {
 func silentOverUDP(failed *requestor.AttemptsError) string {
 	for _, a := range failed.Attempts {
 		if _, told := errors.AsType[syscall.Errno](a.Err); !told && errors.Is(a.Err, requestor.ErrSilent) {
-			return "\nOver UDP servers do not say why they refuse. A node does not answer addresses that are not among `requestors` in its configuration (its log names them),\n" +
+			return "\nOver UDP servers do not say why they refuse. A node does not answer addresses that are not in the policy (its log names them),\n" +
 				"and it answers nobody while it is not ready (`leasehold status`). A firewall may also drop the query or the answer. Without --udp, nodes give the reason"
 		}
 	}

@@ -58,7 +58,7 @@ func TestRefusalIsExplained(t *testing.T) {
 			if explained := strings.Contains(err.Error(), "The node does not answer its own machine. To let all users"); explained != tc.explained {
 				t.Errorf("explained %v, want %v: %v", explained, tc.explained, err)
 			}
-			if line := strings.Contains(err.Error(), "\n  - {name: this-machine, prefixes: [\"::1/128\"]}\n"); line != tc.explained {
+			if line := strings.Contains(err.Error(), "\n  leasehold relays add this-machine ::1\n"); line != tc.explained {
 				t.Errorf("the line for this machine is there: %v, want %v: %v", line, tc.explained, err)
 			}
 		})

@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"log/slog"
 	"sync"
 	"sync/atomic"
 
@@ -54,7 +55,7 @@ func (n *Process) enforcePolicy(d fsm.Document) error {
 	}
 	n.rules.mu.Lock()
 	defer n.rules.mu.Unlock()
-	if err := n.reconfigure(cluster, n.now.Load()); err != nil {
+	if err := n.reconfigure(cluster, n.now.Load(), slog.New(slog.DiscardHandler)); err != nil {
 		return fmt.Errorf("apply the cluster's policy: %w", err)
 	}
 	n.log.Info("the cluster's policy is in force", "version", d.Version, "author", d.Author, "relays", len(cluster.Relays), "requestors", len(cluster.Requestors))
@@ -65,17 +66,18 @@ func (n *Process) enforcePolicy(d fsm.Document) error {
 func (n *Process) enforceFile(cfg *config.Config) error {
 	n.rules.mu.Lock()
 	defer n.rules.mu.Unlock()
-	return n.reconfigure(n.rules.cluster, cfg)
+	return n.reconfigure(n.rules.cluster, cfg, n.log)
 }
 
-// reconfigure gives the servers a new policy and configuration, also for open connections. rules.mu is held.
-func (n *Process) reconfigure(cluster config.Policy, cfg *config.Config) error {
+// reconfigure gives the servers a new policy and configuration, also for open connections. log gets warnings about the
+// configuration. rules.mu is held.
+func (n *Process) reconfigure(cluster config.Policy, cfg *config.Config, log *slog.Logger) error {
 	requestors, err := n.rules.join(cluster, cfg)
 	if err != nil {
 		return err
 	}
 	n.now.Store(cfg)
-	n.bulk.Reconfigure(n.budget.fit(BulkConfig(*cfg, n.tls), daemon.OpenFiles(), n.log), requestors)
+	n.bulk.Reconfigure(n.budget.fit(BulkConfig(*cfg, n.tls), daemon.OpenFiles(), log), requestors)
 	if n.udp != nil {
 		n.udp.Reconfigure(udpConfig(*cfg), requestors)
 	}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/policy"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -50,7 +51,11 @@ func Command() *cobra.Command {
 			if call.JSON {
 				return cli.PrintJSON(cmd.OutOrStdout(), statusJSON(r))
 			}
-			if err := printStatus(cmd.OutOrStdout(), r, shown); err != nil || r.GetLeader() == "" {
+			differences := func() []string {
+				files, _ := policy.AskFiles(cmd.Context(), &call) // older nodes cannot say which stanzas differ
+				return policy.Differences(files)
+			}
+			if err := printStatus(cmd.OutOrStdout(), r, shown, differences); err != nil || r.GetLeader() == "" {
 				return err
 			}
 			return printTroubled(cmd.Context(), cmd.OutOrStdout(), call)
@@ -159,7 +164,7 @@ func nodesJSON(nodes []*adminv1.NodeStatus) []nodeObject {
 	return out
 }
 
-func printStatus(w io.Writer, r *adminv1.StatusResponse, shown *x509.Certificate) error {
+func printStatus(w io.Writer, r *adminv1.StatusResponse, shown *x509.Certificate, differences func() []string) error {
 	if f := r.GetFounding(); f != nil {
 		return printFounding(w, f)
 	}
@@ -195,7 +200,7 @@ func printStatus(w io.Writer, r *adminv1.StatusResponse, shown *x509.Certificate
 	printCutOff(w, r)
 	printFirstEnd(w, r.GetNodes(), shown, time.Now())
 	printWallClocks(w, r.GetNodes())
-	printPolicies(w, r.GetNodes())
+	printPolicies(w, r.GetNodes(), differences)
 	printOtherClusters(w, r.GetOtherClusters())
 	return nil
 }

@@ -25,7 +25,7 @@ func TestStatusTellsOfWrongWallClocks(t *testing.T) {
 		{Name: "node1", WallOffsetMs: 3_600_000}, {Name: "node2", WallOffsetMs: -61_000}, {Name: "node3", WallOffsetMs: 59_000}, {Name: "node4", State: "unreachable"},
 	}}
 	var out strings.Builder
-	if err := printStatus(&out, r, nil); err != nil {
+	if err := printStatus(&out, r, nil, func() []string { return nil }); err != nil {
 		t.Fatal(err)
 	}
 	want := "\n\nthe wall clock of node1 is 1h0m0s ahead of cluster time\nthe wall clock of node2 is 1m1s behind cluster time\n"
@@ -63,7 +63,7 @@ func TestStatusTellsWhatIsMissing(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var out strings.Builder
-			if err := printStatus(&out, tc.status, nil); err != nil {
+			if err := printStatus(&out, tc.status, nil, func() []string { return nil }); err != nil {
 				t.Fatal(err)
 			}
 			_, below, said := strings.Cut(out.String()[strings.Index(out.String(), "\nnode"):], "\n\n")
@@ -117,7 +117,7 @@ func TestStatusOfWhatIsNotKnown(t *testing.T) {
 		t.Errorf("fresh_ms is %d and %d, want %d, as scripts know it, and 0", nodes[0].FreshMS, nodes[1].FreshMS, uint64(math.MaxUint64))
 	}
 	var out strings.Builder
-	if err := printStatus(&out, r, nil); err != nil || !strings.HasPrefix(out.String(), "cluster -  leader none  term 0  server DUID -\n") {
+	if err := printStatus(&out, r, nil, func() []string { return nil }); err != nil || !strings.HasPrefix(out.String(), "cluster -  leader none  term 0  server DUID -\n") {
 		t.Errorf("%v:\n%s", err, out.String())
 	}
 }

@@ -74,7 +74,7 @@ func printCutOff(w io.Writer, r *adminv1.StatusResponse) {
 
 // printPolicies says below the table of `leasehold status` that nodes answer requestors differently: a relay would notice only when it moves to
 // another node. Nodes of different versions may differ by that alone.
-func printPolicies(w io.Writer, nodes []*adminv1.NodeStatus) {
+func printPolicies(w io.Writer, nodes []*adminv1.NodeStatus, differences func() []string) {
 	first := slices.IndexFunc(nodes, func(n *adminv1.NodeStatus) bool { return n.GetPolicy() != "" })
 	if first < 0 {
 		return
@@ -82,6 +82,9 @@ func printPolicies(w io.Writer, nodes []*adminv1.NodeStatus) {
 	for _, n := range nodes[first+1:] {
 		if of := nodes[first]; n.GetPolicy() != "" && n.GetPolicy() != of.GetPolicy() && n.GetVersion() == of.GetVersion() {
 			cli.Fprintf(w, "\n%s and %s do not answer all relays alike: compare `requestors`, `relay_data`, `active` and `sensitive_options` in their leasehold.yaml\n", of.GetName(), n.GetName())
+			for _, line := range differences() {
+				cli.Fprintf(w, "  %s\n", line)
+			}
 			return
 		}
 	}

@@ -1,0 +1,133 @@
+package policy
+
+import (
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/fsm"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+	"github.com/leasehold/leasehold/protocol/leasequery"
+)
+
+func load(t *testing.T, text string) config.Policy {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "policy.yaml")
+	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	p, err := config.LoadPolicy(file)
+	if err != nil {
+		t.Fatalf("%v in\n%s", err, text)
+	}
+	return p
+}
+
+func fileOf(t *testing.T, node, text string, connected ...*adminv1.ConnectedRequestor) *adminv1.PolicyFile {
+	t.Helper()
+	return &adminv1.PolicyFile{Node: node, Policy: []byte(compact(load(t, text))), Connected: connected}
+}
+
+// stored is a policy with every field, as clusters have stored it. Later versions must read it.
+const stored = `{"version":3,"relay_data":{"mode":"always"},"sensitive_options":[79],"requestors":[{"name":"null","prefixes":["2001:db8::/32"],` +
+	`"names":["r.example"],"query_types":["relay-id"],"restricted":{"links":["2001:db8:1::/64"],"relay_ids":["0011"],"addresses":["::1"]},` +
+	`"sensitive_options":[39],"relay_data":{"place":"message"},"relayed":"allow","active":"refuse","active_sensitive_options":[18],"rate":0.5,"burst":1,` +
+	`"max_connections":2,"max_queries_per_connection":3,"max_queries":4,"max_subscriptions":5},{"prefixes":["::/0"],"restricted":{}}],` +
+	`"relays":[{"name":"1e3","addresses":["::","2001:db8:7::/48"],"relay_id":"00010002"},{"name":"Köln: #1, <a>","addresses":["192.0.2.1"],"relay_id":"0e10"}]}`
+
+func TestPolicySurvivesEachOfItsForms(t *testing.T) {
+	p, err := fromJSON([]byte(stored))
+	if err != nil {
+		t.Fatal(err)
+	}
+	data, err := encode(p)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if p, err = decode(fsm.Document{Version: 3, Data: data}); err != nil {
+		t.Fatal(err)
+	}
+	text, err := toYAML(p)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := compact(load(t, string(text))); got != stored {
+		t.Errorf("have\n%s\nwant\n%s\nfrom\n%s", got, stored, text)
+	}
+	for n := range len(data) / 2 {
+		if _, err := decode(fsm.Document{Data: data[:n]}); err == nil {
+			t.Errorf("a document of %d of %d octets is read", n, len(data))
+		}
+	}
+}
+
+func TestWhichStanzaCounts(t *testing.T) {
+	cluster := load(t, `
+sensitive_options: [79]
+relay_data: always
+relays: [{name: free, addresses: ["2001:db8:1::1"]}, {name: named-partner, addresses: ["2001:db8:2::1"]}, {name: in-file, addresses: ["2001:db8:3::1"]}]
+requestors:
+- {name: partner, prefixes: ["2001:db8:2::/48"], restricted: {}}
+- {name: both, prefixes: ["2001:db8:4::/48", "2001:db8:5::/48"], names: [A.example]}
+- {name: longer, prefixes: ["2001:db8:3:1::/64"]}`)
+	file := load(t, `{sensitive_options: [39], requestors: [{name: file, prefixes: ["2001:db8:3::/48", "2001:db8:4::/48"], names: [a.example]}]}`)
+	p, err := Requestors(Merge(cluster, file), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for address, want := range map[string]string{"1::1": "free", "1::2": "", "2::1": "partner", "3::1": "file", "3:1::1": "longer", "4::1": "file", "5::1": "both"} {
+		r, ok := p.Lookup(netip.MustParseAddr("2001:db8:" + address))
+		if ok != (want != "") || ok && (r.Name != want || len(r.Sensitive) != 2 || r.RelayData != leasequery.RelayDataAlways) {
+			t.Errorf("%s has %+v, want the stanza %q with what is said for all", address, r, want)
+		}
+	}
+	if r, _ := p.LookupNames([]string{"a.example"}); r.Name != "file" {
+		t.Errorf("the name is in %s, want the file's stanza", r.Name)
+	}
+}
+
+func TestEffectsOfAChange(t *testing.T) {
+	old := load(t, `{sensitive_options: [79], relays: [{name: a, addresses: ["::a"]}, {name: b, addresses: ["::b"]}, {name: c, addresses: ["::c"]}], requestors: [{name: p, prefixes: ["::d/128"]}]}`)
+	next := load(t, `{relay_data: on-request, requestors: [{name: p, prefixes: ["::c/127"], active: refuse}]}`)
+	shutOut, notes, err := effects(next, diff(old, next), []*adminv1.PolicyFile{
+		fileOf(t, "node1", "{}", &adminv1.ConnectedRequestor{Address: "::a"}, &adminv1.ConnectedRequestor{Address: "::c"}, &adminv1.ConnectedRequestor{Address: "::d", Subscribed: true}),
+		fileOf(t, "node2", `{relay_data: always, sensitive_options: [79], requestors: [{name: old, prefixes: ["::a/128", "::d/128"]}]}`, &adminv1.ConnectedRequestor{Address: "::a"}),
+		{Node: "node3", Error: "refused"},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if d := cmp.Diff([]string{
+		"::a (relay a) at node1", "::d (requestor p) at node1",
+		"::c may still ask: p in the policy covers it",
+		"node3 does not answer. It obeys before it is ready again; its file was not compared",
+		"the file of node2 has the stanza old, which counts there for ::d",
+		"the file of node2 sets relay_data, which counts there",
+		"the file of node2 still has 79 in sensitive_options",
+		"the file of node2 still lets ::a ask, by its stanza old",
+	}, append(shutOut, notes...)); d != "" {
+		t.Errorf("(-want +got):\n%s", d)
+	}
+}
+
+func TestImportJoinsFilesThatAgree(t *testing.T) {
+	const a, b = `{name: a, prefixes: ["::a/128"]}`, `{name: b, prefixes: ["::b/128"]}`
+	one, two := fileOf(t, "node1", "requestors: ["+a+"]"), fileOf(t, "node2", "requestors: ["+a+", "+b+"]")
+	all, err := joinFiles([]*adminv1.PolicyFile{one, two, one})
+	if err != nil || len(diff(all, load(t, "requestors: ["+a+", "+b+"]"))) > 0 {
+		t.Errorf("%s, %v; want each stanza once", compact(all), err)
+	}
+	for want, other := range map[string]*adminv1.PolicyFile{
+		"only in the file of node3: requestor a": fileOf(t, "node3", `requestors: [{name: a, prefixes: ["::a/128"], restricted: {}}]`),
+		"cannot read the stanzas of node3":       {Node: "node3", Error: "refused"},
+	} {
+		if _, err := joinFiles([]*adminv1.PolicyFile{one, other}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v, want %q", err, want)
+		}
+	}
+}
