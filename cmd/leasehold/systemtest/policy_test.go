@@ -27,7 +27,7 @@ func untilSaid(t *testing.T, c *localcluster.Cluster, wantStatus int, want strin
 			t.Logf("leasehold %q printed:\n%s", args, said)
 		}
 	}()
-	clitest.Until(t, clitest.Deadline(t, 2*time.Minute), fmt.Sprintf("leasehold %q prints %q", args, want), func() bool {
+	clitest.Until(t, clitest.Deadline(t, time.Minute), fmt.Sprintf("leasehold %q prints %q", args, want), func() bool {
 		status, out, errs := clitest.Run(t, append(args, "--cluster", strings.Join(c.GRPC(), ","))...)
 		said = out + errs
 		return status == wantStatus && strings.Contains(said, want)

@@ -27,7 +27,7 @@ func toYAML(p config.Policy) ([]byte, error) {
 		restyle(root.Content[i+1], depth)
 	}
 	root.Style = 0
-	out, err := yaml.Dump(root, yaml.WithIndent(2), yaml.WithLineWidth(-1))
+	out, err := yaml.Dump(root, yaml.WithIndent(2), yaml.WithCompactSeqIndent(false), yaml.WithLineWidth(-1))
 	if err != nil {
 		return nil, fmt.Errorf("write the policy as YAML: %w", err)
 	}
