@@ -79,7 +79,7 @@ func (c *checker) clusterTLS(cfg *Config) {
 	if used && slices.ContainsFunc([]string{t.Certificate, t.Key, t.CA, cfg.Gossip.Keys}, isMissing) {
 		// Without a key: a problem of cluster.tls would be left out beside those of the files.
 		c.errors = append(c.errors, Problem{Line: c.line("cluster.tls"), Text: "files are missing. If `leasehold init` wrote this configuration, it also wrote them: " +
-			"copy the folder cluster/" + cfg.Name + "/etc from the machine where it ran to / on this machine"})
+			"copy the folder cluster/" + cfg.Name + "/etc/leasehold/cluster-tls from the machine where it ran to /etc/leasehold on this machine"})
 	}
 	c.absolute(&cfg.Audit.File)
 	for i, a := range cfg.Access {

@@ -68,7 +68,7 @@ func AssembleFeeder(cfg config.Feeder, log *slog.Logger) (_ *FeederProcess, err 
 		c.Logger, c.Metrics = log.With("part", "tls"), mtls.NewMetrics(registry)
 		if f.credentials, err = mtls.Load(c); errors.Is(err, fs.ErrNotExist) && cfg.Instance != "" { // `leasehold init` always writes the instance
 			return nil, fmt.Errorf("%w. If `leasehold init` wrote this configuration, it also wrote that file: copy the folder "+
-				"cluster/%s/etc from the machine where it ran to / on this machine", err, cfg.Instance)
+				"cluster/%s/etc/leasehold/feed-tls from the machine where it ran to /etc/leasehold on this machine", err, cfg.Instance)
 		} else if err != nil {
 			return nil, err
 		}

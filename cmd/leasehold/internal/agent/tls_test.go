@@ -61,7 +61,7 @@ func TestAgentShowsItsCertificate(t *testing.T) {
 		t.Error("the key of another certificate is taken")
 	}
 	cfg.TLS.Key, cfg.Instance = filepath.Join(dir, "nothing.key"), "kea1"
-	if _, err := agent.AssembleFeeder(cfg, slog.New(slog.DiscardHandler)); err == nil || !strings.Contains(err.Error(), "copy the folder cluster/kea1/etc ") {
+	if _, err := agent.AssembleFeeder(cfg, slog.New(slog.DiscardHandler)); err == nil || !strings.Contains(err.Error(), "copy the folder cluster/kea1/etc/leasehold/feed-tls ") {
 		t.Errorf("without its key an agent says %v, and not which folder to copy", err)
 	}
 }

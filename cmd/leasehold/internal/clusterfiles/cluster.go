@@ -17,12 +17,37 @@ import (
 
 // Cluster is what `leasehold init` is told, and what it remembers of it.
 type Cluster struct {
-	Name      string         `yaml:"name"`
-	Founders  int            `yaml:"founders"` // so many of the first nodes found the cluster together; the others join them
-	Relays    []netip.Prefix `yaml:"relays"`   // who gets answers
-	Nodes     []Node         `yaml:"nodes"`
-	Servers   []Server       `yaml:"dhcp_servers"`
-	Operators []string       `yaml:"operators"`
+	Name     string         `yaml:"name"`
+	Founders int            `yaml:"founders"` // so many of the first voters found the cluster together; the others join them
+	Relays   []netip.Prefix `yaml:"relays"`   // who gets answers on the first day
+	// RelaysInPolicy says that the relays are in the cluster's policy. Version 0.2.0 wrote them into each node's file, and so its clusters go on.
+	RelaysInPolicy bool `yaml:"relays_in_policy"`
+
+	Nodes     []Node   `yaml:"nodes"`
+	Servers   []Server `yaml:"dhcp_servers"`
+	Operators []string `yaml:"operators"`
+	Readers   []string `yaml:"readers,omitempty"`
+}
+
+// empty reports whether there is nobody who gets files.
+func (c *Cluster) empty() bool {
+	return len(c.Nodes)+len(c.Servers)+len(c.Operators)+len(c.Readers) == 0
+}
+
+// only returns the machines, operators and readers whose names keep accepts.
+func (c *Cluster) only(keep func(name string) bool) *Cluster {
+	drop := func(name string) bool { return !keep(name) }
+	return &Cluster{
+		Nodes:     slices.DeleteFunc(slices.Clone(c.Nodes), func(n Node) bool { return drop(n.Name) }),
+		Servers:   slices.DeleteFunc(slices.Clone(c.Servers), func(s Server) bool { return drop(s.Name) }),
+		Operators: slices.DeleteFunc(slices.Clone(c.Operators), drop),
+		Readers:   slices.DeleteFunc(slices.Clone(c.Readers), drop),
+	}
+}
+
+// voters are the nodes with a vote.
+func (c *Cluster) voters() []Node {
+	return slices.DeleteFunc(slices.Clone(c.Nodes), func(n Node) bool { return n.NonVoter })
 }
 
 // Operator is who administers a cluster of which no operator is named.
@@ -81,7 +106,7 @@ func (c *Cluster) add(told *Cluster, dir string) error {
 	if len(c.Relays) == 0 {
 		c.Relays = told.Relays
 	} else if len(told.Relays) > 0 && !slices.Equal(c.Relays, told.Relays) {
-		wrong("--relays: the cluster already has %v. Change `requestors` in /etc/leasehold/leasehold.yaml on each node, and `relays` in %s for new nodes", c.Relays, memory)
+		wrong("--relays: the cluster began with %v. To add a relay to the running cluster: leasehold relays add NAME PREFIX", c.Relays)
 	}
 	has, saved := c.names(), *c
 	isNew := func(name, what string, same bool) bool { // same: what has the name already is of the same kind, and has files
@@ -114,6 +139,13 @@ func (c *Cluster) add(told *Cluster, dir string) error {
 			c.Operators = append(c.Operators, o)
 		}
 	}
+	for _, r := range told.Readers {
+		if err := checkName(r); err != nil {
+			wrong("--reader: %w", err)
+		} else if isNew(r, "--reader "+r, false) {
+			c.Readers = append(c.Readers, r)
+		}
+	}
 	return errors.Join(append(errs, c.check(dir))...)
 }
 
@@ -129,6 +161,9 @@ func (c *Cluster) names() map[string]string {
 	for _, o := range c.Operators {
 		out[o] = "--operator " + o
 	}
+	for _, r := range c.Readers {
+		out[r] = "--reader " + r
+	}
 	return out
 }
 
@@ -141,6 +176,9 @@ func (c *Cluster) check(dir string) error {
 	if len(c.Nodes) == 0 {
 		return errors.New(elsewhere + "name each node as NAME=ADDRESS, such as node1=2001:db8::1 (more: leasehold init --help)")
 	}
+	if len(c.voters()) == 0 {
+		return errors.New(elsewhere + "name a node with a vote, too: all nodes are --non-voter")
+	}
 	if len(c.Relays) == 0 {
 		return errors.New(elsewhere + "give --relays PREFIX: from which addresses do relays ask? Nobody else gets answers")
 	}
@@ -152,7 +190,7 @@ func (c *Cluster) check(dir string) error {
 		at[n.Address] = n.Name
 	}
 	if c.Founders == 0 { // an odd number: one more could not be missing any more than without it
-		c.Founders = (min(len(c.Nodes), maxFounders)-1)/2*2 + 1
+		c.Founders = (min(len(c.voters()), maxFounders)-1)/2*2 + 1
 	}
 	return nil
 }

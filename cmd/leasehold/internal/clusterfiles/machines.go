@@ -12,6 +12,8 @@ import (
 type Node struct {
 	Name    string `yaml:"name"`    // in the cluster; its folder has the same
 	Address string `yaml:"address"` // IP address or DNS name, by which other machines reach it
+
+	NonVoter bool `yaml:"non_voter,omitempty"` // it answers relays, but has no vote
 }
 
 // Server is a DHCP server. An agent on its machine feeds the cluster.
@@ -32,7 +34,12 @@ const (
 )
 
 // String is the node as a command line names it.
-func (n Node) String() string { return "node " + n.Name + "=" + n.Address }
+func (n Node) String() string {
+	if n.NonVoter {
+		return "--non-voter " + n.Name + "=" + n.Address
+	}
+	return "node " + n.Name + "=" + n.Address
+}
 
 // String is the DHCP server as a command line names it.
 func (s Server) String() string {
@@ -50,7 +57,7 @@ func ParseNode(s string) (Node, error) {
 	if err != nil {
 		return Node{}, fmt.Errorf("node %q: %w", s, err)
 	}
-	return Node{name, address}, nil
+	return Node{Name: name, Address: address}, nil
 }
 
 // ParseServer reads a DHCP server from the command line: [SOURCE/]NAME[=ADDRESS].

@@ -24,7 +24,7 @@ var listOfNodes = regexp.MustCompile(`(?m)^ *(cluster|join): \[.*$`)
 
 // move corrects the addresses that the user has changed in cluster.yaml, for nodes that are to get new files: in their certificates, and in the
 // files of all others. From these it also takes the nodes that are gone from cluster.yaml, and agents get the new ones. It returns the agents and
-// operators whose files have changed. Those of other nodes need no new copy: a node that runs remembers where the others are.
+// operators whose files have changed. Other nodes need no change: a node that runs remembers where the others are.
 func (w *writer) move(nodes []Node, begun bool) (agents []Server, operators []string, err error) {
 	var moved []Node
 	formerly := map[string]string{} // their former addresses, by name
@@ -49,7 +49,7 @@ func (w *writer) move(nodes []Node, begun bool) (agents []Server, operators []st
 		}) {
 			continue // it was removed, and another node has its address now
 		}
-		pairs = append(pairs, quote(former), quote(n.Address), at("gossip", Node{n.Name, former}), at("gossip", n))
+		pairs = append(pairs, quote(former), quote(n.Address), at("gossip", Node{Name: n.Name, Address: former}), at("gossip", n))
 	}
 	var gone []Node
 	if begun { // else cluster.yaml itself may be lost, and all nodes run
@@ -70,7 +70,7 @@ func (w *writer) move(nodes []Node, begun bool) (agents []Server, operators []st
 	}
 	var errs []error
 	correct := func(to, file string, line func(string) string) bool {
-		changed, err := correctNodes(filepath.Join(w.dir, to, filepath.FromSlash(file)), line)
+		changed, err := correctNodes(w.configuration(to, file), line)
 		errs = append(errs, err)
 		return changed
 	}
@@ -78,7 +78,7 @@ func (w *writer) move(nodes []Node, begun bool) (agents []Server, operators []st
 		correct(n.Name, nodeFile, present)
 	}
 	for _, s := range w.Servers {
-		if correct(s.Name, etc+"/feed.yaml", func(line string) string { return w.withNew(present(line)) }) {
+		if correct(s.Name, agentFile, func(line string) string { return w.withNew(present(line)) }) {
 			agents = append(agents, s)
 		}
 	}
@@ -100,17 +100,11 @@ func (w *writer) move(nodes []Node, begun bool) (agents []Server, operators []st
 	return agents, operators, nil
 }
 
-// Where a node's configuration is, in the folder of its machine, and where an operator's commands find the nodes.
-const (
-	nodeFile   = etc + "/leasehold.yaml"
-	clientFile = desk + "/client.yaml"
-)
-
 // refuseFormer refuses new nodes whose folders have another configuration than they are to get: that of a node which was removed.
 func (w *writer) refuseFormer(nodes []Node) error {
 	for _, n := range nodes {
 		folder := filepath.Join(w.dir, n.Name)
-		former, err := os.ReadFile(filepath.Join(folder, filepath.FromSlash(nodeFile)))
+		former, err := os.ReadFile(w.configuration(n.Name, nodeFile))
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
@@ -152,7 +146,7 @@ func (w *writer) gone() (nodes []Node, err error) {
 			return nil, err
 		}
 		if address != "" && !slices.ContainsFunc(w.Nodes, func(n Node) bool { return certificate.Fold(n.Address) == certificate.Fold(address) }) {
-			nodes = append(nodes, Node{name, address})
+			nodes = append(nodes, Node{Name: name, Address: address})
 		}
 	}
 	return nodes, nil

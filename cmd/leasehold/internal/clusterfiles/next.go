@@ -17,12 +17,18 @@ import (
 type Written struct {
 	Dir   string   // the folder of all machines
 	All   *Cluster // with what it had before
-	Told  *Cluster // whose files are there now
 	Begun bool     // the cluster was there before
 
-	Agents  []Server // others whose feed.yaml has new addresses
-	Renewed []string // operators whose client.yaml has new addresses
+	New       *Cluster // who needs all files
+	Rewritten *Cluster // those of New whose former files somebody has deleted
+	Keys      *Cluster // who needs only certificates and keys
+	Lists     *Cluster // who has other nodes in the configuration than the cluster has now
+	Former    []string // files with the certificates that were replaced
+	Unchanged bool     // this run has written nothing, and Keys is who was told
 }
+
+// printer adds a line to what is printed.
+type printer func(format string, args ...any)
 
 // Next says where to copy the files, and which ports must be open, in as few lines as the text of a terminal has room for. found reports whether
 // this computer finds the address of a DNS name.
@@ -30,69 +36,132 @@ func (w *Written) Next(found func(name string) bool) string {
 	var b strings.Builder
 	say := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	w.byDNS(say, found)
-	var machines []string
-	add := func(name, address string) {
-		if name != address {
-			name += "=" + address
-		}
-		machines = append(machines, name)
-	}
-	for _, n := range w.Told.Nodes {
-		add(n.Name, n.Address)
-	}
-	for _, s := range slices.Concat(w.Told.Servers, w.Agents) {
-		add(s.Name, s.Address)
-	}
-	if slices.ContainsFunc(w.Told.Servers, func(s Server) bool { return s.Kind == Kea }) {
-		say("If you have not done so yet, set store-extended-info and the hook lease_cmds in Kea's configuration (docs/kea.md).")
-	}
-	if len(machines) > 0 {
-		begin := ""
-		if !w.Begun {
-			begin = "This is a new cluster. "
-		}
-		again := ""
-		if len(w.Agents) > 0 { // the copy replaces the machine's file
-			again = " (feed.yaml has new addresses: if you changed it on a machine, repeat the change here)"
-		}
-		say("%sThe folder %s has all files of %s%s. Copy them and the package to the machines:", begin, w.Dir, w.names(), again)
-		say(`  for m in %s; do scp -r %s/${m%%%%=*}/etc leasehold_*_amd64.deb "root@[${m#*=}]:/"; done`, strings.Join(machines, " "), quoted(w.Dir))
-		say("Then on each machine:")
-		say("  apt install --reinstall /leasehold_*_amd64.deb    # starts the node, or beside a DHCP server the agent")
-	}
+	w.install(say)
+	w.renewal(say)
 	w.operators(say)
-	w.ports(say)
+	w.readers(say)
+	w.lists(say)
+	if len(w.New.Nodes)+len(w.New.Servers)+len(w.New.Readers) > 0 {
+		w.ports(say)
+	}
 	w.warn(say)
 	return b.String()
 }
 
-// operators says where operators copy their files.
-func (w *Written) operators(say func(string, ...any)) {
-	operators := slices.Clone(w.Told.Operators)
-	for _, o := range w.Renewed {
-		if !slices.Contains(operators, o) {
-			operators = append(operators, o)
+// machines returns the names of the machines as a list for people, and with their addresses as words for the shell.
+func (c *Cluster) machines() (names, words string) {
+	var list, shell []string
+	add := func(name, address string) {
+		list = append(list, name)
+		if name != address {
+			name += "=" + address
 		}
+		shell = append(shell, name)
 	}
+	for _, n := range c.Nodes {
+		add(n.Name, n.Address)
+	}
+	for _, s := range c.Servers {
+		add(s.Name, s.Address)
+	}
+	return strings.Join(list, ", "), strings.Join(shell, " ")
+}
+
+// install says how new machines get their files.
+func (w *Written) install(say printer) {
+	names, words := w.New.machines()
+	if names == "" {
+		return
+	}
+	if slices.ContainsFunc(w.New.Servers, func(s Server) bool { return s.Kind == Kea }) {
+		say("If you have not done so yet, set store-extended-info and the hook lease_cmds in Kea's configuration (docs/kea.md).")
+	}
+	if again, _ := w.Rewritten.machines(); again != "" {
+		say("If %s still has a configuration with changes of yours, make these changes in %s first: the copy replaces it.", again, w.Dir)
+	}
+	begin := ""
+	if !w.Begun {
+		begin = "This is a new cluster. "
+	}
+	say("%sThe folder %s has all files of %s. Copy them and the package to the machines:", begin, w.Dir, names)
+	say(`  for m in %s; do scp -r %s/${m%%%%=*}/etc leasehold_*_amd64.deb "root@[${m#*=}]:/"; done`, words, quoted(w.Dir))
+	say("Then on each machine:")
+	say("  apt install --reinstall /leasehold_*_amd64.deb    # starts the node, or beside a DHCP server the agent")
+}
+
+// renewal says how machines that have their configuration get certificates and keys.
+func (w *Written) renewal(say printer) {
+	if w.Unchanged {
+		say("Nothing has changed. For a machine that has no files yet, see docs/install.md.")
+	}
+	if names, words := w.Keys.machines(); names != "" {
+		say("Copy only certificates and keys to %s, so that the configuration there stays. They are read within 10 seconds:", names)
+		say(`  for m in %s; do scp -r %s/${m%%%%=*}/%s/*-tls "root@[${m#*=}]:/%s/"; done`, words, quoted(w.Dir), etc, etc)
+	}
+	if len(w.Former) > 0 {
+		say("A former certificate stays valid until it expires. To end it when the new one is in use: leasehold tls revoke FILE (%s)", strings.Join(w.Former, ", "))
+	}
+}
+
+// operators says where operators copy their files.
+func (w *Written) operators(say printer) {
+	operators := slices.Concat(w.New.Operators, w.Keys.Operators)
 	if len(operators) == 0 {
 		return
 	}
-	again := ""
-	if len(w.Renewed) > 0 {
-		again = " (again: client.yaml has new addresses)"
-	}
-	say("On the computer of %s, for `leasehold status` and all other commands%s:", strings.Join(operators, ", "), again)
-	how := "-r"
-	if w.replaces() {
-		how = "-ri"
+	say("On the computer of %s, for `leasehold status` and all other commands:", strings.Join(operators, ", "))
+	replaces := w.replaces()
+	if replaces {
 		say("  ~/.config/leasehold has the files of another cluster. Move it away first to keep them: cp asks before it replaces one.")
 	}
-	for _, o := range operators {
-		line := fmt.Sprintf("  mkdir -p ~/.config && cp %s %s ~/.config", how, quoted(filepath.Join(w.Dir, o, desk)))
+	for i, o := range operators {
+		from, how := quoted(filepath.Join(w.Dir, o, desk)), "-r"
+		if replaces || slices.Contains(w.Rewritten.Operators, o) {
+			how = "-ri"
+		}
+		line := fmt.Sprintf("  mkdir -p ~/.config && cp %s %s ~/.config", how, from)
+		if i >= len(w.New.Operators) {
+			line = fmt.Sprintf("  cp %s %s/*.pem %s/*.key ~/%s/", how, from, from, desk)
+		}
 		if len(operators) > 1 {
 			line += "    # " + o
 		}
 		say("%s", line)
+	}
+}
+
+// readers says what Prometheus needs.
+func (w *Written) readers(say printer) {
+	for i, r := range slices.Concat(w.New.Readers, w.Keys.Readers) {
+		job := ""
+		if i < len(w.New.Readers) {
+			job = ", and add the job in " + scrapeFile + " to prometheus.yml"
+		}
+		say("For Prometheus, copy the files in %s to /etc/prometheus/leasehold, let its user read them%s.", filepath.Join(w.Dir, r), job)
+	}
+	running, _ := (&Cluster{Nodes: w.All.Nodes}).only(func(name string) bool {
+		return !slices.ContainsFunc(w.New.Nodes, func(n Node) bool { return n.Name == name })
+	}).machines()
+	if len(w.New.Readers) > 0 && running != "" {
+		say("On %s, /%s needs the line `http: {listen: %s}`. If you add it, restart the node.", running, nodeFile, everywhere("http"))
+	}
+}
+
+// lists gives the line that names the nodes now. People change it themselves, because a copy of the file would undo their other changes.
+func (w *Written) lists(say printer) {
+	var files []string
+	if agents, _ := w.Lists.machines(); agents != "" {
+		files = append(files, fmt.Sprintf("/%s on %s (then restart leasehold-feed)", agentFile, agents))
+	}
+	if len(w.Lists.Operators) > 0 {
+		files = append(files, fmt.Sprintf("~/%s of %s", clientFile, strings.Join(w.Lists.Operators, ", ")))
+	}
+	if len(files) > 0 {
+		say("Agents and commands work as long as they reach one node that they know. So that they know all, change this line in %s:", strings.Join(files, ", and in "))
+		say("  cluster: %s", addresses(w.All.Nodes))
+	}
+	for _, r := range w.Lists.Readers {
+		say("%s has new targets for Prometheus.", filepath.Join(w.Dir, r, scrapeFile))
 	}
 }
 
@@ -112,24 +181,15 @@ func (w *Written) replaces() bool {
 	return !slices.ContainsFunc(theirs, func(c *x509.Certificate) bool { return slices.ContainsFunc(ours, c.Equal) })
 }
 
-// names are those of the machines whose files are there now.
-func (w *Written) names() string {
-	var out []string
-	for _, n := range w.Told.Nodes {
-		out = append(out, n.Name)
-	}
-	for _, s := range slices.Concat(w.Told.Servers, w.Agents) {
-		out = append(out, s.Name)
-	}
-	return strings.Join(out, ", ")
-}
-
 // ports says who must reach which ports of the nodes.
-func (w *Written) ports(say func(string, ...any)) {
+func (w *Written) ports(say printer) {
 	p := ports()
 	var relays, feeders []string
 	for _, r := range w.All.Relays {
 		relays = append(relays, r.String())
+	}
+	if w.Begun {
+		relays = append(relays, "and those added since")
 	}
 	for _, s := range w.All.Servers {
 		feeders = append(feeders, s.Name)
@@ -138,13 +198,16 @@ func (w *Written) ports(say func(string, ...any)) {
 	say("  %-31s for relays (%s)", "TCP 547, UDP 547", strings.Join(relays, ", "))
 	say("  %-31s for %s", "TCP "+p["grpc"], strings.Join(append(feeders, "operators"), ", "))
 	say("  %-31s for each other", fmt.Sprintf("TCP %s, %s, %s, UDP %s", p["grpc"], p["raft"], p["gossip"], p["gossip"]))
+	if len(w.All.Readers) > 0 {
+		say("  %-31s for %s", "TCP "+p["http"], strings.Join(w.All.Readers, ", "))
+	}
 }
 
 // byDNS names the nodes that were given without an address, which may be an oversight, and says how to give one now that the files are there.
 // It warns of names that DNS does not have here; the machines may have another DNS.
-func (w *Written) byDNS(say func(string, ...any), found func(name string) bool) {
+func (w *Written) byDNS(say printer, found func(name string) bool) {
 	var bare, lost []string
-	for _, n := range w.Told.Nodes {
+	for _, n := range w.New.Nodes {
 		if n.Name == n.Address {
 			bare = append(bare, n.Name)
 		}
@@ -165,23 +228,26 @@ func (w *Written) byDNS(say func(string, ...any), found func(name string) bool) 
 }
 
 // warn says what deserves a thought.
-func (w *Written) warn(say func(string, ...any)) {
-	if n := len(w.All.Nodes); n%2 == 0 && len(w.Told.Nodes) > 0 {
+func (w *Written) warn(say printer) {
+	if !w.All.RelaysInPolicy && len(w.New.Nodes) > 0 {
+		say("New nodes get the first day's relays in their files. After `leasehold policy import`, set relays_in_policy: true in %s to end this.", filepath.Join(w.Dir, memory))
+	}
+	if n := len(w.All.voters()); n%2 == 0 && len(w.New.voters()) > 0 {
 		say("%d nodes are no safer than %d: use an odd number.", n, n-1)
 	}
-	for _, n := range w.Told.Nodes {
+	for _, n := range w.New.Nodes {
 		if i := slices.IndexFunc(w.All.Servers, func(s Server) bool { return s.Address == n.Address }); i >= 0 {
 			say("%s answers relays over TCP alone, because %s has UDP port 547 of that machine.", n.Name, w.All.Servers[i].Name)
 		}
 	}
-	for _, server := range w.Told.Servers {
+	for _, server := range w.New.Servers {
 		for _, n := range w.All.Nodes {
-			if n.Address == server.Address && !slices.Contains(w.Told.Nodes, n) { // whose files were there
+			if n.Address == server.Address && !slices.Contains(w.New.Nodes, n) { // whose files were there
 				say("%s and %s have the same address. If that is right, set udp.enabled: false in /etc/leasehold/leasehold.yaml there: %s has UDP port 547.", server.Name, n.Name, server.Name)
 			}
 		}
 	}
-	if first := w.All.Nodes[0]; w.Begun && w.All.Founders == 1 && len(w.Told.Nodes) < len(w.All.Nodes) && slices.Contains(w.Told.Nodes, first) {
+	if first := w.All.voters()[0]; w.Begun && w.All.Founders == 1 && len(w.New.Nodes) < len(w.All.Nodes) && slices.Contains(w.New.Nodes, first) {
 		say("If this cluster has never started, set cluster.bootstrap_expect to 1 in %s.", filepath.Join(w.Dir, first.Name, nodeFile))
 	}
 	if !w.Begun {

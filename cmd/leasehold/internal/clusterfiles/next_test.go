@@ -14,7 +14,7 @@ func TestNamesThatDNSDoesNotHave(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	told := clusterfiles.Cluster{Nodes: []clusterfiles.Node{{"node1", "2001:db8::1"}, {"node2", "n2.example.net"}, {"node4", "node4"}}}
+	told := clusterfiles.Cluster{Nodes: []clusterfiles.Node{{Name: "node1", Address: "2001:db8::1"}, {Name: "node2", Address: "n2.example.net"}, {Name: "node4", Address: "node4"}}}
 	told.Relays = append(told.Relays, relays)
 	w, err := clusterfiles.Write(filepath.Join(t.TempDir(), "cluster"), &told)
 	if err != nil {

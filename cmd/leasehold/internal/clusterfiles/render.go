@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"path/filepath"
+	"slices"
 	"strings"
 	"text/template"
 
@@ -30,14 +31,18 @@ type serverData struct {
 	Server Server
 }
 
-// operatorData is what the template of client.yaml is given.
-type operatorData struct {
+// holderData is what the templates for an operator and a reader are given.
+type holderData struct {
 	*Cluster
-	Operator string
+	Holder string
 }
 
 // render writes a file for a machine, unless it is there. What check refuses is not written.
 func (w *writer) render(to, file, source string, data any, check func(path string, text []byte) error) error {
+	if exists(w.configuration(to, file)) {
+		return nil
+	}
+	w.whole[to] = true
 	text, err := fill(source, data)
 	if err != nil {
 		return fmt.Errorf("write %s: %w", file, err)
@@ -52,7 +57,7 @@ func (w *writer) render(to, file, source string, data any, check func(path strin
 
 // fill returns the text of a template with its data.
 func fill(source string, data any) ([]byte, error) {
-	t, err := template.New(source).Funcs(template.FuncMap{"quote": quote, "addresses": addresses, "at": at, "listen": listen}).ParseFS(templates, source)
+	t, err := template.New(source).Funcs(template.FuncMap{"quote": quote, "addresses": addresses, "at": at, "listen": listen, "everywhere": everywhere, "prefixes": prefixes}).ParseFS(templates, source)
 	if err != nil {
 		return nil, fmt.Errorf("read template %s: %w", source, err)
 	}
@@ -73,11 +78,22 @@ func addresses(nodes []Node) string {
 	return "[" + strings.Join(out, ", ") + "]"
 }
 
+// prefixes lists the relays' prefixes, each once.
+func prefixes(relays []netip.Prefix) string {
+	var out []string
+	for i, p := range relays {
+		if slices.Index(relays, p) == i {
+			out = append(out, quote(p))
+		}
+	}
+	return "[" + strings.Join(out, ", ") + "]"
+}
+
 // ports are those that a node listens on for other machines of the cluster.
 func ports() map[string]string {
 	c := config.Default()
 	out := map[string]string{}
-	for name, address := range map[string]string{"raft": c.Raft.Listen, "gossip": c.Gossip.Listen, "grpc": c.GRPC.Listen} {
+	for name, address := range map[string]string{"raft": c.Raft.Listen, "gossip": c.Gossip.Listen, "grpc": c.GRPC.Listen, "http": c.HTTP.Listen} {
 		_, out[name], _ = net.SplitHostPort(address) // the defaults are good
 	}
 	return out
@@ -86,10 +102,13 @@ func ports() map[string]string {
 // at is where a node's part, such as gossip, is reached.
 func at(part string, n Node) string { return quote(net.JoinHostPort(n.Address, ports()[part])) }
 
+// everywhere is the port of a node's part on every address.
+func everywhere(part string) string { return quote(net.JoinHostPort("::", ports()[part])) }
+
 // listen is what a node's configuration says of where a part listens. A name may change its address, so then it is every one.
 func listen(part string, n Node) string {
 	if _, err := netip.ParseAddr(n.Address); err == nil {
 		return "listen: " + at(part, n)
 	}
-	return "listen: " + quote(net.JoinHostPort("::", ports()[part])) + ", advertise: " + at(part, n)
+	return "listen: " + everywhere(part) + ", advertise: " + at(part, n)
 }

@@ -25,6 +25,13 @@ const (
 	desk    = ".config/leasehold"
 	feedTLS = etc + "/feed-tls" // an agent's certificates; a node may be on the same machine
 	nodeTLS = etc + "/" + certificates
+
+	nodeFile   = etc + "/leasehold.yaml"
+	policyFile = etc + "/first-policy.yaml"
+	agentFile  = etc + "/feed.yaml"
+	userFile   = "etc/systemd/system/leasehold-feed.service.d/user.conf"
+	clientFile = desk + "/client.yaml"
+	scrapeFile = "scrape.yaml"
 )
 
 // writer writes below the folder of all machines.
@@ -33,6 +40,12 @@ type writer struct {
 	dir   string
 	keys  certfolder.Folder
 	fresh bool // no node has files, or the first run has not ended
+
+	// By the names of folders:
+	known   map[string]string // those that cluster.yaml had before this run
+	whole   map[string]bool   // those that got a configuration in this run
+	renewed map[string]bool   // those in which a certificate or a key was replaced
+	former  []string          // the files with the certificates that were replaced
 }
 
 // Write writes the files of what is told, beside what the folder has already, and says what comes next. Told nothing, it writes what is missing
@@ -42,26 +55,27 @@ func Write(dir string, told *Cluster) (*Written, error) {
 	if err != nil {
 		return nil, err
 	}
-	had := len(all.Nodes)
-	begun, shown, complete := had > 0, told, false
+	had, known := len(all.Nodes), all.names()
+	begun := had > 0
 	if len(all.Operators) == 0 && len(told.Operators) == 0 {
 		told.Operators = []string{Operator}
 	}
-	if begun && len(told.Nodes)+len(told.Servers)+len(told.Operators) == 0 {
-		told.Nodes, told.Servers, told.Operators = all.Nodes, all.Servers, all.Operators
-		if absent := all.absent(dir); len(absent.Nodes)+len(absent.Servers)+len(absent.Operators) > 0 {
-			shown = absent
-		}
-		complete = shown == told
+	if begun && told.empty() {
+		told.Nodes, told.Servers, told.Operators, told.Readers = all.Nodes, all.Servers, all.Operators, all.Readers
 	}
 	if err := all.add(told, dir); err != nil {
 		return nil, err
 	}
-	w := writer{&all, dir, certfolder.Folder(filepath.Join(dir, certificates)), !begun || len(all.absent(dir).Nodes) == len(all.Nodes)}
-	if begun { // else cluster.yaml itself may be lost, and the files are right
-		if err := w.refuseFormer(all.Nodes[had:]); err != nil {
-			return nil, err
-		}
+	w := writer{
+		Cluster: &all, dir: dir, keys: certfolder.Folder(filepath.Join(dir, certificates)), fresh: !begun || len(all.absent(dir).Nodes) == len(all.Nodes),
+		known: known, whole: map[string]bool{}, renewed: map[string]bool{},
+	}
+	if !begun { // cluster.yaml itself may be lost, and the files are right
+		all.RelaysInPolicy = !slices.ContainsFunc(all.Nodes, func(n Node) bool {
+			return exists(w.configuration(n.Name, nodeFile)) && !exists(w.configuration(n.Name, policyFile))
+		})
+	} else if err := w.refuseFormer(all.Nodes[had:]); err != nil {
+		return nil, err
 	}
 	if err := w.keys.EnsureAuthority(all.Name); err != nil {
 		return nil, err
@@ -69,44 +83,64 @@ func Write(dir string, told *Cluster) (*Written, error) {
 	if _, err := w.keys.NewGossipKeys(); err != nil && !errors.Is(err, fs.ErrExist) {
 		return nil, err
 	}
-	agents, operators, err := w.move(told.Nodes, begun)
-	if err != nil {
+	lists := &Cluster{}
+	if lists.Servers, lists.Operators, err = w.move(told.Nodes, begun); err != nil {
 		return nil, err
 	}
-	for _, n := range told.Nodes {
-		if err := w.node(n); err != nil {
-			return nil, fmt.Errorf("write the files of %s: %w", n.Name, err)
-		}
+	if err := w.folders(told, lists); err != nil {
+		return nil, err
 	}
-	for _, s := range slices.Concat(told.Servers, agents) { // people copy whole folders, so all certificates there must be those that count now
-		if err := w.server(s); err != nil {
-			return nil, fmt.Errorf("write the files of %s: %w", s.Name, err)
-		}
+	isNew := func(name string) bool { return known[name] == "" || w.whole[name] }
+	out := &Written{
+		Dir: dir, All: &all, Begun: begun, New: all.only(isNew), Former: w.former,
+		Rewritten: all.only(func(name string) bool { return known[name] != "" && w.whole[name] }),
+		Keys:      all.only(func(name string) bool { return w.renewed[name] && !isNew(name) }),
+		Lists:     lists.only(func(name string) bool { return !isNew(name) }),
 	}
-	for _, o := range slices.Concat(told.Operators, operators) {
-		if err := w.operator(o); err != nil {
-			return nil, fmt.Errorf("write the files of the operator %s: %w", o, err)
-		}
+	if out.New.empty() && out.Keys.empty() && out.Lists.empty() { // somebody wants to read it again
+		out.Keys, out.Unchanged = told, true
 	}
-	if complete && len(agents)+len(operators) > 0 {
-		shown = &Cluster{} // only what has changed is to be copied
-	}
-	agents = slices.DeleteFunc(agents, func(s Server) bool { return slices.Contains(shown.Servers, s) })
-	// Last, so that the same command goes on where an error has ended it.
-	return &Written{Dir: dir, All: &all, Told: shown, Begun: begun, Agents: agents, Renewed: operators}, all.save(dir)
+	return out, all.save(dir) // last, so that the same command goes on where an error has ended it
 }
 
-// absent returns the machines and operators that have no folder any more: somebody has deleted it to get new files.
+// folders writes the folders of those who are told, and of those whose lists of nodes have changed. It adds readers to these.
+func (w *writer) folders(told, lists *Cluster) error {
+	for _, n := range told.Nodes {
+		if err := w.node(n); err != nil {
+			return fmt.Errorf("write the files of %s: %w", n.Name, err)
+		}
+	}
+	for _, s := range slices.Concat(told.Servers, lists.Servers) {
+		if err := w.server(s); err != nil {
+			return fmt.Errorf("write the files of %s: %w", s.Name, err)
+		}
+	}
+	for _, o := range slices.Concat(told.Operators, lists.Operators) {
+		if err := w.operator(o); err != nil {
+			return fmt.Errorf("write the files of the operator %s: %w", o, err)
+		}
+	}
+	for _, r := range w.Readers {
+		changed, err := w.reader(r)
+		if err != nil {
+			return fmt.Errorf("write the files of the reader %s: %w", r, err)
+		}
+		if changed {
+			lists.Readers = append(lists.Readers, r)
+		}
+	}
+	return nil
+}
+
+// absent returns those that have no folder any more: somebody has deleted it to get new files.
 func (c *Cluster) absent(dir string) *Cluster {
-	there := func(name string) bool {
-		_, err := os.Lstat(filepath.Join(dir, name))
-		return !errors.Is(err, fs.ErrNotExist)
-	}
-	return &Cluster{
-		Nodes:     slices.DeleteFunc(slices.Clone(c.Nodes), func(n Node) bool { return there(n.Name) }),
-		Servers:   slices.DeleteFunc(slices.Clone(c.Servers), func(s Server) bool { return there(s.Name) }),
-		Operators: slices.DeleteFunc(slices.Clone(c.Operators), there),
-	}
+	return c.only(func(name string) bool { return !exists(filepath.Join(dir, name)) })
+}
+
+// exists reports whether there is a file, also one that cannot be read.
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return !errors.Is(err, fs.ErrNotExist)
 }
 
 // hosts are the names of a node in its certificate, for Prometheus.
@@ -123,6 +157,11 @@ func (w *writer) node(n Node) error {
 	if err != nil {
 		return err
 	}
+	if w.RelaysInPolicy { // on every node: any of them may be the first leader
+		if err := w.render(n.Name, policyFile, "policy.yaml.tmpl", w.Cluster, nil); err != nil {
+			return err
+		}
+	}
 	return w.render(n.Name, nodeFile, "node.yaml.tmpl", w.nodeData(n), func(path string, text []byte) error {
 		_, _, err := config.Parse(path, text, nil)
 		return err
@@ -133,7 +172,7 @@ func (w *writer) node(n Node) error {
 // With others it cannot, as long as these are in the first; and if that has not begun yet, it needs all its founders.
 func (w *writer) nodeData(n Node) nodeData {
 	data := nodeData{Cluster: w.Cluster, Node: n, Beside: w.beside(n)}
-	if slices.Index(w.Nodes, n) < w.Founders && (w.fresh || w.Founders > 1) {
+	if !n.NonVoter && slices.Index(w.voters(), n) < w.Founders && (w.fresh || w.Founders > 1) {
 		data.Expect = w.Founders
 	}
 	return data
@@ -144,21 +183,36 @@ func (w *writer) server(s Server) error {
 		return err
 	}
 	data := serverData{Cluster: w.Cluster, Server: s}
-	err := w.render(s.Name, etc+"/feed.yaml", "feed.yaml.tmpl", data, func(path string, text []byte) error {
+	err := w.render(s.Name, agentFile, "feed.yaml.tmpl", data, func(path string, text []byte) error {
 		_, _, err := config.ParseFeeder(path, text, nil)
 		return err
 	})
 	if err != nil || s.Kind == Kea {
 		return err
 	}
-	return w.render(s.Name, "etc/systemd/system/leasehold-feed.service.d/user.conf", "user.conf.tmpl", data, nil)
+	return w.render(s.Name, userFile, "user.conf.tmpl", data, nil)
 }
 
 func (w *writer) operator(name string) error {
 	if err := w.certify(name, desk, mtls.Identity{Role: mtls.Operator, Name: name}); err != nil {
 		return err
 	}
-	return w.render(name, clientFile, "client.yaml.tmpl", operatorData{w.Cluster, name}, nil)
+	return w.render(name, clientFile, "client.yaml.tmpl", holderData{w.Cluster, name}, nil)
+}
+
+// reader writes the files of a reader, and reports whether its list of nodes has changed.
+func (w *writer) reader(name string) (changed bool, err error) {
+	if err := w.certify(name, ".", mtls.Identity{Role: mtls.Reader, Name: name}); err != nil {
+		return false, err
+	}
+	text, err := fill("scrape.yaml.tmpl", holderData{w.Cluster, name})
+	if err != nil {
+		return false, err
+	}
+	path := filepath.Join(w.dir, name, scrapeFile)
+	old, err := os.ReadFile(path)
+	w.whole[name] = err != nil
+	return err == nil && !bytes.Equal(old, text), replace(path, text)
 }
 
 // certify puts a certificate, its key and the authority's certificate into a folder of whoever is to show it.
@@ -180,17 +234,6 @@ func (w *writer) certify(to, folder string, holder mtls.Identity, hosts ...strin
 		w.renew(to, folder+"/"+to+certfolder.CertEnding, pair.Certificate, 0o644),
 		w.renew(to, folder+"/"+certfolder.ClusterCA+certfolder.CertEnding, ca, 0o644),
 	)
-}
-
-// renew writes what the folder of certificates has into that of a machine, whose own may be former ones.
-func (w *writer) renew(to, file string, data []byte, mode fs.FileMode) error {
-	path := filepath.Join(w.dir, to, filepath.FromSlash(file))
-	if old, err := os.ReadFile(path); !errors.Is(err, fs.ErrNotExist) && !bytes.Equal(old, data) {
-		if err := os.Remove(path); err != nil {
-			return fmt.Errorf("remove a former file: %w", err)
-		}
-	}
-	return w.add(to, file, data, mode)
 }
 
 // add writes a file into the folder of a machine, unless it is there.

@@ -22,7 +22,7 @@ import (
 func InitCommand() *cobra.Command {
 	var dir string
 	var told clusterfiles.Cluster
-	var kea, isc, relays []string
+	var nonVoters, kea, isc, relays []string
 	c := &cobra.Command{
 		Use:   "init NODE=ADDRESS... --relays PREFIX",
 		Short: "Write all files of a new cluster: a folder for each machine",
@@ -31,16 +31,19 @@ func InitCommand() *cobra.Command {
 			"A node is NAME=ADDRESS. ADDRESS is the IPv4 or IPv6 address, or the DNS name, at which all others reach it; if NAME is\n" +
 			"that DNS name, NAME is enough. Use three nodes or five. --kea and --isc-dhcp name DHCP servers in the same way; each gets\n" +
 			"an agent beside it. Two that share their leases are one source: SOURCE/NAME=ADDRESS.\n\n" +
-			"Run it again to add nodes, DHCP servers and operators. Existing files stay, with two exceptions: renewed certificates\n" +
-			"and keys replace former ones, and the lists of nodes in client.yaml (operators) and feed.yaml (agents) get the new nodes,\n" +
-			"unless you have changed the list. If you correct an address in cluster.yaml and delete the node's folder, all files get that\n" +
-			"address. The --out folder has the authority and all keys: keep it safe, and away from the nodes.",
+			"--relays becomes the cluster's first policy; add later relays with `leasehold relays add`.\n\n" +
+			"Run it again to add nodes, DHCP servers, operators and readers, or after you renewed certificates. It then names only new\n" +
+			"machines for a whole copy; the others get certificates and keys alone. At a machine's first renewal its configuration moves\n" +
+			"from NAME/etc to NAME/first-install, so that a copy of etc does not undo changes on the machine. If you correct an address\n" +
+			"in cluster.yaml and delete the node's folder, all files get that address. The --out folder has the authority and all keys:\n" +
+			"keep it safe, and away from the nodes.",
 		Example: "  leasehold init node1=2001:db8::1 node2=2001:db8::2 node3=2001:db8::3 --kea kea1=2001:db8::10 --relays 2001:db8:ffff::/48\n" +
 			"  leasehold init node4=2001:db8::4 node5=2001:db8::5\n" +
+			"  leasehold init --non-voter far1=2001:db8:f::1 --reader prometheus\n" +
 			"  leasehold init --kea pair/kea2=2001:db8::20 --kea pair/kea3=2001:db8::30 --operator alice",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			told.Operators = separate(told.Operators)
-			if err := parseMachines(&told, separate(args), separate(kea), separate(isc), separate(relays)); err != nil {
+			told.Operators, told.Readers = separate(told.Operators), separate(told.Readers)
+			if err := parseMachines(&told, separate(args), separate(nonVoters), separate(kea), separate(isc), separate(relays)); err != nil {
 				return cli.WithUsage(cmd, err)
 			}
 			w, err := clusterfiles.Write(dir, &told)
@@ -56,6 +59,8 @@ func InitCommand() *cobra.Command {
 	fl.StringArrayVar(&kea, "kea", nil, "a DHCP server with ISC Kea, NAME=ADDRESS; may be repeated, or a list with commas")
 	fl.StringArrayVar(&isc, "isc-dhcp", nil, "a DHCP server with ISC dhcpd, NAME=ADDRESS; may be repeated, or a list with commas")
 	fl.StringArrayVar(&told.Operators, "operator", nil, "a person who may administer the cluster; may be repeated, or a list with commas (default: one called "+clusterfiles.Operator+")")
+	fl.StringArrayVar(&nonVoters, "non-voter", nil, "a node without a vote, as for a distant region, NAME=ADDRESS; may be repeated, or a list with commas")
+	fl.StringArrayVar(&told.Readers, "reader", nil, "a program that may read status and metrics, such as Prometheus; may be repeated, or a list with commas")
 	fl.StringVar(&told.Name, "name", "", "the cluster's name (default: leasehold)")
 	fl.StringVar(&dir, "out", "cluster", "folder to write to")
 	return c
@@ -93,12 +98,13 @@ func separate(given []string) (out []string) {
 }
 
 // parseMachines reads what `leasehold init` is told.
-func parseMachines(told *clusterfiles.Cluster, nodes, kea, isc, relays []string) error {
-	for _, s := range nodes {
+func parseMachines(told *clusterfiles.Cluster, voters, nonVoters, kea, isc, relays []string) error {
+	for i, s := range slices.Concat(voters, nonVoters) {
 		n, err := clusterfiles.ParseNode(s)
 		if err != nil {
 			return err
 		}
+		n.NonVoter = i >= len(voters)
 		told.Nodes = append(told.Nodes, n)
 	}
 	for i, s := range slices.Concat(kea, isc) {

@@ -254,7 +254,7 @@ func TestInitAddsMachines(t *testing.T) {
 	}
 }
 
-// TestInitTellsOperatorsOfNewNodes: their client.yaml gets them, unless somebody has changed the list, and they are told to copy it again.
+// TestInitTellsOperatorsOfNewNodes: their client.yaml gets them, unless somebody has changed the list, and they read the new line.
 func TestInitTellsOperatorsOfNewNodes(t *testing.T) {
 	t.Setenv("HOME", t.TempDir())
 	dir := filepath.Join(t.TempDir(), "cluster")
@@ -270,8 +270,8 @@ func TestInitTellsOperatorsOfNewNodes(t *testing.T) {
 			t.Errorf("the commands of %s find %v, %v; want %d nodes", name, c.Cluster, err, want)
 		}
 	}
-	if !strings.Contains(said, "On the computer of alice, ") || !strings.Contains(said, "client.yaml has new addresses") || !strings.Contains(said, "cp -r "+filepath.Join(dir, "alice")) {
-		t.Errorf("alice is not told to copy her file again:\n%s", said)
+	if !strings.Contains(said, "client.yaml of alice:\n"+`  cluster: ["2001:db8::1", "2001:db8::2", "2001:db8::3"]`) || strings.Contains(said, " cp ") {
+		t.Errorf("want the new line for alice, and no copy of her file:\n%s", said)
 	}
 	if said := initCluster(t, dir, "--kea kea1=2001:db8::10"); strings.Contains(said, "alice") {
 		t.Errorf("nothing of alice is new:\n%s", said)
@@ -305,6 +305,7 @@ func TestInitRefuses(t *testing.T) {
 	refuse("node5=2001:db8::5", "there is no `"+dir+"` folder here; to add a machine to a cluster, go to the folder of the first init; for a new cluster give --relays ")
 	refuse("node1=2001:db8::1 --relays 2001:db8::1/48", "did you mean 2001:db8::/48?")
 	refuse("node1=2001:db8::1 --relays bng", `--relays "bng"`)
+	refuse("--non-voter far=2001:db8::1"+relays, "a node with a vote")
 	refuse("2001:db8::1"+relays, "node1=2001:db8::1")
 	refuse("node1=2001:db8::g"+relays, "2001:db8::g")
 	refuse("node1=192.0.2.300"+relays, "192.0.2.300")
@@ -325,7 +326,10 @@ func TestInitRefuses(t *testing.T) {
 	before := filesBelow(t, dir)
 	refuse("node1=2001:db8::9", "node node1=2001:db8::1 already; to change it, edit "+dir+"/cluster.yaml, delete "+dir+"/node1, and run leasehold init again")
 	refuse("node2=2001:db8::2 --name isp", "the cluster is called leasehold")
-	refuse("node2=2001:db8::2 --relays 2001:db8::/48", "requestors")
+	refuse("node2=2001:db8::2 --relays 2001:db8::/48", "leasehold relays add")
+	refuse("--non-voter node1=2001:db8::1", "node node1=2001:db8::1 already")
+	refuse("--reader operator", "--operator operator already")
+	refuse("--reader ../r", `"../r"`)
 	if diff := cmp.Diff(before, filesBelow(t, dir)); diff != "" {
 		t.Errorf("(-before +after):\n%s", diff)
 	}

@@ -45,7 +45,7 @@ func TestInitCorrectsAnAddress(t *testing.T) {
 	clitest.Must(t, os.WriteFile(memory, []byte(text), 0o600))
 	clitest.Must(t, errors.Join(os.RemoveAll(filepath.Join(dir, "node2")), os.RemoveAll(filepath.Join(dir, "node4"))))
 	said := initCluster(t, dir, "")
-	for _, want := range []string{" in node2=n2.example.net node4=192.0.2.4 kea1=2001:db8::10; do", "client.yaml has new addresses"} {
+	for _, want := range []string{" in node2=n2.example.net node4=192.0.2.4; do", "feed.yaml on kea1 ", "client.yaml of operator:", "the copy replaces it"} {
 		if !strings.Contains(said, want) {
 			t.Errorf("want %q:\n%s", want, said)
 		}
@@ -86,7 +86,7 @@ func TestInitForgetsARemovedNode(t *testing.T) {
 	t.Setenv("HOME", t.TempDir())
 	initCluster(t, dir, "node1=2001:db8::1 node2=2001:db8::2 node3=2001:db8::3 node4=2001:db8::4 --relays ::/0 --kea kea1=2001:db8::10")
 	forgetNode(t, dir, "node4")
-	if said := initCluster(t, dir, ""); !strings.Contains(said, " in kea1=2001:db8::10; do") || !strings.Contains(said, "client.yaml has new addresses") {
+	if said := initCluster(t, dir, ""); strings.Contains(said, "scp") || !strings.Contains(said, "feed.yaml on kea1 ") || !strings.Contains(said, "client.yaml of operator:") {
 		t.Errorf("want what has changed, and no more:\n%s", said)
 	}
 	if said := initCluster(t, dir, "node5=2001:db8::5"); !strings.Contains(said, "4 nodes are no safer") {
@@ -117,8 +117,8 @@ func TestInitCopiesRenewedCertificates(t *testing.T) {
 	clitest.Must(t, err)
 	clitest.Must(t, os.WriteFile(filepath.Join(keys, "gossip.keys"), []byte(key), 0o600))
 	forgetNode(t, dir, "node3")
-	if said := initCluster(t, dir, "node4=2001:db8::4"); !strings.Contains(said, " in node4=2001:db8::4 kea1=2001:db8::10; do") || !strings.Contains(said, "cp -r "+filepath.Join(dir, "operator")) {
-		t.Errorf("want the new node, and whoever has a new list:\n%s", said)
+	if said := initCluster(t, dir, "node4=2001:db8::4"); !strings.Contains(said, "all files of node4. ") || !strings.Contains(said, "keys to kea1, ") || !strings.Contains(said, "cp -r "+filepath.Join(dir, "operator")) {
+		t.Errorf("want the new node, and keys for whoever has a new list:\n%s", said)
 	}
 	current := func(folder string, files ...string) {
 		t.Helper()
@@ -148,8 +148,8 @@ func TestInitTellsAgentsOfNewNodes(t *testing.T) {
 	own := strings.Replace(string(former), `["2001:db8::1"]`, `["192.0.2.1"]`, 1)
 	clitest.Must(t, os.WriteFile(file("kea2"), []byte(own), 0o600))
 	said := initCluster(t, dir, "node2=2001:db8::2 node3=2001:db8::3")
-	if !strings.Contains(said, " in node2=2001:db8::2 node3=2001:db8::3 kea1=2001:db8::1; do") || strings.Contains(said, "same address") {
-		t.Errorf("want the new nodes, and the agent whose list has changed:\n%s", said)
+	if !strings.Contains(said, " in node2=2001:db8::2 node3=2001:db8::3; do") || !strings.Contains(said, "feed.yaml on kea1 ") || strings.Contains(said, "same address") {
+		t.Errorf("want the new nodes, and only a line for the agent whose list has changed:\n%s", said)
 	}
 	now := filesBelow(t, dir)
 	if want := strings.Replace(mine, `["2001:db8::1"]`, `["2001:db8::1", "2001:db8::2", "2001:db8::3"]`, 1); now["kea1/etc/leasehold/feed.yaml"] != want {
