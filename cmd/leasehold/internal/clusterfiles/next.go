@@ -23,8 +23,9 @@ type Written struct {
 	Rewritten *Cluster // those of New whose former files somebody has deleted
 	Keys      *Cluster // who needs only certificates and keys
 	Lists     *Cluster // who has other nodes in the configuration than the cluster has now
-	Former    []string // files with the certificates that were replaced
-	Unchanged bool     // this run has written nothing, and Keys is who was told
+
+	Successors []string // the files of the certificates that have replaced others
+	Unchanged  bool     // this run has written nothing, and Keys is who was told
 }
 
 // printer adds a line to what is printed.
@@ -98,8 +99,8 @@ func (w *Written) renewal(say printer) {
 		say("Copy only certificates and keys to %s, so that the configuration there stays. They are read within 10 seconds:", names)
 		say(`  for m in %s; do scp -r %s/${m%%%%=*}/%s/*-tls "root@[${m#*=}]:/%s/"; done`, words, quoted(w.Dir), etc, etc)
 	}
-	if len(w.Former) > 0 {
-		say("A former certificate stays valid until it expires. To end it when the new one is in use: leasehold tls revoke FILE (%s)", strings.Join(w.Former, ", "))
+	if len(w.Successors) > 0 {
+		say("A former certificate stays valid until it expires. To end it when the new one is in use: leasehold tls revoke --before FILE (%s)", strings.Join(w.Successors, ", "))
 	}
 }
 

@@ -15,9 +15,6 @@ import (
 // then the machine's own configuration has changes that this one lacks.
 const firstInstall = "first-install"
 
-// formerFile has the certificate that a renewal has replaced, so that it can be revoked.
-const formerFile = "former.crt"
-
 // configuration is the path of a file of a machine's configuration, before or after a renewal.
 func (w *writer) configuration(to, file string) string {
 	if path := filepath.Join(w.dir, to, firstInstall, filepath.FromSlash(file)); exists(path) {
@@ -37,12 +34,8 @@ func (w *writer) renew(to, file string, data []byte, mode fs.FileMode) error {
 	if err := w.setAside(to); err != nil { // first: after an interruption the next run may find nothing to renew
 		return fmt.Errorf("move the configuration to %s: %w", firstInstall, err)
 	}
-	if err == nil && filepath.Base(path) == to+certfolder.CertEnding {
-		former := filepath.Join(w.dir, to, formerFile)
-		if err := replace(former, old); err != nil {
-			return fmt.Errorf("keep the former certificate: %w", err)
-		}
-		w.former = append(w.former, former)
+	if filepath.Base(path) == to+certfolder.CertEnding {
+		w.successors = append(w.successors, w.keys.Files(to).Certificate)
 	}
 	if err := os.Remove(path); err != nil {
 		return fmt.Errorf("remove a former file: %w", err)

@@ -45,7 +45,8 @@ type writer struct {
 	known   map[string]string // those that cluster.yaml had before this run
 	whole   map[string]bool   // those that got a configuration in this run
 	renewed map[string]bool   // those in which a certificate or a key was replaced
-	former  []string          // the files with the certificates that were replaced
+
+	successors []string // the files of the certificates that have replaced others
 }
 
 // Write writes the files of what is told, beside what the folder has already, and says what comes next. Told nothing, it writes what is missing
@@ -92,7 +93,7 @@ func Write(dir string, told *Cluster) (*Written, error) {
 	}
 	isNew := func(name string) bool { return known[name] == "" || w.whole[name] }
 	out := &Written{
-		Dir: dir, All: &all, Begun: begun, New: all.only(isNew), Former: w.former,
+		Dir: dir, All: &all, Begun: begun, New: all.only(isNew), Successors: w.successors,
 		Rewritten: all.only(func(name string) bool { return known[name] != "" && w.whole[name] }),
 		Keys:      all.only(func(name string) bool { return w.renewed[name] && !isNew(name) }),
 		Lists:     lists.only(func(name string) bool { return !isNew(name) }),

@@ -64,8 +64,8 @@ func TestInitUndoesNoChange(t *testing.T) {
 		if key := name + ".key"; there[folder+key] != here["cluster-tls/"+key] || there[folder+key] == before["cluster-tls/"+key] {
 			t.Errorf("%s has not got the new key", name)
 		}
-		if former := name + "/former.crt"; here[former] != before["cluster-tls/"+name+".pem"] || !strings.Contains(said, former) {
-			t.Errorf("%s is not the certificate to revoke:\n%s", former, said)
+		if !regexp.MustCompile(`tls revoke --before .*cluster-tls/` + name + `\.pem`).MatchString(said) {
+			t.Errorf("it does not say how to end the former certificate of %s:\n%s", name, said)
 		}
 	}
 
