@@ -37,7 +37,7 @@ func TestReleasedIsStillThere(t *testing.T) {
 	now := slices.Concat(commandLines(root), exitLinesOf(t, root), metricLines(), routeLines(t), jsonLines(t, root),
 		keyLines("node ", reflect.TypeFor[config.Config]()), keyLines("agent ", reflect.TypeFor[config.Feeder]()),
 		keyLines("client ", reflect.TypeFor[config.Client]()),
-		protoLines(adminv1.File_admin_v1_admin_proto, ingestv1.File_ingest_v1_ingest_proto, ingestv1.File_ingest_v1_raw_proto, peerv1.File_peer_v1_peer_proto))
+		protoLines(adminv1.File_admin_v1_admin_proto, adminv1.File_admin_v1_policy_proto, ingestv1.File_ingest_v1_ingest_proto, ingestv1.File_ingest_v1_raw_proto, peerv1.File_peer_v1_peer_proto))
 	slices.Sort(now)
 	const file = "testdata/released.txt"
 	released, err := os.ReadFile(file)

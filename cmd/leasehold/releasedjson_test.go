@@ -24,6 +24,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/certfolder"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/operator"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/revoke"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/revocation"
@@ -51,6 +52,11 @@ func jsonLines(t *testing.T, root *cobra.Command) []string {
 		fieldsOf(t, "leasehold tls revoke", filled[revocation.Entry]()),
 		fieldsOf(t, "leasehold tls revoked", filled[revocation.Entry]()),
 		fieldsOf(t, "leasehold tls unrevoke", filled[revoke.Unrevoked]()),
+		fieldsOf(t, "leasehold policy get", filled[policy.Object]()),
+		fieldsOf(t, "leasehold policy apply", filled[policy.ChangeObject]()),
+		fieldsOf(t, "leasehold policy import", filled[policy.ChangeObject]()),
+		fieldsOf(t, "leasehold relays add", filled[policy.ChangeObject]()),
+		fieldsOf(t, "leasehold relays remove", filled[policy.ChangeObject]()),
 		fieldsOf(t, "leasehold feed push --ack", filled[agent.AckLine]()),
 		fieldsOf(t, "cluster.json", filled[localcluster.Cluster]()),
 		fieldsOf(t, "bench/latest.json", filled[[]bench.Row]()),

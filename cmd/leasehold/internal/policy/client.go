@@ -64,8 +64,8 @@ func Edit(ctx context.Context, call *cli.AdminCall, dryRun bool, edit func(*conf
 	}
 }
 
-// changeObject is what the commands that change the policy print with --json.
-type changeObject struct {
+// ChangeObject is what the commands that change the policy print with --json.
+type ChangeObject struct {
 	Version uint64   `json:"version"`
 	DryRun  bool     `json:"dry_run"`
 	Changes []string `json:"changes"`
@@ -77,7 +77,7 @@ type changeObject struct {
 func report(cmd *cobra.Command, call *cli.AdminCall, r *adminv1.ChangePolicyResponse, dryRun bool) error {
 	w := cmd.OutOrStdout()
 	if call.JSON {
-		return cli.PrintJSON(w, changeObject{r.GetVersion(), dryRun, append([]string{}, r.GetChanges()...), r.GetShutOut(), r.GetNotes()})
+		return cli.PrintJSON(w, ChangeObject{r.GetVersion(), dryRun, append([]string{}, r.GetChanges()...), r.GetShutOut(), r.GetNotes()})
 	}
 	for _, line := range r.GetChanges() {
 		cli.Fprintf(w, "%s\n", line)

@@ -23,6 +23,13 @@ func Command() *cobra.Command {
 	return c
 }
 
+// Object is what `policy get --json` prints.
+type Object struct {
+	config.Policy
+	Author    string `json:"author"`
+	ChangedMS int64  `json:"changed_ms"`
+}
+
 func getCommand() *cobra.Command {
 	var call cli.AdminCall
 	c := &cobra.Command{
@@ -35,11 +42,7 @@ func getCommand() *cobra.Command {
 				return err
 			}
 			if call.JSON {
-				return cli.PrintJSON(cmd.OutOrStdout(), struct {
-					config.Policy
-					Author    string `json:"author"`
-					ChangedMS int64  `json:"changed_ms"`
-				}{p, r.GetAuthor(), r.GetChangedMs()})
+				return cli.PrintJSON(cmd.OutOrStdout(), Object{p, r.GetAuthor(), r.GetChangedMs()})
 			}
 			text, err := toYAML(p)
 			if err != nil {
