@@ -165,7 +165,7 @@ func TestClearTextOverHTTPIsAnnounced(t *testing.T) {
 		}
 		answer.Body.Close()
 	}
-	if got := n.log.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "only an operator or a reader may read the metrics") {
+	if got := n.log.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "only an operator, a reader or support may read the metrics") {
 		t.Errorf("want one line about the metrics:\n%s", got)
 	}
 }

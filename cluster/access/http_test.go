@@ -15,15 +15,15 @@ import (
 func TestWhoMayReadWhatOverHTTP(t *testing.T) {
 	w := newWorld(t)
 	addr := newNode(t, "n1", w.load(mtls.Node, "n1", mtls.Required)).serveHTTP()
-	const everybody = "feeder, in clear text, node, operator, reader, without certificate"
+	const everybody = "feeder, in clear text, node, operator, reader, support, without certificate"
 	mayRead := map[string]string{
 		"/livez": everybody, "/readyz": everybody, "/readyz/watch": everybody,
-		"/metrics":      "operator, reader",
+		"/metrics":      "operator, reader, support",
 		"/debug/pprof/": "operator", "/debug/pprof/heap": "operator", "/debug/pprof/profile": "operator",
 		"/": "", "/new": "", "/livez/": "", "/livez/../metrics": "", "//metrics": "", "/metrics/": "", "/debug/pprof": "", "/debug/": "",
 	}
 	got := map[string][]string{}
-	for _, who := range []string{"in clear text", "without certificate", "node", "feeder", "operator", "reader"} {
+	for _, who := range []string{"in clear text", "without certificate", "node", "feeder", "operator", "reader", "support"} {
 		scheme, transport := "https", &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
 		switch who {
 		case "in clear text":

@@ -67,8 +67,11 @@ func (r *rule) only() string {
 	var roles []string
 	for _, role := range r.roles {
 		article := "a "
-		if role == mtls.Operator {
+		switch role {
+		case mtls.Operator:
 			article = "an "
+		case mtls.Support:
+			article = ""
 		}
 		roles = append(roles, article+string(role))
 	}

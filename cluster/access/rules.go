@@ -27,10 +27,10 @@ type rule struct {
 // methodRules is the table of the methods of gRPC.
 func methodRules() map[string]rule {
 	node, feeder := []mtls.Role{mtls.Node}, []mtls.Role{mtls.Feeder}
-	operator, looksOn := []mtls.Role{mtls.Operator}, []mtls.Role{mtls.Operator, mtls.Reader, mtls.Node} // Node: root on a node's machine may use the node's certificate to look at the cluster
+	operator, looksOn := []mtls.Role{mtls.Operator}, []mtls.Role{mtls.Operator, mtls.Reader, mtls.Support, mtls.Node} // Node: root on a node's machine may use the node's certificate to look at the cluster
 	// A node may do these in its own name: it could do them anyway, by passing them on. docs/security.md says what its key is worth.
 	manages := []mtls.Role{mtls.Operator, mtls.Node}
-	everyRole := []mtls.Role{mtls.Node, mtls.Feeder, mtls.Operator, mtls.Reader}
+	everyRole := []mtls.Role{mtls.Node, mtls.Feeder, mtls.Operator, mtls.Reader, mtls.Support}
 	return map[string]rule{
 		peerv1.Peer_ReadIndex_FullMethodName: {does: "ask the leader how far its log is", roles: node},
 		peerv1.Peer_Term_FullMethodName:      {does: "ask for a node's clocks", roles: node},
@@ -78,7 +78,7 @@ func routeRules() map[string]rule {
 		"/livez":        {public: true},
 		"/readyz":       {public: true},
 		"/readyz/watch": {public: true},
-		"/metrics":      {does: "read the metrics", roles: []mtls.Role{mtls.Operator, mtls.Reader}},
+		"/metrics":      {does: "read the metrics", roles: []mtls.Role{mtls.Operator, mtls.Reader, mtls.Support}},
 		"/debug/pprof/": {does: "read profiles of the process", roles: []mtls.Role{mtls.Operator}},
 	}
 }

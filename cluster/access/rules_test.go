@@ -39,10 +39,10 @@ var mayCall = map[string]string{
 	"/leasehold.admin.v1.Admin/Remove":                                 "node, operator, passing on",
 	"/leasehold.admin.v1.Admin/TransferLeadership":                     "node, operator, passing on",
 	"/leasehold.admin.v1.Admin/Leave":                                  "operator",
-	"/leasehold.admin.v1.Admin/Sources":                                "node, operator, passing on, reader",
-	"/leasehold.admin.v1.Admin/Status":                                 "feeder, node, operator, reader",
-	"/leasehold.admin.v1.Admin/Members":                                "node, operator, reader",
-	"/leasehold.admin.v1.Admin/Links":                                  "node, operator, reader",
+	"/leasehold.admin.v1.Admin/Sources":                                "node, operator, passing on, reader, support",
+	"/leasehold.admin.v1.Admin/Status":                                 "feeder, node, operator, reader, support",
+	"/leasehold.admin.v1.Admin/Members":                                "node, operator, reader, support",
+	"/leasehold.admin.v1.Admin/Links":                                  "node, operator, reader, support",
 	"/leasehold.admin.v1.Admin/ListBindings":                           "operator",
 	"/leasehold.admin.v1.Admin/ListConflicts":                          "operator",
 	"/leasehold.admin.v1.Admin/SaveSnapshot":                           "operator",
@@ -55,10 +55,10 @@ var mayCall = map[string]string{
 	"/leasehold.admin.v1.Policy/Get":                                   "operator, passing on",
 	"/leasehold.admin.v1.Policy/Preview":                               "operator, passing on",
 	"/leasehold.admin.v1.Policy/Change":                                "operator, passing on",
-	"/leasehold.admin.v1.Policy/Files":                                 "node, operator, reader",
-	"/grpc.health.v1.Health/Check":                                     "feeder, node, operator, reader",
-	"/grpc.health.v1.Health/List":                                      "feeder, node, operator, reader",
-	"/grpc.health.v1.Health/Watch":                                     "feeder, node, operator, reader",
+	"/leasehold.admin.v1.Policy/Files":                                 "node, operator, reader, support",
+	"/grpc.health.v1.Health/Check":                                     "feeder, node, operator, reader, support",
+	"/grpc.health.v1.Health/List":                                      "feeder, node, operator, reader, support",
+	"/grpc.health.v1.Health/Watch":                                     "feeder, node, operator, reader, support",
 	"/grpc.reflection.v1.ServerReflection/ServerReflectionInfo":        "operator",
 	"/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo":   "", // no rule, as any other method that is new
 	"/leasehold.access.test.Unknown/MethodThatSomebodyAddsWithoutRule": "",
@@ -144,7 +144,7 @@ func TestWhoMayCallWhat(t *testing.T) {
 	n.serveGRPC(registerAll)
 	callers := map[string]credentials.TransportCredentials{"in clear text": nil,
 		"without certificate": credentials.NewTLS(&tls.Config{InsecureSkipVerify: true})}
-	for _, role := range []mtls.Role{mtls.Node, mtls.Feeder, mtls.Operator, mtls.Reader} {
+	for _, role := range []mtls.Role{mtls.Node, mtls.Feeder, mtls.Operator, mtls.Reader, mtls.Support} {
 		callers[string(role)] = w.load(role, "x", mtls.Required).Transport()
 	}
 	got := map[string][]string{}

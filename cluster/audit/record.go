@@ -29,7 +29,7 @@ const (
 
 // Who did something. In clear text nobody shows who they are, and only the address is known.
 type Who struct {
-	Role    string // node, feeder, operator or reader
+	Role    string // node, feeder, operator, reader or support
 	Name    string
 	From    string // the address, with its port
 	Through string // the name of the node that has passed the call on; empty: it came directly

@@ -1,5 +1,5 @@
 // Package mtls is mutual TLS on the cluster's own ports: Raft, gRPC and HTTP. It says who is at the other end of a connection: a node, a
-// feeder, an operator or a reader, by the role in the certificate. Which role may do what is decided in package access, and TLS with
+// feeder, an operator, a reader or support, by the role in the certificate. Which role may do what is decided in package access, and TLS with
 // relays is package starttls.
 //
 //   - TLS 1.3 only, on the same ports as before: the first octet of a connection tells TLS from clear text.

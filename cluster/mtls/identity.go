@@ -23,6 +23,7 @@ const (
 	Feeder   Role = "feeder"   // sends leases, only those of the sources that it names
 	Operator Role = "operator" // administers the cluster
 	Reader   Role = "reader"   // looks at status and metrics
+	Support  Role = "support"  // a reader who may also search for clients
 )
 
 // ErrRole says that a certificate gives its holder no role in this cluster.
@@ -71,7 +72,7 @@ func ParseIdentity(u *url.URL) (Identity, error) {
 		return bad("no name")
 	}
 	switch i.Role {
-	case Node, Operator, Reader:
+	case Node, Operator, Reader, Support:
 	case Feeder:
 		if i.Sources = u.Query()["source"]; len(i.Sources) == 0 {
 			i.Sources = []string{i.Name}

@@ -35,7 +35,7 @@ func TestIdentityIsWhatACertificateSays(t *testing.T) {
 func TestIdentityThereAndBack(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		some := rapid.StringN(1, 20, 60)
-		i := Identity{Cluster: some.Draw(t, "cluster"), Role: rapid.SampledFrom([]Role{Node, Feeder, Operator, Reader}).Draw(t, "role"), Name: some.Draw(t, "name")}
+		i := Identity{Cluster: some.Draw(t, "cluster"), Role: rapid.SampledFrom([]Role{Node, Feeder, Operator, Reader, Support}).Draw(t, "role"), Name: some.Draw(t, "name")}
 		if i.Role == Feeder {
 			i.Sources = rapid.SliceOfN(some, 1, 3).Draw(t, "sources")
 		}

@@ -49,6 +49,7 @@ func jsonLines(t *testing.T, root *cobra.Command) []string {
 		fieldsOf(t, "leasehold tls feeder", filled[certfolder.Issued]()),
 		fieldsOf(t, "leasehold tls operator", filled[certfolder.Issued]()),
 		fieldsOf(t, "leasehold tls reader", filled[certfolder.Issued]()),
+		fieldsOf(t, "leasehold tls support", filled[certfolder.Issued]()),
 		fieldsOf(t, "leasehold tls revoke", filled[revocation.Entry]()),
 		fieldsOf(t, "leasehold tls revoked", filled[revocation.Entry]()),
 		fieldsOf(t, "leasehold tls unrevoke", filled[revoke.Unrevoked]()),

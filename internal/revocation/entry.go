@@ -23,7 +23,7 @@ const maxName = 255
 
 // IsRole reports whether an entry can be limited to this role.
 func IsRole(role string) bool {
-	return slices.Contains([]string{"node", "feeder", "operator", "reader", Relay}, role)
+	return slices.Contains([]string{"node", "feeder", "operator", "reader", "support", Relay}, role)
 }
 
 // Entry revokes one certificate, or all that were issued to a holder before a time. Its JSON form is stored.
@@ -58,7 +58,7 @@ func OfCertificate(c *x509.Certificate) (Entry, error) {
 func OfHolder(role, name string, before time.Time) (Entry, error) {
 	switch {
 	case role != "" && !IsRole(role):
-		return Entry{}, fmt.Errorf("role %.40q: want node, feeder, operator, reader or relay", role)
+		return Entry{}, fmt.Errorf("role %.40q: want node, feeder, operator, reader, support or relay", role)
 	case name == "":
 		return Entry{}, errors.New("the name is empty")
 	case len(name) > maxName:

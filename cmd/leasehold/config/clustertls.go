@@ -34,7 +34,7 @@ type Gossip struct {
 
 // Access gives a role to the holders of certificates that name none.
 type Access struct {
-	Role    mtls.Role `yaml:"role"`    // node, feeder, operator or reader
+	Role    mtls.Role `yaml:"role"`    // node, feeder, operator, reader or support
 	Names   []string  `yaml:"names"`   // of certificates: DNS names, URIs, addresses, mail addresses
 	Sources []string  `yaml:"sources"` // that a feeder may feed
 }
@@ -101,7 +101,7 @@ func (c *checker) gossipKeys(cfg *Config) {
 
 func (c *checker) access(key string, a Access) {
 	switch a.Role {
-	case mtls.Node, mtls.Operator, mtls.Reader:
+	case mtls.Node, mtls.Operator, mtls.Reader, mtls.Support:
 		if len(a.Sources) > 0 {
 			c.errorf(key+".sources", "go with the role feeder")
 		}
@@ -110,7 +110,7 @@ func (c *checker) access(key string, a Access) {
 			c.errorf(key+".sources", "a feeder needs the names of the sources that it may feed")
 		}
 	default:
-		c.errorf(key+".role", "%q, want node, feeder, operator or reader", a.Role)
+		c.errorf(key+".role", "%q, want node, feeder, operator, reader or support", a.Role)
 	}
 	if len(a.Names) == 0 {
 		c.errorf(key+".names", "is empty: which certificates have the role?")

@@ -26,13 +26,17 @@ type Cluster struct {
 	Nodes     []Node   `yaml:"nodes"`
 	Servers   []Server `yaml:"dhcp_servers"`
 	Operators []string `yaml:"operators"`
+	Support   []string `yaml:"support,omitempty"`
 	Readers   []string `yaml:"readers,omitempty"`
 }
 
 // empty reports whether there is nobody who gets files.
 func (c *Cluster) empty() bool {
-	return len(c.Nodes)+len(c.Servers)+len(c.Operators)+len(c.Readers) == 0
+	return len(c.Nodes)+len(c.Servers)+len(c.Operators)+len(c.Support)+len(c.Readers) == 0
 }
+
+// desks are those who use the commands: operators and support.
+func (c *Cluster) desks() []string { return slices.Concat(c.Operators, c.Support) }
 
 // only returns the machines, operators and readers whose names keep accepts.
 func (c *Cluster) only(keep func(name string) bool) *Cluster {
@@ -41,6 +45,7 @@ func (c *Cluster) only(keep func(name string) bool) *Cluster {
 		Nodes:     slices.DeleteFunc(slices.Clone(c.Nodes), func(n Node) bool { return drop(n.Name) }),
 		Servers:   slices.DeleteFunc(slices.Clone(c.Servers), func(s Server) bool { return drop(s.Name) }),
 		Operators: slices.DeleteFunc(slices.Clone(c.Operators), drop),
+		Support:   slices.DeleteFunc(slices.Clone(c.Support), drop),
 		Readers:   slices.DeleteFunc(slices.Clone(c.Readers), drop),
 	}
 }
@@ -132,20 +137,18 @@ func (c *Cluster) add(told *Cluster, dir string) error {
 			c.Servers = append(c.Servers, s)
 		}
 	}
-	for _, o := range told.Operators {
-		if err := checkName(o); err != nil {
-			wrong("--operator: %w", err)
-		} else if isNew(o, "--operator "+o, false) {
-			c.Operators = append(c.Operators, o)
+	addHolders := func(flag string, to *[]string, names []string) {
+		for _, name := range names {
+			if err := checkName(name); err != nil {
+				wrong("%s: %w", flag, err)
+			} else if isNew(name, flag+" "+name, false) {
+				*to = append(*to, name)
+			}
 		}
 	}
-	for _, r := range told.Readers {
-		if err := checkName(r); err != nil {
-			wrong("--reader: %w", err)
-		} else if isNew(r, "--reader "+r, false) {
-			c.Readers = append(c.Readers, r)
-		}
-	}
+	addHolders("--operator", &c.Operators, told.Operators)
+	addHolders("--support", &c.Support, told.Support)
+	addHolders("--reader", &c.Readers, told.Readers)
 	return errors.Join(append(errs, c.check(dir))...)
 }
 
@@ -160,6 +163,9 @@ func (c *Cluster) names() map[string]string {
 	}
 	for _, o := range c.Operators {
 		out[o] = "--operator " + o
+	}
+	for _, s := range c.Support {
+		out[s] = "--support " + s
 	}
 	for _, r := range c.Readers {
 		out[r] = "--reader " + r

@@ -24,8 +24,8 @@ var listOfNodes = regexp.MustCompile(`(?m)^ *(cluster|join): \[.*$`)
 
 // move corrects the addresses that the user has changed in cluster.yaml, for nodes that are to get new files: in their certificates, and in the
 // files of all others. From these it also takes the nodes that are gone from cluster.yaml, and agents get the new ones. It returns the agents and
-// operators whose files have changed. Other nodes need no change: a node that runs remembers where the others are.
-func (w *writer) move(nodes []Node, begun bool) (agents []Server, operators []string, err error) {
+// desks whose files have changed. Other nodes need no change: a node that runs remembers where the others are.
+func (w *writer) move(nodes []Node, begun bool) (agents []Server, desks []string, err error) {
 	var moved []Node
 	formerly := map[string]string{} // their former addresses, by name
 	for _, n := range (&Cluster{Nodes: nodes}).absent(w.dir).Nodes {
@@ -82,9 +82,9 @@ func (w *writer) move(nodes []Node, begun bool) (agents []Server, operators []st
 			agents = append(agents, s)
 		}
 	}
-	for _, o := range w.Operators {
+	for _, o := range w.desks() {
 		if correct(o, clientFile, func(line string) string { return w.withNew(present(line)) }) {
-			operators = append(operators, o)
+			desks = append(desks, o)
 		}
 	}
 	if err := errors.Join(errs...); err != nil {
@@ -97,7 +97,7 @@ func (w *writer) move(nodes []Node, begun bool) (agents []Server, operators []st
 			return nil, nil, fmt.Errorf("make a certificate for the new address of %s: %w", n.Name, err)
 		}
 	}
-	return agents, operators, nil
+	return agents, desks, nil
 }
 
 // refuseFormer refuses new nodes whose folders have another configuration than they are to get: that of a node which was removed.

@@ -106,7 +106,7 @@ func (w *Written) renewal(say printer) {
 
 // operators says where operators copy their files.
 func (w *Written) operators(say printer) {
-	operators := slices.Concat(w.New.Operators, w.Keys.Operators)
+	operators := slices.Concat(w.New.desks(), w.Keys.desks())
 	if len(operators) == 0 {
 		return
 	}
@@ -117,11 +117,11 @@ func (w *Written) operators(say printer) {
 	}
 	for i, o := range operators {
 		from, how := quoted(filepath.Join(w.Dir, o, desk)), "-r"
-		if replaces || slices.Contains(w.Rewritten.Operators, o) {
+		if replaces || slices.Contains(w.Rewritten.desks(), o) {
 			how = "-ri"
 		}
 		line := fmt.Sprintf("  mkdir -p ~/.config && cp %s %s ~/.config", how, from)
-		if i >= len(w.New.Operators) {
+		if i >= len(w.New.desks()) {
 			line = fmt.Sprintf("  cp %s %s/*.pem %s/*.key ~/%s/", how, from, from, desk)
 		}
 		if len(operators) > 1 {
@@ -154,8 +154,8 @@ func (w *Written) lists(say printer) {
 	if agents, _ := w.Lists.machines(); agents != "" {
 		files = append(files, fmt.Sprintf("/%s on %s (then restart leasehold-feed)", agentFile, agents))
 	}
-	if len(w.Lists.Operators) > 0 {
-		files = append(files, fmt.Sprintf("~/%s of %s", clientFile, strings.Join(w.Lists.Operators, ", ")))
+	if len(w.Lists.desks()) > 0 {
+		files = append(files, fmt.Sprintf("~/%s of %s", clientFile, strings.Join(w.Lists.desks(), ", ")))
 	}
 	if len(files) > 0 {
 		say("Agents and commands work as long as they reach one node that they know. So that they know all, change this line in %s:", strings.Join(files, ", and in "))

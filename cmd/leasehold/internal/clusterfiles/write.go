@@ -62,7 +62,7 @@ func Write(dir string, told *Cluster) (*Written, error) {
 		told.Operators = []string{Operator}
 	}
 	if begun && told.empty() {
-		told.Nodes, told.Servers, told.Operators, told.Readers = all.Nodes, all.Servers, all.Operators, all.Readers
+		told.Nodes, told.Servers, told.Operators, told.Support, told.Readers = all.Nodes, all.Servers, all.Operators, all.Support, all.Readers
 	}
 	if err := all.add(told, dir); err != nil {
 		return nil, err
@@ -84,10 +84,12 @@ func Write(dir string, told *Cluster) (*Written, error) {
 	if _, err := w.keys.NewGossipKeys(); err != nil && !errors.Is(err, fs.ErrExist) {
 		return nil, err
 	}
-	lists := &Cluster{}
-	if lists.Servers, lists.Operators, err = w.move(told.Nodes, begun); err != nil {
+	agents, desks, err := w.move(told.Nodes, begun)
+	if err != nil {
 		return nil, err
 	}
+	lists := all.only(func(name string) bool { return slices.Contains(desks, name) })
+	lists.Servers = agents
 	if err := w.folders(told, lists); err != nil {
 		return nil, err
 	}
@@ -116,9 +118,9 @@ func (w *writer) folders(told, lists *Cluster) error {
 			return fmt.Errorf("write the files of %s: %w", s.Name, err)
 		}
 	}
-	for _, o := range slices.Concat(told.Operators, lists.Operators) {
-		if err := w.operator(o); err != nil {
-			return fmt.Errorf("write the files of the operator %s: %w", o, err)
+	for _, o := range slices.Concat(told.desks(), lists.desks()) {
+		if err := w.desk(o); err != nil {
+			return fmt.Errorf("write the files of %s: %w", o, err)
 		}
 	}
 	for _, r := range w.Readers {
@@ -194,8 +196,13 @@ func (w *writer) server(s Server) error {
 	return w.render(s.Name, userFile, "user.conf.tmpl", data, nil)
 }
 
-func (w *writer) operator(name string) error {
-	if err := w.certify(name, desk, mtls.Identity{Role: mtls.Operator, Name: name}); err != nil {
+// desk writes the files of an operator, or of support.
+func (w *writer) desk(name string) error {
+	role := mtls.Operator
+	if slices.Contains(w.Support, name) {
+		role = mtls.Support
+	}
+	if err := w.certify(name, desk, mtls.Identity{Role: role, Name: name}); err != nil {
 		return err
 	}
 	return w.render(name, clientFile, "client.yaml.tmpl", holderData{w.Cluster, name}, nil)

@@ -47,9 +47,9 @@ func revokeCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "revoke CERTIFICATE-FILE|NAME",
 		Short: "Make all nodes refuse a certificate, and end its connections",
-		Long: "Make all nodes refuse a certificate of a node, feeder, operator, reader or relay, at every port, and end its connections.\n\n" +
+		Long: "Make all nodes refuse a certificate of a node, feeder, operator, reader, support or relay, at every port, and end its connections.\n\n" +
 			"A file revokes that one certificate. NAME revokes all that were issued to this holder until now, also one that you have just\n" +
-			"renewed; those that you make afterwards work. ROLE/NAME does so for one role: node, feeder, operator, reader or relay. The\n" +
+			"renewed; those that you make afterwards work. ROLE/NAME does so for one role: node, feeder, operator, reader, support or relay. The\n" +
 			"cluster does not know which certificates exist, so check the spelling. After a renewal, --before with the new certificate\n" +
 			"revokes its holder's older ones.\n\n" +
 			"The command asks first if the certificate is your own, or if the quorum needs its node. It needs format level 8.",

@@ -30,7 +30,7 @@ func parseTarget(arg string, now time.Time) (*adminv1.RevocationTarget, error) {
 		hasSlash && !revocation.IsRole(role) && certificate.KindOf(arg) != certificate.URIName:
 		c, err := readLeaf(arg)
 		if err != nil {
-			return nil, fmt.Errorf("%w\nwant the file of a certificate, NAME, or ROLE/NAME with the role node, feeder, operator, reader or relay", err)
+			return nil, fmt.Errorf("%w\nwant the file of a certificate, NAME, or ROLE/NAME with the role node, feeder, operator, reader, support or relay", err)
 		}
 		return &adminv1.RevocationTarget{Certificate: c.Raw}, nil
 	case hasSlash && revocation.IsRole(role):

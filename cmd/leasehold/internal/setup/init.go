@@ -40,9 +40,9 @@ func InitCommand() *cobra.Command {
 		Example: "  leasehold init node1=2001:db8::1 node2=2001:db8::2 node3=2001:db8::3 --kea kea1=2001:db8::10 --relays 2001:db8:ffff::/48\n" +
 			"  leasehold init node4=2001:db8::4 node5=2001:db8::5\n" +
 			"  leasehold init --non-voter far1=2001:db8:f::1 --reader prometheus\n" +
-			"  leasehold init --kea pair/kea2=2001:db8::20 --kea pair/kea3=2001:db8::30 --operator alice",
+			"  leasehold init --kea pair/kea2=2001:db8::20 --kea pair/kea3=2001:db8::30 --operator alice --support helpdesk",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			told.Operators, told.Readers = separate(told.Operators), separate(told.Readers)
+			told.Operators, told.Support, told.Readers = separate(told.Operators), separate(told.Support), separate(told.Readers)
 			if err := parseMachines(&told, separate(args), separate(nonVoters), separate(kea), separate(isc), separate(relays)); err != nil {
 				return cli.WithUsage(cmd, err)
 			}
@@ -59,6 +59,7 @@ func InitCommand() *cobra.Command {
 	fl.StringArrayVar(&kea, "kea", nil, "a DHCP server with ISC Kea, NAME=ADDRESS; may be repeated, or a list with commas")
 	fl.StringArrayVar(&isc, "isc-dhcp", nil, "a DHCP server with ISC dhcpd, NAME=ADDRESS; may be repeated, or a list with commas")
 	fl.StringArrayVar(&told.Operators, "operator", nil, "a person who may administer the cluster; may be repeated, or a list with commas (default: one called "+clusterfiles.Operator+")")
+	fl.StringArrayVar(&told.Support, "support", nil, "a person or a help desk that may search for clients and change nothing; may be repeated, or a list with commas")
 	fl.StringArrayVar(&nonVoters, "non-voter", nil, "a node without a vote, as for a distant region, NAME=ADDRESS; may be repeated, or a list with commas")
 	fl.StringArrayVar(&told.Readers, "reader", nil, "a program that may read status and metrics, such as Prometheus; may be repeated, or a list with commas")
 	fl.StringVar(&told.Name, "name", "", "the cluster's name (default: leasehold)")

@@ -108,7 +108,9 @@ func TestInitKeepsRelaysInTheFilesOfAnOlderCluster(t *testing.T) {
 func TestInitWritesForNonVotersAndReaders(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "cluster")
 	t.Setenv("HOME", t.TempDir())
-	initCluster(t, dir, "--non-voter far1=2001:db8::f1,far2=2001:db8::f2 node1=2001:db8::1 --relays ::/0 --reader prom")
+	initCluster(t, dir, "--non-voter far1=2001:db8::f1,far2=2001:db8::f2 node1=2001:db8::1 --relays ::/0 --reader prom --support desk")
+	desk := filepath.Join(dir, "desk", ".config", "leasehold")
+	requireRole(t, config.Identity{Certificate: filepath.Join(desk, "desk.pem"), Key: filepath.Join(desk, "desk.key"), CA: filepath.Join(desk, "cluster-ca.pem")}, mtls.Support, "")
 	for name, expect := range map[string]int{"node1": 1, "far1": 0, "far2": 0} {
 		c, warnings, err := config.Load(filepath.Join(dir, name, "etc/leasehold/leasehold.yaml"), nil)
 		if err != nil || len(warnings) > 0 || c.Cluster.BootstrapExpect != expect || c.Cluster.NonVoter != (expect == 0) || c.HTTP.Listen != "[::]:5473" {

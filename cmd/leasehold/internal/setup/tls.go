@@ -23,8 +23,8 @@ func TLSCommand() *cobra.Command {
 		Use:   "tls",
 		Short: "Make and revoke certificates of nodes, feeders, operators and requestors",
 		Long: "Make certificate authorities, and certificates that they sign. There are two kinds, for different connections.\n\n" +
-			"Between nodes, feeders and operators (cluster.tls): cluster-ca makes the authority; node, feeder, operator and reader make\n" +
-			"certificates, which say what their holders may do; gossip-key makes the key by which nodes find each other.\n\n" +
+			"Between nodes, feeders and operators (cluster.tls): cluster-ca makes the authority; node, feeder, operator, reader and support\n" +
+			"make certificates, which say what their holders may do; gossip-key makes the key by which nodes find each other.\n\n" +
 			"With relays on the leasequery port (tls, RFC 7653 9.1): ca makes the authority, server the certificate of a node,\n" +
 			"requestor that of a relay, known by the names in it. If you have an authority of your own, you need none of these three:\n" +
 			"nodes need server certificates, requestors client certificates, with their names in the subject alternative name.\n\n" +
@@ -33,7 +33,7 @@ func TLSCommand() *cobra.Command {
 			"authorities' keys away from the nodes: anybody who has them can pose as anybody.",
 	}
 	c.AddCommand(tlsClusterCACommand())
-	for _, role := range []mtls.Role{mtls.Node, mtls.Feeder, mtls.Operator, mtls.Reader} {
+	for _, role := range []mtls.Role{mtls.Node, mtls.Feeder, mtls.Operator, mtls.Reader, mtls.Support} {
 		c.AddCommand(tlsMemberCommand(role))
 	}
 	c.AddCommand(tlsGossipKeyCommand(), tlsCACommand(), tlsIssueCommand(authority.Server), tlsIssueCommand(authority.Requestor))
@@ -139,7 +139,7 @@ func (o *tlsOutput) issue(usage authority.Usage, base string, names []string) (c
 	}
 	for _, name := range names {
 		if u, err := url.Parse(name); err == nil && u.Scheme == mtls.Scheme {
-			return certfolder.Files{}, fmt.Errorf("%s is the name of a role in the cluster: `leasehold tls node`, feeder, operator and reader make those certificates", name)
+			return certfolder.Files{}, fmt.Errorf("%s is the name of a role in the cluster: `leasehold tls node`, feeder, operator, reader and support make those certificates", name)
 		}
 	}
 	own, err := o.folder().Read(certfolder.RelayCA)

@@ -111,6 +111,10 @@ func tlsMemberCommand(role mtls.Role) *cobra.Command {
 	case mtls.Reader:
 		c.Short = "Make a certificate for seeing status and metrics only"
 		c.Long = "Make the certificate with which a person, or a program such as Prometheus, may see status, members, sources, links and metrics."
+	case mtls.Support:
+		c.Short = "Make a certificate for a help desk, which may search for clients"
+		c.Long = "Make the certificate with which a person, or a web page, may see all that a reader may, and search for clients\n" +
+			"(`leasehold find`). Its holder can change nothing. Each search is in the audit log."
 	}
 	f.add(c, certfolder.MemberDays)
 	c.Flags().StringVar(&f.base, "out", "", "name of the files, without ending (default: NAME)")
