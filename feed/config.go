@@ -46,6 +46,9 @@ type Config struct {
 	GiveUp        time.Duration // Run ends with an error when nothing was acknowledged for so long; 0: never
 
 	Epoch func() uint64 // makes a session's number, never 0; nil: random
+
+	// Certificate returns when the agent's certificate or its authority ends, and the certificate's lifetime, for its reports. nil: it has none.
+	Certificate func() (end time.Time, lifetime time.Duration)
 }
 
 // DefaultConfig is the configuration of an agent that zero fields are taken from; Source, Cluster and DialOptions have no

@@ -65,10 +65,29 @@ func (a *Agent) report() *ingestv1.Report {
 		RefusedChanges: a.Totals().Refused, RefusedRecords: s.Condition.Refused, Trouble: clip(strings.Trim(s.Condition.Trouble+"; "+s.Condition.Notice, "; "), maxTrouble),
 		Away:      &s.Condition.Away,
 		PairState: clip(s.Condition.PairState, maxTrouble)}
+	out.Problems = s.Condition.problems()
+	if a.config.Certificate != nil {
+		end, lifetime := a.config.Certificate()
+		out.CertificateNotAfter, out.CertificateLifetime = end.Unix(), uint32(lifetime/time.Second)
+	}
 	if s.Condition.Measured {
 		skew := s.Condition.Skew.Milliseconds()
 		out.SkewMs = &skew
 	}
+	return out
+}
+
+// problems is the trouble and the notice, each with its code.
+func (c Condition) problems() (out []*ingestv1.Problem) {
+	add := func(is bool, code, text string) {
+		if is {
+			out = append(out, &ingestv1.Problem{Code: code, Text: clip(text, maxTrouble)})
+		}
+	}
+	add(c.Trouble != "", ingestv1.ProblemUnreadable, c.Trouble)
+	add(c.Stopped, ingestv1.ProblemUnreadable, c.Notice)
+	add(c.NoRelayData, ingestv1.ProblemNoRelayData, c.Notice)
+	add(c.Notice != "" && !c.Stopped && !c.NoRelayData, ingestv1.ProblemNotice, c.Notice)
 	return out
 }
 

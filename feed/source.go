@@ -48,7 +48,9 @@ type Condition struct {
 	Trouble  string        // what keeps the source from its server now, for people; empty: nothing
 	Away     bool          // whether the source can read nothing from its server now: later there may be much news
 
-	Notice string // what people should know of a source that works, shown behind the trouble; empty: nothing
+	Notice      string // what people should know of a source that works, shown behind the trouble; empty: nothing
+	NoRelayData bool   // the notice says that the server does not record relays
+	Stopped     bool   // the notice says that the server seems to have stopped
 
 	PairState string // the server's state in its high-availability pair, as the server names it; empty: none, or not known
 }

@@ -56,6 +56,8 @@ var mayCall = map[string]string{
 	"/leasehold.admin.v1.Policy/Preview":                               "operator, passing on",
 	"/leasehold.admin.v1.Policy/Change":                                "operator, passing on",
 	"/leasehold.admin.v1.Policy/Files":                                 "node, operator, reader, support",
+	"/leasehold.admin.v1.Monitor/GetOverview":                          "node, operator, reader, support",
+	"/leasehold.admin.v1.Monitor/GetFacts":                             "node",
 	"/grpc.health.v1.Health/Check":                                     "feeder, node, operator, reader, support",
 	"/grpc.health.v1.Health/List":                                      "feeder, node, operator, reader, support",
 	"/grpc.health.v1.Health/Watch":                                     "feeder, node, operator, reader, support",
@@ -67,6 +69,7 @@ var mayCall = map[string]string{
 // registerAll registers every service of a node, and one that nobody has thought of.
 func registerAll(s *grpc.Server) {
 	healthv1.RegisterHealthServer(s, health.NewServer())
+	adminv1.RegisterMonitorServer(s, adminv1.UnimplementedMonitorServer{})
 	adminv1.RegisterPolicyServer(s, adminv1.UnimplementedPolicyServer{})
 	reflection.Register(s)
 	registerOwn(s)

@@ -107,6 +107,12 @@ func agent(r ingest.Report, now time.Time) *adminv1.Agent {
 	out := &adminv1.Agent{Instance: x.GetInstance(), Connected: r.Connected, ReportAgeMs: uint64(max(0, now.Sub(r.Received).Milliseconds())),
 		LagMs: x.GetLagMs(), ChangeAgeMs: x.ChangeAgeMs, ResyncAgeMs: x.ResyncAgeMs, RefusedChanges: x.GetRefusedChanges(),
 		RefusedRecords: x.GetRefusedRecords(), AgentSkewMs: skew, Trouble: x.GetTrouble()}
+	for _, p := range x.GetProblems() {
+		out.Problems = append(out.Problems, &adminv1.Problem{Code: p.GetCode(), Text: p.GetText()})
+	}
+	if x.GetCertificateNotAfter() != 0 {
+		out.Certificate = &adminv1.CertificateEnd{Key: "tls.certificate", NotAfter: x.GetCertificateNotAfter(), Lifetime: x.GetCertificateLifetime()}
+	}
 	if x.SkewMs != nil {
 		total := skew + x.GetSkewMs()
 		out.ServerSkewMs = &total

@@ -24,6 +24,15 @@ func (s *Service) Sources(ctx context.Context, r *adminv1.SourcesRequest) (*admi
 	if !r.GetForwarded() { // else only the reports are wanted
 		s.catchUp(ctx)
 	}
+	return s.listSources(ctx, r.GetForwarded()), nil
+}
+
+// KnownSources is Sources from what this node has, without waiting for a leader.
+func (s *Service) KnownSources(ctx context.Context) *adminv1.SourcesResponse {
+	return s.listSources(ctx, false)
+}
+
+func (s *Service) listSources(ctx context.Context, forwarded bool) *adminv1.SourcesResponse {
 	out := &adminv1.SourcesResponse{}
 	for _, x := range s.sources.Sources() {
 		p := &adminv1.Source{Name: x.Name, Bindings: x.Bindings, LastBatchMs: int64(x.LastBatch), LastResyncMs: int64(x.LastResync), Resyncing: x.Resyncing || x.Sweeping}
@@ -32,8 +41,8 @@ func (s *Service) Sources(ctx context.Context, r *adminv1.SourcesRequest) (*admi
 		}
 		out.Sources = append(out.Sources, p)
 	}
-	s.addAgents(ctx, r.GetForwarded(), out)
-	return out, nil
+	s.addAgents(ctx, forwarded, out)
+	return out
 }
 
 // Links lists the link table for an operator.

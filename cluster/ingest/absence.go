@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/forward"
@@ -17,6 +18,9 @@ const NoAgent = "no-agent"
 
 // agentGrace is how long a source may have no agent before that is trouble: agents restart, and reconnect after a change of leaders.
 const agentGrace = 30 * time.Second
+
+// agentRestart is the same for the problem in its reports, if this node has seen the agent go: then no change of leaders is the reason.
+const agentRestart = 2 * time.Second
 
 // absence is that of all agents of a source.
 type absence struct {
@@ -104,24 +108,24 @@ func (r *reports) miss(abandoned map[string][]string) {
 // addAbsent adds to the list of reports which sources have no agent: to what their agents have reported last, or in its place. The lock is held.
 func (r *reports) addAbsent(list []Report) []Report {
 	for source, a := range r.absent {
-		if !a.told {
+		if !a.told && (a.earlier || r.now().Sub(a.since) < agentRestart) {
 			continue
 		}
-		known := false
+		known, gone := false, trouble{NoAgent, a.text()}
 		for i := range list {
 			if list[i].Source == source {
 				known = true
-				trouble := a.text()
-				if said := list[i].Report.GetTrouble(); said != "" {
-					trouble += "; " + said
+				text := list[i].Report.GetTrouble()
+				if a.told {
+					text = strings.TrimSuffix(gone.text+"; "+text, "; ")
 				}
-				list[i] = list[i].saying(trouble)
+				list[i] = list[i].saying(text, gone)
 			}
 		}
 		for _, agent := range a.agents {
-			if !known {
-				list = append(list, Report{Source: source, Received: a.since,
-					Report: &ingestv1.Report{Instance: agent, ClockMs: a.since.UnixMilli(), Trouble: a.text()}})
+			if !known && a.told {
+				last := Report{Source: source, Received: a.since, Report: &ingestv1.Report{Instance: agent, ClockMs: a.since.UnixMilli()}}
+				list = append(list, last.saying(gone.text, gone))
 			}
 		}
 	}

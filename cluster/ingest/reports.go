@@ -17,6 +17,7 @@ const (
 	maxReports     = 4096             // of all agents
 	reportKept     = 10 * time.Minute // after the end of the session
 	maxInstance    = 255              // octets of an instance's name
+	maxProblems    = 8                // of one report
 	maxTroubleText = 1024             // octets of a report's trouble
 )
 
@@ -67,6 +68,7 @@ func newReports(log *slog.Logger, c comparer) *reports {
 func (r *reports) take(s *localSession, in *ingestv1.Report) {
 	in.Instance, in.Trouble = clip(in.GetInstance(), maxInstance), clip(in.GetTrouble(), maxTroubleText)
 	in.ProtoReflect().SetUnknown(nil)
+	in.Problems = problemsOf(in)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if s.gone {
@@ -91,6 +93,20 @@ func (r *reports) take(s *localSession, in *ingestv1.Report) {
 	}
 	k.session = s
 	r.look(key, k)
+}
+
+// problemsOf returns what is kept of the problems in a report. An older agent sends only its trouble.
+func problemsOf(r *ingestv1.Report) (out []*ingestv1.Problem) {
+	for _, p := range r.GetProblems()[:min(len(r.GetProblems()), maxProblems)] {
+		out = append(out, &ingestv1.Problem{Code: clip(p.GetCode(), maxInstance), Text: clip(p.GetText(), maxTroubleText)})
+	}
+	switch {
+	case len(out) > 0 || r.GetTrouble() == "":
+		return out
+	case r.GetAway():
+		return []*ingestv1.Problem{{Code: ingestv1.ProblemUnreadable, Text: r.GetTrouble()}}
+	}
+	return []*ingestv1.Problem{{Code: ingestv1.ProblemNotice, Text: r.GetTrouble()}}
 }
 
 // agent returns the name of the agent that feeds by this session; empty if it has not said it yet.

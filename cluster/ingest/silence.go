@@ -155,12 +155,15 @@ func (k *storedReport) shown() Report {
 	for _, t := range k.troubles {
 		parts = append(parts, t.text)
 	}
-	return k.Report.saying(strings.Join(parts, "; "))
+	return k.Report.saying(strings.Join(parts, "; "), k.troubles...)
 }
 
-// saying returns a copy of the report with another trouble.
-func (r Report) saying(trouble string) Report {
+// saying returns a copy of the report with another trouble, and with more problems.
+func (r Report) saying(text string, more ...trouble) Report {
 	r.Report = proto.Clone(r.Report).(*ingestv1.Report)
-	r.Report.Trouble = trouble
+	r.Report.Trouble = text
+	for _, t := range more {
+		r.Report.Problems = append(r.Report.Problems, &ingestv1.Problem{Code: t.reason, Text: t.text})
+	}
 	return r
 }

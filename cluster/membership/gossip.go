@@ -173,9 +173,7 @@ func (g *Gossip) takePart(ctx context.Context) (err error) {
 	for {
 		select {
 		case <-g.update:
-			if err := list.UpdateNode(updateTimeout); err != nil {
-				g.cfg.Logger.Debug("other nodes have not received this node's changes yet", "error", err)
-			}
+			g.sendUpdate(list)
 		case <-g.directory.dirty:
 			if err := g.directory.save(); err != nil {
 				g.cfg.Logger.Warn("cannot save the known peers; retrying when they change", "error", err)
@@ -189,8 +187,17 @@ func (g *Gossip) takePart(ctx context.Context) (err error) {
 		case <-part:
 			return nil
 		case <-ctx.Done():
+			if len(g.update) > 0 { // that the node stops in order; without it, the others take it for a failure
+				g.sendUpdate(list)
+			}
 			return nil
 		}
+	}
+}
+
+func (g *Gossip) sendUpdate(list *memberlist.Memberlist) {
+	if err := list.UpdateNode(updateTimeout); err != nil {
+		g.cfg.Logger.Debug("other nodes have not received this node's changes yet", "error", err)
 	}
 }
 

@@ -141,12 +141,12 @@ func TestRootOfANodeSeesItsCluster(t *testing.T) {
 func TestStatusBesideAnAgent(t *testing.T) {
 	clitest.NoIdentity(t)
 	ours, _ := clusterFolders(t)
-	secure := (&clitest.StatusServer{Leader: "node1", Fed: []string{"kea-a"}, Trouble: "not for agents"}).Start(t, nodeTLS(t, ours, mtls.Required))
+	secure := (&clitest.StatusServer{Leader: "node1", Fed: []string{"kea-a"}}).Start(t, nodeTLS(t, ours, mtls.Required))
 	t.Setenv(cli.NodeFileVariable, filepath.Join(ours, "leasehold.yaml"))
 	t.Setenv(cli.ClusterVariable, "")
 	clitest.Must(t, os.WriteFile(filepath.Join(ours, "feed.yaml"), fmt.Appendf(nil, "cluster: [%q]\ntls: {certificate: kea-a.pem, key: kea-a.key, ca: cluster-ca.pem}\n"+
 		"sources: [{name: kea-a, isc_dhcp: {leases: none}}]\n", secure), 0o600))
-	if out, _, err := inProcess(t, "status"); err != nil || !strings.Contains(out, "node1") || strings.Contains(out, "trouble") {
+	if out, _, err := inProcess(t, "status"); err != nil || !strings.Contains(out, "node1") {
 		t.Errorf("%v: %s", err, out)
 	}
 	c, _, err := newRoot("test").Find([]string{"sources"})

@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/daemon"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/monitor"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/server"
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/kea"
@@ -80,6 +81,7 @@ func allMetrics() (ofNode, ofAgent *describedMetrics) {
 	ingest.NewMetrics(ofNode)
 	server.RegisterNodeMetrics(ofNode, nil, nil)
 	server.NewRaftMetrics(ofNode)
+	ofNode.MustRegister(&monitor.Monitor{})
 	(&server.Process{}).RegisterGossipMetric(ofNode)
 	(&server.Process{}).RegisterDrainMetric(ofNode)
 	feed.NewMetrics(ofAgent)

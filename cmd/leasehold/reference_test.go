@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"flag"
 	"fmt"
@@ -21,25 +20,29 @@ import (
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 )
 
 var updateReference = flag.Bool("update-reference", false, "write the pages of docs/reference again")
 
 const howToUpdate = "go test -run TestReferenceIsCurrent ./cmd/leasehold -args -update-reference"
 
-// TestReferenceIsCurrent: the pages of docs/reference are what the commands, the reference configurations and the metrics give today.
+// TestReferenceIsCurrent: the pages of docs/reference, and the alert rules, are what the program gives today.
 func TestReferenceIsCurrent(t *testing.T) {
-	dir := filepath.Join(clitest.Repository(t), "docs", "reference")
-	for name, page := range map[string]string{"commands.md": commandsPage(t), "configuration.md": configurationPage(t), "metrics.md": metricsPage(t)} {
-		file, want := filepath.Join(dir, name), []byte(page+"\n<!-- Generated, do not edit: "+howToUpdate+" -->\n")
+	const generated = "Generated, do not edit: " + howToUpdate
+	files := map[string]string{"deploy/prometheus/alerts.yml": "# " + generated + "\n" + diagnose.AlertRules()}
+	for name, page := range map[string]string{"commands.md": commandsPage(t), "configuration.md": configurationPage(t), "metrics.md": metricsPage(t), "findings.md": diagnose.Reference()} {
+		files["docs/reference/"+name] = page + "\n<!-- " + generated + " -->\n"
+	}
+	for name, want := range files {
+		file := filepath.Join(clitest.Repository(t), name)
 		if *updateReference {
-			clitest.Must(t, os.MkdirAll(dir, 0o755))
-			clitest.Must(t, os.WriteFile(file, want, 0o644))
+			clitest.Must(t, os.WriteFile(file, []byte(want), 0o644))
 		}
 		got, err := os.ReadFile(file)
 		clitest.Must(t, err)
-		if !bytes.Equal(got, want) {
-			t.Errorf("docs/reference/%s is stale. Run: %s", name, howToUpdate)
+		if string(got) != want {
+			t.Errorf("%s is stale. Run: %s", name, howToUpdate)
 		}
 	}
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/agent"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/bench"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/certfolder"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/operator"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/policy"
@@ -53,6 +54,7 @@ func jsonLines(t *testing.T, root *cobra.Command) []string {
 		fieldsOf(t, "leasehold tls revoke", filled[revocation.Entry]()),
 		fieldsOf(t, "leasehold tls revoked", filled[revocation.Entry]()),
 		fieldsOf(t, "leasehold tls unrevoke", filled[revoke.Unrevoked]()),
+		fieldsOf(t, "leasehold doctor", filled[diagnose.Object]()),
 		fieldsOf(t, "leasehold policy get", filled[policy.Object]()),
 		fieldsOf(t, "leasehold policy apply", filled[policy.ChangeObject]()),
 		fieldsOf(t, "leasehold policy import", filled[policy.ChangeObject]()),

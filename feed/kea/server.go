@@ -158,6 +158,7 @@ func (s *Server) Condition() feed.Condition {
 		}
 		if x, ok := w.way.(interface{ Notice() string }); ok && c.Notice == "" { // the notice is the same for each way to one Kea
 			c.Notice = x.Notice()
+			c.NoRelayData = c.Notice == control.NoRelays
 		}
 		if x, ok := w.way.(interface{ Away() bool }); ok && x.Away() {
 			c.Away = true

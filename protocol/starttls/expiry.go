@@ -1,6 +1,7 @@
 package starttls
 
 import (
+	"crypto/x509"
 	"time"
 
 	"github.com/leasehold/leasehold/internal/certificate"
@@ -32,3 +33,6 @@ func (c *Credentials) warnOfEnds(now time.Time) {
 		log.Warn("an authority of requestors has expired; requestors with its certificates are refused")
 	}
 }
+
+// Chain returns the node's certificate, and what leads to its root. It must not be changed.
+func (c *Credentials) Chain() []*x509.Certificate { return c.store.Current().Chain }

@@ -28,7 +28,7 @@ var counted = map[string]Effect{
 	"active.sensitive_options": AtOnce, "active.max_subscriptions": AtOnce, "active.max_subscriptions_per_requestor": AtOnce,
 	"active.idle_interval": AtOnce, "active.data_timeout": AtOnce,
 	"udp.rate": AtOnce, "udp.burst": AtOnce, "udp.max_hops": AtOnce, "udp.hold": AtOnce,
-	"cluster.tls.mode": AtOnce, "gossip.keys": AtOnce, "access": AtOnce,
+	"cluster.tls.mode": AtOnce, "gossip.keys": AtOnce, "access": AtOnce, "findings": AtOnce,
 	"server_duid": AtFounding, "cluster.first_policy": AtFounding, "cluster.bootstrap_expect": AtFounding, "active.catch_up": AtFounding,
 }
 

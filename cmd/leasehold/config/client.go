@@ -107,20 +107,20 @@ func LocalNode(file string) (at Local, err error) {
 	if len(problems) > 0 {
 		return at, &Error{File: file, Problems: problems}
 	}
-	if at.GRPC, err = fromHere(c.GRPC.Listen); err != nil {
+	if at.GRPC, err = FromHere(c.GRPC.Listen); err != nil {
 		return at, fmt.Errorf("read configuration %q: grpc.listen: %w", file, err)
 	}
 	others := struct{ Leasequery, HTTP struct{ Listen string } }{}
 	others.Leasequery.Listen, others.HTTP.Listen = usual.Leasequery.Listen.String(), usual.HTTP.Listen
 	if err := yaml.Load(data, &others); err == nil || isBlank(data) {
-		at.Leasequery, _ = fromHere(others.Leasequery.Listen)
-		at.HTTP, _ = fromHere(others.HTTP.Listen)
+		at.Leasequery, _ = FromHere(others.Leasequery.Listen)
+		at.HTTP, _ = FromHere(others.HTTP.Listen)
 	}
 	return at, nil
 }
 
-// fromHere returns the address at which programs on this machine reach a listener.
-func fromHere(listen string) (string, error) {
+// FromHere returns the address at which programs on this machine reach a listener.
+func FromHere(listen string) (string, error) {
 	host, port, err := net.SplitHostPort(listen)
 	if err != nil {
 		return "", err

@@ -34,6 +34,7 @@ type Config struct {
 	Sensitive  []uint16    `yaml:"sensitive_options"` // option codes never shown
 	Access     []Access    `yaml:"access"`            // roles of certificates that name none
 	Audit      Audit       `yaml:"audit"`
+	Findings   Findings    `yaml:"findings"`
 	ServerDUID string      `yaml:"server_duid"` // hex; read at bootstrap only
 	Insecure   bool        `yaml:"insecure"`    // lets Raft, gRPC, gossip and HTTP listen beyond loopback in clear text
 	Log        Log         `yaml:"log"`
@@ -138,6 +139,7 @@ func Default() Config {
 		UDP:       UDP{Enabled: true, Rate: 1000, MaxHops: udp.DefaultMaxHops, Hold: udp.DefaultHold, RawFragments: true},
 		TLS:       TLS{Mode: TLSOff, HandshakeTimeout: starttls.DefaultHandshakeTimeout, MaxStrangers: bulk.DefaultMaxStrangers},
 		RelayData: RelayData{Mode: OnRequest, Place: InClientData},
+		Findings:  Findings{SourceSilence: 15 * time.Minute},
 		Log:       Log{Level: "info", Format: "text"},
 	}
 }

@@ -191,6 +191,14 @@ access: []
 audit:
   file: ""
 
+# What this node reports as wrong with the cluster (docs/reference/findings.md). Keep it the same on all nodes.
+findings:
+  # A source that sends no change for ten times its usual pause, and at least this long, is a finding. 0: never.
+  source_silence: 15m
+  # Findings that you accept. They become notes, and raise no alert. Without a subject, all with that id.
+  #   - {id: source-no-relay-data, subject: kea-lab, reason: its clients are on the server's own link}
+  silence: []
+
 # The server DUID of all nodes, in hex. It is read only when the cluster is created; if it is empty, the cluster makes one.
 server_duid: ""
 

@@ -1841,6 +1841,8 @@ type Agent struct {
 	AgentSkewMs    int64                  `protobuf:"zigzag64,9,opt,name=agent_skew_ms,json=agentSkewMs,proto3" json:"agent_skew_ms,omitempty"`           // the agent's clock minus the leader's, with the time that the report was on its way
 	ServerSkewMs   *int64                 `protobuf:"zigzag64,10,opt,name=server_skew_ms,json=serverSkewMs,proto3,oneof" json:"server_skew_ms,omitempty"` // the DHCP server's clock minus the leader's; absent: not measured
 	Trouble        string                 `protobuf:"bytes,11,opt,name=trouble,proto3" json:"trouble,omitempty"`                                          // what keeps the source from its server; empty: nothing
+	Problems       []*Problem             `protobuf:"bytes,12,rep,name=problems,proto3" json:"problems,omitempty"`                                        // the trouble again, part by part
+	Certificate    *CertificateEnd        `protobuf:"bytes,13,opt,name=certificate,proto3" json:"certificate,omitempty"`                                  // absent: it has none, or its version does not say
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -1952,6 +1954,134 @@ func (x *Agent) GetTrouble() string {
 	return ""
 }
 
+func (x *Agent) GetProblems() []*Problem {
+	if x != nil {
+		return x.Problems
+	}
+	return nil
+}
+
+func (x *Agent) GetCertificate() *CertificateEnd {
+	if x != nil {
+		return x.Certificate
+	}
+	return nil
+}
+
+// Problem is one part of an agent's trouble.
+type Problem struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Code          string                 `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"` // from the agent: unreadable, no-relay-data, notice; from the leader: no-agent, lost-leases, shared-name, same-agent, pair-cut
+	Text          string                 `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"` // for people
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Problem) Reset() {
+	*x = Problem{}
+	mi := &file_admin_v1_admin_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Problem) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Problem) ProtoMessage() {}
+
+func (x *Problem) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_v1_admin_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Problem.ProtoReflect.Descriptor instead.
+func (*Problem) Descriptor() ([]byte, []int) {
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *Problem) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+func (x *Problem) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+// CertificateEnd is when a certificate can no longer be used.
+type CertificateEnd struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`                              // of the configuration, which names its file
+	NotAfter      int64                  `protobuf:"zigzag64,2,opt,name=not_after,json=notAfter,proto3" json:"not_after,omitempty"` // when it or its authority ends, seconds since 1970
+	Lifetime      uint32                 `protobuf:"varint,3,opt,name=lifetime,proto3" json:"lifetime,omitempty"`                   // of the certificate, in seconds
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CertificateEnd) Reset() {
+	*x = CertificateEnd{}
+	mi := &file_admin_v1_admin_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CertificateEnd) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CertificateEnd) ProtoMessage() {}
+
+func (x *CertificateEnd) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_v1_admin_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CertificateEnd.ProtoReflect.Descriptor instead.
+func (*CertificateEnd) Descriptor() ([]byte, []int) {
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *CertificateEnd) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *CertificateEnd) GetNotAfter() int64 {
+	if x != nil {
+		return x.NotAfter
+	}
+	return 0
+}
+
+func (x *CertificateEnd) GetLifetime() uint32 {
+	if x != nil {
+		return x.Lifetime
+	}
+	return 0
+}
+
 type ForgetRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Source        string                 `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
@@ -1964,7 +2094,7 @@ type ForgetRequest struct {
 
 func (x *ForgetRequest) Reset() {
 	*x = ForgetRequest{}
-	mi := &file_admin_v1_admin_proto_msgTypes[27]
+	mi := &file_admin_v1_admin_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1976,7 +2106,7 @@ func (x *ForgetRequest) String() string {
 func (*ForgetRequest) ProtoMessage() {}
 
 func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[27]
+	mi := &file_admin_v1_admin_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1989,7 +2119,7 @@ func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetRequest.ProtoReflect.Descriptor instead.
 func (*ForgetRequest) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{27}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ForgetRequest) GetSource() string {
@@ -2030,7 +2160,7 @@ type ForgetResponse struct {
 
 func (x *ForgetResponse) Reset() {
 	*x = ForgetResponse{}
-	mi := &file_admin_v1_admin_proto_msgTypes[28]
+	mi := &file_admin_v1_admin_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2042,7 +2172,7 @@ func (x *ForgetResponse) String() string {
 func (*ForgetResponse) ProtoMessage() {}
 
 func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[28]
+	mi := &file_admin_v1_admin_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2055,7 +2185,7 @@ func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetResponse.ProtoReflect.Descriptor instead.
 func (*ForgetResponse) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{28}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ForgetResponse) GetEnded() uint64 {
@@ -2080,7 +2210,7 @@ type LinksRequest struct {
 
 func (x *LinksRequest) Reset() {
 	*x = LinksRequest{}
-	mi := &file_admin_v1_admin_proto_msgTypes[29]
+	mi := &file_admin_v1_admin_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2092,7 +2222,7 @@ func (x *LinksRequest) String() string {
 func (*LinksRequest) ProtoMessage() {}
 
 func (x *LinksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[29]
+	mi := &file_admin_v1_admin_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2105,7 +2235,7 @@ func (x *LinksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinksRequest.ProtoReflect.Descriptor instead.
 func (*LinksRequest) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{29}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{31}
 }
 
 type LinksResponse struct {
@@ -2117,7 +2247,7 @@ type LinksResponse struct {
 
 func (x *LinksResponse) Reset() {
 	*x = LinksResponse{}
-	mi := &file_admin_v1_admin_proto_msgTypes[30]
+	mi := &file_admin_v1_admin_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2129,7 +2259,7 @@ func (x *LinksResponse) String() string {
 func (*LinksResponse) ProtoMessage() {}
 
 func (x *LinksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[30]
+	mi := &file_admin_v1_admin_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2142,7 +2272,7 @@ func (x *LinksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinksResponse.ProtoReflect.Descriptor instead.
 func (*LinksResponse) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{30}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *LinksResponse) GetLinks() []*Link {
@@ -2165,7 +2295,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_admin_v1_admin_proto_msgTypes[31]
+	mi := &file_admin_v1_admin_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2177,7 +2307,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[31]
+	mi := &file_admin_v1_admin_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2190,7 +2320,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{31}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Link) GetRepresentative() string {
@@ -2237,7 +2367,7 @@ type SaveSnapshotRequest struct {
 
 func (x *SaveSnapshotRequest) Reset() {
 	*x = SaveSnapshotRequest{}
-	mi := &file_admin_v1_admin_proto_msgTypes[32]
+	mi := &file_admin_v1_admin_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2249,7 +2379,7 @@ func (x *SaveSnapshotRequest) String() string {
 func (*SaveSnapshotRequest) ProtoMessage() {}
 
 func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[32]
+	mi := &file_admin_v1_admin_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2262,7 +2392,7 @@ func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{32}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *SaveSnapshotRequest) GetConsistent() bool {
@@ -2281,7 +2411,7 @@ type SaveSnapshotResponse struct {
 
 func (x *SaveSnapshotResponse) Reset() {
 	*x = SaveSnapshotResponse{}
-	mi := &file_admin_v1_admin_proto_msgTypes[33]
+	mi := &file_admin_v1_admin_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2293,7 +2423,7 @@ func (x *SaveSnapshotResponse) String() string {
 func (*SaveSnapshotResponse) ProtoMessage() {}
 
 func (x *SaveSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[33]
+	mi := &file_admin_v1_admin_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2306,7 +2436,7 @@ func (x *SaveSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{33}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *SaveSnapshotResponse) GetData() []byte {
@@ -2471,7 +2601,7 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\rlast_batch_ms\x18\x05 \x01(\x12R\vlastBatchMs\x12$\n" +
 	"\x0elast_resync_ms\x18\x06 \x01(\x12R\flastResyncMs\x12\x1c\n" +
 	"\tresyncing\x18\a \x01(\bR\tresyncing\x121\n" +
-	"\x06agents\x18\b \x03(\v2\x19.leasehold.admin.v1.AgentR\x06agents\"\xc0\x03\n" +
+	"\x06agents\x18\b \x03(\v2\x19.leasehold.admin.v1.AgentR\x06agents\"\xbf\x04\n" +
 	"\x05Agent\x12\x1a\n" +
 	"\binstance\x18\x01 \x01(\tR\binstance\x12\x1c\n" +
 	"\tconnected\x18\x02 \x01(\bR\tconnected\x12\"\n" +
@@ -2484,10 +2614,19 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\ragent_skew_ms\x18\t \x01(\x12R\vagentSkewMs\x12)\n" +
 	"\x0eserver_skew_ms\x18\n" +
 	" \x01(\x12H\x02R\fserverSkewMs\x88\x01\x01\x12\x18\n" +
-	"\atrouble\x18\v \x01(\tR\atroubleB\x10\n" +
+	"\atrouble\x18\v \x01(\tR\atrouble\x127\n" +
+	"\bproblems\x18\f \x03(\v2\x1b.leasehold.admin.v1.ProblemR\bproblems\x12D\n" +
+	"\vcertificate\x18\r \x01(\v2\".leasehold.admin.v1.CertificateEndR\vcertificateB\x10\n" +
 	"\x0e_change_age_msB\x10\n" +
 	"\x0e_resync_age_msB\x11\n" +
-	"\x0f_server_skew_ms\"{\n" +
+	"\x0f_server_skew_ms\"1\n" +
+	"\aProblem\x12\x12\n" +
+	"\x04code\x18\x01 \x01(\tR\x04code\x12\x12\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\"[\n" +
+	"\x0eCertificateEnd\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1b\n" +
+	"\tnot_after\x18\x02 \x01(\x12R\bnotAfter\x12\x1a\n" +
+	"\blifetime\x18\x03 \x01(\rR\blifetime\"{\n" +
 	"\rForgetRequest\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x18\n" +
 	"\amissing\x18\x02 \x01(\bR\amissing\x12\x1a\n" +
@@ -2538,7 +2677,7 @@ func file_admin_v1_admin_proto_rawDescGZIP() []byte {
 	return file_admin_v1_admin_proto_rawDescData
 }
 
-var file_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
+var file_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
 var file_admin_v1_admin_proto_goTypes = []any{
 	(*StatusRequest)(nil),              // 0: leasehold.admin.v1.StatusRequest
 	(*StatusResponse)(nil),             // 1: leasehold.admin.v1.StatusResponse
@@ -2567,13 +2706,15 @@ var file_admin_v1_admin_proto_goTypes = []any{
 	(*SourcesResponse)(nil),            // 24: leasehold.admin.v1.SourcesResponse
 	(*Source)(nil),                     // 25: leasehold.admin.v1.Source
 	(*Agent)(nil),                      // 26: leasehold.admin.v1.Agent
-	(*ForgetRequest)(nil),              // 27: leasehold.admin.v1.ForgetRequest
-	(*ForgetResponse)(nil),             // 28: leasehold.admin.v1.ForgetResponse
-	(*LinksRequest)(nil),               // 29: leasehold.admin.v1.LinksRequest
-	(*LinksResponse)(nil),              // 30: leasehold.admin.v1.LinksResponse
-	(*Link)(nil),                       // 31: leasehold.admin.v1.Link
-	(*SaveSnapshotRequest)(nil),        // 32: leasehold.admin.v1.SaveSnapshotRequest
-	(*SaveSnapshotResponse)(nil),       // 33: leasehold.admin.v1.SaveSnapshotResponse
+	(*Problem)(nil),                    // 27: leasehold.admin.v1.Problem
+	(*CertificateEnd)(nil),             // 28: leasehold.admin.v1.CertificateEnd
+	(*ForgetRequest)(nil),              // 29: leasehold.admin.v1.ForgetRequest
+	(*ForgetResponse)(nil),             // 30: leasehold.admin.v1.ForgetResponse
+	(*LinksRequest)(nil),               // 31: leasehold.admin.v1.LinksRequest
+	(*LinksResponse)(nil),              // 32: leasehold.admin.v1.LinksResponse
+	(*Link)(nil),                       // 33: leasehold.admin.v1.Link
+	(*SaveSnapshotRequest)(nil),        // 34: leasehold.admin.v1.SaveSnapshotRequest
+	(*SaveSnapshotResponse)(nil),       // 35: leasehold.admin.v1.SaveSnapshotResponse
 }
 var file_admin_v1_admin_proto_depIdxs = []int32{
 	4,  // 0: leasehold.admin.v1.StatusResponse.nodes:type_name -> leasehold.admin.v1.NodeStatus
@@ -2588,36 +2729,38 @@ var file_admin_v1_admin_proto_depIdxs = []int32{
 	22, // 9: leasehold.admin.v1.Conflict.won:type_name -> leasehold.admin.v1.Claim
 	25, // 10: leasehold.admin.v1.SourcesResponse.sources:type_name -> leasehold.admin.v1.Source
 	26, // 11: leasehold.admin.v1.Source.agents:type_name -> leasehold.admin.v1.Agent
-	31, // 12: leasehold.admin.v1.LinksResponse.links:type_name -> leasehold.admin.v1.Link
-	0,  // 13: leasehold.admin.v1.Admin.Status:input_type -> leasehold.admin.v1.StatusRequest
-	5,  // 14: leasehold.admin.v1.Admin.Members:input_type -> leasehold.admin.v1.MembersRequest
-	8,  // 15: leasehold.admin.v1.Admin.Join:input_type -> leasehold.admin.v1.JoinRequest
-	10, // 16: leasehold.admin.v1.Admin.Leave:input_type -> leasehold.admin.v1.LeaveRequest
-	12, // 17: leasehold.admin.v1.Admin.Remove:input_type -> leasehold.admin.v1.RemoveRequest
-	14, // 18: leasehold.admin.v1.Admin.TransferLeadership:input_type -> leasehold.admin.v1.TransferLeadershipRequest
-	16, // 19: leasehold.admin.v1.Admin.ListBindings:input_type -> leasehold.admin.v1.ListBindingsRequest
-	19, // 20: leasehold.admin.v1.Admin.ListConflicts:input_type -> leasehold.admin.v1.ListConflictsRequest
-	23, // 21: leasehold.admin.v1.Admin.Sources:input_type -> leasehold.admin.v1.SourcesRequest
-	29, // 22: leasehold.admin.v1.Admin.Links:input_type -> leasehold.admin.v1.LinksRequest
-	32, // 23: leasehold.admin.v1.Admin.SaveSnapshot:input_type -> leasehold.admin.v1.SaveSnapshotRequest
-	27, // 24: leasehold.admin.v1.Sources.Forget:input_type -> leasehold.admin.v1.ForgetRequest
-	1,  // 25: leasehold.admin.v1.Admin.Status:output_type -> leasehold.admin.v1.StatusResponse
-	6,  // 26: leasehold.admin.v1.Admin.Members:output_type -> leasehold.admin.v1.MembersResponse
-	9,  // 27: leasehold.admin.v1.Admin.Join:output_type -> leasehold.admin.v1.JoinResponse
-	11, // 28: leasehold.admin.v1.Admin.Leave:output_type -> leasehold.admin.v1.LeaveResponse
-	13, // 29: leasehold.admin.v1.Admin.Remove:output_type -> leasehold.admin.v1.RemoveResponse
-	15, // 30: leasehold.admin.v1.Admin.TransferLeadership:output_type -> leasehold.admin.v1.TransferLeadershipResponse
-	17, // 31: leasehold.admin.v1.Admin.ListBindings:output_type -> leasehold.admin.v1.ListBindingsResponse
-	20, // 32: leasehold.admin.v1.Admin.ListConflicts:output_type -> leasehold.admin.v1.ListConflictsResponse
-	24, // 33: leasehold.admin.v1.Admin.Sources:output_type -> leasehold.admin.v1.SourcesResponse
-	30, // 34: leasehold.admin.v1.Admin.Links:output_type -> leasehold.admin.v1.LinksResponse
-	33, // 35: leasehold.admin.v1.Admin.SaveSnapshot:output_type -> leasehold.admin.v1.SaveSnapshotResponse
-	28, // 36: leasehold.admin.v1.Sources.Forget:output_type -> leasehold.admin.v1.ForgetResponse
-	25, // [25:37] is the sub-list for method output_type
-	13, // [13:25] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	27, // 12: leasehold.admin.v1.Agent.problems:type_name -> leasehold.admin.v1.Problem
+	28, // 13: leasehold.admin.v1.Agent.certificate:type_name -> leasehold.admin.v1.CertificateEnd
+	33, // 14: leasehold.admin.v1.LinksResponse.links:type_name -> leasehold.admin.v1.Link
+	0,  // 15: leasehold.admin.v1.Admin.Status:input_type -> leasehold.admin.v1.StatusRequest
+	5,  // 16: leasehold.admin.v1.Admin.Members:input_type -> leasehold.admin.v1.MembersRequest
+	8,  // 17: leasehold.admin.v1.Admin.Join:input_type -> leasehold.admin.v1.JoinRequest
+	10, // 18: leasehold.admin.v1.Admin.Leave:input_type -> leasehold.admin.v1.LeaveRequest
+	12, // 19: leasehold.admin.v1.Admin.Remove:input_type -> leasehold.admin.v1.RemoveRequest
+	14, // 20: leasehold.admin.v1.Admin.TransferLeadership:input_type -> leasehold.admin.v1.TransferLeadershipRequest
+	16, // 21: leasehold.admin.v1.Admin.ListBindings:input_type -> leasehold.admin.v1.ListBindingsRequest
+	19, // 22: leasehold.admin.v1.Admin.ListConflicts:input_type -> leasehold.admin.v1.ListConflictsRequest
+	23, // 23: leasehold.admin.v1.Admin.Sources:input_type -> leasehold.admin.v1.SourcesRequest
+	31, // 24: leasehold.admin.v1.Admin.Links:input_type -> leasehold.admin.v1.LinksRequest
+	34, // 25: leasehold.admin.v1.Admin.SaveSnapshot:input_type -> leasehold.admin.v1.SaveSnapshotRequest
+	29, // 26: leasehold.admin.v1.Sources.Forget:input_type -> leasehold.admin.v1.ForgetRequest
+	1,  // 27: leasehold.admin.v1.Admin.Status:output_type -> leasehold.admin.v1.StatusResponse
+	6,  // 28: leasehold.admin.v1.Admin.Members:output_type -> leasehold.admin.v1.MembersResponse
+	9,  // 29: leasehold.admin.v1.Admin.Join:output_type -> leasehold.admin.v1.JoinResponse
+	11, // 30: leasehold.admin.v1.Admin.Leave:output_type -> leasehold.admin.v1.LeaveResponse
+	13, // 31: leasehold.admin.v1.Admin.Remove:output_type -> leasehold.admin.v1.RemoveResponse
+	15, // 32: leasehold.admin.v1.Admin.TransferLeadership:output_type -> leasehold.admin.v1.TransferLeadershipResponse
+	17, // 33: leasehold.admin.v1.Admin.ListBindings:output_type -> leasehold.admin.v1.ListBindingsResponse
+	20, // 34: leasehold.admin.v1.Admin.ListConflicts:output_type -> leasehold.admin.v1.ListConflictsResponse
+	24, // 35: leasehold.admin.v1.Admin.Sources:output_type -> leasehold.admin.v1.SourcesResponse
+	32, // 36: leasehold.admin.v1.Admin.Links:output_type -> leasehold.admin.v1.LinksResponse
+	35, // 37: leasehold.admin.v1.Admin.SaveSnapshot:output_type -> leasehold.admin.v1.SaveSnapshotResponse
+	30, // 38: leasehold.admin.v1.Sources.Forget:output_type -> leasehold.admin.v1.ForgetResponse
+	27, // [27:39] is the sub-list for method output_type
+	15, // [15:27] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_admin_v1_admin_proto_init() }
@@ -2632,7 +2775,7 @@ func file_admin_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_v1_admin_proto_rawDesc), len(file_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   34,
+			NumMessages:   36,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

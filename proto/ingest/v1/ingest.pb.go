@@ -1063,20 +1063,23 @@ func (x *Link) GetComplete() bool {
 // Report is what an agent says of itself and its server, mostly for operators. The leader keeps the newest of each (source,
 // instance) for a while; it is neither replicated nor answered. Times are ages, as far as they can be.
 type Report struct {
-	state          protoimpl.MessageState `protogen:"open.v1"`
-	Instance       string                 `protobuf:"bytes,1,opt,name=instance,proto3" json:"instance,omitempty"`                                    // which of the agents that share the source; at most 255 octets
-	ClockMs        int64                  `protobuf:"zigzag64,2,opt,name=clock_ms,json=clockMs,proto3" json:"clock_ms,omitempty"`                    // the agent's clock when it sent this, milliseconds since 1970
-	SkewMs         *int64                 `protobuf:"zigzag64,3,opt,name=skew_ms,json=skewMs,proto3,oneof" json:"skew_ms,omitempty"`                 // the server's clock minus the agent's; absent: not measured
-	LagMs          uint64                 `protobuf:"varint,4,opt,name=lag_ms,json=lagMs,proto3" json:"lag_ms,omitempty"`                            // age of the oldest change that is not acknowledged; 0 when all are
-	ChangeAgeMs    *uint64                `protobuf:"varint,5,opt,name=change_age_ms,json=changeAgeMs,proto3,oneof" json:"change_age_ms,omitempty"`  // how long ago the source stated its newest change; absent: never
-	ResyncAgeMs    *uint64                `protobuf:"varint,6,opt,name=resync_age_ms,json=resyncAgeMs,proto3,oneof" json:"resync_age_ms,omitempty"`  // how long ago the end of a resync was acknowledged; absent: never
-	RefusedChanges uint64                 `protobuf:"varint,7,opt,name=refused_changes,json=refusedChanges,proto3" json:"refused_changes,omitempty"` // changes that the cluster refused, or that no batch could hold
-	RefusedRecords uint64                 `protobuf:"varint,8,opt,name=refused_records,json=refusedRecords,proto3" json:"refused_records,omitempty"` // records of the server that the source could not use
-	Trouble        string                 `protobuf:"bytes,9,opt,name=trouble,proto3" json:"trouble,omitempty"`                                      // what keeps the source from its server, for people; empty: nothing
-	Away           *bool                  `protobuf:"varint,11,opt,name=away,proto3,oneof" json:"away,omitempty"`                                    // whether the source cannot read its server now, which may have news: after an outage the leader waits for it; absent: if there is trouble
-	PairState      string                 `protobuf:"bytes,10,opt,name=pair_state,json=pairState,proto3" json:"pair_state,omitempty"`                // the server's state in its high-availability pair, as the server names it; empty: none, or not known
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	state               protoimpl.MessageState `protogen:"open.v1"`
+	Instance            string                 `protobuf:"bytes,1,opt,name=instance,proto3" json:"instance,omitempty"`                                                        // which of the agents that share the source; at most 255 octets
+	ClockMs             int64                  `protobuf:"zigzag64,2,opt,name=clock_ms,json=clockMs,proto3" json:"clock_ms,omitempty"`                                        // the agent's clock when it sent this, milliseconds since 1970
+	SkewMs              *int64                 `protobuf:"zigzag64,3,opt,name=skew_ms,json=skewMs,proto3,oneof" json:"skew_ms,omitempty"`                                     // the server's clock minus the agent's; absent: not measured
+	LagMs               uint64                 `protobuf:"varint,4,opt,name=lag_ms,json=lagMs,proto3" json:"lag_ms,omitempty"`                                                // age of the oldest change that is not acknowledged; 0 when all are
+	ChangeAgeMs         *uint64                `protobuf:"varint,5,opt,name=change_age_ms,json=changeAgeMs,proto3,oneof" json:"change_age_ms,omitempty"`                      // how long ago the source stated its newest change; absent: never
+	ResyncAgeMs         *uint64                `protobuf:"varint,6,opt,name=resync_age_ms,json=resyncAgeMs,proto3,oneof" json:"resync_age_ms,omitempty"`                      // how long ago the end of a resync was acknowledged; absent: never
+	RefusedChanges      uint64                 `protobuf:"varint,7,opt,name=refused_changes,json=refusedChanges,proto3" json:"refused_changes,omitempty"`                     // changes that the cluster refused, or that no batch could hold
+	RefusedRecords      uint64                 `protobuf:"varint,8,opt,name=refused_records,json=refusedRecords,proto3" json:"refused_records,omitempty"`                     // records of the server that the source could not use
+	Trouble             string                 `protobuf:"bytes,9,opt,name=trouble,proto3" json:"trouble,omitempty"`                                                          // what keeps the source from its server, for people; empty: nothing
+	Away                *bool                  `protobuf:"varint,11,opt,name=away,proto3,oneof" json:"away,omitempty"`                                                        // whether the source cannot read its server now, which may have news: after an outage the leader waits for it; absent: if there is trouble
+	PairState           string                 `protobuf:"bytes,10,opt,name=pair_state,json=pairState,proto3" json:"pair_state,omitempty"`                                    // the server's state in its high-availability pair, as the server names it; empty: none, or not known
+	Problems            []*Problem             `protobuf:"bytes,12,rep,name=problems,proto3" json:"problems,omitempty"`                                                       // the trouble again, part by part; at most 8
+	CertificateNotAfter int64                  `protobuf:"zigzag64,13,opt,name=certificate_not_after,json=certificateNotAfter,proto3" json:"certificate_not_after,omitempty"` // when the agent's certificate or its authority ends, seconds since 1970; 0: it has none
+	CertificateLifetime uint32                 `protobuf:"varint,14,opt,name=certificate_lifetime,json=certificateLifetime,proto3" json:"certificate_lifetime,omitempty"`     // of the agent's certificate, in seconds
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *Report) Reset() {
@@ -1186,6 +1189,80 @@ func (x *Report) GetPairState() string {
 	return ""
 }
 
+func (x *Report) GetProblems() []*Problem {
+	if x != nil {
+		return x.Problems
+	}
+	return nil
+}
+
+func (x *Report) GetCertificateNotAfter() int64 {
+	if x != nil {
+		return x.CertificateNotAfter
+	}
+	return 0
+}
+
+func (x *Report) GetCertificateLifetime() uint32 {
+	if x != nil {
+		return x.CertificateLifetime
+	}
+	return 0
+}
+
+// Problem is one part of an agent's trouble.
+type Problem struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Code          string                 `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"` // unreadable, no-relay-data or notice
+	Text          string                 `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"` // for people
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Problem) Reset() {
+	*x = Problem{}
+	mi := &file_ingest_v1_ingest_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Problem) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Problem) ProtoMessage() {}
+
+func (x *Problem) ProtoReflect() protoreflect.Message {
+	mi := &file_ingest_v1_ingest_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Problem.ProtoReflect.Descriptor instead.
+func (*Problem) Descriptor() ([]byte, []int) {
+	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *Problem) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+func (x *Problem) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
 type FeedResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Response:
@@ -1200,7 +1277,7 @@ type FeedResponse struct {
 
 func (x *FeedResponse) Reset() {
 	*x = FeedResponse{}
-	mi := &file_ingest_v1_ingest_proto_msgTypes[12]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1212,7 +1289,7 @@ func (x *FeedResponse) String() string {
 func (*FeedResponse) ProtoMessage() {}
 
 func (x *FeedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ingest_v1_ingest_proto_msgTypes[12]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1225,7 +1302,7 @@ func (x *FeedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedResponse.ProtoReflect.Descriptor instead.
 func (*FeedResponse) Descriptor() ([]byte, []int) {
-	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{12}
+	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *FeedResponse) GetResponse() isFeedResponse_Response {
@@ -1295,7 +1372,7 @@ type Welcome struct {
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_ingest_v1_ingest_proto_msgTypes[13]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1307,7 +1384,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_ingest_v1_ingest_proto_msgTypes[13]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1320,7 +1397,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{13}
+	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Welcome) GetAppliedSequence() uint64 {
@@ -1355,7 +1432,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_ingest_v1_ingest_proto_msgTypes[14]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1367,7 +1444,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_ingest_v1_ingest_proto_msgTypes[14]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1380,7 +1457,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{14}
+	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Ack) GetSequence() uint64 {
@@ -1417,7 +1494,7 @@ type Counts struct {
 
 func (x *Counts) Reset() {
 	*x = Counts{}
-	mi := &file_ingest_v1_ingest_proto_msgTypes[15]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1429,7 +1506,7 @@ func (x *Counts) String() string {
 func (*Counts) ProtoMessage() {}
 
 func (x *Counts) ProtoReflect() protoreflect.Message {
-	mi := &file_ingest_v1_ingest_proto_msgTypes[15]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1442,7 +1519,7 @@ func (x *Counts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Counts.ProtoReflect.Descriptor instead.
 func (*Counts) Descriptor() ([]byte, []int) {
-	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{15}
+	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Counts) GetChanged() uint64 {
@@ -1483,7 +1560,7 @@ type Rewind struct {
 
 func (x *Rewind) Reset() {
 	*x = Rewind{}
-	mi := &file_ingest_v1_ingest_proto_msgTypes[16]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1495,7 +1572,7 @@ func (x *Rewind) String() string {
 func (*Rewind) ProtoMessage() {}
 
 func (x *Rewind) ProtoReflect() protoreflect.Message {
-	mi := &file_ingest_v1_ingest_proto_msgTypes[16]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1508,7 +1585,7 @@ func (x *Rewind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rewind.ProtoReflect.Descriptor instead.
 func (*Rewind) Descriptor() ([]byte, []int) {
-	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{16}
+	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Rewind) GetNextSequence() uint64 {
@@ -1592,7 +1669,7 @@ const file_ingest_v1_ingest_proto_rawDesc = "" +
 	"\bprefixes\x18\x03 \x03(\tR\bprefixes\x12\x16\n" +
 	"\x06relays\x18\x04 \x03(\tR\x06relays\x12\x14\n" +
 	"\x05pools\x18\x05 \x03(\tR\x05pools\x12\x1a\n" +
-	"\bcomplete\x18\x06 \x01(\bR\bcomplete\"\xa3\x03\n" +
+	"\bcomplete\x18\x06 \x01(\bR\bcomplete\"\xc4\x04\n" +
 	"\x06Report\x12\x1a\n" +
 	"\binstance\x18\x01 \x01(\tR\binstance\x12\x19\n" +
 	"\bclock_ms\x18\x02 \x01(\x12R\aclockMs\x12\x1c\n" +
@@ -1606,12 +1683,18 @@ const file_ingest_v1_ingest_proto_rawDesc = "" +
 	"\x04away\x18\v \x01(\bH\x03R\x04away\x88\x01\x01\x12\x1d\n" +
 	"\n" +
 	"pair_state\x18\n" +
-	" \x01(\tR\tpairStateB\n" +
+	" \x01(\tR\tpairState\x128\n" +
+	"\bproblems\x18\f \x03(\v2\x1c.leasehold.ingest.v1.ProblemR\bproblems\x122\n" +
+	"\x15certificate_not_after\x18\r \x01(\x12R\x13certificateNotAfter\x121\n" +
+	"\x14certificate_lifetime\x18\x0e \x01(\rR\x13certificateLifetimeB\n" +
 	"\n" +
 	"\b_skew_msB\x10\n" +
 	"\x0e_change_age_msB\x10\n" +
 	"\x0e_resync_age_msB\a\n" +
-	"\x05_away\"\xb9\x01\n" +
+	"\x05_away\"1\n" +
+	"\aProblem\x12\x12\n" +
+	"\x04code\x18\x01 \x01(\tR\x04code\x12\x12\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\"\xb9\x01\n" +
 	"\fFeedResponse\x128\n" +
 	"\awelcome\x18\x01 \x01(\v2\x1c.leasehold.ingest.v1.WelcomeH\x00R\awelcome\x12,\n" +
 	"\x03ack\x18\x02 \x01(\v2\x18.leasehold.ingest.v1.AckH\x00R\x03ack\x125\n" +
@@ -1658,7 +1741,7 @@ func file_ingest_v1_ingest_proto_rawDescGZIP() []byte {
 }
 
 var file_ingest_v1_ingest_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_ingest_v1_ingest_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_ingest_v1_ingest_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_ingest_v1_ingest_proto_goTypes = []any{
 	(Kind)(0),            // 0: leasehold.ingest.v1.Kind
 	(Reason)(0),          // 1: leasehold.ingest.v1.Reason
@@ -1674,11 +1757,12 @@ var file_ingest_v1_ingest_proto_goTypes = []any{
 	(*End)(nil),          // 11: leasehold.ingest.v1.End
 	(*Link)(nil),         // 12: leasehold.ingest.v1.Link
 	(*Report)(nil),       // 13: leasehold.ingest.v1.Report
-	(*FeedResponse)(nil), // 14: leasehold.ingest.v1.FeedResponse
-	(*Welcome)(nil),      // 15: leasehold.ingest.v1.Welcome
-	(*Ack)(nil),          // 16: leasehold.ingest.v1.Ack
-	(*Counts)(nil),       // 17: leasehold.ingest.v1.Counts
-	(*Rewind)(nil),       // 18: leasehold.ingest.v1.Rewind
+	(*Problem)(nil),      // 14: leasehold.ingest.v1.Problem
+	(*FeedResponse)(nil), // 15: leasehold.ingest.v1.FeedResponse
+	(*Welcome)(nil),      // 16: leasehold.ingest.v1.Welcome
+	(*Ack)(nil),          // 17: leasehold.ingest.v1.Ack
+	(*Counts)(nil),       // 18: leasehold.ingest.v1.Counts
+	(*Rewind)(nil),       // 19: leasehold.ingest.v1.Rewind
 }
 var file_ingest_v1_ingest_proto_depIdxs = []int32{
 	3,  // 0: leasehold.ingest.v1.FeedRequest.hello:type_name -> leasehold.ingest.v1.Hello
@@ -1695,17 +1779,18 @@ var file_ingest_v1_ingest_proto_depIdxs = []int32{
 	10, // 11: leasehold.ingest.v1.Lease.relays:type_name -> leasehold.ingest.v1.RelayLevel
 	0,  // 12: leasehold.ingest.v1.End.kind:type_name -> leasehold.ingest.v1.Kind
 	1,  // 13: leasehold.ingest.v1.End.reason:type_name -> leasehold.ingest.v1.Reason
-	15, // 14: leasehold.ingest.v1.FeedResponse.welcome:type_name -> leasehold.ingest.v1.Welcome
-	16, // 15: leasehold.ingest.v1.FeedResponse.ack:type_name -> leasehold.ingest.v1.Ack
-	18, // 16: leasehold.ingest.v1.FeedResponse.rewind:type_name -> leasehold.ingest.v1.Rewind
-	17, // 17: leasehold.ingest.v1.Ack.counts:type_name -> leasehold.ingest.v1.Counts
-	2,  // 18: leasehold.ingest.v1.Ingest.Feed:input_type -> leasehold.ingest.v1.FeedRequest
-	14, // 19: leasehold.ingest.v1.Ingest.Feed:output_type -> leasehold.ingest.v1.FeedResponse
-	19, // [19:20] is the sub-list for method output_type
-	18, // [18:19] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	14, // 14: leasehold.ingest.v1.Report.problems:type_name -> leasehold.ingest.v1.Problem
+	16, // 15: leasehold.ingest.v1.FeedResponse.welcome:type_name -> leasehold.ingest.v1.Welcome
+	17, // 16: leasehold.ingest.v1.FeedResponse.ack:type_name -> leasehold.ingest.v1.Ack
+	19, // 17: leasehold.ingest.v1.FeedResponse.rewind:type_name -> leasehold.ingest.v1.Rewind
+	18, // 18: leasehold.ingest.v1.Ack.counts:type_name -> leasehold.ingest.v1.Counts
+	2,  // 19: leasehold.ingest.v1.Ingest.Feed:input_type -> leasehold.ingest.v1.FeedRequest
+	15, // 20: leasehold.ingest.v1.Ingest.Feed:output_type -> leasehold.ingest.v1.FeedResponse
+	20, // [20:21] is the sub-list for method output_type
+	19, // [19:20] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_ingest_v1_ingest_proto_init() }
@@ -1730,7 +1815,7 @@ func file_ingest_v1_ingest_proto_init() {
 		(*Change_RemoveLink)(nil),
 	}
 	file_ingest_v1_ingest_proto_msgTypes[11].OneofWrappers = []any{}
-	file_ingest_v1_ingest_proto_msgTypes[12].OneofWrappers = []any{
+	file_ingest_v1_ingest_proto_msgTypes[13].OneofWrappers = []any{
 		(*FeedResponse_Welcome)(nil),
 		(*FeedResponse_Ack)(nil),
 		(*FeedResponse_Rewind)(nil),
@@ -1741,7 +1826,7 @@ func file_ingest_v1_ingest_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ingest_v1_ingest_proto_rawDesc), len(file_ingest_v1_ingest_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   17,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

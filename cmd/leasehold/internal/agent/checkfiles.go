@@ -22,6 +22,20 @@ import (
 // checkTime is how long a DHCP server's files may take to be read when they are only checked.
 const checkTime = time.Minute
 
+// CheckConfig reads an agent's configuration, and checks the files that it names as far as they are on this machine.
+func CheckConfig(ctx context.Context, file string, sets []string) (config.Feeder, []config.Problem, error) {
+	f, warnings, err := config.LoadFeeder(file, sets)
+	warnings = append(warnings, slices.Concat(f.Absent(), f.Unseen(), f.Certificates(time.Now()))...)
+	if err != nil {
+		return f, warnings, err
+	}
+	refused, partly := CheckFiles(ctx, &f)
+	if refused = slices.Concat(f.Unreadable(), f.Orphans(), refused); len(refused) > 0 {
+		err = &config.Error{File: file, Problems: refused}
+	}
+	return f, append(warnings, partly...), err
+}
+
 // CheckFiles reads the DHCP servers' files of a checked configuration as the agent does, but feeds nobody. refused is what would keep the
 // agent from the leases, and warnings is what it would leave out. Files that are not on this machine are not looked for: see
 // config.Feeder.Absent.

@@ -21,6 +21,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/daemon"
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/kea"
+	"github.com/leasehold/leasehold/internal/certificate"
 	"github.com/leasehold/leasehold/internal/connlimit"
 )
 
@@ -185,6 +186,9 @@ func (f *FeederProcess) feed(ctx context.Context, i int) {
 	for {
 		c := FeedConfig(s.Name, f.cfg.Cluster, 0, f.Log, nil) // the agent names its source itself
 		c.Instance, c.Metrics, c.DialOptions, c.Advice = f.cfg.Instance, f.metrics, Dial(f.credentials), f.Advice
+		if own := f.credentials; own != nil {
+			c.Certificate = func() (time.Time, time.Duration) { return own.NotAfter(), certificate.Lifetime(own.Certificate()) }
+		}
 		agent, err := feed.New(c, s.again)
 		if err != nil {
 			log.Error("cannot start the source's agent", "error", err)

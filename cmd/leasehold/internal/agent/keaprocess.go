@@ -48,7 +48,7 @@ func watchKea(s feed.Source, c config.Source, log *slog.Logger) feed.Source {
 func (k *keaProcess) Condition() feed.Condition {
 	c := k.Reporter.Condition()
 	if k.stopped(time.Now()) {
-		c.Notice = strings.TrimPrefix(c.Notice+"; "+keaStopped, "; ")
+		c.Notice, c.Stopped = strings.TrimPrefix(c.Notice+"; "+keaStopped, "; "), true
 	}
 	return c
 }

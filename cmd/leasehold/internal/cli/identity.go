@@ -63,10 +63,10 @@ func (f *NodesFlag) findIdentity(flags *pflag.FlagSet) error {
 		return err // an empty name of a certificate asks for clear text
 	}
 	if f.own {
-		f.Identity, f.identityFrom = config.NodeIdentity(nodeFile()), "cluster.tls of "+nodeFile()
+		f.Identity, f.identityFrom = config.NodeIdentity(NodeFile()), "cluster.tls of "+NodeFile()
 		f.asNode = f.Identity != (config.Identity{})
 	} else if f.agents != (config.Identity{}) {
-		f.Identity, f.identityFrom = f.agents, "tls of "+agentFile()
+		f.Identity, f.identityFrom = f.agents, "tls of "+AgentFile()
 	}
 	return nil
 }
@@ -141,7 +141,7 @@ func (f *NodesFlag) Credentials(log *slog.Logger) (*mtls.Credentials, error) {
 
 // withoutCertificate says what may help on the machine of a node that takes TLS alone, where a command has no certificate.
 func (f *NodesFlag) withoutCertificate() string {
-	file := nodeFile()
+	file := NodeFile()
 	if f == nil || f.Identity != (config.Identity{}) && !f.asNode || !config.RequiresTLS(file) {
 		return ""
 	}

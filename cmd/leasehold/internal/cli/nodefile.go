@@ -14,11 +14,11 @@ const (
 	NodeFileVariable = "LEASEHOLD_CONFIG"
 )
 
-// nodeFile is the configuration file of this machine's node, where commands find its address.
-func nodeFile() string { return cmp.Or(os.Getenv(NodeFileVariable), usualNodeFile) }
+// NodeFile is the configuration file of this machine's node, where commands find its address.
+func NodeFile() string { return cmp.Or(os.Getenv(NodeFileVariable), usualNodeFile) }
 
-// agentFile is the configuration file of this machine's agent, in the folder of the node's.
-func agentFile() string { return filepath.Join(filepath.Dir(nodeFile()), "feed.yaml") }
+// AgentFile is the configuration file of this machine's agent, in the folder of the node's.
+func AgentFile() string { return filepath.Join(filepath.Dir(NodeFile()), "feed.yaml") }
 
 // HowToStart says how to start this machine's node, and where to find out why it has ended. It continues a sentence.
 func HowToStart() string {
@@ -31,6 +31,6 @@ func HowToStart() string {
 // AddNodeFile adds --config and --set to a command about this machine's node. A node in a container has its name and addresses only from --set:
 // whatever reads its configuration needs the same.
 func AddNodeFile(flags *pflag.FlagSet, file *string, sets *[]string) {
-	flags.StringVar(file, "config", nodeFile(), "the node's configuration file")
+	flags.StringVar(file, "config", NodeFile(), "the node's configuration file")
 	flags.StringArrayVar(sets, "set", nil, "override a key of the file: key=value")
 }

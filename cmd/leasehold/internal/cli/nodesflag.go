@@ -182,7 +182,7 @@ func clientFile() string {
 
 // FromNode takes the node of this machine: by its configuration, or where it listens without one.
 func (f *NodesFlag) FromNode() {
-	file := nodeFile()
+	file := NodeFile()
 	own, err := config.LocalNode(file)
 	*f.Nodes = slices.Clone(localcluster.UsualGRPC)
 	if f.Local {
@@ -194,8 +194,8 @@ func (f *NodesFlag) FromNode() {
 	case errors.Is(err, fs.ErrNotExist):
 		f.From = byDefault + ", because there is no " + file
 		f.hint = copyClient + "\nTo try a cluster on this machine: leasehold dev"
-		if _, err := os.Stat(agentFile()); err == nil {
-			f.hint = "\n" + agentFile() + " names the nodes that this machine's agent feeds. Only `leasehold status` asks them by itself"
+		if _, err := os.Stat(AgentFile()); err == nil {
+			f.hint = "\n" + AgentFile() + " names the nodes that this machine's agent feeds. Only `leasehold status` asks them by itself"
 		}
 	case err != nil:
 		*f.Nodes, f.From = (*f.Nodes)[:1], byDefault
@@ -208,7 +208,7 @@ func (f *NodesFlag) FromNode() {
 
 // fromAgent takes the nodes and the certificate from the configuration of this machine's agent. It returns false if there is none.
 func (f *NodesFlag) fromAgent() bool {
-	agent, _, err := config.LoadFeeder(agentFile(), nil)
+	agent, _, err := config.LoadFeeder(AgentFile(), nil)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return false
@@ -216,7 +216,7 @@ func (f *NodesFlag) fromAgent() bool {
 		f.noteUnread(err)
 		return false
 	}
-	*f.Nodes, f.From, f.agents = agent.Cluster, agentFile(), agent.TLS
+	*f.Nodes, f.From, f.agents = agent.Cluster, AgentFile(), agent.TLS
 	return true
 }
 

@@ -33,7 +33,9 @@ const (
 )
 
 // RefusesCertificate reports whether an error of a call says that a node does not take the command's certificate. gRPC keeps only its text.
-func RefusesCertificate(err error) bool { return err != nil && strings.Contains(err.Error(), wantsOther) }
+func RefusesCertificate(err error) bool {
+	return err != nil && strings.Contains(err.Error(), wantsOther)
+}
 
 // unheard begins what is said of a node that ends a connection before it has said anything.
 const unheard = "the node ended the connection at once"

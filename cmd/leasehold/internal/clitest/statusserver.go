@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc"
 
@@ -19,7 +20,7 @@ type StatusServer struct {
 	Hang   bool     // Status does not answer before the caller gives up
 	Fed    []string // the names of sources
 
-	Trouble string // what the agent of each source reports; empty: there is no agent
+	WallOffset time.Duration // of its clock
 
 	Bindings []*adminv1.Binding // sent in this order
 	Breaks   error              // how the list of them ends
@@ -39,11 +40,7 @@ func (s *StatusServer) ListBindings(_ *adminv1.ListBindingsRequest, stream admin
 func (s *StatusServer) Sources(context.Context, *adminv1.SourcesRequest) (*adminv1.SourcesResponse, error) {
 	r := &adminv1.SourcesResponse{}
 	for _, name := range s.Fed {
-		source := &adminv1.Source{Name: name}
-		if s.Trouble != "" {
-			source.Agents = []*adminv1.Agent{{Trouble: s.Trouble}}
-		}
-		r.Sources = append(r.Sources, source)
+		r.Sources = append(r.Sources, &adminv1.Source{Name: name})
 	}
 	return r, nil
 }
@@ -56,7 +53,7 @@ func (s *StatusServer) Status(ctx context.Context, _ *adminv1.StatusRequest) (*a
 	}
 	r := &adminv1.StatusResponse{Leader: s.Leader}
 	if s.Leader != "" {
-		r.Nodes = []*adminv1.NodeStatus{{Name: s.Leader}}
+		r.Nodes = []*adminv1.NodeStatus{{Name: s.Leader, WallOffsetMs: s.WallOffset.Milliseconds()}}
 	}
 	return r, nil
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/rpc"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/daemon"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/monitor"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/connlimit"
@@ -49,6 +50,9 @@ type Process struct {
 	ingest    *ingest.Service
 
 	administration *admin.Service
+	monitor        *monitor.Monitor
+	raftMetrics    *RaftMetrics
+	reloadError    atomic.Pointer[string] // why the newest reload was refused; nil: it was not
 
 	bulk   *bulk.Server
 	udp    *udp.Server           // nil where leasequery over UDP is off
@@ -69,14 +73,15 @@ func assemble(ctx context.Context, cfg config.Config, version string, log *slog.
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	daemon.RegisterLogMetric(registry, log)
-	if err := collectRaftMetrics(registry); err != nil {
+	raftMetrics := NewRaftMetrics(registry)
+	if err := collectRaftMetrics(registry, raftMetrics); err != nil {
 		return nil, err
 	}
 	credentials, err := loadCredentials(cfg.TLS, registry, log)
 	if err != nil {
 		return nil, err
 	}
-	n := &Process{cfg: cfg, log: log, tls: credentials, systemd: daemon.SystemdNotifier{Log: log}}
+	n := &Process{cfg: cfg, log: log, raftMetrics: raftMetrics, tls: credentials, systemd: daemon.SystemdNotifier{Log: log}}
 	requestors, err := n.rules.begin(&cfg)
 	if err != nil {
 		return nil, err
@@ -180,8 +185,10 @@ func (n *Process) assembleServices(machine *fsm.FSM, registry *prometheus.Regist
 	n.bulk = bulk.New(answering, engine, requestors, n.log.With("part", "bulk"), bulk.NewMetrics(registry))
 	n.assembleUDP(engine, requestors, registry)
 	n.node.EnforceDocument(fsm.DocumentPolicy, n.enforcePolicy)
-	adminv1.RegisterPolicyServer(n.rpc, &policy.Service{Node: n.node, Dialer: n.pool, Store: n.rules.store, Connected: n.bulk.Connections,
-		File: func() config.Policy { return n.now.Load().Policy() }})
+	policies := &policy.Service{Node: n.node, Dialer: n.pool, Store: n.rules.store, Connected: n.bulk.Connections,
+		File: func() config.Policy { return n.now.Load().Policy() }}
+	adminv1.RegisterPolicyServer(n.rpc, policies)
+	n.assembleMonitor(policies, registry)
 	RegisterNodeMetrics(registry, n.node, machine)
 	n.RegisterGossipMetric(registry)
 	n.RegisterDrainMetric(registry)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	gometrics "github.com/hashicorp/go-metrics/compat"
 	gometricsprometheus "github.com/hashicorp/go-metrics/compat/prometheus"
@@ -42,6 +43,8 @@ func (m raftMetric) path() []string { return strings.Split("leasehold.raft."+m.k
 type RaftMetrics struct {
 	counters []keyed[prometheus.Counter]
 	times    []keyed[prometheus.Histogram]
+
+	writes, slowWrites, losses atomic.Uint64 // for the findings: see adminv1.NodeFacts
 }
 
 type keyed[M any] struct {
@@ -65,6 +68,9 @@ func NewRaftMetrics(r prometheus.Registerer) *RaftMetrics {
 	return &all
 }
 
+// slowWrite is above how many milliseconds a write to the log counts as slow.
+const slowWrite = 100
+
 // raftSink passes everything on to the library's own sink, whose names are released, and some of it to RaftMetrics too.
 type raftSink struct {
 	*gometricsprometheus.PrometheusSink
@@ -77,6 +83,9 @@ func (s raftSink) IncrCounterWithLabels(path []string, n float32, labels []gomet
 	for _, c := range s.conventional.counters {
 		if slices.Equal(c.path, path) {
 			c.metric.Add(float64(n))
+			if path[2] == "transition" {
+				s.conventional.losses.Add(1)
+			}
 		}
 	}
 }
@@ -87,12 +96,18 @@ func (s raftSink) AddSampleWithLabels(path []string, milliseconds float32, label
 	for _, h := range s.conventional.times {
 		if slices.Equal(h.path, path) {
 			h.metric.Observe(float64(milliseconds) / 1000)
+			if last := path[len(path)-1]; last == "dispatchLog" || last == "storeLogs" {
+				s.conventional.writes.Add(1)
+				if milliseconds > slowWrite {
+					s.conventional.slowWrites.Add(1)
+				}
+			}
 		}
 	}
 }
 
 // collectRaftMetrics lets the metrics of Raft and gossip arrive in the registry. They go through a global of their library.
-func collectRaftMetrics(registry *prometheus.Registry) error {
+func collectRaftMetrics(registry *prometheus.Registry, conventional *RaftMetrics) error {
 	o := gometricsprometheus.PrometheusOpts{Registerer: registry}
 	for _, m := range raftCounters() {
 		o.CounterDefinitions = append(o.CounterDefinitions, gometricsprometheus.CounterDefinition{Name: m.path(), Help: "Deprecated: use " + m.name + "."})
@@ -106,7 +121,7 @@ func collectRaftMetrics(registry *prometheus.Registry) error {
 	}
 	c := gometrics.DefaultConfig("leasehold")
 	c.EnableHostname, c.EnableRuntimeMetrics = false, false
-	if _, err := gometrics.NewGlobal(c, raftSink{sink, NewRaftMetrics(registry)}); err != nil {
+	if _, err := gometrics.NewGlobal(c, raftSink{sink, conventional}); err != nil {
 		return fmt.Errorf("collect raft's metrics: %w", err)
 	}
 	return nil

@@ -76,9 +76,11 @@ func (n *Process) reload(ctx context.Context, now config.Config) {
 		err = n.enforceFile(&next)
 	}
 	if err != nil {
+		n.reloadError.Store(new(strings.ToValidUTF8(err.Error(), "?")))
 		n.logMistakes(err)
 		return
 	}
+	n.reloadError.Store(nil)
 	for _, w := range warnings {
 		n.log.Warn("configuration", "file", n.origin.file, "problem", w.String())
 	}

@@ -110,6 +110,7 @@ func (n *Process) run(ctx context.Context, hangup <-chan os.Signal) error {
 	watching.Go(func() { n.administration.FollowLeadership(watch) })
 	watching.Go(func() { n.ingest.FollowAgents(watch) })
 	watching.Go(func() { n.rules.store.StoreFirst(watch, n.node, n.machine.Level, n.log) })
+	watching.Go(func() { n.monitor.Run(watch) })
 	n.systemd.Started()
 	hurry := make(chan os.Signal, 2)
 	defer signal.Stop(hurry)

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"slices"
 	"syscall"
 	"time"
 
@@ -31,16 +30,7 @@ func ConfigCommand() *cobra.Command {
 			}
 			var warnings []config.Problem
 			if feeder {
-				var f config.Feeder
-				f, warnings, err = config.LoadFeeder(args[0], sets)
-				warnings = append(warnings, slices.Concat(f.Absent(), f.Unseen(), f.Certificates(time.Now()))...)
-				if err == nil {
-					refused, partly := agent.CheckFiles(cmd.Context(), &f)
-					warnings = append(warnings, partly...)
-					if refused = slices.Concat(f.Unreadable(), f.Orphans(), refused); len(refused) > 0 {
-						err = &config.Error{File: args[0], Problems: refused}
-					}
-				}
+				_, warnings, err = agent.CheckConfig(cmd.Context(), args[0], sets)
 			} else {
 				var c config.Config
 				c, warnings, err = config.Load(args[0], sets)

@@ -1,11 +1,6 @@
 package status
 
 import (
-	"fmt"
-	"io"
-	"strings"
-
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -32,15 +27,4 @@ func otherClusters(clusters []*adminv1.OtherCluster) []otherObject {
 		out = append(out, o)
 	}
 	return out
-}
-
-// printOtherClusters says below the table of `leasehold members` who is in the gossip and should not be.
-func printOtherClusters(w io.Writer, clusters []*adminv1.OtherCluster) {
-	for _, c := range clusters {
-		nodes := make([]string, len(c.GetNodes()))
-		for i, m := range c.GetNodes() {
-			nodes[i] = fmt.Sprintf("%s (%s)", m.GetName(), m.GetGrpcAddress())
-		}
-		cli.Fprintf(w, "\nanother cluster is in the gossip: %s, with %s. Correct cluster.join or cluster.name\n", c.GetClusterId(), strings.Join(nodes, ", "))
-	}
 }

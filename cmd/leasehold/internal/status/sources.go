@@ -3,17 +3,13 @@ package status
 import (
 	"context"
 	"fmt"
-	"io"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/cluster/mtls"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
-	"github.com/leasehold/leasehold/fsm/binding"
 )
 
 // SourcesCommand returns the command `leasehold sources`.
@@ -57,40 +53,6 @@ func SourcesCommand() *cobra.Command {
 	call.Flags(c)
 	c.AddCommand(forgetCommand())
 	return c
-}
-
-// troubledPatience is how long `leasehold status`, which has printed its table, waits for what the agents report.
-const troubledPatience = 5 * time.Second
-
-// printTroubled ends `leasehold status` with how many sources have trouble. Where that is not known it prints nothing.
-func printTroubled(ctx context.Context, w io.Writer, call cli.AdminCall) error {
-	as, err := call.Flag.Credentials(nil)
-	if err != nil {
-		return err
-	}
-	if as != nil {
-		if own, err := as.Own(); err == nil && own.Role == mtls.Feeder { // the nodes' logs would tell of the attempt
-			_, err := fmt.Fprintln(w, "\nAn agent cannot list sources. For its own state: `systemctl status leasehold-feed`")
-			return err
-		}
-	}
-	ctx, cancel := context.WithTimeout(ctx, troubledPatience)
-	defer cancel()
-	troubled := 0
-	err = call.Do(ctx, func(ctx context.Context, admin adminv1.AdminClient) error {
-		r, err := admin.Sources(ctx, &adminv1.SourcesRequest{})
-		for _, s := range r.GetSources() {
-			if slices.ContainsFunc(s.GetAgents(), func(a *adminv1.Agent) bool { return a.GetTrouble() != "" }) {
-				troubled++
-			}
-		}
-		return err
-	})
-	if err != nil || troubled == 0 {
-		return nil
-	}
-	_, err = fmt.Fprintf(w, "\n`leasehold sources` has remarks on %s\n", binding.FormatCount(troubled, "source", "sources"))
-	return err
 }
 
 type sourceObject struct {

@@ -3,23 +3,17 @@ package status
 import (
 	"cmp"
 	"context"
-	"crypto/x509"
 	"fmt"
 	"io"
 	"math"
 	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/peer"
 
-	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/policy"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -31,10 +25,11 @@ func Command() *cobra.Command {
 		Use:   "status",
 		Short: "Show the state of every node",
 		Long: "Show the state of every node. APPLIED is the newest log entry that it has applied, FRESH how long ago it last proved that it\n" +
-			"lacks no change.",
+			"lacks no change. Below the table are the warnings and critical findings of `leasehold doctor`. The exit status only says\n" +
+			"whether a node has answered: for scripts, use doctor.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			r, shown, err := askStatus(cmd.Context(), call, hash)
+			r, err := askStatus(cmd.Context(), call, hash)
 			if err != nil {
 				return err
 			}
@@ -51,14 +46,11 @@ func Command() *cobra.Command {
 			if call.JSON {
 				return cli.PrintJSON(cmd.OutOrStdout(), statusJSON(r))
 			}
-			differences := func() []string {
-				files, _ := policy.AskFiles(cmd.Context(), &call) // older nodes cannot say which stanzas differ
-				return policy.Differences(files)
-			}
-			if err := printStatus(cmd.OutOrStdout(), r, shown, differences); err != nil || r.GetLeader() == "" {
+			if err := printStatus(cmd.OutOrStdout(), r); err != nil {
 				return err
 			}
-			return printTroubled(cmd.Context(), cmd.OutOrStdout(), call)
+			printFindings(cmd.Context(), cmd.OutOrStdout(), &call, r)
+			return nil
 		},
 	}
 	call.Flags(c)
@@ -68,20 +60,15 @@ func Command() *cobra.Command {
 }
 
 // askStatus asks the nodes in turn, for `leasehold status`, until one knows a leader: a node that has only just started
-// knows of no member yet. Where none knows a leader, the answer that tells of the most nodes counts. shown is the certificate of
-// the node that gave it; nil without TLS.
-func askStatus(ctx context.Context, call cli.AdminCall, hash bool) (best *adminv1.StatusResponse, shown *x509.Certificate, err error) {
+// knows of no member yet. Where none knows a leader, the answer that tells of the most nodes counts.
+func askStatus(ctx context.Context, call cli.AdminCall, hash bool) (best *adminv1.StatusResponse, err error) {
 	err = call.Do(ctx, func(ctx context.Context, admin adminv1.AdminClient) error {
-		var node peer.Peer
-		r, err := admin.Status(ctx, &adminv1.StatusRequest{StateHash: hash}, grpc.Peer(&node))
+		r, err := admin.Status(ctx, &adminv1.StatusRequest{StateHash: hash})
 		if err != nil {
 			return err
 		}
 		if best == nil || r.GetLeader() != "" || told(r) > told(best) {
-			best, shown = r, nil
-			if info, ok := node.AuthInfo.(mtls.AuthInfo); ok {
-				shown = info.Conn.PeerCertificate()
-			}
+			best = r
 		}
 		if r.GetLeader() == "" {
 			return cli.ErrAskNext
@@ -89,9 +76,9 @@ func askStatus(ctx context.Context, call cli.AdminCall, hash bool) (best *adminv
 		return nil
 	})
 	if best != nil {
-		return best, shown, nil
+		return best, nil
 	}
-	return nil, nil, err
+	return nil, err
 }
 
 // told is of how many nodes an answer to `leasehold status` tells.
@@ -164,7 +151,7 @@ func nodesJSON(nodes []*adminv1.NodeStatus) []nodeObject {
 	return out
 }
 
-func printStatus(w io.Writer, r *adminv1.StatusResponse, shown *x509.Certificate, differences func() []string) error {
+func printStatus(w io.Writer, r *adminv1.StatusResponse) error {
 	if f := r.GetFounding(); f != nil {
 		return printFounding(w, f)
 	}
@@ -196,12 +183,7 @@ func printStatus(w io.Writer, r *adminv1.StatusResponse, shown *x509.Certificate
 	if err := cli.PrintTable(w, head, rows); err != nil {
 		return err
 	}
-	printUnreachable(w, r.GetNodes())
-	printCutOff(w, r)
-	printFirstEnd(w, r.GetNodes(), shown, time.Now())
-	printWallClocks(w, r.GetNodes())
-	printPolicies(w, r.GetNodes(), differences)
-	printOtherClusters(w, r.GetOtherClusters())
+	printFirstEnd(w, r.GetNodes())
 	return nil
 }
 
@@ -223,40 +205,18 @@ func printFounding(w io.Writer, f *adminv1.Founding) error {
 	default:
 		cli.Fprintf(w, "no cluster yet: it begins when exactly %d nodes are there (cluster.bootstrap_expect); now there are %d\n\n", f.GetExpected(), founders)
 	}
-	if err := cli.PrintTable(w, []string{"NODE", "STATE", "GRPC", "VERSION", "READY"}, rows); err != nil {
-		return err
-	}
-	printMissingFounders(w, f)
-	return nil
+	return cli.PrintTable(w, []string{"NODE", "STATE", "GRPC", "VERSION", "READY"}, rows)
 }
 
 // readyOrWhy is, for `leasehold status`, whether a node is ready, and if not why.
 func readyOrWhy(n *adminv1.NodeStatus) string {
-	if n.GetState() == "unreachable" { // the reason is printed below the table
+	if n.GetState() == "unreachable" { // a finding has the reason
 		return "does not answer"
 	}
 	if len(n.GetReasons()) == 0 {
 		return cli.YesNo(n.GetReady())
 	}
 	return cli.YesNo(n.GetReady()) + " (" + strings.Join(n.GetReasons(), "; ") + ")"
-}
-
-// wallClockAlarm is by how much a node's wall clock may differ from cluster time before status says so.
-const wallClockAlarm = time.Minute
-
-// printWallClocks says below the table of `leasehold status` whose wall clocks differ much from cluster time.
-func printWallClocks(w io.Writer, nodes []*adminv1.NodeStatus) {
-	space := "\n"
-	for _, n := range nodes {
-		off, side := time.Duration(n.GetWallOffsetMs())*time.Millisecond, "ahead of"
-		if off < 0 {
-			side = "behind"
-		}
-		if off.Abs() > wallClockAlarm {
-			cli.Fprintf(w, space+"the wall clock of %s is %v %s cluster time\n", n.GetName(), off.Abs().Round(time.Second), side)
-			space = ""
-		}
-	}
 }
 
 // freshness writes, for `leasehold status`, the age of the newest proof that a node was up to date.

@@ -111,13 +111,13 @@ func (s *LinkReader) Read(ctx context.Context) (links []binding.Link, known bool
 	return links, true, nil
 }
 
-// noRelays is the notice for operators whose Kea does not record relays.
-const noRelays = `Kea does not store relay data: only queries by relay-id and remote-id find no leases (set "store-extended-info": true in its "Dhcp6")`
+// NoRelays is the notice for operators whose Kea does not record relays.
+const NoRelays = `Kea does not store relay data: only queries by relay-id and remote-id find no leases (set "store-extended-info": true in its "Dhcp6")`
 
 // Notice says what operators should change in Kea's configuration, as of the last read, although its leases can be fed; empty: nothing.
 func (s *LinkReader) Notice() string {
 	if s.relayless {
-		return noRelays
+		return NoRelays
 	}
 	return ""
 }
@@ -145,7 +145,7 @@ func (s *LinkReader) Take(text *keaconfig.FlatConfig) ([]binding.Link, error) {
 	}
 	relayless := !recordsRelays.Match(text.Text)
 	if relayless && !s.relayless {
-		s.Logger.Warn(noRelays)
+		s.Logger.Warn(NoRelays)
 	}
 	s.relayless = relayless
 	s.Database, s.Reserved, s.NoUpdates = keaconfig.ReadDatabase(text), keaconfig.ReadReservations(text), sendsNoUpdates.Match(text.Text)

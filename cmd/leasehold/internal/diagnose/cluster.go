@@ -1,0 +1,175 @@
+package diagnose
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+func clusterRules() []Rule {
+	return []Rule{{
+		ID: "no-quorum", About: Cluster, Severity: Critical, Alert: 30 * time.Second, Find: noQuorum,
+		Unless:   "leasehold_leader == 1", // a node that is cut off cannot know that the others go on
+		Means:    "No node that answers knows a leader.",
+		Effect:   "Relays get no answers, and no lease changes. A relay that restarts now cannot restore its routes.",
+		Cure:     "Start the missing voters, or repair the network between them. If they are lost for good, see Lost quorum in docs/recovery.md.",
+		Commands: []string{"leasehold status"},
+	}, {
+		ID: "not-founded", About: Cluster, Severity: Critical, Alert: 5 * time.Minute, Find: notFounded,
+		Unless: "leasehold_leader == 1",
+		Means:  "The node is in no cluster yet, and waits for others.",
+		Effect: "This node answers no relay.",
+		Cure:   "Start all nodes, and open the ports 5470 to 5472 between them.",
+	}, {
+		ID: "leader-unstable", About: Cluster, Severity: Warning, Alert: 5 * time.Minute, Find: leaderUnstable, HiddenBy: []string{"no-quorum"},
+		Means:  "A node has lost its leader, or as leader its majority, four times in 15 minutes. Planned restarts do not count.",
+		Effect: "Each election holds up answers for about two seconds.",
+		Cure:   "Look for lost packets between the nodes, a busy machine or a slow disk. Between distant sites, raise raft.heartbeat_timeout and raft.election_timeout.",
+	}, {
+		ID: "nodes-differ", About: Cluster, Severity: Warning, Alert: 30 * time.Minute, Find: nodesDiffer,
+		Means:  "Nodes run different versions, or their files make them answer relays differently.",
+		Effect: "A relay that moves to another node may be refused there, or see other things.",
+		Cure:   "Finish the upgrade, or make the files alike. `leasehold policy import` moves stanzas from the files into the cluster.",
+	}, {
+		ID: "other-cluster", About: Cluster, Severity: Warning, Alert: 30 * time.Minute, Find: otherCluster,
+		Means:  "Nodes of another cluster are in this cluster's gossip.",
+		Effect: "None now. A new node may not know which cluster to join.",
+		Cure:   "Correct cluster.join or cluster.name. See Two clusters hear each other in docs/operations.md.",
+	}}
+}
+
+const unreachable = "unreachable" // the state of a node that does not answer
+
+// says reports whether a node gives a kind of reason for not being ready.
+func says(n *adminv1.NodeStatus, kind string) bool {
+	return slices.ContainsFunc(n.GetReasons(), func(reason string) bool { return strings.HasPrefix(reason, kind+":") })
+}
+
+func noQuorum(o *adminv1.Overview) []*Finding {
+	if o.GetStatus().GetLeader() != "" || o.GetStatus().GetFounding() != nil {
+		return nil
+	}
+	var silent []string
+	voters, stuck := 0, true
+	for _, n := range o.GetStatus().GetNodes() {
+		if !n.GetVoter() {
+			continue
+		}
+		if voters++; n.GetState() == unreachable {
+			silent = append(silent, n.GetName())
+		} else { // an election takes a few seconds, in which nodes stay ready
+			stuck = stuck && (says(n, "isolated") || says(n, "no leader")) && !starting(o, n)
+		}
+	}
+	if voters == 0 || !stuck && 2*len(silent) < voters {
+		return nil
+	}
+	evidence := fmt.Sprintf("%d of %d voters answer", voters-len(silent), voters)
+	if len(silent) > 0 {
+		evidence += "; no answer from " + strings.Join(silent, ", ")
+	}
+	if 2*len(silent) < voters {
+		evidence += ". That is a majority, so their Raft ports are probably closed to each other"
+	}
+	return []*Finding{{Title: "The cluster has no leader", Evidence: evidence}}
+}
+
+func notFounded(o *adminv1.Overview) []*Finding {
+	f := o.GetStatus().GetFounding()
+	if f == nil {
+		return nil
+	}
+	var causes []string
+	founders := 0
+	for _, n := range f.GetNodes() {
+		switch {
+		case n.GetState() == unreachable:
+			causes = append(causes, fmt.Sprintf("%s was found, but does not answer: all nodes must be able to reach %s (TCP).", n.GetName(), n.GetGrpcAddress()))
+		case n.GetState() != "starting" && says(n, "no leader"):
+			causes = append(causes, fmt.Sprintf("%[1]s is in a cluster that has no leader yet. If this lasts for more than a minute, it has the data of an earlier cluster: "+
+				"start the other nodes of that earlier cluster. If nobody needs that cluster, empty the data directory of %[1]s (docs/recovery.md), and set its "+
+				"cluster.bootstrap_expect to that of the new nodes: they have no cluster yet that it could join.", n.GetName()))
+		}
+		if n.GetVoter() {
+			founders++
+		}
+	}
+	if founders < int(f.GetExpected()) {
+		causes = append(causes, "A node that is missing here does not run, or its gossip port is not open to all nodes (5472, TCP and UDP).")
+	}
+	return []*Finding{{Title: "The node is in no cluster yet", Cure: strings.Join(causes, " ")}}
+}
+
+// manyLosses is how often a node may lose its leader in 15 minutes before that is a finding.
+const manyLosses = 4
+
+func leaderUnstable(o *adminv1.Overview) []*Finding {
+	var counts []string
+	for _, n := range o.GetFacts() {
+		if n.GetLeaderLosses() >= manyLosses {
+			counts = append(counts, fmt.Sprintf("%s %d times", n.GetName(), n.GetLeaderLosses()))
+		}
+	}
+	if len(counts) == 0 {
+		return nil
+	}
+	return []*Finding{{Title: "The cluster loses its leader again and again", Evidence: "in 15 minutes: " + strings.Join(counts, ", ")}}
+}
+
+// differing describes which nodes have which value, if they have more than one. Empty values are not known.
+func differing[T interface{ GetName() string }](nodes []T, value func(T) string) string {
+	var values, parts []string
+	for _, n := range nodes {
+		if v := value(n); v != "" {
+			values, parts = append(values, v), append(parts, n.GetName()+" has "+v)
+		}
+	}
+	if len(slices.Compact(values)) < 2 {
+		return ""
+	}
+	return strings.Join(parts, "; ")
+}
+
+// PoliciesDiffer reports whether the nodes' files make them answer relays differently.
+func PoliciesDiffer(status *adminv1.StatusResponse) bool {
+	return differing(status.GetNodes(), (*adminv1.NodeStatus).GetPolicy) != ""
+}
+
+func nodesDiffer(o *adminv1.Overview) []*Finding {
+	if versions := differing(o.GetStatus().GetNodes(), (*adminv1.NodeStatus).GetVersion); versions != "" { // all else may differ by that alone
+		return []*Finding{{Title: "The nodes run different versions", Evidence: versions, Effect: "None. What needs the newest format level is refused.",
+			Cure: "Upgrade the remaining nodes. See Upgrade the nodes in docs/operations.md."}}
+	}
+	var evidence []string
+	if PoliciesDiffer(o.GetStatus()) {
+		if evidence = slices.Clone(o.GetPolicyDifferences()); len(o.GetFacts()) == 0 { // older nodes cannot say what differs
+			evidence = []string{"compare requestors, relay_data, active and sensitive_options in their leasehold.yaml"}
+		}
+	}
+	if limits := differing(o.GetFacts(), (*adminv1.NodeFacts).GetLimits); limits != "" {
+		evidence = append(evidence, limits)
+	}
+	if len(evidence) == 0 {
+		return nil
+	}
+	return []*Finding{{Title: "The nodes do not answer all relays alike", Evidence: strings.Join(evidence, "; "),
+		Cure: "Make the nodes' files alike and reload them, or move their stanzas into the cluster.", Commands: []string{"leasehold policy import --dry-run"}}}
+}
+
+func otherCluster(o *adminv1.Overview) []*Finding {
+	var others []string
+	for _, c := range o.GetStatus().GetOtherClusters() {
+		var nodes []string
+		for _, m := range c.GetNodes() {
+			nodes = append(nodes, fmt.Sprintf("%s (%s)", m.GetName(), m.GetGrpcAddress()))
+		}
+		others = append(others, c.GetClusterId()+", with "+strings.Join(nodes, ", "))
+	}
+	if len(others) == 0 {
+		return nil
+	}
+	return []*Finding{{Title: "Another cluster is in the gossip", Evidence: strings.Join(others, "; ")}}
+}

@@ -1,0 +1,202 @@
+package diagnose
+
+import (
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/internal/certificate"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+func nodeRules() []Rule {
+	return []Rule{{
+		ID: "node-down", About: Node, Severity: Warning, Alert: 2 * time.Minute, Find: nodeDown, HiddenBy: []string{"no-quorum"},
+		Means:  "A member does not answer, or is not ready. A restart that takes less than a minute does not count. Critical if no node is ready.",
+		Effect: "Its relays must ask the other nodes. If a majority of the voters fails, all answers stop.",
+		Cure:   "Look at the node's own machine. See A node is not ready in docs/operations.md.", Commands: []string{"systemctl status leasehold", "leasehold doctor"},
+	}, {
+		ID: "peer-blocked", About: Node, Severity: Warning, Alert: 5 * time.Minute, Find: peerBlocked, HiddenBy: []string{"no-quorum", "node-down"},
+		Means:  "A node runs, but another node does not reach one of its ports.",
+		Effect: "None now. After a change of leader, agents or relays at one of these nodes may get no answers.",
+		Cure:   "Open the ports 5470 and 5471 (TCP) and 5472 (TCP and UDP) between all nodes, in both directions.",
+	}, {
+		ID: "disk", About: Node, Severity: Warning, Alert: 10 * time.Minute, Find: disk,
+		Means:  "The disk has no room for two more snapshots, or more than one write in twenty took over 100 ms.",
+		Effect: "A node whose disk is full stops. A slow disk delays new leases, and can cause elections.",
+		Cure:   "Make room in the node's data directory, or move it to a disk of its own.",
+	}, {
+		ID: "clock", About: Node, Severity: Warning, Alert: 15 * time.Minute, Find: clock,
+		Means:  "The clock of a node, an agent or a DHCP server is more than a minute off.",
+		Effect: "None now: leases run by cluster time. Times in logs mislead, and certificates may be refused.",
+		Cure:   "Check NTP on that machine. See Wrong clocks in docs/operations.md.", Commands: []string{"timedatectl"},
+	}, {
+		ID: "certificate", About: Node, Severity: Warning, Alert: 5 * time.Minute, Find: certificates,
+		Means:  "A certificate of a node or an agent, or their authority, ends within 30 days and in the last quarter of its lifetime. Critical within 7 days.",
+		Effect: "When it has ended, new connections with it are refused: leases stop coming, or relays get no answers.",
+		Cure:   "Renew it and copy it; no restart is needed. See Replace certificates in docs/security.md.",
+	}, {
+		ID: "node-config", About: Node, Severity: Warning, Alert: 30 * time.Minute, Find: nodeConfig,
+		Means:  "A node has refused its file at a reload, or has lowered a limit because it may not open enough files.",
+		Effect: "The node does not do what its file says.",
+		Cure:   "Correct the file on that node, and reload it.", Commands: []string{"leasehold config check /etc/leasehold/leasehold.yaml", "systemctl reload leasehold"},
+	}}
+}
+
+// starting reports whether a node has started so lately that it need not be ready yet. Reading a large state takes longer than finding a leader.
+func starting(o *adminv1.Overview, n *adminv1.NodeStatus) bool {
+	grace := time.Minute
+	if says(n, "no leader") {
+		grace = 20 * time.Second
+	}
+	return slices.ContainsFunc(o.GetFacts(), func(f *adminv1.NodeFacts) bool {
+		return f.GetName() == n.GetName() && milliseconds(f.GetUptimeMs()) < grace
+	})
+}
+
+func nodeDown(o *adminv1.Overview) (out []*Finding) {
+	nodes := o.GetStatus().GetNodes()
+	for _, n := range nodes {
+		why := strings.Join(n.GetReasons(), "; ")
+		f := &Finding{Subject: n.GetName(), Title: n.GetName() + " is not ready", Evidence: why}
+		_, port, _ := net.SplitHostPort(n.GetRaftAddress())
+		switch {
+		case why == "" || says(n, "draining") || slices.Contains(o.GetStopping(), n.GetName()):
+			continue
+		case n.GetState() == unreachable:
+			f.Title, f.Evidence = n.GetName()+" does not answer", n.GetGrpcAddress()+": "+strings.TrimPrefix(strings.TrimPrefix(why, "dial tcp "+n.GetGrpcAddress()+": "), "connect: ")
+			f.Cure, f.Commands = "Look whether it runs. If it does, the network or a firewall cuts it off. On "+n.GetName()+":", []string{"systemctl status leasehold", "leasehold doctor"}
+		case starting(o, n) && !says(n, "diverged") && !says(n, "removed") && !says(n, "waiting") && !says(n, "isolated"):
+			continue
+		case says(n, "no leader") && o.GetStatus().GetLeader() != "":
+			f.Title, f.Cure = n.GetName()+" does not hear the leader", fmt.Sprintf("Open its port %s (TCP) to all nodes.", port)
+		case says(n, "waiting"):
+			f.Cure, f.Commands = "Start the agents: the leader waits until they have reported which leases were renewed.", []string{"leasehold sources"}
+		}
+		if !slices.ContainsFunc(nodes, (*adminv1.NodeStatus).GetReady) {
+			f.Severity, f.Effect = Critical, "No node is ready, so relays get no answers."
+		}
+		out = append(out, f)
+	}
+	return out
+}
+
+func peerBlocked(o *adminv1.Overview) (out []*Finding) {
+	for _, n := range o.GetStatus().GetNodes() {
+		var from []string
+		for _, f := range o.GetFacts() {
+			if slices.Contains(f.GetUnreachable(), n.GetName()) {
+				from = append(from, f.GetName())
+			}
+		}
+		if len(from) > 0 {
+			out = append(out, &Finding{Subject: n.GetName(), Title: fmt.Sprintf("%s cannot reach %s", strings.Join(from, " and "), n.GetName()),
+				Evidence: fmt.Sprintf("no answer from %s, although the node is heard in the gossip", n.GetGrpcAddress())})
+		}
+	}
+	return out
+}
+
+const (
+	minSnapshot = 32 << 20        // octets that a snapshot is taken to need at least, with the log beside it
+	diskWatched = 5 * time.Minute // before slow writes count: they are usual while a node catches up
+)
+
+func disk(o *adminv1.Overview) (out []*Finding) {
+	for _, n := range o.GetFacts() {
+		switch needed := 2 * max(n.GetSnapshotSize(), minSnapshot); {
+		case n.DiskFree != nil && n.GetDiskFree() < needed:
+			out = append(out, &Finding{Subject: n.GetName(), Title: "The disk of " + n.GetName() + " is nearly full",
+				Evidence: fmt.Sprintf("%d MiB are free; two snapshots need %d MiB", n.GetDiskFree()>>20, needed>>20)})
+		case milliseconds(n.GetUptimeMs()) > diskWatched && n.GetSlowWrites() > max(n.GetWrites()/20, 10):
+			out = append(out, &Finding{Subject: n.GetName(), Title: "The disk of " + n.GetName() + " is slow",
+				Evidence: fmt.Sprintf("%d of %d writes took more than 100 ms", n.GetSlowWrites(), n.GetWrites())})
+		}
+	}
+	return out
+}
+
+// clockOff describes a clock that is more than a minute off; empty if it is not.
+func clockOff(whose string, ms int64, from string) string {
+	off, side := milliseconds(ms), "ahead of"
+	if off < 0 {
+		side = "behind"
+	}
+	if off.Abs() <= time.Minute {
+		return ""
+	}
+	return fmt.Sprintf("The wall clock of %s is %v %s %s", whose, off.Abs().Round(time.Second), side, from)
+}
+
+func clock(o *adminv1.Overview) (out []*Finding) {
+	for _, n := range o.GetStatus().GetNodes() {
+		if off := clockOff(n.GetName(), n.GetWallOffsetMs(), "cluster time"); off != "" {
+			out = append(out, &Finding{Subject: n.GetName(), Title: off})
+		}
+	}
+	return append(out, byAgent(o, func(_ *adminv1.Source, a *adminv1.Agent) *Finding {
+		off := clockOff("agent "+a.GetInstance(), a.GetAgentSkewMs(), "the leader's")
+		if off == "" {
+			off = clockOff("the DHCP server of agent "+a.GetInstance(), a.GetServerSkewMs(), "the leader's")
+		}
+		if off == "" {
+			return nil
+		}
+		return &Finding{About: Source, Title: off}
+	})...)
+}
+
+// ending returns a finding if a certificate ends soon.
+func ending(o *adminv1.Overview, whose string, c *adminv1.CertificateEnd) *Finding {
+	end := time.Unix(c.GetNotAfter(), 0).UTC()
+	left := end.Sub(time.UnixMilli(o.GetTimeMs()))
+	stage := certificate.Stage(time.Duration(c.GetLifetime())*time.Second, left)
+	if c.GetNotAfter() == 0 || stage == certificate.Far {
+		return nil
+	}
+	f := &Finding{Title: fmt.Sprintf("A certificate of %s ends in %s", whose, Span(left)), Evidence: c.GetKey() + ", or its authority: " + end.Format("2006-01-02 15:04 MST")}
+	if stage == certificate.Ended {
+		f.Title = "A certificate of " + whose + " has expired"
+	}
+	if stage != certificate.WithinMonth {
+		f.Severity = Critical
+	}
+	return f
+}
+
+func certificates(o *adminv1.Overview) (out []*Finding) {
+	for _, n := range o.GetFacts() {
+		var first *adminv1.CertificateEnd
+		for _, c := range n.GetCertificates() {
+			if ending(o, "", c) != nil && (first == nil || c.GetNotAfter() < first.GetNotAfter()) {
+				first = c
+			}
+		}
+		if f := ending(o, n.GetName(), first); f != nil {
+			f.Subject = n.GetName()
+			out = append(out, f)
+		}
+	}
+	return append(out, byAgent(o, func(_ *adminv1.Source, a *adminv1.Agent) *Finding {
+		f := ending(o, "agent "+a.GetInstance(), a.GetCertificate())
+		if f != nil {
+			f.About = Source
+		}
+		return f
+	})...)
+}
+
+func nodeConfig(o *adminv1.Overview) (out []*Finding) {
+	for _, n := range o.GetFacts() {
+		if why := n.GetReloadError(); why != "" {
+			out = append(out, &Finding{Subject: n.GetName(), Title: n.GetName() + " has refused its changed file", Evidence: why,
+				Effect: "The node goes on with its previous configuration. If the file has a mistake, its next start fails."})
+		} else if lowered := n.GetLoweredLimits(); lowered != "" {
+			out = append(out, &Finding{Subject: n.GetName(), Title: n.GetName() + " may not open enough files", Evidence: lowered,
+				Effect: "The node takes fewer relays at once than its file says.", Cure: "Raise LimitNOFILE of its unit, and restart it (docs/limits.md)."})
+		}
+	}
+	return out
+}

@@ -1,0 +1,106 @@
+package diagnose
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// The severities of a finding.
+const (
+	Critical = "critical" // customers are affected
+	Warning  = "warning"  // they will be, or would be after one more fault
+	Note     = "note"     // worth knowing when something is wrong; never an alert
+)
+
+// What a finding is about.
+const (
+	Cluster = "cluster" // its subject is "cluster", too
+	Node    = "node"
+	Source  = "source"
+	Relay   = "relay"
+	Pool    = "pool"
+	Machine = "machine" // the one on which doctor runs
+)
+
+// Finding is what a rule has found.
+type Finding = adminv1.Finding
+
+// Rule is one kind of finding. A finding gets the rule's severity, effect, cure and commands unless it has its own.
+type Rule struct {
+	ID       string
+	About    string
+	Severity string
+	Alert    time.Duration // how long a finding lasts before its alert fires
+	Unless   string        // PromQL, by cluster: while it has a value the alert does not fire; empty: none
+	Means    string        // when the rule finds something, for the list of all rules
+	Effect   string        // on customers
+	Cure     string
+	Commands []string
+	HiddenBy []string // rules whose findings explain this one, if they have the same subject or are about the cluster
+
+	Find func(*adminv1.Overview) []*Finding // nil: doctor finds it on a machine
+}
+
+// Alerts reports whether nodes export the rule's findings for an alert.
+func (r *Rule) Alerts() bool { return r.Find != nil && r.Severity != Note }
+
+// Rules is the table of all rules, in the order in which findings of one severity are shown.
+func Rules() []Rule {
+	return slices.Concat(clusterRules(), sourceRules(), nodeRules(), machineRules())
+}
+
+// Find returns the findings that follow from the facts, the worst first.
+func Find(o *adminv1.Overview) []*Finding {
+	type key struct{ id, subject string }
+	rules, found := Rules(), map[key]bool{}
+	byRule := make([][]*Finding, len(rules))
+	for i, r := range rules {
+		if r.Find == nil {
+			continue
+		}
+		byRule[i] = r.Find(o)
+		for _, f := range byRule[i] {
+			r.complete(f)
+			found[key{f.GetId(), f.GetSubject()}] = true
+		}
+	}
+	var out []*Finding
+	for i, r := range rules {
+		for _, f := range byRule[i] {
+			if !slices.ContainsFunc(r.HiddenBy, func(id string) bool { return found[key{id, f.GetSubject()}] || found[key{id, Cluster}] }) {
+				out = append(out, f)
+			}
+		}
+	}
+	Sort(out)
+	return out
+}
+
+// New completes a finding of the rule with the id. It panics if there is no such rule.
+func New(id string, f *Finding) *Finding {
+	rules := Rules()
+	rules[slices.IndexFunc(rules, func(r Rule) bool { return r.ID == id })].complete(f)
+	return f
+}
+
+func (r *Rule) complete(f *Finding) {
+	f.Id, f.About, f.Severity = r.ID, cmp.Or(f.GetAbout(), r.About), cmp.Or(f.GetSeverity(), r.Severity)
+	f.Subject, f.Effect = cmp.Or(f.GetSubject(), r.About), cmp.Or(f.GetEffect(), r.Effect)
+	if f.GetCure() == "" {
+		f.Cure = r.Cure
+		if f.Commands == nil {
+			f.Commands = r.Commands
+		}
+	}
+}
+
+// Sort puts the worst findings first, and else keeps their order.
+func Sort(findings []*Finding) {
+	slices.SortStableFunc(findings, func(a, b *Finding) int { return Rank(b.GetSeverity()) - Rank(a.GetSeverity()) })
+}
+
+// Rank orders severities: 3 is critical, 2 a warning, 1 a note, and 0 anything else.
+func Rank(severity string) int { return slices.Index([]string{Note, Warning, Critical}, severity) + 1 }

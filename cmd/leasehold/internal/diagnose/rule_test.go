@@ -1,0 +1,89 @@
+package diagnose
+
+import (
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/encoding/prototext"
+
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+func TestEveryRuleIsComplete(t *testing.T) {
+	ids := map[string]bool{}
+	for _, r := range Rules() {
+		if ids[r.ID] || r.About == "" || Rank(r.Severity) == 0 || r.Means == "" || r.Effect == "" || r.Cure == "" {
+			t.Errorf("%s is there twice, or lacks something: %+v", r.ID, r)
+		}
+		ids[r.ID] = true
+	}
+	for _, r := range Rules() {
+		for _, id := range r.HiddenBy {
+			if !ids[id] {
+				t.Errorf("%s is hidden by %s, which is no rule", r.ID, id)
+			}
+		}
+	}
+	if found := Find(&adminv1.Overview{}); len(found) > 0 {
+		t.Errorf("without facts: %v", found)
+	}
+}
+
+// TestThresholds has what lies on either side of a rule's limit, and causes that a test cannot make in reasonable time. Package systemtest
+// causes findings for real.
+func TestThresholds(t *testing.T) {
+	const (
+		leader   = `nodes {name: "n1" state: "leader" voter: true ready: true} `
+		follower = `nodes {name: "n2" state: "follower" voter: true ready: true} `
+		gone     = `nodes {name: "n3" state: "unreachable" voter: true grpc_address: "[::3]:5470" reasons: "dial tcp [::3]:5470: connect: connection refused"} `
+		deaf     = `nodes {name: "n3" state: "candidate" voter: true raft_address: "[::3]:5471" reasons: "no leader: x"} `
+	)
+	for facts, want := range map[string]string{
+		`status {leader: "n1" ` + leader + follower + gone + `}`:                                                                                 "warning node-down n3: n3 does not answer; [::3]:5470: connection refused",
+		`status {leader: "n1" ` + leader + follower + gone + `} stopping: "n3"`:                                                                  "",
+		`status {leader: "n1" ` + leader + follower + deaf + `} facts {name: "n3" uptime_ms: 19000}`:                                             "",
+		`status {leader: "n1" ` + leader + follower + deaf + `} facts {name: "n3" uptime_ms: 21000}`:                                             "Open its port 5471 (TCP)",
+		`status {` + follower + follower + follower + `}`:                                                                                        "", // an election
+		`status {` + deaf + deaf + deaf + `}`:                                                                                                    "critical no-quorum cluster: The cluster has no leader; 3 of 3 voters answer. That is a majority",
+		`status {leader: "n1" nodes {name: "n1" reasons: "waiting: for kea"}}`:                                                                   "critical node-down n1",
+		`status {nodes {name: "n1" wall_offset_ms: -61000}}`:                                                                                     "clock n1: The wall clock of n1 is 1m1s behind cluster time",
+		`status {nodes {name: "n1" wall_offset_ms: 59000}}`:                                                                                      "",
+		`status {nodes {name: "n1" version: "1" policy: "a"} nodes {name: "n2" version: "2" policy: "b"}}`:                                       "different versions; n1 has 1; n2 has 2",
+		`status {nodes {name: "n1"} nodes {name: "n2" policy: "a"} nodes {name: "n3" policy: "b"}}`:                                              "do not answer all relays alike; compare requestors",
+		`status {founding {expected: 3 nodes {name: "n1" state: "starting" voter: true}}}`:                                                       "(5472, TCP and UDP)",
+		`status {founding {expected: 1 ` + gone + `}}`:                                                                                           "all nodes must be able to reach [::3]:5470 (TCP)",
+		`status {founding {` + deaf + `}}`:                                                                                                       "they have no cluster yet that it could join",
+		`facts {name: "n1" uptime_ms: 301000 writes: 400 slow_writes: 21}`:                                                                       "disk n1: The disk of n1 is slow; 21 of 400",
+		`facts {name: "n1" uptime_ms: 301000 writes: 400 slow_writes: 20}`:                                                                       "",
+		`facts {name: "n1" uptime_ms: 1000 writes: 400 slow_writes: 400}`:                                                                        "",
+		`facts {name: "n1" disk_free: 2000000000 snapshot_size: 1100000000}`:                                                                     "nearly full",
+		`facts {name: "n1" leader_losses: 3}`:                                                                                                    "",
+		`facts {name: "n1" certificates {not_after: 72000 lifetime: 86400}}`:                                                                     "",
+		`facts {name: "n1" certificates {not_after: 3600 lifetime: 86400}}`:                                                                      "critical certificate n1: A certificate of n1 ends in 60 min",
+		`facts {name: "n1" certificates {not_after: 1728000 lifetime: 34387200}}`:                                                                "warning certificate n1: A certificate of n1 ends in 20 days",
+		`sources {sources {name: "k" agents {connected: true lag_ms: 60000}}}`:                                                                   "",
+		`sources {sources {name: "k" agents {connected: true lag_ms: 18446744073709551615}}}`:                                                    "source-lagging k",
+		`sources {sources {name: "k" agents {connected: true trouble: "of an older leader"}}}`:                                                   "note source-notice k",
+		`sources {sources {name: "k" agents {connected: true problems {code: "unreadable"}}}} activity {source: "k" quiet_ms: 9 patience_ms: 1}`: "source-unreadable k",
+	} {
+		var o adminv1.Overview
+		if err := prototext.Unmarshal([]byte(facts), &o); err != nil {
+			t.Fatalf("%s: %v", facts, err)
+		}
+		var got []string
+		for _, f := range Find(&o) {
+			got = append(got, f.GetSeverity()+" "+f.GetId()+" "+f.GetSubject()+": "+f.GetTitle()+"; "+f.GetEvidence()+"; "+f.GetCure())
+		}
+		if len(got) != min(len(want), 1) || len(got) == 1 && !strings.Contains(got[0], want) {
+			t.Errorf("%s\nhas %q, want %q", facts, got, want)
+		}
+	}
+}
+
+func TestOthersTextIsPrintedAsText(t *testing.T) {
+	var out strings.Builder
+	Print(&out, []*Finding{{Title: "a\x1b[2J", Evidence: "b\u202e", Commands: []string{"x " + Word("$(reboot)", "NAME")}}})
+	if got := out.String(); strings.ContainsAny(got, "\x1b\u202e$") {
+		t.Errorf("%q", got)
+	}
+}

@@ -1,0 +1,154 @@
+package diagnose
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/cluster/ingest"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
+)
+
+// missed is the effect of a source whose leases do not arrive.
+const missed = "Relays miss its new leases, and leases that it has renewed expire here. After a restart, a relay has no route for them."
+
+func sourceRules() []Rule {
+	atAgent := []string{"systemctl status leasehold-feed", "leasehold doctor"}
+	return []Rule{{
+		ID: "source-unfed", About: Source, Severity: Warning, Alert: 2 * time.Minute, Find: sourceUnfed, HiddenBy: []string{"no-quorum"},
+		Means: "A source has leases, and none of its agents is connected.", Effect: missed,
+		Cure: "Start its agent. If the DHCP server is gone for good, do nothing: its leases expire. On the agent's machine:", Commands: atAgent,
+	}, {
+		ID: "source-unreadable", About: Source, Severity: Warning, Alert: 2 * time.Minute, Find: problem("The agent cannot read the DHCP server of %s", ingestv1.ProblemUnreadable),
+		Means: "An agent cannot read its DHCP server: the server has stopped, or its socket or lease file is not where the agent looks.", Effect: missed,
+		Cure: "Look whether the DHCP server runs, and read the agent's log. On the agent's machine:", Commands: atAgent,
+	}, {
+		ID: "source-silent", About: Source, Severity: Warning, Find: sourceSilent, HiddenBy: []string{"no-quorum", "source-unfed", "source-unreadable"},
+		Means:  "A source has sent no change for ten times its usual pause, and for at least findings.source_silence.",
+		Effect: "If the DHCP server has stopped or hears no clients, they get no leases. If it works, relays miss them.",
+		Cure:   "Look whether the DHCP server runs and still gives leases, and whether the agent reads the right file.",
+	}, {
+		ID: "source-lagging", About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: sourceLagging, HiddenBy: []string{"no-quorum"},
+		Means:  "An agent's changes have waited for more than a minute, or changes or records were refused in the last ten minutes.",
+		Effect: "Relays miss these leases.",
+		Cure:   "The agent's log names what was refused, and why. On the agent's machine:", Commands: []string{"journalctl -u leasehold-feed -p warning"},
+	}, {
+		ID: "source-no-relay-data", About: Source, Severity: Warning, Alert: time.Hour, Find: problem("The DHCP server of %s stores no relay data", ingestv1.ProblemNoRelayData),
+		Means:  "Kea does not record through which relay a client came.",
+		Effect: "Queries by relay-id and remote-id find none of its leases, and relays do not learn a client's port.",
+		Cure:   `Set "store-extended-info": true in Kea's "Dhcp6", and reload Kea. Each lease gets its relay data when the client renews.`,
+	}, {
+		ID: "source-lost-leases", About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: problem("The DHCP server of %s may have lost leases", ingest.LostLeases),
+		Means:  "A DHCP server no longer lists leases that it had, and did not report their end.",
+		Effect: "The cluster keeps them, so relays are served. But the server may give the same prefixes to other clients.",
+		Cure:   "Restore the server's lease database. If the leases have really ended, run `leasehold sources forget SOURCE --missing`.",
+	}, {
+		ID: "sources-disagree", About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: sourcesDisagree,
+		Means:  "Two sources gave one address to different clients, two servers or agents share a name by mistake, or both servers of a pair serve alone.",
+		Effect: "A prefix may be routed to the wrong customer.",
+		Cure:   "See What TROUBLE says and Sources that disagree in docs/operations.md.", Commands: []string{"leasehold sources", "leasehold bindings --conflicts"},
+	}, {
+		ID: "source-notice", About: Source, Severity: Note, Find: problem("The agent of %s has a remark", ingestv1.ProblemNotice),
+		Means:  "An agent works, and has a remark on its server's configuration, such as leases with old subnet ids.",
+		Effect: "Some leases may be missing, or be on a wrong link.",
+		Cure:   "See What TROUBLE says in docs/operations.md.",
+	}}
+}
+
+// byAgent returns for each source the first finding about one of its connected agents.
+func byAgent(o *adminv1.Overview, find func(*adminv1.Source, *adminv1.Agent) *Finding) (out []*Finding) {
+	for _, s := range o.GetSources().GetSources() {
+		for _, a := range s.GetAgents() {
+			if !a.GetConnected() {
+				continue
+			}
+			if f := find(s, a); f != nil {
+				f.Subject = s.GetName()
+				out = append(out, f)
+				break
+			}
+		}
+	}
+	return out
+}
+
+// problemOf returns an agent's first problem with one of the codes. What an older leader says has no code, and counts as a notice.
+func problemOf(a *adminv1.Agent, codes ...string) *adminv1.Problem {
+	problems := a.GetProblems()
+	if len(problems) == 0 && a.GetTrouble() != "" {
+		problems = []*adminv1.Problem{{Code: ingestv1.ProblemNotice, Text: a.GetTrouble()}}
+	}
+	if i := slices.IndexFunc(problems, func(p *adminv1.Problem) bool { return slices.Contains(codes, p.GetCode()) }); i >= 0 {
+		return problems[i]
+	}
+	return nil
+}
+
+// problem finds the sources with an agent that has a problem with one of the codes. title has a verb for the source's name.
+func problem(title string, codes ...string) func(*adminv1.Overview) []*Finding {
+	return func(o *adminv1.Overview) []*Finding {
+		return byAgent(o, func(s *adminv1.Source, a *adminv1.Agent) *Finding {
+			p := problemOf(a, codes...)
+			if p == nil {
+				return nil
+			}
+			return &Finding{Title: fmt.Sprintf(title, s.GetName()), Evidence: "agent " + a.GetInstance() + ": " + p.GetText()}
+		})
+	}
+}
+
+func sourceUnfed(o *adminv1.Overview) (out []*Finding) {
+	for _, s := range o.GetSources().GetSources() {
+		i := slices.IndexFunc(s.GetAgents(), func(a *adminv1.Agent) bool { return problemOf(a, ingest.NoAgent) != nil })
+		if i >= 0 && !slices.ContainsFunc(s.GetAgents(), (*adminv1.Agent).GetConnected) {
+			a := s.GetAgents()[i]
+			out = append(out, &Finding{Subject: s.GetName(), Title: "No agent feeds " + s.GetName(),
+				Evidence: fmt.Sprintf("agent %s has not been heard for %s; the source has %d leases", a.GetInstance(), Span(milliseconds(a.GetReportAgeMs())), s.GetBindings())})
+		}
+	}
+	return out
+}
+
+func activityOf(o *adminv1.Overview, source string) *adminv1.SourceActivity {
+	if i := slices.IndexFunc(o.GetActivity(), func(a *adminv1.SourceActivity) bool { return a.GetSource() == source }); i >= 0 {
+		return o.GetActivity()[i]
+	}
+	return nil
+}
+
+func sourceSilent(o *adminv1.Overview) []*Finding {
+	return byAgent(o, func(s *adminv1.Source, _ *adminv1.Agent) *Finding {
+		a := activityOf(o, s.GetName())
+		if a.GetPatienceMs() == 0 || a.GetQuietMs() <= a.GetPatienceMs() {
+			return nil
+		}
+		return &Finding{Title: fmt.Sprintf("%s has sent no change for %s", s.GetName(), Span(milliseconds(a.GetQuietMs()))),
+			Evidence: "its usual pause is at most " + Span(milliseconds(a.GetUsualPauseMs())+time.Second)}
+	})
+}
+
+func sourceLagging(o *adminv1.Overview) []*Finding {
+	return byAgent(o, func(s *adminv1.Source, a *adminv1.Agent) *Finding {
+		if lag := milliseconds(a.GetLagMs()); lag > time.Minute {
+			return &Finding{Title: fmt.Sprintf("The changes of %s are %s late", s.GetName(), Span(lag)), Evidence: "agent " + a.GetInstance()}
+		}
+		if activityOf(o, s.GetName()).GetRefusing() && a.GetRefusedChanges()+a.GetRefusedRecords() > 0 {
+			return &Finding{Title: "Leases of " + s.GetName() + " are refused", Evidence: fmt.Sprintf("agent %s: the cluster refused %d changes, and %d records of the server could not be read",
+				a.GetInstance(), a.GetRefusedChanges(), a.GetRefusedRecords())}
+		}
+		return nil
+	})
+}
+
+func sourcesDisagree(o *adminv1.Overview) []*Finding {
+	out := problem("The servers or agents of %s disagree", ingest.SharedName, ingest.SameAgent, ingest.PairCut)(o)
+	var conflicts uint64
+	for _, n := range o.GetFacts() {
+		conflicts = max(conflicts, n.GetConflicts())
+	}
+	if conflicts > 0 {
+		out = append(out, &Finding{About: Cluster, Subject: "conflicts", Title: "Two sources give the same addresses to different clients", Evidence: fmt.Sprintf("%d leases in 15 minutes", conflicts)})
+	}
+	return out
+}

@@ -1,0 +1,28 @@
+package doctor
+
+import (
+	"context"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/agent"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
+)
+
+// agent checks this machine's agent, if it has one.
+func (e *examination) agent(ctx context.Context, file string) {
+	cfg, warnings, err := agent.CheckConfig(ctx, file, nil)
+	if !e.file(file, warnings, err) {
+		return
+	}
+	address, err := config.FromHere(cfg.HTTP.Listen)
+	if err != nil {
+		e.skip(file, "whether this machine's agent runs", "it has no http.listen; `systemctl status leasehold-feed` says it")
+		return
+	}
+	if err := cli.Refusal(ctx, address); err != nil {
+		e.notRunning("agent", "leasehold-feed", err)
+	} else if err := cli.CheckReady(ctx, address, patience); err != nil {
+		e.add(diagnose.AgentNotReady, &diagnose.Finding{Subject: "leasehold-feed", Title: "This machine's agent is not ready", Evidence: err.Error()})
+	}
+}

@@ -1,0 +1,34 @@
+package doctor
+
+import (
+	"errors"
+	"io/fs"
+	"strings"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
+)
+
+// file adds what reading the file of a node or an agent has shown. It returns whether the file can be used for further checks.
+func (e *examination) file(file string, warnings []config.Problem, err error) bool {
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return false
+	case err != nil && strings.Contains(err.Error(), fs.ErrPermission.Error()): // also of the keys that it names; the service may read them
+		e.skip(file, file, err.Error())
+		return false
+	case err != nil:
+		e.add(diagnose.ConfigError, &diagnose.Finding{Subject: file, Title: file + " cannot be used", Evidence: err.Error()})
+	}
+	for _, w := range warnings {
+		e.add(diagnose.ConfigWarning, &diagnose.Finding{Subject: file, Title: file + " has a doubtful setting", Evidence: w.String()})
+	}
+	e.checked = append(e.checked, file)
+	return err == nil
+}
+
+// notRunning adds that the service of a file does not answer.
+func (e *examination) notRunning(what, unit string, err error) {
+	e.add(diagnose.NotRunning, &diagnose.Finding{Subject: unit, Title: "This machine's " + what + " does not run", Evidence: err.Error(),
+		Commands: []string{"systemctl start " + unit, "journalctl -u " + unit + " -n 20"}})
+}

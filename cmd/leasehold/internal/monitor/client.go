@@ -1,0 +1,79 @@
+package monitor
+
+import (
+	"context"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/leasehold/leasehold/cluster/mtls"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// Ask asks the nodes in turn for an overview, until one knows a leader. Else the overview that knows most nodes counts. With an older
+// node, or the certificate of an agent, the overview has only what the status says; its Node is then empty.
+func Ask(ctx context.Context, call *cli.AdminCall, maxAge time.Duration) (best *adminv1.Overview, err error) {
+	feeder := isFeeder(call)
+	err = call.Ask(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
+		var o *adminv1.Overview
+		if !feeder { // the nodes would log the attempt
+			o, err = adminv1.NewMonitorClient(conn).GetOverview(ctx, &adminv1.GetOverviewRequest{MaxAgeMs: uint64(maxAge.Milliseconds())})
+		}
+		if feeder || status.Code(err) == codes.Unimplemented {
+			o, err = fromStatus(ctx, adminv1.NewAdminClient(conn), !feeder)
+		}
+		if err != nil {
+			return err
+		}
+		if best == nil || o.GetStatus().GetLeader() != "" || answering(o) > answering(best) {
+			best = o
+		}
+		if o.GetStatus().GetLeader() == "" {
+			return cli.ErrAskNext
+		}
+		return nil
+	})
+	if best != nil {
+		return best, nil
+	}
+	return nil, err
+}
+
+func isFeeder(call *cli.AdminCall) bool {
+	as := call.As
+	if as == nil {
+		as, _ = call.Flag.Credentials(nil) // the call returns the error
+	}
+	if as == nil {
+		return false
+	}
+	own, err := as.Own()
+	return err == nil && own.Role == mtls.Feeder
+}
+
+func fromStatus(ctx context.Context, admin adminv1.AdminClient, sources bool) (o *adminv1.Overview, err error) {
+	o = &adminv1.Overview{TimeMs: time.Now().UnixMilli()}
+	if o.Status, err = admin.Status(ctx, &adminv1.StatusRequest{}); err != nil {
+		return nil, err
+	}
+	if sources && o.GetStatus().GetLeader() != "" {
+		o.Sources, _ = admin.Sources(ctx, &adminv1.SourcesRequest{}) // the findings about nodes count without it
+	}
+	o.Findings = diagnose.Find(o)
+	return o, nil
+}
+
+// answering counts the nodes that have answered for an overview. A member counts more than one that waits for a cluster.
+func answering(o *adminv1.Overview) int {
+	n := min(len(o.GetStatus().GetFounding().GetNodes()), 9)
+	for _, node := range o.GetStatus().GetNodes() {
+		if node.GetState() != "unreachable" {
+			n += 10
+		}
+	}
+	return n
+}

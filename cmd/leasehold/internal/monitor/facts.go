@@ -1,0 +1,87 @@
+package monitor
+
+import (
+	"context"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// window is how far back the counts in a node's facts go.
+const window = 15 * time.Minute
+
+// totals are a node's counts since its start, at one time.
+type totals struct {
+	at                                    time.Time
+	writes, slowWrites, losses, conflicts uint64
+}
+
+// ownFacts is what a monitor remembers of its own node.
+type ownFacts struct {
+	mu          sync.Mutex
+	earlier     []totals // within the window, the oldest first
+	unreachable []string
+}
+
+func (o *ownFacts) setUnreachable(members []string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.unreachable = members
+}
+
+// complete turns the totals in f into counts of the window. Before the node was first ready nothing counts: it replays what is long past.
+func (o *ownFacts) complete(f *adminv1.NodeFacts, ready bool, now time.Time) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	t := totals{now, f.GetWrites(), f.GetSlowWrites(), f.GetLeaderLosses(), f.GetConflicts()}
+	o.earlier = slices.DeleteFunc(o.earlier, func(e totals) bool { return !ready || now.Sub(e.at) > window })
+	if len(o.earlier) == 0 || now.Sub(o.earlier[len(o.earlier)-1].at) >= interval {
+		o.earlier = append(o.earlier, t)
+	}
+	first := o.earlier[0]
+	f.Writes, f.SlowWrites, f.LeaderLosses = t.writes-first.writes, t.slowWrites-first.slowWrites, t.losses-first.losses
+	f.Conflicts, f.Unreachable = t.conflicts-min(first.conflicts, t.conflicts), o.unreachable
+}
+
+// GetFacts returns what this node knows only of itself.
+func (m *Monitor) GetFacts(context.Context, *adminv1.GetFactsRequest) (*adminv1.NodeFacts, error) {
+	return m.facts(), nil
+}
+
+func (m *Monitor) facts() *adminv1.NodeFacts {
+	ready := false
+	select {
+	case <-m.deps.Node.Ready():
+		ready = true
+	default:
+	}
+	f := m.deps.Own()
+	m.own.complete(f, ready, time.Now())
+	f.Name, f.UptimeMs = m.deps.Node.Name(), uint64(time.Since(m.started).Milliseconds())
+	f.DiskFree, f.SnapshotSize = Disk(m.deps.Config().DataDir)
+	return f
+}
+
+// Disk returns how many octets are free in a data directory, nil if that is not known, and how many its largest snapshot has.
+func Disk(dataDir string) (free *uint64, snapshot uint64) {
+	var s unix.Statfs_t
+	if unix.Statfs(dataDir, &s) == nil {
+		free = new(uint64(max(s.Bavail, 0)) * uint64(s.Bsize))
+	}
+	_ = filepath.WalkDir(filepath.Join(dataDir, "snapshots"), func(_ string, d fs.DirEntry, err error) error { // files come and go meanwhile
+		if err != nil {
+			return nil
+		}
+		if info, err := d.Info(); err == nil {
+			snapshot = max(snapshot, uint64(info.Size()))
+		}
+		return nil
+	})
+	return free, snapshot
+}

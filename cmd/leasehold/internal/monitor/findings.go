@@ -1,0 +1,105 @@
+package monitor
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// silence turns the findings that the configuration silences into notes.
+func silence(all []*diagnose.Finding, silences []config.Silence) {
+	for _, f := range all {
+		for _, s := range silences {
+			if s.ID == f.GetId() && (s.Subject == "" || s.Subject == f.GetSubject()) {
+				f.Severity, f.Silenced = diagnose.Note, s.Reason
+			}
+		}
+	}
+	diagnose.Sort(all)
+}
+
+// maxSubjects is how many findings of one rule are logged and exported.
+const maxSubjects = 20
+
+// exported returns the findings for the log and the gauge: no notes, which strangers can cause.
+func exported(all []*diagnose.Finding) (out []*diagnose.Finding) {
+	count, seen := map[string]int{}, map[findingKey]bool{}
+	for _, f := range all {
+		if f.GetSeverity() != diagnose.Note && count[f.GetId()] < maxSubjects && !seen[keyOf(f)] {
+			count[f.GetId()]++
+			seen[keyOf(f)] = true
+			out = append(out, f)
+		}
+	}
+	return out
+}
+
+type findingKey struct{ id, subject string }
+
+func keyOf(f *diagnose.Finding) findingKey {
+	return findingKey{f.GetId(), strings.ToValidUTF8(f.GetSubject(), "\ufffd")}
+}
+
+// findings are those that a monitor has now.
+type findings struct {
+	since  map[findingKey]int64 // milliseconds since 1970
+	logged map[findingKey]bool
+}
+
+// logAfter is how long a finding lasts before it is logged: what is over sooner has its own lines, such as an election.
+const logAfter = 15 * time.Second
+
+// follow dates the findings of an overview, and logs those that have begun or ended.
+func (all *findings) follow(o *adminv1.Overview, log *slog.Logger) {
+	since, logged := map[findingKey]int64{}, map[findingKey]bool{}
+	for _, f := range o.GetFindings() {
+		if f.SinceMs = all.since[keyOf(f)]; f.GetSinceMs() == 0 {
+			f.SinceMs = o.GetTimeMs()
+		}
+		since[keyOf(f)] = f.GetSinceMs()
+	}
+	for _, f := range exported(o.GetFindings()) {
+		if o.GetTimeMs()-f.GetSinceMs() < logAfter.Milliseconds() {
+			continue
+		}
+		if logged[keyOf(f)] = true; !all.logged[keyOf(f)] {
+			level := slog.LevelWarn
+			if f.GetSeverity() == diagnose.Critical {
+				level = slog.LevelError
+			}
+			log.Log(context.Background(), level, "finding", "id", f.GetId(), "subject", f.GetSubject(), "title", f.GetTitle(), "evidence", f.GetEvidence(),
+				"cure", strings.Join(append([]string{f.GetCure()}, f.GetCommands()...), " "))
+		}
+	}
+	for k := range all.logged {
+		if _, lasts := since[k]; lasts {
+			logged[k] = true
+		} else {
+			log.Info("finding has ended", "id", k.id, "subject", k.subject)
+		}
+	}
+	all.since, all.logged = since, logged
+}
+
+func findingDesc() *prometheus.Desc {
+	return prometheus.NewDesc(diagnose.Metric, "1 for each warning or critical finding about the cluster, as this node sees it; at most 20 subjects for an id.",
+		[]string{"id", "subject", "severity"}, nil)
+}
+
+// Describe implements prometheus.Collector.
+func (*Monitor) Describe(out chan<- *prometheus.Desc) { out <- findingDesc() }
+
+// Collect implements prometheus.Collector.
+func (m *Monitor) Collect(out chan<- prometheus.Metric) {
+	desc := findingDesc()
+	for _, f := range exported(m.newest.Load().overview.GetFindings()) {
+		out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, 1, f.GetId(), keyOf(f).subject, f.GetSeverity())
+	}
+}

@@ -1,0 +1,78 @@
+package monitor
+
+import (
+	"math"
+	"time"
+
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+const (
+	enoughPauses = 5                // between changes that must have been seen before a source has a usual pause
+	keptPauses   = 100              // about so many of the newest make the usual pause
+	sameChange   = time.Second      // times of one change differ by how long the reports were on their way
+	refusingFor  = 10 * time.Minute // after the last refused change or record
+)
+
+// activity is what a monitor has seen of a source. It sees only the newest change at each gathering, so pauses that it measures are too
+// long, never too short.
+type activity struct {
+	changed time.Time // the newest change
+	pauses  int
+	usual   time.Duration
+
+	refused   uint64
+	refusedAt time.Time
+}
+
+// followSources notes what has changed at the sources since the last gathering.
+func (m *Monitor) followSources(r *adminv1.SourcesResponse, now time.Time) (out []*adminv1.SourceActivity) {
+	known := make(map[string]*activity, len(r.GetSources()))
+	for _, s := range r.GetSources() {
+		a := m.sources[s.GetName()]
+		if a == nil {
+			a = &activity{}
+		}
+		known[s.GetName()] = a
+		if !a.follow(s, now) {
+			continue
+		}
+		x := &adminv1.SourceActivity{Source: s.GetName(), Refusing: now.Sub(a.refusedAt) < refusingFor}
+		if least := m.deps.Config().Findings.SourceSilence; a.pauses >= enoughPauses && least > 0 {
+			x.QuietMs, x.UsualPauseMs = uint64(max(now.Sub(a.changed), 0).Milliseconds()), uint64(a.usual.Milliseconds())
+			x.PatienceMs = uint64(max(10*a.usual, least).Milliseconds())
+		}
+		out = append(out, x)
+	}
+	m.sources = known
+	return out
+}
+
+// follow takes the reports of a source's connected agents. It returns false if there is none.
+func (a *activity) follow(s *adminv1.Source, now time.Time) (fed bool) {
+	quiet, refused := uint64(math.MaxUint32), uint64(0) // milliseconds: 49 days stand for never
+	for _, agent := range s.GetAgents() {
+		if !agent.GetConnected() {
+			continue
+		}
+		fed, refused = true, refused+agent.GetRefusedChanges()+agent.GetRefusedRecords()
+		if agent.ChangeAgeMs != nil {
+			quiet = min(quiet, min(quiet, agent.GetChangeAgeMs())+agent.GetReportAgeMs())
+		}
+	}
+	if !fed {
+		return false
+	}
+	if refused != a.refused && refused > 0 {
+		a.refusedAt = now
+	}
+	a.refused = refused
+	if changed := now.Add(-time.Duration(quiet) * time.Millisecond); quiet < math.MaxUint32 && changed.Sub(a.changed) > sameChange {
+		if !a.changed.IsZero() {
+			a.pauses = min(a.pauses+1, keptPauses)
+			a.usual += (changed.Sub(a.changed) - a.usual) / time.Duration(a.pauses)
+		}
+		a.changed = changed
+	}
+	return true
+}

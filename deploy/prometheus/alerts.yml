@@ -1,0 +1,133 @@
+# Generated, do not edit: go test -run TestReferenceIsCurrent ./cmd/leasehold -args -update-reference
+groups:
+  - name: leasehold
+    rules:
+      - alert: LeaseholdNoQuorum
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"no-quorum\"}) unless on (cluster) (leasehold_leader == 1)"
+        for: 30s
+        annotations:
+          summary: "{{ $labels.subject }}: No node that answers knows a leader."
+          description: "Relays get no answers, and no lease changes. A relay that restarts now cannot restore its routes. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#no-quorum."
+      - alert: LeaseholdNotFounded
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"not-founded\"}) unless on (cluster) (leasehold_leader == 1)"
+        for: 300s
+        annotations:
+          summary: "{{ $labels.subject }}: The node is in no cluster yet, and waits for others."
+          description: "This node answers no relay. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#not-founded."
+      - alert: LeaseholdLeaderUnstable
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"leader-unstable\"})"
+        for: 300s
+        annotations:
+          summary: "{{ $labels.subject }}: A node has lost its leader, or as leader its majority, four times in 15 minutes. Planned restarts do not count."
+          description: "Each election holds up answers for about two seconds. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#leader-unstable."
+      - alert: LeaseholdNodesDiffer
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"nodes-differ\"})"
+        for: 1800s
+        annotations:
+          summary: "{{ $labels.subject }}: Nodes run different versions, or their files make them answer relays differently."
+          description: "A relay that moves to another node may be refused there, or see other things. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#nodes-differ."
+      - alert: LeaseholdOtherCluster
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"other-cluster\"})"
+        for: 1800s
+        annotations:
+          summary: "{{ $labels.subject }}: Nodes of another cluster are in this cluster's gossip."
+          description: "None now. A new node may not know which cluster to join. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#other-cluster."
+      - alert: LeaseholdSourceUnfed
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-unfed\"})"
+        for: 120s
+        annotations:
+          summary: "{{ $labels.subject }}: A source has leases, and none of its agents is connected."
+          description: "Relays miss its new leases, and leases that it has renewed expire here. After a restart, a relay has no route for them. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-unfed."
+      - alert: LeaseholdSourceUnreadable
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-unreadable\"})"
+        for: 120s
+        annotations:
+          summary: "{{ $labels.subject }}: An agent cannot read its DHCP server: the server has stopped, or its socket or lease file is not where the agent looks."
+          description: "Relays miss its new leases, and leases that it has renewed expire here. After a restart, a relay has no route for them. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-unreadable."
+      - alert: LeaseholdSourceSilent
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-silent\"})"
+        for: 0s
+        annotations:
+          summary: "{{ $labels.subject }}: A source has sent no change for ten times its usual pause, and for at least findings.source_silence."
+          description: "If the DHCP server has stopped or hears no clients, they get no leases. If it works, relays miss them. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-silent."
+      - alert: LeaseholdSourceLagging
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-lagging\"})"
+        for: 300s
+        annotations:
+          summary: "{{ $labels.subject }}: An agent's changes have waited for more than a minute, or changes or records were refused in the last ten minutes."
+          description: "Relays miss these leases. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-lagging."
+      - alert: LeaseholdSourceNoRelayData
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-no-relay-data\"})"
+        for: 3600s
+        annotations:
+          summary: "{{ $labels.subject }}: Kea does not record through which relay a client came."
+          description: "Queries by relay-id and remote-id find none of its leases, and relays do not learn a client's port. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-no-relay-data."
+      - alert: LeaseholdSourceLostLeases
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-lost-leases\"})"
+        for: 300s
+        annotations:
+          summary: "{{ $labels.subject }}: A DHCP server no longer lists leases that it had, and did not report their end."
+          description: "The cluster keeps them, so relays are served. But the server may give the same prefixes to other clients. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-lost-leases."
+      - alert: LeaseholdSourcesDisagree
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"sources-disagree\"})"
+        for: 300s
+        annotations:
+          summary: "{{ $labels.subject }}: Two sources gave one address to different clients, two servers or agents share a name by mistake, or both servers of a pair serve alone."
+          description: "A prefix may be routed to the wrong customer. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#sources-disagree."
+      - alert: LeaseholdNodeDown
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"node-down\"})"
+        for: 120s
+        annotations:
+          summary: "{{ $labels.subject }}: A member does not answer, or is not ready. A restart that takes less than a minute does not count. Critical if no node is ready."
+          description: "Its relays must ask the other nodes. If a majority of the voters fails, all answers stop. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#node-down."
+      - alert: LeaseholdPeerBlocked
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"peer-blocked\"})"
+        for: 300s
+        annotations:
+          summary: "{{ $labels.subject }}: A node runs, but another node does not reach one of its ports."
+          description: "None now. After a change of leader, agents or relays at one of these nodes may get no answers. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#peer-blocked."
+      - alert: LeaseholdDisk
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"disk\"})"
+        for: 600s
+        annotations:
+          summary: "{{ $labels.subject }}: The disk has no room for two more snapshots, or more than one write in twenty took over 100 ms."
+          description: "A node whose disk is full stops. A slow disk delays new leases, and can cause elections. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#disk."
+      - alert: LeaseholdClock
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"clock\"})"
+        for: 900s
+        annotations:
+          summary: "{{ $labels.subject }}: The clock of a node, an agent or a DHCP server is more than a minute off."
+          description: "None now: leases run by cluster time. Times in logs mislead, and certificates may be refused. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#clock."
+      - alert: LeaseholdCertificate
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"certificate\"})"
+        for: 300s
+        annotations:
+          summary: "{{ $labels.subject }}: A certificate of a node or an agent, or their authority, ends within 30 days and in the last quarter of its lifetime. Critical within 7 days."
+          description: "When it has ended, new connections with it are refused: leases stop coming, or relays get no answers. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#certificate."
+      - alert: LeaseholdNodeConfig
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"node-config\"})"
+        for: 1800s
+        annotations:
+          summary: "{{ $labels.subject }}: A node has refused its file at a reload, or has lowered a limit because it may not open enough files."
+          description: "The node does not do what its file says. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#node-config."
+      - alert: LeaseholdNodeUnscraped
+        expr: "up{job=\"leasehold\"} == 0"
+        for: 120s
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: Prometheus cannot read this node's metrics."
+          description: "The node may be down. Run `leasehold doctor` there."
+      - alert: LeaseholdAgentUnscraped
+        expr: "up{job=\"leasehold-feed\"} == 0"
+        for: 120s
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: Prometheus cannot read this agent's metrics."
+          description: "The agent may be down. Run `leasehold doctor` there."
+      - alert: LeaseholdClusterAbsent
+        expr: "max by (cluster) (up{job=\"leasehold\"}) == 0 or absent(up{job=\"leasehold\"})"
+        for: 60s
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus can read no node of the cluster."
+          description: "If no node runs, relays get no answers. No other alert of Leasehold can fire now."
