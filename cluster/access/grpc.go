@@ -19,7 +19,7 @@ func (g *Guard) Unary(ctx context.Context, request any, info *grpc.UnaryServerIn
 	}
 	answer, err := next(ctx, request)
 	if c.action != "" {
-		g.write(&c, audit.Record{Who: c.by(ctx), On: cmp.Or(object(answer), object(request)), Err: err})
+		g.write(&c, audit.Record{Who: c.by(ctx), On: cmp.Or(object(answer), object(request)), For: person(request), Err: err})
 	}
 	return answer, err
 }

@@ -27,12 +27,22 @@ func object(request any) string {
 		return r.GetSummary()
 	case *ingestv1.FeedRequest:
 		return r.GetHello().GetSource()
+	case *adminv1.FindResponse:
+		return r.GetKind()
 	case *adminv1.ListBindingsRequest:
 		return chosen(r)
 	case interface {
 		GetTarget() *adminv1.RevocationTarget
 	}:
 		return revoked(r.GetTarget())
+	}
+	return ""
+}
+
+// person is for whom a request says that it asks. Nobody can check that: the audit log has it beside the certificate's name.
+func person(request any) string {
+	if r, ok := request.(interface{ GetPerson() string }); ok {
+		return r.GetPerson()
 	}
 	return ""
 }

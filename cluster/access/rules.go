@@ -61,6 +61,8 @@ func methodRules() map[string]rule {
 		adminv1.Admin_ListConflicts_FullMethodName: {does: "list conflicts between sources", roles: operator, action: audit.ListConflicts},
 		adminv1.Admin_SaveSnapshot_FullMethodName:  {does: "save a snapshot", roles: operator, action: audit.SaveSnapshot},
 
+		adminv1.Search_Find_FullMethodName: {does: "search for clients", roles: []mtls.Role{mtls.Operator, mtls.Support}, action: audit.Search},
+
 		adminv1.Revocations_Revoke_FullMethodName:          {does: "revoke a certificate", roles: operator, passedOn: true, action: audit.Revoke},
 		adminv1.Revocations_PlanRevocation_FullMethodName:  {does: "revoke a certificate", roles: operator, passedOn: true},
 		adminv1.Revocations_Unrevoke_FullMethodName:        {does: "take back a revocation", roles: operator, passedOn: true, action: audit.Unrevoke},

@@ -46,6 +46,7 @@ var mayCall = map[string]string{
 	"/leasehold.admin.v1.Admin/ListBindings":                           "operator",
 	"/leasehold.admin.v1.Admin/ListConflicts":                          "operator",
 	"/leasehold.admin.v1.Admin/SaveSnapshot":                           "operator",
+	"/leasehold.admin.v1.Search/Find":                                  "operator, support",
 	"/leasehold.admin.v1.Sources/Forget":                               "operator, passing on",
 	"/leasehold.admin.v1.Revocations/Revoke":                           "operator, passing on",
 	"/leasehold.admin.v1.Revocations/PlanRevocation":                   "operator, passing on",
@@ -89,6 +90,7 @@ func registerAll(s *grpc.Server) {
 func registerOwn(s grpc.ServiceRegistrar) {
 	ingestv1.RegisterIngestServer(s, feeds{})
 	adminv1.RegisterAdminServer(s, adminv1.UnimplementedAdminServer{})
+	adminv1.RegisterSearchServer(s, adminv1.UnimplementedSearchServer{})
 	adminv1.RegisterSourcesServer(s, adminv1.UnimplementedSourcesServer{})
 	adminv1.RegisterRevocationsServer(s, adminv1.UnimplementedRevocationsServer{})
 	peerv1.RegisterPeerServer(s, peerv1.UnimplementedPeerServer{})

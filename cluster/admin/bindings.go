@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"net/netip"
@@ -20,6 +21,9 @@ import (
 // bindingsPerMessage is how many bindings a message of a list has.
 const bindingsPerMessage = 512
 
+// chainOctetsPerMessage keeps a message with long relay chains below the 4 MiB that gRPC accepts.
+const chainOctetsPerMessage = 1 << 20
+
 // listStall is how long the client of a list may read nothing before the call ends: the list keeps a view, and with it memory.
 const listStall = 30 * time.Second
 
@@ -29,7 +33,7 @@ func (s *Service) ListBindings(r *adminv1.ListBindingsRequest, stream grpc.Serve
 	if err != nil {
 		return err
 	}
-	l := &lister{view: view, source: r.GetSource(), now: s.node.Now(), stream: stream, batch: &adminv1.ListBindingsResponse{Index: view.Index()}}
+	l := &lister{view: view, source: r.GetSource(), chains: r.GetRelayChains(), now: s.node.Now(), stream: stream, batch: &adminv1.ListBindingsResponse{Index: view.Index()}}
 	listed := make(chan error, 1)
 	go func() { // a stalled send ends only with the call, so it waits for no one
 		defer view.Release()
@@ -133,6 +137,8 @@ type lister struct {
 	view   *store.View
 	query  binding.Query
 	source string
+	chains bool // whether bindings have their relay chains
+	octets int  // of those in the batch
 	now    binding.Time
 	stream grpc.ServerStreamingServer[adminv1.ListBindingsResponse]
 	batch  *adminv1.ListBindingsResponse
@@ -194,7 +200,11 @@ func (l *lister) add(e *binding.Entry, link string) error {
 		b.Address = e.Prefix.Addr().String()
 	}
 	l.batch.Bindings = append(l.batch.Bindings, b)
-	if len(l.batch.Bindings) < bindingsPerMessage {
+	if l.chains {
+		b.RelayChain = bytes.Clone(e.Chain)
+		l.octets += len(e.Chain)
+	}
+	if len(l.batch.Bindings) < bindingsPerMessage && l.octets < chainOctetsPerMessage {
 		return nil
 	}
 	return l.flush()
@@ -205,6 +215,6 @@ func (l *lister) flush() error {
 		return nil
 	}
 	err := send(&l.sendProgress, l.stream, l.batch)
-	l.batch = &adminv1.ListBindingsResponse{Index: l.view.Index()}
+	l.batch, l.octets = &adminv1.ListBindingsResponse{Index: l.view.Index()}, 0
 	return err
 }

@@ -23,6 +23,7 @@ const (
 	Unrevoke           Action = "unrevoke certificate"
 	ListBindings       Action = "list bindings"
 	ListConflicts      Action = "list conflicts"
+	Search             Action = "search"
 	Reload             Action = "reload configuration"
 	Connect            Action = "connect" // only refused attempts are written
 )
@@ -49,6 +50,7 @@ type Record struct {
 	Who     Who    // the zero one: somebody on the node's own machine
 	Action  Action
 	On      string // the member or the source that it was done to, or which bindings were listed; empty: the cluster, or the node itself
+	For     string // the person for whom the caller, a web page, says that it asks
 	Times   int    // how often since the last line like it, where a program repeats it; 0 and 1: once
 	Err     error  // why it was not done; nil: it was
 	Refused bool   // Err says that who tried may not do it
@@ -70,6 +72,7 @@ func (r *Record) attributes() []slog.Attr {
 	add("on", r.On)
 	add("role", r.Who.Role)
 	add("name", r.Who.Name)
+	add("for", r.For)
 	add("from", r.Who.From)
 	add("through", r.Who.Through)
 	add("outcome", r.outcome())

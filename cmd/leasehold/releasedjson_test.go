@@ -27,6 +27,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/operator"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/revoke"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/search"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/revocation"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
@@ -60,6 +61,7 @@ func jsonLines(t *testing.T, root *cobra.Command) []string {
 		fieldsOf(t, "leasehold policy import", filled[policy.ChangeObject]()),
 		fieldsOf(t, "leasehold relays add", filled[policy.ChangeObject]()),
 		fieldsOf(t, "leasehold relays remove", filled[policy.ChangeObject]()),
+		fieldsOf(t, "leasehold find", filled[search.Client]()),
 		fieldsOf(t, "leasehold feed push --ack", filled[agent.AckLine]()),
 		fieldsOf(t, "cluster.json", filled[localcluster.Cluster]()),
 		fieldsOf(t, "bench/latest.json", filled[[]bench.Row]()),

@@ -25,7 +25,7 @@ func TestGuess(t *testing.T) {
 		"2001:db8:a000::/56":      "address 2001:db8:a000::, link-address 2001:db8:a000::/56",
 		"32473:6f6c74":            "remote-id 32473:6f6c74",
 		"192.0.2.1":               "not an IPv6 address", "192.0.2.0/24": "not an IPv6 address", "address": "needs a value", "bng-1": "put a type",
-		"00:04:f2:12:34:56": "grep -i 00:04:f2:12:34:56", "0004.f212.3456": "is a MAC address",
+		"00:04:f2:12:34:56": "leasehold find 00:04:f2:12:34:56", "0004.f212.3456": "is a MAC address",
 		"2001:db8:1000:1001": "is `::` missing?", "2001:db8:1000:1001/64": "is `::` missing?",
 	} {
 		questions, err := query.Guess(value)
@@ -80,7 +80,7 @@ func TestQueryWithoutType(t *testing.T) {
 		"nobody's":           {[]string{"2001:db8:3::/56"}, query.ExitNothing, "nothing found"},
 		"a relay":            {[]string{"00:02:aa"}, 0, "query relay-id 00:02:aa"},
 		"a link by a prefix": {[]string{"link-address", "2001:db8:2::/64"}, 0, ""},
-		"a MAC":              {[]string{"00:0c:01:02:03:3F"}, 1, "bindings | grep -i 00:0c:01:02:03:3f"},
+		"a MAC":              {[]string{"00:0c:01:02:03:3F"}, 1, "leasehold find 00:0c:01:02:03:3f"},
 		"no value":           {[]string{"address"}, 1, "address needs a value"},
 	} {
 		status, out, errs := clitest.Run(t, append([]string{"query", "--json", "--server", server}, tc.args...)...)

@@ -1057,7 +1057,8 @@ type ListBindingsRequest struct {
 	RemoteId      []byte                 `protobuf:"bytes,4,opt,name=remote_id,json=remoteId,proto3" json:"remote_id,omitempty"` // enterprise number and remote-id
 	Link          string                 `protobuf:"bytes,5,opt,name=link,proto3" json:"link,omitempty"`                         // an address on the link
 	Source        string                 `protobuf:"bytes,6,opt,name=source,proto3" json:"source,omitempty"`
-	Consistent    bool                   `protobuf:"varint,7,opt,name=consistent,proto3" json:"consistent,omitempty"` // wait until the node has everything committed before the call
+	Consistent    bool                   `protobuf:"varint,7,opt,name=consistent,proto3" json:"consistent,omitempty"`                      // wait until the node has everything committed before the call
+	RelayChains   bool                   `protobuf:"varint,8,opt,name=relay_chains,json=relayChains,proto3" json:"relay_chains,omitempty"` // whether each binding is to have its relay_chain
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1141,6 +1142,13 @@ func (x *ListBindingsRequest) GetConsistent() bool {
 	return false
 }
 
+func (x *ListBindingsRequest) GetRelayChains() bool {
+	if x != nil {
+		return x.RelayChains
+	}
+	return false
+}
+
 type ListBindingsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"` // log index of the view, the same in all messages
@@ -1208,8 +1216,11 @@ type Binding struct {
 	Temporary          bool                   `protobuf:"varint,11,opt,name=temporary,proto3" json:"temporary,omitempty"` // IA_TA
 	RemainingPreferred uint32                 `protobuf:"varint,12,opt,name=remaining_preferred,json=remainingPreferred,proto3" json:"remaining_preferred,omitempty"`
 	RemainingValid     uint32                 `protobuf:"varint,13,opt,name=remaining_valid,json=remainingValid,proto3" json:"remaining_valid,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// The relays that it came through, if asked for: the sender's address (16 octets), then for each relay, the one nearest the server first:
+	// hop-count (1), link-address (16), peer-address (16), length of the options (2), options.
+	RelayChain    []byte `protobuf:"bytes,14,opt,name=relay_chain,json=relayChain,proto3" json:"relay_chain,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Binding) Reset() {
@@ -1331,6 +1342,13 @@ func (x *Binding) GetRemainingValid() uint32 {
 		return x.RemainingValid
 	}
 	return 0
+}
+
+func (x *Binding) GetRelayChain() []byte {
+	if x != nil {
+		return x.RelayChain
+	}
+	return nil
 }
 
 type ListConflictsRequest struct {
@@ -2533,7 +2551,7 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\x02to\x18\x01 \x01(\tR\x02to\x12\x1c\n" +
 	"\tforwarded\x18\x02 \x01(\bR\tforwarded\"4\n" +
 	"\x1aTransferLeadershipResponse\x12\x16\n" +
-	"\x06leader\x18\x01 \x01(\tR\x06leader\"\xc7\x01\n" +
+	"\x06leader\x18\x01 \x01(\tR\x06leader\"\xea\x01\n" +
 	"\x13ListBindingsRequest\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\fR\aaddress\x12\x12\n" +
 	"\x04duid\x18\x02 \x01(\fR\x04duid\x12\x19\n" +
@@ -2543,10 +2561,11 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\x06source\x18\x06 \x01(\tR\x06source\x12\x1e\n" +
 	"\n" +
 	"consistent\x18\a \x01(\bR\n" +
-	"consistent\"e\n" +
+	"consistent\x12!\n" +
+	"\frelay_chains\x18\b \x01(\bR\vrelayChains\"e\n" +
 	"\x14ListBindingsResponse\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x127\n" +
-	"\bbindings\x18\x02 \x03(\v2\x1b.leasehold.admin.v1.BindingR\bbindings\"\x81\x03\n" +
+	"\bbindings\x18\x02 \x03(\v2\x1b.leasehold.admin.v1.BindingR\bbindings\"\xa2\x03\n" +
 	"\aBinding\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x12\n" +
@@ -2561,7 +2580,9 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	" \x01(\tR\x06source\x12\x1c\n" +
 	"\ttemporary\x18\v \x01(\bR\ttemporary\x12/\n" +
 	"\x13remaining_preferred\x18\f \x01(\rR\x12remainingPreferred\x12'\n" +
-	"\x0fremaining_valid\x18\r \x01(\rR\x0eremainingValid\"6\n" +
+	"\x0fremaining_valid\x18\r \x01(\rR\x0eremainingValid\x12\x1f\n" +
+	"\vrelay_chain\x18\x0e \x01(\fR\n" +
+	"relayChain\"6\n" +
 	"\x14ListConflictsRequest\x12\x1e\n" +
 	"\n" +
 	"consistent\x18\x01 \x01(\bR\n" +

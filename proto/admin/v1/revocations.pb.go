@@ -27,7 +27,7 @@ const (
 type RevocationTarget struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Certificate    []byte                 `protobuf:"bytes,1,opt,name=certificate,proto3" json:"certificate,omitempty"`                                  // DER; without it the other fields count
-	Role           string                 `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`                                                // node, feeder, operator, reader or relay; empty: any
+	Role           string                 `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`                                                // node, feeder, operator, reader, support or relay; empty: any
 	Name           string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`                                                // of the holder; for Unrevoke also the serial number of a certificate
 	IssuedBeforeUs int64                  `protobuf:"zigzag64,4,opt,name=issued_before_us,json=issuedBeforeUs,proto3" json:"issued_before_us,omitempty"` // microseconds since 1970; 0: now, by the leader's clock
 	unknownFields  protoimpl.UnknownFields

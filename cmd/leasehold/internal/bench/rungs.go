@@ -23,6 +23,7 @@ func rungs() []rung {
 		{"tls", "the same inside TLS", (*benchRun).tlsThroughput},
 		{"latency", "bulk answers with one lease", (*benchRun).latency},
 		{"udp", "queries by address over UDP", (*benchRun).udp},
+		{"find", "searches that read all leases, and queries over UDP meanwhile", (*benchRun).find},
 		{"relays", "many relays that restart at once, each on a connection of its own", (*benchRun).relays},
 		{"subscriptions", "active leasequery: how soon subscribers hear of a change", (*benchRun).active},
 		{"together", "renewals, bulk answers, UDP and subscriptions at once, as shares of what each is alone", (*benchRun).everything},

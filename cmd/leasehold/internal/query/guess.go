@@ -143,7 +143,7 @@ func Guess(value string) ([]guessed, error) {
 		return []guessed{who, link}, nil
 	}
 	if err == nil && len(id) == macOctets {
-		return nil, fmt.Errorf("%s is a MAC address. DHCPv6 identifies clients by their DUID, which often ends with the MAC address: leasehold bindings | grep -i %s",
+		return nil, fmt.Errorf("%s is a MAC address. Relays cannot ask by it, but you can search for it: leasehold find %s",
 			value, binding.FormatDUID(id))
 	}
 	if _, err := cli.ParseRemoteID(value); err == nil {

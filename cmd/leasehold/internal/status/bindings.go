@@ -1,19 +1,17 @@
 package status
 
 import (
-	"bufio"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/netip"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/grpc"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/query"
@@ -47,12 +45,13 @@ func noBindingArgs(cmd *cobra.Command, args []string) error {
 func BindingsCommand() *cobra.Command {
 	var call cli.AdminCall
 	var f bindingFilter
+	var p bindingPrinter
 	c := &cobra.Command{
 		Use:   "bindings",
 		Short: "List the bindings that a node holds",
 		Long: "List the bindings that a node holds. A binding is a lease in force: an address or prefix with its client, link, remaining\n" +
-			"lifetime, when the client last spoke to its DHCP server, and the source that sent it. Up to 100,000 are sorted by address;\n" +
-			"more come in the order in which the node keeps them.\n\n" +
+			"lifetime, when the client last spoke to its DHCP server, the source that sent it, and its relay and port. Up to 100,000\n" +
+			"are sorted by address; more come in the order in which the node keeps them. To search, use `leasehold find`.\n\n" +
 			"With --conflicts list where sources disagree, and which of them won.",
 		SuggestFor: []string{"get", "leases", "list"},
 		Args:       noBindingArgs,
@@ -65,8 +64,12 @@ func BindingsCommand() *cobra.Command {
 				return f.listConflicts(cmd, &call)
 			}
 			query.TellOneLink(cmd, f.link)
-			return call.Do(cmd.Context(), func(ctx context.Context, admin adminv1.AdminClient) error {
-				listed, err := listBindings(ctx, admin, req, cmd.OutOrStdout(), call.JSON)
+			p.json = call.JSON
+			req.RelayChains = !p.json || p.relayData
+			return call.Ask(cmd.Context(), func(ctx context.Context, conn grpc.ClientConnInterface) error {
+				admin := adminv1.NewAdminClient(conn)
+				p.begin(ctx, conn, cmd.OutOrStdout())
+				listed, err := listBindings(ctx, admin, req, &p)
 				if err == nil && listed == 0 {
 					if strings.Contains(f.address, "/") {
 						cli.Fprintf(cmd.ErrOrStderr(), "leasehold: no binding has the first address of %s. For all on that link: %s --link %s\n", f.address, cmd.CommandPath(), f.address)
@@ -88,6 +91,10 @@ func BindingsCommand() *cobra.Command {
 	c.Flags().StringVar(&f.source, "source", "", "only bindings of this source")
 	c.Flags().BoolVar(&f.consistent, "consistent", true, "first wait until the node has everything that was acknowledged")
 	c.Flags().BoolVar(&f.conflicts, "conflicts", false, "only bindings on which sources disagree, with the entries that lost")
+	c.Flags().BoolVar(&p.asCSV, "csv", false, "print CSV, for a spreadsheet")
+	c.Flags().BoolVar(&p.relayData, "relay-data", false, "with --json: add sender and relays, as feed push reads them")
+	c.MarkFlagsMutuallyExclusive("csv", "json")
+	c.MarkFlagsMutuallyExclusive("csv", "conflicts")
 	return c
 }
 
@@ -122,45 +129,29 @@ func (f *bindingFilter) request() (*adminv1.ListBindingsRequest, error) {
 	return req, nil
 }
 
-// bindingObject is a line of `bindings --json`.
-type bindingObject struct {
-	Address         string `json:"address,omitempty"`
-	Prefix          string `json:"prefix,omitempty"`
-	DUID            string `json:"duid"`
-	IAID            uint32 `json:"iaid"`
-	Link            string `json:"link"`
-	Preferred       uint32 `json:"preferred"`
-	Valid           uint32 `json:"valid"`
-	LastTransaction int64  `json:"last_transaction"`
-	State           string `json:"state"`
-	Source          string `json:"source"`
-	Temporary       bool   `json:"temporary,omitempty"`
-}
-
 // mostSorted is how many bindings are sorted by address, which costs some 50 MB. A longer list is printed as it comes.
 const mostSorted = 100_000
 
 // listBindings prints the bindings that a node returns, and returns their number.
-func listBindings(ctx context.Context, admin adminv1.AdminClient, req *adminv1.ListBindingsRequest, out io.Writer, asJSON bool) (listed int, err error) {
+func listBindings(ctx context.Context, admin adminv1.AdminClient, req *adminv1.ListBindingsRequest, p *bindingPrinter) (listed int, err error) {
 	stream, err := admin.ListBindings(ctx, req)
 	if err != nil {
 		return 0, err
 	}
-	w := bufio.NewWriterSize(out, 1<<16)
 	var held []*adminv1.Binding
 	for {
 		r, err := stream.Recv()
 		switch ended := errors.Is(err, io.EOF); {
 		case ended && listed <= mostSorted:
 			slices.SortStableFunc(held, func(a, b *adminv1.Binding) int { return placeOf(a).Compare(placeOf(b)) })
-			return listed, cmp.Or(printBindings(w, held, asJSON), w.Flush())
+			return listed, cmp.Or(p.print(held), p.flush())
 		case ended:
-			return listed, w.Flush()
+			return listed, p.flush()
 		case err != nil && listed > mostSorted: // another node would begin again, behind what is printed
-			if asJSON { // a line without its end, so that no program takes the list for complete
-				_, _ = w.WriteString("{")
+			if p.json { // a line without its end, so that no program takes the list for complete
+				_, _ = p.w.WriteString("{")
 			}
-			_ = w.Flush() // the interruption is reported
+			_ = p.flush() // the interruption is reported
 			return listed, fmt.Errorf("%w: %w", cli.ErrInterrupted, cli.CallError{Err: err})
 		case err != nil:
 			return listed, err
@@ -169,7 +160,7 @@ func listBindings(ctx context.Context, admin adminv1.AdminClient, req *adminv1.L
 		if held = append(held, r.GetBindings()...); listed <= mostSorted {
 			continue
 		}
-		if err := printBindings(w, held, asJSON); err != nil {
+		if err := p.print(held); err != nil {
 			return listed, err
 		}
 		held = nil
@@ -184,21 +175,6 @@ func placeOf(b *adminv1.Binding) netip.Prefix {
 	}
 	a, _ := netip.ParseAddr(b.GetAddress())
 	return netip.PrefixFrom(a, a.BitLen())
-}
-
-func printBindings(w io.Writer, list []*adminv1.Binding, asJSON bool) (err error) {
-	enc := json.NewEncoder(w)
-	for _, b := range list {
-		if asJSON {
-			err = enc.Encode(bindingJSON(b))
-		} else {
-			err = printBinding(w, b)
-		}
-		if err != nil {
-			return fmt.Errorf("write binding: %w", err)
-		}
-	}
-	return nil
 }
 
 // noteUnknownSource explains an empty list: if no source has the requested name, it says so, and names the existing sources.
@@ -222,23 +198,4 @@ func noteUnknownSource(ctx context.Context, admin adminv1.AdminClient, name stri
 		there = "there are " + strings.Join(names, ", ")
 	}
 	cli.Fprintf(to, "leasehold: no source is called %q; %s\n", name, there)
-}
-
-func bindingJSON(b *adminv1.Binding) bindingObject {
-	return bindingObject{
-		Address: b.GetAddress(), Prefix: b.GetPrefix(), DUID: binding.FormatDUID(b.GetDuid()), IAID: b.GetIaid(), Link: b.GetLink(),
-		Preferred: b.GetPreferred(), Valid: b.GetValid(), LastTransaction: binding.Time(b.GetLastTransactionMs()).Seconds(), State: b.GetState(),
-		Source: b.GetSource(), Temporary: b.GetTemporary(),
-	}
-}
-
-func printBinding(w io.Writer, b *adminv1.Binding) error {
-	what := b.GetAddress()
-	if what == "" {
-		what = b.GetPrefix()
-	}
-	_, err := cli.Fprintf(w, "%-40s client %s  iaid %d  link %s  valid %s of %s  since %s  %s\n", what, binding.FormatDUID(b.GetDuid()), b.GetIaid(),
-		b.GetLink(), cli.Seconds(b.GetRemainingValid()), cli.Seconds(b.GetValid()),
-		time.UnixMilli(b.GetLastTransactionMs()).UTC().Format(time.RFC3339), b.GetSource())
-	return err
 }

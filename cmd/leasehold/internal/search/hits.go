@@ -1,0 +1,131 @@
+package search
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"net/netip"
+	"runtime"
+	"slices"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+)
+
+// maxClients is how many clients an answer has at most.
+const maxClients = 200
+
+// stretch is how many clients a scan reads before it lets other goroutines run: about 100 µs.
+const stretch = 256
+
+// hit is a client on a link that has matched.
+type hit struct {
+	link binding.LinkID
+	duid []byte
+	match
+	live bool // it has a lease in force
+}
+
+// rank sorts whole matches before partial ones, and clients with leases before those without.
+func (h *hit) rank() (rank int) {
+	if !h.whole {
+		rank += 2
+	}
+	if !h.live {
+		rank++
+	}
+	return rank
+}
+
+// hits collects the best clients of one search: "cpe-1" must find cpe-1, however many clients are called cpe-1234.
+type hits struct {
+	view  binding.View
+	ranks [4][]hit // each has at most one more than maxClients, which shows that there are more
+}
+
+// full reports whether no other client can get into the answer.
+func (h *hits) full() bool { return len(h.ranks[0]) > maxClients }
+
+func (h *hits) add(c *binding.Client, m match) {
+	x := hit{link: c.Link, match: m, live: slices.ContainsFunc(c.Entries, func(e binding.Entry) bool { return e.State == binding.Active })}
+	if len(h.ranks[x.rank()]) > maxClients {
+		return
+	}
+	for _, list := range h.ranks {
+		if slices.ContainsFunc(list, func(o hit) bool { return o.link == c.Link && bytes.Equal(o.duid, c.DUID) }) {
+			return
+		}
+	}
+	x.duid = bytes.Clone(c.DUID)
+	h.ranks[x.rank()] = append(h.ranks[x.rank()], x)
+}
+
+// list returns the hits, the best first.
+func (h *hits) list() []hit {
+	all := slices.Concat(h.ranks[:]...)
+	slices.SortFunc(all, func(a, b hit) int {
+		return cmp.Or(cmp.Compare(a.rank(), b.rank()), cmp.Compare(a.link, b.link), bytes.Compare(a.duid, b.duid))
+	})
+	return all
+}
+
+// lookUp adds what the indexes have for a text, and reports whether that is the answer, so that no scan is needed.
+func (h *hits) lookUp(t *Text) (done bool) {
+	if t.mac != nil { // so that a scan which is cut short has at least this client
+		h.selected("mac", binding.Query{By: binding.ByClientID, Value: append([]byte{0, 3, 0, 1}, t.mac...)})
+		return false
+	}
+	if t.octets != nil {
+		done = h.selected("duid", binding.Query{By: binding.ByClientID, Value: t.octets})
+		done = h.selected("relay-id", binding.Query{By: binding.ByRelayID, Value: t.octets}) || done
+	}
+	if t.remoteID != nil {
+		done = h.selected("remote-id", binding.Query{By: binding.ByRemoteID, Value: t.remoteID}) || done
+	}
+	place := t.prefix
+	if t.address.IsValid() {
+		place = netip.PrefixFrom(t.address, t.address.BitLen())
+		done = h.holders("address", binding.Key{Prefix: place}) || done
+	}
+	for bits := place.Bits(); bits > 0; bits-- { // FindDelegated would not find prefixes that have ended
+		found := h.holders("prefix", binding.Key{Prefix: netip.PrefixFrom(place.Addr(), bits).Masked(), Delegated: true})
+		done = done || found && t.address.IsValid()
+	}
+	if !t.prefix.IsValid() {
+		return done
+	}
+	key, _, ok := h.view.FindDelegated(t.prefix.Addr())
+	return ok && key.Prefix.Bits() <= t.prefix.Bits() // unless one client has all of it, other leases may be inside it
+}
+
+// holders adds the clients that have an address or a prefix, or had it.
+func (h *hits) holders(field string, key binding.Key) (found bool) {
+	return h.selected(field, binding.Query{By: binding.ByAddress, Key: key})
+}
+
+// selected adds the clients that an index selects, also by leases that have ended.
+func (h *hits) selected(field string, q binding.Query) (found bool) {
+	q.Ended = true
+	var c binding.Client
+	for cursor := h.view.Select(q); !h.full() && cursor.Next(&c); found = true {
+		h.add(&c, match{field, true})
+	}
+	return found
+}
+
+// scan compares every client with a text. It is false if ctx has ended before.
+func (h *hits) scan(ctx context.Context, t *Text) (complete bool) {
+	var c binding.Client
+	m := newMatcher(t)
+	for cursor, n := h.view.Select(binding.Query{Ended: true}), 0; !h.full() && cursor.Next(&c); n++ {
+		if n%stretch == 0 {
+			if ctx.Err() != nil {
+				return false
+			}
+			runtime.Gosched() // answers to relays go first
+		}
+		if found := m.client(&c); found.field != "" {
+			h.add(&c, found)
+		}
+	}
+	return true
+}

@@ -1,0 +1,142 @@
+package search
+
+import (
+	"bytes"
+	"net/netip"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/protocol/dhcpv6"
+)
+
+// match is what of a client has matched a text.
+type match struct {
+	field string // empty: nothing
+	whole bool   // the text is the whole value, not only a part
+}
+
+// matcher compares clients with a text, without allocating.
+type matcher struct {
+	*Text
+	ascii       bool   // whether the text is
+	name, lower []byte // room for a host name, and for a value in lower case
+	best        match  // of the present client
+}
+
+func newMatcher(t *Text) *matcher {
+	return &matcher{Text: t, ascii: !slices.ContainsFunc(t.part, func(c byte) bool { return c >= utf8.RuneSelf })}
+}
+
+// client returns the best match in a client's leases and ends.
+func (m *matcher) client(c *binding.Client) match {
+	m.best = match{}
+	m.macAddress(macOfDUID(c.DUID))
+	m.inOctets("duid", c.DUID)
+	var before binding.Entry // the leases of a client mostly have the same relays and options
+	for i := range c.Entries {
+		e := &c.Entries[i]
+		if m.prefix.IsValid() && m.prefix.Overlaps(e.Prefix) {
+			m.note(fieldOf(e.Kind == binding.PD), m.prefix == e.Prefix)
+		}
+		if !bytes.Equal(e.Chain, before.Chain) {
+			m.chain(e.Chain)
+		}
+		if !bytes.Equal(e.Options, before.Options) {
+			m.options(e.Options)
+		}
+		before.Chain, before.Options = e.Chain, e.Options
+	}
+	return m.best
+}
+
+func fieldOf(delegated bool) string {
+	if delegated {
+		return "prefix"
+	}
+	return "address"
+}
+
+func (m *matcher) note(field string, whole bool) {
+	if m.best.field == "" || whole && !m.best.whole {
+		m.best = match{field, whole}
+	}
+}
+
+func (m *matcher) chain(c binding.Chain) {
+	var peer netip.Addr
+	m.sameAddress("relay-address", c.Sender())
+	for l := range c.Levels {
+		m.sameAddress("relay-address", peer) // the peer of the level before is this level's relay
+		m.sameAddress("relay-address", l.Link)
+		m.options(l.Options)
+		peer = l.Peer
+	}
+	m.sameAddress("peer-address", peer)
+	m.macAddress(macOfAddress(peer))
+}
+
+func (m *matcher) options(options []byte) {
+	for code, value := range binding.Options(options) {
+		switch dhcpv6.OptionCode(code) {
+		case dhcpv6.OptionClientLinkLayer:
+			m.macAddress(macOfOption(value))
+		case dhcpv6.OptionInterfaceID:
+			m.identifier("interface-id", value)
+		case dhcpv6.OptionRemoteID:
+			m.identifier("remote-id", withoutEnterprise(value))
+		case dhcpv6.OptionSubscriberID:
+			m.identifier("subscriber-id", value)
+		case dhcpv6.OptionClientFQDN:
+			m.hostName(value)
+		}
+	}
+}
+
+func (m *matcher) sameAddress(field string, a netip.Addr) {
+	if a.IsValid() && a == m.address && !a.IsUnspecified() {
+		m.note(field, true)
+	}
+}
+
+func (m *matcher) macAddress(a mac, ok bool) {
+	if ok {
+		m.inOctets("mac", a[:])
+	}
+}
+
+func (m *matcher) inOctets(field string, value []byte) {
+	if m.octets != nil && bytes.Contains(value, m.octets) {
+		m.note(field, len(value) == len(m.octets))
+	}
+}
+
+func (m *matcher) identifier(field string, value []byte) {
+	m.inOctets(field, value)
+	if len(value) >= len(m.part) && bytes.Contains(m.toLower(value), m.part) {
+		m.note(field, len(value) == len(m.part))
+	}
+}
+
+// hostName counts a name without its domain as whole, too.
+func (m *matcher) hostName(value []byte) {
+	m.name = append(appendHostName(m.name[:0], value), '.')
+	name := m.toLower(m.name)
+	if i := bytes.Index(name, m.part); i >= 0 {
+		m.note("host-name", i == 0 && (len(name) == len(m.part) || name[len(m.part)] == '.'))
+	}
+}
+
+// toLower returns a value in lower case. The result is valid until the next call.
+func (m *matcher) toLower(value []byte) []byte {
+	if !m.ascii {
+		return bytes.ToLower(value) // it allocates, but few people search for such a text
+	}
+	m.lower = append(m.lower[:0], value...)
+	for i, c := range m.lower {
+		if 'A' <= c && c <= 'Z' {
+			m.lower[i] = c + 'a' - 'A'
+		}
+	}
+	return m.lower
+}

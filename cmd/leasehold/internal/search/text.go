@@ -1,0 +1,127 @@
+package search
+
+import (
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"net/netip"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/fsm/binding"
+)
+
+const (
+	maxText   = 1024 // octets: the longest DUID with colons has 389
+	minOctets = 3    // of hex that is searched as octets; fewer would match by chance
+	macOctets = 6
+)
+
+// Text is all that a text may mean. Many texts have several meanings: 000c01020304 is a MAC address, and may be part of a remote-id.
+type Text struct {
+	address  netip.Addr
+	prefix   netip.Prefix // without host bits
+	mac      []byte
+	octets   []byte // a DUID, or part of an identifier
+	remoteID []byte // with its enterprise number
+	part     []byte // the text in lower case
+}
+
+// Read says what a text may mean. Its errors never have the text, which is a customer's data.
+func Read(text string) (t Text, err error) {
+	switch {
+	case len(text) > maxText:
+		return t, fmt.Errorf("the text to search for has %d octets, at most %d are allowed", len(text), maxText)
+	case !utf8.ValidString(text):
+		return t, errors.New("the text to search for is not UTF-8; give such octets in hex")
+	}
+	// Text that is copied from a mail or a web page often has invisible characters at its ends.
+	text = strings.TrimFunc(text, func(r rune) bool { return unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) })
+	if text == "" {
+		return t, errors.New("the text to search for is empty")
+	}
+	t.part = []byte(strings.ToLower(text))
+	if a, err := netip.ParseAddr(strings.Trim(text, "[]")); err == nil && a.Is6() {
+		t.address = a.WithZone("")
+	} else if p, err := netip.ParsePrefix(text); err == nil && p.Addr().Is6() {
+		if p.IsSingleIP() || p != p.Masked() { // as `ip address` prints an address
+			t.address = p.Addr()
+		} else {
+			t.prefix = p
+		}
+	}
+	if octets := readHex(string(t.part)); len(octets) >= minOctets {
+		t.octets = octets
+	}
+	if len(t.octets) == macOctets {
+		t.mac = t.octets
+	} else if id, err := cli.ParseRemoteID(text); err == nil && !t.address.IsValid() && strings.Count(text, ":") != len(t.octets)-1 {
+		t.remoteID = id
+	}
+	return t, nil
+}
+
+// readHex reads octets in groups of any even size, or one by one without leading zeros; nil if the text is not hex.
+func readHex(text string) []byte {
+	if strings.Contains(text, "::") {
+		return nil
+	}
+	groups := strings.FieldsFunc(strings.TrimPrefix(text, "0x"), func(r rune) bool { return strings.ContainsRune(":-. ", r) })
+	for i, g := range groups {
+		if len(g) == 1 && len(groups) >= macOctets {
+			groups[i] = "0" + g
+		} else if len(g)%2 != 0 {
+			return nil
+		}
+	}
+	octets, err := hex.DecodeString(strings.Join(groups, ""))
+	if err != nil {
+		return nil
+	}
+	return octets
+}
+
+// isDUID reports whether the octets begin with a known type of DUID (RFC 8415 11.1).
+func (t *Text) isDUID() bool {
+	return len(t.octets) > macOctets && t.octets[0] == 0 && t.octets[1] >= 1 && t.octets[1] <= 4
+}
+
+// Kind is what the text most likely is. It has nothing of the text, so that it may be logged.
+func (t *Text) Kind() string {
+	switch {
+	case t.mac != nil:
+		return "a MAC address"
+	case t.isDUID():
+		return "a DUID"
+	case t.address.IsValid():
+		return "an address"
+	case t.prefix.IsValid():
+		return "a prefix"
+	}
+	return "part of a name or an identifier"
+}
+
+// Readings says for people what is searched for, the likeliest meaning first.
+func (t *Text) Readings() (list []string) {
+	if t.mac != nil {
+		list = append(list, "the MAC address "+binding.FormatDUID(t.mac))
+	} else if t.isDUID() {
+		list = append(list, "the DUID "+binding.FormatDUID(t.octets))
+	}
+	if t.address.IsValid() {
+		list = append(list, fmt.Sprintf("the address %v", t.address))
+	}
+	if t.prefix.IsValid() {
+		list = append(list, fmt.Sprintf("the prefix %v", t.prefix))
+	}
+	if t.remoteID != nil {
+		list = append(list, fmt.Sprintf("the remote-id %x of enterprise %d", t.remoteID[4:], binary.BigEndian.Uint32(t.remoteID)))
+	}
+	if t.octets != nil {
+		list = append(list, "octets in a DUID or an identifier")
+	}
+	return append(list, "part of a host name, interface-id, remote-id or subscriber-id")
+}
