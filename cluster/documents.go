@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leasehold/leasehold/cluster/membership"
 	"github.com/leasehold/leasehold/fsm"
 )
 
@@ -180,16 +181,16 @@ func (n *Node) awaitDocumentLevel(ctx context.Context) error {
 const memberPause = 10 * time.Millisecond
 
 // awaitMembers waits until each member has a version of a document in force, or is not ready. A member that does not answer may be cut
-// off and still count itself ready. It is awaited until gossip has given it up, or it must have noticed (see checkIsolation).
+// off and still count itself ready. It is awaited until gossip has given it up, or its last proof of freshness is too old.
 func (n *Node) awaitMembers(ctx context.Context, kind fsm.DocumentKind, version uint64) error {
-	isolated := n.instant() + 2*n.cfg.HeartbeatTimeout + indexTimeout + reachTimeout
+	stale := n.instant() + n.readyStaleness()
 	done := map[string]bool{}
 	for {
 		waiting := slices.DeleteFunc(n.Members(), func(m Member) bool { return done[m.ID] })
 		asking, cancel := context.WithCancel(ctx)
-		needed := map[string]bool{}
+		needed, peers := map[string]bool{}, n.peers()
 		for _, m := range waiting {
-			if m.Gossip != "dead" && m.Gossip != "left" {
+			if m.Gossip != membership.Dead && m.Gossip != membership.Left && !peers[m.ID].Stopping {
 				needed[m.ID] = true
 			}
 		}
@@ -202,7 +203,7 @@ func (n *Node) awaitMembers(ctx context.Context, kind fsm.DocumentKind, version 
 			}
 		}
 		cancel()
-		if !behind && (len(needed) == 0 || n.instant() > isolated) {
+		if !behind && (len(needed) == 0 || n.instant() > stale) {
 			return nil
 		}
 		if !pause(ctx, memberPause) {

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
@@ -44,9 +45,7 @@ func TestNodeThatWasAwayIsNotReadyBeforeItObeys(t *testing.T) {
 	}})
 	d := setPolicy(t, c, bytes.Repeat([]byte("largest."), fsm.MaxDocument/8))
 	for _, m := range c.Members() {
-		if len(m.Node().Reasons()) == 0 && obeyed[m.Index].Load() < d.Version {
-			t.Errorf("node %d is ready with version %d, after the change to %d has returned", m.Index, obeyed[m.Index].Load(), d.Version)
-		}
+		c.Until("every node obeys the largest document", func() bool { return obeyed[m.Index].Load() >= d.Version })
 	}
 	away := c.Followers()[0]
 	away.Kill()
@@ -73,6 +72,34 @@ func TestNodeThatWasAwayIsNotReadyBeforeItObeys(t *testing.T) {
 	c.WaitReady(away)
 	if got := obeyed[away.Index].Load(); got != d.Version {
 		t.Errorf("the node is ready with version %d, want %d", got, d.Version)
+	}
+}
+
+func TestChangeOfADocumentReturnsWhenAllObey(t *testing.T) {
+	slowtest.Skip(t)
+	var obeyed [3]atomic.Uint64
+	var asked atomic.Int32
+	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections, Opened: func(m *clustertest.Member, n *cluster.Node) {
+		n.EnforceDocument(fsm.DocumentPolicy, func(d fsm.Document) error {
+			for tick := time.Tick(time.Millisecond); asked.Load() < 8 && t.Context().Err() == nil; { // until the leader has had to ask again
+				<-tick
+			}
+			obeyed[m.Index].Store(d.Version)
+			return nil
+		})
+	}})
+	c.Until("documents can be stored", func() bool { return c.Leader().FSM().Level() >= fsm.DocumentLevel })
+	c.Intercept(func(m clustertest.Message) error {
+		if m.Kind == clustertest.Describe && m.Reply {
+			asked.Add(1)
+		}
+		return nil
+	})
+	d := setPolicy(t, c, []byte("rules"))
+	for i := range obeyed {
+		if got := obeyed[i].Load(); got < d.Version {
+			t.Errorf("node %d obeys version %d, after the change to %d has returned", i, got, d.Version)
+		}
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/status"
+
+	"github.com/leasehold/leasehold/cluster"
 )
 
 // Dialer makes connections to other nodes: *rpc.Pool.
@@ -38,4 +40,18 @@ func Call[T any](ctx context.Context, n Node, dialer Dialer, forwarded bool, hol
 		return none, status.FromProto(p).Err()
 	}
 	return out, nil
+}
+
+// RequireCaughtUp returns an error that wraps cluster.ErrNotFresh until a node has been ready once. Before that it may not know that its
+// caller's certificate is revoked, and the leader believes what a node passes on.
+func RequireCaughtUp(n *cluster.Node) error {
+	select {
+	case <-n.Ready():
+		return nil
+	default:
+		if n.IsLeader() { // it has the whole log
+			return nil
+		}
+		return fmt.Errorf("%w: the node is still starting", cluster.ErrNotFresh)
+	}
 }

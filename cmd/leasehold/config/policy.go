@@ -181,7 +181,7 @@ func (c *checker) firstPolicy(file *string) {
 		*file = filepath.Join(c.folder, *file)
 	}
 	if _, err := LoadPolicy(*file); errors.Is(err, fs.ErrNotExist) {
-		c.warnf("cluster.first_policy", "%s does not exist: a new cluster would have no relays", *file)
+		c.warnf("cluster.first_policy", "%s does not exist: a new node would not start with it", *file)
 	} else if err != nil {
 		c.errorf("cluster.first_policy", "%v", err)
 	}

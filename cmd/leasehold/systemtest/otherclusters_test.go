@@ -27,6 +27,7 @@ func TestNewNodeJoinsTheClusterThatIsMeant(t *testing.T) {
 	for _, c := range []*localcluster.Cluster{production, staging} {
 		id := otherClusterOf(t, c)
 		ids[id] = true
+		patient{t: t, cluster: c.GRPC()}.await(true, "warning other-cluster", id)
 		added := addNode(t, c)
 		var s statusReport
 		requireJSON(t, &s, "status", "--json", "--cluster="+added.GRPC)

@@ -87,7 +87,10 @@ func TestPolicyReachesEveryNode(t *testing.T) {
 	away := c.Nodes[2]
 	clitest.Must(t, away.Kill())
 	untilSaid(t, c, 0, "has version 2", "relays", "add", "here", "::1")
-	requireAllowed(t, true, c.Nodes[:2]...)
+	for _, n := range c.Nodes[:2] { // only a ready node must obey, and a node has died
+		clitest.Must(t, n.AwaitReady(clitest.Deadline(t, time.Minute)))
+		requireAllowed(t, true, n)
+	}
 	clitest.Must(t, away.Start())
 	requireAllowed(t, true, away) // from its start on: it never says NotAllowed
 

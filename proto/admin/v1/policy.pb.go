@@ -131,7 +131,7 @@ type ChangePolicyRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Policy        []byte                 `protobuf:"bytes,1,opt,name=policy,proto3" json:"policy,omitempty"`                            // JSON; its version is the one that it was made from
 	AnyVersion    bool                   `protobuf:"varint,2,opt,name=any_version,json=anyVersion,proto3" json:"any_version,omitempty"` // replace the policy, whichever version it has
-	ShutOut       bool                   `protobuf:"varint,3,opt,name=shut_out,json=shutOut,proto3" json:"shut_out,omitempty"`          // also if connected requestors may no longer ask
+	Force         bool                   `protobuf:"varint,3,opt,name=force,proto3" json:"force,omitempty"`                             // also if the answer has shut_out or unrestricted
 	Forwarded     bool                   `protobuf:"varint,4,opt,name=forwarded,proto3" json:"forwarded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -181,9 +181,9 @@ func (x *ChangePolicyRequest) GetAnyVersion() bool {
 	return false
 }
 
-func (x *ChangePolicyRequest) GetShutOut() bool {
+func (x *ChangePolicyRequest) GetForce() bool {
 	if x != nil {
-		return x.ShutOut
+		return x.Force
 	}
 	return false
 }
@@ -202,6 +202,7 @@ type ChangePolicyResponse struct {
 	Summary       string                 `protobuf:"bytes,3,opt,name=summary,proto3" json:"summary,omitempty"`                // the same in short, for the audit log
 	ShutOut       []string               `protobuf:"bytes,4,rep,name=shut_out,json=shutOut,proto3" json:"shut_out,omitempty"` // connected requestors that may no longer ask
 	Notes         []string               `protobuf:"bytes,5,rep,name=notes,proto3" json:"notes,omitempty"`                    // where the change does not have its full effect, such as at a node whose file has its own stanza
+	Unrestricted  []string               `protobuf:"bytes,6,rep,name=unrestricted,proto3" json:"unrestricted,omitempty"`      // relays that lose the stanza which restricts them, and so may ask for everything
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -267,6 +268,13 @@ func (x *ChangePolicyResponse) GetShutOut() []string {
 func (x *ChangePolicyResponse) GetNotes() []string {
 	if x != nil {
 		return x.Notes
+	}
+	return nil
+}
+
+func (x *ChangePolicyResponse) GetUnrestricted() []string {
+	if x != nil {
+		return x.Unrestricted
 	}
 	return nil
 }
@@ -499,19 +507,20 @@ const file_admin_v1_policy_proto_rawDesc = "" +
 	"\x06policy\x18\x01 \x01(\fR\x06policy\x12\x16\n" +
 	"\x06author\x18\x02 \x01(\tR\x06author\x12\x1d\n" +
 	"\n" +
-	"changed_ms\x18\x03 \x01(\x12R\tchangedMs\"\x87\x01\n" +
+	"changed_ms\x18\x03 \x01(\x12R\tchangedMs\"\x82\x01\n" +
 	"\x13ChangePolicyRequest\x12\x16\n" +
 	"\x06policy\x18\x01 \x01(\fR\x06policy\x12\x1f\n" +
 	"\vany_version\x18\x02 \x01(\bR\n" +
-	"anyVersion\x12\x19\n" +
-	"\bshut_out\x18\x03 \x01(\bR\ashutOut\x12\x1c\n" +
-	"\tforwarded\x18\x04 \x01(\bR\tforwarded\"\x95\x01\n" +
+	"anyVersion\x12\x14\n" +
+	"\x05force\x18\x03 \x01(\bR\x05force\x12\x1c\n" +
+	"\tforwarded\x18\x04 \x01(\bR\tforwarded\"\xb9\x01\n" +
 	"\x14ChangePolicyResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x18\n" +
 	"\achanges\x18\x02 \x03(\tR\achanges\x12\x18\n" +
 	"\asummary\x18\x03 \x01(\tR\asummary\x12\x19\n" +
 	"\bshut_out\x18\x04 \x03(\tR\ashutOut\x12\x14\n" +
-	"\x05notes\x18\x05 \x03(\tR\x05notes\"&\n" +
+	"\x05notes\x18\x05 \x03(\tR\x05notes\x12\"\n" +
+	"\funrestricted\x18\x06 \x03(\tR\funrestricted\"&\n" +
 	"\x12PolicyFilesRequest\x12\x10\n" +
 	"\x03own\x18\x01 \x01(\bR\x03own\"K\n" +
 	"\x13PolicyFilesResponse\x124\n" +

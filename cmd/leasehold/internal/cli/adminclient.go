@@ -97,6 +97,13 @@ func nobodyThere(err error) bool {
 	return errors.Is(err, errNoAnswer) || strings.Contains(status.Convert(call.Err).Message(), "Error while dialing: ")
 }
 
+// MayHaveRun reports whether a call has failed so that Ask would try the next node, although it may have been carried out.
+func MayHaveRun(err error) bool {
+	why := rpc.FromStatus(err)
+	return status.Code(err) == codes.Unavailable && withoutLeader(err) == "" && !errors.Is(why, cluster.ErrNotLeader) && !errors.Is(why, cluster.ErrBusy) &&
+		!strings.Contains(err.Error(), "connection error: ") // gRPC has not connected
+}
+
 // Unwrap is the error with its code.
 func (e CallError) Unwrap() error { return e.Err }
 

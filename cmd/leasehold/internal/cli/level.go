@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
+	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -31,4 +33,13 @@ func (a *AdminCall) AskAtLevel(ctx context.Context, level uint32, f func(context
 		}
 		return fmt.Errorf("this needs format level %d, which not all nodes read: upgrade %s", level, strings.Join(old, ", "))
 	})
+}
+
+// ChangeTimeout is how long a change of the policy or the revocations may take: it waits until a node that is cut off must have noticed.
+const ChangeTimeout = 30 * time.Second
+
+// ChangeFlags is Flags for a command that changes the policy or the revocations.
+func (a *AdminCall) ChangeFlags(c *cobra.Command) {
+	a.Flags(c)
+	a.Timeout, c.Flags().Lookup("timeout").DefValue = ChangeTimeout, ChangeTimeout.String()
 }

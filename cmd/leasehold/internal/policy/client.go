@@ -57,7 +57,7 @@ func Edit(ctx context.Context, call *cli.AdminCall, dryRun bool, edit func(*conf
 		if err := edit(&p); err != nil {
 			return nil, err
 		}
-		out, err := send(ctx, call, p, &adminv1.ChangePolicyRequest{ShutOut: true}, dryRun)
+		out, err := send(ctx, call, p, &adminv1.ChangePolicyRequest{Force: true}, dryRun)
 		if status.Code(err) != codes.Aborted {
 			return out, err
 		}

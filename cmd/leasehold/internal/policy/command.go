@@ -71,15 +71,15 @@ func applyCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			r, err := send(cmd.Context(), &call, p, &adminv1.ChangePolicyRequest{AnyVersion: force, ShutOut: force}, dryRun)
+			r, err := send(cmd.Context(), &call, p, &adminv1.ChangePolicyRequest{AnyVersion: force, Force: force}, dryRun)
 			if err != nil {
 				return err
 			}
 			if err := report(cmd, &call, r, dryRun); err != nil {
 				return err
 			}
-			if dryRun && !force && len(r.GetShutOut()) > 0 {
-				return errors.New(shutsOut(r.GetShutOut()))
+			if why := needsForce(r); dryRun && !force && why != "" {
+				return errors.New(why)
 			}
 			if !dryRun && !call.JSON && r.GetVersion() != p.Version {
 				cli.Fprintf(cmd.OutOrStdout(), "before you change %s again, write \"version: %d\" in it\n", args[0], r.GetVersion())
@@ -87,9 +87,9 @@ func applyCommand() *cobra.Command {
 			return nil
 		},
 	}
-	call.Flags(c)
+	call.ChangeFlags(c)
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "show the difference and change nothing; fails if the file would be refused")
-	c.Flags().BoolVar(&force, "force", false, "also if the file was made from another version, or shuts out connected requestors")
+	c.Flags().BoolVar(&force, "force", false, "also if the file was made from another version, shuts out connected requestors, or lifts a relay's restriction")
 	return c
 }
 
@@ -125,7 +125,7 @@ func importCommand() *cobra.Command {
 			return err
 		},
 	}
-	call.Flags(c)
+	call.ChangeFlags(c)
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "show the difference and change nothing")
 	return c
 }

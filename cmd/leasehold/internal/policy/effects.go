@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gaissmai/bart"
+
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/leasequery"
@@ -51,6 +53,33 @@ func effects(next config.Policy, changes []change, files []*adminv1.PolicyFile) 
 	slices.Sort(notes)
 	slices.Sort(shutOut)
 	return first(slices.Compact(shutOut), maxNotes), first(slices.Compact(notes), maxNotes), nil
+}
+
+// unrestricted names the relays that lose a stanza which limits what they may ask or see, and get none instead. Who deletes a stanza
+// usually means to take rights away.
+func unrestricted(old, next config.Policy) (relays []string) {
+	var limited, covered bart.Lite
+	for _, r := range old.Requestors {
+		if r.Restricted != nil || r.Active == config.Refuse || len(r.QueryTypes)+len(r.Sensitive)+len(r.ActiveSensitive) > 0 {
+			for _, p := range r.Prefixes {
+				limited.Insert(p)
+			}
+		}
+	}
+	if limited.Size() == 0 {
+		return nil
+	}
+	for _, r := range next.Requestors {
+		for _, p := range r.Prefixes {
+			covered.Insert(p)
+		}
+	}
+	for _, r := range next.Relays {
+		if slices.ContainsFunc(r.Prefixes(), func(p netip.Prefix) bool { return limited.LookupPrefix(p) && !covered.LookupPrefix(p) }) {
+			relays = append(relays, r.Name)
+		}
+	}
+	return first(relays, maxNotes)
 }
 
 // refusedBy names the requestors connected to a node that a change takes away from, and that the node's new policy refuses.

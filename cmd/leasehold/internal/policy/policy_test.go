@@ -115,6 +115,14 @@ func TestEffectsOfAChange(t *testing.T) {
 	}
 }
 
+func TestRemovedRestrictionIsNoticed(t *testing.T) {
+	const relays = `relays: [{name: partner, addresses: ["::11"]}, {name: ours, addresses: ["::21"]}]`
+	old := load(t, `{requestors: [{prefixes: ["::10/124"], restricted: {}}, {prefixes: ["::20/124"]}], `+relays+"}")
+	if got := unrestricted(old, load(t, relays)); len(got) != 1 || got[0] != "partner" || unrestricted(old, old) != nil {
+		t.Errorf("%q, want the partner, and only without its stanza", got)
+	}
+}
+
 func TestImportJoinsFilesThatAgree(t *testing.T) {
 	const a, b = `{name: a, prefixes: ["::a/128"]}`, `{name: b, prefixes: ["::b/128"]}`
 	one, two := fileOf(t, "node1", "requestors: ["+a+"]"), fileOf(t, "node2", "requestors: ["+a+", "+b+"]")

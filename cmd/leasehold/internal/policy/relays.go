@@ -46,7 +46,7 @@ func AddCommand() *cobra.Command {
 			return report(cmd, &call, r, false)
 		},
 	}
-	call.Flags(c)
+	call.ChangeFlags(c)
 	c.Flags().StringVar(&relayID, "relay-id", "", "the relay's DUID, in hex, which it sends as OPTION_RELAY_ID")
 	return c
 }
@@ -89,7 +89,7 @@ func RemoveCommand() *cobra.Command {
 			return report(cmd, &call, r, false)
 		},
 	}
-	call.Flags(c)
+	call.ChangeFlags(c)
 	return c
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/access"
 	"github.com/leasehold/leasehold/cluster/forward"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/fsm"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/bulk"
@@ -24,7 +25,7 @@ import (
 
 const (
 	leaderHold  = 5 * time.Second // how long a call waits for a leader: an election
-	fileTimeout = time.Second     // for a member to send what its file has
+	fileTimeout = 3 * time.Second // for a member to send what its file has
 )
 
 // Service is the gRPC service Policy of a node.
@@ -66,6 +67,11 @@ func (s *Service) Preview(ctx context.Context, r *adminv1.ChangePolicyRequest) (
 
 // Change replaces the policy, and returns when every ready node obeys.
 func (s *Service) Change(ctx context.Context, r *adminv1.ChangePolicyRequest) (*adminv1.ChangePolicyResponse, error) {
+	if err := forward.RequireCaughtUp(s.Node); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.ChangeTimeout) // the audit log needs the outcome, also if the caller has gone
+	defer cancel()
 	return forward.Call(ctx, s.Node, s.Dialer, r.GetForwarded(), leaderHold, func() (out *adminv1.ChangePolicyResponse, err error) {
 		files := s.files(ctx)
 		d, err := s.Node.ChangeDocument(ctx, fsm.DocumentPolicy, access.Caller(ctx).String(), func(old fsm.Document) ([]byte, error) {
@@ -73,8 +79,8 @@ func (s *Service) Change(ctx context.Context, r *adminv1.ChangePolicyRequest) (*
 			if out, next, err = s.plan(old, r, files); err != nil || len(out.GetChanges()) == 0 {
 				return nil, err
 			}
-			if len(out.GetShutOut()) > 0 && !r.GetShutOut() {
-				return nil, status.Error(codes.FailedPrecondition, shutsOut(out.GetShutOut()))
+			if why := needsForce(out); why != "" && !r.GetForce() {
+				return nil, status.Error(codes.FailedPrecondition, why)
 			}
 			return encode(next)
 		})
@@ -89,8 +95,16 @@ func (s *Service) Change(ctx context.Context, r *adminv1.ChangePolicyRequest) (*
 	})
 }
 
-func shutsOut(requestors []string) string {
-	return "nothing was changed: this would shut out requestors that are connected now: " + strings.Join(requestors, ", ") + ". If you want that, use --force"
+// needsForce says why a change is refused unless it is forced; empty if it is not.
+func needsForce(r *adminv1.ChangePolicyResponse) string {
+	switch {
+	case len(r.GetShutOut()) > 0:
+		return "nothing was changed: this would shut out requestors that are connected now: " + strings.Join(r.GetShutOut(), ", ") + ". If you want that, use --force"
+	case len(r.GetUnrestricted()) > 0:
+		return "nothing was changed: without their stanza these relays could ask for everything: " + strings.Join(r.GetUnrestricted(), ", ") +
+			". Remove them too. If you want that, use --force"
+	}
+	return ""
 }
 
 // plan checks a new policy, and compares it with the one in a document and with the members' files.
@@ -118,6 +132,7 @@ func (s *Service) plan(d fsm.Document, r *adminv1.ChangePolicyRequest, files []*
 		out.Changes = append(out.Changes, c.String())
 	}
 	out.Changes, out.Summary = first(out.Changes, maxChanges), summary(changes)
+	out.Unrestricted = unrestricted(old, next)
 	out.ShutOut, out.Notes, err = effects(next, changes, files)
 	return out, next, err
 }

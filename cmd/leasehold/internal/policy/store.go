@@ -22,13 +22,13 @@ type Store struct {
 	newest config.Policy
 }
 
-// NewStore reads the file of cluster.first_policy, if there is one.
-func NewStore(firstPolicy string) (*Store, error) {
+// NewStore reads the file of cluster.first_policy, if there is one. It may be missing unless the node may be about to found a cluster.
+func NewStore(firstPolicy string, founds bool) (*Store, error) {
 	if firstPolicy == "" {
 		return &Store{}, nil
 	}
 	first, err := config.LoadPolicy(firstPolicy)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) { // the check of the configuration has warned of that
+	if err != nil && (founds || !errors.Is(err, fs.ErrNotExist)) {
 		return nil, fmt.Errorf("cluster.first_policy: %w", err)
 	}
 	first.Version = 0

@@ -27,14 +27,6 @@ func Commands() []*cobra.Command {
 	return []*cobra.Command{revokeCommand(), revokedCommand(), unrevokeCommand()}
 }
 
-// changeTimeout is the default of --timeout for changes. They wait until a node that is cut off must have noticed it.
-const changeTimeout = 30 * time.Second
-
-func addChangeFlags(call *cli.AdminCall, c *cobra.Command) {
-	call.Flags(c)
-	call.Timeout, c.Flags().Lookup("timeout").DefValue = changeTimeout, changeTimeout.String()
-}
-
 // revoker is one run of `leasehold tls revoke`.
 type revoker struct {
 	call   cli.AdminCall
@@ -71,7 +63,7 @@ func revokeCommand() *cobra.Command {
 			return r.run(cmd, t)
 		},
 	}
-	addChangeFlags(&r.call, c)
+	r.call.ChangeFlags(c)
 	c.Flags().StringVar(&r.before, "before", "", "file of a certificate that stays valid: revoke all that its holder got before it")
 	c.Flags().BoolVar(&r.yes, "yes", false, "do not ask, even for your own certificate or a node that the quorum needs")
 	return c

@@ -84,6 +84,9 @@ func unrevokeCommand() *cobra.Command {
 			var done Unrevoked
 			if err := ask(cmd.Context(), &call, func(ctx context.Context, c adminv1.RevocationsClient) error {
 				r, err := c.Unrevoke(ctx, &adminv1.UnrevokeRequest{Target: t})
+				if cli.MayHaveRun(err) { // a second attempt would take back an earlier revocation too
+					return fmt.Errorf("%w: see in `leasehold tls revoked` whether it was taken back: %w", cli.ErrInterrupted, cli.CallError{Err: err})
+				}
 				done = Unrevoked{fromWire(r.GetRemoved())[0], fromWire(r.GetRemaining()...)}
 				return err
 			}); err != nil {
@@ -99,6 +102,6 @@ func unrevokeCommand() *cobra.Command {
 			return nil
 		},
 	}
-	addChangeFlags(&call, c)
+	call.ChangeFlags(c)
 	return c
 }

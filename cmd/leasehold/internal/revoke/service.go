@@ -18,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/access"
 	"github.com/leasehold/leasehold/cluster/forward"
 	"github.com/leasehold/leasehold/cluster/mtls"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/certificate"
 	"github.com/leasehold/leasehold/internal/revocation"
@@ -59,8 +60,11 @@ func (s *Service) ListRevocations(context.Context, *adminv1.ListRevocationsReque
 
 // Revoke adds an entry to the list.
 func (s *Service) Revoke(ctx context.Context, r *adminv1.RevokeRequest) (*adminv1.RevokeResponse, error) {
+	if err := forward.RequireCaughtUp(s.node); err != nil {
+		return nil, err
+	}
 	// It may end its caller's own connection. The audit log must not say then that it has failed.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), changeTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.ChangeTimeout)
 	defer cancel()
 	return forward.Call(ctx, s.node, s.dialer, r.GetForwarded(), leaderHold, func() (*adminv1.RevokeResponse, error) {
 		e, err := newEntry(ctx, r.GetTarget())
@@ -120,6 +124,9 @@ func (s *Service) change(ctx context.Context, edit func(revocation.List) (revoca
 
 // Unrevoke removes an entry from the list.
 func (s *Service) Unrevoke(ctx context.Context, r *adminv1.UnrevokeRequest) (*adminv1.UnrevokeResponse, error) {
+	if err := forward.RequireCaughtUp(s.node); err != nil {
+		return nil, err
+	}
 	return forward.Call(ctx, s.node, s.dialer, r.GetForwarded(), leaderHold, func() (*adminv1.UnrevokeResponse, error) {
 		e, err := newEntry(ctx, r.GetTarget())
 		if err != nil {

@@ -3,6 +3,8 @@ package server
 import (
 	"fmt"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 
@@ -37,7 +39,8 @@ func (r *rules) join(cluster config.Policy, cfg *config.Config) (*leasequery.Pol
 
 // begin returns who may ask before the node has read its log.
 func (r *rules) begin(cfg *config.Config) (_ *leasequery.Policy, err error) {
-	if r.store, err = policy.NewStore(cfg.Cluster.FirstPolicy); err != nil {
+	_, noLog := os.Stat(filepath.Join(cfg.DataDir, "snapshots")) // a node makes that folder at its first start
+	if r.store, err = policy.NewStore(cfg.Cluster.FirstPolicy, noLog != nil && cfg.Cluster.BootstrapExpect > 0); err != nil {
 		return nil, err
 	}
 	first, err := r.store.Of(fsm.Document{})
