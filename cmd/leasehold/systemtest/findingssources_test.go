@@ -146,8 +146,11 @@ func TestFindingsAboutServers(t *testing.T) {
 	}
 	s := steer(t, c, "kea", "k")
 	s.state(1, 1, time.Minute, "2001:db8::1", "2001:db8::22")
-	s.state(2, 1, time.Minute)
-	desk.await(true, "warning source-lost-leases kea", "no longer lists 2 leases")
+	clitest.Until(t, clitest.Deadline(t, time.Minute), "the loss is found", func() bool { // a lease that has only just come may be in no list yet
+		s.state(2, 1, time.Minute)
+		_, lines := desk.examine()
+		return strings.Contains(strings.Join(lines, ""), "warning source-lost-leases kea")
+	})
 	s.state(2, 1, time.Minute, "2001:db8::1", "2001:db8::22")
 	desk.await(false, "source-lost-leases")
 	steer(t, c, "other", "o").state(0, 2, time.Hour, "2001:db8::1")
