@@ -69,6 +69,7 @@ func (c *conn) take(q *query, m dhcpv6.Message, a answer, err error) (begun bool
 		return false, c.notBegun(q, m, err)
 	}
 	q.answer, q.begun = a, time.Now()
+	c.note(q, m)
 	c.begun = append(c.begun, q)
 	return true, nil
 }
@@ -86,6 +87,8 @@ func (c *conn) notBegun(q *query, m dhcpv6.Message, err error) error {
 		c.discarded(err)
 	} else {
 		q.answer = &reply{message: message}
+		c.note(q, m)
+		q.refusedWith(dhcpv6.StatusQueryTerminated, text)
 		c.begun = append(c.begun, q)
 	}
 	c.end(endFailed, text)
@@ -101,6 +104,8 @@ func (c *conn) refuse(m dhcpv6.Message, s dhcpv6.Status, text string) (refused b
 	}
 	now := time.Now()
 	q := &query{id: m.TransactionID, arrived: now, begun: now, answer: &reply{message: message}}
+	c.note(q, m)
+	q.refusedWith(s, text)
 	entered, err := c.admit(q)
 	if entered {
 		c.begun = append(c.begun, q)

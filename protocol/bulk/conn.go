@@ -121,7 +121,7 @@ func (c *conn) serve() {
 		c.close()
 	}
 	<-c.received
-	c.releaseAll()
+	c.releaseAll(why)
 	c.server.metrics.closed.WithLabelValues(string(why)).Inc()
 	if s.subscribed {
 		c.server.metrics.active.Ended.WithLabelValues(string(why)).Inc()
@@ -265,8 +265,9 @@ func (c *conn) leave(q *query) {
 }
 
 // releaseAll gives back what queries of the TCP connection hold that never ended. Both goroutines have stopped using them.
-func (c *conn) releaseAll() {
+func (c *conn) releaseAll(why reason) {
 	for len(c.queries) > 0 {
+		c.record(c.queries[0], time.Now(), false, why)
 		c.leave(c.queries[0])
 	}
 }

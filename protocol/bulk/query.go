@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
+	"github.com/leasehold/leasehold/protocol/querylog"
 )
 
 // answer is what a query streams: *leasequery.Answer, or a single message that is made in this package.
@@ -41,6 +42,12 @@ type query struct {
 	answer  answer    // nil until it was begun
 	closed  bool      // whether answer was closed
 	ended   bool      // whether its last message is gathered: from then on its transaction-id is free; guarded by conn.mu
+
+	// For the log of queries.
+	from     querylog.From
+	outcome  querylog.Outcome
+	value    [24]byte           // memory for most values in outcome
+	progress *querylog.Progress // of a subscription that was accepted
 }
 
 // close releases what an answer over TCP holds, once.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
+	"github.com/leasehold/leasehold/protocol/querylog"
 	"github.com/leasehold/leasehold/protocol/starttls"
 )
 
@@ -202,6 +203,7 @@ func (c *conn) handle(frame []byte) error {
 		return c.begin(m)
 	case dhcpv6.MessageStartTLS:
 		// RFC 7653 9.1: the connection stays as it is, in clear.
+		c.server.recordConnection(c.from(), querylog.Handshake, "it asked for TLS, and tls.mode is off")
 		_, err := c.refuse(m, dhcpv6.StatusTLSConnectionRefused, "TLS is not available")
 		return err
 	case dhcpv6.MessageActiveLeasequery:

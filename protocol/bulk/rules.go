@@ -26,7 +26,7 @@ type rules struct {
 func (s *Server) config() *Config { return &s.rules.Load().config }
 
 // Reconfigure applies another policy and other limits to the TCP server from now on, also to connections that are open. Of config it
-// applies the limits and times; TLS, Answering, DrainTimeout, SendBuffer, Active.Enabled and Active.Insecure stay as they were given to
+// applies the limits and times; TLS, Answering, Queries, DrainTimeout, SendBuffer, Active.Enabled and Active.Insecure stay as they were given to
 // New.
 //
 // Running answers continue as they began. But when the policy no longer has a requestor, its running answers end with QueryTerminated, and
@@ -40,6 +40,7 @@ func (s *Server) Reconfigure(config Config, policy *leasequery.Policy) {
 	config = config.withDefaults()
 	config.TLS, config.Answering, config.DrainTimeout, config.SendBuffer = first.TLS, first.Answering, first.DrainTimeout, first.SendBuffer
 	config.Active.Enabled, config.Active.Insecure = first.Active.Enabled, first.Active.Insecure
+	config.Queries = first.Queries
 	now := &rules{config, policy}
 	s.rules.Store(now)
 	s.strangers.Forget()
@@ -119,6 +120,7 @@ func (c *conn) bar(m dhcpv6.Message) error {
 
 // barBegun is bar, which refuses a requestor over TCP, for a message whose query is already among the running ones.
 func (c *conn) barBegun(q *query, m dhcpv6.Message) error {
+	q.refusedWith(dhcpv6.StatusNotAllowed, notAllowed)
 	message, err := c.server.refuse(nil, m, dhcpv6.StatusNotAllowed, notAllowed)
 	if begun, err := c.take(q, m, &reply{message: message}, err); !begun && err != nil {
 		return err

@@ -188,6 +188,7 @@ func (s *Server) admit(socket net.Conn) {
 			s.turnAway(socket, peer)
 			return
 		}
+		s.recordTurnedAway(peer.Addr(), nil, why)
 		// The socket was never used, so an error from Close does not matter.
 		_ = socket.Close()
 		return

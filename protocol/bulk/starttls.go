@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/certificate"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
+	"github.com/leasehold/leasehold/protocol/querylog"
 	"github.com/leasehold/leasehold/protocol/starttls"
 )
 
@@ -71,6 +72,10 @@ func (c *conn) gate(m dhcpv6.Message, framed bool) (handled bool, err error) {
 			if err := c.bar(m); !errors.Is(err, errStop) {
 				return true, err
 			}
+		}
+		if mode == starttls.Required && framed && isQuery(m) {
+			c.server.config().Queries.Add(c.from(), &querylog.Outcome{Query: querylog.Read(m), End: querylog.Handshake,
+				Reason: "it asked without TLS, and tls.mode is required", Last: time.Now()})
 		}
 		c.end(endInsecure, "the first message must be STARTTLS")
 		return true, errStop
@@ -150,12 +155,14 @@ func (c *conn) handshake() error {
 			level = slog.LevelInfo
 		}
 		c.log.Log(c.ctx, level, "TLS handshake failed; closing the connection", "names", who.names, "error", err)
+		c.server.recordConnection(c.from(), querylog.Handshake, err.Error())
 		c.end(endHandshake, "the TLS handshake failed")
 		return errStop
 	}
 	if why := c.server.admission.identify(c, who); why != "" {
 		c.server.metrics.refused.WithLabelValues(why).Inc()
 		c.log.Debug("bulk leasequery connection refused", "names", who.names, "reason", why)
+		c.server.recordTurnedAway(c.peer.Addr(), who.names, why)
 		c.layer.tls = t // it gets close_notify
 		c.end(endHandshake, "the server has no free connection for this requestor")
 		return errStop

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
+	"github.com/leasehold/leasehold/protocol/querylog"
 	"github.com/leasehold/leasehold/protocol/starttls"
 )
 
@@ -21,6 +22,7 @@ const (
 // a query, and get NotAllowed; all others are closed at once.
 func (s *Server) turnAway(socket net.Conn, peer netip.AddrPort) {
 	if s.config().TLS.Mode == starttls.Required || !s.admission.lodge(s, socket) {
+		s.recordTurnedAway(peer.Addr(), nil, refusedStranger)
 		_ = socket.Close() // it was never used, so an error does not matter
 		return
 	}
@@ -48,7 +50,10 @@ func (s *Server) tellStranger(socket net.Conn, peer netip.AddrPort) {
 	switch m.Type {
 	case dhcpv6.MessageLeasequery, dhcpv6.MessageActiveLeasequery:
 		s.strangers.Asked(peer.Addr())
+		s.config().Queries.Add(querylog.From{Address: peer.Addr(), Stranger: true},
+			&querylog.Outcome{Query: querylog.Read(m), End: querylog.Refused, Status: status, Reason: text, Last: time.Now()})
 	case dhcpv6.MessageStartTLS:
+		s.recordTurnedAway(peer.Addr(), nil, refusedStranger)
 		status, text = dhcpv6.StatusTLSConnectionRefused, "TLS is not available"
 	default:
 		return

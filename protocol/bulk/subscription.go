@@ -7,6 +7,7 @@ import (
 	"github.com/leasehold/leasehold/protocol/active"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
+	"github.com/leasehold/leasehold/protocol/querylog"
 )
 
 // subscription is the answer to an ACTIVELEASEQUERY (RFC 7653 9.3): *leasequery.Subscription. Unlike other answers it continues until it is
@@ -86,6 +87,9 @@ func (c *conn) startSubscription(m dhcpv6.Message) error {
 			return err
 		}
 		c.server.metrics.active.Refused.WithLabelValues(r.why).Inc()
+		if r.status == dhcpv6.StatusQueryTerminated && r.why != refusedRetiring {
+			c.begun[len(c.begun)-1].outcome.End = querylog.Limited
+		}
 		if c.subscribed() {
 			return nil
 		}

@@ -117,6 +117,7 @@ func (s *sender) countUpdate() {
 	if !f.accepted {
 		f.accepted, s.subscribed = true, true
 		s.conn.server.metrics.active.Started.Inc()
+		f.query.progress = s.conn.server.config().Queries.Subscribed(f.query.from, f.query.outcome.Query)
 	}
 	f.told++
 }
@@ -142,6 +143,7 @@ func (s *sender) markSent() {
 	if f == nil {
 		return
 	}
+	f.recordProgress()
 	if f.told > 0 {
 		m := s.conn.server.metrics.active
 		m.Messages.Add(float64(f.told))

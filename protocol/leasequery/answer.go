@@ -43,6 +43,7 @@ type Answer struct {
 	outdated   bool // whether a lease has run out that may have been renewed without this node's knowledge
 
 	refused     *refusal
+	aborted     refusal // the status that ended it early
 	view        binding.View
 	now         binding.Time // the time from which lifetimes are counted
 	selection   binding.Query
@@ -270,7 +271,7 @@ func (a *Answer) Abort(dst []byte, s dhcpv6.Status, text string) ([]byte, error)
 	} else {
 		dst = a.appendBase(dhcpv6.AppendHeader(dst, dhcpv6.MessageLeasequeryDone, a.id))
 	}
-	a.phase, a.failed = ended, true
+	a.phase, a.failed, a.aborted = ended, true, refusal{s, text}
 	a.engine.config.Metrics.refused(s)
 	return dhcpv6.StatusCode{Status: s, Text: text}.AppendBinary(dst)
 }

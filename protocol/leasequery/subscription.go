@@ -2,6 +2,7 @@ package leasequery
 
 import (
 	"net/netip"
+	"time"
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
@@ -52,6 +53,8 @@ type Subscription struct {
 	over    bool
 	closed  bool
 	reached int
+	counted uint64    // bindings that are in the metrics
+	lostAt  time.Time // when it last got DataMissing
 }
 
 // refuse makes the subscription a single status.
@@ -153,7 +156,7 @@ func (s *Subscription) tellMissing(dst []byte) ([]byte, error) {
 
 func (s *Subscription) appendMissing(dst []byte) ([]byte, error) {
 	text := s.missing
-	s.missing = ""
+	s.missing, s.lostAt = "", time.Now()
 	s.answer.baseAt = s.seen
 	return dhcpv6.StatusCode{Status: dhcpv6.StatusDataMissing, Text: text}.AppendBinary(s.open(dst))
 }
@@ -212,7 +215,7 @@ func (s *Subscription) Abort(dst []byte, status dhcpv6.Status, text string) ([]b
 	} else {
 		dst = s.open(dst)
 	}
-	s.over = true
+	s.over, a.aborted = true, refusal{status, text}
 	s.Pause()
 	a.engine.config.Metrics.refused(status)
 	return dhcpv6.StatusCode{Status: status, Text: text}.AppendBinary(dst)
@@ -222,6 +225,7 @@ func (s *Subscription) Abort(dst []byte, status dhcpv6.Status, text string) ([]b
 func (s *Subscription) count() {
 	a := &s.answer
 	a.engine.config.Metrics.add(a.clients, a.bindings)
+	s.counted += a.bindings
 	a.clients, a.bindings = 0, 0
 }
 

@@ -31,6 +31,7 @@ type answerer struct {
 	port   uint16           // of the socket
 	octets []byte           // the answers to send
 	relays chain
+	record recorder
 }
 
 // answer answers queries over UDP until the reader has ended and the room is empty.
@@ -58,6 +59,7 @@ func (a *answerer) answerBatch(l *queryBatch) {
 			}
 		}
 		a.flush()
+		a.record.flush()
 		a.batch.Close()
 		a.room.mu.Lock()
 		l.questions = append(l.questions[:0], l.questions[len(now):]...)
@@ -127,6 +129,7 @@ func (a *answerer) answerQuery(q *query) {
 	default:
 		a.server.metrics.direct.Inc()
 	}
+	a.recordAnswer(q, r.Message)
 	to.Octets = a.octets[begin:len(a.octets):len(a.octets)]
 	full := false
 	if tooLarge(to.Octets) && a.raw != nil && !to.Local.IsUnspecified() && !to.Local.IsMulticast() {

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/leasehold/leasehold/protocol/querylog"
 	"github.com/leasehold/leasehold/protocol/udp/datagram"
 )
 
@@ -43,6 +44,8 @@ type Config struct {
 	// closes it. With nil the system fragments, which on Linux only happens above the MTU of its own link. IPsec policies for UDP or its port
 	// do not apply to a raw socket: where there are some, Raw must be nil.
 	Raw *net.IPConn
+	// Queries remembers what each requestor asked and got. With nil nothing is remembered.
+	Queries *querylog.Log
 	// RelayPort is the port that Relay-reply messages go to unless the relay asks for another (RFC 8357). 0 is 547.
 	RelayPort uint16
 }

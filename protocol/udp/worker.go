@@ -21,8 +21,9 @@ type worker struct {
 	conn   *net.UDPConn
 	in     *datagram.Reader
 	room   *queryQueue
-	relays chain   // the reader's
-	vetted []query // the reader's: what of one read gets an answer
+	relays chain    // the reader's
+	vetted []query  // the reader's: what of one read gets an answer
+	record recorder // the reader's
 
 	answerer answerer
 }
@@ -38,6 +39,7 @@ func newWorker(s *Server, conn *net.UDPConn) (*worker, error) {
 	}
 	w := &worker{server: s, conn: conn, in: in, room: newQueryQueue(s.metrics), vetted: make([]query, 0, datagram.Slots)}
 	w.answerer = answerer{server: s, room: w.room, batch: s.engine.NewBatch(), out: out, octets: make([]byte, 0, answerOctets)}
+	w.record.log, w.answerer.record.log = s.config().Queries, s.config().Queries
 	if at, ok := conn.LocalAddr().(*net.UDPAddr); ok {
 		w.answerer.port = at.AddrPort().Port()
 	}
@@ -83,6 +85,7 @@ func (w *worker) read(ctx context.Context) error {
 		}
 		w.room.add(w.vetted, now)
 		clear(w.vetted)
+		w.record.flush()
 	}
 }
 
@@ -91,6 +94,7 @@ func (w *worker) take(d datagram.Datagram, now time.Time) {
 	q := query{octets: d.Octets, end: len(d.Octets), from: d.From, local: d.Local, iface: d.Interface, arrived: now}
 	if reason := w.vet(&q, d.Truncated, now); reason != "" {
 		w.server.metrics.discard(reason, 1)
+		w.recordDropped(&q, reason, now)
 		return
 	}
 	w.vetted = append(w.vetted, q)

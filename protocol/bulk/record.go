@@ -1,0 +1,93 @@
+package bulk
+
+import (
+	"net/netip"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/protocol/dhcpv6"
+	"github.com/leasehold/leasehold/protocol/leasequery"
+	"github.com/leasehold/leasehold/protocol/querylog"
+)
+
+// reporter is an answer that knows what it has said: *leasequery.Answer and *leasequery.Subscription.
+type reporter interface{ Result() leasequery.Result }
+
+// note keeps what q asks for, and who asks, until it ends. Only the receiver may call it.
+func (c *conn) note(q *query, m dhcpv6.Message) {
+	if c.server.config().Queries == nil || !isQuery(m) {
+		return
+	}
+	q.from, q.outcome.Query = c.from(), querylog.Read(m)
+	q.outcome.Value = append(q.value[:0], q.outcome.Value...)
+}
+
+// from returns who asks on the TCP connection. Only the receiver may call it.
+func (c *conn) from() querylog.From {
+	return querylog.From{Address: c.peer.Addr(), Names: c.names, Stranger: c.entry == nil || c.barred}
+}
+
+// record writes how q has ended to the log of queries. sent says whether the kernel has its last message; if not, why is the reason.
+func (c *conn) record(q *query, now time.Time, sent bool, why reason) {
+	log, o := c.server.config().Queries, &q.outcome
+	log.Unsubscribed(q.progress)
+	if o.Kind == 0 || q.answer == nil {
+		return
+	}
+	if a, ok := q.answer.(reporter); ok {
+		r := a.Result()
+		o.Status, o.Reason, o.Leases, o.RelayData = r.Status, r.Text, r.Bindings, r.RelayData
+	}
+	switch {
+	case o.End != 0:
+	case o.Status == dhcpv6.StatusQueryTerminated, o.Status == dhcpv6.StatusUnspecFail:
+		o.End = querylog.CutOff
+	case o.Status != dhcpv6.StatusSuccess:
+		o.End = querylog.Refused
+	case why == endStalled:
+		o.End, o.Reason = querylog.CutOff, errStalled.Error()
+	case !sent, o.Kind == querylog.Subscription:
+		o.End, o.Reason = querylog.CutOff, "the requestor closed the connection, or it broke"
+	default:
+		o.End = querylog.Complete
+	}
+	o.Last, o.Took = now, now.Sub(q.arrived)
+	log.Add(q.from, o)
+}
+
+// refusedWith notes for the log of queries that q gets nothing but a status.
+func (q *query) refusedWith(status dhcpv6.Status, text string) {
+	q.outcome.Status, q.outcome.Reason = status, text
+}
+
+// recordConnection writes to the log of queries that a connection has ended before a query was read.
+func (s *Server) recordConnection(from querylog.From, end querylog.End, reason string) {
+	const maxReason = 200 // octets: the error of a handshake may quote the requestor
+	if len(reason) > maxReason {
+		reason = strings.Clone(reason[:maxReason])
+	}
+	s.config().Queries.Add(from, &querylog.Outcome{Query: querylog.Query{Kind: querylog.Connection}, End: end, Reason: reason, Last: time.Now()})
+}
+
+// recordTurnedAway writes to the log of queries that a connection was not admitted. That the server starts or stops says nothing about
+// the requestor.
+func (s *Server) recordTurnedAway(a netip.Addr, names []string, why string) {
+	from := querylog.From{Address: a, Names: names}
+	switch why {
+	case refusedLimit:
+		s.recordConnection(from, querylog.Limited, "the node has bulk.max_connections connections")
+	case refusedRequestor:
+		s.recordConnection(from, querylog.Limited, "the requestor has bulk.max_connections_per_requestor connections")
+	case refusedStranger, refusedStrangers:
+		from.Stranger = true
+		s.recordConnection(from, querylog.Refused, notAllowed)
+	}
+}
+
+// recordProgress writes to the log of queries how far the subscription has come, after the kernel has taken its messages.
+func (f *following) recordProgress() {
+	if a, ok := f.subscription.(reporter); ok && f.query.progress != nil {
+		r := a.Result()
+		f.query.progress.Sent(r.Bindings, r.DataMissing, f.subscription.Waiting())
+	}
+}
