@@ -52,6 +52,10 @@ func methodRules() map[string]rule {
 		adminv1.Monitor_GetOverview_FullMethodName: {does: "see the findings", roles: looksOn},
 		adminv1.Monitor_GetFacts_FullMethodName:    {does: "ask a node about itself", roles: node},
 
+		adminv1.Relays_ListRelays_FullMethodName:     {does: "list the relays", roles: looksOn}, // the service hides customers' values from readers
+		adminv1.Relays_CountLeases_FullMethodName:    {does: "count the leases", roles: looksOn},
+		adminv1.Relays_ListRequestors_FullMethodName: {does: "ask a node about its requestors", roles: node},
+
 		adminv1.Admin_Status_FullMethodName:  {does: "see the state of the cluster", roles: everyRole}, // an agent that copies leases from another server checks that this is not its own cluster
 		adminv1.Admin_Members_FullMethodName: {does: "list the members", roles: looksOn},               // a new node looks for its address among them
 		adminv1.Admin_Links_FullMethodName:   {does: "list the links", roles: looksOn},

@@ -59,6 +59,9 @@ var mayCall = map[string]string{
 	"/leasehold.admin.v1.Policy/Files":                                 "node, operator, reader, support",
 	"/leasehold.admin.v1.Monitor/GetOverview":                          "node, operator, reader, support",
 	"/leasehold.admin.v1.Monitor/GetFacts":                             "node",
+	"/leasehold.admin.v1.Relays/ListRelays":                            "node, operator, reader, support",
+	"/leasehold.admin.v1.Relays/CountLeases":                           "node, operator, reader, support",
+	"/leasehold.admin.v1.Relays/ListRequestors":                        "node",
 	"/grpc.health.v1.Health/Check":                                     "feeder, node, operator, reader, support",
 	"/grpc.health.v1.Health/List":                                      "feeder, node, operator, reader, support",
 	"/grpc.health.v1.Health/Watch":                                     "feeder, node, operator, reader, support",
@@ -72,6 +75,7 @@ func registerAll(s *grpc.Server) {
 	healthv1.RegisterHealthServer(s, health.NewServer())
 	adminv1.RegisterMonitorServer(s, adminv1.UnimplementedMonitorServer{})
 	adminv1.RegisterPolicyServer(s, adminv1.UnimplementedPolicyServer{})
+	adminv1.RegisterRelaysServer(s, adminv1.UnimplementedRelaysServer{})
 	reflection.Register(s)
 	registerOwn(s)
 	s.RegisterService(&grpc.ServiceDesc{ServiceName: "leasehold.access.test.Unknown", HandlerType: (*any)(nil), Methods: []grpc.MethodDesc{{

@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/query"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/ready"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/relays"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/search"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/server"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup"
@@ -28,14 +29,14 @@ func addGrouped(root *cobra.Command, version string) {
 		commands  []*cobra.Command
 	}{
 		{"look", "Look at a cluster:", []*cobra.Command{
-			status.Command(), doctor.Command(), search.Command(), query.QueryCommand(), query.WatchCommand(), status.BindingsCommand(), status.SourcesCommand(), status.LinksCommand(), operator.MembersCommand(), ready.Command(),
+			status.Command(), doctor.Command(), relays.Command(), search.Command(), query.QueryCommand(), query.WatchCommand(), status.BindingsCommand(), status.SourcesCommand(), status.LinksCommand(), operator.MembersCommand(), ready.Command(),
 		}},
 		{"run", "Run nodes, and feed them:", []*cobra.Command{
 			server.ServerCommand(version), agent.Command(), setup.InitCommand(), setup.ConfigCommand(), setup.TLSCommand(), setup.DeployCommand(),
 		}},
 		{"try", "Try it on this machine:", []*cobra.Command{dev.DemoCommand(), dev.Command(), bench.Command()}},
 		{"change", "Change a cluster, save it, rescue it:", []*cobra.Command{
-			policy.RelaysCommand(), policy.Command(), operator.TransferCommand(), operator.JoinCommand(), operator.LeaveCommand(), operator.RemoveCommand(), operator.SnapshotCommand(), operator.RecoverCommand(),
+			policy.Command(), operator.TransferCommand(), operator.JoinCommand(), operator.LeaveCommand(), operator.RemoveCommand(), operator.SnapshotCommand(), operator.RecoverCommand(),
 		}},
 		{more, "More:", []*cobra.Command{versionCommand(version), manCommand()}},
 	} {

@@ -26,6 +26,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/operator"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/policy"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/relays"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/revoke"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/search"
 	"github.com/leasehold/leasehold/fsm"
@@ -59,6 +60,7 @@ func jsonLines(t *testing.T, root *cobra.Command) []string {
 		fieldsOf(t, "leasehold policy get", filled[policy.Object]()),
 		fieldsOf(t, "leasehold policy apply", filled[policy.ChangeObject]()),
 		fieldsOf(t, "leasehold policy import", filled[policy.ChangeObject]()),
+		fieldsOf(t, "leasehold relays", filled[relays.Object]()),
 		fieldsOf(t, "leasehold relays add", filled[policy.ChangeObject]()),
 		fieldsOf(t, "leasehold relays remove", filled[policy.ChangeObject]()),
 		fieldsOf(t, "leasehold find", filled[search.Client]()),

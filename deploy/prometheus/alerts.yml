@@ -32,6 +32,48 @@ groups:
         annotations:
           summary: "{{ $labels.subject }}: Nodes of another cluster are in this cluster's gossip."
           description: "None now. A new node may not know which cluster to join. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#other-cluster."
+      - alert: LeaseholdNobodyAllowed
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"nobody-allowed\"})"
+        for: 1800s
+        annotations:
+          summary: "{{ $labels.subject }}: The cluster has leases, and its policy has neither a relay nor a stanza."
+          description: "Every query is refused. After a restart the relay does not learn its leases, so its customers have no route until they renew. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#nobody-allowed."
+      - alert: LeaseholdRelayRefused
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"relay-refused\"})"
+        for: 60s
+        annotations:
+          summary: "{{ $labels.subject }}: A relay that the policy has got an error status, or its TLS handshake failed, and it has had no answer since."
+          description: "After a restart the relay does not learn its leases, so its customers have no route until they renew. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#relay-refused."
+      - alert: LeaseholdRelayLimit
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"relay-limit\"})"
+        for: 60s
+        annotations:
+          summary: "{{ $labels.subject }}: A relay's connection or subscription was refused at a limit, and no node has accepted it for 10 s."
+          description: "After a restart the relay does not learn its leases, so its customers have no route until they renew. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#relay-limit."
+      - alert: LeaseholdRelayCutOff
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"relay-cut-off\"})"
+        for: 120s
+        annotations:
+          summary: "{{ $labels.subject }}: An answer by relay-id or link-address ended early, and no node has completed one for 10 s."
+          description: "The relay has no route for the customers that were not sent. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#relay-cut-off."
+      - alert: LeaseholdRelayEmpty
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"relay-empty\"})"
+        for: 300s
+        annotations:
+          summary: "{{ $labels.subject }}: A relay asks by a relay-id that no lease has, or only for links that are not known. It is a note if no lease can be the relay's."
+          description: "After a restart the relay does not learn its leases, so its customers have no route until they renew. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#relay-empty."
+      - alert: LeaseholdRelayGone
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"relay-gone\"})"
+        for: 300s
+        annotations:
+          summary: "{{ $labels.subject }}: A relay's subscription ended 30 s ago or more, and it has none at any node."
+          description: "The relay does not learn of changes. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#relay-gone."
+      - alert: LeaseholdRelayBehind
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"relay-behind\"})"
+        for: 300s
+        annotations:
+          summary: "{{ $labels.subject }}: Changes have waited a minute for a subscriber, or it got DataMissing and sent no bulk query within a minute."
+          description: "The relay has routes that are out of date. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#relay-behind."
       - alert: LeaseholdSourceUnfed
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-unfed\"})"
         for: 120s
@@ -74,6 +116,24 @@ groups:
         annotations:
           summary: "{{ $labels.subject }}: Two sources gave one address to different clients, two servers or agents share a name by mistake, or both servers of a pair serve alone."
           description: "A prefix may be routed to the wrong customer. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#sources-disagree."
+      - alert: LeaseholdLeasesNoRelayData
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"leases-no-relay-data\"})"
+        for: 3600s
+        annotations:
+          summary: "{{ $labels.subject }}: Leases on a link with a relay have no relay data. On other links it is a note: their clients may need no relay."
+          description: "Queries by relay-id and remote-id do not find these leases: after a restart of their relay, these customers have no route. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#leases-no-relay-data."
+      - alert: LeaseholdLeasesFalling
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"leases-falling\"})"
+        for: 0s
+        annotations:
+          summary: "{{ $labels.subject }}: A source or a relay-id has lost a fifth of its leases, and at least 100, in ten minutes. It is critical if nothing feeds the source, or its server cannot be read."
+          description: "These customers are offline, or relays no longer learn their routes. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#leases-falling."
+      - alert: LeaseholdPoolFull
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"pool-full\"})"
+        for: 1800s
+        annotations:
+          summary: "{{ $labels.subject }}: 90 % of a pool of prefixes is delegated."
+          description: "When all pools of a link are full, new customers get no prefix. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#pool-full."
       - alert: LeaseholdNodeDown
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"node-down\"})"
         for: 120s

@@ -159,6 +159,14 @@ func (l *Links) Relays(id binding.LinkID) []netip.Addr {
 	return nil
 }
 
+// Pools is the link's pools of delegated prefixes, sorted. The caller must not change them.
+func (l *Links) Pools(id binding.LinkID) []netip.Prefix {
+	if r := l.record(id); r.set != nil {
+		return r.set.pools
+	}
+	return nil
+}
+
 // Labels is what sources call the link, as "source/label", sorted; none for a link that no source defines. The caller must not
 // change them.
 func (l *Links) Labels(id binding.LinkID) []string {

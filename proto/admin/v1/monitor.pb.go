@@ -79,6 +79,7 @@ type Overview struct {
 	Activity          []*SourceActivity      `protobuf:"bytes,7,rep,name=activity,proto3" json:"activity,omitempty"`                                            // sorted by source
 	PolicyDifferences []string               `protobuf:"bytes,8,rep,name=policy_differences,json=policyDifferences,proto3" json:"policy_differences,omitempty"` // stanzas that only some nodes' files have, if that makes their answers differ
 	Findings          []*Finding             `protobuf:"bytes,9,rep,name=findings,proto3" json:"findings,omitempty"`                                            // the worst first
+	Relays            *RelayReport           `protobuf:"bytes,15,opt,name=relays,proto3" json:"relays,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -172,6 +173,13 @@ func (x *Overview) GetPolicyDifferences() []string {
 func (x *Overview) GetFindings() []*Finding {
 	if x != nil {
 		return x.Findings
+	}
+	return nil
+}
+
+func (x *Overview) GetRelays() *RelayReport {
+	if x != nil {
+		return x.Relays
 	}
 	return nil
 }
@@ -559,10 +567,10 @@ var File_admin_v1_monitor_proto protoreflect.FileDescriptor
 
 const file_admin_v1_monitor_proto_rawDesc = "" +
 	"\n" +
-	"\x16admin/v1/monitor.proto\x12\x12leasehold.admin.v1\x1a\x14admin/v1/admin.proto\"2\n" +
+	"\x16admin/v1/monitor.proto\x12\x12leasehold.admin.v1\x1a\x14admin/v1/admin.proto\x1a\x15admin/v1/relays.proto\"2\n" +
 	"\x12GetOverviewRequest\x12\x1c\n" +
 	"\n" +
-	"max_age_ms\x18\x01 \x01(\x04R\bmaxAgeMs\"\xab\x03\n" +
+	"max_age_ms\x18\x01 \x01(\x04R\bmaxAgeMs\"\xe4\x03\n" +
 	"\bOverview\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x12R\x06timeMs\x12:\n" +
@@ -572,7 +580,8 @@ const file_admin_v1_monitor_proto_rawDesc = "" +
 	"\asources\x18\x06 \x01(\v2#.leasehold.admin.v1.SourcesResponseR\asources\x12>\n" +
 	"\bactivity\x18\a \x03(\v2\".leasehold.admin.v1.SourceActivityR\bactivity\x12-\n" +
 	"\x12policy_differences\x18\b \x03(\tR\x11policyDifferences\x127\n" +
-	"\bfindings\x18\t \x03(\v2\x1b.leasehold.admin.v1.FindingR\bfindings\"\x96\x02\n" +
+	"\bfindings\x18\t \x03(\v2\x1b.leasehold.admin.v1.FindingR\bfindings\x127\n" +
+	"\x06relays\x18\x0f \x01(\v2\x1f.leasehold.admin.v1.RelayReportR\x06relays\"\x96\x02\n" +
 	"\aFinding\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\bseverity\x18\x02 \x01(\tR\bseverity\x12\x14\n" +
@@ -638,7 +647,8 @@ var file_admin_v1_monitor_proto_goTypes = []any{
 	(*SourceActivity)(nil),     // 5: leasehold.admin.v1.SourceActivity
 	(*StatusResponse)(nil),     // 6: leasehold.admin.v1.StatusResponse
 	(*SourcesResponse)(nil),    // 7: leasehold.admin.v1.SourcesResponse
-	(*CertificateEnd)(nil),     // 8: leasehold.admin.v1.CertificateEnd
+	(*RelayReport)(nil),        // 8: leasehold.admin.v1.RelayReport
+	(*CertificateEnd)(nil),     // 9: leasehold.admin.v1.CertificateEnd
 }
 var file_admin_v1_monitor_proto_depIdxs = []int32{
 	6, // 0: leasehold.admin.v1.Overview.status:type_name -> leasehold.admin.v1.StatusResponse
@@ -646,16 +656,17 @@ var file_admin_v1_monitor_proto_depIdxs = []int32{
 	7, // 2: leasehold.admin.v1.Overview.sources:type_name -> leasehold.admin.v1.SourcesResponse
 	5, // 3: leasehold.admin.v1.Overview.activity:type_name -> leasehold.admin.v1.SourceActivity
 	2, // 4: leasehold.admin.v1.Overview.findings:type_name -> leasehold.admin.v1.Finding
-	8, // 5: leasehold.admin.v1.NodeFacts.certificates:type_name -> leasehold.admin.v1.CertificateEnd
-	0, // 6: leasehold.admin.v1.Monitor.GetOverview:input_type -> leasehold.admin.v1.GetOverviewRequest
-	3, // 7: leasehold.admin.v1.Monitor.GetFacts:input_type -> leasehold.admin.v1.GetFactsRequest
-	1, // 8: leasehold.admin.v1.Monitor.GetOverview:output_type -> leasehold.admin.v1.Overview
-	4, // 9: leasehold.admin.v1.Monitor.GetFacts:output_type -> leasehold.admin.v1.NodeFacts
-	8, // [8:10] is the sub-list for method output_type
-	6, // [6:8] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	8, // 5: leasehold.admin.v1.Overview.relays:type_name -> leasehold.admin.v1.RelayReport
+	9, // 6: leasehold.admin.v1.NodeFacts.certificates:type_name -> leasehold.admin.v1.CertificateEnd
+	0, // 7: leasehold.admin.v1.Monitor.GetOverview:input_type -> leasehold.admin.v1.GetOverviewRequest
+	3, // 8: leasehold.admin.v1.Monitor.GetFacts:input_type -> leasehold.admin.v1.GetFactsRequest
+	1, // 9: leasehold.admin.v1.Monitor.GetOverview:output_type -> leasehold.admin.v1.Overview
+	4, // 10: leasehold.admin.v1.Monitor.GetFacts:output_type -> leasehold.admin.v1.NodeFacts
+	9, // [9:11] is the sub-list for method output_type
+	7, // [7:9] is the sub-list for method input_type
+	7, // [7:7] is the sub-list for extension type_name
+	7, // [7:7] is the sub-list for extension extendee
+	0, // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_admin_v1_monitor_proto_init() }
@@ -664,6 +675,7 @@ func file_admin_v1_monitor_proto_init() {
 		return
 	}
 	file_admin_v1_admin_proto_init()
+	file_admin_v1_relays_proto_init()
 	file_admin_v1_monitor_proto_msgTypes[4].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

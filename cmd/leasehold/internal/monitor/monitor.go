@@ -20,6 +20,7 @@ type Deps struct {
 	Node   *cluster.Node
 	Admin  *admin.Service
 	Policy adminv1.PolicyServer
+	Relays func(context.Context) *adminv1.RelayReport
 	Dialer forward.Dialer
 	Peers  func() []membership.Peer  // the other nodes, as gossip knows them
 	Config func() *config.Config     // what the node goes by now

@@ -12,13 +12,6 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 )
 
-// RelaysCommand returns the command `leasehold relays`.
-func RelaysCommand() *cobra.Command {
-	c := &cobra.Command{Use: "relays", Short: "Add or remove a relay"}
-	c.AddCommand(AddCommand(), RemoveCommand())
-	return c
-}
-
 // AddCommand returns the command `leasehold relays add`.
 func AddCommand() *cobra.Command {
 	var call cli.AdminCall

@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
+	"github.com/leasehold/leasehold/protocol/querylog"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
@@ -126,7 +127,8 @@ func (f *QueryFlags) ask(cmd *cobra.Command, kind, value string) error {
 	}
 	cfg.Report = cli.NewAttemptTeller(cmd.ErrOrStderr()).Report
 	left := leftOut{told: cmd.ErrOrStderr()}
-	cfg.Tolerant, cfg.Discarded = true, left.message
+	var server answeredBy
+	cfg.Tolerant, cfg.Discarded, cfg.Server = true, left.message, server.note
 	out := newOutput(cmd.OutOrStdout(), f.stream)
 	p := clientPrinter{w: out, json: f.json, left: &left}
 	if q.Type == dhcpv6.QueryByAddress {
@@ -163,7 +165,7 @@ func (f *QueryFlags) ask(cmd *cobra.Command, kind, value string) error {
 		return cli.ExitStatus{Code: 1, Message: "nothing found that can be read"}
 	}
 	if p.clients == 0 {
-		return cli.ExitStatus{Code: ExitNothing, Message: "nothing found" + unrelayed(q.Type)}
+		return cli.ExitStatus{Code: ExitNothing, Message: "nothing found" + f.whyEmpty(cmd, q, &server)}
 	}
 	if p.part != "" {
 		fmt.Fprintf(cmd.ErrOrStderr(), "leasehold: %s\n", p.part)
@@ -224,7 +226,7 @@ func (f *QueryFlags) everything() (q requestor.Query, err error) {
 	return q, nil
 }
 
-// duid is the DUID with which `leasehold query` asks: a DUID-UUID (RFC 6355) unless one was given.
+// duid is the DUID with which `leasehold query` asks: unless one was given, one by which nodes know that a person tries something.
 func (f *QueryFlags) duid() ([]byte, error) {
 	if f.requestorID != "" {
 		b, err := binding.ParseHex(f.requestorID)
@@ -233,7 +235,7 @@ func (f *QueryFlags) duid() ([]byte, error) {
 		}
 		return b, nil
 	}
-	return cli.NewDUID(), nil
+	return querylog.TrialDUID(), nil
 }
 
 // findServer finds the server for `leasehold query` without --server: this machine's node, or else the cluster of `leasehold dev`. With

@@ -23,6 +23,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/daemon"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/monitor"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/policy"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/relays"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/search"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/connlimit"
@@ -31,6 +32,7 @@ import (
 	peerv1 "github.com/leasehold/leasehold/proto/peer/v1"
 	"github.com/leasehold/leasehold/protocol/bulk"
 	"github.com/leasehold/leasehold/protocol/leasequery"
+	"github.com/leasehold/leasehold/protocol/querylog"
 	"github.com/leasehold/leasehold/protocol/starttls"
 	"github.com/leasehold/leasehold/protocol/udp"
 )
@@ -54,6 +56,9 @@ type Process struct {
 	monitor        *monitor.Monitor
 	raftMetrics    *RaftMetrics
 	reloadError    atomic.Pointer[string] // why the newest reload was refused; nil: it was not
+
+	queries *querylog.Log // what requestors have asked
+	relays  *relays.Service
 
 	bulk   *bulk.Server
 	udp    *udp.Server           // nil where leasequery over UDP is off
@@ -183,9 +188,12 @@ func (n *Process) assembleServices(machine *fsm.FSM, registry *prometheus.Regist
 	peerv1.RegisterPeerServer(n.rpc, rpc.NewPeerService(n.node))
 	engine := leasequery.New(EngineConfig(n.cfg, leasequery.NewMetrics(registry), n.log.With("part", "leasequery")), n.node)
 	answering := n.budget.fit(BulkConfig(n.cfg, n.tls), daemon.OpenFiles(), n.log)
-	answering.Answering = n.node.Ready()
+	n.queries = querylog.New()
+	answering.Answering, answering.Queries = n.node.Ready(), n.queries
 	n.bulk = bulk.New(answering, engine, requestors, n.log.With("part", "bulk"), bulk.NewMetrics(registry))
 	n.assembleUDP(engine, requestors, registry)
+	n.relays = relays.NewService(relays.Config{Node: n.node, Dialer: n.pool, Queries: n.queries, Policy: n.rules.inForce})
+	adminv1.RegisterRelaysServer(n.rpc, n.relays)
 	n.node.EnforceDocument(fsm.DocumentPolicy, n.enforcePolicy)
 	policies := &policy.Service{Node: n.node, Dialer: n.pool, Store: n.rules.store, Connected: n.bulk.Connections,
 		File: func() config.Policy { return n.now.Load().Policy() }}

@@ -20,7 +20,7 @@ import (
 // assembleMonitor builds what gathers the findings.
 func (n *Process) assembleMonitor(policy adminv1.PolicyServer, registry prometheus.Registerer) {
 	n.monitor = monitor.New(monitor.Deps{
-		Node: n.node, Admin: n.administration, Policy: policy, Dialer: n.pool, Config: n.now.Load, Own: n.facts, Log: n.log.With("part", "findings"),
+		Node: n.node, Admin: n.administration, Policy: policy, Relays: n.relays.Report, Dialer: n.pool, Config: n.now.Load, Own: n.facts, Log: n.log.With("part", "findings"),
 		Peers: func() []membership.Peer {
 			if n.gossip == nil {
 				return nil

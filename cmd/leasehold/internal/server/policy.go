@@ -20,8 +20,17 @@ type rules struct {
 	store  *policy.Store
 	digest atomic.Pointer[string] // of both
 
-	mu      sync.Mutex    // held while either changes, until the servers have the result
-	cluster config.Policy // the version in force
+	mu         sync.Mutex         // held while either changes, until the servers have the result
+	cluster    config.Policy      // the version in force
+	merged     config.Policy      // with the file
+	requestors *leasequery.Policy // made from merged
+}
+
+// inForce returns the node's policy, and the requestors that were made from it.
+func (r *rules) inForce() (config.Policy, *leasequery.Policy) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.merged, r.requestors
 }
 
 // join returns the requestors of a version of the cluster's policy and of the node's file, which count from now on. mu is held.
@@ -32,7 +41,7 @@ func (r *rules) join(cluster config.Policy, cfg *config.Config) (*leasequery.Pol
 		return nil, err
 	}
 	digest := policy.Digest(merged, cfg.Active.Sensitive)
-	r.cluster = cluster
+	r.cluster, r.merged, r.requestors = cluster, merged, requestors
 	r.digest.Store(&digest)
 	return requestors, nil
 }

@@ -99,7 +99,7 @@ func TestNothingIsLostInTranslation(t *testing.T) {
 		t.Errorf("what counts for all is not in the stanza: %+v", r)
 	}
 	b := server.BulkConfig(cfg, nil)
-	requireEveryField(t, b, "Answering", "MaxViewPinned", "MaxViewsKept", "SendBuffer")
+	requireEveryField(t, b, "Answering", "Queries", "MaxViewPinned", "MaxViewsKept", "SendBuffer")
 	requireEveryField(t, b.TLS, "Credentials")
 	requireEveryField(t, b.Active)
 }

@@ -60,7 +60,7 @@ func (n *Process) assembleUDP(engine *leasequery.Engine, policy *leasequery.Poli
 		return
 	}
 	c := udpConfig(n.cfg)
-	c.Answering = n.node.Ready()
+	c.Answering, c.Queries = n.node.Ready(), n.queries
 	if len(n.cfg.UDP.Multicast) > 0 {
 		c.Leader = n.node.IsLeader
 	}

@@ -1,0 +1,109 @@
+package diagnose
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// fullPool is how much of a pool is delegated when it counts as full.
+const fullPool = 0.9
+
+// StoreRelayData says how leases get relay data.
+const StoreRelayData = `Let the DHCP server store relay data; in Kea: "store-extended-info": true. Each lease gets it when its client renews.`
+
+func countRules() []Rule {
+	return []Rule{{
+		ID: "leases-no-relay-data", About: Cluster, Severity: Warning, Alert: time.Hour, Find: leasesWithoutRelayData,
+		Means:  "Leases on a link with a relay have no relay data. On other links it is a note: their clients may need no relay.",
+		Effect: "Queries by relay-id and remote-id do not find these leases: after a restart of their relay, these customers have no route.",
+		Cure:   StoreRelayData + " Until then, a query by link-address finds all.",
+	}, {
+		ID: "leases-falling", About: Source, Severity: Warning, Find: leasesFalling,
+		Means:  "A source or a relay-id has lost a fifth of its leases, and at least 100, in ten minutes. It is critical if nothing feeds the source, or its server cannot be read.",
+		Effect: "These customers are offline, or relays no longer learn their routes.",
+		Cure:   "Look whether clients still reach the DHCP server, and whether its agent runs.", Commands: []string{"leasehold sources"},
+	}, {
+		ID: "pool-full", About: Pool, Severity: Warning, Alert: 30 * time.Minute, Find: poolFull,
+		Means: "90 % of a pool of prefixes is delegated.", Effect: "When all pools of a link are full, new customers get no prefix.",
+		Cure: "Give the link a larger pool, or another one, at the DHCP server.",
+	}}
+}
+
+// WithoutRelayData says how many leases have no relay data.
+func WithoutRelayData(c *adminv1.LeaseCounts) string {
+	return fmt.Sprintf("%d of %s have no relay data", c.GetWithoutRelayData(), leases(c.GetLeases()))
+}
+
+// NoSuchRelayID says why a query by a relay-id that no lease has finds nothing, in one or more lines.
+func NoSuchRelayID(c *adminv1.LeaseCounts) string {
+	if c.GetLeases() == 0 {
+		return "the cluster has no leases"
+	}
+	lines := []string{"no lease has this relay-id"}
+	if n := int(c.GetRelayIdCount()); n > 0 {
+		var ids []string
+		for _, id := range c.GetRelayIds() {
+			ids = append(ids, fmt.Sprintf("%s (%s)", binding.FormatDUID(id.GetRelayId()), strings.TrimSuffix(leases(id.GetLeases())+", "+id.GetRelay(), ", ")))
+		}
+		lines = append(lines, "leases have these relay-ids: "+some(ids, n))
+	}
+	if c.GetWithoutRelayId() > 0 {
+		lines = append(lines, leases(c.GetWithoutRelayId())+" came through a relay that sends no relay-id (option 53)")
+	}
+	if c.GetWithoutRelayData() > 0 {
+		lines = append(lines, WithoutRelayData(c))
+	}
+	return strings.Join(lines, "\n")
+}
+
+func leasesWithoutRelayData(o *adminv1.Overview) []*Finding {
+	c := o.GetRelays().GetCounts()
+	if c.GetWithoutRelayData() == 0 || c.GetWithoutRelayData() == c.GetLeases() && c.GetRelayedWithoutRelayData() == 0 && !o.GetRelays().GetAskedByRelayData() {
+		return nil // nothing says that there are relays at all
+	}
+	sources := c.GetSourcesWithoutRelayData()
+	f := &Finding{Title: WithoutRelayData(c), Evidence: fmt.Sprintf("they are from %s; %d are on links that have a relay", some(sources, len(sources)), c.GetRelayedWithoutRelayData())}
+	if c.GetRelayedWithoutRelayData() == 0 {
+		f.Severity = Note
+	}
+	return []*Finding{f}
+}
+
+func leasesFalling(o *adminv1.Overview) (out []*Finding) {
+	falls := o.GetRelays().GetCounts().GetFalls()
+	if len(falls) == 0 {
+		return nil
+	}
+	rules := sourceRules()
+	unwell := func(source string) bool {
+		return slices.ContainsFunc(rules, func(r Rule) bool {
+			return (r.ID == "source-unfed" || r.ID == "source-unreadable") && slices.ContainsFunc(r.Find(o), func(f *Finding) bool { return f.GetSubject() == source })
+		})
+	}
+	for _, fall := range falls {
+		f := &Finding{Subject: fall.GetSource(), Evidence: fmt.Sprintf("%d within the last ten minutes, %d now", fall.GetBefore(), fall.GetNow())}
+		if f.Subject == "" {
+			f.About, f.Subject = Relay, cmp.Or(fall.GetRelay(), binding.FormatDUID(fall.GetRelayId()))
+		} else if unwell(f.Subject) {
+			f.Severity = Critical
+		}
+		f.Title = fmt.Sprintf("%s has lost %s", f.Subject, leases(fall.GetBefore()-fall.GetNow()))
+		out = append(out, f)
+	}
+	return out
+}
+
+func poolFull(o *adminv1.Overview) (out []*Finding) {
+	for _, p := range o.GetRelays().GetCounts().GetPools() {
+		if p.GetUsed() >= fullPool {
+			out = append(out, &Finding{Subject: p.GetPrefix(), Title: fmt.Sprintf("The pool %s is %d %% full", p.GetPrefix(), int(100*p.GetUsed())), Evidence: leases(p.GetLeases())})
+		}
+	}
+	return out
+}

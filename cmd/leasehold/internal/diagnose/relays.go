@@ -1,0 +1,239 @@
+package diagnose
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// How long a relay's problem lasts before it is a finding: a relay that loses its node needs some time to ask another.
+const (
+	retryGrace       = 10 * time.Second
+	resubscribeGrace = 30 * time.Second
+	maxDelay         = time.Minute
+)
+
+const noRoutes = "After a restart the relay does not learn its leases, so its customers have no route until they renew."
+
+func relayRules() []Rule {
+	return []Rule{{
+		ID: "nobody-allowed", About: Cluster, Severity: Warning, Alert: 30 * time.Minute, Find: nobodyAllowed,
+		Means: "The cluster has leases, and its policy has neither a relay nor a stanza.", Effect: "Every query is refused. " + noRoutes,
+		Cure: "Add each relay, with the address that it asks from:", Commands: []string{"leasehold relays add NAME ADDRESS"},
+	}, {
+		ID: "relay-refused", About: Relay, Severity: Critical, Alert: time.Minute, Find: byRelay(adminv1.RelayProblem_REFUSED, 0, "%s is refused"),
+		Means: "A relay that the policy has got an error status, or its TLS handshake failed, and it has had no answer since.", Effect: noRoutes,
+		Cure: "Correct the relay's query or certificate, or its stanza in the policy. The finding ends with its next answer.",
+	}, {
+		ID: "relay-limit", About: Relay, Severity: Critical, Alert: time.Minute, Find: byRelay(adminv1.RelayProblem_LIMIT, retryGrace, "%s is refused at a limit"),
+		Means: "A relay's connection or subscription was refused at a limit, and no node has accepted it for 10 s.", Effect: noRoutes,
+		Cure: "Raise the limit in each node's file, and reload: bulk.max_connections, active.max_subscriptions, udp.rate, or that of the relay's stanza.",
+	}, {
+		ID: "relay-cut-off", About: Relay, Severity: Critical, Alert: 2 * time.Minute, HiddenBy: []string{"no-quorum"},
+		Find:  byRelay(adminv1.RelayProblem_CUT_OFF, retryGrace, "%s got only a part of its answer"),
+		Means: "An answer by relay-id or link-address ended early, and no node has completed one for 10 s.", Effect: "The relay has no route for the customers that were not sent.",
+		Cure: "Make the relay ask again. If it reads slowly, raise bulk.data_timeout and bulk.max_view_age.",
+	}, {
+		ID: "relay-empty", About: Relay, Severity: Warning, Alert: 5 * time.Minute, Find: byRelay(adminv1.RelayProblem_EMPTY, 0, "%s gets an empty answer"),
+		Means:  "A relay asks by a relay-id that no lease has, or only for links that are not known. It is a note if no lease can be the relay's.",
+		Effect: noRoutes,
+		Cure:   "Make the relay ask by the relay-id or link-address that it puts into its clients' messages, and let the DHCP server store relay data.",
+	}, {
+		ID: "relay-gone", About: Relay, Severity: Warning, Alert: 5 * time.Minute, HiddenBy: []string{"no-quorum", "relay-limit", "relay-refused"},
+		Find:  byRelay(adminv1.RelayProblem_GONE, resubscribeGrace, "%s is no longer subscribed"),
+		Means: "A relay's subscription ended 30 s ago or more, and it has none at any node.", Effect: "The relay does not learn of changes.",
+		Cure: "Look whether the relay runs, and reaches port 547 (TCP) of all nodes. If it is gone for good, remove it from the policy.",
+	}, {
+		ID: "relay-behind", About: Relay, Severity: Warning, Alert: 5 * time.Minute, Find: relayBehind,
+		Means: "Changes have waited a minute for a subscriber, or it got DataMissing and sent no bulk query within a minute.", Effect: "The relay has routes that are out of date.",
+		Cure: "Look at the relay's load and at the network. After DataMissing it must ask for all of its leases; a longer active.catch_up makes that rarer.",
+	}, {
+		ID: "relay-unknown", About: Cluster, Severity: Note, Find: relayUnknown,
+		Means: "An address that the policy does not allow has asked. Anybody can send a packet, so this is never more than a note.", Effect: "If it is a relay of yours: " + noRoutes,
+		Cure: "If the address is yours, add it:",
+	}, {
+		ID: "relay-never-asked", About: Cluster, Severity: Note, Find: relayNeverAsked,
+		Means:  "No node remembers a query of a relay in the policy. Many relays ask only when they start, and nodes forget at a restart.",
+		Effect: "If it has tried: " + noRoutes, Cure: NeverAsked, Commands: []string{"leasehold relays"},
+	}, {
+		ID: "relay-data-unasked", About: Cluster, Severity: Note, Find: relayDataUnasked,
+		Means:  "A relay's bulk query did not ask for relay data (option 47), so its answer had none.",
+		Effect: "A relay that needs the interface-id to find a customer's port cannot make the route.",
+		Cure:   "If the relay needs relay data and cannot ask for it, set relay_data: always in the policy.",
+	}}
+}
+
+// NeverAsked says what to do about a relay of which no query has arrived.
+const NeverAsked = "If the relay has tried, a firewall is the usual cause: open port 547, TCP and UDP, from the relay to every node. Also check which servers it asks."
+
+// byRelay finds the relays that have had a problem of one kind for at least grace. title has a verb for the relay's name.
+func byRelay(kind adminv1.RelayProblem_Kind, grace time.Duration, title string) func(*adminv1.Overview) []*Finding {
+	return func(o *adminv1.Overview) (out []*Finding) {
+		report := o.GetRelays()
+		for _, r := range report.GetTroubled() {
+			p := ProblemOf(r, kind)
+			if p == nil || grace > 0 && milliseconds(report.GetNowMs()-p.GetSinceMs()) < grace {
+				continue
+			}
+			f := &Finding{Subject: r.GetName(), Title: fmt.Sprintf(title, r.GetName()), Evidence: Evidence(report, r, p)}
+			if unproven(report.GetCounts(), r, p) {
+				f.Severity = Note
+			}
+			out = append(out, f)
+		}
+		return out
+	}
+}
+
+// unproven reports whether a problem may be no relay's, or may affect no customer.
+func unproven(counts *adminv1.LeaseCounts, r *adminv1.Relay, p *adminv1.RelayProblem) bool {
+	switch q := p.GetQuery(); {
+	case q.GetKind() == adminv1.RelayQuery_UDP: // anybody can send a datagram with the relay's address
+		return true
+	case q.GetKind() == adminv1.RelayQuery_CONNECTION: // it may be `leasehold query`, which soon gives up
+		return !r.GetConfigured() && r.GetLeases() == 0 && milliseconds(q.GetLastMs()-q.GetFirstMs()) < resubscribeGrace
+	case p.GetKind() == adminv1.RelayProblem_EMPTY: // a relay without customers rightly gets nothing
+		unclaimed := slices.ContainsFunc(counts.GetRelayIds(), func(id *adminv1.RelayIDCount) bool { return id.GetRelay() == "" })
+		return r.GetLeases() == 0 && !unclaimed && counts.GetWithoutRelayData()+counts.GetWithoutRelayId() == 0
+	}
+	return false
+}
+
+// ProblemOf returns a relay's problem of the first of these kinds that it has; nil if it has none.
+func ProblemOf(r *adminv1.Relay, kinds ...adminv1.RelayProblem_Kind) *adminv1.RelayProblem {
+	for _, kind := range kinds {
+		if i := slices.IndexFunc(r.GetProblems(), func(p *adminv1.RelayProblem) bool { return p.GetKind() == kind }); i >= 0 {
+			return r.GetProblems()[i]
+		}
+	}
+	return nil
+}
+
+// Evidence says what shows a relay's problem.
+func Evidence(report *adminv1.RelayReport, r *adminv1.Relay, p *adminv1.RelayProblem) string {
+	q := p.GetQuery()
+	text := fmt.Sprintf("%s from %s at %s, %s ago: %s", Asked(q), q.GetFrom(), q.GetNode(), Span(max(milliseconds(report.GetNowMs()-q.GetLastMs()), 0)), Got(q))
+	if q.GetReason() != "" {
+		text += " (" + q.GetReason() + ")"
+	}
+	switch kind := p.GetKind(); {
+	case kind == adminv1.RelayProblem_DATA_MISSING:
+		text += fmt.Sprintf("\nit got DataMissing %s ago, and has sent no bulk query since", Span(milliseconds(report.GetNowMs()-p.GetSinceMs())))
+	case kind == adminv1.RelayProblem_EMPTY && q.GetType() == "relay-id":
+		text += "\n" + NoSuchRelayID(report.GetCounts())
+	case kind == adminv1.RelayProblem_STRANGER && r.GetLeases() > 0:
+		text += "\nit seems to be the relay of " + leases(r.GetLeases())
+	}
+	return text
+}
+
+// Asked says what a query asked for.
+func Asked(q *adminv1.RelayQuery) string {
+	text := strings.ToLower(q.GetKind().String())
+	if q.GetType() != "" {
+		text = strings.TrimSpace(text + " by " + q.GetType() + " " + q.GetValue())
+	}
+	if q.GetTrial() {
+		text += " (trial)"
+	}
+	return text
+}
+
+// Got says in a few words how a query ended.
+func Got(q *adminv1.RelayQuery) (text string) {
+	switch q.GetEnd() {
+	case adminv1.RelayQuery_COMPLETE:
+		text = "complete, " + leases(q.GetLeases())
+	case adminv1.RelayQuery_RUNNING:
+		return "subscribed, delay " + Span(milliseconds(q.GetDelayMs()))
+	case adminv1.RelayQuery_LIMITED:
+		text = "refused at a limit"
+	case adminv1.RelayQuery_HANDSHAKE:
+		text = "no TLS"
+	case adminv1.RelayQuery_CUT_OFF:
+		text = "ended after " + leases(q.GetLeases())
+	default:
+		text = cmp.Or(q.GetStatus(), "refused")
+	}
+	if q.GetCount() > 1 {
+		text += fmt.Sprintf(", %d times", q.GetCount())
+	}
+	return text
+}
+
+func leases(n uint64) string { return binding.FormatCount(n, "lease", "leases") }
+
+func nobodyAllowed(o *adminv1.Overview) []*Finding {
+	if r := o.GetRelays(); r.GetNobodyAllowed() && r.GetCounts().GetLeases() > 0 {
+		return []*Finding{{Title: "No relay may ask", Evidence: "the policy has neither a relay nor a stanza"}}
+	}
+	return nil
+}
+
+func relayBehind(o *adminv1.Overview) []*Finding {
+	return append(byRelay(adminv1.RelayProblem_BEHIND, maxDelay, "%s is behind")(o), byRelay(adminv1.RelayProblem_DATA_MISSING, maxDelay, "%s has missed changes")(o)...)
+}
+
+// maxNamed is how many relays a finding about several names.
+const maxNamed = 5
+
+func relayUnknown(o *adminv1.Overview) []*Finding {
+	strangers := slices.DeleteFunc(slices.Clone(o.GetRelays().GetTroubled()), func(r *adminv1.Relay) bool { return ProblemOf(r, adminv1.RelayProblem_STRANGER) == nil })
+	if len(strangers) == 0 {
+		return nil
+	}
+	slices.SortStableFunc(strangers, func(a, b *adminv1.Relay) int { return cmp.Compare(b.GetLeases(), a.GetLeases()) })
+	f := &Finding{Title: strangers[0].GetName() + " asks, and is not in the policy"}
+	if len(strangers) > 1 {
+		f.Title = "Several addresses ask, and are not in the policy"
+	}
+	var seen []string
+	for _, r := range strangers[:min(len(strangers), maxNamed)] {
+		p := ProblemOf(r, adminv1.RelayProblem_STRANGER)
+		seen, f.Commands = append(seen, Evidence(o.GetRelays(), r, p)), append(f.Commands, AddRelay(p.GetQuery().GetFrom()))
+	}
+	f.Evidence = strings.Join(seen, "\n")
+	return []*Finding{f}
+}
+
+// AddRelay returns the command that lets a stranger ask from an address. It leaves the name to the operator: that a stranger asks by a
+// relay's relay-id proves nothing.
+func AddRelay(address string) string {
+	return "leasehold relays add NAME " + Word(address, "ADDRESS")
+}
+
+func relayNeverAsked(o *adminv1.Overview) []*Finding {
+	r := o.GetRelays()
+	if r.GetNeverAsked() == 0 {
+		return nil
+	}
+	return []*Finding{{Title: "No query has arrived from " + some(r.GetNeverAskedNames(), int(r.GetNeverAsked())),
+		Evidence: "the nodes remember all queries of the last " + Span(milliseconds(r.GetNowMs()-r.GetSinceMs()))}}
+}
+
+func relayDataUnasked(o *adminv1.Overview) []*Finding {
+	var names []string
+	for _, r := range o.GetRelays().GetTroubled() {
+		if ProblemOf(r, adminv1.RelayProblem_RELAY_DATA_UNASKED) != nil {
+			names = append(names, r.GetName())
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return []*Finding{{Title: "Answers have no relay data for " + some(names, len(names)), Evidence: "the queries did not ask for option 47, or the policy hides it"}}
+}
+
+// some lists the first of n names.
+func some(names []string, n int) string {
+	names = names[:min(len(names), maxNamed)]
+	if n > len(names) {
+		return fmt.Sprintf("%s and %d more", strings.Join(names, ", "), n-len(names))
+	}
+	return strings.Join(names, ", ")
+}

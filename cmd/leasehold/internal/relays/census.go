@@ -1,0 +1,210 @@
+package relays
+
+import (
+	"context"
+	"encoding/binary"
+	"math"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/link"
+	"github.com/leasehold/leasehold/fsm/store"
+)
+
+// maxPaths bounds the memory of a census. Leases beyond it are in the totals, but count for no relay.
+const maxPaths = 1 << 18
+
+// path is the leases of one source on one link that came through the same relays.
+type path struct {
+	link   binding.LinkID
+	source string
+	leases uint64
+}
+
+// seenAt says that an address is a relay's on a path: the sender of its messages, or a link-address.
+type seenAt struct {
+	address netip.Addr
+	path    int
+}
+
+type linkCount struct{ leases, withoutRelayData uint64 }
+
+type poolCount struct {
+	leases uint64
+	used   float64 // of its address space
+}
+
+// census is the result of one walk over all leases. It never changes.
+type census struct {
+	change, linksChanged uint64 // of the state that was counted
+	at                   time.Time
+	took                 time.Duration
+	table                *link.Links
+
+	leases, withoutRelayID uint64
+	sources                map[string]uint64
+	withoutRelayData       map[string]uint64 // by source
+	links                  map[binding.LinkID]*linkCount
+	pools                  map[netip.Prefix]*poolCount
+	paths                  []path
+	byRelayID              map[string][]int // indexes of paths
+	byAddress              []seenAt         // sorted by address
+	falls                  []fall
+}
+
+// walker counts leases. It allocates only for what it meets for the first time.
+type walker struct {
+	*census
+	view    *store.View
+	known   map[string]int // paths by their keys
+	key     []byte
+	sources []uint64 // leases by the number of their source
+	bare    []uint64 // of these, those without relay data
+}
+
+// takeCensus counts the leases in a view. It returns nil if ctx ends first.
+func takeCensus(ctx context.Context, view *store.View) *census {
+	c := &census{
+		change: view.Change(), linksChanged: view.LinksChanged(), at: time.Now(), table: view.Links(),
+		sources: map[string]uint64{}, withoutRelayData: map[string]uint64{}, links: map[binding.LinkID]*linkCount{},
+		pools: map[netip.Prefix]*poolCount{}, byRelayID: map[string][]int{},
+	}
+	w := walker{census: c, view: view, known: map[string]int{}}
+	var client binding.Client
+	for n, cursor := 0, view.Walk(binding.Query{}); cursor.Next(&client); n++ {
+		if n%4096 == 0 && ctx.Err() != nil {
+			return nil
+		}
+		for i := range client.Entries {
+			if e := &client.Entries[i]; e.State == binding.Active {
+				w.count(client.Link, e)
+			}
+		}
+	}
+	for number, n := range w.sources {
+		if name := view.SourceName(uint16(number)); n > 0 {
+			c.sources[name] = n
+			if w.bare[number] > 0 {
+				c.withoutRelayData[name] = w.bare[number]
+			}
+		}
+	}
+	slices.SortFunc(c.byAddress, func(a, b seenAt) int { return a.address.Compare(b.address) })
+	c.took = time.Since(c.at)
+	return c
+}
+
+func (w *walker) count(id binding.LinkID, e *binding.Entry) {
+	on := w.links[id]
+	if on == nil {
+		on = &linkCount{}
+		w.links[id] = on
+	}
+	for len(w.sources) <= int(e.Source) {
+		w.sources, w.bare = append(w.sources, 0), append(w.bare, 0)
+	}
+	w.leases++
+	on.leases++
+	w.sources[e.Source]++
+	if e.Kind == binding.PD {
+		w.countInPool(id, e.Prefix)
+	}
+	if len(e.Chain) == 0 {
+		on.withoutRelayData++
+		w.bare[e.Source]++
+		return
+	}
+	w.countOnPath(id, e)
+}
+
+func (w *walker) countInPool(id binding.LinkID, prefix netip.Prefix) {
+	for _, pool := range w.table.Pools(id) {
+		if pool.Bits() > prefix.Bits() || !pool.Contains(prefix.Addr()) {
+			continue
+		}
+		p := w.pools[pool]
+		if p == nil {
+			p = &poolCount{}
+			w.pools[pool] = p
+		}
+		p.leases++
+		p.used += math.Ldexp(1, pool.Bits()-prefix.Bits())
+	}
+}
+
+func (w *walker) countOnPath(id binding.LinkID, e *binding.Entry) {
+	sender := e.Chain.Sender().As16()
+	w.key = append(binary.BigEndian.AppendUint64(w.key[:0], uint64(id)<<16|uint64(e.Source)), sender[:]...)
+	for level := range e.Chain.Levels {
+		a := level.Link.As16()
+		w.key = append(w.key, a[:]...)
+	}
+	bare := len(w.key)
+	for relayID := range e.Chain.RelayIDs {
+		w.key = append(append(w.key, byte(len(relayID))), relayID...)
+	}
+	if len(w.key) == bare {
+		w.withoutRelayID++
+	}
+	i, ok := w.known[string(w.key)]
+	if !ok {
+		if len(w.paths) == maxPaths {
+			return
+		}
+		i = w.addPath(id, e)
+	}
+	w.paths[i].leases++
+}
+
+func (w *walker) addPath(id binding.LinkID, e *binding.Entry) int {
+	i := len(w.paths)
+	w.known[string(w.key)] = i
+	w.paths = append(w.paths, path{link: id, source: w.view.SourceName(e.Source)})
+	seen := func(a netip.Addr) {
+		if !a.IsUnspecified() {
+			w.byAddress = append(w.byAddress, seenAt{a, i})
+		}
+	}
+	seen(e.Chain.Sender())
+	for level := range e.Chain.Levels {
+		seen(level.Link)
+	}
+	for relayID := range e.Chain.RelayIDs {
+		if paths := w.byRelayID[string(relayID)]; len(paths) == 0 || paths[len(paths)-1] != i {
+			w.byRelayID[string(relayID)] = append(paths, i)
+		}
+	}
+	return i
+}
+
+// through returns the paths on which a relay has an address in one of the prefixes.
+func (c *census) through(prefixes []netip.Prefix) (paths []int) {
+	for _, p := range prefixes {
+		i, _ := slices.BinarySearchFunc(c.byAddress, p.Masked().Addr(), func(s seenAt, a netip.Addr) int { return s.address.Compare(a) })
+		for ; i < len(c.byAddress) && p.Contains(c.byAddress[i].address); i++ {
+			paths = append(paths, c.byAddress[i].path)
+		}
+	}
+	slices.Sort(paths)
+	return slices.Compact(paths)
+}
+
+// selected returns the links that a query by this link-address selects.
+func (c *census) selected(a netip.Addr) []binding.LinkID {
+	links := c.table.Select(nil, a)
+	for _, i := range c.through([]netip.Prefix{netip.PrefixFrom(a, a.BitLen())}) {
+		links = append(links, c.paths[i].link)
+	}
+	slices.Sort(links)
+	return slices.Compact(links)
+}
+
+// on returns how many leases the paths have.
+func (c *census) on(paths []int) (leases uint64) {
+	for _, i := range paths {
+		leases += c.paths[i].leases
+	}
+	return leases
+}

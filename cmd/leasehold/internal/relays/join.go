@@ -1,0 +1,252 @@
+package relays
+
+import (
+	"bytes"
+	"cmp"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/fsm/binding"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// maxQueries is how many queries of one relay are sent: what three nodes remember of one address.
+const maxQueries = 48
+
+// relay is a relay while it is joined.
+type relay struct {
+	*adminv1.Relay
+	prefixes []netip.Prefix
+	links    []binding.LinkID // of its leases
+}
+
+// joined is the policy, the nodes' memory and the counts together.
+type joined struct {
+	roster *roster
+	memory memory
+	census *census // nil while the first walk runs
+	now    time.Time
+	seen   []*relay                 // that have asked, by name
+	known  map[*config.Relay]*relay // of these, those in the policy
+	owners map[string]string        // names by relay-id
+}
+
+func join(r *roster, m memory, c *census, now time.Time) *joined {
+	j := &joined{roster: r, memory: m, census: c, now: now, known: map[*config.Relay]*relay{}, owners: maps.Clone(r.owners)}
+	others := map[netip.Addr]*relay{}
+	for _, requestor := range m.requestors {
+		a, err := netip.ParseAddr(requestor.GetAddress())
+		if err != nil {
+			continue
+		}
+		var x *relay
+		if named, ok := r.byAddress.Lookup(a); ok {
+			if x = j.known[named]; x == nil {
+				x = configured(named)
+				j.known[named], j.seen = x, append(j.seen, x)
+			}
+		} else {
+			if x = others[a]; x == nil {
+				x = &relay{Relay: &adminv1.Relay{Name: cmp.Or(r.stanzaName(a), a.String()), Addresses: []string{a.String()}, Stranger: true},
+					prefixes: []netip.Prefix{netip.PrefixFrom(a, a.BitLen())}}
+				others[a], j.seen = x, append(j.seen, x)
+			}
+			x.Name, x.Stranger = cmp.Or(requestor.GetCertificate(), x.Name), x.Stranger && !requestor.GetAllowed()
+		}
+		x.Queries = append(x.Queries, requestor.GetQueries()...)
+	}
+	slices.SortFunc(j.seen, func(a, b *relay) int {
+		return cmp.Or(strings.Compare(a.Name, b.Name), slices.Compare(a.Addresses, b.Addresses))
+	})
+	for _, x := range j.seen {
+		slices.SortStableFunc(x.Queries, func(a, b *adminv1.RelayQuery) int { return cmp.Compare(b.GetLastMs(), a.GetLastMs()) })
+		markTrials(x.Queries)
+		j.match(x)
+		x.Problems = j.problems(x)
+		if id := string(x.RelayId); id != "" && !x.Stranger && j.owners[id] == "" && askedItself(x.Queries) {
+			j.owners[id] = x.Name
+		}
+	}
+	return j
+}
+
+func configured(r *config.Relay) *relay {
+	return &relay{Relay: &adminv1.Relay{Name: r.Name, Addresses: r.Addresses, RelayId: r.RelayIDBytes(), Configured: true}, prefixes: r.Prefixes()}
+}
+
+// askedItself reports whether any of the queries is more than a person's trial.
+func askedItself(queries []*adminv1.RelayQuery) bool {
+	return slices.ContainsFunc(queries, func(q *adminv1.RelayQuery) bool { return !q.GetTrial() })
+}
+
+// markTrials takes connections that ended before a query for trials, where all queries that were read are.
+func markTrials(queries []*adminv1.RelayQuery) {
+	own := func(q *adminv1.RelayQuery) bool { return !q.GetTrial() && q.GetKind() != adminv1.RelayQuery_CONNECTION }
+	if slices.ContainsFunc(queries, (*adminv1.RelayQuery).GetTrial) && !slices.ContainsFunc(queries, own) {
+		for _, q := range queries {
+			q.Trial = true
+		}
+	}
+}
+
+// ownQueries returns the queries that say most about a relay: its own, or without any the trials from its address.
+func ownQueries(queries []*adminv1.RelayQuery) []*adminv1.RelayQuery {
+	if !askedItself(queries) {
+		return queries
+	}
+	return slices.DeleteFunc(slices.Clone(queries), (*adminv1.RelayQuery).GetTrial)
+}
+
+// match finds the leases of a relay: by its relay-id, else by its addresses in their relay data, else by the links that it asks for.
+func (j *joined) match(x *relay) {
+	queries, c := ownQueries(x.Queries), j.census
+	if i := slices.IndexFunc(queries, func(q *adminv1.RelayQuery) bool { return q.GetType() == byRelayID }); i >= 0 && len(x.RelayId) == 0 {
+		x.RelayId, _ = binding.ParseHex(queries[i].GetValue()) // a malformed query has none
+	}
+	if c == nil {
+		return
+	}
+	paths, by := c.byRelayID[string(x.RelayId)], byRelayID
+	if len(paths) == 0 {
+		paths, by = c.through(x.prefixes), byAddress
+	}
+	x.Leases = c.on(paths)
+	for _, i := range paths {
+		x.links = append(x.links, c.paths[i].link)
+		if !slices.Contains(x.Sources, c.paths[i].source) {
+			x.Sources = append(x.Sources, c.paths[i].source)
+		}
+	}
+	for _, q := range queries {
+		if a, err := netip.ParseAddr(q.GetValue()); len(paths) == 0 && q.GetType() == byLink && err == nil {
+			x.links, by = append(x.links, c.selected(a)...), "link"
+		}
+	}
+	slices.Sort(x.Sources)
+	slices.Sort(x.links)
+	x.links = slices.Compact(x.links)
+	for _, id := range x.links {
+		if on := c.links[id]; on != nil {
+			x.WithoutRelayData += on.withoutRelayData
+			if len(paths) == 0 {
+				x.Leases += on.leases
+			}
+		}
+	}
+	if x.Leases > 0 {
+		x.MatchedBy = by
+	}
+}
+
+// report returns what is known about all relays together.
+func (j *joined) report() *adminv1.RelayReport {
+	out := &adminv1.RelayReport{
+		NowMs: j.now.UnixMilli(), SinceMs: j.memory.since, Nodes: j.memory.nodes, NobodyAllowed: j.roster.nobodyAllowed,
+		Relays: uint32(len(j.roster.relays)),
+	}
+	for i := range j.roster.relays {
+		if x := j.known[&j.roster.relays[i]]; x == nil || !askedItself(x.Queries) {
+			out.NeverAsked++
+			out.NeverAskedNames = first(append(out.NeverAskedNames, j.roster.relays[i].Name), maxListed)
+		}
+	}
+	listed := map[adminv1.RelayProblem_Kind]int{}
+	byLeases := slices.SortedStableFunc(slices.Values(j.seen), func(a, b *relay) int { return cmp.Compare(b.Leases, a.Leases) })
+	for _, x := range byLeases { // of many with one problem, those with most customers are listed
+		if x.Stranger {
+			out.Strangers++
+		} else if !x.Configured {
+			out.Relays++
+		}
+		for _, q := range x.Queries {
+			if q.GetEnd() == adminv1.RelayQuery_RUNNING {
+				out.Subscriptions++
+			}
+			if (q.GetType() == byRelayID || q.GetType() == byRemoteID) && !q.GetTrial() && !x.Stranger {
+				out.AskedByRelayData = true
+			}
+		}
+		var problems []*adminv1.RelayProblem
+		for _, p := range x.Problems {
+			if (!p.GetQuery().GetTrial() || x.Stranger) && listed[p.GetKind()] < maxListed {
+				listed[p.GetKind()]++
+				problems = append(problems, p)
+			}
+		}
+		if len(problems) > 0 {
+			out.Troubled = append(out.Troubled, &adminv1.Relay{
+				Name: x.Name, Addresses: first(x.Addresses, maxListed), RelayId: x.RelayId, Configured: x.Configured, Stranger: x.Stranger,
+				Leases: x.Leases, MatchedBy: x.MatchedBy, Sources: x.Sources, WithoutRelayData: x.WithoutRelayData, Problems: problems,
+			})
+		}
+	}
+	out.Counts = j.census.summary(j.owners, nil, j.now)
+	return out
+}
+
+// list returns all relays, or those that have this name, address or relay-id. Those with problems come first, and strangers last.
+func (j *joined) list(name string) (out []*adminv1.Relay) {
+	all := slices.Clone(j.seen)
+	for i := range j.roster.relays {
+		if r := &j.roster.relays[i]; j.known[r] == nil {
+			x := configured(r)
+			j.match(x)
+			all = append(all, x)
+		}
+	}
+	if name != "" {
+		all = called(all, name)
+	}
+	for _, x := range all {
+		if name != "" {
+			x.Links = j.linksOf(x)
+		}
+		x.Queries = first(x.Queries, maxQueries)
+		out = append(out, x.Relay)
+	}
+	rank := func(r *adminv1.Relay) int {
+		if r.GetStranger() {
+			return 2
+		}
+		return 1 - min(len(r.GetProblems()), 1)
+	}
+	slices.SortStableFunc(out, func(a, b *adminv1.Relay) int {
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), strings.Compare(a.GetName(), b.GetName()))
+	})
+	return out
+}
+
+// called returns the relays with a name; if there are none, those with this address or relay-id.
+func called(all []*relay, name string) []*relay {
+	if named := slices.DeleteFunc(slices.Clone(all), func(x *relay) bool { return x.Name != name }); len(named) > 0 {
+		return named
+	}
+	a, _ := netip.ParseAddr(name) // no prefix contains the zero Addr
+	id, _ := binding.ParseHex(name)
+	return slices.DeleteFunc(all, func(x *relay) bool {
+		return !slices.ContainsFunc(x.prefixes, func(p netip.Prefix) bool { return p.Contains(a) }) && (len(id) == 0 || !bytes.Equal(id, x.RelayId))
+	})
+}
+
+// linksOf returns the links behind a relay that have most leases.
+func (j *joined) linksOf(x *relay) (out []*adminv1.LinkCount) {
+	for _, id := range x.links {
+		on, prefixes := j.census.links[id], j.census.table.Prefixes(id)
+		if on == nil || len(prefixes) == 0 {
+			continue
+		}
+		l := &adminv1.LinkCount{Prefix: prefixes[0].String(), Labels: first(j.census.table.Labels(id), maxListed), Leases: on.leases, WithoutRelayData: on.withoutRelayData}
+		for _, pool := range j.census.table.Pools(id) {
+			if p := j.census.pools[pool]; p != nil {
+				l.PoolUsed = max(l.PoolUsed, min(p.used, 1))
+			}
+		}
+		out = append(out, l)
+	}
+	slices.SortStableFunc(out, func(a, b *adminv1.LinkCount) int { return cmp.Compare(b.GetLeases(), a.GetLeases()) })
+	return first(out, maxListed)
+}

@@ -1,0 +1,155 @@
+package relays
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+	"github.com/leasehold/leasehold/protocol/dhcpv6"
+)
+
+const (
+	// A failure counts for a day, unless something makes it good. A relay may have been taken out of service meanwhile.
+	problemLasts = 24 * time.Hour
+	// Requestors repeat queries over UDP by themselves, and strangers come and go: these count only while they go on.
+	passingLasts = 10 * time.Minute
+	// A relay may ask two nodes at once and close the slower connection, and the clocks of nodes differ. So an answer at another node
+	// makes a failure good even if it seems to have come this much earlier.
+	slack = 5 * time.Second
+	// minDelay is the least delay of a subscription that is a problem.
+	minDelay = time.Second
+)
+
+// problems returns the newest failure of each kind that nothing has made good.
+func (j *joined) problems(x *relay) (out []*adminv1.RelayProblem) {
+	queries := ownQueries(x.Queries)
+	for _, q := range queries {
+		kind, since := j.problem(x, q, queries)
+		if kind == 0 || slices.ContainsFunc(out, func(p *adminv1.RelayProblem) bool { return p.GetKind() == kind }) {
+			continue
+		}
+		shown := proto.CloneOf(q)
+		hideCustomer(shown) // problems go into findings, which everybody reads
+		out = append(out, &adminv1.RelayProblem{Kind: kind, SinceMs: since, Query: shown})
+	}
+	slices.SortFunc(out, func(a, b *adminv1.RelayProblem) int { return int(a.GetKind() - b.GetKind()) })
+	return out
+}
+
+// problem returns which problem one of a relay's queries shows, and since when; 0 for none.
+func (j *joined) problem(x *relay, q *adminv1.RelayQuery, all []*adminv1.RelayQuery) (adminv1.RelayProblem_Kind, int64) {
+	age, end := j.now.Sub(time.UnixMilli(q.GetLastMs())), q.GetEnd()
+	switch {
+	case x.Stranger && q.GetStranger() && age < problemLasts && (x.Leases > 0 || age < passingLasts):
+		return adminv1.RelayProblem_STRANGER, q.GetFirstMs()
+	case x.Stranger, q.GetStranger(): // the policy has changed since
+		return 0, 0
+	case end == adminv1.RelayQuery_RUNNING:
+		return j.problemOfSubscription(q, all)
+	case end == adminv1.RelayQuery_COMPLETE && q.GetLeases() > 0 && lists(q) && !q.GetRelayData() && !q.GetTrial():
+		if !slices.ContainsFunc(all, func(o *adminv1.RelayQuery) bool { return o.GetRelayData() && o.GetLastMs() >= q.GetLastMs() }) {
+			return adminv1.RelayProblem_RELAY_DATA_UNASKED, q.GetFirstMs()
+		}
+		return 0, 0
+	case q.GetLastMs() < j.memory.since, age > problemLasts, q.GetKind() == adminv1.RelayQuery_UDP && age > passingLasts:
+		return 0, 0
+	}
+	kind := j.failure(q)
+	if kind == 0 || slices.ContainsFunc(all, func(o *adminv1.RelayQuery) bool { return makesGood(o, q, kind) }) {
+		return 0, 0
+	}
+	if kind == adminv1.RelayProblem_GONE || kind == adminv1.RelayProblem_CUT_OFF { // earlier ones that are folded into it may have been made good
+		return kind, failingSince(q, all)
+	}
+	return kind, q.GetFirstMs()
+}
+
+// failingSince returns when a run of failures began. If the relay has had an answer since the first that is folded into q, only the
+// newest is certain.
+func failingSince(q *adminv1.RelayQuery, all []*adminv1.RelayQuery) int64 {
+	if q.GetKind() == adminv1.RelayQuery_SUBSCRIPTION || slices.ContainsFunc(all, func(o *adminv1.RelayQuery) bool {
+		return o.GetEnd() == adminv1.RelayQuery_COMPLETE && o.GetType() == q.GetType() && o.GetLastMs() >= q.GetFirstMs()
+	}) {
+		return q.GetLastMs()
+	}
+	return q.GetFirstMs()
+}
+
+// failure returns what went wrong with a query that has ended; 0 if nothing did.
+func (j *joined) failure(q *adminv1.RelayQuery) adminv1.RelayProblem_Kind {
+	unknown := q.GetStatus() == dhcpv6.StatusNotConfigured.String()
+	switch end := q.GetEnd(); {
+	case end == adminv1.RelayQuery_LIMITED:
+		return adminv1.RelayProblem_LIMIT
+	case end == adminv1.RelayQuery_CUT_OFF && q.GetKind() == adminv1.RelayQuery_SUBSCRIPTION:
+		return adminv1.RelayProblem_GONE
+	case end == adminv1.RelayQuery_CUT_OFF && lists(q):
+		return adminv1.RelayProblem_CUT_OFF
+	case end == adminv1.RelayQuery_HANDSHAKE, end == adminv1.RelayQuery_REFUSED && !unknown:
+		return adminv1.RelayProblem_REFUSED
+	case end != adminv1.RelayQuery_CUT_OFF && q.GetLeases() == 0 && j.selectsNothing(q):
+		return adminv1.RelayProblem_EMPTY
+	}
+	return 0
+}
+
+// selectsNothing reports whether a query asks by a relay-id that no lease has now, or for a link that is not known now.
+func (j *joined) selectsNothing(q *adminv1.RelayQuery) bool {
+	if j.census == nil {
+		return false
+	}
+	switch q.GetType() {
+	case byRelayID:
+		id, err := binding.ParseHex(q.GetValue())
+		return err == nil && len(j.census.byRelayID[string(id)]) == 0
+	case byLink:
+		a, err := netip.ParseAddr(q.GetValue())
+		return err == nil && len(j.census.selected(a)) == 0
+	}
+	return false
+}
+
+// makesGood reports whether the query o shows that the relay has got over the failure of q.
+func makesGood(o, q *adminv1.RelayQuery, kind adminv1.RelayProblem_Kind) bool {
+	runs := o.GetEnd() == adminv1.RelayQuery_RUNNING
+	subscribed := runs || o.GetKind() == adminv1.RelayQuery_SUBSCRIPTION && o.GetEnd() == adminv1.RelayQuery_CUT_OFF && q.GetEnd() != adminv1.RelayQuery_CUT_OFF
+	if !subscribed && o.GetEnd() != adminv1.RelayQuery_COMPLETE {
+		return false
+	}
+	began := q.GetLastMs() - q.GetTookUs()/1000
+	if o.GetNode() != q.GetNode() {
+		began -= slack.Milliseconds()
+	}
+	later := o.GetLastMs() >= began
+	switch {
+	case kind == adminv1.RelayProblem_EMPTY && q.GetType() == byLink: // a relay asks for each of its links, also for those without DHCPv6
+		return o.GetType() == byLink && o.GetLeases() > 0
+	case kind == adminv1.RelayProblem_EMPTY:
+		return later && lists(o) && o.GetLeases() > 0
+	case q.GetKind() == adminv1.RelayQuery_SUBSCRIPTION:
+		return runs || subscribed && later
+	case q.GetKind() == adminv1.RelayQuery_CONNECTION:
+		return later && o.GetKind() != adminv1.RelayQuery_UDP
+	case q.GetKind() == adminv1.RelayQuery_UDP && kind == adminv1.RelayProblem_LIMIT: // some pass, while others are dropped
+		return o.GetKind() == q.GetKind() && o.GetLastMs() > q.GetLastMs()+time.Second.Milliseconds()
+	}
+	return later && o.GetKind() == q.GetKind() && (lists(o) || !lists(q))
+}
+
+// problemOfSubscription returns the problem of a subscription that runs: changes wait, or the relay lacks some and has not asked for them.
+func (j *joined) problemOfSubscription(q *adminv1.RelayQuery, all []*adminv1.RelayQuery) (adminv1.RelayProblem_Kind, int64) {
+	if q.GetDelayMs() >= minDelay.Milliseconds() {
+		return adminv1.RelayProblem_BEHIND, j.now.UnixMilli() - q.GetDelayMs()
+	}
+	missing := q.GetDataMissingMs()
+	if missing > j.memory.since && !slices.ContainsFunc(all, func(o *adminv1.RelayQuery) bool {
+		return o.GetKind() == adminv1.RelayQuery_BULK && o.GetEnd() == adminv1.RelayQuery_COMPLETE && o.GetLastMs() >= missing-slack.Milliseconds()
+	}) {
+		return adminv1.RelayProblem_DATA_MISSING, missing
+	}
+	return 0, 0
+}

@@ -1,0 +1,168 @@
+package relays
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/fsm/binding"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+	"github.com/leasehold/leasehold/protocol/dhcpv6"
+	"github.com/leasehold/leasehold/protocol/querylog"
+)
+
+// The types of queries, as `leasehold query` calls them.
+const (
+	byAddress  = "address"
+	byClientID = "client-id"
+	byRelayID  = "relay-id"
+	byLink     = "link-address"
+	byRemoteID = "remote-id"
+)
+
+// ownRequestors returns what this node remembers.
+func (s *Service) ownRequestors(brief bool) (out []*adminv1.Requestor) {
+	_, requestors := s.config.Policy()
+	for _, r := range s.config.Queries.Records(brief) {
+		x := &adminv1.Requestor{Address: r.Address.String()}
+		_, x.Allowed = requestors.Lookup(r.Address)
+		if _, ok := requestors.LookupNames(r.Names); ok {
+			x.Allowed, x.Certificate = true, strings.ToValidUTF8(r.Names[0], "?")
+		}
+		for i := range r.Outcomes {
+			q := queryOf(&r.Outcomes[i])
+			q.Node, q.From, q.Stranger = s.config.Node.Name(), x.Address, r.Stranger
+			x.Queries = append(x.Queries, q)
+		}
+		out = append(out, x)
+	}
+	return out
+}
+
+func queryOf(o *querylog.Outcome) *adminv1.RelayQuery {
+	q := &adminv1.RelayQuery{
+		Kind: adminv1.RelayQuery_Kind(o.Kind), End: adminv1.RelayQuery_End(o.End), // both have the same numbers
+		Reason: strings.ToValidUTF8(o.Reason, "?"), Leases: o.Leases, Count: o.Count, RelayData: o.RelayData, Trial: o.Trial,
+		FirstMs: o.First.UnixMilli(), LastMs: o.Last.UnixMilli(), TookUs: o.Took.Microseconds(), DelayMs: o.Delay.Milliseconds(),
+	}
+	if o.Status != dhcpv6.StatusSuccess || o.End == querylog.Complete || o.End == querylog.Running {
+		q.Status = o.Status.String()
+	}
+	if !o.DataMissing.IsZero() {
+		q.DataMissingMs = o.DataMissing.UnixMilli()
+	}
+	q.Value = binding.FormatDUID(o.Value)
+	switch o.Type {
+	case dhcpv6.QueryByAddress:
+		q.Type = byAddress
+		if a, ok := netip.AddrFromSlice(o.Value); ok {
+			q.Value = a.String()
+		}
+	case dhcpv6.QueryByClientID:
+		q.Type = byClientID
+	case dhcpv6.QueryByRelayID:
+		q.Type = byRelayID
+	case dhcpv6.QueryByRemoteID:
+		q.Type = byRemoteID
+	case dhcpv6.QueryByLinkAddress:
+		q.Type = byLink
+		if o.Link.IsValid() {
+			q.Value = o.Link.String()
+		}
+	}
+	return q
+}
+
+// lists reports whether a query is one by which a relay gets all of its leases. The others are about one customer.
+func lists(q *adminv1.RelayQuery) bool { return q.GetType() == byRelayID || q.GetType() == byLink }
+
+// hideCustomer removes from a query what it says about a customer.
+func hideCustomer(q *adminv1.RelayQuery) {
+	if lists(q) {
+		return
+	}
+	q.Value = ""
+	if q.GetStatus() == dhcpv6.StatusNotConfigured.String() { // its text repeats the address
+		q.Reason = ""
+	}
+}
+
+// memory is what all nodes remember.
+type memory struct {
+	nodes      []*adminv1.RelayWitness
+	requestors []*adminv1.Requestor
+	since      int64 // from when on nothing is missing, in Unix milliseconds
+}
+
+// recall asks all members at once.
+func (s *Service) recall(ctx context.Context, brief bool, patience time.Duration) (m memory) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	members := slices.DeleteFunc(slices.Clone(s.config.Node.Members()), func(m cluster.Member) bool { return m.ID == s.config.Node.ID() })
+	m.nodes = make([]*adminv1.RelayWitness, len(members))
+	theirs := make([][]*adminv1.Requestor, len(members))
+	var asking sync.WaitGroup
+	for i, member := range members {
+		asking.Go(func() {
+			var err error
+			node := &adminv1.RelayWitness{Name: member.Name}
+			switch theirs[i], node.SinceMs, err = s.requestorsOf(ctx, member, brief); {
+			case status.Code(err) == codes.Unimplemented:
+				node.Error = "it runs an older version"
+			case err != nil:
+				node.Error = cmp.Or(status.Convert(err).Message(), "no answer")
+			}
+			m.nodes[i] = node
+		})
+	}
+	own := s.ownRequestors(brief)
+	asking.Wait()
+	m.requestors = append(own, slices.Concat(theirs...)...)
+	m.nodes = append(m.nodes, &adminv1.RelayWitness{Name: s.config.Node.Name(), SinceMs: s.config.Queries.Since().UnixMilli()})
+	slices.SortFunc(m.nodes, func(a, b *adminv1.RelayWitness) int { return strings.Compare(a.GetName(), b.GetName()) })
+	m.since = s.horizon(m.nodes)
+	return m
+}
+
+// horizon returns the time before which a failure proves nothing: the relay may have got its answer at a node that has restarted since,
+// or that no longer answers.
+func (s *Service) horizon(nodes []*adminv1.RelayWitness) (since int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	silent := map[string]int64{}
+	for _, n := range nodes {
+		if n.GetError() != "" {
+			silent[n.GetName()] = cmp.Or(s.silent[n.GetName()], time.Now().UnixMilli())
+		}
+		since = max(since, n.GetSinceMs(), silent[n.GetName()])
+	}
+	s.silent = silent
+	return since
+}
+
+func (s *Service) requestorsOf(ctx context.Context, m cluster.Member, brief bool) (all []*adminv1.Requestor, since int64, err error) {
+	conn, err := s.config.Dialer.Conn(m.GRPCAddress)
+	if err != nil {
+		return nil, 0, err
+	}
+	stream, err := adminv1.NewRelaysClient(conn).ListRequestors(ctx, &adminv1.ListRequestorsRequest{Brief: brief})
+	for err == nil {
+		var r *adminv1.ListRequestorsResponse
+		r, err = stream.Recv()
+		all, since = append(all, r.GetRequestors()...), max(since, r.GetSinceMs())
+	}
+	if !errors.Is(err, io.EOF) {
+		return nil, 0, err
+	}
+	return all, since, nil
+}

@@ -1,0 +1,41 @@
+package relays
+
+import (
+	"net/netip"
+
+	"github.com/gaissmai/bart"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/protocol/leasequery"
+)
+
+// roster is the relays of one version of the policy. It never changes.
+type roster struct {
+	requestors    *leasequery.Policy // tells the versions apart
+	relays        []config.Relay
+	byAddress     bart.Table[*config.Relay]
+	owners        map[string]string // names by relay-id
+	nobodyAllowed bool
+}
+
+func newRoster(p config.Policy, requestors *leasequery.Policy) *roster {
+	r := &roster{requestors: requestors, relays: p.Relays, owners: map[string]string{}, nobodyAllowed: len(p.Relays)+len(p.Requestors) == 0}
+	for i := range r.relays {
+		relay := &r.relays[i]
+		for _, prefix := range relay.Prefixes() {
+			r.byAddress.Insert(prefix, relay)
+		}
+		if id := relay.RelayIDBytes(); len(id) > 0 {
+			r.owners[string(id)] = relay.Name
+		}
+	}
+	return r
+}
+
+// stanzaName returns the name of the stanza that is about this one address; empty if there is none.
+func (r *roster) stanzaName(a netip.Addr) string {
+	if stanza, ok := r.requestors.Lookup(a); ok && len(stanza.Prefixes) == 1 && stanza.Prefixes[0].IsSingleIP() {
+		return stanza.Name
+	}
+	return ""
+}

@@ -1,0 +1,117 @@
+package relays
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/access"
+	"github.com/leasehold/leasehold/cluster/forward"
+	"github.com/leasehold/leasehold/cluster/mtls"
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+	"github.com/leasehold/leasehold/protocol/leasequery"
+	"github.com/leasehold/leasehold/protocol/querylog"
+)
+
+const (
+	reportPatience = time.Second     // for other nodes and for a walk, in a report
+	listPatience   = 3 * time.Second // the same for a person who lists the relays
+	perMessage     = 64              // relays or requestors: each has at most maxQueries queries of under 1 KiB, and gRPC takes 4 MiB
+)
+
+// Config is what the Service of a node reads.
+type Config struct {
+	Node    *cluster.Node
+	Dialer  forward.Dialer
+	Queries *querylog.Log
+	// Policy returns the node's policy, and the requestors that were made from it. The latter are another pointer after each change.
+	Policy func() (config.Policy, *leasequery.Policy)
+}
+
+// Service is the gRPC service Relays of a node.
+type Service struct {
+	adminv1.UnimplementedRelaysServer
+	config  Config
+	counter *counter
+
+	mu     sync.Mutex
+	silent map[string]int64 // since when members do not answer, by name, in Unix milliseconds
+	roster *roster
+}
+
+// NewService makes the service. It starts nothing.
+func NewService(c Config) *Service { return &Service{config: c, counter: newCounter(c.Node.StaleView)} }
+
+// Run counts leases whenever a call needs it, until ctx ends.
+func (s *Service) Run(ctx context.Context) { s.counter.run(ctx) }
+
+// Report returns what findings are made from. It has nothing about any customer, and takes at most about a second.
+func (s *Service) Report(ctx context.Context) *adminv1.RelayReport {
+	return s.join(ctx, true, false, reportPatience).report()
+}
+
+func (s *Service) join(ctx context.Context, brief, anew bool, patience time.Duration) *joined {
+	var counted *census
+	var counting sync.WaitGroup
+	counting.Go(func() { counted = s.counter.get(ctx, anew, patience) })
+	m := s.recall(ctx, brief, patience)
+	counting.Wait()
+	return join(s.currentRoster(), m, counted, time.Now())
+}
+
+func (s *Service) currentRoster() *roster {
+	policy, requestors := s.config.Policy()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.roster == nil || s.roster.requestors != requestors {
+		s.roster = newRoster(policy, requestors)
+	}
+	return s.roster
+}
+
+// ListRelays sends the report, and then the relays.
+func (s *Service) ListRelays(r *adminv1.ListRelaysRequest, stream grpc.ServerStreamingServer[adminv1.ListRelaysResponse]) error {
+	j := s.join(stream.Context(), r.GetBrief(), true, listPatience)
+	if err := stream.Send(&adminv1.ListRelaysResponse{Report: j.report()}); err != nil {
+		return err
+	}
+	role := mtls.Role(access.Caller(stream.Context()).Role) // empty without TLS, where everybody may do everything
+	seesCustomers := role == "" || role == mtls.Operator || role == mtls.Support
+	for some := range slices.Chunk(j.list(r.GetName()), perMessage) {
+		for _, relay := range some {
+			for _, q := range relay.GetQueries() {
+				if !seesCustomers {
+					hideCustomer(q)
+				}
+			}
+		}
+		if err := stream.Send(&adminv1.ListRelaysResponse{Relays: some}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// CountLeases returns the counts of this node's copy of the leases.
+func (s *Service) CountLeases(ctx context.Context, r *adminv1.CountLeasesRequest) (*adminv1.CountLeasesResponse, error) {
+	counts := s.counter.get(ctx, false, reportPatience).summary(s.currentRoster().owners, r.GetRelayId(), time.Now())
+	return &adminv1.CountLeasesResponse{Counts: counts, ServerDuid: s.config.Node.ServerDUID()}, nil
+}
+
+// ListRequestors sends what this node remembers.
+func (s *Service) ListRequestors(r *adminv1.ListRequestorsRequest, stream grpc.ServerStreamingServer[adminv1.ListRequestorsResponse]) error {
+	if err := stream.Send(&adminv1.ListRequestorsResponse{SinceMs: s.config.Queries.Since().UnixMilli()}); err != nil {
+		return err
+	}
+	for some := range slices.Chunk(s.ownRequestors(r.GetBrief()), perMessage) {
+		if err := stream.Send(&adminv1.ListRequestorsResponse{Requestors: some}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
