@@ -120,7 +120,7 @@ groups:
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"leases-no-relay-data\"})"
         for: 3600s
         annotations:
-          summary: "{{ $labels.subject }}: Leases on a link with a relay have no relay data. On other links it is a note: their clients may need no relay."
+          summary: "{{ $labels.subject }}: Ten or more leases on links with a relay have no relay data. Fewer, and those on other links, are a note: their clients may need no relay."
           description: "Queries by relay-id and remote-id do not find these leases: after a restart of their relay, these customers have no route. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#leases-no-relay-data."
       - alert: LeaseholdLeasesFalling
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"leases-falling\"})"

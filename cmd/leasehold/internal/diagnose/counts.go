@@ -14,13 +14,17 @@ import (
 // fullPool is how much of a pool is delegated when it counts as full.
 const fullPool = 0.9
 
+// minWithoutRelayData is how many leases on links with a relay lack relay data when it counts: a few clients may be on such a link
+// and reach the DHCP server directly.
+const minWithoutRelayData = 10
+
 // StoreRelayData says how leases get relay data.
 const StoreRelayData = `Let the DHCP server store relay data; in Kea: "store-extended-info": true. Each lease gets it when its client renews.`
 
 func countRules() []Rule {
 	return []Rule{{
 		ID: "leases-no-relay-data", About: Cluster, Severity: Warning, Alert: time.Hour, Find: leasesWithoutRelayData,
-		Means:  "Leases on a link with a relay have no relay data. On other links it is a note: their clients may need no relay.",
+		Means:  "Ten or more leases on links with a relay have no relay data. Fewer, and those on other links, are a note: their clients may need no relay.",
 		Effect: "Queries by relay-id and remote-id do not find these leases: after a restart of their relay, these customers have no route.",
 		Cure:   StoreRelayData + " Until then, a query by link-address finds all.",
 	}, {
@@ -69,7 +73,7 @@ func leasesWithoutRelayData(o *adminv1.Overview) []*Finding {
 	}
 	sources := c.GetSourcesWithoutRelayData()
 	f := &Finding{Title: WithoutRelayData(c), Evidence: fmt.Sprintf("they are from %s; %d are on links that have a relay", some(sources, len(sources)), c.GetRelayedWithoutRelayData())}
-	if c.GetRelayedWithoutRelayData() == 0 {
+	if c.GetRelayedWithoutRelayData() < minWithoutRelayData {
 		f.Severity = Note
 	}
 	return []*Finding{f}

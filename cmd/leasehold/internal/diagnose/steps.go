@@ -79,7 +79,7 @@ func relayDataStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Fi
 		return step
 	}
 	switch counts := report.GetCounts(); {
-	case r.GetWithoutRelayData() > 0:
+	case r.GetWithoutRelayData() >= minWithoutRelayData:
 		return failed("leases-no-relay-data", leases(r.GetWithoutRelayData())+" on its links have no relay data")
 	case counts.GetLeases() == 0:
 		return Step{State: Unknown}
@@ -87,6 +87,8 @@ func relayDataStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Fi
 		return Step{State: Passed, Evidence: "for all leases"}
 	case counts.GetWithoutRelayData() == counts.GetLeases():
 		return failed("leases-no-relay-data", WithoutRelayData(counts))
+	case r.GetWithoutRelayData() > 0:
+		return Step{State: Unknown, Evidence: "not for " + leases(r.GetWithoutRelayData()) + " on its links; those clients may need no relay"}
 	case r.GetLeases() == 0:
 		return Step{State: Unknown, Evidence: WithoutRelayData(counts)}
 	default:
