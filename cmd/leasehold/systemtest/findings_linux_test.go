@@ -30,8 +30,10 @@ func TestClosedPortIsFound(t *testing.T) {
 	one, two, three := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	c.Lead(t, one)
 	await := func(there bool, text string) {
+		var out string
+		defer func() { t.Logf("doctor said at last:\n%s", out) }()
 		clitest.Until(t, clitest.Deadline(t, 2*time.Minute), text, func() bool {
-			out, _ := one.Host.TryRun(clitest.Binary(t), "doctor", "--cluster", one.GRPC)
+			out, _ = one.Host.TryRun(clitest.Binary(t), "doctor", "--cluster", one.GRPC)
 			return strings.Contains(out, "Checked: 3 nodes") && strings.Contains(out, text) == there
 		})
 	}

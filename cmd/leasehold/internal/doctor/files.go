@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"strings"
+	"syscall"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
@@ -12,7 +13,7 @@ import (
 // file adds what reading the file of a node or an agent has shown. It returns whether the file can be used for further checks.
 func (e *examination) file(file string, warnings []config.Problem, err error) bool {
 	switch {
-	case errors.Is(err, fs.ErrNotExist):
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
 		return false
 	case err != nil && strings.Contains(err.Error(), fs.ErrPermission.Error()): // also of the keys that it names; the service may read them
 		e.skip(file, file, err.Error())
