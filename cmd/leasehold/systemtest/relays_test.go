@@ -21,6 +21,7 @@ import (
 	"github.com/leasehold/leasehold/internal/slowtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
+	"github.com/leasehold/leasehold/protocol/starttls"
 )
 
 // relayScene is a cluster whose one relay is this test.
@@ -302,4 +303,37 @@ func TestRelaysAreJoinedOverNodesThatRestart(t *testing.T) {
 	if said := s.says("node2 does not answer", "relays", "bng-7"); !strings.Contains(said, "00:03:00:01:09") {
 		t.Errorf("without a quorum, what node3 was asked is missing:\n%s", said)
 	}
+}
+
+func TestRelaysWithTLS(t *testing.T) {
+	slowtest.Skip(t)
+	t.Parallel()
+	const customer = "2001:db8:1000::1001"
+	r := newRevoking(t)
+	for _, args := range []string{"reader grafana", "support desk", "requestor bng-7"} {
+		r.issue(strings.Fields(args)...)
+	}
+	at := r.GRPC()
+	r.run("alice", at, "version", "relays", "add", "bng-7", "::1")
+	ask := func(files starttls.ClientFiles) error {
+		client, err := starttls.NewClient(files)
+		clitest.Must(t, err)
+		config := sceneConfig()
+		config.TLS = client
+		q := requestor.Query{Type: dhcpv6.QueryByAddress, Address: netip.MustParseAddr(customer)}
+		return requestor.QueryAny(clitest.Deadline(t, time.Minute), []string{r.Nodes[0].LeasequeryTCP}, config, q, nil)
+	}
+	clitest.Must(t, r.AwaitReady(clitest.Deadline(t, time.Minute)))
+	clitest.Until(t, clitest.Deadline(t, time.Minute), "a handshake with a certificate of the wrong authority fails", func() bool {
+		err := ask(starttls.ClientFiles{CA: r.path("ca.pem"), Certificate: r.path("alice.pem"), Key: r.path("alice.key")})
+		_, out, _ := clitest.Run(t, "doctor", "--cluster", at[0], "--cluster-cert", r.path("alice.pem"), "--cluster-key", r.path("alice.key"), "--cluster-ca", r.path("cluster-ca.pem"))
+		return err != nil && strings.Contains(out, "CRITICAL: bng-7 is refused [relay-refused]")
+	})
+	clitest.Until(t, clitest.Deadline(t, time.Minute), "the relay is answered", func() bool {
+		status, ok := errors.AsType[*requestor.StatusError](ask(starttls.ClientFiles{CA: r.path("ca.pem"), Certificate: r.path("bng-7.pem"), Key: r.path("bng-7.key")}))
+		return ok && status.Status == dhcpv6.StatusNotConfigured // the cluster has no links
+	})
+	r.run("alice", at, "ok       It may ask", "relays", "bng-7")
+	r.run("desk", at[1:], `"value":"`+customer, "relays", "--json")
+	r.run("grafana", at[1:], `"type":"address","value":"","end":"refused","status":"NotConfigured","leases":0`, "relays", "--json") // nor in a reason
 }

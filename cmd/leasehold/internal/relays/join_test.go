@@ -1,0 +1,95 @@
+package relays
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+	"github.com/leasehold/leasehold/protocol/leasequery"
+	"github.com/leasehold/leasehold/protocol/querylog"
+)
+
+// largest returns the largest policy, and a memory in which as many relays as possible are refused, each with so many queries.
+func largest(queries int, now time.Time) (*roster, memory) {
+	var p config.Policy
+	var m memory
+	for i := range 30000 {
+		address := fmt.Sprintf("2001:db8::%x", i+1)
+		p.Relays = append(p.Relays, config.Relay{Name: fmt.Sprint("bng-", i), Addresses: []string{address}})
+		if i < querylog.MaxRequestors {
+			q := &adminv1.RelayQuery{From: address, Kind: adminv1.RelayQuery_BULK, Type: byRemoteID, Value: strings.Repeat("ab:", 130),
+				End: adminv1.RelayQuery_REFUSED, Reason: strings.Repeat("x", 200), LastMs: now.UnixMilli()}
+			m.requestors = append(m.requestors, &adminv1.Requestor{Address: address, Allowed: true, Queries: slices.Repeat([]*adminv1.RelayQuery{q}, queries)})
+		}
+	}
+	return newRoster(p, &leasequery.Policy{}), m
+}
+
+func TestMessagesStaySmallWithTheLargestPolicy(t *testing.T) {
+	now := time.Now()
+	r, m := largest(maxQueries+2, now)
+	j := join(r, m, nil, now)
+	report := j.report()
+	if size := proto.Size(report); size > 64<<10 || report.GetNeverAsked() != 30000-querylog.MaxRequestors || len(report.GetTroubled()) != maxListed {
+		t.Errorf("the report has %d octets, %d relays that never asked and %d in trouble", size, report.GetNeverAsked(), len(report.GetTroubled()))
+	}
+	if value := report.GetTroubled()[0].GetProblems()[0].GetQuery().GetValue(); value != "" {
+		t.Errorf("the report has a customer's value: %s", value)
+	}
+	all := j.list("")
+	if size := proto.Size(&adminv1.ListRelaysResponse{Relays: all[:perMessage]}); size > 3<<20 || len(all) != 30000 {
+		t.Errorf("%d relays, the first message of %d octets", len(all), size)
+	}
+}
+
+func BenchmarkReport(b *testing.B) {
+	now := time.Now()
+	r, m := largest(3, now)
+	for b.Loop() {
+		join(r, m, nil, now).report()
+	}
+}
+
+// BenchmarkCensus counts a million leases behind a hundred relays. Its reference is the walk alone.
+func BenchmarkCensus(b *testing.B) {
+	s := store.New()
+	for batch := range 1000 {
+		relay := byte(batch % 100)
+		chain := binding.AppendChain(nil, netip.Addr{}, []binding.Level{{
+			Link: netip.AddrFrom16([16]byte{0x20, 1, 0xd, 0xb8, 0, relay, 15: 1}), Peer: netip.MustParseAddr("fe80::1"), Options: []byte{0, 53, 0, 3, 0, 2, relay},
+		}})
+		changes := make([]binding.Change, 1000)
+		for i := range changes {
+			a := [16]byte{0x20, 1, 0xd, 0xb8, 0, relay, 12: byte(batch >> 8), byte(batch), byte(i >> 8), byte(i)}
+			changes[i] = binding.Change{Event: binding.Upsert, Binding: binding.Binding{
+				Prefix: netip.PrefixFrom(netip.AddrFrom16(a), 128), DUID: a[:], Valid: 3600, LastTransaction: 1000, Chain: chain,
+			}}
+		}
+		s.Apply(store.Batch{Index: uint64(batch + 1), Clock: 1000, Source: "kea", Changes: changes})
+	}
+	view := s.View()
+	defer view.Release()
+	b.Run("walk", func(b *testing.B) {
+		var c binding.Client
+		for b.Loop() {
+			for cursor := view.Walk(binding.Query{}); cursor.Next(&c); {
+			}
+		}
+	})
+	b.Run("census", func(b *testing.B) {
+		for b.Loop() {
+			if c := takeCensus(b.Context(), view); c.leases != 1e6 || len(c.byRelayID) != 100 {
+				b.Fatalf("%d leases, %d relay-ids", c.leases, len(c.byRelayID))
+			}
+		}
+	})
+}
