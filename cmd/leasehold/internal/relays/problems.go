@@ -79,9 +79,13 @@ func failingSince(q *adminv1.RelayQuery, all []*adminv1.RelayQuery) int64 {
 	return q.GetFirstMs()
 }
 
+// answered reports whether a query got its whole answer. That the address or link is not known is an answer, too.
+func answered(q *adminv1.RelayQuery) bool {
+	return q.GetEnd() == adminv1.RelayQuery_COMPLETE || q.GetStatus() == dhcpv6.StatusNotConfigured.String()
+}
+
 // failure returns what went wrong with a query that has ended; 0 if nothing did.
 func (j *joined) failure(q *adminv1.RelayQuery) adminv1.RelayProblem_Kind {
-	unknown := q.GetStatus() == dhcpv6.StatusNotConfigured.String()
 	switch end := q.GetEnd(); {
 	case end == adminv1.RelayQuery_LIMITED:
 		return adminv1.RelayProblem_LIMIT
@@ -89,7 +93,7 @@ func (j *joined) failure(q *adminv1.RelayQuery) adminv1.RelayProblem_Kind {
 		return adminv1.RelayProblem_GONE
 	case end == adminv1.RelayQuery_CUT_OFF && lists(q):
 		return adminv1.RelayProblem_CUT_OFF
-	case end == adminv1.RelayQuery_HANDSHAKE, end == adminv1.RelayQuery_REFUSED && !unknown:
+	case end == adminv1.RelayQuery_HANDSHAKE, end == adminv1.RelayQuery_REFUSED && !answered(q):
 		return adminv1.RelayProblem_REFUSED
 	case end != adminv1.RelayQuery_CUT_OFF && q.GetLeases() == 0 && j.selectsNothing(q):
 		return adminv1.RelayProblem_EMPTY
@@ -117,7 +121,7 @@ func (j *joined) selectsNothing(q *adminv1.RelayQuery) bool {
 func makesGood(o, q *adminv1.RelayQuery, kind adminv1.RelayProblem_Kind) bool {
 	runs := o.GetEnd() == adminv1.RelayQuery_RUNNING
 	subscribed := runs || o.GetKind() == adminv1.RelayQuery_SUBSCRIPTION && o.GetEnd() == adminv1.RelayQuery_CUT_OFF && q.GetEnd() != adminv1.RelayQuery_CUT_OFF
-	if !subscribed && o.GetEnd() != adminv1.RelayQuery_COMPLETE {
+	if !subscribed && !answered(o) {
 		return false
 	}
 	began := q.GetLastMs() - q.GetTookUs()/1000
