@@ -33,7 +33,7 @@ func TestReferenceHoldsEveryKeyWithItsDefault(t *testing.T) {
 	want.Name, want.DataDir = "node1", "/var/lib/leasehold"
 	want.Requestors = got.Requestors
 	// An empty sequence in the file is the same as none.
-	got.Cluster.Join, got.Sensitive, got.Active.Sensitive, got.UDP.Multicast, got.Access = nil, nil, nil, nil, nil
+	got.Cluster.Join, got.Sensitive, got.Active.Sensitive, got.UDP.Multicast, got.Access, got.Findings.Silence = nil, nil, nil, nil, nil, nil
 	if d := cmp.Diff(want, got, equateAddrs); d != "" {
 		t.Errorf("the reference differs from the defaults (-default +reference):\n%s", d)
 	}
