@@ -63,7 +63,7 @@ func methodRules() map[string]rule {
 
 		adminv1.Admin_ListBindings_FullMethodName:  {does: "list bindings", roles: operator, action: audit.ListBindings},
 		adminv1.Admin_ListConflicts_FullMethodName: {does: "list conflicts between sources", roles: operator, action: audit.ListConflicts},
-		adminv1.Admin_SaveSnapshot_FullMethodName:  {does: "save a snapshot", roles: operator, action: audit.SaveSnapshot},
+		adminv1.Admin_SaveSnapshot_FullMethodName:  {does: "save a snapshot", roles: manages, action: audit.SaveSnapshot}, // for the timer of backups; a node has all of it on its disk
 
 		adminv1.Search_Find_FullMethodName: {does: "search for clients", roles: []mtls.Role{mtls.Operator, mtls.Support}, action: audit.Search},
 

@@ -45,7 +45,7 @@ var mayCall = map[string]string{
 	"/leasehold.admin.v1.Admin/Links":                                  "node, operator, reader, support",
 	"/leasehold.admin.v1.Admin/ListBindings":                           "operator",
 	"/leasehold.admin.v1.Admin/ListConflicts":                          "operator",
-	"/leasehold.admin.v1.Admin/SaveSnapshot":                           "operator",
+	"/leasehold.admin.v1.Admin/SaveSnapshot":                           "node, operator",
 	"/leasehold.admin.v1.Search/Find":                                  "operator, support",
 	"/leasehold.admin.v1.Sources/Forget":                               "operator, passing on",
 	"/leasehold.admin.v1.Revocations/Revoke":                           "operator, passing on",

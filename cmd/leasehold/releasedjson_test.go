@@ -40,6 +40,7 @@ func jsonLines(t *testing.T, root *cobra.Command) []string {
 	t.Helper()
 	out := slices.Concat(
 		fieldsOf(t, "leasehold snapshot save", operator.SnapshotJSON("file", filled[fsm.SnapshotInfo]())),
+		fieldsOf(t, "leasehold snapshot backup", operator.SnapshotJSON("file", filled[fsm.SnapshotInfo]())),
 		fieldsOf(t, "leasehold snapshot inspect", operator.SnapshotJSON("file", filled[fsm.SnapshotInfo]())),
 		fieldsOf(t, "leasehold snapshot restore", operator.RestoredJSON(filled[cluster.Restored]())),
 		fieldsOf(t, "leasehold recover", operator.RecoveredJSON(filled[cluster.Recovered]())),

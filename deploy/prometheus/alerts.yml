@@ -170,6 +170,12 @@ groups:
         annotations:
           summary: "{{ $labels.subject }}: A node has refused its file at a reload, or has lowered a limit because it may not open enough files."
           description: "The node does not do what its file says. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#node-config."
+      - alert: LeaseholdBackupOld
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"backup-old\"})"
+        for: 3600s
+        annotations:
+          summary: "{{ $labels.subject }}: Backups are set up on a node, and its newest verified one is two periods old, or none has worked yet."
+          description: "None now. If all nodes are lost, the leases, the policy and the revocations can only be restored as they were then. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#backup-old."
       - alert: LeaseholdNodeUnscraped
         expr: "up{job=\"leasehold\"} == 0"
         for: 120s

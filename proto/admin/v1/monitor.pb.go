@@ -361,6 +361,7 @@ type NodeFacts struct {
 	ReloadError   string                 `protobuf:"bytes,11,opt,name=reload_error,json=reloadError,proto3" json:"reload_error,omitempty"`       // why its newest reload was refused; empty: it was not
 	LoweredLimits string                 `protobuf:"bytes,12,opt,name=lowered_limits,json=loweredLimits,proto3" json:"lowered_limits,omitempty"` // limits that it has lowered to fit the limit of open files
 	Limits        string                 `protobuf:"bytes,13,opt,name=limits,proto3" json:"limits,omitempty"`                                    // the settings of its file that relays notice when they move to it
+	Backup        *BackupFacts           `protobuf:"bytes,20,opt,name=backup,proto3" json:"backup,omitempty"`                                    // absent where backups are not set up
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -486,6 +487,82 @@ func (x *NodeFacts) GetLimits() string {
 	return ""
 }
 
+func (x *NodeFacts) GetBackup() *BackupFacts {
+	if x != nil {
+		return x.Backup
+	}
+	return nil
+}
+
+// BackupFacts is how the backups on a node's machine are doing.
+type BackupFacts struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	AgeMs         *uint64                `protobuf:"varint,1,opt,name=age_ms,json=ageMs,proto3,oneof" json:"age_ms,omitempty"` // of the newest verified backup; absent: there is none
+	EveryMs       uint64                 `protobuf:"varint,2,opt,name=every_ms,json=everyMs,proto3" json:"every_ms,omitempty"` // how often one is due
+	Error         string                 `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`                     // why the last attempt failed; empty: it did not
+	Record        string                 `protobuf:"bytes,4,opt,name=record,proto3" json:"record,omitempty"`                   // the file from which the node knows this
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupFacts) Reset() {
+	*x = BackupFacts{}
+	mi := &file_admin_v1_monitor_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupFacts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupFacts) ProtoMessage() {}
+
+func (x *BackupFacts) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_v1_monitor_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupFacts.ProtoReflect.Descriptor instead.
+func (*BackupFacts) Descriptor() ([]byte, []int) {
+	return file_admin_v1_monitor_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *BackupFacts) GetAgeMs() uint64 {
+	if x != nil && x.AgeMs != nil {
+		return *x.AgeMs
+	}
+	return 0
+}
+
+func (x *BackupFacts) GetEveryMs() uint64 {
+	if x != nil {
+		return x.EveryMs
+	}
+	return 0
+}
+
+func (x *BackupFacts) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *BackupFacts) GetRecord() string {
+	if x != nil {
+		return x.Record
+	}
+	return ""
+}
+
 // SourceActivity is how a source has behaved since the asked node started.
 type SourceActivity struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -500,7 +577,7 @@ type SourceActivity struct {
 
 func (x *SourceActivity) Reset() {
 	*x = SourceActivity{}
-	mi := &file_admin_v1_monitor_proto_msgTypes[5]
+	mi := &file_admin_v1_monitor_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -512,7 +589,7 @@ func (x *SourceActivity) String() string {
 func (*SourceActivity) ProtoMessage() {}
 
 func (x *SourceActivity) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_monitor_proto_msgTypes[5]
+	mi := &file_admin_v1_monitor_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -525,7 +602,7 @@ func (x *SourceActivity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SourceActivity.ProtoReflect.Descriptor instead.
 func (*SourceActivity) Descriptor() ([]byte, []int) {
-	return file_admin_v1_monitor_proto_rawDescGZIP(), []int{5}
+	return file_admin_v1_monitor_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SourceActivity) GetSource() string {
@@ -595,7 +672,7 @@ const file_admin_v1_monitor_proto_rawDesc = "" +
 	"\bsince_ms\x18\n" +
 	" \x01(\x12R\asinceMs\x12\x1a\n" +
 	"\bsilenced\x18\v \x01(\tR\bsilenced\"\x11\n" +
-	"\x0fGetFactsRequest\"\xd9\x03\n" +
+	"\x0fGetFactsRequest\"\x92\x04\n" +
 	"\tNodeFacts\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tuptime_ms\x18\x02 \x01(\x04R\buptimeMs\x12 \n" +
@@ -611,9 +688,16 @@ const file_admin_v1_monitor_proto_rawDesc = "" +
 	" \x03(\v2\".leasehold.admin.v1.CertificateEndR\fcertificates\x12!\n" +
 	"\freload_error\x18\v \x01(\tR\vreloadError\x12%\n" +
 	"\x0elowered_limits\x18\f \x01(\tR\rloweredLimits\x12\x16\n" +
-	"\x06limits\x18\r \x01(\tR\x06limitsB\f\n" +
+	"\x06limits\x18\r \x01(\tR\x06limits\x127\n" +
+	"\x06backup\x18\x14 \x01(\v2\x1f.leasehold.admin.v1.BackupFactsR\x06backupB\f\n" +
 	"\n" +
-	"_disk_free\"\xa6\x01\n" +
+	"_disk_free\"}\n" +
+	"\vBackupFacts\x12\x1a\n" +
+	"\x06age_ms\x18\x01 \x01(\x04H\x00R\x05ageMs\x88\x01\x01\x12\x19\n" +
+	"\bevery_ms\x18\x02 \x01(\x04R\aeveryMs\x12\x14\n" +
+	"\x05error\x18\x03 \x01(\tR\x05error\x12\x16\n" +
+	"\x06record\x18\x04 \x01(\tR\x06recordB\t\n" +
+	"\a_age_ms\"\xa6\x01\n" +
 	"\x0eSourceActivity\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x19\n" +
 	"\bquiet_ms\x18\x02 \x01(\x04R\aquietMs\x12$\n" +
@@ -637,36 +721,38 @@ func file_admin_v1_monitor_proto_rawDescGZIP() []byte {
 	return file_admin_v1_monitor_proto_rawDescData
 }
 
-var file_admin_v1_monitor_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_admin_v1_monitor_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_admin_v1_monitor_proto_goTypes = []any{
 	(*GetOverviewRequest)(nil), // 0: leasehold.admin.v1.GetOverviewRequest
 	(*Overview)(nil),           // 1: leasehold.admin.v1.Overview
 	(*Finding)(nil),            // 2: leasehold.admin.v1.Finding
 	(*GetFactsRequest)(nil),    // 3: leasehold.admin.v1.GetFactsRequest
 	(*NodeFacts)(nil),          // 4: leasehold.admin.v1.NodeFacts
-	(*SourceActivity)(nil),     // 5: leasehold.admin.v1.SourceActivity
-	(*StatusResponse)(nil),     // 6: leasehold.admin.v1.StatusResponse
-	(*SourcesResponse)(nil),    // 7: leasehold.admin.v1.SourcesResponse
-	(*RelayReport)(nil),        // 8: leasehold.admin.v1.RelayReport
-	(*CertificateEnd)(nil),     // 9: leasehold.admin.v1.CertificateEnd
+	(*BackupFacts)(nil),        // 5: leasehold.admin.v1.BackupFacts
+	(*SourceActivity)(nil),     // 6: leasehold.admin.v1.SourceActivity
+	(*StatusResponse)(nil),     // 7: leasehold.admin.v1.StatusResponse
+	(*SourcesResponse)(nil),    // 8: leasehold.admin.v1.SourcesResponse
+	(*RelayReport)(nil),        // 9: leasehold.admin.v1.RelayReport
+	(*CertificateEnd)(nil),     // 10: leasehold.admin.v1.CertificateEnd
 }
 var file_admin_v1_monitor_proto_depIdxs = []int32{
-	6, // 0: leasehold.admin.v1.Overview.status:type_name -> leasehold.admin.v1.StatusResponse
-	4, // 1: leasehold.admin.v1.Overview.facts:type_name -> leasehold.admin.v1.NodeFacts
-	7, // 2: leasehold.admin.v1.Overview.sources:type_name -> leasehold.admin.v1.SourcesResponse
-	5, // 3: leasehold.admin.v1.Overview.activity:type_name -> leasehold.admin.v1.SourceActivity
-	2, // 4: leasehold.admin.v1.Overview.findings:type_name -> leasehold.admin.v1.Finding
-	8, // 5: leasehold.admin.v1.Overview.relays:type_name -> leasehold.admin.v1.RelayReport
-	9, // 6: leasehold.admin.v1.NodeFacts.certificates:type_name -> leasehold.admin.v1.CertificateEnd
-	0, // 7: leasehold.admin.v1.Monitor.GetOverview:input_type -> leasehold.admin.v1.GetOverviewRequest
-	3, // 8: leasehold.admin.v1.Monitor.GetFacts:input_type -> leasehold.admin.v1.GetFactsRequest
-	1, // 9: leasehold.admin.v1.Monitor.GetOverview:output_type -> leasehold.admin.v1.Overview
-	4, // 10: leasehold.admin.v1.Monitor.GetFacts:output_type -> leasehold.admin.v1.NodeFacts
-	9, // [9:11] is the sub-list for method output_type
-	7, // [7:9] is the sub-list for method input_type
-	7, // [7:7] is the sub-list for extension type_name
-	7, // [7:7] is the sub-list for extension extendee
-	0, // [0:7] is the sub-list for field type_name
+	7,  // 0: leasehold.admin.v1.Overview.status:type_name -> leasehold.admin.v1.StatusResponse
+	4,  // 1: leasehold.admin.v1.Overview.facts:type_name -> leasehold.admin.v1.NodeFacts
+	8,  // 2: leasehold.admin.v1.Overview.sources:type_name -> leasehold.admin.v1.SourcesResponse
+	6,  // 3: leasehold.admin.v1.Overview.activity:type_name -> leasehold.admin.v1.SourceActivity
+	2,  // 4: leasehold.admin.v1.Overview.findings:type_name -> leasehold.admin.v1.Finding
+	9,  // 5: leasehold.admin.v1.Overview.relays:type_name -> leasehold.admin.v1.RelayReport
+	10, // 6: leasehold.admin.v1.NodeFacts.certificates:type_name -> leasehold.admin.v1.CertificateEnd
+	5,  // 7: leasehold.admin.v1.NodeFacts.backup:type_name -> leasehold.admin.v1.BackupFacts
+	0,  // 8: leasehold.admin.v1.Monitor.GetOverview:input_type -> leasehold.admin.v1.GetOverviewRequest
+	3,  // 9: leasehold.admin.v1.Monitor.GetFacts:input_type -> leasehold.admin.v1.GetFactsRequest
+	1,  // 10: leasehold.admin.v1.Monitor.GetOverview:output_type -> leasehold.admin.v1.Overview
+	4,  // 11: leasehold.admin.v1.Monitor.GetFacts:output_type -> leasehold.admin.v1.NodeFacts
+	10, // [10:12] is the sub-list for method output_type
+	8,  // [8:10] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_admin_v1_monitor_proto_init() }
@@ -677,13 +763,14 @@ func file_admin_v1_monitor_proto_init() {
 	file_admin_v1_admin_proto_init()
 	file_admin_v1_relays_proto_init()
 	file_admin_v1_monitor_proto_msgTypes[4].OneofWrappers = []any{}
+	file_admin_v1_monitor_proto_msgTypes[5].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_v1_monitor_proto_rawDesc), len(file_admin_v1_monitor_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

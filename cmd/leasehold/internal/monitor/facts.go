@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/backup"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -65,6 +66,7 @@ func (m *Monitor) facts() *adminv1.NodeFacts {
 	m.own.complete(f, ready, time.Now())
 	f.Name, f.UptimeMs = m.deps.Node.Name(), uint64(time.Since(m.started).Milliseconds())
 	f.DiskFree, f.SnapshotSize = Disk(m.deps.Config().DataDir)
+	f.Backup = backup.Facts(m.deps.Config().DataDir, time.Now())
 	return f
 }
 

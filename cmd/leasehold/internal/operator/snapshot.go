@@ -26,7 +26,7 @@ func SnapshotCommand() *cobra.Command {
 		Use:   "snapshot",
 		Short: "Save the whole state to a file, and create a new cluster from it",
 	}
-	c.AddCommand(snapshotSaveCommand(), snapshotInspectCommand(), snapshotRestoreCommand())
+	c.AddCommand(snapshotSaveCommand(), snapshotBackupCommand(), snapshotInspectCommand(), snapshotRestoreCommand())
 	return c
 }
 

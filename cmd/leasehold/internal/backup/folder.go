@@ -1,0 +1,78 @@
+package backup
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/fsm"
+)
+
+const (
+	stamp      = "20060102T150405Z"
+	unfinished = "leasehold-unfinished"
+)
+
+// Add has save write a snapshot into a folder, and reads it again from there. Only if it is whole does it get its name, and do all but the
+// newest keep backups go. Other files stay, and so do the backups of other clusters: a new, empty cluster must not replace them.
+func Add(folder string, keep int, now time.Time, save func(file string) error) (file string, info fsm.SnapshotInfo, err error) {
+	if err := remove(folder, 0, func(name string) bool { return strings.HasPrefix(name, "."+unfinished) || name == unfinished }); err != nil {
+		return "", info, err // of a run that was killed
+	}
+	temporary := filepath.Join(folder, unfinished)
+	if err := save(temporary); err != nil {
+		return "", info, err
+	}
+	if info, err = verify(temporary); err != nil {
+		return "", info, errors.Join(fmt.Errorf("read the backup again: %w", err), os.Remove(temporary))
+	}
+	prefix := fmt.Sprintf("leasehold-%.8s-", info.ClusterID)
+	file = filepath.Join(folder, prefix+now.UTC().Format(stamp))
+	if err := rename(temporary, file); err != nil {
+		return "", info, fmt.Errorf("name the backup: %w", err)
+	}
+	return file, info, remove(folder, keep-1, func(name string) bool {
+		when, ours := strings.CutPrefix(name, prefix)
+		_, err := time.Parse(stamp, when)
+		return ours && err == nil && name != filepath.Base(file) // which stays also if the clock was set back
+	})
+}
+
+func verify(file string) (fsm.SnapshotInfo, error) {
+	f, err := os.Open(file)
+	if err != nil {
+		return fsm.SnapshotInfo{}, err
+	}
+	defer f.Close()
+	return fsm.VerifySnapshot(bufio.NewReaderSize(f, 1<<16))
+}
+
+// remove removes the chosen files of a folder, except for the last keep by name.
+func remove(folder string, keep int, chosen func(name string) bool) error {
+	files, err := os.ReadDir(folder)
+	files = slices.DeleteFunc(files, func(f os.DirEntry) bool { return !f.Type().IsRegular() || !chosen(f.Name()) })
+	for _, f := range files[:max(0, len(files)-keep)] {
+		err = errors.Join(err, os.Remove(filepath.Join(folder, f.Name())))
+	}
+	if err != nil {
+		return fmt.Errorf("remove old backups: %w", err)
+	}
+	return nil
+}
+
+// rename gives a file its name, and returns when that is on the disk.
+func rename(from, to string) error {
+	if err := os.Rename(from, to); err != nil {
+		return err
+	}
+	dir, err := os.Open(filepath.Dir(to))
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
+}

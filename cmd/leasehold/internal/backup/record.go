@@ -1,0 +1,78 @@
+package backup
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+const recordFile = "backup.json"
+
+// record is how the backups of a node's machine are doing.
+type record struct {
+	EverySeconds float64   `json:"every_seconds"`
+	Newest       time.Time `json:"newest,omitzero"`
+	Error        string    `json:"error,omitempty"` // of the last attempt
+}
+
+func read(file string) (r record, err error) {
+	b, err := os.ReadFile(file)
+	if err == nil {
+		err = json.Unmarshal(b, &r)
+	}
+	return r, err
+}
+
+// Note records in a node's data directory that a backup was made, or why it has failed, and that one is due every so often. It leaves a
+// directory without a node's data as it is: `leasehold snapshot restore` needs an empty one.
+func Note(dataDir string, every time.Duration, now time.Time, failure error) error {
+	if _, err := os.Stat(filepath.Join(dataDir, "identity.json")); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	file := filepath.Join(dataDir, recordFile)
+	r := record{EverySeconds: every.Seconds(), Newest: now}
+	if failure != nil {
+		old, _ := read(file)                            // without it, no backup is known
+		why, _, _ := strings.Cut(failure.Error(), "\n") // advice follows
+		r.Newest, r.Error = old.Newest, fmt.Sprintf("%.500s", why)
+	}
+	if err := write(file, r); err != nil {
+		return fmt.Errorf("record the backup for the node: %w", err)
+	}
+	return nil
+}
+
+func write(file string, r record) error {
+	f, err := os.CreateTemp(filepath.Dir(file), "."+recordFile+"-*")
+	if err != nil {
+		return err
+	}
+	err = errors.Join(json.NewEncoder(f).Encode(r), f.Chmod(0o644), f.Sync(), f.Close()) // the node reads it also if root has written it
+	if err != nil {
+		return errors.Join(err, os.Remove(f.Name()))
+	}
+	return rename(f.Name(), file)
+}
+
+// Facts returns what is recorded in a node's data directory; nil where backups are not set up.
+func Facts(dataDir string, now time.Time) *adminv1.BackupFacts {
+	file := filepath.Join(dataDir, recordFile)
+	r, err := read(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		r = record{Error: "read " + recordFile + ": " + err.Error()}
+	}
+	f := &adminv1.BackupFacts{Record: strings.ToValidUTF8(file, "?"), EveryMs: uint64(r.EverySeconds * 1000), Error: strings.ToValidUTF8(r.Error, "?")}
+	if !r.Newest.IsZero() {
+		f.AgeMs = new(uint64(max(0, now.Sub(r.Newest).Milliseconds())))
+	}
+	return f
+}
