@@ -29,6 +29,8 @@ contents:
   # Not a configuration file to dpkg and rpm: dpkg would ask what to do about one that was there before the package, as on a node that was
   # set up by hand. The script copies it to where there is none.
   - { src: deploy/package/leasehold.yaml, dst: /usr/share/leasehold/leasehold.yaml, file_info: *file }
+  - { src: deploy/prometheus/alerts.yml, dst: /usr/share/leasehold/alerts.yml, file_info: *file }
+  - { src: deploy/grafana/leasehold.json, dst: /usr/share/leasehold/dashboard.json, file_info: *file }
   - { src: "${STAGE}/man/*.1.gz", dst: /usr/share/man/man1/, expand: true, file_info: *file }
   - { src: "${STAGE}/bash", dst: /usr/share/bash-completion/completions/leasehold, expand: true, file_info: *file }
   - { src: "${STAGE}/fish", dst: /usr/share/fish/vendor_completions.d/leasehold.fish, expand: true, file_info: *file }

@@ -136,15 +136,20 @@ func (w *Written) readers(say printer) {
 	for i, r := range slices.Concat(w.New.Readers, w.Keys.Readers) {
 		job := ""
 		if i < len(w.New.Readers) {
-			job = ", and add the job in " + scrapeFile + " to prometheus.yml"
+			job = ", and add the jobs in " + scrapeFile + " to prometheus.yml (docs/monitoring.md)"
 		}
 		say("For Prometheus, copy the files in %s to /etc/prometheus/leasehold, let its user read them%s.", filepath.Join(w.Dir, r), job)
 	}
-	running, _ := (&Cluster{Nodes: w.All.Nodes}).only(func(name string) bool {
-		return !slices.ContainsFunc(w.New.Nodes, func(n Node) bool { return n.Name == name })
-	}).machines()
-	if len(w.New.Readers) > 0 && running != "" {
-		say("On %s, /%s needs the line `http: {listen: %s}`. If you add it, restart the node.", running, nodeFile, everywhere("http"))
+	if len(w.New.Readers) == 0 {
+		return
+	}
+	added := w.New.names()
+	running := w.All.only(func(name string) bool { return added[name] == "" })
+	if nodes, _ := (&Cluster{Nodes: running.Nodes}).machines(); nodes != "" {
+		say("On %s, /%s needs the line `http: {listen: %s}`. If you add it, restart the node.", nodes, nodeFile, everywhere("http"))
+	}
+	if agents, _ := (&Cluster{Servers: running.Servers}).machines(); agents != "" {
+		say("On %s, /%s needs the line `http: {listen: %s}`. If you add it, restart leasehold-feed.", agents, agentFile, agentAt("::"))
 	}
 }
 
@@ -201,6 +206,9 @@ func (w *Written) ports(say printer) {
 	say("  %-31s for each other", fmt.Sprintf("TCP %s, %s, %s, UDP %s", p["grpc"], p["raft"], p["gossip"], p["gossip"]))
 	if len(w.All.Readers) > 0 {
 		say("  %-31s for %s", "TCP "+p["http"], strings.Join(w.All.Readers, ", "))
+		if len(w.All.Servers) > 0 {
+			say("  %-31s for %s alone: it has no TLS", "TCP "+agentPort()+" of the DHCP servers", strings.Join(w.All.Readers, ", "))
+		}
 	}
 }
 

@@ -57,7 +57,7 @@ func (w *writer) render(to, file, source string, data any, check func(path strin
 
 // fill returns the text of a template with its data.
 func fill(source string, data any) ([]byte, error) {
-	t, err := template.New(source).Funcs(template.FuncMap{"quote": quote, "addresses": addresses, "at": at, "listen": listen, "everywhere": everywhere, "prefixes": prefixes}).ParseFS(templates, source)
+	t, err := template.New(source).Funcs(template.FuncMap{"quote": quote, "addresses": addresses, "at": at, "agentAt": agentAt, "listen": listen, "everywhere": everywhere, "prefixes": prefixes}).ParseFS(templates, source)
 	if err != nil {
 		return nil, fmt.Errorf("read template %s: %w", source, err)
 	}
@@ -101,6 +101,15 @@ func ports() map[string]string {
 
 // at is where a node's part, such as gossip, is reached.
 func at(part string, n Node) string { return quote(net.JoinHostPort(n.Address, ports()[part])) }
+
+// agentPort is where an agent serves its metrics.
+func agentPort() string {
+	_, port, _ := net.SplitHostPort(config.DefaultFeeder().HTTP.Listen) // the default is good
+	return port
+}
+
+// agentAt is that port of a host.
+func agentAt(host string) string { return quote(net.JoinHostPort(host, agentPort())) }
 
 // everywhere is the port of a node's part on every address.
 func everywhere(part string) string { return quote(net.JoinHostPort("::", ports()[part])) }

@@ -125,7 +125,11 @@ func TestInitWritesForNonVotersAndReaders(t *testing.T) {
 	if job := filesBelow(t, dir)["prom/scrape.yaml"]; strings.Count(job, "]:5473") != 4 {
 		t.Errorf("want four targets:\n%s", job)
 	}
-	if said := initCluster(t, dir, "--reader second"); !strings.Contains(said, "On node1, far1, far2, far3, ") {
+	initCluster(t, dir, "--kea kea1=2001:db8::10")
+	if files := filesBelow(t, dir); !strings.Contains(files["prom/scrape.yaml"], "[2001:db8::10]:5474") || !strings.Contains(files["kea1/etc/leasehold/feed.yaml"], "[::]:5474") {
+		t.Errorf("Prometheus does not reach the agent:\n%s", files["prom/scrape.yaml"])
+	}
+	if said := initCluster(t, dir, "--reader second"); !strings.Contains(said, "On node1, far1, far2, far3, ") || !strings.Contains(said, "On kea1, ") {
 		t.Errorf("it does not say what running nodes need:\n%s", said)
 	}
 }
