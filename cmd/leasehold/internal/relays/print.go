@@ -114,6 +114,10 @@ func printOne(w io.Writer, report *adminv1.RelayReport, r *adminv1.Relay, steps 
 		cli.Fprintf(w, "%s: step %d fails [%s]\n", r.GetName(), cause+1, cmp.Or(steps[cause].Finding, steps[cause].ID))
 	} else {
 		cli.Fprintf(w, "%s: no step fails. The nodes know what they sent, not whether the relay made routes from it.\n", r.GetName())
+		if len(r.GetQueries()) > 0 {
+			fmt.Fprintf(w, "Its last query came %s ago. If it has asked since, as after a restart, that query has not arrived: look for a firewall on port 547.\n",
+				ago(report, r.GetQueries()[0].GetLastMs()))
+		}
 	}
 	cli.Fprintf(w, "address %s, relay-id %s\n\n", strings.Join(r.GetAddresses(), ", "), cmp.Or(binding.FormatDUID(r.GetRelayId()), "not known"))
 	for i, s := range steps {
