@@ -144,9 +144,9 @@ systemctl is-active leasehold; cp -r /root/files/* /etc/leasehold`)
 	p.await("all nodes are there, and the lease", func() (string, error) { return p.onDesk(blocks[4]) }, func(out string) bool {
 		return strings.Count(out, "required") == 3 && strings.Contains(out, before)
 	})
-	operations, err := os.ReadFile("../../../docs/operations.md")
+	monitoring, err := os.ReadFile("../../../docs/monitoring.md")
 	clitest.Must(t, err)
-	p.run(p.nodes["node1"], "set -o pipefail; cd /.config/leasehold; "+regexp.MustCompile(`(?m)^curl .*/metrics$`).FindString(string(operations))+" | grep -c ^leasehold_")
+	p.run(p.nodes["node1"], "set -o pipefail; cd /.config/leasehold; "+regexp.MustCompile(`(?m)^curl .*/metrics$`).FindString(string(monitoring))+" | grep -c ^leasehold_")
 	live := client.lease(2)
 	query := strings.Fields(strings.Replace(regexp.MustCompile(`(?m)^leasehold (query address ADDRESS .*)$`).FindStringSubmatch(string(page))[1], "ADDRESS", live, 1))
 	ask := func() (string, error) { return p.relay.TryRun(clitest.Binary(t), query...) }

@@ -67,6 +67,15 @@ func (p *operationsPage) run(m *netlab.Machine, commands ...string) (out string)
 	return out
 }
 
+// backups sets up the timer as the page says, and returns the page's commands for a single backup.
+func (p *operationsPage) backups(m *netlab.Machine) string {
+	p.t.Helper()
+	blocks := regexp.MustCompile("(?s)\n\n```\n(.*?)```").FindAllStringSubmatch(p.section(p.operations, "Backups"), -1)
+	p.run(m, "for i in {1..60}; do (set -e\n"+blocks[0][1]+"); [ $? = 0 ] && break; sleep 1; done", // it fails during an election
+		"systemctl disable --now leasehold-backup.timer", "for f in /var/lib/leasehold-backup/leasehold-*Z; do leasehold snapshot inspect $f; done")
+	return blocks[1][1]
+}
+
 func (p *operationsPage) awaitReady(nodes ...*netlab.Machine) {
 	p.t.Helper()
 	for _, m := range nodes {
@@ -148,7 +157,7 @@ func TestOperationsPage(t *testing.T) {
 	}
 	requireLease()
 
-	backup := strings.Split(p.section(p.operations, "Backups"), "```\n")[1]
+	backup := p.backups(first)
 	today := time.Now().Format(time.DateOnly)
 	backup = strings.ReplaceAll(strings.ReplaceAll(backup, "$(date +%F)", today), "2026-11-25", today)
 	p.run(first, backup)
