@@ -59,7 +59,7 @@ faults: packages ## what lasts too long for make test: the path to relays interr
 	LEASEHOLD_OUTAGE=2m $(GO) test -count=1 -timeout 10m -run '^TestPairCutApart$$' -v ./feed/feedtest
 	@mkdir -p .tools
 	$(GO) build -modfile=internal/tools/grpcurl/go.mod -o .tools/ github.com/fullstorydev/grpcurl/cmd/grpcurl
-	PATH="$(CURDIR)/.tools:$$PATH" LEASEHOLD_LONG=1 $(GO) test -count=1 -timeout 20m -run '^(TestIngestPageWorks|TestCoredhcpExample|TestKubernetes|TestCompose|TestPullAlone|TestDelay|TestRate|TestRejoinUnderLoad|TestUnstableLeaderIsFoundAndLogged|TestClosedPortIsFound|TestSilentSourceIsFound|TestBenchTellsWhatNodesDid)$$' -v ./cmd/leasehold/systemtest ./feed/feedtest
+	PATH="$(CURDIR)/.tools:$$PATH" LEASEHOLD_LONG=1 $(GO) test -count=1 -timeout 20m -run '^(TestIngestPageWorks|TestCoredhcpExample|TestKubernetes|TestCompose|TestPullAlone|TestDelay|TestRate|TestRejoinUnderLoad|TestNoFindingInARollingRestart|TestUnstableLeaderIsFoundAndLogged|TestClosedPortIsFound|TestSilentSourceIsFound|TestBenchTellsWhatNodesDid)$$' -v ./cmd/leasehold/systemtest ./feed/feedtest
 
 # No part of make test: Debian replaces these packages, so the result can change without a commit.
 interop: DEBIAN += mariadb-server

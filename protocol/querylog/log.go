@@ -158,6 +158,7 @@ func (r *Record) add(o *Outcome) {
 		i++
 	}
 	switch {
+	case i < len(r.Outcomes) && o.End != Complete && o.Last.Sub(r.Outcomes[i].Last) > time.Hour: // a failure long after the last one begins a new run
 	case i < len(r.Outcomes):
 		first, count = r.Outcomes[i].First, count+r.Outcomes[i].Count
 	case i < MaxOutcomes:

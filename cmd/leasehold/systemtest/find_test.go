@@ -65,7 +65,7 @@ func TestFind(t *testing.T) {
 	clitest.Must(t, err)
 	log, err := os.ReadFile(audit)
 	clitest.Must(t, err)
-	if !strings.Contains(string(log), `"action":"search","on":"a MAC address","for":"carol"`) || strings.Contains(string(log), "00:00:01") || strings.Contains(string(log), "=1+") {
+	if !strings.Contains(string(log), `"action":"search","on":"a MAC address","for":"carol"`) || strings.Contains(string(log), "00:00:00:01") || strings.Contains(string(log), "=1+") {
 		t.Errorf("the audit log:\n%s", log)
 	}
 

@@ -127,11 +127,15 @@ func TestFindingsAboutNodes(t *testing.T) {
 	desk.await(false, "node-down")
 }
 
-// TestNoFindingInARollingRestart asks every node all the time.
+// TestNoFindingInARollingRestart asks every node all the time, while an agent feeds and a relay subscribes.
 func TestNoFindingInARollingRestart(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 3, "drain.delay=1s", "raft.heartbeat_timeout=3s", "raft.election_timeout=3s", "raft.leader_lease=3s")
-	feedDev(t, c.GRPC()...)
+	long(t, "on a busy machine nodes really do not answer in time")
+	c := startCluster(t, 3, "drain.delay=1s", "active={enabled: true, insecure: true}")
+	steer(t, c, "kea", "k").state(1, 1, time.Minute, "2001:db8::1")
+	relay := exec.CommandContext(t.Context(), clitest.Binary(t), "watch", "--requestor-id", "0003000102005e005307", "--server", strings.Join(c.Leasequery(), ","))
+	clitest.Must(t, relay.Start())
+	t.Cleanup(func() { _ = relay.Wait() }) // it is killed
+	untilSaid(t, c, 0, ", delay ", "relays")
 	ctx, stop := context.WithCancel(t.Context())
 	var asking sync.WaitGroup
 	defer asking.Wait()
@@ -146,7 +150,7 @@ func TestNoFindingInARollingRestart(t *testing.T) {
 				}
 				answers++
 				for _, f := range o.GetFindings() {
-					if f.GetSeverity() != diagnose.Note && !strings.Contains(f.GetEvidence(), "timed out") { // that is true of a machine that stands still
+					if f.GetSeverity() != diagnose.Note {
 						t.Errorf("%s: %v", n.Name, f)
 					}
 				}
@@ -158,6 +162,7 @@ func TestNoFindingInARollingRestart(t *testing.T) {
 	}
 	for _, n := range c.Nodes {
 		restart(t, n, false)
+		untilSaid(t, c, 0, ", delay ", "relays")
 	}
 }
 

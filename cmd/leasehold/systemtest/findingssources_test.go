@@ -62,9 +62,8 @@ func TestFindingsAboutAKeaFile(t *testing.T) {
 	desk.await(true, "warning source-unreadable kea", "no.sock")
 	stop()
 	run("")
-	if status, lines := desk.examine("--strict", "--wait", "1m"); status != 0 && strings.Contains(strings.Join(lines, ""), " source-") {
-		t.Errorf("when all is mended: status %d, %q", status, lines)
-	}
+	desk.await(false, "source-unreadable", "no.sock")
+	desk.await(false, "source-unfed")
 }
 
 // steered is a source whose changes and condition a test decides. A real agent feeds it.

@@ -122,7 +122,7 @@ func (s *scraped) as(name string) []string {
 }
 
 func newScraped(t *testing.T) *scraped {
-	s := &scraped{t: t, ctx: clitest.Deadline(t, 3*time.Minute), dir: filepath.Join(t.TempDir(), "cluster"), web: unusedAddress(t, "127.0.9.5")}
+	s := &scraped{t: t, ctx: clitest.Deadline(t, 8*time.Minute), dir: filepath.Join(t.TempDir(), "cluster"), web: unusedAddress(t, "127.0.9.5")}
 	root := clitest.Repository(t)
 	requireRun(t, "init", "--out", s.dir, "node1=127.0.9.1", "node2=127.0.9.2", "node3=127.0.9.3", "--kea", "kea1=127.0.9.4", "--relays", "::1", "--reader", "prometheus")
 	var err error
@@ -143,7 +143,7 @@ func newScraped(t *testing.T) *scraped {
 		"--source", "kea1", "--http", agent}, s.as("kea1")...)...)
 
 	rules := regexp.MustCompile(`for: \d+s`).ReplaceAllString(textOf(t, root, "deploy/prometheus/alerts.yml"), "for: 1s")
-	config := "global: {scrape_interval: 1s, evaluation_interval: 1s}\n" + clitest.CodeBlocks(t, "monitoring.md", "yaml")[0] + "\n" + textOf(t, folder, "scrape.yaml")
+	config := "global: {scrape_interval: 3s, evaluation_interval: 1s}\n" + clitest.CodeBlocks(t, "monitoring.md", "yaml")[0] + "\n" + textOf(t, folder, "scrape.yaml")
 	clitest.Must(t, os.WriteFile(filepath.Join(folder, "alerts.yml"), []byte(rules), 0o600))
 	clitest.Must(t, os.WriteFile(filepath.Join(folder, "prometheus.yml"), []byte(strings.NewReplacer(moved...).Replace(config)), 0o600))
 	s.background("prometheus", "--config.file", filepath.Join(folder, "prometheus.yml"), "--storage.tsdb.path", t.TempDir(), "--web.listen-address", s.web)

@@ -713,6 +713,7 @@ type RelayWitness struct {
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	SinceMs       int64                  `protobuf:"varint,2,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
 	Error         string                 `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"` // why it did not answer
+	Runs          bool                   `protobuf:"varint,4,opt,name=runs,proto3" json:"runs,omitempty"`  // it did not answer, but gossip hears it: it may serve relays
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -766,6 +767,13 @@ func (x *RelayWitness) GetError() string {
 		return x.Error
 	}
 	return ""
+}
+
+func (x *RelayWitness) GetRuns() bool {
+	if x != nil {
+		return x.Runs
+	}
+	return false
 }
 
 // Relay is a relay of the policy, or another address that has asked.
@@ -1577,11 +1585,12 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\x11never_asked_names\x18\n" +
 	" \x03(\tR\x0fneverAskedNames\x125\n" +
 	"\btroubled\x18\v \x03(\v2\x19.leasehold.admin.v1.RelayR\btroubled\x12-\n" +
-	"\x13asked_by_relay_data\x18\f \x01(\bR\x10askedByRelayData\"S\n" +
+	"\x13asked_by_relay_data\x18\f \x01(\bR\x10askedByRelayData\"g\n" +
 	"\fRelayWitness\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\bsince_ms\x18\x02 \x01(\x03R\asinceMs\x12\x14\n" +
-	"\x05error\x18\x03 \x01(\tR\x05error\"\xbc\x03\n" +
+	"\x05error\x18\x03 \x01(\tR\x05error\x12\x12\n" +
+	"\x04runs\x18\x04 \x01(\bR\x04runs\"\xbc\x03\n" +
 	"\x05Relay\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\x12\x19\n" +

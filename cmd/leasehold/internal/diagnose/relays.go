@@ -81,7 +81,7 @@ func byRelay(kind adminv1.RelayProblem_Kind, grace time.Duration, title string) 
 				continue
 			}
 			f := &Finding{Subject: r.GetName(), Title: fmt.Sprintf(title, r.GetName()), Evidence: Evidence(report, r, p)}
-			if unproven(report.GetCounts(), r, p) {
+			if unproven(report, r, p) {
 				f.Severity = Note
 			}
 			out = append(out, f)
@@ -91,12 +91,16 @@ func byRelay(kind adminv1.RelayProblem_Kind, grace time.Duration, title string) 
 }
 
 // unproven reports whether a problem may be no relay's, or may affect no customer.
-func unproven(counts *adminv1.LeaseCounts, r *adminv1.Relay, p *adminv1.RelayProblem) bool {
+func unproven(report *adminv1.RelayReport, r *adminv1.Relay, p *adminv1.RelayProblem) bool {
+	counts := report.GetCounts()
+	movesOn := p.GetKind() == adminv1.RelayProblem_CUT_OFF || p.GetKind() == adminv1.RelayProblem_GONE || p.GetKind() == adminv1.RelayProblem_LIMIT
 	switch q := p.GetQuery(); {
+	case movesOn && slices.ContainsFunc(report.GetNodes(), (*adminv1.RelayWitness).GetRuns): // that node may have answered it, as during an upgrade
+		return true
 	case q.GetKind() == adminv1.RelayQuery_UDP: // anybody can send a datagram with the relay's address
 		return true
 	case q.GetKind() == adminv1.RelayQuery_CONNECTION: // it may be `leasehold query`, which soon gives up
-		return !r.GetConfigured() && r.GetLeases() == 0 && milliseconds(q.GetLastMs()-q.GetFirstMs()) < resubscribeGrace
+		return !r.GetConfigured() && r.GetLeases() == 0 && (milliseconds(q.GetLastMs()-q.GetFirstMs()) < resubscribeGrace || q.GetCount() < 10)
 	case p.GetKind() == adminv1.RelayProblem_EMPTY: // a relay without customers rightly gets nothing
 		unclaimed := slices.ContainsFunc(counts.GetRelayIds(), func(id *adminv1.RelayIDCount) bool { return id.GetRelay() == "" })
 		return r.GetLeases() == 0 && !unclaimed && counts.GetWithoutRelayData()+counts.GetWithoutRelayId() == 0

@@ -38,8 +38,9 @@ func Command() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			until := time.Now().Add(wait)
 			for {
-				e := examine(cmd.Context(), &call)
-				if code := e.status(strict); code == 0 || !time.Now().Before(until) || cmd.Context().Err() != nil {
+				last := !time.Now().Before(until)
+				e := examine(cmd.Context(), &call, last)
+				if code := e.status(strict); code == 0 || last || cmd.Context().Err() != nil {
 					if err := e.print(cmd.OutOrStdout(), call.JSON); err != nil || code == 0 {
 						return err
 					}
@@ -61,6 +62,7 @@ func Command() *cobra.Command {
 
 // examination is what one run of all checks has found.
 type examination struct {
+	last     bool              // no further run follows: nobody waits for a node that is starting
 	overview *adminv1.Overview // nil: no node answered
 	findings []*diagnose.Finding
 	checked  []string // what was checked, for people
@@ -74,8 +76,8 @@ func (e *examination) skip(subject, what, why string) {
 	e.add(diagnose.NotChecked, &diagnose.Finding{Subject: subject, Title: "Not checked: " + what, Evidence: why})
 }
 
-func examine(ctx context.Context, call *cli.AdminCall) *examination {
-	var e examination
+func examine(ctx context.Context, call *cli.AdminCall, last bool) *examination {
+	e := examination{last: last}
 	o, err := monitor.Ask(ctx, call, 0)
 	e.overview = o
 	e.node(ctx, cli.NodeFile())

@@ -35,7 +35,9 @@ func (e *examination) node(ctx context.Context, file string) {
 	}
 	if err := errors.Join(cli.Refusal(ctx, own.HTTP), cli.Refusal(ctx, own.GRPC)); err != nil {
 		e.notRunning("node", "leasehold", err)
-		e.ports(&cfg)
+		if e.last { // a node that starts meanwhile would find its port taken
+			e.ports(&cfg)
+		}
 	} else if cli.CheckReady(ctx, own.HTTP, patience) == nil {
 		return // the cluster's findings have the rest, and other nodes would log our connections
 	}

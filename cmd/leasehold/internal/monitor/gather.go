@@ -82,8 +82,9 @@ func (m *Monitor) factsOf(ctx context.Context, member cluster.Member) *adminv1.N
 
 // absence is that of a member that does not answer.
 type absence struct {
-	since time.Time
-	heard time.Time // since when gossip has heard it all the same; zero: it does not
+	since   time.Time
+	planned bool      // it was stopped in order. Gossip forgets that when it starts again, before it answers
+	heard   time.Time // since when gossip has heard it all the same; zero: it does not
 }
 
 // followMembers notes which members are away, and whether they were stopped in order. before is the gossip when the gathering began: a
@@ -100,8 +101,8 @@ func (m *Monitor) followMembers(o *adminv1.Overview, before []membership.Peer, n
 			a = &absence{since: now}
 		}
 		away[n.GetName()] = a
-		stopping := slices.ContainsFunc(slices.Concat(before, gossip), func(p membership.Peer) bool { return p.ID == n.GetId() && p.Stopping })
-		if stopping && now.Sub(a.since) < restartGrace {
+		a.planned = a.planned || slices.ContainsFunc(slices.Concat(before, gossip), func(p membership.Peer) bool { return p.ID == n.GetId() && p.Stopping })
+		if a.planned && now.Sub(a.since) < restartGrace {
 			o.Stopping = append(o.Stopping, n.GetName())
 		}
 		switch heard := slices.ContainsFunc(gossip, func(p membership.Peer) bool { return p.ID == n.GetId() && p.State == membership.Alive }); {

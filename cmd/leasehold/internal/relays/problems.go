@@ -29,6 +29,11 @@ func (j *joined) problems(x *relay) (out []*adminv1.RelayProblem) {
 	queries := ownQueries(x.Queries)
 	for _, q := range queries {
 		kind, since := j.problem(x, q, queries)
+		if q.GetKind() != adminv1.RelayQuery_UDP { // anybody can send a datagram: it must not hide what a connection proves
+			out = slices.DeleteFunc(out, func(p *adminv1.RelayProblem) bool {
+				return p.GetKind() == kind && p.GetQuery().GetKind() == adminv1.RelayQuery_UDP
+			})
+		}
 		if kind == 0 || slices.ContainsFunc(out, func(p *adminv1.RelayProblem) bool { return p.GetKind() == kind }) {
 			continue
 		}
@@ -62,7 +67,7 @@ func (j *joined) problem(x *relay, q *adminv1.RelayQuery, all []*adminv1.RelayQu
 	if kind == 0 || slices.ContainsFunc(all, func(o *adminv1.RelayQuery) bool { return makesGood(o, q, kind) }) {
 		return 0, 0
 	}
-	if kind == adminv1.RelayProblem_GONE || kind == adminv1.RelayProblem_CUT_OFF { // earlier ones that are folded into it may have been made good
+	if kind == adminv1.RelayProblem_GONE || kind == adminv1.RelayProblem_CUT_OFF || kind == adminv1.RelayProblem_LIMIT { // earlier ones that are folded into it may have been made good
 		return kind, failingSince(q, all)
 	}
 	return kind, q.GetFirstMs()
@@ -72,7 +77,7 @@ func (j *joined) problem(x *relay, q *adminv1.RelayQuery, all []*adminv1.RelayQu
 // newest is certain.
 func failingSince(q *adminv1.RelayQuery, all []*adminv1.RelayQuery) int64 {
 	if q.GetKind() == adminv1.RelayQuery_SUBSCRIPTION || slices.ContainsFunc(all, func(o *adminv1.RelayQuery) bool {
-		return o.GetEnd() == adminv1.RelayQuery_COMPLETE && o.GetType() == q.GetType() && o.GetLastMs() >= q.GetFirstMs()
+		return o.GetEnd() == adminv1.RelayQuery_COMPLETE && (o.GetType() == q.GetType() || q.GetType() == "") && o.GetLastMs() >= q.GetFirstMs()
 	}) {
 		return q.GetLastMs()
 	}

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/membership"
 	"github.com/leasehold/leasehold/fsm/binding"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
@@ -122,6 +123,7 @@ func (s *Service) recall(ctx context.Context, brief bool, patience time.Duration
 			case err != nil:
 				node.Error = cmp.Or(status.Convert(err).Message(), "no answer")
 			}
+			node.Runs = err != nil && member.Gossip == membership.Alive
 			m.nodes[i] = node
 		})
 	}

@@ -38,7 +38,9 @@ type rig struct {
 func newRig(t *testing.T) *rig {
 	c := clustertest.New(t, clustertest.Options{Voters: 1})
 	m := c.Member(0)
-	return &rig{Service: NewService(m.Node(), admin.New(m.Node(), m.FSM(), nil, nil, nil, nil), &policy.Store{}), t: t, nodes: c}
+	r := &rig{Service: NewService(m.Node(), admin.New(m.Node(), m.FSM(), nil, nil, nil, nil), &policy.Store{}), t: t, nodes: c}
+	r.scanTime = time.Hour // a busy machine must not cut a search short
+	return r
 }
 
 func (r *rig) feed(source string, changes ...fsm.Change) {
