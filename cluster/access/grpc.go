@@ -18,6 +18,9 @@ func (g *Guard) Unary(ctx context.Context, request any, info *grpc.UnaryServerIn
 		}
 	}
 	answer, err := next(ctx, request)
+	if r, ok := request.(interface{ GetExport() bool }); ok && r.GetExport() {
+		c.action = audit.Export
+	}
 	if c.action != "" {
 		g.write(&c, audit.Record{Who: c.by(ctx), On: cmp.Or(object(answer), object(request)), For: person(request), Err: err})
 	}

@@ -54,6 +54,7 @@ func methodRules() map[string]rule {
 
 		adminv1.Relays_ListRelays_FullMethodName:     {does: "list the relays", roles: looksOn}, // the service hides customers' values from readers
 		adminv1.Relays_CountLeases_FullMethodName:    {does: "count the leases", roles: looksOn},
+		adminv1.Relays_CountLinks_FullMethodName:     {does: "count the leases", roles: looksOn},
 		adminv1.Relays_ListRequestors_FullMethodName: {does: "ask a node about its requestors", roles: node},
 
 		adminv1.Admin_Status_FullMethodName:  {does: "see the state of the cluster", roles: everyRole}, // an agent that copies leases from another server checks that this is not its own cluster

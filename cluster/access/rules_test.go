@@ -61,6 +61,7 @@ var mayCall = map[string]string{
 	"/leasehold.admin.v1.Monitor/GetFacts":                             "node",
 	"/leasehold.admin.v1.Relays/ListRelays":                            "node, operator, reader, support",
 	"/leasehold.admin.v1.Relays/CountLeases":                           "node, operator, reader, support",
+	"/leasehold.admin.v1.Relays/CountLinks":                            "node, operator, reader, support",
 	"/leasehold.admin.v1.Relays/ListRequestors":                        "node",
 	"/grpc.health.v1.Health/Check":                                     "feeder, node, operator, reader, support",
 	"/grpc.health.v1.Health/List":                                      "feeder, node, operator, reader, support",

@@ -24,6 +24,7 @@ const (
 	ListBindings       Action = "list bindings"
 	ListConflicts      Action = "list conflicts"
 	Search             Action = "search"
+	Export             Action = "export" // a search whose result is saved as a file
 	Reload             Action = "reload configuration"
 	Connect            Action = "connect" // only refused attempts are written
 )

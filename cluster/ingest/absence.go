@@ -20,7 +20,7 @@ const NoAgent = "no-agent"
 const agentGrace = 30 * time.Second
 
 // agentRestart is the same for the problem in its reports, if this node has seen the agent go: then no change of leaders is the reason.
-const agentRestart = 2 * time.Second
+const agentRestart = time.Second
 
 // absence is that of all agents of a source.
 type absence struct {

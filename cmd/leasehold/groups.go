@@ -16,6 +16,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/server"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/status"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/ui"
 )
 
 // Help lists commands in the order in which they are added, and not by name.
@@ -29,7 +30,7 @@ func addGrouped(root *cobra.Command, version string) {
 		commands  []*cobra.Command
 	}{
 		{"look", "Look at a cluster:", []*cobra.Command{
-			status.Command(), doctor.Command(), relays.Command(), search.Command(), query.QueryCommand(), query.WatchCommand(), status.BindingsCommand(), status.SourcesCommand(), status.LinksCommand(), operator.MembersCommand(), ready.Command(),
+			status.Command(), doctor.Command(), ui.Command(), relays.Command(), search.Command(), query.QueryCommand(), query.WatchCommand(), status.BindingsCommand(), status.SourcesCommand(), status.LinksCommand(), operator.MembersCommand(), ready.Command(),
 		}},
 		{"run", "Run nodes, and feed them:", []*cobra.Command{
 			server.ServerCommand(version), agent.Command(), setup.InitCommand(), setup.ConfigCommand(), setup.TLSCommand(), setup.DeployCommand(),

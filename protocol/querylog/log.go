@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
 // The bounds of a Log. At a bound, what was written longest ago is forgotten.
@@ -33,6 +35,7 @@ type Record struct {
 type Log struct {
 	since                         time.Time
 	requestors, strangers, trials table
+	answers, failures             atomic.Uint64 // see Totals
 
 	mu      sync.Mutex
 	running map[*Progress]struct{} // as many as the server allows subscriptions
@@ -49,6 +52,10 @@ func New() *Log {
 // Since returns when the Log began to remember.
 func (l *Log) Since() time.Time { return l.since }
 
+// Totals returns how many queries have got their whole answer, and how many were refused or cut off. Strangers, trials and the ends of
+// subscriptions do not count.
+func (l *Log) Totals() (answers, failures uint64) { return l.answers.Load(), l.failures.Load() }
+
 // Add remembers an outcome, and keeps nothing that o points to. Datagrams of strangers never wait: in a flood some are left out.
 func (l *Log) Add(from From, o *Outcome) {
 	if l == nil {
@@ -60,6 +67,10 @@ func (l *Log) Add(from From, o *Outcome) {
 		t = &l.strangers
 	case o.Trial:
 		t = &l.trials
+	case o.End == Complete || o.Status == dhcpv6.StatusNotConfigured:
+		l.answers.Add(uint64(max(o.Count, 1)))
+	case o.End != CutOff || o.Kind != Subscription:
+		l.failures.Add(uint64(max(o.Count, 1)))
 	}
 	if !from.Stranger || o.Kind != UDP {
 		t.mu.Lock()

@@ -26,6 +26,7 @@ const (
 type GetOverviewRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	MaxAgeMs      uint64                 `protobuf:"varint,1,opt,name=max_age_ms,json=maxAgeMs,proto3" json:"max_age_ms,omitempty"` // how long before the call the gathering may have begun; 0: it begins after the call
+	History       bool                   `protobuf:"varint,2,opt,name=history,proto3" json:"history,omitempty"`                     // whether the overview is to have its history
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -67,6 +68,13 @@ func (x *GetOverviewRequest) GetMaxAgeMs() uint64 {
 	return 0
 }
 
+func (x *GetOverviewRequest) GetHistory() bool {
+	if x != nil {
+		return x.History
+	}
+	return false
+}
+
 // Overview is all facts about a cluster at one moment, and the findings that follow from them.
 type Overview struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
@@ -79,6 +87,8 @@ type Overview struct {
 	Activity          []*SourceActivity      `protobuf:"bytes,7,rep,name=activity,proto3" json:"activity,omitempty"`                                            // sorted by source
 	PolicyDifferences []string               `protobuf:"bytes,8,rep,name=policy_differences,json=policyDifferences,proto3" json:"policy_differences,omitempty"` // stanzas that only some nodes' files have, if that makes their answers differ
 	Findings          []*Finding             `protobuf:"bytes,9,rep,name=findings,proto3" json:"findings,omitempty"`                                            // the worst first
+	History           *History               `protobuf:"bytes,10,opt,name=history,proto3" json:"history,omitempty"`                                             // only if it is asked for
+	ClusterName       string                 `protobuf:"bytes,11,opt,name=cluster_name,json=clusterName,proto3" json:"cluster_name,omitempty"`
 	Relays            *RelayReport           `protobuf:"bytes,15,opt,name=relays,proto3" json:"relays,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
@@ -177,11 +187,240 @@ func (x *Overview) GetFindings() []*Finding {
 	return nil
 }
 
+func (x *Overview) GetHistory() *History {
+	if x != nil {
+		return x.History
+	}
+	return nil
+}
+
+func (x *Overview) GetClusterName() string {
+	if x != nil {
+		return x.ClusterName
+	}
+	return ""
+}
+
 func (x *Overview) GetRelays() *RelayReport {
 	if x != nil {
 		return x.Relays
 	}
 	return nil
+}
+
+// History is what a node remembers of the last six hours. It forgets that when it restarts.
+type History struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Samples       []*Sample              `protobuf:"bytes,1,rep,name=samples,proto3" json:"samples,omitempty"` // the oldest first; about one a minute, and more in the last ten minutes
+	Events        []*Event               `protobuf:"bytes,2,rep,name=events,proto3" json:"events,omitempty"`   // the newest first, at most 200
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *History) Reset() {
+	*x = History{}
+	mi := &file_admin_v1_monitor_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *History) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*History) ProtoMessage() {}
+
+func (x *History) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_v1_monitor_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use History.ProtoReflect.Descriptor instead.
+func (*History) Descriptor() ([]byte, []int) {
+	return file_admin_v1_monitor_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *History) GetSamples() []*Sample {
+	if x != nil {
+		return x.Samples
+	}
+	return nil
+}
+
+func (x *History) GetEvents() []*Event {
+	if x != nil {
+		return x.Events
+	}
+	return nil
+}
+
+// Sample is the cluster in a span of time.
+type Sample struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TimeMs        int64                  `protobuf:"zigzag64,1,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // at which the span ended
+	SpanMs        uint64                 `protobuf:"varint,2,opt,name=span_ms,json=spanMs,proto3" json:"span_ms,omitempty"`
+	Leases        uint64                 `protobuf:"varint,3,opt,name=leases,proto3" json:"leases,omitempty"`   // at its end
+	Changes       uint64                 `protobuf:"varint,4,opt,name=changes,proto3" json:"changes,omitempty"` // of leases
+	Answers       uint64                 `protobuf:"varint,5,opt,name=answers,proto3" json:"answers,omitempty"` // as in NodeFacts, of all nodes that answered
+	Failures      uint64                 `protobuf:"varint,6,opt,name=failures,proto3" json:"failures,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Sample) Reset() {
+	*x = Sample{}
+	mi := &file_admin_v1_monitor_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Sample) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Sample) ProtoMessage() {}
+
+func (x *Sample) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_v1_monitor_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Sample.ProtoReflect.Descriptor instead.
+func (*Sample) Descriptor() ([]byte, []int) {
+	return file_admin_v1_monitor_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Sample) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *Sample) GetSpanMs() uint64 {
+	if x != nil {
+		return x.SpanMs
+	}
+	return 0
+}
+
+func (x *Sample) GetLeases() uint64 {
+	if x != nil {
+		return x.Leases
+	}
+	return 0
+}
+
+func (x *Sample) GetChanges() uint64 {
+	if x != nil {
+		return x.Changes
+	}
+	return 0
+}
+
+func (x *Sample) GetAnswers() uint64 {
+	if x != nil {
+		return x.Answers
+	}
+	return 0
+}
+
+func (x *Sample) GetFailures() uint64 {
+	if x != nil {
+		return x.Failures
+	}
+	return 0
+}
+
+// Event is a finding that began or ended, or another change that operators look for.
+type Event struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TimeMs        int64                  `protobuf:"zigzag64,1,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // when the node noticed it
+	Severity      string                 `protobuf:"bytes,2,opt,name=severity,proto3" json:"severity,omitempty"`
+	About         string                 `protobuf:"bytes,3,opt,name=about,proto3" json:"about,omitempty"`
+	Subject       string                 `protobuf:"bytes,4,opt,name=subject,proto3" json:"subject,omitempty"`
+	Text          string                 `protobuf:"bytes,5,opt,name=text,proto3" json:"text,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Event) Reset() {
+	*x = Event{}
+	mi := &file_admin_v1_monitor_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Event) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Event) ProtoMessage() {}
+
+func (x *Event) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_v1_monitor_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Event.ProtoReflect.Descriptor instead.
+func (*Event) Descriptor() ([]byte, []int) {
+	return file_admin_v1_monitor_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Event) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *Event) GetSeverity() string {
+	if x != nil {
+		return x.Severity
+	}
+	return ""
+}
+
+func (x *Event) GetAbout() string {
+	if x != nil {
+		return x.About
+	}
+	return ""
+}
+
+func (x *Event) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *Event) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
 }
 
 // Finding is something that an operator should know. docs/reference/findings.md lists all.
@@ -204,7 +443,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_admin_v1_monitor_proto_msgTypes[2]
+	mi := &file_admin_v1_monitor_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -216,7 +455,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_monitor_proto_msgTypes[2]
+	mi := &file_admin_v1_monitor_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -229,7 +468,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_admin_v1_monitor_proto_rawDescGZIP(), []int{2}
+	return file_admin_v1_monitor_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Finding) GetId() string {
@@ -317,7 +556,7 @@ type GetFactsRequest struct {
 
 func (x *GetFactsRequest) Reset() {
 	*x = GetFactsRequest{}
-	mi := &file_admin_v1_monitor_proto_msgTypes[3]
+	mi := &file_admin_v1_monitor_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -329,7 +568,7 @@ func (x *GetFactsRequest) String() string {
 func (*GetFactsRequest) ProtoMessage() {}
 
 func (x *GetFactsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_monitor_proto_msgTypes[3]
+	mi := &file_admin_v1_monitor_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -342,7 +581,7 @@ func (x *GetFactsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetFactsRequest.ProtoReflect.Descriptor instead.
 func (*GetFactsRequest) Descriptor() ([]byte, []int) {
-	return file_admin_v1_monitor_proto_rawDescGZIP(), []int{3}
+	return file_admin_v1_monitor_proto_rawDescGZIP(), []int{6}
 }
 
 // NodeFacts is what a node knows of itself, beyond its status. Counts are of the last 15 minutes, and only of the time since it was first ready.
@@ -361,6 +600,8 @@ type NodeFacts struct {
 	ReloadError   string                 `protobuf:"bytes,11,opt,name=reload_error,json=reloadError,proto3" json:"reload_error,omitempty"`       // why its newest reload was refused; empty: it was not
 	LoweredLimits string                 `protobuf:"bytes,12,opt,name=lowered_limits,json=loweredLimits,proto3" json:"lowered_limits,omitempty"` // limits that it has lowered to fit the limit of open files
 	Limits        string                 `protobuf:"bytes,13,opt,name=limits,proto3" json:"limits,omitempty"`                                    // the settings of its file that relays notice when they move to it
+	Answers       uint64                 `protobuf:"varint,14,opt,name=answers,proto3" json:"answers,omitempty"`                                 // queries of allowed requestors that got their whole answer, since the node started
+	Failures      uint64                 `protobuf:"varint,15,opt,name=failures,proto3" json:"failures,omitempty"`                               // those that were refused or cut off
 	Backup        *BackupFacts           `protobuf:"bytes,20,opt,name=backup,proto3" json:"backup,omitempty"`                                    // absent where backups are not set up
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -368,7 +609,7 @@ type NodeFacts struct {
 
 func (x *NodeFacts) Reset() {
 	*x = NodeFacts{}
-	mi := &file_admin_v1_monitor_proto_msgTypes[4]
+	mi := &file_admin_v1_monitor_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -380,7 +621,7 @@ func (x *NodeFacts) String() string {
 func (*NodeFacts) ProtoMessage() {}
 
 func (x *NodeFacts) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_monitor_proto_msgTypes[4]
+	mi := &file_admin_v1_monitor_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -393,7 +634,7 @@ func (x *NodeFacts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFacts.ProtoReflect.Descriptor instead.
 func (*NodeFacts) Descriptor() ([]byte, []int) {
-	return file_admin_v1_monitor_proto_rawDescGZIP(), []int{4}
+	return file_admin_v1_monitor_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *NodeFacts) GetName() string {
@@ -487,6 +728,20 @@ func (x *NodeFacts) GetLimits() string {
 	return ""
 }
 
+func (x *NodeFacts) GetAnswers() uint64 {
+	if x != nil {
+		return x.Answers
+	}
+	return 0
+}
+
+func (x *NodeFacts) GetFailures() uint64 {
+	if x != nil {
+		return x.Failures
+	}
+	return 0
+}
+
 func (x *NodeFacts) GetBackup() *BackupFacts {
 	if x != nil {
 		return x.Backup
@@ -507,7 +762,7 @@ type BackupFacts struct {
 
 func (x *BackupFacts) Reset() {
 	*x = BackupFacts{}
-	mi := &file_admin_v1_monitor_proto_msgTypes[5]
+	mi := &file_admin_v1_monitor_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -519,7 +774,7 @@ func (x *BackupFacts) String() string {
 func (*BackupFacts) ProtoMessage() {}
 
 func (x *BackupFacts) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_monitor_proto_msgTypes[5]
+	mi := &file_admin_v1_monitor_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -532,7 +787,7 @@ func (x *BackupFacts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupFacts.ProtoReflect.Descriptor instead.
 func (*BackupFacts) Descriptor() ([]byte, []int) {
-	return file_admin_v1_monitor_proto_rawDescGZIP(), []int{5}
+	return file_admin_v1_monitor_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *BackupFacts) GetAgeMs() uint64 {
@@ -577,7 +832,7 @@ type SourceActivity struct {
 
 func (x *SourceActivity) Reset() {
 	*x = SourceActivity{}
-	mi := &file_admin_v1_monitor_proto_msgTypes[6]
+	mi := &file_admin_v1_monitor_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -589,7 +844,7 @@ func (x *SourceActivity) String() string {
 func (*SourceActivity) ProtoMessage() {}
 
 func (x *SourceActivity) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_monitor_proto_msgTypes[6]
+	mi := &file_admin_v1_monitor_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -602,7 +857,7 @@ func (x *SourceActivity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SourceActivity.ProtoReflect.Descriptor instead.
 func (*SourceActivity) Descriptor() ([]byte, []int) {
-	return file_admin_v1_monitor_proto_rawDescGZIP(), []int{6}
+	return file_admin_v1_monitor_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SourceActivity) GetSource() string {
@@ -644,10 +899,11 @@ var File_admin_v1_monitor_proto protoreflect.FileDescriptor
 
 const file_admin_v1_monitor_proto_rawDesc = "" +
 	"\n" +
-	"\x16admin/v1/monitor.proto\x12\x12leasehold.admin.v1\x1a\x14admin/v1/admin.proto\x1a\x15admin/v1/relays.proto\"2\n" +
+	"\x16admin/v1/monitor.proto\x12\x12leasehold.admin.v1\x1a\x14admin/v1/admin.proto\x1a\x15admin/v1/relays.proto\"L\n" +
 	"\x12GetOverviewRequest\x12\x1c\n" +
 	"\n" +
-	"max_age_ms\x18\x01 \x01(\x04R\bmaxAgeMs\"\xe4\x03\n" +
+	"max_age_ms\x18\x01 \x01(\x04R\bmaxAgeMs\x12\x18\n" +
+	"\ahistory\x18\x02 \x01(\bR\ahistory\"\xbe\x04\n" +
 	"\bOverview\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x12R\x06timeMs\x12:\n" +
@@ -657,8 +913,27 @@ const file_admin_v1_monitor_proto_rawDesc = "" +
 	"\asources\x18\x06 \x01(\v2#.leasehold.admin.v1.SourcesResponseR\asources\x12>\n" +
 	"\bactivity\x18\a \x03(\v2\".leasehold.admin.v1.SourceActivityR\bactivity\x12-\n" +
 	"\x12policy_differences\x18\b \x03(\tR\x11policyDifferences\x127\n" +
-	"\bfindings\x18\t \x03(\v2\x1b.leasehold.admin.v1.FindingR\bfindings\x127\n" +
-	"\x06relays\x18\x0f \x01(\v2\x1f.leasehold.admin.v1.RelayReportR\x06relays\"\x96\x02\n" +
+	"\bfindings\x18\t \x03(\v2\x1b.leasehold.admin.v1.FindingR\bfindings\x125\n" +
+	"\ahistory\x18\n" +
+	" \x01(\v2\x1b.leasehold.admin.v1.HistoryR\ahistory\x12!\n" +
+	"\fcluster_name\x18\v \x01(\tR\vclusterName\x127\n" +
+	"\x06relays\x18\x0f \x01(\v2\x1f.leasehold.admin.v1.RelayReportR\x06relays\"r\n" +
+	"\aHistory\x124\n" +
+	"\asamples\x18\x01 \x03(\v2\x1a.leasehold.admin.v1.SampleR\asamples\x121\n" +
+	"\x06events\x18\x02 \x03(\v2\x19.leasehold.admin.v1.EventR\x06events\"\xa2\x01\n" +
+	"\x06Sample\x12\x17\n" +
+	"\atime_ms\x18\x01 \x01(\x12R\x06timeMs\x12\x17\n" +
+	"\aspan_ms\x18\x02 \x01(\x04R\x06spanMs\x12\x16\n" +
+	"\x06leases\x18\x03 \x01(\x04R\x06leases\x12\x18\n" +
+	"\achanges\x18\x04 \x01(\x04R\achanges\x12\x18\n" +
+	"\aanswers\x18\x05 \x01(\x04R\aanswers\x12\x1a\n" +
+	"\bfailures\x18\x06 \x01(\x04R\bfailures\"\x80\x01\n" +
+	"\x05Event\x12\x17\n" +
+	"\atime_ms\x18\x01 \x01(\x12R\x06timeMs\x12\x1a\n" +
+	"\bseverity\x18\x02 \x01(\tR\bseverity\x12\x14\n" +
+	"\x05about\x18\x03 \x01(\tR\x05about\x12\x18\n" +
+	"\asubject\x18\x04 \x01(\tR\asubject\x12\x12\n" +
+	"\x04text\x18\x05 \x01(\tR\x04text\"\x96\x02\n" +
 	"\aFinding\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\bseverity\x18\x02 \x01(\tR\bseverity\x12\x14\n" +
@@ -672,7 +947,7 @@ const file_admin_v1_monitor_proto_rawDesc = "" +
 	"\bsince_ms\x18\n" +
 	" \x01(\x12R\asinceMs\x12\x1a\n" +
 	"\bsilenced\x18\v \x01(\tR\bsilenced\"\x11\n" +
-	"\x0fGetFactsRequest\"\x92\x04\n" +
+	"\x0fGetFactsRequest\"\xc8\x04\n" +
 	"\tNodeFacts\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tuptime_ms\x18\x02 \x01(\x04R\buptimeMs\x12 \n" +
@@ -688,7 +963,9 @@ const file_admin_v1_monitor_proto_rawDesc = "" +
 	" \x03(\v2\".leasehold.admin.v1.CertificateEndR\fcertificates\x12!\n" +
 	"\freload_error\x18\v \x01(\tR\vreloadError\x12%\n" +
 	"\x0elowered_limits\x18\f \x01(\tR\rloweredLimits\x12\x16\n" +
-	"\x06limits\x18\r \x01(\tR\x06limits\x127\n" +
+	"\x06limits\x18\r \x01(\tR\x06limits\x12\x18\n" +
+	"\aanswers\x18\x0e \x01(\x04R\aanswers\x12\x1a\n" +
+	"\bfailures\x18\x0f \x01(\x04R\bfailures\x127\n" +
 	"\x06backup\x18\x14 \x01(\v2\x1f.leasehold.admin.v1.BackupFactsR\x06backupB\f\n" +
 	"\n" +
 	"_disk_free\"}\n" +
@@ -721,38 +998,44 @@ func file_admin_v1_monitor_proto_rawDescGZIP() []byte {
 	return file_admin_v1_monitor_proto_rawDescData
 }
 
-var file_admin_v1_monitor_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_admin_v1_monitor_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_admin_v1_monitor_proto_goTypes = []any{
 	(*GetOverviewRequest)(nil), // 0: leasehold.admin.v1.GetOverviewRequest
 	(*Overview)(nil),           // 1: leasehold.admin.v1.Overview
-	(*Finding)(nil),            // 2: leasehold.admin.v1.Finding
-	(*GetFactsRequest)(nil),    // 3: leasehold.admin.v1.GetFactsRequest
-	(*NodeFacts)(nil),          // 4: leasehold.admin.v1.NodeFacts
-	(*BackupFacts)(nil),        // 5: leasehold.admin.v1.BackupFacts
-	(*SourceActivity)(nil),     // 6: leasehold.admin.v1.SourceActivity
-	(*StatusResponse)(nil),     // 7: leasehold.admin.v1.StatusResponse
-	(*SourcesResponse)(nil),    // 8: leasehold.admin.v1.SourcesResponse
-	(*RelayReport)(nil),        // 9: leasehold.admin.v1.RelayReport
-	(*CertificateEnd)(nil),     // 10: leasehold.admin.v1.CertificateEnd
+	(*History)(nil),            // 2: leasehold.admin.v1.History
+	(*Sample)(nil),             // 3: leasehold.admin.v1.Sample
+	(*Event)(nil),              // 4: leasehold.admin.v1.Event
+	(*Finding)(nil),            // 5: leasehold.admin.v1.Finding
+	(*GetFactsRequest)(nil),    // 6: leasehold.admin.v1.GetFactsRequest
+	(*NodeFacts)(nil),          // 7: leasehold.admin.v1.NodeFacts
+	(*BackupFacts)(nil),        // 8: leasehold.admin.v1.BackupFacts
+	(*SourceActivity)(nil),     // 9: leasehold.admin.v1.SourceActivity
+	(*StatusResponse)(nil),     // 10: leasehold.admin.v1.StatusResponse
+	(*SourcesResponse)(nil),    // 11: leasehold.admin.v1.SourcesResponse
+	(*RelayReport)(nil),        // 12: leasehold.admin.v1.RelayReport
+	(*CertificateEnd)(nil),     // 13: leasehold.admin.v1.CertificateEnd
 }
 var file_admin_v1_monitor_proto_depIdxs = []int32{
-	7,  // 0: leasehold.admin.v1.Overview.status:type_name -> leasehold.admin.v1.StatusResponse
-	4,  // 1: leasehold.admin.v1.Overview.facts:type_name -> leasehold.admin.v1.NodeFacts
-	8,  // 2: leasehold.admin.v1.Overview.sources:type_name -> leasehold.admin.v1.SourcesResponse
-	6,  // 3: leasehold.admin.v1.Overview.activity:type_name -> leasehold.admin.v1.SourceActivity
-	2,  // 4: leasehold.admin.v1.Overview.findings:type_name -> leasehold.admin.v1.Finding
-	9,  // 5: leasehold.admin.v1.Overview.relays:type_name -> leasehold.admin.v1.RelayReport
-	10, // 6: leasehold.admin.v1.NodeFacts.certificates:type_name -> leasehold.admin.v1.CertificateEnd
-	5,  // 7: leasehold.admin.v1.NodeFacts.backup:type_name -> leasehold.admin.v1.BackupFacts
-	0,  // 8: leasehold.admin.v1.Monitor.GetOverview:input_type -> leasehold.admin.v1.GetOverviewRequest
-	3,  // 9: leasehold.admin.v1.Monitor.GetFacts:input_type -> leasehold.admin.v1.GetFactsRequest
-	1,  // 10: leasehold.admin.v1.Monitor.GetOverview:output_type -> leasehold.admin.v1.Overview
-	4,  // 11: leasehold.admin.v1.Monitor.GetFacts:output_type -> leasehold.admin.v1.NodeFacts
-	10, // [10:12] is the sub-list for method output_type
-	8,  // [8:10] is the sub-list for method input_type
-	8,  // [8:8] is the sub-list for extension type_name
-	8,  // [8:8] is the sub-list for extension extendee
-	0,  // [0:8] is the sub-list for field type_name
+	10, // 0: leasehold.admin.v1.Overview.status:type_name -> leasehold.admin.v1.StatusResponse
+	7,  // 1: leasehold.admin.v1.Overview.facts:type_name -> leasehold.admin.v1.NodeFacts
+	11, // 2: leasehold.admin.v1.Overview.sources:type_name -> leasehold.admin.v1.SourcesResponse
+	9,  // 3: leasehold.admin.v1.Overview.activity:type_name -> leasehold.admin.v1.SourceActivity
+	5,  // 4: leasehold.admin.v1.Overview.findings:type_name -> leasehold.admin.v1.Finding
+	2,  // 5: leasehold.admin.v1.Overview.history:type_name -> leasehold.admin.v1.History
+	12, // 6: leasehold.admin.v1.Overview.relays:type_name -> leasehold.admin.v1.RelayReport
+	3,  // 7: leasehold.admin.v1.History.samples:type_name -> leasehold.admin.v1.Sample
+	4,  // 8: leasehold.admin.v1.History.events:type_name -> leasehold.admin.v1.Event
+	13, // 9: leasehold.admin.v1.NodeFacts.certificates:type_name -> leasehold.admin.v1.CertificateEnd
+	8,  // 10: leasehold.admin.v1.NodeFacts.backup:type_name -> leasehold.admin.v1.BackupFacts
+	0,  // 11: leasehold.admin.v1.Monitor.GetOverview:input_type -> leasehold.admin.v1.GetOverviewRequest
+	6,  // 12: leasehold.admin.v1.Monitor.GetFacts:input_type -> leasehold.admin.v1.GetFactsRequest
+	1,  // 13: leasehold.admin.v1.Monitor.GetOverview:output_type -> leasehold.admin.v1.Overview
+	7,  // 14: leasehold.admin.v1.Monitor.GetFacts:output_type -> leasehold.admin.v1.NodeFacts
+	13, // [13:15] is the sub-list for method output_type
+	11, // [11:13] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_admin_v1_monitor_proto_init() }
@@ -762,15 +1045,15 @@ func file_admin_v1_monitor_proto_init() {
 	}
 	file_admin_v1_admin_proto_init()
 	file_admin_v1_relays_proto_init()
-	file_admin_v1_monitor_proto_msgTypes[4].OneofWrappers = []any{}
-	file_admin_v1_monitor_proto_msgTypes[5].OneofWrappers = []any{}
+	file_admin_v1_monitor_proto_msgTypes[7].OneofWrappers = []any{}
+	file_admin_v1_monitor_proto_msgTypes[8].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_v1_monitor_proto_rawDesc), len(file_admin_v1_monitor_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

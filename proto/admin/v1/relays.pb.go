@@ -75,7 +75,7 @@ func (x RelayQuery_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RelayQuery_Kind.Descriptor instead.
 func (RelayQuery_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{10, 0}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{12, 0}
 }
 
 type RelayQuery_End int32
@@ -136,7 +136,7 @@ func (x RelayQuery_End) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RelayQuery_End.Descriptor instead.
 func (RelayQuery_End) EnumDescriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{10, 1}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{12, 1}
 }
 
 type RelayProblem_Kind int32
@@ -206,13 +206,14 @@ func (x RelayProblem_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RelayProblem_Kind.Descriptor instead.
 func (RelayProblem_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{11, 0}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{13, 0}
 }
 
 type ListRelaysRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`    // only the relay with this name, address or relay-id; empty: all
-	Brief         bool                   `protobuf:"varint,2,opt,name=brief,proto3" json:"brief,omitempty"` // of queries of one kind that ended in the same way, only each node's newest
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`                                      // only the relay with this name, address or relay-id; empty: all
+	Brief         bool                   `protobuf:"varint,2,opt,name=brief,proto3" json:"brief,omitempty"`                                   // of queries of one kind that ended in the same way, only each node's newest
+	RecentCounts  bool                   `protobuf:"varint,3,opt,name=recent_counts,json=recentCounts,proto3" json:"recent_counts,omitempty"` // counts of the leases may be a minute old, which saves a walk over all
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -257,6 +258,13 @@ func (x *ListRelaysRequest) GetName() string {
 func (x *ListRelaysRequest) GetBrief() bool {
 	if x != nil {
 		return x.Brief
+	}
+	return false
+}
+
+func (x *ListRelaysRequest) GetRecentCounts() bool {
+	if x != nil {
+		return x.RecentCounts
 	}
 	return false
 }
@@ -409,6 +417,86 @@ func (x *CountLeasesResponse) GetServerDuid() []byte {
 	return nil
 }
 
+type CountLinksRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CountLinksRequest) Reset() {
+	*x = CountLinksRequest{}
+	mi := &file_admin_v1_relays_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CountLinksRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CountLinksRequest) ProtoMessage() {}
+
+func (x *CountLinksRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_v1_relays_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CountLinksRequest.ProtoReflect.Descriptor instead.
+func (*CountLinksRequest) Descriptor() ([]byte, []int) {
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{4}
+}
+
+type CountLinksResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Links         []*LinkCount           `protobuf:"bytes,1,rep,name=links,proto3" json:"links,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CountLinksResponse) Reset() {
+	*x = CountLinksResponse{}
+	mi := &file_admin_v1_relays_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CountLinksResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CountLinksResponse) ProtoMessage() {}
+
+func (x *CountLinksResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_v1_relays_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CountLinksResponse.ProtoReflect.Descriptor instead.
+func (*CountLinksResponse) Descriptor() ([]byte, []int) {
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *CountLinksResponse) GetLinks() []*LinkCount {
+	if x != nil {
+		return x.Links
+	}
+	return nil
+}
+
 type ListRequestorsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Brief         bool                   `protobuf:"varint,1,opt,name=brief,proto3" json:"brief,omitempty"` // as in ListRelaysRequest
@@ -418,7 +506,7 @@ type ListRequestorsRequest struct {
 
 func (x *ListRequestorsRequest) Reset() {
 	*x = ListRequestorsRequest{}
-	mi := &file_admin_v1_relays_proto_msgTypes[4]
+	mi := &file_admin_v1_relays_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -430,7 +518,7 @@ func (x *ListRequestorsRequest) String() string {
 func (*ListRequestorsRequest) ProtoMessage() {}
 
 func (x *ListRequestorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[4]
+	mi := &file_admin_v1_relays_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -443,7 +531,7 @@ func (x *ListRequestorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequestorsRequest.ProtoReflect.Descriptor instead.
 func (*ListRequestorsRequest) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{4}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ListRequestorsRequest) GetBrief() bool {
@@ -463,7 +551,7 @@ type ListRequestorsResponse struct {
 
 func (x *ListRequestorsResponse) Reset() {
 	*x = ListRequestorsResponse{}
-	mi := &file_admin_v1_relays_proto_msgTypes[5]
+	mi := &file_admin_v1_relays_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -475,7 +563,7 @@ func (x *ListRequestorsResponse) String() string {
 func (*ListRequestorsResponse) ProtoMessage() {}
 
 func (x *ListRequestorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[5]
+	mi := &file_admin_v1_relays_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -488,7 +576,7 @@ func (x *ListRequestorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequestorsResponse.ProtoReflect.Descriptor instead.
 func (*ListRequestorsResponse) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{5}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ListRequestorsResponse) GetSinceMs() int64 {
@@ -518,7 +606,7 @@ type Requestor struct {
 
 func (x *Requestor) Reset() {
 	*x = Requestor{}
-	mi := &file_admin_v1_relays_proto_msgTypes[6]
+	mi := &file_admin_v1_relays_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -530,7 +618,7 @@ func (x *Requestor) String() string {
 func (*Requestor) ProtoMessage() {}
 
 func (x *Requestor) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[6]
+	mi := &file_admin_v1_relays_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -543,7 +631,7 @@ func (x *Requestor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Requestor.ProtoReflect.Descriptor instead.
 func (*Requestor) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{6}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Requestor) GetAddress() string {
@@ -595,7 +683,7 @@ type RelayReport struct {
 
 func (x *RelayReport) Reset() {
 	*x = RelayReport{}
-	mi := &file_admin_v1_relays_proto_msgTypes[7]
+	mi := &file_admin_v1_relays_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -607,7 +695,7 @@ func (x *RelayReport) String() string {
 func (*RelayReport) ProtoMessage() {}
 
 func (x *RelayReport) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[7]
+	mi := &file_admin_v1_relays_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -620,7 +708,7 @@ func (x *RelayReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayReport.ProtoReflect.Descriptor instead.
 func (*RelayReport) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{7}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RelayReport) GetNowMs() int64 {
@@ -720,7 +808,7 @@ type RelayWitness struct {
 
 func (x *RelayWitness) Reset() {
 	*x = RelayWitness{}
-	mi := &file_admin_v1_relays_proto_msgTypes[8]
+	mi := &file_admin_v1_relays_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -732,7 +820,7 @@ func (x *RelayWitness) String() string {
 func (*RelayWitness) ProtoMessage() {}
 
 func (x *RelayWitness) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[8]
+	mi := &file_admin_v1_relays_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -745,7 +833,7 @@ func (x *RelayWitness) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayWitness.ProtoReflect.Descriptor instead.
 func (*RelayWitness) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{8}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RelayWitness) GetName() string {
@@ -797,7 +885,7 @@ type Relay struct {
 
 func (x *Relay) Reset() {
 	*x = Relay{}
-	mi := &file_admin_v1_relays_proto_msgTypes[9]
+	mi := &file_admin_v1_relays_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -809,7 +897,7 @@ func (x *Relay) String() string {
 func (*Relay) ProtoMessage() {}
 
 func (x *Relay) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[9]
+	mi := &file_admin_v1_relays_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -822,7 +910,7 @@ func (x *Relay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relay.ProtoReflect.Descriptor instead.
 func (*Relay) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{9}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Relay) GetName() string {
@@ -936,7 +1024,7 @@ type RelayQuery struct {
 
 func (x *RelayQuery) Reset() {
 	*x = RelayQuery{}
-	mi := &file_admin_v1_relays_proto_msgTypes[10]
+	mi := &file_admin_v1_relays_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -948,7 +1036,7 @@ func (x *RelayQuery) String() string {
 func (*RelayQuery) ProtoMessage() {}
 
 func (x *RelayQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[10]
+	mi := &file_admin_v1_relays_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -961,7 +1049,7 @@ func (x *RelayQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayQuery.ProtoReflect.Descriptor instead.
 func (*RelayQuery) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{10}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *RelayQuery) GetNode() string {
@@ -1102,7 +1190,7 @@ type RelayProblem struct {
 
 func (x *RelayProblem) Reset() {
 	*x = RelayProblem{}
-	mi := &file_admin_v1_relays_proto_msgTypes[11]
+	mi := &file_admin_v1_relays_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1114,7 +1202,7 @@ func (x *RelayProblem) String() string {
 func (*RelayProblem) ProtoMessage() {}
 
 func (x *RelayProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[11]
+	mi := &file_admin_v1_relays_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1127,7 +1215,7 @@ func (x *RelayProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayProblem.ProtoReflect.Descriptor instead.
 func (*RelayProblem) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{11}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RelayProblem) GetKind() RelayProblem_Kind {
@@ -1170,7 +1258,7 @@ type LeaseCounts struct {
 
 func (x *LeaseCounts) Reset() {
 	*x = LeaseCounts{}
-	mi := &file_admin_v1_relays_proto_msgTypes[12]
+	mi := &file_admin_v1_relays_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1182,7 +1270,7 @@ func (x *LeaseCounts) String() string {
 func (*LeaseCounts) ProtoMessage() {}
 
 func (x *LeaseCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[12]
+	mi := &file_admin_v1_relays_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1195,7 +1283,7 @@ func (x *LeaseCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseCounts.ProtoReflect.Descriptor instead.
 func (*LeaseCounts) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{12}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *LeaseCounts) GetLeases() uint64 {
@@ -1279,7 +1367,7 @@ type RelayIDCount struct {
 
 func (x *RelayIDCount) Reset() {
 	*x = RelayIDCount{}
-	mi := &file_admin_v1_relays_proto_msgTypes[13]
+	mi := &file_admin_v1_relays_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1291,7 +1379,7 @@ func (x *RelayIDCount) String() string {
 func (*RelayIDCount) ProtoMessage() {}
 
 func (x *RelayIDCount) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[13]
+	mi := &file_admin_v1_relays_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1304,7 +1392,7 @@ func (x *RelayIDCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayIDCount.ProtoReflect.Descriptor instead.
 func (*RelayIDCount) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{13}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RelayIDCount) GetRelayId() []byte {
@@ -1335,13 +1423,14 @@ type LinkCount struct {
 	Leases           uint64                 `protobuf:"varint,3,opt,name=leases,proto3" json:"leases,omitempty"`
 	WithoutRelayData uint64                 `protobuf:"varint,4,opt,name=without_relay_data,json=withoutRelayData,proto3" json:"without_relay_data,omitempty"`
 	PoolUsed         float64                `protobuf:"fixed64,5,opt,name=pool_used,json=poolUsed,proto3" json:"pool_used,omitempty"` // of its fullest pool, 0 to 1
+	Pools            []string               `protobuf:"bytes,6,rep,name=pools,proto3" json:"pools,omitempty"`                         // of delegated prefixes, at most 20
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
 
 func (x *LinkCount) Reset() {
 	*x = LinkCount{}
-	mi := &file_admin_v1_relays_proto_msgTypes[14]
+	mi := &file_admin_v1_relays_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1353,7 +1442,7 @@ func (x *LinkCount) String() string {
 func (*LinkCount) ProtoMessage() {}
 
 func (x *LinkCount) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[14]
+	mi := &file_admin_v1_relays_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1366,7 +1455,7 @@ func (x *LinkCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkCount.ProtoReflect.Descriptor instead.
 func (*LinkCount) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{14}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *LinkCount) GetPrefix() string {
@@ -1404,6 +1493,13 @@ func (x *LinkCount) GetPoolUsed() float64 {
 	return 0
 }
 
+func (x *LinkCount) GetPools() []string {
+	if x != nil {
+		return x.Pools
+	}
+	return nil
+}
+
 // PoolCount is a pool of delegated prefixes.
 type PoolCount struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1416,7 +1512,7 @@ type PoolCount struct {
 
 func (x *PoolCount) Reset() {
 	*x = PoolCount{}
-	mi := &file_admin_v1_relays_proto_msgTypes[15]
+	mi := &file_admin_v1_relays_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1428,7 +1524,7 @@ func (x *PoolCount) String() string {
 func (*PoolCount) ProtoMessage() {}
 
 func (x *PoolCount) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[15]
+	mi := &file_admin_v1_relays_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1441,7 +1537,7 @@ func (x *PoolCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolCount.ProtoReflect.Descriptor instead.
 func (*PoolCount) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{15}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *PoolCount) GetPrefix() string {
@@ -1479,7 +1575,7 @@ type LeaseFall struct {
 
 func (x *LeaseFall) Reset() {
 	*x = LeaseFall{}
-	mi := &file_admin_v1_relays_proto_msgTypes[16]
+	mi := &file_admin_v1_relays_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1491,7 +1587,7 @@ func (x *LeaseFall) String() string {
 func (*LeaseFall) ProtoMessage() {}
 
 func (x *LeaseFall) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[16]
+	mi := &file_admin_v1_relays_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1504,7 +1600,7 @@ func (x *LeaseFall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseFall.ProtoReflect.Descriptor instead.
 func (*LeaseFall) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{16}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *LeaseFall) GetSource() string {
@@ -1546,10 +1642,11 @@ var File_admin_v1_relays_proto protoreflect.FileDescriptor
 
 const file_admin_v1_relays_proto_rawDesc = "" +
 	"\n" +
-	"\x15admin/v1/relays.proto\x12\x12leasehold.admin.v1\"=\n" +
+	"\x15admin/v1/relays.proto\x12\x12leasehold.admin.v1\"b\n" +
 	"\x11ListRelaysRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05brief\x18\x02 \x01(\bR\x05brief\"\x80\x01\n" +
+	"\x05brief\x18\x02 \x01(\bR\x05brief\x12#\n" +
+	"\rrecent_counts\x18\x03 \x01(\bR\frecentCounts\"\x80\x01\n" +
 	"\x12ListRelaysResponse\x127\n" +
 	"\x06report\x18\x01 \x01(\v2\x1f.leasehold.admin.v1.RelayReportR\x06report\x121\n" +
 	"\x06relays\x18\x02 \x03(\v2\x19.leasehold.admin.v1.RelayR\x06relays\"/\n" +
@@ -1558,7 +1655,10 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\x13CountLeasesResponse\x127\n" +
 	"\x06counts\x18\x01 \x01(\v2\x1f.leasehold.admin.v1.LeaseCountsR\x06counts\x12\x1f\n" +
 	"\vserver_duid\x18\x02 \x01(\fR\n" +
-	"serverDuid\"-\n" +
+	"serverDuid\"\x13\n" +
+	"\x11CountLinksRequest\"I\n" +
+	"\x12CountLinksResponse\x123\n" +
+	"\x05links\x18\x01 \x03(\v2\x1d.leasehold.admin.v1.LinkCountR\x05links\"-\n" +
 	"\x15ListRequestorsRequest\x12\x14\n" +
 	"\x05brief\x18\x01 \x01(\bR\x05brief\"r\n" +
 	"\x16ListRequestorsResponse\x12\x19\n" +
@@ -1677,13 +1777,14 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\fRelayIDCount\x12\x19\n" +
 	"\brelay_id\x18\x01 \x01(\fR\arelayId\x12\x16\n" +
 	"\x06leases\x18\x02 \x01(\x04R\x06leases\x12\x14\n" +
-	"\x05relay\x18\x03 \x01(\tR\x05relay\"\x9e\x01\n" +
+	"\x05relay\x18\x03 \x01(\tR\x05relay\"\xb4\x01\n" +
 	"\tLinkCount\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x16\n" +
 	"\x06labels\x18\x02 \x03(\tR\x06labels\x12\x16\n" +
 	"\x06leases\x18\x03 \x01(\x04R\x06leases\x12,\n" +
 	"\x12without_relay_data\x18\x04 \x01(\x04R\x10withoutRelayData\x12\x1b\n" +
-	"\tpool_used\x18\x05 \x01(\x01R\bpoolUsed\"O\n" +
+	"\tpool_used\x18\x05 \x01(\x01R\bpoolUsed\x12\x14\n" +
+	"\x05pools\x18\x06 \x03(\tR\x05pools\"O\n" +
 	"\tPoolCount\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x16\n" +
 	"\x06leases\x18\x02 \x01(\x04R\x06leases\x12\x12\n" +
@@ -1693,11 +1794,13 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\brelay_id\x18\x02 \x01(\fR\arelayId\x12\x14\n" +
 	"\x05relay\x18\x03 \x01(\tR\x05relay\x12\x16\n" +
 	"\x06before\x18\x04 \x01(\x04R\x06before\x12\x10\n" +
-	"\x03now\x18\x05 \x01(\x04R\x03now2\xb2\x02\n" +
+	"\x03now\x18\x05 \x01(\x04R\x03now2\x8f\x03\n" +
 	"\x06Relays\x12]\n" +
 	"\n" +
 	"ListRelays\x12%.leasehold.admin.v1.ListRelaysRequest\x1a&.leasehold.admin.v1.ListRelaysResponse0\x01\x12^\n" +
-	"\vCountLeases\x12&.leasehold.admin.v1.CountLeasesRequest\x1a'.leasehold.admin.v1.CountLeasesResponse\x12i\n" +
+	"\vCountLeases\x12&.leasehold.admin.v1.CountLeasesRequest\x1a'.leasehold.admin.v1.CountLeasesResponse\x12[\n" +
+	"\n" +
+	"CountLinks\x12%.leasehold.admin.v1.CountLinksRequest\x1a&.leasehold.admin.v1.CountLinksResponse\x12i\n" +
 	"\x0eListRequestors\x12).leasehold.admin.v1.ListRequestorsRequest\x1a*.leasehold.admin.v1.ListRequestorsResponse0\x01B7Z5github.com/leasehold/leasehold/proto/admin/v1;adminv1b\x06proto3"
 
 var (
@@ -1713,7 +1816,7 @@ func file_admin_v1_relays_proto_rawDescGZIP() []byte {
 }
 
 var file_admin_v1_relays_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_admin_v1_relays_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_admin_v1_relays_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_admin_v1_relays_proto_goTypes = []any{
 	(RelayQuery_Kind)(0),           // 0: leasehold.admin.v1.RelayQuery.Kind
 	(RelayQuery_End)(0),            // 1: leasehold.admin.v1.RelayQuery.End
@@ -1722,50 +1825,55 @@ var file_admin_v1_relays_proto_goTypes = []any{
 	(*ListRelaysResponse)(nil),     // 4: leasehold.admin.v1.ListRelaysResponse
 	(*CountLeasesRequest)(nil),     // 5: leasehold.admin.v1.CountLeasesRequest
 	(*CountLeasesResponse)(nil),    // 6: leasehold.admin.v1.CountLeasesResponse
-	(*ListRequestorsRequest)(nil),  // 7: leasehold.admin.v1.ListRequestorsRequest
-	(*ListRequestorsResponse)(nil), // 8: leasehold.admin.v1.ListRequestorsResponse
-	(*Requestor)(nil),              // 9: leasehold.admin.v1.Requestor
-	(*RelayReport)(nil),            // 10: leasehold.admin.v1.RelayReport
-	(*RelayWitness)(nil),           // 11: leasehold.admin.v1.RelayWitness
-	(*Relay)(nil),                  // 12: leasehold.admin.v1.Relay
-	(*RelayQuery)(nil),             // 13: leasehold.admin.v1.RelayQuery
-	(*RelayProblem)(nil),           // 14: leasehold.admin.v1.RelayProblem
-	(*LeaseCounts)(nil),            // 15: leasehold.admin.v1.LeaseCounts
-	(*RelayIDCount)(nil),           // 16: leasehold.admin.v1.RelayIDCount
-	(*LinkCount)(nil),              // 17: leasehold.admin.v1.LinkCount
-	(*PoolCount)(nil),              // 18: leasehold.admin.v1.PoolCount
-	(*LeaseFall)(nil),              // 19: leasehold.admin.v1.LeaseFall
+	(*CountLinksRequest)(nil),      // 7: leasehold.admin.v1.CountLinksRequest
+	(*CountLinksResponse)(nil),     // 8: leasehold.admin.v1.CountLinksResponse
+	(*ListRequestorsRequest)(nil),  // 9: leasehold.admin.v1.ListRequestorsRequest
+	(*ListRequestorsResponse)(nil), // 10: leasehold.admin.v1.ListRequestorsResponse
+	(*Requestor)(nil),              // 11: leasehold.admin.v1.Requestor
+	(*RelayReport)(nil),            // 12: leasehold.admin.v1.RelayReport
+	(*RelayWitness)(nil),           // 13: leasehold.admin.v1.RelayWitness
+	(*Relay)(nil),                  // 14: leasehold.admin.v1.Relay
+	(*RelayQuery)(nil),             // 15: leasehold.admin.v1.RelayQuery
+	(*RelayProblem)(nil),           // 16: leasehold.admin.v1.RelayProblem
+	(*LeaseCounts)(nil),            // 17: leasehold.admin.v1.LeaseCounts
+	(*RelayIDCount)(nil),           // 18: leasehold.admin.v1.RelayIDCount
+	(*LinkCount)(nil),              // 19: leasehold.admin.v1.LinkCount
+	(*PoolCount)(nil),              // 20: leasehold.admin.v1.PoolCount
+	(*LeaseFall)(nil),              // 21: leasehold.admin.v1.LeaseFall
 }
 var file_admin_v1_relays_proto_depIdxs = []int32{
-	10, // 0: leasehold.admin.v1.ListRelaysResponse.report:type_name -> leasehold.admin.v1.RelayReport
-	12, // 1: leasehold.admin.v1.ListRelaysResponse.relays:type_name -> leasehold.admin.v1.Relay
-	15, // 2: leasehold.admin.v1.CountLeasesResponse.counts:type_name -> leasehold.admin.v1.LeaseCounts
-	9,  // 3: leasehold.admin.v1.ListRequestorsResponse.requestors:type_name -> leasehold.admin.v1.Requestor
-	13, // 4: leasehold.admin.v1.Requestor.queries:type_name -> leasehold.admin.v1.RelayQuery
-	11, // 5: leasehold.admin.v1.RelayReport.nodes:type_name -> leasehold.admin.v1.RelayWitness
-	15, // 6: leasehold.admin.v1.RelayReport.counts:type_name -> leasehold.admin.v1.LeaseCounts
-	12, // 7: leasehold.admin.v1.RelayReport.troubled:type_name -> leasehold.admin.v1.Relay
-	17, // 8: leasehold.admin.v1.Relay.links:type_name -> leasehold.admin.v1.LinkCount
-	13, // 9: leasehold.admin.v1.Relay.queries:type_name -> leasehold.admin.v1.RelayQuery
-	14, // 10: leasehold.admin.v1.Relay.problems:type_name -> leasehold.admin.v1.RelayProblem
-	0,  // 11: leasehold.admin.v1.RelayQuery.kind:type_name -> leasehold.admin.v1.RelayQuery.Kind
-	1,  // 12: leasehold.admin.v1.RelayQuery.end:type_name -> leasehold.admin.v1.RelayQuery.End
-	2,  // 13: leasehold.admin.v1.RelayProblem.kind:type_name -> leasehold.admin.v1.RelayProblem.Kind
-	13, // 14: leasehold.admin.v1.RelayProblem.query:type_name -> leasehold.admin.v1.RelayQuery
-	16, // 15: leasehold.admin.v1.LeaseCounts.relay_ids:type_name -> leasehold.admin.v1.RelayIDCount
-	18, // 16: leasehold.admin.v1.LeaseCounts.pools:type_name -> leasehold.admin.v1.PoolCount
-	19, // 17: leasehold.admin.v1.LeaseCounts.falls:type_name -> leasehold.admin.v1.LeaseFall
-	3,  // 18: leasehold.admin.v1.Relays.ListRelays:input_type -> leasehold.admin.v1.ListRelaysRequest
-	5,  // 19: leasehold.admin.v1.Relays.CountLeases:input_type -> leasehold.admin.v1.CountLeasesRequest
-	7,  // 20: leasehold.admin.v1.Relays.ListRequestors:input_type -> leasehold.admin.v1.ListRequestorsRequest
-	4,  // 21: leasehold.admin.v1.Relays.ListRelays:output_type -> leasehold.admin.v1.ListRelaysResponse
-	6,  // 22: leasehold.admin.v1.Relays.CountLeases:output_type -> leasehold.admin.v1.CountLeasesResponse
-	8,  // 23: leasehold.admin.v1.Relays.ListRequestors:output_type -> leasehold.admin.v1.ListRequestorsResponse
-	21, // [21:24] is the sub-list for method output_type
-	18, // [18:21] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	12, // 0: leasehold.admin.v1.ListRelaysResponse.report:type_name -> leasehold.admin.v1.RelayReport
+	14, // 1: leasehold.admin.v1.ListRelaysResponse.relays:type_name -> leasehold.admin.v1.Relay
+	17, // 2: leasehold.admin.v1.CountLeasesResponse.counts:type_name -> leasehold.admin.v1.LeaseCounts
+	19, // 3: leasehold.admin.v1.CountLinksResponse.links:type_name -> leasehold.admin.v1.LinkCount
+	11, // 4: leasehold.admin.v1.ListRequestorsResponse.requestors:type_name -> leasehold.admin.v1.Requestor
+	15, // 5: leasehold.admin.v1.Requestor.queries:type_name -> leasehold.admin.v1.RelayQuery
+	13, // 6: leasehold.admin.v1.RelayReport.nodes:type_name -> leasehold.admin.v1.RelayWitness
+	17, // 7: leasehold.admin.v1.RelayReport.counts:type_name -> leasehold.admin.v1.LeaseCounts
+	14, // 8: leasehold.admin.v1.RelayReport.troubled:type_name -> leasehold.admin.v1.Relay
+	19, // 9: leasehold.admin.v1.Relay.links:type_name -> leasehold.admin.v1.LinkCount
+	15, // 10: leasehold.admin.v1.Relay.queries:type_name -> leasehold.admin.v1.RelayQuery
+	16, // 11: leasehold.admin.v1.Relay.problems:type_name -> leasehold.admin.v1.RelayProblem
+	0,  // 12: leasehold.admin.v1.RelayQuery.kind:type_name -> leasehold.admin.v1.RelayQuery.Kind
+	1,  // 13: leasehold.admin.v1.RelayQuery.end:type_name -> leasehold.admin.v1.RelayQuery.End
+	2,  // 14: leasehold.admin.v1.RelayProblem.kind:type_name -> leasehold.admin.v1.RelayProblem.Kind
+	15, // 15: leasehold.admin.v1.RelayProblem.query:type_name -> leasehold.admin.v1.RelayQuery
+	18, // 16: leasehold.admin.v1.LeaseCounts.relay_ids:type_name -> leasehold.admin.v1.RelayIDCount
+	20, // 17: leasehold.admin.v1.LeaseCounts.pools:type_name -> leasehold.admin.v1.PoolCount
+	21, // 18: leasehold.admin.v1.LeaseCounts.falls:type_name -> leasehold.admin.v1.LeaseFall
+	3,  // 19: leasehold.admin.v1.Relays.ListRelays:input_type -> leasehold.admin.v1.ListRelaysRequest
+	5,  // 20: leasehold.admin.v1.Relays.CountLeases:input_type -> leasehold.admin.v1.CountLeasesRequest
+	7,  // 21: leasehold.admin.v1.Relays.CountLinks:input_type -> leasehold.admin.v1.CountLinksRequest
+	9,  // 22: leasehold.admin.v1.Relays.ListRequestors:input_type -> leasehold.admin.v1.ListRequestorsRequest
+	4,  // 23: leasehold.admin.v1.Relays.ListRelays:output_type -> leasehold.admin.v1.ListRelaysResponse
+	6,  // 24: leasehold.admin.v1.Relays.CountLeases:output_type -> leasehold.admin.v1.CountLeasesResponse
+	8,  // 25: leasehold.admin.v1.Relays.CountLinks:output_type -> leasehold.admin.v1.CountLinksResponse
+	10, // 26: leasehold.admin.v1.Relays.ListRequestors:output_type -> leasehold.admin.v1.ListRequestorsResponse
+	23, // [23:27] is the sub-list for method output_type
+	19, // [19:23] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_admin_v1_relays_proto_init() }
@@ -1779,7 +1887,7 @@ func file_admin_v1_relays_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_v1_relays_proto_rawDesc), len(file_admin_v1_relays_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   17,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -23,6 +23,7 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	Relays_ListRelays_FullMethodName     = "/leasehold.admin.v1.Relays/ListRelays"
 	Relays_CountLeases_FullMethodName    = "/leasehold.admin.v1.Relays/CountLeases"
+	Relays_CountLinks_FullMethodName     = "/leasehold.admin.v1.Relays/CountLinks"
 	Relays_ListRequestors_FullMethodName = "/leasehold.admin.v1.Relays/ListRequestors"
 )
 
@@ -37,6 +38,8 @@ type RelaysClient interface {
 	ListRelays(ctx context.Context, in *ListRelaysRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ListRelaysResponse], error)
 	// CountLeases is the counts alone, by this node's copy of the leases.
 	CountLeases(ctx context.Context, in *CountLeasesRequest, opts ...grpc.CallOption) (*CountLeasesResponse, error)
+	// CountLinks is the counts of each link, those with the fullest pools first. They may be a minute old.
+	CountLinks(ctx context.Context, in *CountLinksRequest, opts ...grpc.CallOption) (*CountLinksResponse, error)
 	// ListRequestors is what this node alone remembers. Nodes call it.
 	ListRequestors(ctx context.Context, in *ListRequestorsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ListRequestorsResponse], error)
 }
@@ -78,6 +81,16 @@ func (c *relaysClient) CountLeases(ctx context.Context, in *CountLeasesRequest, 
 	return out, nil
 }
 
+func (c *relaysClient) CountLinks(ctx context.Context, in *CountLinksRequest, opts ...grpc.CallOption) (*CountLinksResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CountLinksResponse)
+	err := c.cc.Invoke(ctx, Relays_CountLinks_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *relaysClient) ListRequestors(ctx context.Context, in *ListRequestorsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ListRequestorsResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	stream, err := c.cc.NewStream(ctx, &Relays_ServiceDesc.Streams[1], Relays_ListRequestors_FullMethodName, cOpts...)
@@ -108,6 +121,8 @@ type RelaysServer interface {
 	ListRelays(*ListRelaysRequest, grpc.ServerStreamingServer[ListRelaysResponse]) error
 	// CountLeases is the counts alone, by this node's copy of the leases.
 	CountLeases(context.Context, *CountLeasesRequest) (*CountLeasesResponse, error)
+	// CountLinks is the counts of each link, those with the fullest pools first. They may be a minute old.
+	CountLinks(context.Context, *CountLinksRequest) (*CountLinksResponse, error)
 	// ListRequestors is what this node alone remembers. Nodes call it.
 	ListRequestors(*ListRequestorsRequest, grpc.ServerStreamingServer[ListRequestorsResponse]) error
 	mustEmbedUnimplementedRelaysServer()
@@ -125,6 +140,9 @@ func (UnimplementedRelaysServer) ListRelays(*ListRelaysRequest, grpc.ServerStrea
 }
 func (UnimplementedRelaysServer) CountLeases(context.Context, *CountLeasesRequest) (*CountLeasesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method CountLeases not implemented")
+}
+func (UnimplementedRelaysServer) CountLinks(context.Context, *CountLinksRequest) (*CountLinksResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CountLinks not implemented")
 }
 func (UnimplementedRelaysServer) ListRequestors(*ListRequestorsRequest, grpc.ServerStreamingServer[ListRequestorsResponse]) error {
 	return status.Error(codes.Unimplemented, "method ListRequestors not implemented")
@@ -179,6 +197,24 @@ func _Relays_CountLeases_Handler(srv interface{}, ctx context.Context, dec func(
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Relays_CountLinks_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CountLinksRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RelaysServer).CountLinks(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Relays_CountLinks_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RelaysServer).CountLinks(ctx, req.(*CountLinksRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Relays_ListRequestors_Handler(srv interface{}, stream grpc.ServerStream) error {
 	m := new(ListRequestorsRequest)
 	if err := stream.RecvMsg(m); err != nil {
@@ -200,6 +236,10 @@ var Relays_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "CountLeases",
 			Handler:    _Relays_CountLeases_Handler,
+		},
+		{
+			MethodName: "CountLinks",
+			Handler:    _Relays_CountLinks_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

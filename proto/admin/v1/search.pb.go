@@ -25,8 +25,9 @@ const (
 
 type FindRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Text          string                 `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`     // as for `leasehold find`. It is never logged
-	Person        string                 `protobuf:"bytes,2,opt,name=person,proto3" json:"person,omitempty"` // for whom a web page asks, for the audit log; may be empty
+	Text          string                 `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`      // as for `leasehold find`. It is never logged
+	Person        string                 `protobuf:"bytes,2,opt,name=person,proto3" json:"person,omitempty"`  // for whom a web page asks, for the audit log; may be empty
+	Export        bool                   `protobuf:"varint,3,opt,name=export,proto3" json:"export,omitempty"` // whether the result is to be saved as a file, for the audit log
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -73,6 +74,13 @@ func (x *FindRequest) GetPerson() string {
 		return x.Person
 	}
 	return ""
+}
+
+func (x *FindRequest) GetExport() bool {
+	if x != nil {
+		return x.Export
+	}
+	return false
 }
 
 type FindResponse struct {
@@ -343,10 +351,11 @@ var File_admin_v1_search_proto protoreflect.FileDescriptor
 
 const file_admin_v1_search_proto_rawDesc = "" +
 	"\n" +
-	"\x15admin/v1/search.proto\x12\x12leasehold.admin.v1\x1a\x14admin/v1/admin.proto\"9\n" +
+	"\x15admin/v1/search.proto\x12\x12leasehold.admin.v1\x1a\x14admin/v1/admin.proto\"Q\n" +
 	"\vFindRequest\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x16\n" +
-	"\x06person\x18\x02 \x01(\tR\x06person\"\xeb\x01\n" +
+	"\x06person\x18\x02 \x01(\tR\x06person\x12\x16\n" +
+	"\x06export\x18\x03 \x01(\bR\x06export\"\xeb\x01\n" +
 	"\fFindResponse\x129\n" +
 	"\aclients\x18\x01 \x03(\v2\x1f.leasehold.admin.v1.FoundClientR\aclients\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x17\n" +

@@ -55,6 +55,11 @@ func failedBy(r *adminv1.Relay, findings []*Finding, ids ...string) (Step, bool)
 	return Step{}, false
 }
 
+// ConcernsRelays reports whether a finding about something else can keep leases from any relay.
+func ConcernsRelays(f *Finding) bool {
+	return f.GetAbout() != Relay && (f.GetSeverity() == Critical || f.GetSeverity() == Warning && (f.GetAbout() == Source || f.GetId() == "leases-no-relay-data"))
+}
+
 func leasesStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Finding) Step {
 	if step, ok := failedBy(r, findings, "source-unfed", "source-unreadable", "source-silent", "source-lagging", "leases-falling"); ok {
 		return step

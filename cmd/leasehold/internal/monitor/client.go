@@ -16,12 +16,21 @@ import (
 
 // Ask asks the nodes in turn for an overview, until one knows a leader. Else the overview that knows most nodes counts. With an older
 // node, or the certificate of an agent, the overview has only what the status says; its Node is then empty.
-func Ask(ctx context.Context, call *cli.AdminCall, maxAge time.Duration) (best *adminv1.Overview, err error) {
+func Ask(ctx context.Context, call *cli.AdminCall, maxAge time.Duration) (*adminv1.Overview, error) {
+	return ask(ctx, call, &adminv1.GetOverviewRequest{MaxAgeMs: uint64(maxAge.Milliseconds())})
+}
+
+// AskWithHistory is Ask for a page: with the history, and from a gathering that other pages may share.
+func AskWithHistory(ctx context.Context, call *cli.AdminCall) (*adminv1.Overview, error) {
+	return ask(ctx, call, &adminv1.GetOverviewRequest{MaxAgeMs: 1000, History: true})
+}
+
+func ask(ctx context.Context, call *cli.AdminCall, r *adminv1.GetOverviewRequest) (best *adminv1.Overview, err error) {
 	feeder := isFeeder(call)
 	err = call.Ask(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
 		var o *adminv1.Overview
 		if !feeder { // the nodes would log the attempt
-			o, err = adminv1.NewMonitorClient(conn).GetOverview(ctx, &adminv1.GetOverviewRequest{MaxAgeMs: uint64(maxAge.Milliseconds())})
+			o, err = adminv1.NewMonitorClient(conn).GetOverview(ctx, r)
 		}
 		if feeder || status.Code(err) == codes.Unimplemented {
 			o, err = fromStatus(ctx, adminv1.NewAdminClient(conn), !feeder)

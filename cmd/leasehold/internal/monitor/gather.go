@@ -26,7 +26,7 @@ const (
 func (m *Monitor) gather(ctx context.Context) *adminv1.Overview {
 	members, gossip := m.deps.Node.Members(), m.deps.Peers()
 	m.reconnect(ctx, members)
-	o := &adminv1.Overview{Node: m.deps.Node.Name(), Facts: make([]*adminv1.NodeFacts, len(members))}
+	o := &adminv1.Overview{Node: m.deps.Node.Name(), ClusterName: m.deps.Config().Cluster.Name, Facts: make([]*adminv1.NodeFacts, len(members))}
 	asking, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	var all sync.WaitGroup

@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/admin"
 	"github.com/leasehold/leasehold/cluster/forward"
@@ -41,11 +43,13 @@ type Monitor struct {
 	absences map[string]*absence // of members, by name
 	sources  map[string]*activity
 	findings findings
+	history  history
 }
 
 // gathering is the result of asking all nodes once.
 type gathering struct {
 	overview *adminv1.Overview // not changed any more; nil before the first
+	history  *adminv1.History
 	began    time.Time
 	replaced chan struct{} // closed when there is a newer one
 }
@@ -81,7 +85,9 @@ func (m *Monitor) Run(ctx context.Context) {
 		o.Findings = diagnose.Find(o)
 		silence(o.GetFindings(), m.deps.Config().Findings.Silence)
 		m.findings.follow(o, m.deps.Log)
-		next.overview = o
+		state := m.deps.Node.StaleView()
+		next.overview, next.history = o, m.history.follow(o, state.Change())
+		state.Release()
 		close(m.newest.Swap(next).replaced)
 		select {
 		case <-time.After(rest):
@@ -95,7 +101,11 @@ func (m *Monitor) GetOverview(ctx context.Context, r *adminv1.GetOverviewRequest
 	oldest := time.Now().Add(-time.Duration(min(r.GetMaxAgeMs(), 3600_000)) * time.Millisecond)
 	for {
 		g := m.newest.Load()
-		if g.began.After(oldest) {
+		if g.began.After(oldest) && r.GetHistory() {
+			o := proto.CloneOf(g.overview)
+			o.History = g.history
+			return o, nil
+		} else if g.began.After(oldest) {
 			return g.overview, nil
 		}
 		select {

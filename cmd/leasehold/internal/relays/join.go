@@ -235,17 +235,9 @@ func called(all []*relay, name string) []*relay {
 // linksOf returns the links behind a relay that have most leases.
 func (j *joined) linksOf(x *relay) (out []*adminv1.LinkCount) {
 	for _, id := range x.links {
-		on, prefixes := j.census.links[id], j.census.table.Prefixes(id)
-		if on == nil || len(prefixes) == 0 {
-			continue
+		if l := j.census.linkCount(id); l.GetLeases() > 0 {
+			out = append(out, l)
 		}
-		l := &adminv1.LinkCount{Prefix: prefixes[0].String(), Labels: first(j.census.table.Labels(id), maxListed), Leases: on.leases, WithoutRelayData: on.withoutRelayData}
-		for _, pool := range j.census.table.Pools(id) {
-			if p := j.census.pools[pool]; p != nil {
-				l.PoolUsed = max(l.PoolUsed, min(p.used, 1))
-			}
-		}
-		out = append(out, l)
 	}
 	slices.SortStableFunc(out, func(a, b *adminv1.LinkCount) int { return cmp.Compare(b.GetLeases(), a.GetLeases()) })
 	return first(out, maxListed)

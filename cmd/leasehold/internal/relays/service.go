@@ -76,7 +76,7 @@ func (s *Service) currentRoster() *roster {
 
 // ListRelays sends the report, and then the relays.
 func (s *Service) ListRelays(r *adminv1.ListRelaysRequest, stream grpc.ServerStreamingServer[adminv1.ListRelaysResponse]) error {
-	j := s.join(stream.Context(), r.GetBrief(), true, listPatience)
+	j := s.join(stream.Context(), r.GetBrief(), !r.GetRecentCounts(), listPatience)
 	if err := stream.Send(&adminv1.ListRelaysResponse{Report: j.report()}); err != nil {
 		return err
 	}

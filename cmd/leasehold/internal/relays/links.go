@@ -1,0 +1,63 @@
+package relays
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/fsm/binding"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// linkCount returns the counts of a link; nil if it has no prefix.
+func (c *census) linkCount(id binding.LinkID) *adminv1.LinkCount {
+	prefixes := c.table.Prefixes(id)
+	if len(prefixes) == 0 {
+		return nil
+	}
+	l := &adminv1.LinkCount{Prefix: prefixes[0].String(), Labels: first(c.table.Labels(id), maxListed)}
+	if on := c.links[id]; on != nil {
+		l.Leases, l.WithoutRelayData = on.leases, on.withoutRelayData
+	}
+	for _, pool := range c.table.Pools(id) {
+		if len(l.Pools) < maxListed {
+			l.Pools = append(l.Pools, pool.String())
+		}
+		if p := c.pools[pool]; p != nil {
+			l.PoolUsed = max(l.PoolUsed, min(p.used, 1))
+		}
+	}
+	return l
+}
+
+// CountLinks returns the counts of each link, by this node's copy of the leases.
+func (s *Service) CountLinks(ctx context.Context, _ *adminv1.CountLinksRequest) (*adminv1.CountLinksResponse, error) {
+	c, out := s.counter.get(ctx, false, listPatience), &adminv1.CountLinksResponse{}
+	if c == nil {
+		return nil, status.Error(codes.Unavailable, "the node is still counting the leases")
+	}
+	for id := range c.table.All() {
+		if l := c.linkCount(id); l != nil {
+			out.Links = append(out.Links, l)
+		}
+	}
+	slices.SortFunc(out.Links, func(a, b *adminv1.LinkCount) int {
+		return cmp.Or(cmp.Compare(b.GetPoolUsed(), a.GetPoolUsed()), cmp.Compare(a.GetPrefix(), b.GetPrefix()))
+	})
+	return out, nil
+}
+
+// AskLinks returns the counts of each link, from the first node that answers.
+func AskLinks(ctx context.Context, call *cli.AdminCall) (links []*adminv1.LinkCount, err error) {
+	err = call.Ask(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		r, err := adminv1.NewRelaysClient(conn).CountLinks(ctx, &adminv1.CountLinksRequest{})
+		links = r.GetLinks()
+		return err
+	})
+	return links, err
+}

@@ -1,0 +1,147 @@
+package ui
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// chart is a figure and its history. It is drawn in a box of chartWidth by chartHeight, from zero.
+type chart struct {
+	Title  string  `json:"title"`
+	Span   string  `json:"span"`
+	Figure string  `json:"figure"`
+	Remark cell    `json:"remark"`
+	Points []point `json:"points"`
+
+	Top, Line, Area, Bars, BadBars string   `json:"-"` // the label of the upper edge; paths of SVG
+	Times                          []string `json:"-"`
+}
+
+type point struct {
+	TimeMS int64   `json:"time_ms"`
+	Value  float64 `json:"value"`
+	Failed float64 `json:"failed,omitempty"`
+}
+
+const (
+	chartWidth  = 360
+	chartHeight = 60
+	chartBars   = 60
+)
+
+// axis is the time that charts show.
+type axis struct {
+	end  int64 // milliseconds since 1970
+	span time.Duration
+}
+
+// axisFor chooses the shortest of some usual spans that has all samples, so that a node that has just started shows something.
+func axisFor(o *adminv1.Overview) axis {
+	a, samples := axis{end: o.GetTimeMs()}, o.GetHistory().GetSamples()
+	for _, a.span = range []time.Duration{10 * time.Minute, time.Hour, 6 * time.Hour} {
+		if len(samples) == 0 || a.end-samples[0].GetTimeMs() <= a.span.Milliseconds() {
+			break
+		}
+	}
+	return a
+}
+
+// place is how far along the axis a time is, 0 to 1.
+func (a axis) place(ms int64) float64 {
+	return min(max(1-float64(a.end-ms)/float64(a.span.Milliseconds()), 0), 1)
+}
+
+func (a axis) chart(title, figure string, remark cell) chart {
+	c := chart{Title: title, Figure: figure, Remark: remark, Span: map[time.Duration]string{10 * time.Minute: "10 minutes", time.Hour: "1 hour", 6 * time.Hour: "6 hours"}[a.span]}
+	for i := range 2 {
+		c.Times = append(c.Times, time.UnixMilli(a.end).Add(-a.span*time.Duration(2-i)/2).UTC().Format("15:04"))
+	}
+	c.Times = append(c.Times, "now")
+	return c
+}
+
+// top returns a round number above all points, and its label.
+func top(points []point) (float64, string) {
+	most := 1.0
+	for _, p := range points {
+		most = max(most, 1.1*(p.Value+p.Failed))
+	}
+	power := math.Pow(10, math.Floor(math.Log10(most)))
+	most = math.Ceil(most/power) * power
+	if most >= 1e6 {
+		return most, strconv.FormatFloat(most/1e6, 'f', -1, 64) + " M"
+	}
+	return most, number(uint64(most))
+}
+
+func (c *chart) drawLine(a axis, unit string) {
+	most, label := top(c.Points)
+	if c.Top = label + unit; len(c.Points) == 0 {
+		return
+	}
+	var line strings.Builder
+	for _, p := range c.Points {
+		fmt.Fprintf(&line, "L%.1f %.1f", chartWidth*a.place(p.TimeMS), chartHeight*(1-p.Value/most))
+	}
+	c.Line = "M" + line.String()[1:] + fmt.Sprintf("H%d", chartWidth)
+	c.Area = fmt.Sprintf("%sV%dH%.1fZ", c.Line, chartHeight, chartWidth*a.place(c.Points[0].TimeMS))
+}
+
+func (c *chart) drawBars(a axis) {
+	bars := make([]point, chartBars)
+	for _, p := range c.Points {
+		b := &bars[min(int(chartBars*a.place(p.TimeMS)), chartBars-1)]
+		b.Value, b.Failed = b.Value+p.Value, b.Failed+p.Failed
+	}
+	most, label := top(bars)
+	c.Top = label + " in " + strings.Replace((a.span/chartBars).String(), "m0s", " min", 1)
+	for i, b := range bars {
+		const rectangle = "M%d %.1fh4v%.1fh-4Z"
+		x, fine, bad := i*chartWidth/chartBars+1, chartHeight*b.Value/most, chartHeight*b.Failed/most
+		if fine > 0 {
+			c.Bars += fmt.Sprintf(rectangle, x, chartHeight-fine, fine)
+		}
+		if bad > 0 { // even one is to be seen
+			c.BadBars += fmt.Sprintf(rectangle, x, chartHeight-fine-max(bad, 2), max(bad, 2))
+		}
+	}
+}
+
+// charts are the three of the overview.
+func charts(o *adminv1.Overview) []chart {
+	var leases, answered, failed uint64
+	for _, n := range o.GetStatus().GetNodes() {
+		if n.GetName() == o.GetNode() {
+			leases = n.GetBindings()
+		}
+	}
+	a, rate := axisFor(o), "–"
+	var points [3][]point
+	for _, s := range o.GetHistory().GetSamples() {
+		perSecond := 1000 * float64(s.GetChanges()) / float64(max(s.GetSpanMs(), 1))
+		points[0] = append(points[0], point{TimeMS: s.GetTimeMs(), Value: float64(s.GetLeases())})
+		points[1] = append(points[1], point{TimeMS: s.GetTimeMs(), Value: perSecond})
+		points[2] = append(points[2], point{s.GetTimeMs(), float64(s.GetAnswers()), float64(s.GetFailures())})
+		answered, failed, rate = answered+s.GetAnswers(), failed+s.GetFailures(), number(uint64(math.Round(perSecond)))
+		if perSecond < 10 {
+			rate = fmt.Sprintf("%.1f", perSecond)
+		}
+	}
+	outcome := dim("none refused or cut off")
+	if failed > 0 {
+		outcome = state(critical, number(failed)+" refused or cut off")
+	}
+	all := []chart{a.chart("Leases", number(leases), dim("in force")), a.chart("Changes", rate, dim("a second: new, renewed, ended")), a.chart("Answers to relays", number(answered), outcome)}
+	for i := range all {
+		all[i].Points = points[i]
+	}
+	all[0].drawLine(a, "")
+	all[1].drawLine(a, "/s")
+	all[2].drawBars(a)
+	return all
+}

@@ -1,0 +1,173 @@
+package ui
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/netip"
+	"os"
+	"os/exec"
+	"runtime"
+	"sync"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/cluster/mtls"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/internal/keyfile"
+)
+
+// flags are those of the command.
+type flags struct {
+	call                                         cli.AdminCall
+	listen, socket, certificate, key, token, who string
+	hosts                                        []string
+	noOpen                                       bool
+}
+
+// Command returns the command `leasehold ui`.
+func Command() *cobra.Command {
+	var f flags
+	c := &cobra.Command{
+		Use:   "ui",
+		Short: "Open a web page that shows the cluster, its relays and its clients",
+		Long: "Serve a web page with the cluster's findings, what each relay got, and a search for clients. It asks the nodes as other commands\n" +
+			"do, so it needs no quorum. It changes nothing.\n\n" +
+			"At a desk it listens on loopback, and prints and opens an address that works in one browser. For a team, use --socket behind a\n" +
+			"reverse proxy that signs people in, or --listen with --tls-cert, --tls-key and --token-file. A team's page needs a certificate\n" +
+			"with the role support, or reader to show no customers. See docs/ui.md.",
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
+	}
+	f.call.Flag = cli.AddNodesFlag(c, &f.call.Cluster, "")
+	fl := c.Flags()
+	fl.StringVar(&f.listen, "listen", "127.0.0.1:0", "address to listen at, HOST:PORT")
+	fl.BoolVar(&f.noOpen, "no-open", false, "only print the address")
+	fl.StringVar(&f.socket, "socket", "", "listen at this Unix socket, for a reverse proxy that signs people in")
+	fl.StringVar(&f.who, "user-header", "X-Forwarded-User", "with --socket: the header in which the proxy names the person")
+	fl.StringVar(&f.certificate, "tls-cert", "", "the page's certificate, PEM")
+	fl.StringVar(&f.key, "tls-key", "", "its key, PEM")
+	fl.StringVar(&f.token, "token-file", "", "file with the password of the page; people sign in with any name")
+	fl.StringSliceVar(&f.hosts, "host", nil, "names by which browsers reach the page, besides those of loopback and of --tls-cert")
+	c.MarkFlagsRequiredTogether("tls-cert", "tls-key", "token-file")
+	c.MarkFlagsMutuallyExclusive("socket", "listen")
+	c.MarkFlagsMutuallyExclusive("socket", "token-file")
+	return c
+}
+
+// minToken is how many octets the password of a team's page must have: nothing limits guesses.
+const minToken = 20
+
+func (f *flags) run(cmd *cobra.Command) (err error) {
+	cfg := Config{Nodes: f.call.Cluster, Credentials: func() (*mtls.Credentials, error) { return f.call.Flag.Credentials(nil) }, Hosts: f.hosts,
+		Out: cmd.OutOrStdout(), Log: slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil))}
+	team := f.socket != "" || f.token != ""
+	if err := checkRole(cfg, team); err != nil {
+		return err
+	}
+	switch {
+	case f.socket != "":
+		cfg.UserHeader = cmp.Or(f.who, "X-Forwarded-User")
+		cfg.Listener, err = listenUnix(f.socket)
+	case f.token != "":
+		err = f.listenTLS(&cfg)
+	default:
+		cfg.Listener, err = ListenLoopback(f.listen)
+	}
+	if err != nil {
+		return err
+	}
+	s := New(cfg)
+	fmt.Fprintln(cmd.OutOrStdout(), s.URL())
+	ctx, cancel := context.WithCancel(cmd.Context())
+	var opening sync.WaitGroup
+	defer opening.Wait()
+	defer cancel()
+	if !team && !f.noOpen {
+		opening.Go(func() { openBrowser(ctx, s.URL()) })
+	}
+	return s.Run(ctx)
+}
+
+// checkRole refuses a certificate that cannot be read, or that a page for a team must not hold.
+func checkRole(cfg Config, team bool) error {
+	as, err := cfg.Credentials()
+	if err != nil || as == nil || !team {
+		return err
+	}
+	if own, err := as.Own(); err == nil && (own.Role == mtls.Operator || own.Role == mtls.Node) {
+		return fmt.Errorf("a page for a team must not hold the key of %s, which can change the cluster: make one with `leasehold tls support NAME`", own)
+	}
+	return nil
+}
+
+// ListenLoopback listens for a page at a desk.
+func ListenLoopback(address string) (net.Listener, error) {
+	host, _, err := net.SplitHostPort(address)
+	if err != nil {
+		return nil, fmt.Errorf("--listen: %w", err)
+	}
+	if !isLoopback(host) {
+		return nil, fmt.Errorf("--listen %s: the page shows customers' data, so beyond loopback it needs --tls-cert, --tls-key and --token-file (docs/ui.md)", address)
+	}
+	return net.Listen("tcp", address)
+}
+
+func isLoopback(host string) bool {
+	a, err := netip.ParseAddr(host)
+	return host == "localhost" || err == nil && a.IsLoopback()
+}
+
+// listenUnix replaces a socket that an earlier run has left. Whoever can connect is believed, so only the owner and the group may.
+func listenUnix(path string) (net.Listener, error) {
+	if info, err := os.Lstat(path); err == nil && info.Mode().Type() == os.ModeSocket {
+		if conn, err := net.Dial("unix", path); err == nil {
+			return nil, errors.Join(fmt.Errorf("--socket %s: another program listens there", path), conn.Close())
+		}
+		_ = os.Remove(path) // else listening fails
+	}
+	l, err := net.Listen("unix", path)
+	if err != nil {
+		return nil, fmt.Errorf("--socket: %w", err)
+	}
+	if err := os.Chmod(path, 0o660); err != nil {
+		return nil, errors.Join(fmt.Errorf("--socket: %w", err), l.Close())
+	}
+	return l, nil
+}
+
+func (f *flags) listenTLS(cfg *Config) (err error) {
+	if cfg.Token, err = keyfile.ReadPassword(f.token); err != nil {
+		return fmt.Errorf("--token-file: %w", err)
+	}
+	if len(cfg.Token) < minToken {
+		return fmt.Errorf("--token-file %s: want at least %d characters, as from: openssl rand -hex 16", f.token, minToken)
+	}
+	read := func(*tls.ClientHelloInfo) (*tls.Certificate, error) { // for each connection, so that a renewed one counts at once
+		pair, _, err := keyfile.ReadKeyPair(f.certificate, f.key)
+		return &pair, err
+	}
+	pair, err := read(nil)
+	if err != nil {
+		return fmt.Errorf("--tls-cert: %w", err)
+	}
+	cfg.Certificate = pair.Leaf
+	cfg.Listener, err = tls.Listen("tcp", f.listen, &tls.Config{GetCertificate: read, MinVersion: tls.VersionTLS12})
+	return err
+}
+
+// openBrowser asks the desktop to open an address, if there is a desktop. If that fails, the user has the printed address.
+func openBrowser(ctx context.Context, url string) {
+	program := "xdg-open"
+	if runtime.GOOS == "darwin" {
+		program = "open"
+	} else if os.Getenv("DISPLAY")+os.Getenv("WAYLAND_DISPLAY") == "" {
+		return
+	}
+	cmd := exec.CommandContext(ctx, program, url)
+	_ = cmd.Run()
+}

@@ -1,0 +1,216 @@
+package ui
+
+import (
+	"cmp"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// overview answers: is all well?
+func (s *Server) overview(r *request) *page {
+	o, p := r.view.overview, &page{}
+	p.show(r, troubling())
+	p.Verdict = verdictOf(o)
+	if notes := countFunc(o.GetFindings(), func(f *diagnose.Finding) bool { return f.GetSeverity() == note }); notes > 0 && len(p.Actions) == 0 {
+		p.Actions = append(p.Actions, link(some(notes, "note", "notes"), "findings"))
+	}
+	p.Cards = []card{sourcesCard(o), nodesCard(o), relaysCard(o)}
+	p.Charts = charts(o)
+	recent := eventsTable(o)
+	recent.Title, recent.Remark, recent.Plain, recent.Rows = "Recently", link("All events", "events"), true, recent.Rows[:min(len(recent.Rows), 5)]
+	pools := &table{Title: "Fullest prefix pools", Remark: link("All links", "links"), Head: []string{"Pool", "Used"}, Plain: true, Empty: "No source has named a pool that is in use."}
+	for i, pool := range o.GetRelays().GetCounts().GetPools() {
+		if i < 5 {
+			pools.add(ident(pool.GetPrefix()).to("links?filter="+url.QueryEscape(pool.GetPrefix())), percent(pool.GetUsed()))
+		}
+	}
+	p.Tables, p.Aside = []*table{recent}, []*table{pools}
+	return p
+}
+
+// verdictOf says the worst finding, or else what is not known yet. Only then is all well.
+func verdictOf(o *adminv1.Overview) verdict {
+	found, report := slices.DeleteFunc(slices.Clone(o.GetFindings()), func(f *diagnose.Finding) bool { return !troubling()(f) }), o.GetRelays()
+	nodes := o.GetStatus().GetNodes()
+	switch {
+	case len(found) > 0:
+		bad := countFunc(found, func(f *diagnose.Finding) bool { return f.GetSeverity() == critical })
+		lead := "No finding is critical. " + some(len(found), "warning needs", "warnings need") + " your attention."
+		if bad > 0 {
+			lead = "Customers are affected. " + some(bad, "finding is", "findings are") + " critical, and " + some(len(found)-bad, "is a warning", "are warnings") + "."
+		}
+		return newVerdict(found[0].GetSeverity(), found[0].GetTitle(), lead)
+	case o.GetNode() == "":
+		return newVerdict(unknown, "Not everything is known", "The node that answers runs an older version. Upgrade it to see relays and findings.")
+	case o.GetStatus().GetLeader() == "":
+		return newVerdict(unknown, "The nodes are electing a leader", "Answers wait for a few seconds.")
+	case slices.ContainsFunc(nodes, func(n *adminv1.NodeStatus) bool { return !n.GetReady() }):
+		return newVerdict(unknown, "A node is restarting", "The others answer its relays. If it does not come back within a minute, that becomes a warning.")
+	case o.GetSources().GetAgentsMissing() != "" || report.GetCounts() == nil:
+		return newVerdict(unknown, "Not everything is known yet", "The leases are being counted, or the leader has not said how the agents are.")
+	case report.GetCounts().GetLeases() == 0:
+		return newVerdict(unknown, "The cluster has no leases yet", "The nodes are ready. Start an agent beside your DHCP server: leasehold feed.")
+	case report.GetRelays() == report.GetNeverAsked():
+		return newVerdict(unknown, "No relay has asked yet", "Nodes and sources are well. Whether relays reach the nodes is not known.")
+	}
+	return newVerdict(good, "All is well", "Every relay that asks gets a current answer. No check has found anything.")
+}
+
+// cardRows is how many rows a card of the overview has at most.
+const cardRows = 5
+
+// newCard keeps the rows in most trouble.
+func newCard(title, href, remark string, rows [][]cell) card {
+	if troubleFirst(rows); len(rows) > cardRows {
+		rows = append(rows[:cardRows-1], []cell{link(number(len(rows)-cardRows+1)+" more", href), {}, {}})
+	}
+	return card{link(title, href), remark, rows}
+}
+
+// state returns a cell that says how something is; coloured only if that is bad.
+func state(s, how string) cell {
+	if s == warning || s == critical {
+		return cell{Text: text(how).Text, Class: s}
+	}
+	return dim(how)
+}
+
+// sourceState returns how a source is, and that in a few words.
+func sourceState(o *adminv1.Overview, s *adminv1.Source) (string, string) {
+	if f := worstAbout(o, diagnose.Source, s.GetName()); f != nil {
+		return f.GetSeverity(), strings.ReplaceAll(strings.TrimPrefix(f.GetId(), "source-"), "-", " ")
+	}
+	if !slices.ContainsFunc(s.GetAgents(), (*adminv1.Agent).GetConnected) {
+		return unknown, "no agent is known"
+	}
+	if s.GetLastBatchMs() == 0 {
+		return unknown, "no news yet"
+	}
+	return good, ago(o.GetStatus().GetClockMs() - s.GetLastBatchMs())
+}
+
+func sourcesCard(o *adminv1.Overview) card {
+	var rows [][]cell
+	well := 0
+	for _, s := range o.GetSources().GetSources() {
+		is, how := sourceState(o, s)
+		rows = append(rows, []cell{subjectOf(diagnose.Source, s.GetName()).is(is), dim(some(s.GetBindings(), "lease", "leases")), state(is, how)})
+		if is == good {
+			well++
+		}
+	}
+	if len(rows) == 0 {
+		return newCard("Sources", "sources", "none", [][]cell{{text("No DHCP server feeds the cluster").is(unknown), {}, {}}})
+	}
+	return newCard("Sources", "sources", fmt.Sprintf("%d of %d are well", well, len(rows)), rows)
+}
+
+// nodeState returns how a node is, and that in a few words.
+func nodeState(o *adminv1.Overview, n *adminv1.NodeStatus) (string, string) {
+	how := "ready"
+	if !answers(n) {
+		how = "does not answer"
+	} else if len(n.GetReasons()) > 0 {
+		how, _, _ = strings.Cut(n.GetReasons()[0], ":")
+	}
+	f := worstAbout(o, diagnose.Node, n.GetName())
+	if f == nil && (!n.GetReady() || o.GetStatus().GetLeader() == "") {
+		f = worstAbout(o, diagnose.Cluster, diagnose.Cluster)
+	}
+	switch {
+	case f != nil && n.GetReady():
+		return f.GetSeverity(), strings.ReplaceAll(f.GetId(), "-", " ")
+	case f != nil:
+		return f.GetSeverity(), how
+	case !n.GetReady():
+		return unknown, how
+	}
+	return good, how
+}
+
+// spare says how many more voters may fail.
+func spare(o *adminv1.Overview) string {
+	nodes := o.GetStatus().GetNodes()
+	voters := countFunc(nodes, (*adminv1.NodeStatus).GetVoter)
+	switch n := countFunc(nodes, func(n *adminv1.NodeStatus) bool { return n.GetVoter() && n.GetReady() }) - voters/2 - 1; {
+	case n < 0 || o.GetStatus().GetLeader() == "":
+		return "no leader"
+	case n == 0:
+		return "no spare is left"
+	case n == 1:
+		return "the loss of one does no harm"
+	default:
+		return fmt.Sprintf("the loss of %d does no harm", n)
+	}
+}
+
+func nodesCard(o *adminv1.Overview) card {
+	var rows [][]cell
+	for _, n := range slices.Concat(o.GetStatus().GetNodes(), o.GetStatus().GetFounding().GetNodes()) {
+		is, how := nodeState(o, n)
+		rows = append(rows, []cell{subjectOf(diagnose.Node, n.GetName()).is(is), dim(strings.TrimSuffix(n.GetState(), "unreachable")), state(is, how)})
+	}
+	return newCard("Nodes", "nodes", spare(o), rows)
+}
+
+// relaysCard lists the relays in trouble, and counts the others.
+func relaysCard(o *adminv1.Overview) card {
+	report, seen := o.GetRelays(), map[string]bool{}
+	var rows [][]cell
+	for _, f := range o.GetFindings() {
+		if troubling(diagnose.Relay)(f) && !seen[f.GetSubject()] {
+			seen[f.GetSubject()] = true
+			rows = append(rows, []cell{subjectOf(diagnose.Relay, f.GetSubject()).is(f.GetSeverity()), {}, state(f.GetSeverity(), strings.ReplaceAll(strings.TrimPrefix(f.GetId(), "relay-"), "-", " "))})
+		}
+	}
+	others, is, how := int(report.GetRelays())-int(report.GetNeverAsked())-len(seen), good, "answered"
+	if slices.ContainsFunc(o.GetFindings(), diagnose.ConcernsRelays) {
+		is, how = unknown, "may be affected"
+	}
+	if others > 0 {
+		rows = append(rows, []cell{link(some(others, "relay", "relays"), "relays").is(is), dim(some(report.GetSubscriptions(), "subscription", "subscriptions")), dim(how)})
+	}
+	if n := report.GetNeverAsked(); n > 0 {
+		rows = append(rows, []cell{link(some(n, "relay", "relays"), "relays?filter=never").is(unknown), dim("in the policy"), dim("never asked")})
+	}
+	if n := report.GetStrangers(); n > 0 {
+		rows = append(rows, []cell{link(some(n, "address", "addresses"), "relays?filter=not+in+the+policy").is(note), dim("not in the policy"), dim("refused")})
+	} else if report != nil {
+		rows = append(rows, []cell{text("No unknown relay has asked").is(good), {}, dim(diagnose.Span(time.Duration(report.GetNowMs()-report.GetSinceMs()) * time.Millisecond))})
+	}
+	return newCard("Relays", "relays", some(report.GetRelays(), "is known", "are known"), rows)
+}
+
+func eventsTable(o *adminv1.Overview) *table {
+	t := &table{Title: "Events", Head: []string{"Time", "Event"}, Empty: "Nothing has happened since " + cmp.Or(text(o.GetNode()).Text, "the node") + " started."}
+	for _, e := range o.GetHistory().GetEvents() {
+		what := text(e.GetText()).to(subjectOf(e.GetAbout(), e.GetSubject()).Href)
+		if what.Class = "sentence"; e.GetSeverity() != note {
+			what.State = e.GetSeverity()
+		}
+		t.add(dim(clockTime(time.UnixMilli(e.GetTimeMs()))), what)
+	}
+	return t
+}
+
+func (s *Server) events(r *request) *page {
+	t := eventsTable(r.view.overview)
+	p := &page{Verdict: newVerdict(note, some(len(t.Rows), "event", "events"), "As "+r.view.overview.GetNode()+" has seen them since it started. It keeps the newest 200. Times are UTC.")}
+	p.addList(r, t)
+	return p
+}
+
+// findings lists all findings, also the notes.
+func (s *Server) findings(r *request) *page {
+	p := &page{Verdict: verdictOf(r.view.overview)}
+	for _, f := range r.view.overview.GetFindings() {
+		p.Findings = append(p.Findings, showFinding(f))
+	}
+	return p
+}

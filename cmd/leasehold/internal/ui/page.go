@@ -1,0 +1,242 @@
+package ui
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/search"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// The states that a page shows, each with a colour, a shape and a word.
+const (
+	good     = "ok"
+	unknown  = "unknown"
+	note     = diagnose.Note
+	warning  = diagnose.Warning
+	critical = diagnose.Critical
+)
+
+func stateWord(state string) string {
+	return cmp.Or(map[string]string{good: "good", unknown: "not known"}[state], state)
+}
+
+// page is all that one page shows. Its JSON form is what ?format=json gives. Others' text enters it only through cli.Text.
+type page struct {
+	Verdict  verdict   `json:"verdict"`
+	Time     time.Time `json:"time"`
+	Steps    []step    `json:"steps,omitempty"`
+	Findings []finding `json:"findings,omitempty"`
+	Cards    []card    `json:"cards,omitempty"`
+	Charts   []chart   `json:"charts,omitempty"`
+	Tables   []*table  `json:"tables,omitempty"`
+	Path     []card    `json:"path,omitempty"`
+	Aside    []*table  `json:"aside,omitempty"` // beside the tables
+
+	Clients []search.Client `json:"clients,omitempty"` // as `leasehold find --json` prints them
+
+	Actions []cell `json:"-"`
+	Ticket  string `json:"-"` // text to copy
+	Frame   frame  `json:"-"`
+	Still   bool   `json:"-"` // it is not fetched again: each search is in the audit log
+	status  int    // of HTTP; 0: OK
+}
+
+// verdict answers the question of a page.
+type verdict struct {
+	State    string `json:"state"`
+	Headline string `json:"headline"`
+	Lead     string `json:"lead"`
+}
+
+func newVerdict(state, headline, lead string) verdict {
+	return verdict{state, cli.Text(headline), cli.Text(lead)}
+}
+
+// card is a short list: of sources, nodes or relays, or of what is known of one hop.
+type card struct {
+	Title  cell     `json:"title"`
+	Remark string   `json:"remark"`
+	Rows   [][]cell `json:"rows"`
+}
+
+// step is one of the five from the DHCP server to a relay.
+type step struct {
+	State    string   `json:"state"`
+	Title    string   `json:"title"`
+	Evidence []string `json:"evidence"`
+}
+
+// finding is a finding as a page shows it.
+type finding struct {
+	ID       string   `json:"id"`
+	State    string   `json:"severity"`
+	Subject  cell     `json:"subject"`
+	Title    string   `json:"title"`
+	Effect   string   `json:"effect"`
+	Evidence []string `json:"evidence"`
+	Cure     string   `json:"cure"`
+	Commands string   `json:"commands,omitempty"`
+	Remark   string   `json:"remark,omitempty"`
+}
+
+func lines(text string) (out []string) {
+	for line := range strings.Lines(text) {
+		out = append(out, cli.Text(strings.TrimSuffix(line, "\n")))
+	}
+	return out
+}
+
+func showFinding(f *diagnose.Finding) finding {
+	out := finding{ID: f.GetId(), State: f.GetSeverity(), Subject: subjectOf(f.GetAbout(), f.GetSubject()), Title: cli.Text(f.GetTitle()), Effect: cli.Text(f.GetEffect()),
+		Evidence: lines(f.GetEvidence()), Cure: cli.Text(f.GetCure()), Commands: cli.Lines(strings.Join(f.GetCommands(), "\n"))}
+	if f.GetSinceMs() != 0 {
+		out.Remark = "seen since " + clockTime(time.UnixMilli(f.GetSinceMs()))
+	}
+	if f.GetSilenced() != "" {
+		out.Remark += " · silenced: " + cli.Text(f.GetSilenced())
+	}
+	return out
+}
+
+// maxFindings is how many findings stand above the rest of a page.
+const maxFindings = 6
+
+// show adds the findings for which keep is true, and returns the worst state among them; good if there is none.
+func (p *page) show(r *request, keep func(*diagnose.Finding) bool) (state string) {
+	found := slices.DeleteFunc(slices.Clone(r.view.overview.GetFindings()), func(f *diagnose.Finding) bool { return !keep(f) })
+	for _, f := range found[:min(len(found), maxFindings)] {
+		p.Findings = append(p.Findings, showFinding(f))
+	}
+	if len(found) > maxFindings {
+		p.Actions = append(p.Actions, link(fmt.Sprintf("All %s findings", number(len(found))), "findings"))
+	}
+	if len(found) == 0 {
+		return good
+	}
+	return found[0].GetSeverity()
+}
+
+// troubling selects the warnings and critical findings about these kinds of subject; about all if none is named.
+func troubling(about ...string) func(*diagnose.Finding) bool {
+	return func(f *diagnose.Finding) bool {
+		return f.GetSeverity() != note && (len(about) == 0 || slices.Contains(about, f.GetAbout()))
+	}
+}
+
+// worstAbout returns the worst warning or critical finding about a subject; nil if there is none.
+func worstAbout(o *adminv1.Overview, about, subject string) *diagnose.Finding {
+	i := slices.IndexFunc(o.GetFindings(), func(f *diagnose.Finding) bool { return troubling(about)(f) && f.GetSubject() == subject })
+	if i < 0 {
+		return nil
+	}
+	return o.GetFindings()[i]
+}
+
+// subjectOf links to the page of a subject, if it has one.
+func subjectOf(about, name string) cell {
+	switch about {
+	case diagnose.Relay:
+		return link(name, "relay?name="+url.QueryEscape(name))
+	case diagnose.Source:
+		return link(name, "sources?filter="+url.QueryEscape(name))
+	case diagnose.Node:
+		return link(name, "nodes")
+	case diagnose.Pool:
+		return link(name, "links")
+	}
+	return text(name)
+}
+
+// unanswered is the page for a question that no node has answered.
+func unanswered(err error) *page {
+	f := showFinding(diagnose.New(diagnose.ClusterUnreachable, &diagnose.Finding{Title: "No node has answered", Evidence: err.Error()}))
+	return &page{Verdict: newVerdict(unknown, "The cluster does not answer", "Nothing is known about it now."), Findings: []finding{f}, status: http.StatusServiceUnavailable}
+}
+
+// frame is what all pages have around them.
+type frame struct {
+	Cluster, Query, Clock, Footer, JSON string
+	Self                                string // the address at which the page is fetched again
+	Tabs                                []tab
+}
+
+type tab struct {
+	Title, Href, State string
+	Current            bool
+}
+
+func (s *Server) frame(r *request, p *page) {
+	o := r.view.overview
+	p.Time = r.view.at.UTC().Truncate(time.Second)
+	p.Frame = frame{Cluster: cli.Text(o.GetClusterName()), Query: r.query.Get("q"), Clock: p.Time.Format("15:04:05 MST"), JSON: r.href("format", "json"),
+		Self: r.href("page", r.query.Get("page"))}
+	for _, t := range [][3]string{{"Overview", ""}, {"Relays", "relays", diagnose.Relay}, {"Links", "links", diagnose.Pool}, {"Sources", "sources", diagnose.Source}, {"Nodes", "nodes", diagnose.Node}} {
+		shown := tab{Title: t[0], Href: "./" + t[1], Current: r.path == t[1] || r.path+"s" == t[1]}
+		if i := slices.IndexFunc(o.GetFindings(), troubling(t[2])); i >= 0 {
+			shown.State = o.GetFindings()[i].GetSeverity()
+		}
+		p.Frame.Tabs = append(p.Frame.Tabs, shown)
+	}
+	nodes := o.GetStatus().GetNodes()
+	parts := []string{fmt.Sprintf("%d of %d nodes answered %s", countFunc(nodes, answers), len(nodes), cli.Text(o.GetNode()))}
+	if o == nil {
+		parts[0] = "No node answered"
+	}
+	if who := strings.Trim(cli.Text(r.person)+", "+r.view.role, ", "); who != "" {
+		parts = append(parts, "you are "+who)
+	}
+	p.Frame.Footer = strings.Join(append(parts, "this page changes nothing"), " · ")
+}
+
+func answers(n *adminv1.NodeStatus) bool { return n.GetState() != "unreachable" }
+
+func countFunc[T any](list []T, is func(T) bool) (n int) {
+	for _, x := range list {
+		if is(x) {
+			n++
+		}
+	}
+	return n
+}
+
+// number writes a count with commas between the thousands.
+func number[T int | uint32 | uint64](n T) string {
+	s := strconv.FormatUint(uint64(n), 10)
+	for i := len(s) - 3; i > 0; i -= 3 {
+		s = s[:i] + "," + s[i:]
+	}
+	return s
+}
+
+// some writes a count with its noun.
+func some[T int | uint32 | uint64](n T, one, many string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return number(n) + " " + many
+}
+
+// clockTime writes a time in UTC, with its day unless that is today.
+func clockTime(t time.Time) string {
+	if t = t.UTC(); t.Format(time.DateOnly) != time.Now().UTC().Format(time.DateOnly) {
+		return t.Format("2 Jan 15:04:05")
+	}
+	return t.Format(time.TimeOnly)
+}
+
+// ago writes an age in milliseconds.
+func ago(ms int64) string {
+	if ms < 2000 {
+		return "just now"
+	}
+	return diagnose.Span(time.Duration(ms)*time.Millisecond) + " ago"
+}

@@ -1,0 +1,212 @@
+package ui
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/search"
+	"github.com/leasehold/leasehold/fsm/binding"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// search answers: what does this customer have? One hit opens the client, and the name of a relay that relay.
+func (s *Server) search(r *request) *page {
+	words := cmp.Or(r.query.Get("duid"), r.query.Get("q"))
+	if _, err := search.Read(words); err != nil {
+		return &page{Verdict: newVerdict(unknown, "Search for a client or a relay", "Type an address, a prefix, a MAC address, a DUID, the name of a relay, or part of a host name or of a line. Now "+err.Error()+"."), Still: true}
+	}
+	name := strings.TrimSpace(words)
+	if report, found, _ := s.findRelay(r.ctx, name); len(found) > 0 && found[0].GetName() == name && found[0].GetConfigured() { // an error shows below
+		r.path, r.query = "relay", url.Values{"name": {name}, "format": r.query["format"]}
+		return relayPage(r, report, found[0])
+	}
+	call, err := s.cluster.call()
+	var answer *adminv1.FindResponse
+	if err == nil {
+		answer, err = search.Find(r.ctx, call, &adminv1.FindRequest{Text: words, Person: r.person, Export: r.format() == "csv"})
+	}
+	var p *page
+	switch {
+	case status.Code(err) == codes.PermissionDenied:
+		p = &page{Verdict: newVerdict(unknown, "This page may not show customers", "To search, leasehold ui needs a certificate with the role support."), status: http.StatusForbidden}
+	case err != nil:
+		p = unanswered(err)
+	default:
+		p = results(r, answer)
+	}
+	p.Still = true
+	return p
+}
+
+func results(r *request, answer *adminv1.FindResponse) *page {
+	p := &page{Clients: search.Present(answer)}
+	if duid, on := r.query.Get("duid"), r.query.Get("link"); on != "" { // a client has a page for each link
+		p.Clients = slices.DeleteFunc(p.Clients, func(c search.Client) bool { return c.DUID != duid || c.Link != on })
+	}
+	lead := "Read as " + strings.Join(answer.GetReadAs(), "; or ") + "."
+	switch len(p.Clients) {
+	case 0:
+		p.Verdict = newVerdict(unknown, "No client was found", lead+" No lease matches, and none that has ended lately.")
+		p.show(r, troubling(diagnose.Source)) // their leases may be missing
+	case 1:
+		p.client(r, p.Clients[0])
+	default:
+		p.Verdict = newVerdict(note, some(len(p.Clients), "client matches", "clients match"), lead)
+		p.Tables = []*table{clientsTable(p.Clients)}
+	}
+	if len(p.Clients) > 0 {
+		p.Tables[0].export = leasesExport(p.Clients)
+		p.Actions = append(p.Actions, link("Export CSV", r.href("format", "csv")))
+	}
+	if why := answer.GetCutShort(); why != "" {
+		p.Verdict.Lead += " The search was cut short: " + text(why).Text + "."
+	}
+	if answer.GetStale() {
+		p.Verdict.State = unknown
+		p.Verdict.Lead += fmt.Sprintf(" No leader has confirmed this: it is from the copy of %s, which is %s old.", text(answer.GetNode()).Text, diagnose.Span(time.Duration(answer.GetAgeMs())*time.Millisecond))
+	}
+	return p
+}
+
+func nameOf(c search.Client) string {
+	if c.HostName == "" && len(c.MACs) > 0 {
+		return c.MACs[0].Address
+	}
+	return cmp.Or(c.HostName, c.DUID)
+}
+
+func searchFor(s string) cell {
+	if s == "" {
+		return cell{}
+	}
+	return ident(s).to("search?q=" + url.QueryEscape(s))
+}
+
+func relayOf(path search.Path) cell {
+	name, address := path.Relay()
+	if name == "" {
+		return ident(address)
+	}
+	return subjectOf(diagnose.Relay, name)
+}
+
+func clientsTable(clients []search.Client) *table {
+	t := &table{Title: "Clients", Head: []string{"Client", "Leases", "Relay", "Port", "Remote-id", "Matched by"}}
+	for _, c := range clients {
+		var leases []string
+		for _, l := range slices.Concat(c.Prefixes, c.Addresses) {
+			leases = append(leases, l.Address+l.Prefix)
+		}
+		held := ident(strings.Join(leases[:min(len(leases), 3)], " "))
+		if len(leases) == 0 {
+			held = dim("none in force")
+		} else if len(leases) > 3 {
+			held.Text += fmt.Sprintf(" +%d", len(leases)-3)
+		}
+		port, remoteID := c.Path.Line()
+		t.add(link(nameOf(c), "client?"+url.Values{"duid": {c.DUID}, "link": {c.Link}}.Encode()), held, relayOf(c.Path), ident(port), ident(remoteID), dim(c.Matched))
+	}
+	return t
+}
+
+// leasesExport has a row for each lease in force of the clients.
+func leasesExport(clients []search.Client) *table {
+	t := &table{Head: []string{"Lease", "Valid seconds", "DUID", "Host name", "Link", "Source", "Relay", "Interface-id", "Remote-id"}}
+	for _, c := range clients {
+		for _, l := range slices.Concat(c.Prefixes, c.Addresses) {
+			path := c.Path
+			if l.Path != nil {
+				path = l.Path
+			}
+			port, remoteID := path.Line()
+			t.add(text(l.Address+l.Prefix), count(uint64(l.Valid)), text(c.DUID), text(c.HostName), text(c.Link), text(l.Source), relayOf(path), text(port), text(remoteID))
+		}
+	}
+	return t
+}
+
+// client shows one client.
+func (p *page) client(r *request, c search.Client) {
+	leases := &table{Title: "Leases", Remark: link("on link "+cmp.Or(strings.Join(c.LinkLabels, ", "), c.Link), "links?filter="+url.QueryEscape(c.Link)),
+		Head: []string{"Address or prefix", "Kind", "Valid for", "Renewed", "IAID", "Source"}, Empty: "None is in force."}
+	var sources []string
+	for _, l := range slices.Concat(c.Prefixes, c.Addresses) {
+		left := text("ever")
+		if valid := time.Duration(l.Valid) * time.Second; l.Valid != binding.Infinity {
+			left = bar(float64(valid)/float64(valid+max(time.Since(time.Unix(l.Renewed, 0)), time.Second)), diagnose.Span(valid)+" left")
+			left.Class = ""
+		}
+		leases.add(ident(l.Address+l.Prefix), dim(map[bool]string{true: "delegated prefix", false: "address"}[l.Prefix != ""]), left, dim(clockTime(time.Unix(l.Renewed, 0))),
+			dim(fmt.Sprint(l.IAID)), subjectOf(diagnose.Source, l.Source))
+		sources = append(sources, l.Source)
+	}
+	p.Tables, p.Ticket, p.Path = []*table{leases}, c.String(), pathCards(c, sources)
+	p.Verdict = newVerdict(good, nameOf(c)+" has "+some(len(leases.Rows), "lease", "leases"), fmt.Sprintf("Matched by %s. Its last exchange with a DHCP server was %s.", c.Matched, ago(1000*c.LastTransaction)))
+	relay, _ := c.Path.Relay()
+	if is := p.show(r, func(f *diagnose.Finding) bool {
+		return troubling(diagnose.Relay)(f) && f.GetSubject() == relay || troubling(diagnose.Source)(f) && slices.Contains(sources, f.GetSubject())
+	}); is != good {
+		p.Verdict.State, p.Verdict.Lead = is, p.Verdict.Lead+" Its relay or its source has trouble."
+	}
+	if len(leases.Rows) == 0 && len(c.Ended) > 0 {
+		p.Verdict = newVerdict(warning, nameOf(c)+" has no lease now", fmt.Sprintf("Its last one ended at %s: %s.", clockTime(time.Unix(c.Ended[0].Time, 0)), c.Ended[0].Why()))
+	}
+	ended := &table{Title: "Ended lately", Head: []string{"Address or prefix", "Ended", "Reason", "Source"}}
+	for _, e := range c.Ended {
+		ended.add(ident(e.Address+e.Prefix), dim(clockTime(time.Unix(e.Time, 0))), text(e.Reason+": "+e.Why()), subjectOf(diagnose.Source, e.Source))
+	}
+	conflicts := &table{Title: "Conflicts", Head: []string{"Address or prefix", "Kind", "Source that won", "Its client", "Source that lost", "The other client"}}
+	for _, x := range c.Conflicts {
+		conflicts.add(ident(x.Address+x.Prefix).is(warning), text(x.Kind), text(x.WonSource), searchFor(x.WonDUID), text(x.LostSource), searchFor(x.LostDUID))
+	}
+	p.Tables = append(p.Tables, slices.DeleteFunc([]*table{conflicts, ended}, func(t *table) bool { return len(t.Rows) == 0 })...)
+	if c.LeftOut > 0 {
+		leases.Below = some(c.LeftOut, "older lease or end is", "older leases and ends are") + " left out."
+	}
+}
+
+// pathCards go from a client through its relays to its DHCP server.
+func pathCards(c search.Client, sources []string) []card {
+	add := func(to *card, label string, value cell) {
+		if value.Text != "" {
+			to.Rows = append(to.Rows, []cell{dim(label), value})
+		}
+	}
+	client := card{Title: text(nameOf(c)), Remark: "client"}
+	for _, m := range c.MACs {
+		add(&client, "MAC", ident(m.Address))
+		add(&client, "from its", dim(strings.NewReplacer("duid", "DUID").Replace(strings.Join(m.Origins, ", "))))
+	}
+	add(&client, "DUID", ident(c.DUID))
+	cards := []card{client}
+	for _, h := range c.Path {
+		hop := card{Title: text("without a name"), Remark: map[bool]string{true: "relay", false: "access node"}[h.Link.IsValid()]}
+		if h.Name != "" {
+			hop.Title = subjectOf(diagnose.Relay, h.Name)
+		}
+		add(&hop, "Interface-id", searchFor(h.InterfaceID))
+		add(&hop, "Remote-id", searchFor(h.RemoteID))
+		add(&hop, "Subscriber-id", searchFor(h.SubscriberID))
+		if h.Link.IsValid() {
+			add(&hop, "Link-address", ident(h.Link.String()))
+		}
+		add(&hop, "Relay-id", ident(h.RelayID))
+		cards = append(cards, hop)
+	}
+	if len(c.Path) == 0 {
+		cards = append(cards, card{Title: text("No relay data").is(unknown), Rows: [][]cell{{dim("Why"), text("It is on the server's own link, or the server has not stored its relay.")}}})
+	}
+	if len(sources) > 0 {
+		cards = append(cards, card{Title: subjectOf(diagnose.Source, sources[0]), Remark: "DHCP server", Rows: [][]cell{{dim("Link"), ident(c.Link)}}})
+	}
+	return cards
+}

@@ -1,0 +1,192 @@
+package ui
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/x509"
+	"embed"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"html/template"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/leasehold/leasehold/cluster/mtls"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+)
+
+//go:embed assets
+var assets embed.FS
+
+// Config says which cluster a Server shows, and to whom. Without UserHeader and Token it is a page at a desk.
+type Config struct {
+	Nodes       []string                          // gRPC addresses; the other members are learned from them
+	Credentials func() (*mtls.Credentials, error) // called for each call, so that a renewed certificate counts; nil: clear text
+	Listener    net.Listener                      // closed by Run
+
+	UserHeader  string            // a reverse proxy signs people in, and names them in this header
+	Token       string            // people sign in with this password
+	Certificate *x509.Certificate // of the listener: its names are accepted as Host
+	Hosts       []string          // more names that are
+
+	Out io.Writer // gets further one-time addresses
+	Log *slog.Logger
+}
+
+// Server serves the pages. Make one with New.
+type Server struct {
+	cfg      Config
+	desk     *desk
+	cluster  *cluster
+	template *template.Template
+	ready    chan struct{}
+}
+
+// New makes a server. It starts nothing.
+func New(cfg Config) *Server {
+	t := template.New("page.html").Funcs(template.FuncMap{"word": stateWord})
+	return &Server{cfg: cfg, desk: newDesk(), cluster: newCluster(cfg), ready: make(chan struct{}), template: template.Must(t.ParseFS(assets, "assets/page.html"))}
+}
+
+// URL is the address to open. At a desk its path is the one-time token.
+func (s *Server) URL() string {
+	switch at := s.cfg.Listener.Addr().String(); {
+	case s.cfg.UserHeader != "":
+		return "unix:" + at
+	case s.cfg.Token != "":
+		return "https://" + at + "/"
+	default:
+		return "http://" + at + s.desk.base
+	}
+}
+
+// Ready is closed when Run serves.
+func (s *Server) Ready() <-chan struct{} { return s.ready }
+
+// Run serves until ctx ends.
+func (s *Server) Run(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	server := &http.Server{Handler: s, ReadHeaderTimeout: 10 * time.Second, WriteTimeout: time.Minute, IdleTimeout: time.Minute, MaxHeaderBytes: 32 << 10,
+		BaseContext: func(net.Listener) context.Context { return ctx }, ErrorLog: slog.NewLogLogger(s.cfg.Log.Handler(), slog.LevelDebug)}
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer cancel()
+	running.Go(func() { s.cluster.run(ctx) })
+	running.Go(func() {
+		<-ctx.Done()
+		grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+		defer cancel()
+		if server.Shutdown(grace) != nil { // browsers keep connections that they never use
+			_ = server.Close()
+		}
+	})
+	close(s.ready)
+	if err := server.Serve(s.cfg.Listener); !errors.Is(err, http.ErrServerClosed) {
+		return fmt.Errorf("serve the page: %w", err)
+	}
+	return nil
+}
+
+// request is a request for a page.
+type request struct {
+	ctx    context.Context
+	path   string // without a slash
+	query  url.Values
+	person string
+	view   *view
+}
+
+func (r *request) format() string { return r.query.Get("format") }
+
+// href returns the address of this page with some of its parameters changed; an empty value removes one.
+func (r *request) href(pairs ...string) string {
+	query := url.Values{}
+	for _, key := range []string{"q", "name", "duid", "link", "filter"} {
+		if v := r.query.Get(key); v != "" {
+			query.Set(key, v)
+		}
+	}
+	for i := 0; i < len(pairs); i += 2 {
+		if query.Set(pairs[i], pairs[i+1]); pairs[i+1] == "" {
+			query.Del(pairs[i])
+		}
+	}
+	return strings.TrimSuffix("./"+r.path+"?"+query.Encode(), "?")
+}
+
+// ServeHTTP implements http.Handler.
+func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	h := w.Header()
+	h.Set("Content-Security-Policy", "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'")
+	h.Set("Cache-Control", "no-store")
+	h.Set("Referrer-Policy", "no-referrer")
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Cross-Origin-Resource-Policy", "same-origin")
+	path, person, ok := s.admit(w, r)
+	if !ok {
+		return
+	}
+	if path == "page.css" || path == "page.js" || path == "icon.svg" {
+		http.ServeFileFS(w, r, assets, "assets/"+path)
+		return
+	}
+	req := &request{ctx: r.Context(), path: path, query: r.URL.Query(), person: person}
+	req.view = s.cluster.view(req.ctx)
+	if err := s.write(w, req, s.build(req)); err != nil && r.Context().Err() == nil {
+		s.cfg.Log.Warn("cannot send a page", "page", path, "error", err)
+	}
+}
+
+// build makes the page that is asked for.
+func (s *Server) build(r *request) *page {
+	build, known := map[string]func(*request) *page{
+		"": s.overview, "findings": s.findings, "events": s.events, "relays": s.relays, "relay": s.relay, "links": s.links, "sources": s.sources, "nodes": s.nodes,
+		"search": s.search, "client": s.search,
+	}[r.path]
+	var p *page
+	switch {
+	case !known:
+		p = &page{Verdict: newVerdict(unknown, "There is no such page", "Begin at the overview."), status: http.StatusNotFound}
+	case r.view.overview == nil:
+		p = unanswered(r.view.err)
+		p.Verdict.Lead = "No node has answered since " + clockTime(r.view.since) + ". Whether relays get answers is not known."
+	default:
+		p = build(r)
+	}
+	s.frame(r, p)
+	return p
+}
+
+// write sends a page in the format that is asked for.
+func (s *Server) write(w http.ResponseWriter, r *request, p *page) error {
+	var body bytes.Buffer
+	var err error
+	switch kind, list := r.format(), p.list(); {
+	case kind == "json":
+		w.Header().Set("Content-Type", "application/json")
+		err = json.NewEncoder(&body).Encode(p)
+	case kind == "csv" && list != nil:
+		s.cfg.Log.Info("export", "page", r.path, "rows", len(list.Rows), "for", cli.Text(r.person))
+		w.Header().Set("Content-Type", "text/csv; charset=utf-8")
+		w.Header().Set("Content-Disposition", `attachment; filename="leasehold-`+r.path+`.csv"`)
+		err = list.writeCSV(&body)
+	default:
+		w.Header().Set("Content-Type", "text/html; charset=utf-8")
+		err = s.template.Execute(&body, p)
+	}
+	if err != nil {
+		http.Error(w, "The page cannot be made.", http.StatusInternalServerError)
+		return err
+	}
+	w.WriteHeader(cmp.Or(p.status, http.StatusOK))
+	_, err = body.WriteTo(w)
+	return err
+}

@@ -1,0 +1,160 @@
+package ui
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+)
+
+// cell is a piece of text on a page, with how it is shown. Make one with the functions below, which make others' text safe to show.
+type cell struct {
+	Text  string
+	Href  string
+	Class string // id, number or dim
+	State string
+	Bar   string // how much of a bar is full, in percent; empty: no bar
+	value any    // for JSON and CSV, if that is not the text
+}
+
+func text(s string) cell       { return cell{Text: cli.Text(s)} }
+func dim(s string) cell        { return cell{Text: cli.Text(s), Class: "dim"} }
+func ident(s string) cell      { return cell{Text: cli.Text(s), Class: "id"} }
+func link(s, href string) cell { return text(s).to(href) }
+
+func count(n uint64) cell { return cell{Text: number(n), Class: "number", value: n} }
+
+// bar shows a share, 0 to 1.
+func bar(share float64, s string) cell {
+	return cell{Text: s, Class: "number", Bar: fmt.Sprintf("%.0f", 100*min(max(share, 0), 1))}
+}
+
+func percent(share float64) cell { return bar(share, fmt.Sprintf("%d %%", int(100*share))) }
+
+func (c cell) to(href string) cell {
+	c.Href = href
+	return c
+}
+
+func (c cell) is(state string) cell {
+	c.State = state
+	return c
+}
+
+// MarshalJSON writes the cell's value; with its state, if it has one.
+func (c cell) MarshalJSON() ([]byte, error) {
+	if c.State != "" {
+		return json.Marshal(map[string]string{"text": c.Text, "state": c.State})
+	}
+	return json.Marshal(cmp.Or(c.value, any(c.Text)))
+}
+
+// table is a list with columns.
+type table struct {
+	Title  string
+	Remark cell // beside the title
+	Head   []string
+	Rows   [][]cell
+	Empty  string // stands instead of the rows if there are none
+	Below  string
+	Pager  *pager // of the page's main list, which has a filter and can be exported
+	Plain  bool   // the head is only for screen readers
+
+	export *table // what CSV has instead, if anything
+}
+
+func (t *table) add(row ...cell) { t.Rows = append(t.Rows, row) }
+
+// Numeric reports whether a column is aligned to the right.
+func (t *table) Numeric(column int) bool {
+	return slices.ContainsFunc(t.Rows, func(row []cell) bool { return row[column].Class == "number" })
+}
+
+// key is the name of a column in JSON and CSV.
+func key(head string) string {
+	return strings.NewReplacer(" ", "_", "-", "_").Replace(strings.ToLower(head))
+}
+
+// MarshalJSON writes each row as an object.
+func (t *table) MarshalJSON() ([]byte, error) {
+	rows := make([]map[string]cell, len(t.Rows))
+	for i, row := range t.Rows {
+		rows[i] = map[string]cell{}
+		for column, c := range row {
+			rows[i][key(t.Head[column])] = c
+		}
+	}
+	return json.Marshal(map[string]any{"title": t.Title, "rows": rows})
+}
+
+func (t *table) writeCSV(w io.Writer) error {
+	out, line := cli.NewCSV(w), make([]string, len(t.Head))
+	for i, head := range t.Head {
+		line[i] = key(head)
+	}
+	err := out.Write(line...)
+	for _, row := range t.Rows {
+		for i, c := range row {
+			line[i] = fmt.Sprint(cmp.Or(c.value, any(c.Text)))
+		}
+		err = cmp.Or(err, out.Write(line...))
+	}
+	return cmp.Or(err, out.Flush())
+}
+
+// pageRows is how many rows of a list one page shows. JSON and CSV have all.
+const pageRows = 100
+
+// pager says which rows of a list are shown.
+type pager struct {
+	Filter, Shown, Previous, Next string
+}
+
+// addList adds the page's main list: filtered and cut to one page as the request says.
+func (p *page) addList(r *request, t *table) {
+	filter, all := strings.ToLower(strings.TrimSpace(r.query.Get("filter"))), len(t.Rows)
+	t.Rows = slices.DeleteFunc(t.Rows, func(row []cell) bool {
+		return !slices.ContainsFunc(row, func(c cell) bool { return strings.Contains(strings.ToLower(c.Text), filter) })
+	})
+	if t.export = t; len(t.Rows) < all {
+		t.Empty = "No row has this text."
+	}
+	p.Tables, p.Actions = append(p.Tables, t), append(p.Actions, link("Export CSV", r.href("format", "csv")))
+	if r.format() == "csv" || r.format() == "json" || all == 0 {
+		return
+	}
+	at, _ := strconv.Atoi(r.query.Get("page"))
+	at = min(max(at, 1), max(len(t.Rows)-1, 0)/pageRows+1)
+	from, to := (at-1)*pageRows, min(at*pageRows, len(t.Rows))
+	t.Pager = &pager{Filter: r.query.Get("filter"), Shown: fmt.Sprintf("%s to %s of %s", number(min(from+1, to)), number(to), number(len(t.Rows)))}
+	if at > 1 {
+		t.Pager.Previous = r.href("page", strconv.Itoa(at-1))
+	}
+	if to < len(t.Rows) {
+		t.Pager.Next = r.href("page", strconv.Itoa(at+1))
+	}
+	t.Rows = t.Rows[from:to]
+}
+
+// list returns what the page has as CSV; nil if it has no list.
+func (p *page) list() *table {
+	for _, t := range p.Tables {
+		if t.export != nil {
+			return t.export
+		}
+	}
+	return nil
+}
+
+// troubleFirst sorts rows by the state of their first cell, and else keeps their order.
+func troubleFirst(rows [][]cell) {
+	rank := func(row []cell) int {
+		return slices.Index([]string{good, "", note, unknown, warning, critical}, row[0].State)
+	}
+	slices.SortStableFunc(rows, func(a, b []cell) int { return rank(b) - rank(a) })
+}
