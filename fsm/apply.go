@@ -66,6 +66,7 @@ func (f *FSM) applyLog(l *raft.Log) Result {
 		f.halt(l, e.kind, err)
 	}
 	f.clock.Store(int64(r.Clock))
+	f.changed.Add(r.Counts.Changed + r.Counts.Swept + r.Counts.Expired)
 	f.follow(l, e.kind)
 	return r
 }

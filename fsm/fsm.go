@@ -56,6 +56,7 @@ type FSM struct {
 	documents  atomic.Pointer[documents]
 	level      atomic.Uint32
 	news       atomic.Uint64 // the weight of what was applied since the newest checkpoint
+	changed    atomic.Uint64 // see Changed
 	clock      atomic.Int64
 	maintained atomic.Int64 // the clock of the newest tick that did all that was due; 0 while something is left
 	ended      atomic.Int64 // the clock of the newest tick that was to end leases
@@ -128,6 +129,9 @@ func (f *FSM) Ended() binding.Time { return binding.Time(f.ended.Load()) }
 
 // maintainEvery is after how many milliseconds of cluster time it is worth looking whether something is due.
 const maintainEvery = 1000
+
+// Changed counts the changes that have taken effect since the node began, ends included. It is no part of the replicated state.
+func (f *FSM) Changed() uint64 { return f.changed.Load() }
 
 // Conflicts is the bindings about which sources disagree, as far as this state machine has seen it: it is no part of the replicated
 // state, and starts again with Restore.

@@ -602,6 +602,7 @@ type NodeFacts struct {
 	Limits        string                 `protobuf:"bytes,13,opt,name=limits,proto3" json:"limits,omitempty"`                                    // the settings of its file that relays notice when they move to it
 	Answers       uint64                 `protobuf:"varint,14,opt,name=answers,proto3" json:"answers,omitempty"`                                 // queries of allowed requestors that got their whole answer, since the node started
 	Failures      uint64                 `protobuf:"varint,15,opt,name=failures,proto3" json:"failures,omitempty"`                               // those that were refused or cut off
+	Changes       uint64                 `protobuf:"varint,16,opt,name=changes,proto3" json:"changes,omitempty"`                                 // of leases, since the node started
 	Backup        *BackupFacts           `protobuf:"bytes,20,opt,name=backup,proto3" json:"backup,omitempty"`                                    // absent where backups are not set up
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -738,6 +739,13 @@ func (x *NodeFacts) GetAnswers() uint64 {
 func (x *NodeFacts) GetFailures() uint64 {
 	if x != nil {
 		return x.Failures
+	}
+	return 0
+}
+
+func (x *NodeFacts) GetChanges() uint64 {
+	if x != nil {
+		return x.Changes
 	}
 	return 0
 }
@@ -947,7 +955,7 @@ const file_admin_v1_monitor_proto_rawDesc = "" +
 	"\bsince_ms\x18\n" +
 	" \x01(\x12R\asinceMs\x12\x1a\n" +
 	"\bsilenced\x18\v \x01(\tR\bsilenced\"\x11\n" +
-	"\x0fGetFactsRequest\"\xc8\x04\n" +
+	"\x0fGetFactsRequest\"\xe2\x04\n" +
 	"\tNodeFacts\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tuptime_ms\x18\x02 \x01(\x04R\buptimeMs\x12 \n" +
@@ -965,7 +973,8 @@ const file_admin_v1_monitor_proto_rawDesc = "" +
 	"\x0elowered_limits\x18\f \x01(\tR\rloweredLimits\x12\x16\n" +
 	"\x06limits\x18\r \x01(\tR\x06limits\x12\x18\n" +
 	"\aanswers\x18\x0e \x01(\x04R\aanswers\x12\x1a\n" +
-	"\bfailures\x18\x0f \x01(\x04R\bfailures\x127\n" +
+	"\bfailures\x18\x0f \x01(\x04R\bfailures\x12\x18\n" +
+	"\achanges\x18\x10 \x01(\x04R\achanges\x127\n" +
 	"\x06backup\x18\x14 \x01(\v2\x1f.leasehold.admin.v1.BackupFactsR\x06backupB\f\n" +
 	"\n" +
 	"_disk_free\"}\n" +

@@ -21,6 +21,7 @@ type Step struct {
 	Title    string   `json:"title"`
 	State    string   `json:"state"`
 	Evidence string   `json:"evidence"`
+	Short    string   `json:"-"`                 // stands for a long evidence where there is little room
 	Finding  string   `json:"finding,omitempty"` // the rule that says more about a step that has failed
 	Cure     string   `json:"cure,omitempty"`
 	Commands []string `json:"commands,omitempty"`
@@ -161,9 +162,10 @@ func answerStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Findi
 	}
 	listing := slices.IndexFunc(answers, func(q *adminv1.RelayQuery) bool { return q.GetType() == "relay-id" || q.GetType() == "link-address" })
 	q := answers[max(listing, 0)]
-	step := Step{State: Passed, Evidence: Evidence(report, r, &adminv1.RelayProblem{Query: q})}
+	step := Step{State: Passed, Evidence: Evidence(report, r, &adminv1.RelayProblem{Query: q}), Short: Got(q)}
 	if q.GetType() == "relay-id" && q.GetEnd() == adminv1.RelayQuery_COMPLETE && q.GetLeases() == 0 && r.GetLeases() > 0 {
-		step.State, step.Evidence = Unknown, step.Evidence+"\nits leases came later, or its stanza is restricted and hides them"
+		const why = "\nits leases came later, or its stanza is restricted and hides them"
+		step.State, step.Evidence, step.Short = Unknown, step.Evidence+why, step.Short+why
 	}
 	return step
 }

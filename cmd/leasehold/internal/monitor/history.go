@@ -24,11 +24,10 @@ type history struct {
 
 	last    *adminv1.Overview // of the gathering before
 	sampled *adminv1.Overview // from which the newest sample was made
-	change  uint64            // the number of the newest change of a lease then; 0: the node was not ready
 }
 
-// follow adds what an overview shows, and returns all. change is the number of the newest change of a lease.
-func (h *history) follow(o *adminv1.Overview, change uint64) *adminv1.History {
+// follow adds what an overview shows, and returns all.
+func (h *history) follow(o *adminv1.Overview) *adminv1.History {
 	if h.last != nil {
 		h.events = append(events(h.last, o), h.events...)
 		h.events = h.events[:min(len(h.events), maxEvents)]
@@ -39,18 +38,21 @@ func (h *history) follow(o *adminv1.Overview, change uint64) *adminv1.History {
 	case i < 0: // what it replays is long past
 		h.sampled = nil
 	case h.sampled == nil || span < 0:
-		h.sampled, h.change = o, change
+		h.sampled = o
 	case span >= sampleEvery.Milliseconds():
-		s := &adminv1.Sample{TimeMs: o.GetTimeMs(), SpanMs: uint64(span), Leases: o.GetStatus().GetNodes()[i].GetBindings(), Changes: change - min(h.change, change)}
+		s := &adminv1.Sample{TimeMs: o.GetTimeMs(), SpanMs: uint64(span), Leases: o.GetStatus().GetNodes()[i].GetBindings()}
 		for _, now := range o.GetFacts() {
 			for _, before := range h.sampled.GetFacts() { // a node that has restarted counts from 0
 				if before.GetName() == now.GetName() {
+					if now.GetName() == o.GetNode() {
+						s.Changes = now.GetChanges() - before.GetChanges()
+					}
 					s.Answers += now.GetAnswers() - min(before.GetAnswers(), now.GetAnswers())
 					s.Failures += now.GetFailures() - min(before.GetFailures(), now.GetFailures())
 				}
 			}
 		}
-		h.samples, h.sampled, h.change = thinned(append(slices.Clip(h.samples), s), o.GetTimeMs()), o, change
+		h.samples, h.sampled = thinned(append(slices.Clip(h.samples), s), o.GetTimeMs()), o
 	}
 	return &adminv1.History{Samples: h.samples, Events: h.events}
 }

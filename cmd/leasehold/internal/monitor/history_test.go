@@ -16,11 +16,11 @@ func TestHistoryIsBoundedAndLosesNoCount(t *testing.T) {
 	for i := range uint64(24 * 360) {
 		o := &adminv1.Overview{Node: "n1", TimeMs: int64(i) * 10_000,
 			Status: &adminv1.StatusResponse{Leader: "n1", Nodes: []*adminv1.NodeStatus{{Name: "n1", Ready: true, Bindings: i}}},
-			Facts:  []*adminv1.NodeFacts{{Name: "n1", UptimeMs: 1e9, Answers: 3 * i, Failures: i}}}
+			Facts:  []*adminv1.NodeFacts{{Name: "n1", UptimeMs: 1e9, Answers: 3 * i, Failures: i, Changes: 20 * i}}}
 		if i%2 == 1 {
 			o.Findings = []*diagnose.Finding{{Id: "disk", Severity: diagnose.Warning, Subject: "n1", Title: "full"}}
 		}
-		got = h.follow(o, 20*i)
+		got = h.follow(o)
 	}
 	samples := got.GetSamples()
 	if span := time.Duration(h.last.GetTimeMs()-samples[0].GetTimeMs()) * time.Millisecond; len(samples) > 420 || span > historySpan || span < historySpan-time.Minute {

@@ -85,9 +85,7 @@ func (m *Monitor) Run(ctx context.Context) {
 		o.Findings = diagnose.Find(o)
 		silence(o.GetFindings(), m.deps.Config().Findings.Silence)
 		m.findings.follow(o, m.deps.Log)
-		state := m.deps.Node.StaleView()
-		next.overview, next.history = o, m.history.follow(o, state.Change())
-		state.Release()
+		next.overview, next.history = o, m.history.follow(o)
 		close(m.newest.Swap(next).replaced)
 		select {
 		case <-time.After(rest):

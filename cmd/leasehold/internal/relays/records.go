@@ -141,14 +141,15 @@ func (s *Service) recall(ctx context.Context, brief bool, patience time.Duration
 func (s *Service) horizon(nodes []*adminv1.RelayWitness) (since int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	silent := map[string]int64{}
+	heard := map[string]int64{}
 	for _, n := range nodes {
-		if n.GetError() != "" {
-			silent[n.GetName()] = cmp.Or(s.silent[n.GetName()], time.Now().UnixMilli())
+		if heard[n.GetName()] = time.Now().UnixMilli(); n.GetError() != "" {
+			heard[n.GetName()] = cmp.Or(s.heard[n.GetName()], heard[n.GetName()])
+			since = max(since, heard[n.GetName()])
 		}
-		since = max(since, n.GetSinceMs(), silent[n.GetName()])
+		since = max(since, n.GetSinceMs())
 	}
-	s.silent = silent
+	s.heard = heard
 	return since
 }
 

@@ -40,7 +40,7 @@ type Service struct {
 	counter *counter
 
 	mu     sync.Mutex
-	silent map[string]int64 // since when members do not answer, by name, in Unix milliseconds
+	heard  map[string]int64 // when each member answered last, by name, in Unix milliseconds
 	roster *roster
 }
 

@@ -39,6 +39,7 @@ func (n *Process) facts() *adminv1.NodeFacts {
 		Writes: n.raftMetrics.writes.Load(), SlowWrites: n.raftMetrics.slowWrites.Load(), LeaderLosses: n.raftMetrics.losses.Load(),
 		Conflicts: n.machine.ConflictTotals()[binding.ClientKind], Limits: limits(&n.cfg, cfg),
 	}
+	f.Changes = n.machine.Changed()
 	f.Answers, f.Failures = n.queries.Totals()
 	if why := n.reloadError.Load(); why != nil {
 		f.ReloadError = *why

@@ -136,7 +136,7 @@ func charts(o *adminv1.Overview) []chart {
 	if failed > 0 {
 		outcome = state(critical, number(failed)+" refused or cut off")
 	}
-	all := []chart{a.chart("Leases", number(leases), dim("in force")), a.chart("Changes", rate, dim("a second: new, renewed, ended")), a.chart("Answers to relays", number(answered), outcome)}
+	all := []chart{a.chart("Leases", number(leases), dim("in force")), a.chart("Changes", rate, dim("a second")), a.chart("Answers to relays", number(answered), outcome)}
 	for i := range all {
 		all[i].Points = points[i]
 	}

@@ -30,7 +30,7 @@ func (s *Server) overview(r *request) *page {
 			pools.add(ident(pool.GetPrefix()).to("links?filter="+url.QueryEscape(pool.GetPrefix())), percent(pool.GetUsed()))
 		}
 	}
-	p.Tables, p.Aside = []*table{recent}, []*table{pools}
+	p.Split = []*table{recent, pools}
 	return p
 }
 
@@ -59,7 +59,7 @@ func verdictOf(o *adminv1.Overview) verdict {
 	case report.GetRelays() == report.GetNeverAsked():
 		return newVerdict(unknown, "No relay has asked yet", "Nodes and sources are well. Whether relays reach the nodes is not known.")
 	}
-	return newVerdict(good, "All is well", "Every relay that asks gets a current answer. No check has found anything.")
+	return newVerdict(good, "All is well", "Every relay that asks gets a current answer. No check has found trouble.")
 }
 
 // cardRows is how many rows a card of the overview has at most.
@@ -81,10 +81,16 @@ func state(s, how string) cell {
 	return dim(how)
 }
 
+// inShort says a finding in a word or two, beside its subject.
+func inShort(f *diagnose.Finding) string {
+	words := map[string]string{"source-unfed": "no agent", "relay-empty": "gets no leases", "relay-limit": "refused at a limit", "relay-gone": "not subscribed"}
+	return cmp.Or(words[f.GetId()], strings.ReplaceAll(strings.TrimPrefix(f.GetId(), f.GetAbout()+"-"), "-", " "))
+}
+
 // sourceState returns how a source is, and that in a few words.
 func sourceState(o *adminv1.Overview, s *adminv1.Source) (string, string) {
 	if f := worstAbout(o, diagnose.Source, s.GetName()); f != nil {
-		return f.GetSeverity(), strings.ReplaceAll(strings.TrimPrefix(f.GetId(), "source-"), "-", " ")
+		return f.GetSeverity(), inShort(f)
 	}
 	if !slices.ContainsFunc(s.GetAgents(), (*adminv1.Agent).GetConnected) {
 		return unknown, "no agent is known"
@@ -108,7 +114,7 @@ func sourcesCard(o *adminv1.Overview) card {
 	if len(rows) == 0 {
 		return newCard("Sources", "sources", "none", [][]cell{{text("No DHCP server feeds the cluster").is(unknown), {}, {}}})
 	}
-	return newCard("Sources", "sources", fmt.Sprintf("%d of %d are well", well, len(rows)), rows)
+	return newCard("Sources", "sources", fmt.Sprintf("%d of %d well", well, len(rows)), rows)
 }
 
 // nodeState returns how a node is, and that in a few words.
@@ -125,7 +131,7 @@ func nodeState(o *adminv1.Overview, n *adminv1.NodeStatus) (string, string) {
 	}
 	switch {
 	case f != nil && n.GetReady():
-		return f.GetSeverity(), strings.ReplaceAll(f.GetId(), "-", " ")
+		return f.GetSeverity(), inShort(f)
 	case f != nil:
 		return f.GetSeverity(), how
 	case !n.GetReady():
@@ -166,7 +172,7 @@ func relaysCard(o *adminv1.Overview) card {
 	for _, f := range o.GetFindings() {
 		if troubling(diagnose.Relay)(f) && !seen[f.GetSubject()] {
 			seen[f.GetSubject()] = true
-			rows = append(rows, []cell{subjectOf(diagnose.Relay, f.GetSubject()).is(f.GetSeverity()), {}, state(f.GetSeverity(), strings.ReplaceAll(strings.TrimPrefix(f.GetId(), "relay-"), "-", " "))})
+			rows = append(rows, []cell{subjectOf(diagnose.Relay, f.GetSubject()).is(f.GetSeverity()), {}, state(f.GetSeverity(), inShort(f))})
 		}
 	}
 	others, is, how := int(report.GetRelays())-int(report.GetNeverAsked())-len(seen), good, "answered"
@@ -174,7 +180,11 @@ func relaysCard(o *adminv1.Overview) card {
 		is, how = unknown, "may be affected"
 	}
 	if others > 0 {
-		rows = append(rows, []cell{link(some(others, "relay", "relays"), "relays").is(is), dim(some(report.GetSubscriptions(), "subscription", "subscriptions")), dim(how)})
+		following := cell{}
+		if n := report.GetSubscriptions(); n > 0 {
+			following = dim(some(n, "follows changes", "follow changes"))
+		}
+		rows = append(rows, []cell{link(some(others, "relay", "relays"), "relays").is(is), following, dim(how)})
 	}
 	if n := report.GetNeverAsked(); n > 0 {
 		rows = append(rows, []cell{link(some(n, "relay", "relays"), "relays?filter=never").is(unknown), dim("in the policy"), dim("never asked")})

@@ -39,7 +39,7 @@ type page struct {
 	Charts   []chart   `json:"charts,omitempty"`
 	Tables   []*table  `json:"tables,omitempty"`
 	Path     []card    `json:"path,omitempty"`
-	Aside    []*table  `json:"aside,omitempty"` // beside the tables
+	Split    []*table  `json:"more_tables,omitempty"` // a wide one and a narrow one, side by side
 
 	Clients []search.Client `json:"clients,omitempty"` // as `leasehold find --json` prints them
 
@@ -186,10 +186,13 @@ func (s *Server) frame(r *request, p *page) {
 		}
 		p.Frame.Tabs = append(p.Frame.Tabs, shown)
 	}
+	if p.Frame.Cluster == "leasehold" { // the default name says nothing
+		p.Frame.Cluster = ""
+	}
 	nodes := o.GetStatus().GetNodes()
-	parts := []string{fmt.Sprintf("%d of %d nodes answered %s", countFunc(nodes, answers), len(nodes), cli.Text(o.GetNode()))}
+	parts := []string{fmt.Sprintf("%d of %d nodes answered", countFunc(nodes, answers), len(nodes)), "as " + cli.Text(cmp.Or(o.GetNode(), "one of them")) + " sees it"}
 	if o == nil {
-		parts[0] = "No node answered"
+		parts = []string{"No node answered"}
 	}
 	if who := strings.Trim(cli.Text(r.person)+", "+r.view.role, ", "); who != "" {
 		parts = append(parts, "you are "+who)

@@ -143,7 +143,7 @@ func relayPage(r *request, report *adminv1.RelayReport, x *adminv1.Relay) *page 
 	is, how := relayState(o, x, steps)
 	lead := "Relay of " + some(x.GetLeases(), "lease", "leases") + "."
 	for _, s := range steps {
-		shown := step{stepState(o, x, s), s.Title, lines(s.Evidence)}
+		shown := step{stepState(o, x, s), s.Title, lines(cmp.Or(s.Short, s.Evidence))}
 		if s.State == diagnose.Failed { // its evidence stands below
 			f := &diagnose.Finding{Severity: shown.State, About: diagnose.Cluster, Title: x.GetName() + " " + failure(s), Evidence: s.Evidence, Cure: s.Cure, Commands: s.Commands}
 			if s.Finding != "" {
@@ -153,7 +153,7 @@ func relayPage(r *request, report *adminv1.RelayReport, x *adminv1.Relay) *page 
 		}
 		p.Steps = append(p.Steps, shown)
 	}
-	if is == good {
+	if firstFailed(steps) < 0 {
 		lead += " Nodes know what they sent, not whether it made routes from it. If it has asked since its last query below, look for a firewall on port 547."
 	}
 	p.Verdict = newVerdict(is, x.GetName()+" "+how, lead)
@@ -171,18 +171,20 @@ func relayPage(r *request, report *adminv1.RelayReport, x *adminv1.Relay) *page 
 	known.add(dim("In the policy"), text(map[bool]string{true: "by this name", false: map[bool]string{true: "no", false: "by a stanza"}[x.GetStranger()]}[x.GetConfigured()]))
 	known.add(dim("Leases found by"), text(cmp.Or(x.GetMatchedBy(), "nothing")))
 	known.add(dim("Sources"), text(cmp.Or(strings.Join(x.GetSources(), ", "), "none")))
-	p.Tables, p.Aside = []*table{queriesTable(report, x), links}, []*table{known}
+	p.Tables, p.Split = []*table{queriesTable(report, x)}, []*table{links, known}
 	return p
 }
 
 func queriesTable(report *adminv1.RelayReport, x *adminv1.Relay) *table {
-	t := &table{Title: "What it asked, and what it got", Remark: dim("repeats are folded"), Head: []string{"When", "Query", "From", "Node", "Result", "Took"}, Below: silentNodes(report),
+	t := &table{Title: "What it asked, and what it got", Remark: dim("repeats are folded"), Head: []string{"When", "Query", "For", "From", "Node", "Result", "Took"}, Below: silentNodes(report),
 		Empty: "No query has arrived since " + clockTime(time.UnixMilli(report.GetSinceMs())) + "."}
 	t.export = t
 	for _, q := range x.GetQueries() {
-		if q.GetType() != "relay-id" && q.GetType() != "link-address" {
-			q.Value = "" // a customer's: those are shown only by a search, which is in the audit log
+		var value cell // a customer's is shown only by a search, which is in the audit log
+		if q.GetType() == "relay-id" || q.GetType() == "link-address" {
+			value = ident(q.GetValue())
 		}
+		q.Value = ""
 		when, is, took := clockTime(time.UnixMilli(q.GetLastMs())), warning, fmt.Sprintf("%d ms", q.GetTookUs()/1000)
 		if q.GetCount() > 1 {
 			when = clockTime(time.UnixMilli(q.GetFirstMs())) + " – " + when
@@ -195,7 +197,7 @@ func queriesTable(report *adminv1.RelayReport, x *adminv1.Relay) *table {
 		case end == adminv1.RelayQuery_COMPLETE, q.GetKind() == adminv1.RelayQuery_SUBSCRIPTION && end == adminv1.RelayQuery_CUT_OFF:
 			is = unknown
 		}
-		t.add(dim(when), text(diagnose.Asked(q)), ident(q.GetFrom()), text(q.GetNode()), text(strings.TrimSuffix(diagnose.Got(q)+": "+q.GetReason(), ": ")).is(is), cell{Text: took, Class: "number"})
+		t.add(dim(when), text(diagnose.Asked(q)), value, ident(q.GetFrom()), text(q.GetNode()), text(strings.TrimSuffix(diagnose.Got(q)+": "+q.GetReason(), ": ")).is(is), cell{Text: took, Class: "number"})
 	}
 	return t
 }

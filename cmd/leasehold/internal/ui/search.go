@@ -142,7 +142,7 @@ func (p *page) client(r *request, c search.Client) {
 	for _, l := range slices.Concat(c.Prefixes, c.Addresses) {
 		left := text("ever")
 		if valid := time.Duration(l.Valid) * time.Second; l.Valid != binding.Infinity {
-			left = bar(float64(valid)/float64(valid+max(time.Since(time.Unix(l.Renewed, 0)), time.Second)), diagnose.Span(valid)+" left")
+			left = bar(float64(valid)/float64(valid+max(time.Since(time.Unix(l.Renewed, 0)), time.Second)), lifetime(valid)+" left")
 			left.Class = ""
 		}
 		leases.add(ident(l.Address+l.Prefix), dim(map[bool]string{true: "delegated prefix", false: "address"}[l.Prefix != ""]), left, dim(clockTime(time.Unix(l.Renewed, 0))),
@@ -174,6 +174,14 @@ func (p *page) client(r *request, c search.Client) {
 	}
 }
 
+// lifetime is exact to the minute, where that matters.
+func lifetime(d time.Duration) string {
+	if d < time.Hour || d >= 48*time.Hour {
+		return diagnose.Span(d)
+	}
+	return fmt.Sprintf("%d h %d min", d/time.Hour, d%time.Hour/time.Minute)
+}
+
 // pathCards go from a client through its relays to its DHCP server.
 func pathCards(c search.Client, sources []string) []card {
 	add := func(to *card, label string, value cell) {
@@ -184,7 +192,7 @@ func pathCards(c search.Client, sources []string) []card {
 	client := card{Title: text(nameOf(c)), Remark: "client"}
 	for _, m := range c.MACs {
 		add(&client, "MAC", ident(m.Address))
-		add(&client, "from its", dim(strings.NewReplacer("duid", "DUID").Replace(strings.Join(m.Origins, ", "))))
+		add(&client, "MAC is from", text(strings.NewReplacer("duid", "DUID").Replace(strings.Join(m.Origins, ", "))))
 	}
 	add(&client, "DUID", ident(c.DUID))
 	cards := []card{client}
