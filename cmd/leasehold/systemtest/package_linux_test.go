@@ -116,7 +116,7 @@ func (p *packaged) onBareMachine() {
 	p.require(m, "leasehold query 2001:db8::1", "2001:db8::1")
 	p.tooLate()
 	p.require(m, `readlink /proc/$(systemctl show --property MainPID --value leasehold)/exe`, `^/usr/bin/leasehold\n$`)
-	for _, unit := range []string{"leasehold", "leasehold-feed"} {
+	for _, unit := range []string{"leasehold", "leasehold-feed", "leasehold-ui"} {
 		out := p.run(m, "systemd-analyze security --no-pager "+unit+" | tail -n 1")
 		score := regexp.MustCompile(`: ([0-9.]+) `).FindStringSubmatch(out)
 		if score == nil {
