@@ -155,6 +155,11 @@ func (c *checker) listeners(cfg *Config) {
 	if !cfg.Leasequery.Listen.IsValid() {
 		c.errorf("leasequery.listen", "want ADDRESS:PORT")
 	}
+	for _, a := range cfg.Leasequery.AlsoTCP {
+		if !a.IsValid() {
+			c.errorf("leasequery.also_tcp", "want a list of ADDRESS:PORT")
+		}
+	}
 }
 
 func (c *checker) hostPort(key, s string) (host string, ok bool) {

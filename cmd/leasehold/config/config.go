@@ -78,7 +78,8 @@ type HTTP struct {
 
 // Leasequery is where relays ask.
 type Leasequery struct {
-	Listen netip.AddrPort `yaml:"listen"`
+	Listen  netip.AddrPort   `yaml:"listen"`
+	AlsoTCP []netip.AddrPort `yaml:"also_tcp"` // more addresses for bulk and active leasequery
 }
 
 // Bulk bounds bulk leasequery over TCP (RFC 5460).
@@ -124,7 +125,7 @@ func Default() Config {
 		Gossip:     Gossip{Listen: "127.0.0.1:5472"},
 		GRPC:       Endpoint{Listen: "127.0.0.1:" + GRPCPort},
 		HTTP:       HTTP{Listen: "127.0.0.1:5473"},
-		Leasequery: Leasequery{Listen: netip.AddrPortFrom(netip.IPv6Unspecified(), udp.DefaultPort)},
+		Leasequery: Leasequery{Listen: netip.AddrPortFrom(netip.IPv6Unspecified(), udp.DefaultPort), AlsoTCP: []netip.AddrPort{}},
 		Bulk: Bulk{ // without MaxConnectionsPerRequestor, which follows MaxConnections
 			MaxConnections: bulk.DefaultMaxConnections, MaxQueriesPerConnection: bulk.DefaultMaxQueriesPerConnection,
 			MaxQueriesPerRequestor: bulk.DefaultMaxQueriesPerRequestor,

@@ -81,6 +81,8 @@ http:
 # UDP port 547, give an address that it does not use, or set udp.enabled: false.
 leasequery:
   listen: "[::]:547"
+  # More addresses, as ADDRESS:PORT, where relays ask over TCP only. The limits of bulk count for all together.
+  also_tcp: []
 
 # Bulk leasequery over TCP (RFC 5460).
 bulk:

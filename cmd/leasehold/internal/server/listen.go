@@ -52,6 +52,13 @@ func listen(ctx context.Context, cfg config.Config, log *slog.Logger) (l listene
 	if l.leasequery, err = listenForRelays(ctx, cfg.Leasequery.Listen.String(), log); err != nil {
 		return l, err
 	}
+	for _, a := range cfg.Leasequery.AlsoTCP {
+		more, err := net.Listen("tcp", a.String())
+		if err != nil {
+			return l, fmt.Errorf("listen at leasequery.also_tcp: %w", err)
+		}
+		l.leasequery = joinListeners(l.leasequery, more)
+	}
 	l.udp, err = listenUDP(cfg, l.leasequery.Addr())
 	return l, err
 }
