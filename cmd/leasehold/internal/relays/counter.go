@@ -17,6 +17,8 @@ const (
 	// A census serves for 500 times as long as its walk took, which costs 0.2 % of a core, but at most for maxCensusAge.
 	censusRest   = 500
 	maxCensusAge = time.Minute
+	// Where a walk takes longer than this, a report does not wait for it: the page would stall once a minute.
+	longWalk = 50 * time.Millisecond
 
 	fallWindow = 10 * time.Minute
 	minFall    = 100 // leases
@@ -86,6 +88,9 @@ func (c *counter) get(ctx context.Context, anew bool, patience time.Duration) *c
 		select {
 		case c.wanted <- struct{}{}:
 		default:
+		}
+		if !anew && have != nil && have.took > longWalk && asked.Sub(have.at) < 2*maxCensusAge {
+			return have
 		}
 		select {
 		case <-next:
