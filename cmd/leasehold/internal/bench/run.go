@@ -20,6 +20,8 @@ type Config struct {
 	Windows  int                              // of 10 s in which to measure subscriptions; 0: 1
 	Only     []string                         // which parts to measure, as Describe names them; none: all
 	Say      func(format string, args ...any) // told of progress
+
+	manyRelays bool // as in localcluster.Config
 }
 
 const (
@@ -96,7 +98,7 @@ func (c Config) start(ctx context.Context, name string) (*benchRun, error) {
 		return nil, err
 	}
 	settings = append(settings, "log.level=warn", "active.enabled=true", "active.insecure=true", fmt.Sprint("bulk.max_connections=", benchConnections), "udp.rate=0")
-	cluster, err := localcluster.New(localcluster.Config{Binary: c.Binary, Dir: filepath.Join(c.Dir, name), Nodes: benchNodes, Set: settings})
+	cluster, err := localcluster.New(localcluster.Config{Binary: c.Binary, Dir: filepath.Join(c.Dir, name), Nodes: benchNodes, Set: settings, ManyRelays: c.manyRelays})
 	if err != nil {
 		return nil, err
 	}

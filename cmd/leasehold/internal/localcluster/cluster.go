@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -23,6 +24,9 @@ type Config struct {
 	Nodes  int      // at least 1
 	Set    []string // configuration, "key=value", laid over every node's
 	Usual  bool     // the first nodes listen at UsualGRPC, UsualLeasequery and UsualHTTP, if these are free
+	// ManyRelays has the nodes also answer over TCP at 127.0.0.1. Nodes tell relays apart by their addresses, and without root only IPv4
+	// has more than one on loopback.
+	ManyRelays bool
 }
 
 // Cluster is a cluster on this machine. Its JSON form is cluster.json.
@@ -78,6 +82,14 @@ func New(c Config) (_ *Cluster, err error) {
 // writeNode writes the configuration file of node i of a cluster on this machine.
 func writeNode(c Config, dir string, i int, at []ports) (*Node, error) {
 	name := fmt.Sprintf("node%d", i+1)
+	var ipv4 string
+	if c.ManyRelays {
+		var err error
+		if ipv4, err = at[i].find(netip.AddrFrom4([4]byte{127, 0, 0, 1})); err != nil {
+			return nil, err
+		}
+		c.Set = append([]string{fmt.Sprintf("leasequery.also_tcp=[%q]", ipv4)}, c.Set...)
+	}
 	p := at[i]
 	var join []string
 	for j := range at {
@@ -115,7 +127,7 @@ requestors:
 	}
 	lq := cfg.Leasequery.Listen.String()
 	return &Node{Name: name, Config: file, LeasequeryTCP: lq, LeasequeryUDP: lq, GRPC: cfg.GRPC.Listen, HTTP: cfg.HTTP.Listen,
-		binary: c.Binary, log: filepath.Join(dir, name+".log"), ports: p}, nil
+		ipv4: ipv4, binary: c.Binary, log: filepath.Join(dir, name+".log"), ports: p}, nil
 }
 
 func orEmptyList(b []byte, list []string) string {
@@ -180,6 +192,21 @@ func (c *Cluster) Leasequery() []string {
 		out = append(out, n.LeasequeryTCP)
 	}
 	return out
+}
+
+// LeasequeryIPv4 lists where the nodes answer the relays of Config.ManyRelays.
+func (c *Cluster) LeasequeryIPv4() []string {
+	var out []string
+	for _, n := range c.Nodes {
+		out = append(out, n.ipv4)
+	}
+	return out
+}
+
+// RelayAddress returns the address on loopback from which relay number n, from 0, asks LeasequeryIPv4. Linux has all of them; other systems
+// have only the first, unless root adds more.
+func RelayAddress(n int) netip.Addr {
+	return netip.AddrFrom4([4]byte{127, 0, byte(n / 250), byte(n%250 + 1)})
 }
 
 // Stop stops every node's process that still runs, all at once, and waits for them.

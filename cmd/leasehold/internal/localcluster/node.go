@@ -24,6 +24,7 @@ type Node struct {
 	GRPC          string `json:"grpc"`
 	HTTP          string `json:"http"`
 
+	ipv4   string // where it also answers, with Config.ManyRelays
 	binary string
 	log    string
 	ports  ports
