@@ -22,7 +22,7 @@ build: bin/leasehold ## bin/leasehold, static, version stamped from git
 bin/leasehold:
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags "-s -w -X main.version=$(VERSION)" -o bin/leasehold ./cmd/leasehold
 
-run: build ## three nodes on this machine, with sample leases, until Ctrl-C
+run: build ## three nodes on this machine, with a sample network and the page, until Ctrl-C
 	bin/leasehold dev --sample
 
 demo: build ## a three-node cluster on this machine, fed, asked, killed and asked again

@@ -5,15 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/agent"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/sample"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/ui"
 	"github.com/leasehold/leasehold/feed/kea"
 	"github.com/leasehold/leasehold/fsm/binding"
 )
@@ -31,6 +35,7 @@ type devFlags struct {
 	sample bool
 
 	shiftSaid bool // whether the command line says anything about shift
+	temporary bool // whether dir was made for this run
 	set       []string
 }
 
@@ -43,6 +48,10 @@ func Command() *cobra.Command {
 		Long: "Run a cluster on this machine, each node as a process with its own loopback ports. When all nodes are ready and have the\n" +
 			"leases of every file, the command prints their addresses, which are also in cluster.json in its folder. An interrupt stops\n" +
 			"the nodes. A killed node stays down until you start it: `leasehold server --config FILE`, with its file.\n\n" +
+			"Last it prints the address of the page (see `leasehold ui`), for one browser.\n\n" +
+			"With --sample the cluster serves a small network. The agents kea-a and kea-b feed made-up clients that renew, come and go.\n" +
+			"Five relays, such as bng-7, ask for their leases and subscribe, from 127.0.0.1 to 127.0.0.5. Where loopback has only the first\n" +
+			"of these addresses, as on macOS, only bng-7 asks. The source dev has 520 leases that were recorded from a real Kea.\n\n" +
 			"Without --data-dir everything is in a temporary folder, which is removed at the end.\n\n" +
 			"Any program on this machine may ask everything and subscribe, over TCP and UDP. If the ports are free, the first three\n" +
 			"nodes have the addresses that commands ask by default. --set changes the configuration of all nodes.",
@@ -59,7 +68,7 @@ func Command() *cobra.Command {
 	fl.StringVar(&f.dir, "data-dir", "", "folder for everything the cluster keeps (default: a temporary one)")
 	fl.IntVar(&f.nodes, "nodes", 3, "how many nodes")
 	fl.StringArrayVar(&f.kea, "kea-leases", nil, "a Kea lease file to feed once, as source dev (leasehold feed kea follows one)")
-	fl.BoolVar(&f.sample, "sample", false, "feed the leases of a real Kea, which are built into the program, as if they were new")
+	fl.BoolVar(&f.sample, "sample", false, "run a small network: relays that ask and subscribe, clients that come and go, and recorded leases of a real Kea")
 	fl.BoolVar(&f.shift, "shift-times", false, "feed the files as if their newest transaction were now")
 	fl.StringArrayVar(&f.set, "set", nil, "configuration key=value for every node")
 	c.MarkFlagsMutuallyExclusive("sample", "kea-leases")
@@ -82,16 +91,13 @@ func (f *devFlags) run(ctx context.Context, out io.Writer) (err error) {
 	if err != nil {
 		return fmt.Errorf("find this program: %w", err)
 	}
-	temporary := f.dir == ""
-	if temporary {
+	if f.temporary = f.dir == ""; f.temporary {
 		if f.dir, err = os.MkdirTemp("", "leasehold-dev-"); err != nil {
 			return fmt.Errorf("make a folder for the cluster: %w", err)
 		}
 		defer func() { err = errors.Join(err, os.RemoveAll(f.dir)) }()
 	}
-	cluster, err := localcluster.New(localcluster.Config{Binary: binary, Dir: f.dir, Nodes: f.nodes, Usual: true,
-		// A trial that is started again feeds its sources only when the nodes are ready, so they must not wait long for agents.
-		Set: append([]string{"active.enabled=true", "active.insecure=true", "cluster.await_agents=30s"}, f.set...)})
+	cluster, err := localcluster.New(localcluster.Config{Binary: binary, Dir: f.dir, Nodes: f.nodes, Usual: true, ManyRelays: f.sample, Set: f.settings()})
 	if err != nil {
 		return err
 	}
@@ -110,25 +116,65 @@ func (f *devFlags) run(ctx context.Context, out io.Writer) (err error) {
 	if err := f.feed(ctx, cluster, out); err != nil {
 		return stopped(ctx, err)
 	}
+	return stopped(ctx, f.serve(ctx, cluster, out, func() { started = true }))
+}
+
+// settings returns the configuration of all nodes, as key=value.
+func (f *devFlags) settings() []string {
+	// A trial that is started again feeds its sources only when the nodes are ready, so they must not wait long for agents.
+	set := []string{"active.enabled=true", "active.insecure=true", "cluster.await_agents=30s"}
+	if f.sample { // the user keeps the usual ten, also when all relays have moved to one node
+		set = append(set, fmt.Sprint("bulk.max_connections=", 10+sample.MaxConnections))
+	}
+	return append(set, f.set...)
+}
+
+// serve runs the sample and the page beside a cluster that is ready, and prints where all is. It returns when ctx ends or one of them fails.
+func (f *devFlags) serve(ctx context.Context, cluster *localcluster.Cluster, out io.Writer, started func()) error {
+	lease, err := anyLease(ctx, cluster) // before the sample's clients come, which may also go
+	if err != nil {
+		return err
+	}
+	ctx, fail := context.WithCancelCause(ctx)
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer fail(nil)
+	var network *sample.Network
+	if f.sample {
+		network = sample.New(cluster, out)
+		running.Go(func() { fail(network.Run(ctx)) })
+		select {
+		case <-network.Ready():
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	listener, err := ui.ListenLoopback("127.0.0.1:0")
+	if err != nil {
+		return fmt.Errorf("listen for the page: %w", err)
+	}
+	page := ui.New(ui.Config{Nodes: cluster.GRPC(), Listener: listener, Out: out, Log: slog.New(slog.DiscardHandler)})
+	running.Go(func() { fail(page.Run(ctx)) })
 	if err := cluster.WriteFile(); err != nil {
 		return err
 	}
-	started = true
+	started()
+	if network != nil {
+		fmt.Fprintln(out, network.Describe())
+	}
 	fmt.Fprintf(out, "%s ready; %s/cluster.json says where to reach the cluster\n", binding.FormatCount(len(cluster.Nodes), "node is", "nodes are"), f.dir)
 	for _, n := range cluster.Nodes {
 		fmt.Fprintf(out, "  %s  pid %d  leasequery %s  grpc %s  http %s\n", n.Name, n.PID, n.LeasequeryTCP, n.GRPC, n.HTTP)
 	}
-	if err := printHints(ctx, out, cluster); err != nil {
-		return stopped(ctx, err)
-	}
+	printHints(out, cluster, lease)
 	fmt.Fprint(out, "Ctrl-C stops the nodes")
-	if temporary {
+	if f.temporary {
 		fmt.Fprintf(out, ", and removes %s (--data-dir keeps it)", f.dir)
 	}
-	fmt.Fprintln(out)
+	fmt.Fprintf(out, "\n\nOpen the page in your browser:\n\n  %s\n\n", page.URL())
 	reportExits(ctx, out, cluster)
 	fmt.Fprintln(out, "stopping")
-	return nil
+	return context.Cause(ctx)
 }
 
 // readable returns why `leasehold dev` cannot read a lease file. It only opens regular files: a pipe can be opened only once.

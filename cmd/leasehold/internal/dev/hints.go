@@ -16,12 +16,8 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// printHints prints commands that look at a cluster on this machine, to be typed as they are.
-func printHints(ctx context.Context, out io.Writer, cluster *localcluster.Cluster) error {
-	lease, err := anyLease(ctx, cluster)
-	if err != nil {
-		return err
-	}
+// printHints prints commands that look at a cluster on this machine, to be typed as they are. lease is from anyLease.
+func printHints(out io.Writer, cluster *localcluster.Cluster, lease string) {
 	asked := askedUnnamed()
 	unnamed := asked[0] == cluster.GRPC()[0]
 	section := func(title string, commands ...string) {
@@ -48,8 +44,7 @@ func printHints(ctx context.Context, out io.Writer, cluster *localcluster.Cluste
 		fmt.Fprintf(out, "\nIf you stop the first node, add%s to query and watch, and type this for other commands:\n  export %s=%s\n",
 			server, cli.ClusterVariable, strings.Join(nodes, ","))
 	}
-	_, err = fmt.Fprintln(out)
-	return err
+	fmt.Fprintln(out)
 }
 
 // reportExits prints which nodes of a cluster on this machine end, and how to start them again, until ctx ends.

@@ -1,0 +1,75 @@
+package sample
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"time"
+
+	"github.com/leasehold/leasehold/protocol/dhcpv6"
+	"github.com/leasehold/leasehold/protocol/requestor"
+)
+
+// auditEvery is the mean time between the bulk queries of a relay.
+const auditEvery = time.Minute
+
+// relay is a BNG with one link.
+type relay struct {
+	number byte
+	town   string     // the label of its link
+	from   netip.Addr // where it asks from
+}
+
+func (r *relay) name() string { return fmt.Sprint("bng-", r.number) }
+
+// id is its DUID and its relay-id: a DUID-LL with a MAC address for documentation (RFC 7042 2.1.2).
+func (r *relay) id() []byte { return []byte{0, 3, 0, 1, 0, 0, 0x5e, 0, 0x53, r.number} }
+
+// onLink returns an address on its link. The relay itself is host 1.
+func (r *relay) onLink(host int) netip.Addr {
+	return netip.MustParseAddr(fmt.Sprintf("2001:db8:20%02d::%x", r.number, host))
+}
+
+// delegated returns a prefix of its link's pool.
+func (r *relay) delegated(n int) netip.Prefix {
+	return netip.MustParsePrefix(fmt.Sprintf("2001:db8:c0%02d:%x00::/56", r.number, n))
+}
+
+// hasAddress reports whether this machine has the address that the relay asks from.
+func (r *relay) hasAddress() bool {
+	l, err := net.Listen("tcp", netip.AddrPortFrom(r.from, 0).String())
+	return err == nil && l.Close() == nil
+}
+
+func (r *relay) config() requestor.Config {
+	c := requestor.Config{ClientID: r.id(), MaxBackoff: 2 * time.Second}
+	dialer := c.Dialer()
+	dialer.LocalAddr = net.TCPAddrFromAddrPort(netip.AddrPortFrom(r.from, 0))
+	c.Dial = func(ctx context.Context, server string) (net.Conn, error) {
+		return dialer.DialContext(ctx, "tcp", server)
+	}
+	return c
+}
+
+func (r *relay) query() requestor.Query {
+	return requestor.Query{Type: dhcpv6.QueryByRelayID, RelayID: r.id(), RelayData: true}
+}
+
+// subscribe fetches the relay's leases and follows their changes, at another node when its own fails.
+func (r *relay) subscribe(ctx context.Context, nodes []string) error {
+	return requestor.Watch(ctx, nodes, r.config(), requestor.ActiveQuery{Query: r.query(), Full: true}, func(*requestor.Event) error { return nil })
+}
+
+// audit asks for all leases of the relay now and then, until ctx ends.
+func (r *relay) audit(ctx context.Context, nodes []string) {
+	for {
+		select {
+		case <-time.After(auditEvery/2 + rand.N(auditEvery)):
+		case <-ctx.Done():
+			return
+		}
+		_ = requestor.QueryAny(ctx, nodes, r.config(), r.query(), func(*requestor.Client) error { return nil }) // the page shows how it went
+	}
+}

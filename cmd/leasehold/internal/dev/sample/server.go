@@ -1,0 +1,97 @@
+package sample
+
+import (
+	"context"
+	"math/rand/v2"
+	"net/netip"
+	"time"
+
+	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/fsm/binding"
+)
+
+const (
+	pace      = 700 * time.Millisecond // between two clients of a server
+	oneInAway = 16                     // so many clients renew for one that goes
+)
+
+// server is a DHCP server, as a feed.Source.
+type server struct {
+	name    string
+	relays  []*relay
+	clients []*client // in the order in which they take turns
+	next    int
+}
+
+// serve gives the server the link of a relay, with its clients.
+func (s *server) serve(r *relay, clients int) {
+	s.relays = append(s.relays, r)
+	for i := range clients {
+		c := &client{relay: r, number: i}
+		if i%oneInAway != oneInAway-1 {
+			c.last = time.Now().Add(-rand.N(5 * time.Minute))
+		}
+		s.clients = append(s.clients, c)
+	}
+	rand.Shuffle(len(s.clients), func(i, j int) { s.clients[i], s.clients[j] = s.clients[j], s.clients[i] })
+}
+
+// Run states all leases. Then one client after the other renews, goes or comes back, until ctx ends.
+func (s *server) Run(ctx context.Context, sink feed.Sink) error {
+	if err := s.stateAll(ctx, sink); err != nil {
+		return err
+	}
+	tick := time.NewTicker(pace)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+		c := s.clients[s.next]
+		s.next = (s.next + 1) % len(s.clients)
+		if c.last.IsZero() || rand.N(oneInAway) > 0 {
+			c.last = time.Now()
+		} else {
+			c.last = time.Time{}
+		}
+		if err := state(ctx, sink, c); err != nil {
+			return err
+		}
+		if err := sink.Flush(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+func (s *server) stateAll(ctx context.Context, sink feed.Sink) error {
+	if err := feed.BeginStatement(ctx, sink, feed.Statement{Links: true, All: true}); err != nil {
+		return err
+	}
+	for _, r := range s.relays {
+		link := binding.Link{Label: r.town, Names: []string{r.town}, Prefixes: []netip.Prefix{netip.PrefixFrom(r.onLink(0), 64)},
+			Relays: []netip.Addr{r.onLink(1)}, Pools: []netip.Prefix{netip.PrefixFrom(r.delegated(0).Addr(), 48)}}
+		if err := sink.Change(ctx, feed.DefineLink(&link)); err != nil {
+			return err
+		}
+	}
+	for _, c := range s.clients {
+		if c.last.IsZero() {
+			continue
+		}
+		if err := state(ctx, sink, c); err != nil {
+			return err
+		}
+	}
+	return sink.EndResync(ctx)
+}
+
+func state(ctx context.Context, sink feed.Sink, c *client) error {
+	for _, change := range c.changes(sink.Now()) {
+		if err := sink.Change(ctx, change); err != nil {
+			return err
+		}
+	}
+	return nil
+}

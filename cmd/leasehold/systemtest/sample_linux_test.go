@@ -1,0 +1,65 @@
+package systemtest
+
+import (
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/http/cookiejar"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/monitor"
+	"github.com/leasehold/leasehold/internal/slowtest"
+)
+
+// TestSampleLives: the page at the address that dev prints finds all well, leases change, and the relays of a killed node move.
+func TestSampleLives(t *testing.T) {
+	slowtest.Skip(t)
+	t.Parallel()
+	m := newMachine(t)
+	dev := m.start("dev", "--sample", "--data-dir", m.path("sample"))
+	address := strings.TrimSpace(dev.await("  http://"))
+	var cluster localcluster.Cluster
+	file, err := os.ReadFile(m.path("sample/cluster.json"))
+	clitest.Must(t, err)
+	clitest.Must(t, json.Unmarshal(file, &cluster))
+	jar, err := cookiejar.New(nil)
+	clitest.Must(t, err)
+	browser := &http.Client{Jar: jar, Transport: &http.Transport{DisableKeepAlives: true}}
+	shows := func(text string) {
+		t.Helper()
+		clitest.Until(t, clitest.Deadline(t, time.Minute), "all relays are subscribed, and the overview has "+text, func() bool {
+			o, _ := monitor.Ask(t.Context(), &cli.AdminCall{Cluster: cluster.GRPC(), Timeout: 10 * time.Second}, 0)
+			response, err := browser.Get(address + "?format=json")
+			clitest.Must(t, err)
+			defer response.Body.Close()
+			page, err := io.ReadAll(response.Body)
+			return err == nil && strings.Contains(string(page), text) && o.GetRelays().GetSubscriptions() == 5
+		})
+	}
+	shows("All is well")
+	seen := map[string]bool{}
+	clitest.Until(t, clitest.Deadline(t, time.Minute), "the leases change", func() bool {
+		if status, out, _ := m.run("bindings", "--json", "--cluster", strings.Join(cluster.GRPC(), ",")); status == 0 {
+			times := []string{""}
+			for line := range strings.Lines(out) {
+				_, rest, _ := strings.Cut(line, `"last_transaction":`)
+				times = append(times, rest[:min(len(rest), 10)])
+			}
+			seen[slices.Max(times)] = true
+		}
+		return len(seen) > 1
+	})
+	clitest.Must(t, syscall.Kill(cluster.Nodes[0].PID, syscall.SIGKILL)) // a process of dev's, which this test began
+	shows(`"node-down"`)
+	if status := dev.interrupt(); status != 0 {
+		t.Errorf("status %d\n%s", status, dev.said.String())
+	}
+}
