@@ -2,7 +2,6 @@ package ui
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"net/url"
 	"slices"
@@ -49,7 +48,7 @@ func listVerdict(t *table, one, many, lead string) verdict {
 		return newVerdict(unknown, "No "+one+" is known", lead)
 	}
 	well := countFunc(t.Rows, func(row []cell) bool { return row[0].State == good })
-	return newVerdict(t.Rows[0][0].State, fmt.Sprintf("%s of %s well", number(well), some(len(t.Rows), one+" is", many+" are")), lead)
+	return newVerdict(t.Rows[0][0].State, soMany(well, len(t.Rows), one, many)+" well", lead)
 }
 
 func (s *Server) sources(r *request) *page {

@@ -43,7 +43,7 @@ func verdictOf(o *adminv1.Overview) verdict {
 		bad := countFunc(found, func(f *diagnose.Finding) bool { return f.GetSeverity() == critical })
 		lead := "No finding is critical. " + some(len(found), "warning needs", "warnings need") + " your attention."
 		if bad > 0 {
-			lead = "Customers are affected. " + some(bad, "finding is", "findings are") + " critical, and " + some(len(found)-bad, "is a warning", "are warnings") + "."
+			lead = "Customers are affected. " + some(bad, "finding is", "findings are") + " critical."
 		}
 		return newVerdict(found[0].GetSeverity(), found[0].GetTitle(), lead)
 	case o.GetNode() == "":
@@ -191,7 +191,7 @@ func relaysCard(o *adminv1.Overview) card {
 	}
 	if n := report.GetStrangers(); n > 0 {
 		rows = append(rows, []cell{link(some(n, "address", "addresses"), "relays?filter=not+in+the+policy").is(note), dim("not in the policy"), dim("refused")})
-	} else if report != nil {
+	} else if report != nil && silentNodes(report) == "" {
 		rows = append(rows, []cell{text("No unknown relay has asked").is(good), {}, dim(diagnose.Span(time.Duration(report.GetNowMs()-report.GetSinceMs()) * time.Millisecond))})
 	}
 	return newCard("Relays", "relays", some(report.GetRelays(), "is known", "are known"), rows)

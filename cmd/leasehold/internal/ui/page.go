@@ -179,9 +179,10 @@ func (s *Server) frame(r *request, p *page) {
 	p.Time = r.view.at.UTC().Truncate(time.Second)
 	p.Frame = frame{Cluster: cli.Text(o.GetClusterName()), Query: r.query.Get("q"), Clock: p.Time.Format("15:04:05 MST"), JSON: r.href("format", "json"),
 		Self: r.href("page", r.query.Get("page"))}
-	for _, t := range [][3]string{{"Overview", ""}, {"Relays", "relays", diagnose.Relay}, {"Links", "links", diagnose.Pool}, {"Sources", "sources", diagnose.Source}, {"Nodes", "nodes", diagnose.Node}} {
+	for _, t := range [][]string{{"Overview", ""}, {"Relays", "relays", diagnose.Relay}, {"Links", "links", diagnose.Pool}, {"Sources", "sources", diagnose.Source},
+		{"Nodes", "nodes", diagnose.Node, diagnose.Cluster}} {
 		shown := tab{Title: t[0], Href: "./" + t[1], Current: r.path == t[1] || r.path+"s" == t[1]}
-		if i := slices.IndexFunc(o.GetFindings(), troubling(t[2])); i >= 0 {
+		if i := slices.IndexFunc(o.GetFindings(), troubling(t[2:]...)); i >= 0 && t[1] != "" {
 			shown.State = o.GetFindings()[i].GetSeverity()
 		}
 		p.Frame.Tabs = append(p.Frame.Tabs, shown)
@@ -226,6 +227,21 @@ func some[T int | uint32 | uint64](n T, one, many string) string {
 		return "1 " + one
 	}
 	return number(n) + " " + many
+}
+
+// soMany begins a sentence about n of all things, up to its verb.
+func soMany(n, all int, one, many string) string {
+	switch {
+	case n == 0:
+		return "No " + one + " is"
+	case all == 1:
+		return "The " + one + " is"
+	case n == all:
+		return "All " + number(n) + " " + many + " are"
+	case n == 1:
+		return "1 of " + number(all) + " " + many + " is"
+	}
+	return number(n) + " of " + number(all) + " " + many + " are"
 }
 
 // clockTime writes a time in UTC, with its day unless that is today.

@@ -45,7 +45,8 @@ func firstFailed(steps []diagnose.Step) int {
 
 // failure says a step that has failed.
 func failure(s diagnose.Step) string {
-	return map[string]string{"leases": "may miss leases", "relay-data": "lacks relay data", "reaches": "has never asked", "allowed": "is refused", "answer": "gets no whole answer"}[s.ID]
+	byFinding := map[string]string{"relay-empty": "gets no leases", "relay-gone": "is no longer subscribed", "relay-limit": "is refused at a limit", "no-quorum": "gets no answer"}
+	return cmp.Or(byFinding[s.Finding], map[string]string{"leases": "may miss leases", "relay-data": "lacks relay data", "reaches": "has never asked", "allowed": "is refused", "answer": "gets no whole answer"}[s.ID])
 }
 
 // relayState returns how a relay is, by its steps, and that in a few words.
@@ -91,7 +92,7 @@ func (s *Server) relays(r *request) *page {
 	}
 	troubleFirst(t.Rows)
 	known := len(list.relays) - states[note]
-	p.Verdict = newVerdict(good, fmt.Sprintf("%s of %s served", number(states[good]), some(known, "relay is", "relays are")), "Nodes know what they sent, not whether a relay made routes from it.")
+	p.Verdict = newVerdict(good, soMany(states[good], known, "relay", "relays")+" served", "Nodes know what they sent, not whether a relay made routes from it.")
 	if len(t.Rows) == 0 {
 		p.Verdict = newVerdict(unknown, "No relay is known", "Relays appear here when they are in the policy, or have asked.")
 	} else if worst := t.Rows[0][0].State; worst != note || known == 0 {
@@ -149,7 +150,7 @@ func relayPage(r *request, report *adminv1.RelayReport, x *adminv1.Relay) *page 
 			if s.Finding != "" {
 				f = diagnose.New(s.Finding, f)
 			}
-			p.Findings, shown.Evidence = append(p.Findings, showFinding(f)), []string{"No: it " + failure(s)}
+			p.Findings, shown.Evidence = append(p.Findings, showFinding(f)), []string{"It fails here. The cause stands below."}
 		}
 		p.Steps = append(p.Steps, shown)
 	}

@@ -52,7 +52,7 @@ type Server struct {
 
 // New makes a server. It starts nothing.
 func New(cfg Config) *Server {
-	t := template.New("page.html").Funcs(template.FuncMap{"word": stateWord})
+	t := template.New("page.html").Funcs(template.FuncMap{"word": stateWord, "split": strings.Split, "odd": func(i int) bool { return i%2 == 1 }})
 	return &Server{cfg: cfg, desk: newDesk(), cluster: newCluster(cfg), ready: make(chan struct{}), template: template.Must(t.ParseFS(assets, "assets/page.html"))}
 }
 
