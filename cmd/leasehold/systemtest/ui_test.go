@@ -171,6 +171,7 @@ func atADesk(t *testing.T, r *revoking, v *visitor) {
 	}
 	r.run("alice", r.GRPC(), "version 1", "relays", "add", "a&b <7>", "2001:db8:7::1")
 	v.get("search?q="+url.QueryEscape("a&b <7>"), http.StatusOK, "a&amp;b &lt;7&gt; has never asked")
+	v.get("sources?format=json", http.StatusOK, `"No source is well"`) // the page may have seen the agent that pushed
 	for _, path := range []string{"", "findings", "events", "relays", "links", "sources", "nodes", "relay?name=2001:db8:7::1&", "search?q=evil&"} {
 		if !strings.Contains(path, "?") {
 			path += "?"

@@ -45,6 +45,9 @@ var errNoAnswer = errors.New("no answer")
 // ErrAskNext is what a call returns when the node that it asked cannot know yet and another may.
 var ErrAskNext = errors.New("it has not joined its cluster yet")
 
+// ErrAskBetter is ErrAskNext for a call that has an answer which will do. Nodes that do not connect at once are then left out.
+var ErrAskBetter = fmt.Errorf("%w", ErrAskNext)
+
 // ErrInterrupted is wrapped, beside its cause, by what a call returns when it ended halfway and no other node can go on with it.
 var ErrInterrupted = errors.New("interrupted")
 
@@ -130,10 +133,14 @@ func (a *AdminCall) Ask(ctx context.Context, f func(context.Context, grpc.Client
 		return err
 	}
 	var errs []error
-	silent, leaderless := true, false
+	silent, leaderless, answered := true, false, false
 	for len(nodes.waiting) > 0 {
 		addr, conn := nodes.next(ctx)
+		if answered && !settled(ctx, conn) { // a better answer is not worth waiting for a machine that is off
+			continue
+		}
 		reached, err := a.try(ctx, conn, f)
+		answered = answered || errors.Is(err, ErrAskBetter)
 		if err == nil || errors.Is(err, ErrInterrupted) {
 			return err
 		}

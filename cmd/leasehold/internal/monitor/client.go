@@ -42,7 +42,7 @@ func ask(ctx context.Context, call *cli.AdminCall, r *adminv1.GetOverviewRequest
 			best = o
 		}
 		if o.GetStatus().GetLeader() == "" {
-			return cli.ErrAskNext
+			return cli.ErrAskBetter
 		}
 		return nil
 	})

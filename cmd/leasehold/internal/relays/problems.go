@@ -38,7 +38,7 @@ func (j *joined) problems(x *relay) (out []*adminv1.RelayProblem) {
 			continue
 		}
 		shown := proto.CloneOf(q)
-		hideCustomer(shown) // problems go into findings, which everybody reads
+		HideCustomer(shown) // problems go into findings, which everybody reads
 		out = append(out, &adminv1.RelayProblem{Kind: kind, SinceMs: since, Query: shown})
 	}
 	slices.SortFunc(out, func(a, b *adminv1.RelayProblem) int { return int(a.GetKind() - b.GetKind()) })
@@ -60,10 +60,13 @@ func (j *joined) problem(x *relay, q *adminv1.RelayQuery, all []*adminv1.RelayQu
 			return adminv1.RelayProblem_RELAY_DATA_UNASKED, q.GetFirstMs()
 		}
 		return 0, 0
-	case q.GetLastMs() < j.memory.since, age > problemLasts, q.GetKind() == adminv1.RelayQuery_UDP && age > passingLasts:
+	case q.GetLastMs() < j.memory.heard, age > problemLasts, q.GetKind() == adminv1.RelayQuery_UDP && age > passingLasts:
 		return 0, 0
 	}
 	kind := j.failure(q)
+	if kind != adminv1.RelayProblem_REFUSED && q.GetLastMs() < j.memory.since {
+		return 0, 0
+	}
 	if kind == 0 || slices.ContainsFunc(all, func(o *adminv1.RelayQuery) bool { return makesGood(o, q, kind) }) {
 		return 0, 0
 	}

@@ -87,8 +87,8 @@ func queryOf(o *querylog.Outcome) *adminv1.RelayQuery {
 // lists reports whether a query is one by which a relay gets all of its leases. The others are about one customer.
 func lists(q *adminv1.RelayQuery) bool { return q.GetType() == byRelayID || q.GetType() == byLink }
 
-// hideCustomer removes from a query what it says about a customer.
-func hideCustomer(q *adminv1.RelayQuery) {
+// HideCustomer removes from a query what it says about a customer.
+func HideCustomer(q *adminv1.RelayQuery) {
 	if lists(q) {
 		return
 	}
@@ -103,6 +103,7 @@ type memory struct {
 	nodes      []*adminv1.RelayWitness
 	requestors []*adminv1.Requestor
 	since      int64 // from when on nothing is missing, in Unix milliseconds
+	heard      int64 // the same, up to the last answer of a node that is silent now
 }
 
 // recall asks all members at once.
@@ -132,25 +133,29 @@ func (s *Service) recall(ctx context.Context, brief bool, patience time.Duration
 	m.requestors = append(own, slices.Concat(theirs...)...)
 	m.nodes = append(m.nodes, &adminv1.RelayWitness{Name: s.config.Node.Name(), SinceMs: s.config.Queries.Since().UnixMilli()})
 	slices.SortFunc(m.nodes, func(a, b *adminv1.RelayWitness) int { return strings.Compare(a.GetName(), b.GetName()) })
-	m.since = s.horizon(m.nodes)
+	m.since, m.heard = s.horizon(m.nodes)
 	return m
 }
 
+// contact is when a node has last answered, and when it was first silent after that, in Unix milliseconds.
+type contact struct{ heard, silent int64 }
+
 // horizon returns the time before which a failure proves nothing: the relay may have got its answer at a node that has restarted since,
-// or that no longer answers.
-func (s *Service) horizon(nodes []*adminv1.RelayWitness) (since int64) {
+// or that no longer answers. For a refusal the earlier time heard counts: all nodes have one policy, so another would have refused, too.
+func (s *Service) horizon(nodes []*adminv1.RelayWitness) (since, heard int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	heard := map[string]int64{}
+	now, contacts := time.Now().UnixMilli(), map[string]contact{}
 	for _, n := range nodes {
-		if heard[n.GetName()] = time.Now().UnixMilli(); n.GetError() != "" {
-			heard[n.GetName()] = cmp.Or(s.heard[n.GetName()], heard[n.GetName()])
-			since = max(since, heard[n.GetName()])
+		c := contact{heard: now}
+		if last := s.contacts[n.GetName()]; n.GetError() != "" {
+			c = contact{cmp.Or(last.heard, now), cmp.Or(last.silent, now)}
+			since, heard = max(since, c.silent), max(heard, c.heard)
 		}
-		since = max(since, n.GetSinceMs())
+		contacts[n.GetName()], since, heard = c, max(since, n.GetSinceMs()), max(heard, n.GetSinceMs())
 	}
-	s.heard = heard
-	return since
+	s.contacts = contacts
+	return since, heard
 }
 
 func (s *Service) requestorsOf(ctx context.Context, m cluster.Member, brief bool) (all []*adminv1.Requestor, since int64, err error) {

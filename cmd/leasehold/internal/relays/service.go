@@ -39,9 +39,9 @@ type Service struct {
 	config  Config
 	counter *counter
 
-	mu     sync.Mutex
-	heard  map[string]int64 // when each member answered last, by name, in Unix milliseconds
-	roster *roster
+	mu       sync.Mutex
+	contacts map[string]contact // by the member's name
+	roster   *roster
 }
 
 // NewService makes the service. It starts nothing.
@@ -86,7 +86,7 @@ func (s *Service) ListRelays(r *adminv1.ListRelaysRequest, stream grpc.ServerStr
 		for _, relay := range some {
 			for _, q := range relay.GetQueries() {
 				if !seesCustomers {
-					hideCustomer(q)
+					HideCustomer(q)
 				}
 			}
 		}

@@ -59,7 +59,7 @@ func Find(ctx context.Context, call *cli.AdminCall, request *adminv1.FindRequest
 			best = r
 		}
 		if r.GetStale() {
-			return cli.ErrAskNext
+			return cli.ErrAskBetter
 		}
 		return nil
 	})

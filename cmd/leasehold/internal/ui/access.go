@@ -69,12 +69,12 @@ func (s *Server) admit(w http.ResponseWriter, r *http.Request) (path, person str
 		http.Error(w, "This page changes nothing.", http.StatusMethodNotAllowed)
 	case s.cfg.UserHeader != "":
 		if person = r.Header.Get(s.cfg.UserHeader); person != "" {
-			return path, person, true
+			return path, strings.ToValidUTF8(person, "?"), true
 		}
 		http.Error(w, "The reverse proxy has not named you in the header "+s.cfg.UserHeader+".", http.StatusForbidden)
 	case s.cfg.Token != "":
-		if person, password, _ := r.BasicAuth(); equal(password, s.cfg.Token) {
-			return path, person, true
+		if person, password, _ := r.BasicAuth(); equal(password, s.cfg.Token) && person != "" {
+			return path, strings.ToValidUTF8(person, "?"), true
 		}
 		w.Header().Set("WWW-Authenticate", `Basic realm="Leasehold", charset="UTF-8"`)
 		http.Error(w, "Sign in with your name, and the page's token as the password.", http.StatusUnauthorized)

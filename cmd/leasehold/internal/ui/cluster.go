@@ -74,7 +74,10 @@ func (c *cluster) run(ctx context.Context) {
 		last := c.newest
 		if next.overview != nil {
 			c.nodes = nodesOf(next.overview, c.cfg.Nodes)
-		} else if last.err != nil {
+		} else if len(c.nodes) > 1 {
+			c.nodes = slices.Concat(c.nodes[1:], c.nodes[:1]) // the first may accept calls and never answer
+		}
+		if next.err != nil && last.err != nil {
 			next.since = last.since
 		}
 		c.newest = next

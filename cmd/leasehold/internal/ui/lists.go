@@ -35,7 +35,7 @@ func (s *Server) links(r *request) *page {
 	p, t := &page{}, linksTable(links)
 	t.Empty = "Links appear when an agent has sent its server's subnets or leases."
 	p.Verdict = newVerdict(p.show(r, troubling(diagnose.Pool)), some(len(links), "link", "links"), "Those with the fullest pools of prefixes come first. Counts may be a minute old.")
-	if len(links) == 0 {
+	if len(links) == 0 || p.Verdict.State == good && r.view.overview.GetStatus().GetLeader() == "" {
 		p.Verdict.State = unknown
 	}
 	p.addList(r, t)

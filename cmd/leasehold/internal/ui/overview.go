@@ -59,7 +59,7 @@ func verdictOf(o *adminv1.Overview) verdict {
 	case report.GetRelays() == report.GetNeverAsked():
 		return newVerdict(unknown, "No relay has asked yet", "Nodes and sources are well. Whether relays reach the nodes is not known.")
 	}
-	return newVerdict(good, "All is well", "Every relay that asks gets a current answer. No check has found trouble.")
+	return newVerdict(good, "All is well", "The nodes give current answers to the relays. No check has found trouble.")
 }
 
 // cardRows is how many rows a card of the overview has at most.
@@ -165,12 +165,12 @@ func nodesCard(o *adminv1.Overview) card {
 	return newCard("Nodes", "nodes", spare(o), rows)
 }
 
-// relaysCard lists the relays in trouble, and counts the others.
+// relaysCard lists the relays with a finding, even if that is only a note, and counts the others.
 func relaysCard(o *adminv1.Overview) card {
 	report, seen := o.GetRelays(), map[string]bool{}
 	var rows [][]cell
 	for _, f := range o.GetFindings() {
-		if troubling(diagnose.Relay)(f) && !seen[f.GetSubject()] {
+		if f.GetAbout() == diagnose.Relay && !seen[f.GetSubject()] {
 			seen[f.GetSubject()] = true
 			rows = append(rows, []cell{subjectOf(diagnose.Relay, f.GetSubject()).is(f.GetSeverity()), {}, state(f.GetSeverity(), inShort(f))})
 		}

@@ -58,7 +58,7 @@ func relayState(o *adminv1.Overview, r *adminv1.Relay, steps []diagnose.Step) (s
 		return unknown, failure(steps[i])
 	case i >= 0:
 		return stepState(o, r, steps[i]), failure(steps[i])
-	case steps[len(steps)-1].State != diagnose.Passed:
+	case steps[0].State != diagnose.Passed, steps[len(steps)-1].State != diagnose.Passed:
 		return unknown, "may be served"
 	}
 	return good, "is served"
@@ -140,6 +140,9 @@ func (s *Server) findRelay(ctx context.Context, name string) (*adminv1.RelayRepo
 
 func relayPage(r *request, report *adminv1.RelayReport, x *adminv1.Relay) *page {
 	o, p := r.view.overview, &page{}
+	for _, q := range x.GetQueries() {
+		relays.HideCustomer(q) // only a search shows one, because that is in the audit log
+	}
 	steps := diagnose.Steps(report, x, o.GetFindings())
 	is, how := relayState(o, x, steps)
 	lead := "Relay of " + some(x.GetLeases(), "lease", "leases") + "."
@@ -181,11 +184,8 @@ func queriesTable(report *adminv1.RelayReport, x *adminv1.Relay) *table {
 		Empty: "No query has arrived since " + clockTime(time.UnixMilli(report.GetSinceMs())) + "."}
 	t.export = t
 	for _, q := range x.GetQueries() {
-		var value cell // a customer's is shown only by a search, which is in the audit log
-		if q.GetType() == "relay-id" || q.GetType() == "link-address" {
-			value = ident(q.GetValue())
-		}
-		q.Value = ""
+		value := ident(q.GetValue())
+		q.Value = "" // it has its own column
 		when, is, took := clockTime(time.UnixMilli(q.GetLastMs())), warning, fmt.Sprintf("%d ms", q.GetTookUs()/1000)
 		if q.GetCount() > 1 {
 			when = clockTime(time.UnixMilli(q.GetFirstMs())) + " – " + when

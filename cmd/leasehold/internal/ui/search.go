@@ -24,10 +24,11 @@ func (s *Server) search(r *request) *page {
 	if _, err := search.Read(words); err != nil {
 		return &page{Verdict: newVerdict(unknown, "Search for a client or a relay", "Type an address, a prefix, a MAC address, a DUID, the name of a relay, or part of a host name or of a line. Now "+err.Error()+"."), Still: true}
 	}
-	name := strings.TrimSpace(words)
-	if report, found, _ := s.findRelay(r.ctx, name); len(found) > 0 && found[0].GetName() == name && found[0].GetConfigured() { // an error shows below
-		r.path, r.query = "relay", url.Values{"name": {name}, "format": r.query["format"]}
-		return relayPage(r, report, found[0])
+	if name := strings.TrimSpace(words); !strings.Contains(name, ":") { // addresses and DUIDs need not wait for the records of all nodes
+		if report, found, _ := s.findRelay(r.ctx, name); len(found) > 0 && found[0].GetName() == name && found[0].GetConfigured() { // an error shows below
+			r.path, r.query = "relay", url.Values{"name": {name}, "format": r.query["format"]}
+			return relayPage(r, report, found[0])
+		}
 	}
 	call, err := s.cluster.call()
 	var answer *adminv1.FindResponse
