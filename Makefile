@@ -5,13 +5,14 @@ VERSION     ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo 
 PROTO       := $(shell find proto -name '*.proto')
 LONGEST     := ./cmd/leasehold/systemtest ./cluster ./feed/feedtest ./cluster/ingest ./feed/kea # packages whose tests take longest: first, so that the others fill up what they leave idle
 WATCHED     := /(fsm|protocol)(/|$$)
+BROWSER     := internal/tools/browser
 FUZZTIME    ?= 20s
-DEBIAN      := protobuf-compiler tshark iproute2 nftables keepalived bird2 kea-dhcp6-server kea-ctrl-agent kea-admin isc-dhcp-server dnsmasq-base postgresql prometheus jq systemd
+DEBIAN      := protobuf-compiler tshark iproute2 nftables keepalived bird2 kea-dhcp6-server kea-ctrl-agent kea-admin isc-dhcp-server dnsmasq-base postgresql prometheus jq systemd chromium
 KEA         ?= bookworm trixie sid # releases of Debian, which have Kea 2.2, 2.6 and 3.0
 DIST        ?= deb/amd64 deb/arm64 rpm/amd64 rpm/arm64
 PROGRAMS    := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 freebsd/amd64 freebsd/arm64
 
-.PHONY: help build run demo quick test race bench faults interop fuzz verify lint proto tidy clean packages dist release
+.PHONY: help build run screenshot demo quick test race bench faults interop fuzz verify lint proto tidy clean packages dist release
 
 help: ## list what can be made
 	@grep -E '^[a-z]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 12
@@ -25,6 +26,9 @@ bin/leasehold:
 run: build ## three nodes on this machine, with a sample network and the page, until Ctrl-C
 	bin/leasehold dev --sample
 
+screenshot: packages ## docs/ui.png, from the page of make run; with SCREENSHOTS=DIR also every kind of page, light, dark and on a phone
+	PICTURE="$(CURDIR)/docs/ui.png" SCREENSHOTS="$(abspath $(SCREENSHOTS))" CGO_ENABLED=0 $(GO) test -C $(BROWSER) -count=1 -v -run '^(TestPicture$(if $(SCREENSHOTS),|TestPage))$$'
+
 demo: build ## a three-node cluster on this machine, fed, asked, killed and asked again
 	./bin/leasehold demo
 
@@ -32,13 +36,13 @@ quick: ## the tests that need neither root nor much time
 	CGO_ENABLED=0 $(GO) test -vet=off -short -p 3 -parallel 3 ./...
 
 test: packages ## every test, with the race detector for the state and the protocols
-	$(if $(PACKAGES),$(GO) test -race -shuffle=on $(PACKAGES),$(MAKE) -j2 test-watched test-others)
+	$(if $(PACKAGES),$(GO) test -race -shuffle=on $(PACKAGES),$(MAKE) -j2 test-watched test-others test-browser)
 
 race: packages ## every test with the race detector, which takes half an hour: before a release
 	$(GO) test -vet=off -race -shuffle=on -p 2 -parallel 3 -timeout 40m ./...
 
 # What many goroutines read while it changes.
-.PHONY: test-watched test-others
+.PHONY: test-watched test-others test-browser
 test-watched:
 	all="$$($(GO) list ./...)" && GOGC=400 $(GO) test -exec 'env -u GOGC' -vet=off -race -shuffle=on -p 3 -parallel 3 -timeout 20m \
 		./fsm ./protocol/bulk ./fsm/store $$(grep -E '$(WATCHED)' <<<"$$all")
@@ -47,6 +51,10 @@ test-watched:
 test-others:
 	all="$$($(GO) list ./...)" && CGO_ENABLED=0 $(GO) test -vet=off -shuffle=on -p 3 -parallel 3 -timeout 20m \
 		$(LONGEST) $$(grep -vE '$(WATCHED)' <<<"$$all")
+
+# The web page, in Chromium. It begins when test-watched has ended, beside the rest of test-others.
+test-browser:
+	CGO_ENABLED=0 $(GO) test -C $(BROWSER) -vet=all -count=1 -timeout 20m
 
 bench: build ## the benchmark, beside its references in the same run; it fails if a ratio got worse than the committed one
 	./bin/leasehold bench --out bench/latest.json --baseline cmd/leasehold/internal/bench/baseline.json

@@ -1,0 +1,174 @@
+package browsertest
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
+)
+
+const (
+	relayID = "0003000102005e005307"
+	markup  = "<img src=x onerror=alert(1)>"
+)
+
+// keaFile is a lease file with one lease, and a verb for its end.
+const keaFile = `address,duid,valid_lifetime,expire,subnet_id,pref_lifetime,lease_type,iaid,prefix_len,fqdn_fwd,fqdn_rev,hostname,hwaddr,state,user_context,hwtype,hwaddr_source
+2001:db8:2000::1,00:03:00:01:02:00:00:00:01:00,7200,%d,1,3600,0,1,128,0,0,smith,,0,{"ISC":{"relays":[{"hop":0&#x2c"link":"2001:db8:2000::ff"&#x2c"peer":"fe80::100"}]}},,
+`
+
+// The pages of each kind, by name.
+var (
+	lists = map[string]string{"overview": "", "findings": "findings", "events": "events", "relays": "relays", "links": "links", "sources": "sources", "nodes": "nodes"}
+	parts = map[string]string{"relay": "relay?name=bng-7", "client": "search?q=miller", "search": "search?q=olt-3", "nobody": "search?q=nobody", "missing": "missing"}
+)
+
+// leases are the input of `leasehold feed push`: a link, and on it an ordinary client and three whose host name and port are no ordinary text.
+func leases() string {
+	lines := `{"change":"link","link":"vlan7","prefixes":["2001:db8:1000::/64"],"pools":["2001:db8:a000::/52"]}` + "\n"
+	for i, c := range []struct{ host, port string }{{"miller", "pon 1/3/12"}, {markup, markup}, {"=1+1", "=1+1"}, {"a\u202egpj", "b\u202egpj"}} {
+		for _, lease := range []string{`"address":"2001:db8:1000::%d"`, `"prefix":"2001:db8:a000:%d00::/56"`} {
+			lines += fmt.Sprintf(`{`+lease+`,"duid":"0003000102000000000%[1]d","iaid":1,"preferred":3600,"valid":7200,"link":"vlan7","options":[{"code":39,"data":"00%02x%x00"}],`+
+				`"relays":[{"link":"2001:db8:1000::ff","peer":"fe80::%[1]d","relay_id":%[4]q,"interface_id":"%x","remote_id":"32473:%x","subscriber_id":"%x"}]}`+"\n",
+				i+1, len(c.host), c.host, relayID, c.port, fmt.Sprint("olt-3/", i+1), fmt.Sprint("contract-", 4711+i))
+		}
+	}
+	return lines
+}
+
+// scene is a cluster with its agent and its page, and a browser that shows the page.
+type scene struct {
+	*browser
+	cluster       *localcluster.Cluster
+	agent, server *process
+}
+
+// TestPage takes one cluster and one browser through a bad night: each step needs those before it.
+func TestPage(t *testing.T) {
+	chromium := findChromium(t)
+	c, err := localcluster.New(localcluster.Config{Binary: clitest.Binary(t), Dir: t.TempDir(), Nodes: 3,
+		Set: []string{`requestors=[{name: loopback, prefixes: ["::1/128"], query_types: [relay-id]}]`}})
+	clitest.Must(t, err)
+	t.Cleanup(func() {
+		for _, n := range c.Nodes {
+			if n.Running() {
+				_ = n.Kill() // alone it would wait for a leader
+			}
+		}
+		_ = c.Close()
+	})
+	clitest.Must(t, c.Start(clitest.Deadline(t, patience)))
+	s := &scene{cluster: c, server: start(t, "ui", "--no-open", "--cluster", strings.Join(c.GRPC(), ","))}
+	s.browser = newBrowser(t, chromium, s.server.address(t))
+	s.axe = fetchAxe(t)
+
+	s.tour("empty", map[string]string{"overview": "", "relays": "relays", "sources": "sources"})
+	s.becomesHealthy()
+	s.findsByEachKindOfText()
+	s.showsOthersTextAsText()
+	s.isReadableWithoutScripts()
+	s.tour("healthy", lists)
+	s.tour("healthy", parts)
+	s.showsTroubleWithoutReload()
+	s.tour("trouble", lists)
+	s.tour("trouble", map[string]string{"relay": parts["relay"], "client": parts["client"], "nobody": parts["nobody"]})
+	s.needsNoQuorum()
+	s.saysThatItHasLostItsServer()
+}
+
+// ask plays the relay, which may ask only by relay-id. It asks the node that lives longest.
+func (s *scene) ask(wantStatus int, query ...string) {
+	s.t.Helper()
+	command(s.t, wantStatus, append([]string{"query", "--relay-data", "--requestor-id", relayID, "--server", s.cluster.Nodes[0].LeasequeryTCP}, query...)...)
+}
+
+func (s *scene) becomesHealthy() {
+	nodes := strings.Join(s.cluster.GRPC(), ",")
+	file := filepath.Join(s.t.TempDir(), "kea-leases6.csv")
+	clitest.Must(s.t, os.WriteFile(file, fmt.Appendf(nil, keaFile, time.Now().Unix()+7200), 0o644))
+	s.agent = start(s.t, "feed", "kea", "--leases", file, "--source", "kea-a", "--cluster", nodes)
+	_, err := fmt.Fprint(start(s.t, "feed", "push", "--source", "ipam", "--cluster", nodes).in, leases())
+	clitest.Must(s.t, err)
+	command(s.t, 0, "find", "2001:db8:2000::1", "--cluster", nodes)
+	command(s.t, 0, "find", "2001:db8:a000:400::/56", "--cluster", nodes) // the last that is pushed
+	command(s.t, 0, "relays", "add", "bng-7", "::1", "--relay-id", relayID, "--cluster", nodes)
+	s.ask(0, "relay-id", relayID)
+	s.open("")
+	s.await("the source", ".flow", "8 leases") // not the verdict: on a busy machine a slow disk is a true finding
+}
+
+func (s *scene) findsByEachKindOfText() {
+	for _, typed := range []string{
+		"2001:db8:1000::1", "2001:db8:a000:100::/56", "2001:db8:a000:1ab::7", "02-00-00-00-00-01", "0200.0000.0001", "00:03:00:01:02:00:00:00:00:01",
+		"MILL", "pon 1/3", "olt-3/1", "contract-4711",
+	} {
+		s.search(typed, "miller has 2 leases", "2001:db8:a000:100::/56", "pon 1/3/12")
+	}
+	s.search("olt-3", "4 clients match")
+	s.search("bng-7", "From the DHCP server to this relay")
+}
+
+func (s *scene) showsOthersTextAsText() {
+	harmless := func() {
+		s.t.Helper()
+		clitest.Must(s.t, s.is(`!document.querySelector("img[src=x], [onerror]") && !document.documentElement.outerHTML.includes("\u202e")`))
+	}
+	s.search("olt-3", markup, "=1+1", `a\u202egpj`, "0x62e280ae67706a")
+	harmless()
+	for typed, shown := range map[string]string{markup: markup, "=1+1": "=1+1", "2001:db8:1000::4": `a\u202egpj`} {
+		s.search(typed, "has 2 leases", shown)
+		harmless()
+	}
+}
+
+func (s *scene) isReadableWithoutScripts() {
+	s.allowScripts(false)
+	defer s.allowScripts(true)
+	for page, texts := range map[string][]string{"": {"kea-a", "node1"}, parts["relay"]: {"bng-7", "What it asked"}, parts["client"]: {"2001:db8:a000:100::/56"}} {
+		until(s.t, "a page is read without scripts", func() error {
+			s.open(page)
+			return errors.Join(s.has("main", texts...), s.is(`!document.body.classList.contains("scripted")`))
+		})
+	}
+}
+
+func (s *scene) showsTroubleWithoutReload() {
+	s.open("")
+	clitest.Must(s.t, s.is(`window.notReloaded = true`))
+	s.ask(4, "address", "2001:db8:1000::1")
+	s.await("a refused relay", ".finding", "bng-7 is refused")
+	s.agent.stop()
+	s.await("a stopped agent", ".finding", "No agent feeds kea-a")
+	clitest.Must(s.t, s.cluster.Nodes[2].Kill())
+	s.await("a killed node", ".finding", "node3 does not answer")
+	clitest.Must(s.t, s.is(`window.notReloaded === true`))
+}
+
+func (s *scene) needsNoQuorum() {
+	s.open("")
+	clitest.Must(s.t, s.cluster.Nodes[1].Kill())
+	s.await("the lost quorum", ".finding[data-id=no-quorum]", "no-quorum")
+	until(s.t, "the nodes are shown", func() error { return s.has(".flow", "node1", "node2", "does not answer") })
+	s.inspect("no-quorum-overview")
+	s.search("miller", "2001:db8:a000:100::/56", "from the copy of node1")
+	s.inspect("no-quorum-client")
+}
+
+func (s *scene) saysThatItHasLostItsServer() {
+	// green is whether an icon on the page has the colour that means "good" on a current page.
+	const green = `[...document.querySelectorAll(".icon.ok")].some(e => getComputedStyle(e).getPropertyValue("--ok") == getComputedStyle(document.documentElement).getPropertyValue("--ok"))`
+	until(s.t, "something is green", func() error {
+		s.open(parts["relay"])
+		return s.is(green)
+	})
+	s.server.stop()
+	s.await("that it has lost its server", "#lost", "lost its server")
+	clitest.Must(s.t, errors.Join(s.is(`/\d\d:\d\d:\d\d UTC/.test(document.getElementById("lost").innerText)`), s.is("!"+green)))
+	s.inspect("lost")
+}
