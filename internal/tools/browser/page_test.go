@@ -141,13 +141,27 @@ func (s *scene) isReadableWithoutScripts() {
 func (s *scene) showsTroubleWithoutReload() {
 	s.open("")
 	clitest.Must(s.t, s.is(`window.notReloaded = true`))
-	s.ask(4, "address", "2001:db8:1000::1")
-	s.await("a refused relay", ".finding", "bng-7 is refused")
+	s.refuseRelay()
 	s.agent.stop()
 	s.await("a stopped agent", ".finding", "No agent feeds kea-a")
 	clitest.Must(s.t, s.cluster.Nodes[2].Kill())
 	s.await("a killed node", ".finding", "node3 does not answer")
+	s.refuseRelay() // for the pages that follow
 	clitest.Must(s.t, s.is(`window.notReloaded === true`))
+}
+
+// refuseRelay asks what the relay may not, until the page shows that. A refusal no longer counts when a node has been silent since: the relay
+// may have got its answer there.
+func (s *scene) refuseRelay() {
+	var asked time.Time
+	until(s.t, "the page shows a refused relay", func() error {
+		if time.Since(asked) > 10*time.Second {
+			s.ask(4, "address", "2001:db8:1000::1")
+			asked = time.Now()
+		}
+		return s.has(".finding", "bng-7 is refused")
+	})
+	s.t.Logf("the page showed a refused relay after %.1f s", time.Since(asked).Seconds())
 }
 
 func (s *scene) needsNoQuorum() {

@@ -18,7 +18,7 @@ func TestPicture(t *testing.T) {
 	}
 	b := newBrowser(t, findChromium(t), start(t, "dev", "--sample").address(t))
 	b.open("")
-	clitest.Must(t, chromedp.Do(b.tab, chromedp.Sleep(70*time.Second))) // the charts get a point a minute
+	clitest.Must(t, chromedp.Do(b.tab, chromedp.Sleep(time.Minute))) // so that the charts have something to show
 	b.await("that all is well", "h1", "All is well")
 	b.photograph(file)
 	if os.Getenv("SCREENSHOTS") == "" {
