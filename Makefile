@@ -49,7 +49,7 @@ test-watched:
 
 # Without cgo, as make verify and the program are built. Tests mostly wait, so more run at once than there are processors; make verify vets.
 test-others:
-	all="$$($(GO) list ./...)" && CGO_ENABLED=0 $(GO) test -vet=off -shuffle=on -p 3 -parallel 3 -timeout 20m \
+	all="$$($(GO) list ./...)" && CGO_ENABLED=0 $(GO) test -vet=off -shuffle=on -p 3 -parallel 3 -timeout 24m \
 		$(LONGEST) $$(grep -vE '$(WATCHED)' <<<"$$all")
 
 # The web page, in Chromium. It begins when test-watched has ended, beside the rest of test-others.

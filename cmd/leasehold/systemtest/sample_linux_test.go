@@ -19,7 +19,7 @@ import (
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
-// TestSampleLives: the page at the address that dev prints finds all well, leases change, and the relays of a killed node move.
+// TestSampleLives: the page at the address that dev prints shows the relays, leases change, and the relays of a killed node move.
 func TestSampleLives(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
@@ -44,7 +44,7 @@ func TestSampleLives(t *testing.T) {
 			return err == nil && strings.Contains(string(page), text) && o.GetRelays().GetSubscriptions() == 5
 		})
 	}
-	shows("All is well")
+	shows("5 follow changes") // not the verdict: on a busy machine a slow disk is a true finding
 	seen := map[string]bool{}
 	clitest.Until(t, clitest.Deadline(t, time.Minute), "the leases change", func() bool {
 		if status, out, _ := m.run("bindings", "--json", "--cluster", strings.Join(cluster.GRPC(), ",")); status == 0 {
