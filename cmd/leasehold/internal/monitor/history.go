@@ -28,11 +28,11 @@ type history struct {
 
 // follow adds what an overview shows, and returns all.
 func (h *history) follow(o *adminv1.Overview) *adminv1.History {
-	if h.last != nil {
-		h.events = append(events(h.last, o), h.events...)
-		h.events = h.events[:min(len(h.events), maxEvents)]
+	if h.last == nil { // of the first overview, only the findings are news
+		h.last = &adminv1.Overview{TimeMs: o.GetTimeMs(), Status: o.GetStatus(), Sources: o.GetSources()}
 	}
-	h.last = o
+	h.events = append(events(h.last, o), h.events...)
+	h.events, h.last = h.events[:min(len(h.events), maxEvents)], o
 	i := slices.IndexFunc(o.GetStatus().GetNodes(), func(n *adminv1.NodeStatus) bool { return n.GetName() == o.GetNode() && n.GetReady() })
 	switch span := o.GetTimeMs() - h.sampled.GetTimeMs(); {
 	case i < 0: // what it replays is long past
@@ -90,7 +90,7 @@ func events(before, now *adminv1.Overview) (out []*adminv1.Event) {
 		add(f.GetSeverity(), f.GetAbout(), f.GetSubject(), f.GetTitle())
 	}
 	for _, f := range newIn(before, now) {
-		add(diagnose.Note, f.GetAbout(), f.GetSubject(), "No longer: "+f.GetTitle())
+		add(diagnose.Note, f.GetAbout(), f.GetSubject(), "No longer reported: "+f.GetTitle()) // it may only be hidden, as after a change of leaders
 	}
 	if leader := now.GetStatus().GetLeader(); leader != "" && leader != before.GetStatus().GetLeader() {
 		add(diagnose.Note, diagnose.Node, leader, leader+" leads the cluster")
@@ -103,7 +103,7 @@ func events(before, now *adminv1.Overview) (out []*adminv1.Event) {
 	for _, s := range now.GetSources().GetSources() {
 		i, known := slices.BinarySearchFunc(before.GetSources().GetSources(), s.GetName(), func(x *adminv1.Source, name string) int { return strings.Compare(x.GetName(), name) })
 		if s.GetLastResyncMs() != 0 && (!known || before.GetSources().GetSources()[i].GetLastResyncMs() == 0) { // later ones can come every minute
-			add(diagnose.Note, diagnose.Source, s.GetName(), fmt.Sprintf("%s has sent all its %d leases", s.GetName(), s.GetBindings()))
+			add(diagnose.Note, diagnose.Source, s.GetName(), fmt.Sprintf("%s has sent all its leases (%d)", s.GetName(), s.GetBindings()))
 		}
 	}
 	return out

@@ -31,7 +31,7 @@ func TestHistoryIsBoundedAndLosesNoCount(t *testing.T) {
 			t.Fatalf("%v", s)
 		}
 	}
-	if e := got.GetEvents(); len(e) != maxEvents || !slices.Equal([]string{e[0].GetText(), e[1].GetText()}, []string{"full", "No longer: full"}) {
+	if e := got.GetEvents(); len(e) != maxEvents || !slices.Equal([]string{e[0].GetText(), e[1].GetText()}, []string{"full", "No longer reported: full"}) {
 		t.Errorf("%d events, the newest %v", len(e), e[:2])
 	}
 }

@@ -133,7 +133,9 @@ func charts(o *adminv1.Overview) []chart {
 		}
 	}
 	outcome := dim("none refused or cut off")
-	if failed > 0 {
+	if len(points[2]) == 0 {
+		outcome = dim("not counted yet")
+	} else if failed > 0 {
 		outcome = state(critical, number(failed)+" refused or cut off")
 	}
 	all := []chart{a.chart("Leases", number(leases), dim("in force")), a.chart("Changes", rate, dim("a second")), a.chart("Answers to relays", number(answered), outcome)}

@@ -92,6 +92,9 @@ func sourceState(o *adminv1.Overview, s *adminv1.Source) (string, string) {
 	if f := worstAbout(o, diagnose.Source, s.GetName()); f != nil {
 		return f.GetSeverity(), inShort(f)
 	}
+	if o.GetStatus().GetLeader() == "" {
+		return unknown, "waits for a leader"
+	}
 	if !slices.ContainsFunc(s.GetAgents(), (*adminv1.Agent).GetConnected) {
 		return unknown, "no agent is known"
 	}
