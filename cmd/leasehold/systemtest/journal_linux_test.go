@@ -19,7 +19,7 @@ func TestJournalPriorities(t *testing.T) {
 	t.Parallel()
 	binary, dir := clitest.Binary(t), t.TempDir()
 	running := startCluster(t, 1).Nodes[0]
-	c, err := localcluster.New(localcluster.Config{Binary: binary, Dir: dir, Nodes: 1, Set: []string{"requestors=[]"}})
+	c, err := localcluster.New(localcluster.Config{Binary: binary, Dir: dir, Nodes: 1, Set: []string{"bulk.data_timeout=10s"}}) // short enough for a warning
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,7 +36,7 @@ func TestJournalPriorities(t *testing.T) {
 		args []string
 		want string // with a journal
 	}{
-		"server": {[]string{"server", "--config", c.Nodes[0].Config}, `(?m)^<4>time=.* level=WARN .*requestors`},
+		"server": {[]string{"server", "--config", c.Nodes[0].Config}, `(?m)^<4>time=.* level=WARN .*data_timeout`},
 		"feed":   {[]string{"feed", "--config", feeder}, `(?m)^<6>time=.* level=INFO `},
 		"error":  {[]string{"server", "--config", broken}, `(?m)^<3>leasehold: .*data_dir`},
 	} {
