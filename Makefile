@@ -5,6 +5,8 @@ VERSION     ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo 
 PROTO       := $(shell find proto -name '*.proto')
 LONGEST     := ./cmd/leasehold/systemtest ./cluster ./feed/feedtest ./cluster/ingest ./feed/kea # packages whose tests take longest: first, so that the others fill up what they leave idle
 WATCHED     := /(fsm|protocol)(/|$$)
+MODELS      := /(fsm|fsm/store|protocol/leasequery)$$
+RACE        := GOGC=400 $(GO) test -exec 'env -u GOGC' -vet=off -race -shuffle=on -p 3 -parallel 3 -timeout 20m
 BROWSER     := internal/tools/browser
 FUZZTIME    ?= 20s
 DEBIAN      := protobuf-compiler tshark iproute2 nftables keepalived bird2 kea-dhcp6-server kea-ctrl-agent kea-admin isc-dhcp-server dnsmasq-base postgresql prometheus jq systemd chromium
@@ -41,16 +43,16 @@ test: packages ## every test, with the race detector for the state and the proto
 race: packages ## every test with the race detector, which takes half an hour: before a release
 	$(GO) test -vet=off -race -shuffle=on -p 2 -parallel 3 -timeout 40m ./...
 
-# What many goroutines read while it changes.
+# What many goroutines read while it changes. The long properties of MODELS use one goroutine: test-others runs them, many times faster.
 .PHONY: test-watched test-others test-browser
 test-watched:
-	all="$$($(GO) list ./...)" && GOGC=400 $(GO) test -exec 'env -u GOGC' -vet=off -race -shuffle=on -p 3 -parallel 3 -timeout 20m \
-		./fsm ./protocol/bulk ./fsm/store $$(grep -E '$(WATCHED)' <<<"$$all")
+	all="$$($(GO) list ./...)" && $(RACE) ./protocol/bulk $$(grep -E '$(WATCHED)' <<<"$$all" | grep -vE '$(MODELS)') && \
+		$(RACE) -short $$(grep -E '$(MODELS)' <<<"$$all")
 
 # Without cgo, as make verify and the program are built. Tests mostly wait, so more run at once than there are processors; make verify vets.
 test-others:
 	all="$$($(GO) list ./...)" && CGO_ENABLED=0 $(GO) test -vet=off -shuffle=on -p 3 -parallel 3 -timeout 24m \
-		$(LONGEST) $$(grep -vE '$(WATCHED)' <<<"$$all")
+		$(LONGEST) $$(grep -E '$(MODELS)' <<<"$$all") $$(grep -vE '$(WATCHED)' <<<"$$all")
 
 # The web page, in Chromium. It begins when test-watched has ended, beside the rest of test-others.
 test-browser:
