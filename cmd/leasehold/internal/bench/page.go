@@ -96,6 +96,8 @@ func pageLines() []pageLine {
 		{"links.network", "a shared network with a million bindings gets a subnet: until all have moved", ""},
 		{"links.network-wait", "slowest query while these bindings move", ""},
 		{"together.bulk-renewals", "bulk answer under 14,000 renewals/s", "without renewals"},
+		{"rest.leader", "the leader at rest, with a fifth of the bindings", "the build of `--against`"},
+		{"rest.follower", "a follower at rest", "the build of `--against`"},
 	}
 }
 

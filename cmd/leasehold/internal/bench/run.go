@@ -14,6 +14,7 @@ import (
 // Config says what to measure.
 type Config struct {
 	Binary   string                           // the leasehold binary
+	Other    string                           // another build, the reference of the parts that can have one; may be empty
 	Dir      string                           // an empty folder on the disk to measure
 	Bindings int                              // with how many to measure memory; half of them for ingest and restart
 	Relays   int                              // behind how many relays they are
@@ -37,11 +38,12 @@ type benchRun struct {
 	cluster  *localcluster.Cluster
 	tls      string // folder of the certificates
 	rows     []Row
-	before   int64   // octets of resident memory of an empty node
-	filled   int     // how many of the generated leases are in the cluster
-	crowd    crowd   // the many relays that are in it too, if any
-	followed uint16  // how often leases were fed for subscribers
-	step     float64 // yardstick, taken before the part that is measured now
+	before   int64      // octets of resident memory of an empty node
+	filled   int        // how many of the generated leases are in the cluster
+	crowd    crowd      // the many relays that are in it too, if any
+	followed uint16     // how often leases were fed for subscribers
+	step     float64    // yardstick, taken before the part that is measured now
+	led      leadership // as settle has last seen it
 }
 
 // The measured cluster.

@@ -1,0 +1,110 @@
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// builds returns what a part measures in turns: this build, and the other one if there is one, with the words for it as a reference.
+func (c Config) builds() (builds []Config, reference string) {
+	if c.Other == "" {
+		return []Config{c}, ""
+	}
+	other := c
+	other.Binary = c.Other
+	return []Config{c, other}, "the nodes of " + filepath.Base(c.Other) + ", in turns"
+}
+
+// takeTurns reports whether only parts are chosen that take turns with the other build themselves. Against is then left out.
+func takeTurns(only []string) bool {
+	return len(only) > 0 && !slices.ContainsFunc(only, func(name string) bool { return name != "rest" })
+}
+
+// alternate starts a cluster with so many bindings for each build, and calls measure with one after the other, rounds times with each.
+// which is the place in builds. All clusters run until the end.
+func alternate(ctx context.Context, builds []Config, bindings, rounds int, measure func(m *benchRun, which, round int) error) (err error) {
+	clusters := make([]*benchRun, len(builds))
+	for i, build := range builds {
+		folder := fmt.Sprint("build", i)
+		build.Bindings = bindings
+		if clusters[i], err = build.start(ctx, folder); err == nil {
+			defer func() { err = errors.Join(err, clusters[i].end(), os.RemoveAll(filepath.Join(build.Dir, folder))) }()
+			err = clusters[i].fill(bindings)
+		}
+		if err != nil {
+			return fmt.Errorf("measure %s: %w", build.Binary, err)
+		}
+	}
+	for round := range rounds {
+		for which, m := range clusters {
+			if err := measure(m, which, round); err != nil {
+				return fmt.Errorf("measure %s: %w", m.Binary, err)
+			}
+		}
+	}
+	return nil
+}
+
+// medians makes a row of what alternate has measured: the median of the first build, beside that of the second if there is one.
+func medians(key, name, unit string, of [2]samples, reference string) Row {
+	if len(of[1]) == 0 {
+		return row(key, name, of[0].median(), unit, 0, "")
+	}
+	return row(key, name, of[0].median(), unit, of[1].median(), reference)
+}
+
+// leadership is the term of the measured cluster's leader, and since when the cluster is whole in it.
+type leadership struct {
+	term  uint64
+	since time.Time
+}
+
+// settle waits until all nodes are ready and use their newest format level, and one has led them for so long. It returns that one's place.
+func (m *benchRun) settle(led time.Duration) (leader int, err error) {
+	conn, err := grpc.NewClient(m.cluster.Nodes[0].GRPC, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	if err != nil {
+		return 0, fmt.Errorf("ask who leads: %w", err)
+	}
+	defer conn.Close()
+	ctx, cancel := context.WithTimeout(m.ctx, time.Minute)
+	defer cancel()
+	for {
+		status, err := adminv1.NewAdminClient(conn).Status(ctx, &adminv1.StatusRequest{})
+		nodes := status.GetNodes() // sorted by name, as the cluster's are
+		leader = slices.IndexFunc(nodes, func(n *adminv1.NodeStatus) bool { return n.GetName() == status.GetLeader() })
+		whole := len(nodes) == benchNodes && !slices.ContainsFunc(nodes, func(n *adminv1.NodeStatus) bool {
+			return !n.GetReady() || n.GetFormatLevel() != n.GetMaxFormatLevel()
+		})
+		if leader >= 0 && whole {
+			if m.led.term != status.GetTerm() {
+				m.led = leadership{term: status.GetTerm(), since: time.Now()}
+			}
+			if time.Since(m.led.since) >= led {
+				return leader, nil
+			}
+		}
+		if over := wait(ctx, 100*time.Millisecond); over != nil {
+			return 0, fmt.Errorf("wait until all nodes are ready and keep their leader: %w", errors.Join(over, err))
+		}
+	}
+}
+
+// wait lets time pass, unless ctx ends before.
+func wait(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
