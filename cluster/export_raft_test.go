@@ -16,6 +16,15 @@ func (n *Node) QueueUnchecked(entry []byte) raft.ApplyFuture {
 	return n.raft.Load().Apply(entry, 10*time.Second)
 }
 
+// Barrier commits an entry, after all that Raft has taken before.
+func (n *Node) Barrier() error {
+	r := n.raft.Load()
+	if r == nil {
+		return ErrNotRunning
+	}
+	return r.Barrier(10 * time.Second).Error()
+}
+
 // LastIndex is the index of the last entry in the node's log, committed or not.
 func (n *Node) LastIndex() uint64 { return n.raft.Load().LastIndex() }
 

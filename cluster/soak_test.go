@@ -104,11 +104,11 @@ func (l *laboratory) recall(m *clustertest.Member) {
 }
 
 // staysMember reports whether a leader that a majority confirms has a node in its newest membership. A node may still be ready while its
-// removal waits in a log, to be committed after the faults.
+// removal waits in a log, to be committed after the faults. The leader's membership changes only when its disk has the removal, so
+// the leader must first commit something later.
 func (l *laboratory) staysMember(m *clustertest.Member) bool {
 	leader := l.c.Member(l.leader()).Node()
-	_, err := leader.ServeReadIndex(deadline(l.t), "")
-	return err == nil && slices.ContainsFunc(leader.Members(), func(other cluster.Member) bool { return other.ID == m.Node().ID() })
+	return leader.Barrier() == nil && slices.ContainsFunc(leader.Members(), func(other cluster.Member) bool { return other.ID == m.Node().ID() })
 }
 
 // requireExpected records a last read of everything on every node, which must be the same, waits until short leases have ended
