@@ -153,7 +153,7 @@ func relayPage(r *request, report *adminv1.RelayReport, x *adminv1.Relay) *page 
 			if s.Finding != "" {
 				f = diagnose.New(s.Finding, f)
 			}
-			p.Findings, shown.Evidence = append(p.Findings, showFinding(f)), []string{"It fails here. The cause stands below."}
+			p.Findings, shown.Evidence = append(p.Findings, showFinding(f)), []string{"This step is in doubt. The finding below says why."}
 		}
 		p.Steps = append(p.Steps, shown)
 	}
