@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -22,6 +23,8 @@ type Config struct {
 	HeartbeatTimeout  time.Duration // a follower that hears nothing for one to two of these stands for election
 	ElectionTimeout   time.Duration
 	LeaderLease       time.Duration // a leader that hears no majority for this long steps down; above the disk's worst stall
+	ProbeInterval     time.Duration // how often a voter probes its leader; 0: a sixth of LeaderLease
+	ProbeMisses       int           // probes in a row without an answer after which the leader counts as gone; 0: no probes, and no early elections
 	SnapshotThreshold uint64        // log entries since the last snapshot that make a new one
 	SnapshotBytes     int64         // octets of log since the last snapshot that make a new one at the latest
 	SnapshotInterval  time.Duration // how often SnapshotThreshold is looked at
@@ -57,7 +60,7 @@ type Config struct {
 func DefaultConfig() Config {
 	return Config{
 		ClusterName: "leasehold", BootstrapExpect: 1,
-		HeartbeatTimeout: time.Second, ElectionTimeout: time.Second, LeaderLease: 600 * time.Millisecond,
+		HeartbeatTimeout: time.Second, ElectionTimeout: time.Second, LeaderLease: 600 * time.Millisecond, ProbeMisses: 5,
 		SnapshotThreshold: 32768, SnapshotBytes: 2 << 30, SnapshotInterval: time.Minute, TrailingLogs: 16384, MaxAppendEntries: 64,
 		ReadHold: 5 * time.Second, MaxStaleness: 10 * time.Second, ProofInterval: 250 * time.Millisecond,
 		ClockMaxStep: time.Minute, TickInterval: time.Second, MaintainLimit: 1024,
@@ -67,6 +70,9 @@ func DefaultConfig() Config {
 		FoundAlone: time.Minute, ShutdownTimeout: 5 * time.Second, RaftStallTimeout: 5 * time.Second, CatchUp: 10 * time.Minute,
 	}
 }
+
+// probeInterval is ProbeInterval or its default. With that, probes give up on a leader after about as long as it would itself.
+func (c *Config) probeInterval() time.Duration { return cmp.Or(c.ProbeInterval, c.LeaderLease/6) }
 
 // check returns everything that is wrong with the configuration that Open was given.
 func (c *Config) check() error {
@@ -102,6 +108,9 @@ func (c *Config) check() error {
 		if d.d <= 0 {
 			bad("%s %v, want more than 0", d.what, d.d)
 		}
+	}
+	if c.ProbeInterval < 0 || c.ProbeMisses < 0 {
+		bad("probe interval (%v) and probe misses (%d) must not be negative", c.ProbeInterval, c.ProbeMisses)
 	}
 	if c.ReadHold < 0 || c.MaxStaleness < 0 || c.PromoteAfter < 0 {
 		bad("read hold (%v), max staleness (%v) and promote after (%v) must not be negative", c.ReadHold, c.MaxStaleness, c.PromoteAfter)

@@ -80,6 +80,11 @@ type Node struct {
 	readyTerm atomic.Uint64 // leadTerm, once the first entry of the term is applied: see lead
 	changed   *broadcast    // leader, or readiness to take proposals
 
+	// Early elections: election_probe.go, election_early.go.
+	prober         transport.Prober     // nil: none; set before raft
+	loss           atomic.Pointer[loss] // the newest; it may be over
+	earlyElections atomic.Uint64
+
 	// Reads: read.go, read_forward.go, read_staleness.go.
 	asker     transport.IndexAsker // asks other nodes for read indexes without gRPC; nil: none; set before raft
 	reads     *sharedCalls         // of ReadIndex on any node

@@ -51,7 +51,7 @@ func (n *Node) catchUp(ctx context.Context) error {
 	hold, cancel := context.WithTimeout(ctx, n.cfg.ReadHold)
 	defer cancel()
 	var last error
-	for {
+	for wait := lossInterval; ; wait = min(wait+lossInterval, retryPause) { // a new leader is known a moment before it can confirm reads
 		changed, over := n.changed.wait(), hold.Err() != nil
 		err := n.proveFresh(hold)
 		if err == nil {
@@ -66,7 +66,7 @@ func (n *Node) catchUp(ctx context.Context) error {
 		if hold.Err() != nil {
 			break
 		}
-		retry := time.NewTimer(retryPause)
+		retry := time.NewTimer(wait)
 		select {
 		case <-changed:
 		case <-retry.C:

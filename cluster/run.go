@@ -63,6 +63,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	})
 	tr.KeepLog(st.Reaches)
 	tr.AnswerIndexes(n.serveIndex)
+	tr.AnswerProbes(n.status)
 	st.KeepLog(keptSnapshots*n.cfg.SnapshotBytes, func() (leads bool, first uint64, catchesUp bool) {
 		r := n.raft.Load()
 		leads = r != nil && r.State() == raft.Leader
@@ -106,7 +107,7 @@ func (n *Node) serve(ctx context.Context, r *raft.Raft, notify <-chan bool) erro
 	for _, loop := range []func(context.Context){
 		func(ctx context.Context) { n.followLeadership(ctx, notify) },
 		func(ctx context.Context) { n.watchLeader(ctx, r, time.After(n.firstElection())) },
-		n.reads.run, n.proofs.run, n.prove, n.maintainMembership, n.snapshotByBytes, n.discover, n.enforceDocuments,
+		n.reads.run, n.proofs.run, n.prove, n.probeLeaders, n.maintainMembership, n.snapshotByBytes, n.discover, n.enforceDocuments,
 	} {
 		running.Go(func() { loop(loops) })
 	}

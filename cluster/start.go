@@ -41,6 +41,7 @@ func (n *Node) startRaft(ctx context.Context, tr *transport.Transport, notify ch
 		link = n.deps.Intercept(tr)
 	}
 	n.asker, _ = link.(transport.IndexAsker)
+	n.prober, _ = link.(transport.Prober)
 	machine := &guardedMachine{StateMachine: n.sm, node: n, restored: make(chan struct{})}
 	r, newest, err := n.storage.StartRaft(conf, machine, tr.Pace(link, transport.Pacing{Commits: n.mostCommits, MayLead: n.mayLead}))
 	if err != nil {

@@ -18,6 +18,7 @@ const (
 	RequestPreVote  Kind = "request-pre-vote"
 	InstallSnapshot Kind = "install-snapshot"
 	TimeoutNow      Kind = "timeout-now"
+	Probe           Kind = "probe"
 	ReadIndex       Kind = "read-index"
 	Term            Kind = "term"
 	Describe        Kind = "describe"

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -21,6 +22,7 @@ var (
 	_ raft.WithPreVote     = (*wire)(nil)
 	_ raft.WithClose       = (*wire)(nil)
 	_ transport.IndexAsker = (*wire)(nil)
+	_ transport.Prober     = (*wire)(nil)
 )
 
 // send passes, through a test's faults, the request, makes the call and passes the reply.
@@ -85,6 +87,19 @@ func (w *wire) AskIndex(ctx context.Context, id raft.ServerID, addr raft.ServerA
 		return err
 	})
 	return a, err
+}
+
+// Probe probes a node, through a test's faults. A probe or an answer that they drop is never answered.
+func (w *wire) Probe(ctx context.Context, id raft.ServerID, addr raft.ServerAddress, interval time.Duration, answered func(transport.Status)) error {
+	prober, ok := w.Transport.(transport.Prober)
+	if !ok {
+		return errors.New("this transport sends no probes")
+	}
+	return prober.Probe(ctx, id, addr, interval, func(s transport.Status) {
+		if w.send(id, Probe, func() error { return nil }) == nil {
+			answered(s)
+		}
+	})
 }
 
 // Close closes the test's side of Raft's transport.

@@ -15,14 +15,18 @@ import (
 // Dial connects, for Raft, to the server named by a target and sends the preamble, all within the timeout, or dialTimeout if
 // that is shorter. It fails at once after HangUp.
 func (l *Layer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	return l.connect(to, timeout, magicRaft)
+	return l.connect(context.Background(), to, timeout, magicRaft)
 }
 
-// connect is Dial for a connection that begins with the magic.
-func (l *Layer) connect(to raft.ServerAddress, timeout time.Duration, magic string) (net.Conn, error) {
+// connect is Dial for a connection that begins with the magic. It also gives up when ctx ends.
+func (l *Layer) connect(ctx context.Context, to raft.ServerAddress, timeout time.Duration, magic string) (net.Conn, error) {
 	id, addr := splitTarget(to)
-	ctx, cancel := context.WithTimeout(l.dialing, min(timeout, dialTimeout))
+	ctx, cancel := context.WithTimeout(ctx, min(timeout, dialTimeout))
 	defer cancel()
+	defer context.AfterFunc(l.dialing, cancel)()
+	if err := l.dialing.Err(); err != nil {
+		return nil, err
+	}
 	conn, err := l.dial(ctx, id, addr, magic)
 	if err != nil && l.tls != nil && l.tls.Mode() == mtls.Prefer && ctx.Err() == nil {
 		conn, err = l.dial(ctx, id, addr, magic) // in clear text, if the handshake was what failed

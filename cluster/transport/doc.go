@@ -12,6 +12,6 @@
 //     within seconds. So neither random data nor a node of another cluster reaches Raft, whose own reader has no deadline. A node that
 //     comes back with an empty disk has a new id at the old address; so nobody takes it for the old node, whose log and votes it does not
 //     have.
-//   - Questions for read indexes come to the same port, on connections of their own.
+//   - Questions for read indexes, and probes, come to the same port, on connections of their own.
 //   - The number of connections is limited. A connection notices within seconds that the other host is gone.
 package transport

@@ -17,7 +17,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/mtls"
 )
 
-// MaxConns is how many connections a layer holds that others opened. A cluster of n nodes needs about 5(n-1).
+// MaxConns is how many connections a layer holds that others opened. A cluster of n nodes needs about 7(n-1).
 const MaxConns = 256
 
 // maxUnread is how many of them may not have sent their preamble yet. Programs that are no nodes get no more descriptors than these.
@@ -39,6 +39,7 @@ type Layer struct {
 	patience time.Duration     // how long the answer to a question for a read index may take
 
 	answerIndex atomic.Pointer[func(context.Context, IndexRequest) (IndexAnswer, error)]
+	status      atomic.Pointer[func() Status]
 
 	start   sync.Once
 	running sync.WaitGroup
@@ -186,14 +187,14 @@ func (l *Layer) admit(c net.Conn) {
 	l.running.Go(func() { l.receive(c) })
 }
 
-// receive reads the preamble of a connection and hands the connection to Accept, unless it is for read indexes.
+// receive reads the preamble of a connection and hands the connection to Accept, unless it is for read indexes or probes.
 func (l *Layer) receive(socket net.Conn) {
 	c := socket
 	if l.tls != nil {
 		c = l.tls.Server(socket, mtls.Raft)
 	}
 	counted := &conn{Conn: c, socket: socket, layer: l, stall: l.stall}
-	asker, err := l.welcome(socket, c)
+	magic, asker, err := l.welcome(socket, c)
 	l.mu.Lock()
 	if i := slices.Index(l.unread, socket); i >= 0 {
 		l.unread = slices.Delete(l.unread, i, i+1)
@@ -206,32 +207,34 @@ func (l *Layer) receive(socket net.Conn) {
 		_ = counted.Close()
 		return
 	}
-	if asker != nil {
-		l.answerIndexes(counted, *asker)
-		return
-	}
-	select {
-	case l.ready <- counted:
-	case <-l.done:
-		_ = counted.Close()
+	switch magic {
+	case magicIndex:
+		l.answerIndexes(counted, asker)
+	case magicProbe:
+		l.answerProbes(counted)
+	default:
+		select {
+		case l.ready <- counted:
+		case <-l.done:
+			_ = counted.Close()
+		}
 	}
 }
 
-// welcome reads the preamble of a connection. If it is for read indexes, it returns who will ask.
-func (l *Layer) welcome(socket, c net.Conn) (asker *IndexRequest, err error) {
+// welcome reads the preamble of a connection, and returns what the connection is for. If that is read indexes, it also returns who will ask.
+func (l *Layer) welcome(socket, c net.Conn) (magic string, asker IndexRequest, err error) {
 	if err := tune(socket); err != nil {
-		return nil, err
+		return "", asker, err
 	}
 	if err := c.SetReadDeadline(time.Now().Add(handshakeTimeout)); err != nil {
-		return nil, err
+		return "", asker, err
 	}
-	magic, err := readPreamble(c, l.cluster, l.id)
+	magic, err = readPreamble(c, l.cluster, l.id)
 	if err == nil && magic == magicIndex {
-		asker = &IndexRequest{}
-		*asker, err = readAsker(c)
+		asker, err = readAsker(c)
 	}
 	if err != nil {
-		return nil, err
+		return "", asker, err
 	}
-	return asker, c.SetReadDeadline(time.Time{})
+	return magic, asker, c.SetReadDeadline(time.Time{})
 }

@@ -33,7 +33,7 @@ type paced struct {
 
 // Pace returns the transport for Raft. link is t, or what was put around it.
 func (t *Transport) Pace(link raft.Transport, pacing Pacing) raft.Transport {
-	p := &paced{Transport: link, WithPreVote: t, WithClose: t, Pacing: pacing, layer: t.layer, inbox: make(chan raft.RPC)}
+	p := &paced{Transport: link, WithPreVote: t, WithClose: t, Pacing: pacing, layer: t.layer, inbox: t.inbox}
 	if l, ok := link.(raft.WithPreVote); ok {
 		p.WithPreVote = l
 	}

@@ -13,13 +13,14 @@ var ErrPreamble = errors.New("bad preamble")
 const (
 	magicRaft  = "LHRAFT\x00\x01"
 	magicIndex = "LHRAFT\x00\x02" // read indexes
+	magicProbe = "LHRAFT\x00\x03"
 
 	maxName = 255
 )
 
 // appendPreamble appends what the dialling side sends first:
 //
-//	magic         8 octets: "LHRAFT", 0, and 1 for Raft or 2 for read indexes
+//	magic         8 octets: "LHRAFT", 0, and 1 for Raft, 2 for read indexes or 3 for probes
 //	length        1 octet
 //	cluster name  that many octets
 //	length        1 octet
@@ -38,7 +39,7 @@ func readPreamble(r io.Reader, cluster, id string) (magic string, err error) {
 	if _, err := io.ReadFull(r, head[:]); err != nil {
 		return "", fmt.Errorf("%w: %w", ErrPreamble, err)
 	}
-	if magic = string(head[:]); magic != magicRaft && magic != magicIndex {
+	if magic = string(head[:]); magic != magicRaft && magic != magicIndex && magic != magicProbe {
 		return "", fmt.Errorf("%w: %q", ErrPreamble, head)
 	}
 	if got, err := readName(r); err != nil {

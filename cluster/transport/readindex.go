@@ -159,7 +159,7 @@ func (t *Transport) AskIndex(ctx context.Context, id raft.ServerID, addr raft.Se
 // dial opens the connection, says who asks, and asks for the term: so a connection that is not used for a while has been answered once.
 func (l *indexLine) dial(layer *Layer, id raft.ServerID, addr raft.ServerAddress, r IndexRequest) {
 	l.again = time.Now().Add(redialPause)
-	conn, err := layer.connect(target(id, addr), dialTimeout, magicIndex)
+	conn, err := layer.connect(context.Background(), target(id, addr), dialTimeout, magicIndex)
 	if err != nil {
 		return // whoever asks by gRPC instead learns what is wrong
 	}

@@ -28,6 +28,7 @@ type Transport struct {
 	*raft.NetworkTransport
 	layer   *Layer
 	loops   *snapshotLoops
+	inbox   chan raft.RPC // what Raft reads: see Pace
 	hold    atomic.Pointer[func() bool]
 	current atomic.Pointer[func() uint64]
 	term    atomic.Pointer[func(index, leads uint64) (uint64, bool)]
@@ -52,7 +53,8 @@ func New(layer *Layer, logger hclog.Logger) *Transport {
 		MsgpackUseNewTimeFormat: true,
 	})
 	t.TimeoutScale = timeoutScale
-	return &Transport{NetworkTransport: t, layer: layer, loops: &snapshotLoops{logger: logger, sent: map[raft.ServerID]int{}, needs: map[raft.ServerID]needed{}}}
+	loops := &snapshotLoops{logger: logger, sent: map[raft.ServerID]int{}, needs: map[raft.ServerID]needed{}}
+	return &Transport{NetworkTransport: t, layer: layer, loops: loops, inbox: make(chan raft.RPC)}
 }
 
 // SetHeartbeatHandler does nothing: heartbeats reach Raft's main loop through Consumer like every other message

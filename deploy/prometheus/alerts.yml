@@ -19,7 +19,7 @@ groups:
         for: 300s
         annotations:
           summary: "{{ $labels.subject }}: A node has lost its leader, or as leader its majority, four times in 15 minutes. Planned restarts do not count."
-          description: "Each election holds up answers for about two seconds. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#leader-unstable."
+          description: "Each election holds up answers for up to two seconds. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#leader-unstable."
       - alert: LeaseholdNodesDiffer
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"nodes-differ\"})"
         for: 1800s

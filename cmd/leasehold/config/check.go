@@ -119,6 +119,12 @@ func (c *checker) cluster(cfg *Config) {
 		c.errorf("raft.heartbeat_timeout", "want 5ms <= leader_lease (%v) <= heartbeat_timeout (%v) <= election_timeout (%v)",
 			r.LeaderLease, r.HeartbeatTimeout, r.ElectionTimeout)
 	}
+	if r.ProbeInterval != 0 && (r.ProbeInterval < 10*time.Millisecond || r.ProbeInterval > time.Minute) {
+		c.errorf("raft.probe_interval", "%v, want 10ms to 1m, or 0s for a sixth of leader_lease", r.ProbeInterval)
+	}
+	if r.ProbeMisses < 0 || r.ProbeMisses == 1 {
+		c.errorf("raft.probe_misses", "%d, want 2 or more, or 0 to switch probes off", r.ProbeMisses)
+	}
 	if r.SnapshotThreshold == 0 || r.SnapshotBytes <= 0 {
 		c.errorf("raft.snapshot_threshold", "snapshot_threshold and snapshot_bytes must be above 0")
 	}

@@ -59,6 +59,8 @@ type Raft struct {
 	HeartbeatTimeout  time.Duration `yaml:"heartbeat_timeout"`
 	ElectionTimeout   time.Duration `yaml:"election_timeout"`
 	LeaderLease       time.Duration `yaml:"leader_lease"`
+	ProbeInterval     time.Duration `yaml:"probe_interval"`     // 0: a sixth of LeaderLease
+	ProbeMisses       int           `yaml:"probe_misses"`       // 0: no probes
 	SnapshotThreshold uint64        `yaml:"snapshot_threshold"` // log entries
 	SnapshotBytes     int64         `yaml:"snapshot_bytes"`     // octets of log since the last snapshot
 	TrailingLogs      uint64        `yaml:"trailing_logs"`      // log entries kept behind a snapshot
@@ -120,7 +122,7 @@ func Default() Config {
 		Cluster: Cluster{Name: node.ClusterName, BootstrapExpect: node.BootstrapExpect, ClockMaxStep: node.ClockMaxStep, AwaitAgents: node.AwaitAgents, TLS: ClusterTLS{Mode: mtls.Off}},
 		Raft: Raft{
 			Listen: "127.0.0.1:5471", HeartbeatTimeout: node.HeartbeatTimeout, ElectionTimeout: node.ElectionTimeout, LeaderLease: node.LeaderLease,
-			SnapshotThreshold: node.SnapshotThreshold, SnapshotBytes: node.SnapshotBytes, TrailingLogs: node.TrailingLogs,
+			ProbeMisses: node.ProbeMisses, SnapshotThreshold: node.SnapshotThreshold, SnapshotBytes: node.SnapshotBytes, TrailingLogs: node.TrailingLogs,
 		},
 		Gossip:     Gossip{Listen: "127.0.0.1:5472"},
 		GRPC:       Endpoint{Listen: "127.0.0.1:" + GRPCPort},

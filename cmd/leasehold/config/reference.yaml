@@ -48,8 +48,13 @@ raft:
   listen: "127.0.0.1:5471"
   # The address that other nodes connect to, if it is not that of `listen`.
   advertise: ""
-  # Followers notice the loss of a leader after heartbeat_timeout, and elect another after about election_timeout more. leader_lease
-  # must be longer than the slowest fsync.
+  # Voters probe the leader. They elect another as soon as a majority has lost it: at once if its process has ended, else after
+  # probe_misses probes without an answer. probe_interval 0s means a sixth of leader_lease. Between distant sites, the two keys
+  # together must give more than twice the round-trip time. probe_misses 0 switches probes off.
+  probe_interval: 0s
+  probe_misses: 5
+  # Without probes, followers notice the loss of a leader after one to three times heartbeat_timeout. An election without a winner is
+  # repeated after election_timeout. leader_lease must be longer than the slowest fsync.
   heartbeat_timeout: 1s
   election_timeout: 1s
   leader_lease: 600ms

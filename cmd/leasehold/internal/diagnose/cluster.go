@@ -26,8 +26,8 @@ func clusterRules() []Rule {
 	}, {
 		ID: "leader-unstable", About: Cluster, Severity: Warning, Alert: 5 * time.Minute, Find: leaderUnstable, HiddenBy: []string{"no-quorum"},
 		Means:  "A node has lost its leader, or as leader its majority, four times in 15 minutes. Planned restarts do not count.",
-		Effect: "Each election holds up answers for about two seconds.",
-		Cure:   "Look for lost packets between the nodes, a busy machine or a slow disk. Between distant sites, raise raft.heartbeat_timeout and raft.election_timeout.",
+		Effect: "Each election holds up answers for up to two seconds.",
+		Cure:   "Look for lost packets between the nodes, a busy machine or a slow disk. Between distant sites, raise raft.leader_lease, raft.heartbeat_timeout and raft.election_timeout.",
 	}, {
 		ID: "nodes-differ", About: Cluster, Severity: Warning, Alert: 30 * time.Minute, Find: nodesDiffer,
 		Means:  "Nodes run different versions, or their files make them answer relays differently.",

@@ -21,6 +21,7 @@ func nodeConfig(cfg config.Config, version string) cluster.Config {
 	c.Name, c.DataDir, c.Version = cfg.Name, cfg.DataDir, version
 	c.ClusterName, c.BootstrapExpect, c.NonVoter = cfg.Cluster.Name, cfg.Cluster.BootstrapExpect, cfg.Cluster.NonVoter
 	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLease = cfg.Raft.HeartbeatTimeout, cfg.Raft.ElectionTimeout, cfg.Raft.LeaderLease
+	c.ProbeInterval, c.ProbeMisses = cfg.Raft.ProbeInterval, cfg.Raft.ProbeMisses
 	c.SnapshotThreshold, c.SnapshotBytes, c.TrailingLogs = cfg.Raft.SnapshotThreshold, cfg.Raft.SnapshotBytes, cfg.Raft.TrailingLogs
 	c.ReadHold, c.MaxStaleness = cfg.Read.Hold, cfg.Read.MaxStaleness
 	c.ClockMaxStep = cfg.Cluster.ClockMaxStep
@@ -131,6 +132,9 @@ func RegisterNodeMetrics(r prometheus.Registerer, n *cluster.Node, m *fsm.FSM) {
 			Help: "Leases that had no effect because another source disagreed and won (RFC 5007 4.3.4), since the node started.",
 		}, func() float64 { return float64(m.ConflictTotals()[kind]) }))
 	}
+	r.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
+		Name: "leasehold_raft_early_elections_total", Help: "Times that this node has stood for election because the probes of a majority had lost the leader.",
+	}, func() float64 { return float64(n.EarlyElections()) }))
 	gauge("leasehold_clock_seconds", "Cluster time, seconds since 1970.", func() float64 { return float64(n.Now()) / 1000 })
 	gauge("leasehold_wall_clock_offset_seconds", "This node's wall clock minus cluster time.", func() float64 { return n.WallOffset().Seconds() })
 }

@@ -1,0 +1,191 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/leasehold/leasehold/cluster/transport"
+)
+
+// Raft's own timeout must be long, because heartbeats wait for disks. So voters probe their leader, and elect another as soon as a
+// majority of them has lost it. Any election is safe in Raft: a mistake here costs time, never data. See DESIGN.md, "Early elections".
+
+// lossInterval is how often a voter that has lost its leader asks the others, and how long that leader must have sent nothing.
+const lossInterval = 5 * time.Millisecond
+
+// loss says that this node has found its leader gone. It is over when Raft hears a leader, or gives its vote.
+type loss struct {
+	contact time.Time // Raft's last contact when the loss was found
+	status  transport.Status
+}
+
+// status is the node's answer to a probe.
+func (n *Node) status() transport.Status {
+	r := n.voting.Load()
+	if r == nil {
+		return transport.Status{}
+	}
+	var s transport.Status
+	if r.State() == raft.Leader {
+		s.Leads = true
+	} else if l := n.loss.Load(); l != nil && l.contact.Equal(r.LastContact()) {
+		s = l.status
+	}
+	s.Term = r.CurrentTerm()
+	return s
+}
+
+// EarlyElections is how often this node has stood for election because a majority had lost the leader, before Raft's own timeout.
+func (n *Node) EarlyElections() uint64 { return n.earlyElections.Load() }
+
+// restraint slows early elections that follow each other, until Raft's own timeout comes first.
+type restraint struct {
+	term  uint64        // of the leader that was lost last
+	at    time.Duration // when
+	delay time.Duration
+}
+
+// next notes that the leader of the term is lost at the instant now, and returns how long that leader still gets.
+func (r *restraint) next(c *Config, term uint64, now time.Duration) time.Duration {
+	switch {
+	case r.term == 0 || now-r.at > c.HeartbeatTimeout+c.ElectionTimeout+r.delay:
+		r.delay = 0
+	case term != r.term:
+		r.delay = min(max(2*r.delay, c.probeInterval()), 2*c.HeartbeatTimeout)
+	}
+	r.term, r.at = term, now
+	return r.delay
+}
+
+// electEarly runs when this node has found its leader gone. It says so to the other voters, and stands for election if a majority
+// agrees and none of them is a better candidate. It returns when a leader is heard, or when Raft's own timeout has passed.
+func (n *Node) electEarly(ctx context.Context, leader raft.Server, why error, delay time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, 2*n.cfg.HeartbeatTimeout)
+	defer cancel()
+	r := n.raft.Load()
+	contact, ok := n.lastContactWith(ctx, leader.ID)
+	if !ok || !pause(ctx, delay) {
+		return
+	}
+	own := transport.Status{Lost: true, MayStand: n.mayLead() && !n.draining.Load(), LastIndex: r.LastIndex()}
+	own.LastTerm, _ = n.storage.Term(own.LastIndex) // 0 without the entry: then others go first
+	n.loss.Store(&loss{contact: contact, status: own})
+	if !n.chosen(ctx) || r.State() != raft.Follower {
+		return
+	}
+	n.earlyElections.Add(1)
+	err := n.link.StandForElection(ctx) // before the log line, which may wait for a disk
+	n.log.Warn("a majority has lost the leader; standing for election", "leader", placeOf(leader.Address).name, "reason", why)
+	if err != nil {
+		n.log.Warn("cannot stand for election early; Raft's own timeout applies", "error", err)
+	}
+}
+
+// lastContactWith waits until Raft has stored the last messages of a leader that is gone, and returns when that was. Voters must not
+// compare their logs earlier: two of them would each believe that its own is the longest. false: another leads by now.
+func (n *Node) lastContactWith(ctx context.Context, leader raft.ServerID) (time.Time, bool) {
+	r := n.raft.Load()
+	for {
+		contact := r.LastContact()
+		if !pause(ctx, lossInterval) || n.link.Flush(ctx) != nil {
+			return contact, false
+		}
+		if _, now := r.LeaderWithID(); now != leader || r.LastContact().Equal(contact) {
+			return contact, now == leader
+		}
+	}
+}
+
+// chosen probes the other voters as long as this node's loss lasts, and reports whether this node is to stand for election.
+func (n *Node) chosen(ctx context.Context) bool {
+	voters, err := n.voters()
+	self := slices.IndexFunc(voters, func(s raft.Server) bool { return string(s.ID) == n.ID() })
+	if err != nil || self < 0 {
+		return false
+	}
+	var probing sync.WaitGroup
+	defer probing.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var mu sync.Mutex
+	all, news := make([]transport.Status, len(voters)), make(chan struct{}, 1)
+	for i, s := range voters {
+		if i == self {
+			continue
+		}
+		note := func(status transport.Status) {
+			mu.Lock()
+			all[i] = status
+			mu.Unlock()
+			select {
+			case news <- struct{}{}:
+			default:
+			}
+		}
+		probing.Go(func() {
+			_ = n.prober.Probe(ctx, s.ID, s.Address, lossInterval, note) // a voter that is not reached does not count
+			note(transport.Status{})
+		})
+	}
+	// With five voters, the first majority may not be the same for all. So the others get the time to notice the loss too.
+	patience := n.instant() + 2*n.cfg.probeInterval()
+	tick := time.NewTicker(n.cfg.probeInterval())
+	defer tick.Stop()
+	for {
+		select {
+		case <-news:
+		case <-tick.C:
+		case <-ctx.Done():
+			return false
+		}
+		own := n.status()
+		if !own.Lost {
+			return false
+		}
+		mu.Lock()
+		all[self] = own
+		best, lost := candidate(all)
+		mu.Unlock()
+		if best == self && (lost >= len(voters)-1 || n.instant() > patience) {
+			return true
+		}
+	}
+}
+
+// candidate returns which of the voters is to stand for election, or -1, and how many have lost the leader. Of those, it is the one
+// with the longest log that may stand; of equal ones, the first. A majority must have lost the leader and be able to vote for it.
+func candidate(voters []transport.Status) (best, lost int) {
+	byLog := func(a, b transport.Status) int {
+		return cmp.Or(cmp.Compare(a.LastTerm, b.LastTerm), cmp.Compare(a.LastIndex, b.LastIndex))
+	}
+	best = -1
+	for i, s := range voters {
+		if s.Lost {
+			lost++
+			if s.MayStand && (best < 0 || byLog(s, voters[best]) > 0) {
+				best = i
+			}
+		}
+	}
+	if best < 0 {
+		return -1, lost
+	}
+	votes := 0
+	for _, s := range voters {
+		if s.Leads && s.Term >= voters[best].Term {
+			return -1, lost
+		}
+		if s.Lost && byLog(s, voters[best]) <= 0 {
+			votes++
+		}
+	}
+	if !isMajority(votes, len(voters)) {
+		return -1, lost
+	}
+	return best, lost
+}
