@@ -10,8 +10,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// readinessInterval is how often the node looks whether it is still ready: a proof of freshness grows too old without any event.
-const readinessInterval = 50 * time.Millisecond
+// How often the node looks whether it is ready: a proof of freshness comes, and grows too old, without any event.
+const (
+	unreadyInterval = 50 * time.Millisecond
+	readyInterval   = 250 * time.Millisecond
+)
 
 // Reasons is why the node should not be asked by relays; empty when it may. Each begins with a word or two and a colon, by which
 // kinds of reason are told apart. A short election is no reason: the node answers while its proof of freshness is young enough.
@@ -69,7 +72,7 @@ func (n *Node) ReadinessChanged() <-chan struct{} { return n.readiness.wait() }
 // watchReadiness signals every change of Reasons until ctx ends. It is the only place that looks again and again; everybody
 // else waits for that signal.
 func (n *Node) watchReadiness(ctx context.Context) {
-	tick := time.NewTicker(readinessInterval)
+	tick := time.NewTimer(unreadyInterval)
 	defer tick.Stop()
 	var last []string // kinds
 	for first := true; ; first = false {
@@ -79,6 +82,11 @@ func (n *Node) watchReadiness(ctx context.Context) {
 			last = kinds
 			n.readiness.notify()
 			n.logReadiness(reasons)
+		}
+		if len(reasons) == 0 {
+			tick.Reset(readyInterval)
+		} else {
+			tick.Reset(unreadyInterval)
 		}
 		select {
 		case <-changed:

@@ -17,7 +17,7 @@ import (
 
 // commitTimeout is how long the leader waits for another entry before it sends the commit index to its followers. Reads on a follower wait
 // for that, at least once a second, because even an idle cluster commits its time. With Raft's default of 50 ms every hundredth answer
-// would be noticeably late.
+// would be noticeably late. The transport leaves out repetitions that no follower needs (transport.RestFor).
 const commitTimeout = 10 * time.Millisecond
 
 // startRaft starts the node's Raft server, and restores the newest snapshot while Raft already runs. Raft needs only its log to vote, to

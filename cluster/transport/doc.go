@@ -8,6 +8,7 @@
 //     open in v1.8.0).
 //   - Raft hears of commits no faster than the state machine applies them. Otherwise its main loop would wait for the state machine, and
 //     answer no heartbeat meanwhile.
+//   - A leader without new entries does not repeat its commit index every 10 ms to a follower that has it.
 //   - Each connection begins with a preamble that names the cluster and the id of the server that it is meant for, and that must come
 //     within seconds. So neither random data nor a node of another cluster reaches Raft, whose own reader has no deadline. A node that
 //     comes back with an empty disk has a new id at the old address; so nobody takes it for the old node, whose log and votes it does not

@@ -58,6 +58,7 @@ func (p *paced) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, req *r
 
 // receive hands messages to Raft until the layer is closed.
 func (p *paced) receive(from <-chan raft.RPC) {
+	var known uint64 // the newest message that was complete, and passed on whole, ended at this index
 	for {
 		select {
 		case rpc := <-from:
@@ -68,6 +69,12 @@ func (p *paced) receive(from <-chan raft.RPC) {
 					continue
 				}
 				req.LeaderCommitIndex = min(req.LeaderCommitIndex, shownLast(req), p.Commits())
+				if index := complete(req); index > 0 {
+					if index == known {
+						rpc = p.layer.markNeedless(rpc)
+					}
+					known = index
+				}
 			case *raft.TimeoutNowRequest: // Raft would stand for election without asking for pre-votes; leaders of older versions may choose this node
 				if !p.MayLead() {
 					rpc.Respond(&raft.TimeoutNowResponse{}, ErrRestoring)

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 )
@@ -35,10 +36,14 @@ type pipeline struct {
 	closed    chan struct{}
 	closing   sync.Once
 	passing   sync.WaitGroup
+	known     atomic.Uint64 // the commit index that the follower needs no more: see rest.go
 }
 
 // AppendEntries sends a request without waiting for the answer to the one before.
 func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+	if index := complete(req); index > 0 && index == p.known.Load() && p.transport.rest.wait(index, p.transport.layer.dialing.Done()) {
+		return nil, nil // Raft does not use the future, and sends the new entry next
+	}
 	if p.transport.held() {
 		return nil, ErrHeld
 	}
@@ -56,6 +61,9 @@ func (p *pipeline) pass() {
 	for {
 		select {
 		case answer := <-p.AppendPipeline.Consumer():
+			if resp := answer.Response(); resp.Success && resp.NoRetryBackoff {
+				p.known.Store(complete(answer.Request()))
+			}
 			select {
 			case p.answers <- answer:
 			case <-p.closed:

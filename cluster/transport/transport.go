@@ -28,6 +28,7 @@ type Transport struct {
 	*raft.NetworkTransport
 	layer   *Layer
 	loops   *snapshotLoops
+	rest    rest
 	inbox   chan raft.RPC // what Raft reads: see Pace
 	hold    atomic.Pointer[func() bool]
 	current atomic.Pointer[func() uint64]

@@ -21,9 +21,10 @@ const (
 // logStore counts what is written to the log, and ends the node when the disk fails.
 type logStore struct {
 	raft.LogStore
-	disk  *disk
-	rest  func(time.Duration)
-	bytes atomic.Int64 // written since the newest snapshot was begun
+	stored func(last uint64) // nil: nobody wants to know
+	disk   *disk
+	rest   func(time.Duration)
+	bytes  atomic.Int64 // written since the newest snapshot was begun
 
 	written  atomic.Int64             // octets, since the node began
 	kept     atomic.Int64             // the value of written when the node began to keep its log for a follower
@@ -95,7 +96,11 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	}
 	s.bytes.Add(int64(n))
 	s.written.Add(int64(n))
-	return s.disk.do("write raft log", func() error { return s.LogStore.StoreLogs(logs) })
+	err := s.disk.do("write raft log", func() error { return s.LogStore.StoreLogs(logs) })
+	if err == nil && s.stored != nil && len(logs) > 0 {
+		s.stored(logs[len(logs)-1].Index)
+	}
+	return err
 }
 
 // keeps reports whether the node keeps its log for a follower that is catching up. It stops after writing most octets meanwhile: if the

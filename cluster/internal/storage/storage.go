@@ -134,6 +134,9 @@ func (s *Storage) HasState() (bool, error) {
 	return has, nil
 }
 
+// OnStore sets a function that gets the index of the log's last entry after each write. It is called before Raft starts.
+func (s *Storage) OnStore(stored func(last uint64)) { s.log.stored = stored }
+
 // Term returns the term of an entry of the node's log; false if it is not there.
 func (s *Storage) Term(index uint64) (term uint64, ok bool) {
 	var l raft.Log
