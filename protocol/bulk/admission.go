@@ -10,10 +10,9 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/leasehold/leasehold/protocol/active"
-	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
-// Why a newcomer is closed at accept.
+// Why a newcomer is closed without an answer.
 const (
 	refusedStranger  = "stranger"
 	refusedLimit     = "limit"
@@ -46,55 +45,59 @@ type admission struct {
 	leaving    map[*conn]struct{} // made room, and have not ended yet
 	requestors map[requestorKey]*requestor
 	turned     map[net.Conn]struct{} // of strangers that are being told so
+	queue      queue
 }
 
-// admit makes a connection of an accepted socket, or returns why not. A stranger, whose entry is nil, may only show a certificate. Where a limit is reached the longest idle or silent
-// connection makes room: of the same requestor for its own limit, of all for BULK_LQ_MAX_CONNS. A connection in the middle of a message
-// counts as idle, or half a message would hold a place for BULK_LQ_DATA_TIMEOUT.
-func (a *admission) admit(s *Server, socket net.Conn, peer netip.AddrPort, entry *leasequery.Requestor, by *rules) (*conn, string) {
+// admit makes a connection of an accepted socket, or returns why not. With a waiter the connection has no place yet. A stranger, whose entry
+// is nil, may only show a certificate.
+func (a *admission) admit(s *Server, socket net.Conn, peer netip.AddrPort) (c *conn, w *waiter, why string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.closed {
-		return nil, refusedDraining
+	by := s.rules.Load() // under mu, so that Reconfigure sees every waiter that came by older rules
+	entry, known := by.policy.Lookup(peer.Addr())
+	switch {
+	case a.closed:
+		return nil, nil, refusedDraining
+	case !known && a.strangers >= by.config.TLS.MaxStrangers:
+		return nil, nil, refusedStrangers
 	}
-	var r *requestor
-	if entry == nil {
-		if a.strangers >= by.config.TLS.MaxStrangers {
-			return nil, refusedStrangers
-		}
-	} else {
-		var why string
-		if r, why = a.place(requestorKey{addr: peer.Addr()}, entry, by); why != "" {
-			return nil, why
-		}
-	}
-	c := newConn(s, socket, peer, entry, r, by)
+	c = newConn(s, socket, peer, entry, by)
 	a.admitted++
 	c.number = a.admitted
-	a.enter(c)
+	if !known {
+		a.enter(c)
+	} else if w, why = a.request(c, identity{key: requestorKey{addr: peer.Addr()}, entry: entry}, by); why != "" {
+		c.cancel()
+		return nil, nil, why
+	}
 	s.serving.Add(1) // under mu: nobody is added once Drain waits
-	return c, ""
+	return c, w, ""
 }
 
-// place finds room for one TCP connection more of a requestor, or returns why there is none. mu is held.
-func (a *admission) place(key requestorKey, entry *leasequery.Requestor, by *rules) (r *requestor, why string) {
-	r = a.requestors[key]
+// place counts c among the connections of a requestor, or returns why there is no room. Where a limit is reached the longest idle or silent
+// connection makes room: of the same requestor for its own limit, of all for BULK_LQ_MAX_CONNS. A connection in the middle of a message
+// counts as idle, or half a message would hold a place for BULK_LQ_DATA_TIMEOUT. patient says that c can wait. mu is held.
+func (a *admission) place(c *conn, who identity, by *rules, patient bool) (why string) {
+	r := a.requestors[who.key]
 	if r == nil {
-		r = &requestor{key: key}
+		r = &requestor{key: who.key}
 	}
-	r.limit(entry, &by.config)
-	if r.connections >= orDefault(entry.MaxConnections, by.config.MaxConnectionsPerRequestor) && !a.makeRoom(r, by) {
-		return nil, refusedRequestor
+	r.limit(who.entry, &by.config)
+	if r.connections >= orDefault(who.entry.MaxConnections, by.config.MaxConnectionsPerRequestor) && !a.makeRoom(r, by, patient) {
+		return refusedRequestor
 	}
-	if len(a.conns)-a.strangers >= by.config.MaxConnections && !a.makeRoom(nil, by) {
-		return nil, refusedLimit
+	if len(a.conns)-a.strangers >= by.config.MaxConnections && !a.makeRoom(nil, by, patient) {
+		return refusedLimit
 	}
-	a.requestors[key] = r
-	return r, ""
+	a.requestors[who.key] = r
+	a.forget(c) // as a stranger
+	c.requestor, c.entry, c.names = r, who.entry, who.names
+	a.enter(c)
+	return ""
 }
 
 // makeRoom closes the TCP connection that has been idle or silent for longest, of one requestor if r is not nil. mu is held.
-func (a *admission) makeRoom(r *requestor, by *rules) bool {
+func (a *admission) makeRoom(r *requestor, by *rules, patient bool) bool {
 	for {
 		var longest *conn
 		var since time.Time
@@ -102,7 +105,7 @@ func (a *admission) makeRoom(r *requestor, by *rules) bool {
 			if c.requestor == nil || r != nil && c.requestor != r {
 				continue // a stranger's place is no other's
 			}
-			at, ok := c.spare()
+			at, ok := c.spare(patient)
 			if !ok || longest != nil && (at.After(since) || at.Equal(since) && c.number > longest.number) {
 				continue
 			}
@@ -126,6 +129,7 @@ func (a *admission) remove(c *conn) {
 	defer a.mu.Unlock()
 	delete(a.leaving, c)
 	a.forget(c)
+	a.queue.check()
 }
 
 // forget takes c out of the counts of TCP connections, once. mu is held.
@@ -145,11 +149,14 @@ func (a *admission) forget(c *conn) {
 	}
 }
 
-// close admits no TCP connection from now on.
+// close admits no TCP connection from now on, and refuses those that wait.
 func (a *admission) close() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.closed = true
+	for i := len(a.queue.waiters) - 1; i >= 0; i-- {
+		a.release(i, refusedDraining)
+	}
 	for socket := range a.turned {
 		_ = socket.Close() // its owner sees that it is closed
 	}

@@ -72,6 +72,8 @@ type conn struct {
 	frameSince time.Time // when the first octet of the frame that is not complete came; zero without one
 	receiving  bool      // false once no further query is read
 	unread     bool      // messages may have come that the receiver has not looked at
+	fresh      bool      // it has sent no query yet
+	released   bool      // it has left the queue, and its goroutine has not seen that yet
 	draining   bool      // no further query is to be read
 	ending     reason    // not empty: running answers end with QueryTerminated now
 	endText    string    // what QueryTerminated says
@@ -87,10 +89,10 @@ type conn struct {
 }
 
 // newConn is a requestor's TCP connection that has not begun: serve does.
-func newConn(s *Server, socket net.Conn, peer netip.AddrPort, entry *leasequery.Requestor, r *requestor, by *rules) *conn {
+func newConn(s *Server, socket net.Conn, peer netip.AddrPort, entry *leasequery.Requestor, by *rules) *conn {
 	now := time.Now()
 	c := &conn{
-		server: s, socket: socket, peer: peer, rules: by, entry: entry, requestor: r,
+		server: s, socket: socket, peer: peer, rules: by, entry: entry,
 		maxQueries: by.config.MaxQueriesPerConnection,
 		layer:      layer{in: socket, out: socket},
 		log:        s.log.With("requestor", peer.String()),
@@ -100,6 +102,7 @@ func newConn(s *Server, socket net.Conn, peer netip.AddrPort, entry *leasequery.
 		idleSince:  now,
 		quietSince: now, // a newcomer, whose query is on its way, is not the longest idle one
 		receiving:  true,
+		fresh:      true,
 	}
 	if entry == nil {
 		c.layer.until = now.Add(by.config.TLS.HandshakeTimeout)
@@ -224,7 +227,7 @@ func (c *conn) enter(q *query) (duplicate, ok bool) {
 	} else {
 		c.server.metrics.running.Inc()
 	}
-	c.queries = append(c.queries, q)
+	c.queries, c.fresh = append(c.queries, q), false
 	return false, true
 }
 
@@ -262,6 +265,7 @@ func (c *conn) leave(q *query) {
 	}
 	c.mu.Unlock()
 	signal(c.room)
+	c.server.admission.queue.check()
 }
 
 // releaseAll gives back what queries of the TCP connection hold that never ended. Both goroutines have stopped using them.
@@ -277,7 +281,7 @@ func (c *conn) releaseAll(why reason) {
 func (c *conn) armRead(now time.Time) {
 	var deadline time.Time
 	switch {
-	case c.ending != "" || c.draining:
+	case c.ending != "" || c.draining || c.released:
 		deadline = now.Add(-time.Second)
 	case !c.layer.until.IsZero():
 		deadline = c.layer.until

@@ -6,6 +6,8 @@
 //
 //   - A message that cannot be answered is discarded and counted, and its connection goes on. Only a frame that is too short for a DHCPv6
 //     header ends the connection: after it the server cannot know where the next message begins.
+//   - At its limit of connections the server lets those of known requestors wait in a queue, as they would in the kernel's backlog: it
+//     handles none of their messages, and they do not count as accepted (RFC 5460 7.1).
 //   - At its limit of queries, or above a requestor's rate, the server stops reading. Further queries wait in the requestor's socket (RFC
 //     5460 7.3).
 //   - A query on a connection that has a subscription gets MalformedQuery, and the subscription continues. A subscription that is requested

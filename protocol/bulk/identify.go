@@ -11,19 +11,32 @@ type requestorKey struct {
 	names string
 }
 
-// identify moves a TCP connection from the unknown requestors to the requestor that its TLS certificate has named, or
-// returns why there is no room there. In that case it counts as unknown again until it is closed.
+// identify moves a TCP connection to the requestor that its TLS certificate has named, or returns why there is no room there. In that case
+// it counts as unknown until it is closed. So it does while it waits for a place.
 func (a *admission) identify(c *conn, who identity) (why string) {
+	w, why := a.move(c, who)
+	if w != nil {
+		return w.wait()
+	}
+	return why
+}
+
+// move is identify up to the wait.
+func (a *admission) move(c *conn, who identity) (_ *waiter, why string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if _, open := a.conns[c]; !open {
-		return refusedLimit // it has made room meanwhile
+		return nil, refusedLimit // it has made room meanwhile
+	}
+	if c.requestor == nil {
+		return a.request(c, who, c.rules)
 	}
 	a.forget(c) // its own place is free for it
-	r, why := a.place(who.key, who.entry, c.rules)
-	c.requestor, c.entry, c.names = r, who.entry, who.names
-	a.enter(c)
-	return why
+	if why = a.place(c, who, c.rules, false); why != "" {
+		c.requestor = nil
+		a.enter(c)
+	}
+	return nil, why
 }
 
 // enter counts an open TCP connection. mu is held.

@@ -25,10 +25,10 @@ type news struct {
 func (n *news) Load() bool { return n.Bool.Load() && !n.held.Load() }
 
 // spare returns since when others could do without the TCP connection: no query has run, or its peer has been silent. ok is
-// false when it is in use.
-func (c *conn) spare() (since time.Time, ok bool) {
+// false when it is in use. For a patient newcomer, one that can wait, it is also in use just before and after a query.
+func (c *conn) spare(patient bool) (since time.Time, ok bool) {
 	c.mu.Lock()
-	since, ok = c.quietSince, !c.busy() && !c.unsent
+	since, ok = c.quietSince, !c.busy() && !c.unsent && !(patient && c.needed())
 	c.mu.Unlock()
 	if !ok && c.isSilent() {
 		return time.Now().Add(-time.Duration(c.silence.Load())), true

@@ -10,6 +10,8 @@ import (
 const (
 	MetricConnections   = "leasehold_bulk_connections"
 	MetricStrangers     = "leasehold_bulk_strangers"
+	MetricWaiting       = "leasehold_bulk_connections_waiting"
+	MetricWaitSeconds   = "leasehold_bulk_connection_wait_seconds"
 	MetricAccepted      = "leasehold_bulk_connections_accepted_total"
 	MetricRefused       = "leasehold_bulk_connections_refused_total"
 	MetricClosed        = "leasehold_bulk_connections_closed_total"
@@ -29,6 +31,8 @@ const (
 type Metrics struct {
 	connections  prometheus.Gauge
 	strangers    prometheus.Gauge
+	waiting      prometheus.Gauge
+	waited       prometheus.Histogram
 	accepted     prometheus.Counter
 	refused      *prometheus.CounterVec
 	closed       *prometheus.CounterVec
@@ -58,8 +62,9 @@ func NewMetrics(registry prometheus.Registerer) *Metrics {
 	m := &Metrics{
 		connections:  gauge(MetricConnections, "Open bulk leasequery connections, limited by BULK_LQ_MAX_CONNS (RFC 5460 7.1)."),
 		strangers:    gauge(MetricStrangers, "Open connections from unknown addresses that have not shown a certificate yet (RFC 7653 9.1)."),
+		waiting:      gauge(MetricWaiting, "Connections of known requestors that wait because all of BULK_LQ_MAX_CONNS are in use."),
 		accepted:     counter(MetricAccepted, "Connections accepted from permitted requestors (RFC 5460 7.1) and, with TLS on, from unknown addresses."),
-		refused:      byReason(MetricRefused, "Connections closed at once, by reason: unknown requestor, BULK_LQ_MAX_CONNS or requestor limit (RFC 5460 7.1), or a node that cannot answer yet."),
+		refused:      byReason(MetricRefused, "Connections closed at once or after a wait, by reason: unknown requestor, BULK_LQ_MAX_CONNS or requestor limit (RFC 5460 7.1), a node that cannot answer yet, or a requestor that left (gone)."),
 		closed:       byReason(MetricClosed, "Connections ended, by reason; stalled and frame-timeout are BULK_LQ_DATA_TIMEOUT (RFC 5460 5.6, 7.4)."),
 		acceptErrors: counter(MetricAcceptErrors, "Errors while accepting connections, such as no free file descriptor."),
 		running:      gauge(MetricRunning, "LEASEQUERY messages whose answer has not been sent completely (RFC 5460 7.3)."),
@@ -70,6 +75,11 @@ func NewMetrics(registry prometheus.Registerer) *Metrics {
 		paced:        counter(MetricPaced, "LEASEQUERY and ACTIVELEASEQUERY messages that had to wait because of their requestor's rate limit (RFC 5460 7.3)."),
 		active:       active.NewMetrics(registry),
 		octets:       counter(MetricOctets, "Octets sent, framing included (RFC 5460 5.1)."),
+		waited: prometheus.NewHistogram(prometheus.HistogramOpts{
+			Name:    MetricWaitSeconds,
+			Help:    "Time that a connection waited until it was served or closed. Those that did not wait are not counted.",
+			Buckets: prometheus.ExponentialBuckets(0.001, 4, 8),
+		}),
 		seconds: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    MetricQuerySeconds,
 			Help:    "Time from a LEASEQUERY's arrival until the last octet of its answer was handed to the kernel.",
@@ -78,7 +88,7 @@ func NewMetrics(registry prometheus.Registerer) *Metrics {
 	}
 	if registry != nil {
 		registry.MustRegister(m.connections, m.strangers, m.accepted, m.refused, m.closed, m.acceptErrors, m.running, m.queries,
-			m.discarded, m.terminated, m.messages, m.octets, m.paced, m.seconds)
+			m.discarded, m.terminated, m.messages, m.octets, m.paced, m.seconds, m.waiting, m.waited)
 	}
 	return m
 }

@@ -47,6 +47,7 @@ func (s *Server) Reconfigure(config Config, policy *leasequery.Policy) {
 	if s.hub != nil {
 		s.hub.Configure(now.config.Active)
 	}
+	s.admission.reconsiderQueue(now)
 	s.admission.each(func(c *conn) { c.reconsider(was, now) })
 }
 

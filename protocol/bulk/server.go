@@ -98,6 +98,7 @@ func newServer(config Config, policy *leasequery.Policy, log *slog.Logger, metri
 			leaving:    make(map[*conn]struct{}),
 			requestors: make(map[requestorKey]*requestor),
 			turned:     make(map[net.Conn]struct{}),
+			queue:      queue{of: make(map[requestorKey]int), wake: make(chan struct{}, 1)},
 		},
 	}
 	s.rules.Store(&rules{config, policy})
@@ -120,6 +121,7 @@ func (s *Server) Run(ctx context.Context, listener net.Listener) error {
 	watching, endWatch := context.WithCancel(context.WithoutCancel(ctx))
 	var watch sync.WaitGroup
 	watch.Go(func() { s.watchPeers(watching) })
+	watch.Go(func() { s.serveQueue(watching) })
 	if s.hub != nil {
 		watch.Go(func() { s.hub.Run(watching) })
 	}
@@ -177,13 +179,13 @@ func (s *Server) accept(listener net.Listener) error {
 	}
 }
 
-// admit serves an accepted TCP connection, or closes it if its requestor is unknown or a limit is reached (RFC 5460 7.1).
+// admit serves an accepted TCP connection, at once or after a wait, or closes it if its requestor is unknown or a limit is reached (RFC
+// 5460 7.1).
 func (s *Server) admit(socket net.Conn) {
 	peer := peerOf(socket)
-	c, why := s.admissible(socket, peer)
+	c, w, why := s.admissible(socket, peer)
 	if c == nil {
-		s.metrics.refused.WithLabelValues(why).Inc()
-		s.log.Debug("bulk leasequery connection refused", "requestor", peer.String(), "reason", why)
+		s.countRefused(peer, why)
 		if why == refusedStranger {
 			s.turnAway(socket, peer)
 			return
@@ -193,28 +195,42 @@ func (s *Server) admit(socket net.Conn) {
 		_ = socket.Close()
 		return
 	}
-	s.metrics.accepted.Inc()
 	go func() {
 		defer s.serving.Done()
+		if w != nil {
+			w.listen()
+			if why := w.wait(); why != "" {
+				s.countRefused(peer, why)
+				s.recordTurnedAway(peer.Addr(), nil, why)
+				c.cancel()
+				c.close()
+				return
+			}
+		}
+		s.metrics.accepted.Inc()
 		defer s.admission.remove(c)
 		c.serve()
 	}()
 }
 
-func (s *Server) admissible(socket net.Conn, peer netip.AddrPort) (*conn, string) {
+func (s *Server) countRefused(peer netip.AddrPort, why string) {
+	s.metrics.refused.WithLabelValues(why).Inc()
+	s.log.Debug("bulk leasequery connection refused", "requestor", peer.String(), "reason", why)
+}
+
+func (s *Server) admissible(socket net.Conn, peer netip.AddrPort) (*conn, *waiter, string) {
 	if !s.answering() { // first: a node that starts may not have its policy yet
-		return nil, refusedStarting
+		return nil, nil, refusedStarting
 	}
 	r := s.rules.Load()
-	entry, ok := r.policy.Lookup(peer.Addr())
-	if !ok && r.config.TLS.MaxStrangers == 0 {
-		return nil, refusedStranger
+	if _, ok := r.policy.Lookup(peer.Addr()); !ok && r.config.TLS.MaxStrangers == 0 {
+		return nil, nil, refusedStranger
 	}
 	if err := tune(socket, unsentOctets); err != nil {
 		s.log.Debug("cannot set the options of a new connection; closing it", "requestor", peer.String(), "error", err)
-		return nil, refusedSocket
+		return nil, nil, refusedSocket
 	}
-	return s.admission.admit(s, socket, peer, entry, r)
+	return s.admission.admit(s, socket, peer)
 }
 
 // answering reports whether the TCP server can answer yet.

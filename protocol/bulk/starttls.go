@@ -174,7 +174,7 @@ func (c *conn) handshake() error {
 	now := time.Now()
 	c.mu.Lock()
 	c.layer = layer{in: t, out: t, tls: t, spoken: true}
-	c.idleSince, c.quietSince = now, now
+	c.idleSince, c.quietSince, c.fresh = now, now, true
 	c.armRead(now)
 	c.mu.Unlock()
 	log := c.log

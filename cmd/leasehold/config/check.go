@@ -204,6 +204,12 @@ func (c *checker) bulk(b *Bulk) {
 	if n := b.MaxConnectionsPerRequestor; n < 0 || n > 1_000_000 {
 		c.errorf("bulk.max_connections_per_requestor", "%d, want 0 (no limit of its own) to 1000000", n)
 	}
+	if n := b.MaxWaiting; n < 0 || n > 100_000 {
+		c.errorf("bulk.max_waiting", "%d, want 0 (no connection waits) to 100000", n)
+	}
+	if b.MaxWait < 0 || b.MaxWait > 300*time.Second {
+		c.errorf("bulk.max_wait", "%v, want 0s (no connection waits) to 300s, after which relays give up", b.MaxWait)
+	}
 	c.rate("bulk", b.Rate, b.Burst)
 	c.burstAlone("bulk", b.Rate, b.Burst)
 	c.rfcTimeout("bulk.idle_timeout", b.IdleTimeout)

@@ -88,6 +88,8 @@ type Leasequery struct {
 type Bulk struct {
 	MaxConnections             int           `yaml:"max_connections"`               // BULK_LQ_MAX_CONNS
 	MaxConnectionsPerRequestor int           `yaml:"max_connections_per_requestor"` // 0: as many as in all
+	MaxWaiting                 int           `yaml:"max_waiting"`                   // connections that wait for a place; 0: none
+	MaxWait                    time.Duration `yaml:"max_wait"`
 	MaxQueriesPerConnection    int           `yaml:"max_queries_per_connection"`
 	MaxQueriesPerRequestor     int           `yaml:"max_queries_per_requestor"`
 	Rate                       float64       `yaml:"rate"`  // queries a second that one requestor may ask; 0: no limit
@@ -130,8 +132,8 @@ func Default() Config {
 		Leasequery: Leasequery{Listen: netip.AddrPortFrom(netip.IPv6Unspecified(), udp.DefaultPort), AlsoTCP: []netip.AddrPort{}},
 		Bulk: Bulk{ // without MaxConnectionsPerRequestor, which follows MaxConnections
 			MaxConnections: bulk.DefaultMaxConnections, MaxQueriesPerConnection: bulk.DefaultMaxQueriesPerConnection,
-			MaxQueriesPerRequestor: bulk.DefaultMaxQueriesPerRequestor,
-			IdleTimeout:            bulk.DefaultIdleTimeout, DataTimeout: bulk.DefaultDataTimeout, MaxViewAge: bulk.DefaultMaxViewAge,
+			MaxQueriesPerRequestor: bulk.DefaultMaxQueriesPerRequestor, MaxWaiting: 2000, MaxWait: bulk.DefaultMaxWait,
+			IdleTimeout: bulk.DefaultIdleTimeout, DataTimeout: bulk.DefaultDataTimeout, MaxViewAge: bulk.DefaultMaxViewAge,
 		},
 		Read:  Read{Hold: node.ReadHold, MaxStaleness: node.MaxStaleness},
 		Drain: Drain{Delay: 5 * time.Second, Timeout: bulk.DefaultDrainTimeout},

@@ -95,6 +95,10 @@ bulk:
   max_connections: 10
   # The same for one source address; 0: no limit of its own.
   max_connections_per_requestor: 0
+  # When all connections are in use, so many more of known relays wait, in the order of their arrival, and for so long. One address may
+  # have half of them. Each needs an open file. 0 in either key: they are closed at once.
+  max_waiting: 2000
+  max_wait: 5s
   # Queries that are answered at the same time; more wait in the socket.
   max_queries_per_connection: 16
   max_queries_per_requestor: 64

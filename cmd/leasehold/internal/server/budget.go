@@ -2,6 +2,7 @@ package server
 
 import (
 	"cmp"
+	"context"
 	"log/slog"
 	"runtime"
 
@@ -43,16 +44,17 @@ func newBudget(cfg *config.Config, files int) budget {
 	return b
 }
 
-// fit lowers the limits for relays to what is left of files, and warns if it does.
+// fit lowers the limits for relays to what is left of files, and logs it if it does. Waiting connections get only what the others leave.
 func (b budget) fit(c bulk.Config, files int, log *slog.Logger) bulk.Config {
 	strangers := 0
 	if c.TLS.Credentials != nil {
 		strangers = max(c.TLS.MaxStrangers, 0)
 	}
-	needed := b.reserved + strangers + c.MaxConnections
+	needed := b.reserved + strangers + c.MaxConnections + c.MaxWaiting
+	level := slog.LevelWarn
 	lower := func(key string, limit *int, to int) {
 		if to < *limit {
-			log.Warn("lowered "+key+", because the process may not open enough files; raise LimitNOFILE of the unit, or ulimit -n, and restart",
+			log.Log(context.Background(), level, "lowered "+key+", because the process may not open enough files; raise LimitNOFILE of the unit, or ulimit -n, and restart",
 				"configured", *limit, "lowered_to", to, "open_files", files, "open_files_advised", advisedFiles(needed-b.http.Total-b.grpc.Total))
 			*limit = to
 		}
@@ -67,6 +69,8 @@ func (b budget) fit(c bulk.Config, files int, log *slog.Logger) bulk.Config {
 		share := int64(min(c.Active.MaxSubscriptions, configured)) * int64(c.MaxConnections) / int64(configured)
 		lower("active.max_subscriptions", &c.Active.MaxSubscriptions, max(int(share), c.MaxConnections/2, 1))
 	}
+	level = slog.LevelInfo // a relay that cannot wait asks again
+	lower("bulk.max_waiting", &c.MaxWaiting, max(files-b.reserved-b.strangers-c.MaxConnections, 0))
 	return c
 }
 

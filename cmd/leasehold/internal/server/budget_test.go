@@ -21,7 +21,7 @@ func TestLimitsFitTheFilesOfTheProcess(t *testing.T) {
 			var log strings.Builder
 			b := newBudget(&cfg, files)
 			c := b.fit(BulkConfig(cfg, &starttls.Credentials{}), files, slog.New(slog.NewTextHandler(&log, nil)))
-			if b.reserved+max(c.TLS.MaxStrangers, 0)+c.MaxConnections > files || c.MaxConnections < 300 || c.Active.MaxSubscriptions != c.MaxConnections/2 {
+			if b.reserved+max(c.TLS.MaxStrangers, 0)+c.MaxConnections+c.MaxWaiting > files || c.MaxConnections < 300 || c.Active.MaxSubscriptions != c.MaxConnections/2 {
 				t.Errorf("%d files: %+v, %+v", files, b, c)
 			}
 			return log.String()
@@ -33,5 +33,20 @@ func TestLimitsFitTheFilesOfTheProcess(t *testing.T) {
 		if files, _ := strconv.Atoi(advice[1]); fit(files) != "" {
 			t.Errorf("with the advised %d files: %s", files, fit(files))
 		}
+	}
+}
+
+func TestWaitingConnectionsGetTheFilesThatAreLeft(t *testing.T) {
+	cfg := config.Default()
+	cfg.UDP.Sockets = 2
+	var log strings.Builder
+	b := newBudget(&cfg, 1024)
+	c := b.fit(BulkConfig(cfg, nil), 1024, slog.New(slog.NewTextHandler(&log, nil)))
+	if c.MaxConnections != 10 || b.reserved+c.MaxConnections+c.MaxWaiting != 1024 || !strings.Contains(log.String(), `INFO msg="lowered bulk.max_waiting`) {
+		t.Errorf("%+v, %+v, log: %s", b, c, &log)
+	}
+	cfg.Bulk.MaxWait = 0
+	if n := BulkConfig(cfg, nil).MaxWaiting; n != 0 {
+		t.Errorf("%d connections may wait for no time", n)
 	}
 }

@@ -36,8 +36,12 @@ func BulkConfig(cfg config.Config, credentials *starttls.Credentials) bulk.Confi
 	if perRequestor == 0 {
 		perRequestor = cfg.Bulk.MaxConnections
 	}
+	waiting := cfg.Bulk.MaxWaiting
+	if cfg.Bulk.MaxWait == 0 {
+		waiting = 0
+	}
 	return bulk.Config{
-		MaxConnections: cfg.Bulk.MaxConnections, MaxConnectionsPerRequestor: perRequestor,
+		MaxConnections: cfg.Bulk.MaxConnections, MaxConnectionsPerRequestor: perRequestor, MaxWaiting: waiting, MaxWait: cfg.Bulk.MaxWait,
 		MaxQueriesPerConnection: cfg.Bulk.MaxQueriesPerConnection, MaxQueriesPerRequestor: cfg.Bulk.MaxQueriesPerRequestor,
 		IdleTimeout: cfg.Bulk.IdleTimeout, DataTimeout: cfg.Bulk.DataTimeout, MaxViewAge: cfg.Bulk.MaxViewAge,
 		DrainTimeout: max(cfg.Drain.Timeout, 1), // 0 would be the default
