@@ -88,6 +88,7 @@ func pageLines() []pageLine {
 		{"udp.p99", "UDP at half that rate, p99", "the echo at that rate"},
 		{"relays.p50", "900 relays restart at once, p50", "prepared answers"},
 		{"relays.last", "900 relays restart at once, until the last has its answer", "prepared answers"},
+		{"crowd.last", "the last of 900 relays that restart at once, in a cluster of their own", "the build of `--against`"},
 		{"subscriptions.p50", "100 subscribers, 5,000 changes/s, from acknowledgement to socket, p50", "loopback echo"},
 		{"subscriptions.p99", "the same, p99", "loopback echo"},
 		{"subscriptions.max", "the same, slowest", "loopback echo"},

@@ -37,12 +37,9 @@ func (m *benchRun) relays() error {
 	if err := m.gather(); err != nil {
 		return err
 	}
-	queries := make([][]byte, m.crowd.relays)
-	for i := range queries {
-		var err error
-		if queries[i], err = frame(1, dhcpv6.QueryByRelayID, dhcpv6.RelayID(m.crowd.id(i)).AppendBinary); err != nil {
-			return err
-		}
+	queries, err := m.crowd.queries()
+	if err != nil {
+		return err
 	}
 	prepared, err := recordAnswer(m.ctx, m.cluster.Nodes[0].LeasequeryTCP, queries[0])
 	if err != nil {
@@ -56,6 +53,17 @@ func (m *benchRun) relays() error {
 	return m.inTurns(func() ([]Row, error) { return m.relaysTurn(reference.listener.Addr().String(), queries) })
 }
 
+// queries returns what each relay of the crowd asks after a restart.
+func (c crowd) queries() (queries [][]byte, err error) {
+	queries = make([][]byte, c.relays)
+	for i := range queries {
+		if queries[i], err = frame(1, dhcpv6.QueryByRelayID, dhcpv6.RelayID(c.id(i)).AppendBinary); err != nil {
+			return nil, err
+		}
+	}
+	return queries, nil
+}
+
 // relaysTurn lets the relays restart once against the reference, a server's address, and once against the nodes.
 func (m *benchRun) relaysTurn(reference string, queries [][]byte) ([]Row, error) {
 	theirs, err := restartTogether(m.ctx, []string{reference}, queries, m.crowd.clients)
@@ -66,16 +74,13 @@ func (m *benchRun) relaysTurn(reference string, queries [][]byte) ([]Row, error)
 	if err != nil {
 		return nil, err
 	}
-	ours, err := restartTogether(m.ctx, m.cluster.Leasequery(), queries, m.crowd.clients)
+	ours, err := m.restartCrowd(queries, m.crowd.clients)
 	if err != nil {
 		return nil, err
 	}
 	each, err := processor.each(float64(len(queries)))
 	if err != nil {
 		return nil, err
-	}
-	if ours.gaveUp > 0 {
-		return nil, fmt.Errorf("%d of %d relays had no answer after %d rounds through all nodes", ours.gaveUp, len(queries), requestor.DefaultRounds)
 	}
 	note := fmt.Sprintf("a server that sends a prepared answer; %d connections to the nodes were closed without an answer and tried again", ours.refused)
 	name := fmt.Sprintf("%d relays of %d clients restart at once", len(queries), m.crowd.clients)

@@ -25,6 +25,7 @@ func rungs() []rung {
 		{"udp", "queries by address over UDP", (*benchRun).udp},
 		{"find", "searches that read all leases, and queries over UDP meanwhile", (*benchRun).find},
 		{"relays", "many relays that restart at once, each on a connection of its own", (*benchRun).relays},
+		{"crowd", "the same with 200 clients each in a cluster of their own: how long the last relay waits", (*benchRun).crowded},
 		{"subscriptions", "active leasequery: how soon subscribers hear of a change", (*benchRun).active},
 		{"together", "renewals, bulk answers, UDP and subscriptions at once, as shares of what each is alone", (*benchRun).everything},
 		{"addresses", "changes of a client that has had very many addresses", (*benchRun).addresses},
