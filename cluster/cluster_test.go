@@ -193,7 +193,7 @@ func TestStopHandsOverLeadership(t *testing.T) {
 	old := c.Leader()
 	term := old.Node().Term()
 	c.Intercept(func(m clustertest.Message) error {
-		if m.Kind == clustertest.RequestPreVote { // an election by timeout begins with one; a handover does not
+		if m.Kind == clustertest.RequestPreVote || m.Kind == clustertest.Probe { // other elections begin with these; a handover does not
 			return clustertest.ErrDropped
 		}
 		return nil

@@ -71,7 +71,7 @@ func DefaultConfig() Config {
 	}
 }
 
-// probeInterval is ProbeInterval or its default. With that, probes give up on a leader after about as long as it would itself.
+// probeInterval is ProbeInterval or its default. With that, probes give up on a leader a little before it would step down by itself.
 func (c *Config) probeInterval() time.Duration { return cmp.Or(c.ProbeInterval, c.LeaderLease/6) }
 
 // check returns everything that is wrong with the configuration that Open was given.

@@ -43,6 +43,9 @@ func (n *Node) status() transport.Status {
 // EarlyElections is how often this node has stood for election because a majority had lost the leader, before Raft's own timeout.
 func (n *Node) EarlyElections() uint64 { return n.earlyElections.Load() }
 
+// LostLeaders is how often an election has followed after this node's probes had lost the leader, whichever node stood.
+func (n *Node) LostLeaders() uint64 { return n.lostLeaders.Load() }
+
 // restraint slows early elections that follow each other, until Raft's own timeout comes first.
 type restraint struct {
 	term  uint64        // of the leader that was lost last
@@ -74,8 +77,13 @@ func (n *Node) electEarly(ctx context.Context, leader raft.Server, why error, de
 	}
 	own := transport.Status{Lost: true, MayStand: n.mayLead() && !n.draining.Load(), LastIndex: r.LastIndex()}
 	own.LastTerm, _ = n.storage.Term(own.LastIndex) // 0 without the entry: then others go first
+	term := r.CurrentTerm()
 	n.loss.Store(&loss{contact: contact, status: own})
-	if !n.chosen(ctx) || r.State() != raft.Follower {
+	stand := n.chosen(ctx) && r.State() == raft.Follower
+	if stand || r.CurrentTerm() > term {
+		n.lostLeaders.Add(1)
+	}
+	if !stand {
 		return
 	}
 	n.earlyElections.Add(1)

@@ -23,6 +23,7 @@ func (n *Node) probeLeaders(ctx context.Context) {
 	}
 	r := n.raft.Load()
 	var slower restraint
+	var closed closings
 	for ctx.Err() == nil {
 		changed := n.changed.wait()
 		term := r.CurrentTerm()
@@ -31,7 +32,8 @@ func (n *Node) probeLeaders(ctx context.Context) {
 		if id != "" && string(id) != n.ID() {
 			if self, ok := n.server(n.ID()); ok && self.Suffrage == raft.Voter && n.sm.Level() >= probeLevel {
 				leader := raft.Server{ID: id, Address: addr}
-				if why := n.awaitLoss(ctx, leader, term); why != nil {
+				if why := n.awaitLoss(ctx, leader, term, closed.prove(term)); why != nil {
+					closed.note(term, why)
 					n.electEarly(ctx, leader, why, slower.next(&n.cfg, term, n.instant()))
 				}
 				continue
@@ -46,15 +48,36 @@ func (n *Node) probeLeaders(ctx context.Context) {
 	}
 }
 
+// errClosed is the sign of a leader whose process has ended.
+var errClosed = errors.New("its connection has ended, and it takes no other")
+
+// closings counts the losses by errClosed in one term. A last message of a dead leader can come late, and ends such a loss. The next
+// refusal is then still a proof; but only a few times, or a firewall would keep the node busy.
+type closings struct {
+	term  uint64
+	count int
+}
+
+func (c *closings) note(term uint64, why error) {
+	if c.term != term || !errors.Is(why, errClosed) {
+		*c = closings{term: term}
+	}
+	if errors.Is(why, errClosed) {
+		c.count++
+	}
+}
+
+func (c *closings) prove(term uint64) bool { return c.term == term && c.count > 0 && c.count < 5 }
+
 // awaitLoss probes the leader of the term, and returns why this node believes that it is gone. nil: Raft no longer follows it, or ctx
-// has ended.
-func (n *Node) awaitLoss(ctx context.Context, leader raft.Server, term uint64) (why error) {
+// has ended. worked says that this leader has answered probes before.
+func (n *Node) awaitLoss(ctx context.Context, leader raft.Server, term uint64, worked bool) (why error) {
 	var probing sync.WaitGroup
 	defer probing.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	gone, answers := make(chan error, 1), make(chan struct{}, 1)
-	probing.Go(func() { gone <- n.probe(ctx, leader, term, answers) })
+	probing.Go(func() { gone <- n.probe(ctx, leader, term, worked, answers) })
 
 	// Missed probes are counted in ticks, not by the clock: a node that was late itself has missed one, however late it was.
 	tick := time.NewTicker(n.cfg.probeInterval())
@@ -87,10 +110,10 @@ func (n *Node) awaitLoss(ctx context.Context, leader raft.Server, term uint64) (
 }
 
 // probe signals each answer of the leader of the term. It returns why that leader is certainly gone, or nil when ctx ends.
-func (n *Node) probe(ctx context.Context, leader raft.Server, term uint64, answers chan<- struct{}) error {
+func (n *Node) probe(ctx context.Context, leader raft.Server, term uint64, worked bool, answers chan<- struct{}) error {
 	probing, end := context.WithCancel(ctx)
 	defer end()
-	for worked := false; ; {
+	for {
 		answered := false
 		err := n.prober.Probe(probing, leader.ID, leader.Address, n.cfg.probeInterval(), func(s transport.Status) {
 			answered = true
@@ -108,7 +131,7 @@ func (n *Node) probe(ctx context.Context, leader raft.Server, term uint64, answe
 		case probing.Err() != nil:
 			return errors.New("it no longer leads")
 		case worked && !answered: // a port that was never reached proves nothing: a firewall may be in the way
-			return fmt.Errorf("its connection has ended, and it takes no other: %w", err)
+			return fmt.Errorf("%w: %w", errClosed, err)
 		case !answered:
 			pause(ctx, n.cfg.probeInterval())
 		case worked: // one connection after the other ends: do not spin

@@ -35,12 +35,16 @@ func newProbed(t *testing.T, voters, misses int) *probed {
 		}
 		return nil
 	})
-	p.leader = p.Leader()
-	p.term = p.leader.Node().Term()
-	for _, m := range p.Others(p.leader) {
-		p.awaitAnswers(m, p.leader, 1)
-	}
+	p.follow(p.Leader())
 	return p
+}
+
+// follow waits until all others probe the leader.
+func (p *probed) follow(leader *clustertest.Member) {
+	p.leader, p.term = leader, leader.Node().Term()
+	for _, m := range p.Others(leader) {
+		p.awaitAnswers(m, leader, 1)
+	}
 }
 
 func (p *probed) awaitAnswers(to, from *clustertest.Member, n int64) {

@@ -84,6 +84,7 @@ type Node struct {
 	prober         transport.Prober     // nil: none; set before raft
 	loss           atomic.Pointer[loss] // the newest; it may be over
 	earlyElections atomic.Uint64
+	lostLeaders    atomic.Uint64
 
 	// Reads: read.go, read_forward.go, read_staleness.go.
 	asker     transport.IndexAsker // asks other nodes for read indexes without gRPC; nil: none; set before raft

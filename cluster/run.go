@@ -64,7 +64,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	tr.KeepLog(st.Reaches)
 	tr.AnswerIndexes(n.serveIndex)
 	tr.AnswerProbes(n.status)
-	tr.RestFor(n.cfg.LeaderLease / 6) // the answers renew the lease, which heartbeats alone may do too seldom
+	tr.RestFor(n.cfg.LeaderLease / 12) // the answers renew the lease, which heartbeats alone may do too seldom
 	st.OnStore(tr.Stored)
 	st.KeepLog(keptSnapshots*n.cfg.SnapshotBytes, func() (leads bool, first uint64, catchesUp bool) {
 		r := n.raft.Load()

@@ -3,6 +3,7 @@ package transport
 import (
 	"errors"
 	"io"
+	"net"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -110,13 +111,25 @@ func (t *Transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, req
 
 // RequestVote asks the server with the id for its vote in Raft's election.
 func (t *Transport) RequestVote(id raft.ServerID, addr raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	return t.NetworkTransport.RequestVote(id, target(id, addr), req, resp)
+	return pastStale(func() error { return t.NetworkTransport.RequestVote(id, target(id, addr), req, resp) })
+}
+
+// pastStale repeats a call that may be made twice, while it fails as on an idle connection to a server that has restarted since. Raft asks
+// for each vote only once, so such a connection would cost a whole election.
+func pastStale(call func() error) error {
+	for stale := 0; ; stale++ {
+		began := time.Now()
+		err := call()
+		if op, ok := errors.AsType[*net.OpError](err); err == nil || ok && op.Op == "dial" || stale == maxPool || time.Since(began) >= dialTimeout {
+			return err
+		}
+	}
 }
 
 // RequestPreVote asks the server with the id whether it would vote. Raft itself measures that as a vote.
 func (t *Transport) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	defer metrics.MeasureSince([]string{"raft", "rpc", "requestPreVote"}, time.Now())
-	return t.NetworkTransport.RequestPreVote(id, target(id, addr), req, resp)
+	return pastStale(func() error { return t.NetworkTransport.RequestPreVote(id, target(id, addr), req, resp) })
 }
 
 // InstallSnapshot streams a Raft snapshot to the server with the id, unless that has everything in it. Its error is ErrReplaced if the leader's log no

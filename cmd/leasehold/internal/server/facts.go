@@ -36,7 +36,7 @@ func (n *Process) assembleMonitor(policy adminv1.PolicyServer, registry promethe
 func (n *Process) facts() *adminv1.NodeFacts {
 	cfg := n.now.Load()
 	f := &adminv1.NodeFacts{
-		Writes: n.raftMetrics.writes.Load(), SlowWrites: n.raftMetrics.slowWrites.Load(), LeaderLosses: n.raftMetrics.losses.Load() + n.node.EarlyElections(),
+		Writes: n.raftMetrics.writes.Load(), SlowWrites: n.raftMetrics.slowWrites.Load(), LeaderLosses: n.raftMetrics.losses.Load() + n.node.LostLeaders(),
 		Conflicts: n.machine.ConflictTotals()[binding.ClientKind], Limits: limits(&n.cfg, cfg),
 	}
 	f.Changes = n.machine.Changed()
