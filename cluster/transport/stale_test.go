@@ -11,7 +11,8 @@ func TestVotesPassStaleConnections(t *testing.T) {
 	from, to := newTestTransport(t, "c", "a"), newTestTransport(t, "c", "b")
 	go func() {
 		for range 2 {
-			(<-to.Consumer()).Respond(&raft.RequestVoteResponse{Granted: true}, nil)
+			rpc := <-to.Consumer()
+			rpc.Respond(&raft.RequestVoteResponse{Granted: true}, nil)
 		}
 	}()
 	for i := range 2 {
