@@ -97,6 +97,9 @@ func pageLines() []pageLine {
 		{"links.network", "a shared network with a million bindings gets a subnet: until all have moved", ""},
 		{"links.network-wait", "slowest query while these bindings move", ""},
 		{"together.bulk-renewals", "bulk answer under 14,000 renewals/s", "without renewals"},
+		{"failover.killed", "leader killed, until a follower has answered", "without probes, or the build of `--against`"},
+		{"failover.frozen", "leader frozen, until a follower has answered", "the same"},
+		{"failover.udp", "leader killed: unanswered of 4,800 queries over UDP", "the same"},
 		{"rest.leader", "the leader at rest, with a fifth of the bindings", "the build of `--against`"},
 		{"rest.follower", "a follower at rest", "the build of `--against`"},
 	}

@@ -22,7 +22,8 @@ type Config struct {
 	Only     []string                         // which parts to measure, as Describe names them; none: all
 	Say      func(format string, args ...any) // told of progress
 
-	manyRelays bool // as in localcluster.Config
+	manyRelays bool     // as in localcluster.Config
+	set        []string // more configuration of the nodes, as in localcluster.Config
 }
 
 const (
@@ -100,7 +101,7 @@ func (c Config) start(ctx context.Context, name string) (*benchRun, error) {
 		return nil, err
 	}
 	settings = append(settings, "log.level=warn", "active.enabled=true", "active.insecure=true", fmt.Sprint("bulk.max_connections=", benchConnections), "udp.rate=0")
-	cluster, err := localcluster.New(localcluster.Config{Binary: c.Binary, Dir: filepath.Join(c.Dir, name), Nodes: benchNodes, Set: settings, ManyRelays: c.manyRelays})
+	cluster, err := localcluster.New(localcluster.Config{Binary: c.Binary, Dir: filepath.Join(c.Dir, name), Nodes: benchNodes, Set: append(settings, c.set...), ManyRelays: c.manyRelays})
 	if err != nil {
 		return nil, err
 	}

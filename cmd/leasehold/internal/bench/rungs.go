@@ -32,6 +32,7 @@ func rungs() []rung {
 		{"links", "many subnets change, and one large shared network, while relays ask", (*benchRun).relinks},
 		{"policy", "a policy with 20,000 relays: one more is added, and queries are answered", (*benchRun).policy},
 		{"ui", "the overview of leasehold ui with 2,000 relays, and what seven open tabs cost a node", (*benchRun).ui},
+		{"failover", "the leader is killed or frozen: how long relays wait, and what is lost over UDP", (*benchRun).failover},
 		{"rest", "processor time of nodes that have nothing to do", (*benchRun).rest},
 	}
 }

@@ -91,6 +91,17 @@ func (n *Node) Kill() error {
 	return nil
 }
 
+// Freeze stops the node's process where it stands, until it gets SIGCONT. It returns when all of its threads stand.
+func (n *Node) Freeze() error {
+	if err := n.Signal(syscall.SIGSTOP); err != nil {
+		return err
+	}
+	if _, err := syscall.Wait4(n.PID, nil, syscall.WUNTRACED, nil); err != nil {
+		return fmt.Errorf("wait until %s stands: %w", n.Name, err)
+	}
+	return nil
+}
+
 // Stop asks the node's process to end and waits; after grace it kills it.
 func (n *Node) Stop(grace time.Duration) error {
 	if err := n.Signal(syscall.SIGTERM); err != nil {
