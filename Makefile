@@ -70,6 +70,7 @@ faults: packages ## what lasts too long for make test: the path to relays interr
 	@mkdir -p .tools
 	$(GO) build -modfile=internal/tools/grpcurl/go.mod -o .tools/ github.com/fullstorydev/grpcurl/cmd/grpcurl
 	PATH="$(CURDIR)/.tools:$$PATH" LEASEHOLD_LONG=1 $(GO) test -count=1 -timeout 20m -run '^(TestIngestPageWorks|TestCoredhcpExample|TestKubernetes|TestCompose|TestPullAlone|TestDelay|TestRate|TestRejoinUnderLoad|TestNoFindingInARollingRestart|TestUnstableLeaderIsFoundAndLogged|TestClosedPortIsFound|TestSilentSourceIsFound|TestBenchTellsWhatNodesDid)$$' -v ./cmd/leasehold/systemtest ./feed/feedtest
+	LEASEHOLD_LONG=1 $(GO) test -count=1 -timeout 40m -run '^(TestUDPWhileTheLeaderIsKilled|TestLeaderLinkDown|TestLeaderOfMixedClusterIsReplaced|TestNoElectionUnderLoad|TestNoElectionByARejectedFollower|TestNoElectionWithDelay)$$' -v ./cmd/leasehold/systemtest
 
 # No part of make test: Debian replaces these packages, so the result can change without a commit.
 interop: DEBIAN += mariadb-server

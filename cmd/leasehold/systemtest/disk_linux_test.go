@@ -258,7 +258,7 @@ func TestStalledDisk(t *testing.T) {
 	t.Parallel()
 	needMounts(t, "mkfs.ext4", "mount", "fsfreeze")
 	images := t.TempDir()
-	c := onDisks(t, 3, func(t *testing.T, dir string) { mountImage(t, filepath.Join(images, filepath.Base(dir)), dir) })
+	c := onDisks(t, 3, func(t *testing.T, dir string) { mountImage(t, filepath.Join(images, filepath.Base(dir)), dir, 192<<20) })
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 0))
@@ -294,13 +294,13 @@ func TestStalledDisk(t *testing.T) {
 }
 
 // mountImage mounts an ext4 file system in a file.
-func mountImage(t *testing.T, image, dir string) {
+func mountImage(t *testing.T, image, dir string, octets int64) {
 	t.Helper()
 	f, err := os.Create(image)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(f.Truncate(192<<20), f.Close()); err != nil {
+	if err := errors.Join(f.Truncate(octets), f.Close()); err != nil {
 		t.Fatal(err)
 	}
 	command(t, "mkfs.ext4", "-q", image)

@@ -69,15 +69,21 @@ func startNSCluster(t testing.TB, nodes int, set ...string) *nsCluster {
 // configure lays configuration over the node's.
 func (n *nsNode) configure(t testing.TB, set []string) {
 	t.Helper()
-	data, err := os.ReadFile(n.Config)
+	layOver(t, n.Config, set)
+}
+
+// layOver lays configuration, "key=value", over that in a node's file.
+func layOver(t testing.TB, file string, set []string) {
+	t.Helper()
+	data, err := os.ReadFile(file)
 	if err == nil {
 		data, err = config.Overlay(data, set)
 	}
 	if err == nil {
-		_, _, err = config.Parse(n.Config, data, nil)
+		_, _, err = config.Parse(file, data, nil)
 	}
 	if err == nil {
-		err = os.WriteFile(n.Config, data, 0o644)
+		err = os.WriteFile(file, data, 0o644)
 	}
 	if err != nil {
 		t.Fatal(err)
