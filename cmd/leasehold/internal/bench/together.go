@@ -5,8 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"os"
+	"runtime"
 	"sync"
 	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 )
 
 // togetherTime is how long each part is measured alone, and again beside others.
@@ -17,6 +21,7 @@ type load struct {
 	bulk float64 // messages/s
 	udp  paced   // at a quarter of what a node can answer: more would only show what overload does
 	told window
+	busy float64 // percent of the machine's processors
 }
 
 // everything measures bulk answers under renewals, and then renewals, bulk answers, queries over UDP and subscriptions all at once: each as a
@@ -55,11 +60,12 @@ func (a *asker) turn() (_ []Row, err error) {
 	if err != nil {
 		return nil, err
 	}
-	renewed, busy, err := a.underRenewals()
+	mixed, err := a.underRenewals()
 	acknowledged, errStop := stop()
 	if err = errors.Join(err, errStop); err != nil {
 		return nil, err
 	}
+	renewed, busy := mixed.bulk, mixed.all
 	const alone, all = "the same alone, in this run", "everything at once: "
 	return []Row{
 		row("together.bulk-renewals", fmt.Sprintf("bulk answer under %d renewals/s, messages", renewalRate), renewed, "messages/s", quiet.bulk, alone),
@@ -68,6 +74,10 @@ func (a *asker) turn() (_ []Row, err error) {
 		row("together.udp", all+"UDP, by address, answered", (1-busy.udp.lost)*a.rate, "queries/s", (1-quiet.udp.lost)*a.rate, alone),
 		row("together.udp-p99", all+"UDP, by address, p99", busy.udp.ms(99), "ms", quiet.udp.ms(99), alone),
 		row("together.subscriptions", all+"subscribers, acknowledgement to socket, p99", ms(busy.told.quantile(99)), "ms", ms(quiet.told.quantile(99)), alone),
+		row("together.udp-p99-no-subscribers", "everything but subscribers: UDP, by address, p99", mixed.noSubscribers.udp.ms(99), "ms", quiet.udp.ms(99), alone),
+		row("together.udp-p99-no-bulk", "everything but bulk answers: UDP, by address, p99", mixed.noBulk.udp.ms(99), "ms", quiet.udp.ms(99), alone),
+		row("together.processors", "everything but bulk answers: nodes and clients take", mixed.noBulk.busy, "% of all cores", 0,
+			"near 100 the machine is overloaded, and the times above are those of queues"),
 	}, nil
 }
 
@@ -136,16 +146,53 @@ func (a *asker) subscriptions() (window, error) {
 	return windows[0], nil
 }
 
-// underRenewals measures, while renewals go on, first bulk answers and then everything.
-func (a *asker) underRenewals() (bulk float64, all load, err error) {
-	if bulk, err = a.bulk(); err != nil {
-		return 0, all, err
+// mixes are what clients got while leases were renewed.
+type mixes struct {
+	bulk                       float64 // messages/s, with no other client
+	all, noBulk, noSubscribers load    // leaving one kind of client out shows whose work delays the others
+}
+
+// underRenewals measures, while renewals go on, first bulk answers and then each mix.
+func (a *asker) underRenewals() (m mixes, err error) {
+	if m.bulk, err = a.bulk(); err != nil {
+		return m, err
 	}
-	var errs [3]error
+	if m.noSubscribers, err = a.mix(true, false); err != nil {
+		return m, err
+	}
+	if m.noBulk, err = a.mix(false, true); err != nil {
+		return m, err
+	}
+	m.all, err = a.mix(true, true)
+	return m, err
+}
+
+// mix measures queries over UDP, at the same time as bulk answers, subscriptions or both.
+func (a *asker) mix(bulk, subscriptions bool) (l load, err error) {
+	var errs [4]error
 	var running sync.WaitGroup
-	running.Go(func() { all.bulk, errs[0] = a.bulk() })
-	running.Go(func() { all.udp, errs[1] = a.udp() })
-	running.Go(func() { all.told, errs[2] = a.subscriptions() })
+	if bulk {
+		running.Go(func() { l.bulk, errs[0] = a.bulk() })
+	}
+	if subscriptions {
+		running.Go(func() { l.told, errs[1] = a.subscriptions() })
+	}
+	running.Go(func() { l.udp, errs[2] = a.udp() })
+	l.busy, errs[3] = a.busy()
 	running.Wait()
-	return bulk, all, errors.Join(errs[:]...)
+	return l, errors.Join(errs[:]...)
+}
+
+// busy returns how many percent of the machine's processors the nodes and this process take during togetherTime.
+func (a *asker) busy() (percent float64, err error) {
+	processor, err := newMeter(append([]*localcluster.Node{{PID: os.Getpid()}}, a.run.cluster.Nodes...)...)
+	if err != nil {
+		return 0, err
+	}
+	begin := time.Now()
+	if err := wait(a.run.ctx, togetherTime); err != nil {
+		return 0, err
+	}
+	spent, err := processor.spent()
+	return 100 * spent.Seconds() / time.Since(begin).Seconds() / float64(runtime.NumCPU()), err
 }
