@@ -26,6 +26,7 @@ func (n *Node) watchLeader(ctx context.Context, r *raft.Raft, first <-chan time.
 	})
 	r.RegisterObserver(o)
 	defer r.DeregisterObserver(o)
+	n.changed.notify() // a leader may have come while nobody observed Raft
 	for patient := false; ; {
 		if leader, _ := r.LeaderWithID(); !patient && leader != "" {
 			patient, first = true, nil

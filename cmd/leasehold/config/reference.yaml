@@ -50,7 +50,7 @@ raft:
   advertise: ""
   # Voters probe the leader. They elect another as soon as a majority has lost it: at once if its process has ended, else after
   # probe_misses probes without an answer. probe_interval 0s means a sixth of leader_lease. Between distant sites, the two keys
-  # together must give more than twice the round-trip time. probe_misses 0 switches probes off.
+  # together must give more than twice the round-trip time, and less than heartbeat_timeout. probe_misses 0 switches probes off.
   probe_interval: 0s
   probe_misses: 5
   # Without probes, followers notice the loss of a leader after one to three times heartbeat_timeout. An election without a winner is
