@@ -34,7 +34,11 @@ func (n *Node) probeLeaders(ctx context.Context) {
 				leader := raft.Server{ID: id, Address: addr}
 				if why := n.awaitLoss(ctx, leader, term, closed.prove(term)); why != nil {
 					closed.note(term, why)
-					n.electEarly(ctx, leader, why, slower.next(&n.cfg, term, n.instant()))
+					delay := slower.next(&n.cfg, term, n.instant())
+					if errors.Is(why, errClosed) { // more time does not help a process that has ended
+						delay = min(delay, n.cfg.probeInterval())
+					}
+					n.electEarly(ctx, leader, why, delay)
 				}
 				continue
 			}
