@@ -115,9 +115,10 @@ func TestReload(t *testing.T) {
 	if err := askSample(ctx, n.LeasequeryTCP, nil); err == nil || !strings.Contains(err.Error(), "NotAllowed") {
 		t.Fatalf("a stranger got %v, want NotAllowed", err)
 	}
-	if log := nodeLog(t, n); !strings.Contains(log, "leasehold relays add") || !strings.Contains(log, "requestor=::1") {
-		t.Errorf("the log does not name the stranger:\n%s", log)
-	}
+	clitest.Until(t, ctx, "the log names the stranger", func() bool {
+		log := nodeLog(t, n)
+		return strings.Contains(log, "leasehold relays add") && strings.Contains(log, "requestor=::1")
+	})
 	if log := reconfigure(t, n, "", everybody, "log.level=debug", "bulk.max_connections=50"); !strings.Contains(log, "changed=\"[bulk.max_connections requestors log.level]\"") {
 		t.Errorf("the log does not say what was taken over:\n%s", log)
 	}
