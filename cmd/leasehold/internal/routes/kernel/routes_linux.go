@@ -1,0 +1,181 @@
+package kernel
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/jsimonetti/rtnetlink/v2"
+	"github.com/mdlayher/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/routes/table"
+)
+
+const (
+	// batchSize is how many changes go into one system call. The refusals of a whole batch fit into the default receive buffer.
+	batchSize = 64
+	// answerTimeout ends the wait for an acknowledgement that the kernel has dropped.
+	answerTimeout = 10 * time.Second
+)
+
+// Routes returns our routes in the table, of any metric, sorted by prefix. If another program changes the table meanwhile, the kernel
+// can leave routes out.
+func (k *Kernel) Routes() ([]table.Route, error) {
+	filter := &rtnetlink.RouteMessage{Family: unix.AF_INET6, Protocol: Protocol, Attributes: rtnetlink.RouteAttributes{Table: k.table}}
+	routes, err := dump(k.read, unix.RTM_GETROUTE, filter, k.routeOf)
+	if err != nil && !errors.Is(err, unix.ENOENT) { // a table exists only once it has had a route
+		return nil, fmt.Errorf("listing the routes of table %d: %w", k.table, err)
+	}
+	for _, r := range routes {
+		if err := k.watchMetric(r.Metric); err != nil {
+			return nil, err
+		}
+	}
+	// For the same reason the kernel can list a route twice.
+	slices.SortFunc(routes, func(a, b table.Route) int { return cmp.Or(a.Prefix.Compare(b.Prefix), cmp.Compare(a.Metric, b.Metric)) })
+	return slices.Compact(routes), nil
+}
+
+func (k *Kernel) routeOf(m *rtnetlink.RouteMessage) (table.Route, bool) {
+	a := &m.Attributes
+	r := table.Route{Prefix: netip.PrefixFrom(cmp.Or(address(a.Dst), netip.IPv6Unspecified()), int(m.DstLength)), Metric: a.Priority}
+	switch {
+	case m.Type != unix.RTN_UNICAST:
+	case len(a.Multipath) > 0: // somebody has appended next hops to ours
+		r.Via, r.Index = address(a.Multipath[0].Gateway), int(a.Multipath[0].Hop.IfIndex)
+	default:
+		r.Via, r.Index = address(a.Gateway), int(a.OutIface)
+	}
+	return r, m.Family == unix.AF_INET6 && m.Protocol == Protocol && a.Table == k.table && m.SrcLength == 0
+}
+
+// request is one message that changes a route.
+type request struct {
+	change int // the index of the change that it belongs to
+	route  table.Route
+	kind   netlink.HeaderType
+	flags  netlink.HeaderFlags
+}
+
+// Apply makes the changes in order. failed has those that the kernel refused, by index; the others are made. After an error it is
+// unknown which are made.
+//
+// A new route never overwrites or joins another program's: it is refused with EEXIST. Removing a route that is gone is no failure. A
+// changed route is replaced in one step; if its metric changes, the old one is removed a little later, and only if the new one stands.
+func (k *Kernel) Apply(changes []table.Change) (failed map[int]error, err error) {
+	if k.cfg.ReadOnly {
+		return nil, errors.New("changing routes: the table was opened only for reading")
+	}
+	failed = map[int]error{}
+	for first := 0; first < len(changes); first += batchSize {
+		if err := k.applyBatch(changes[first:min(first+batchSize, len(changes))], first, failed); err != nil {
+			return failed, fmt.Errorf("changing routes: %w", err)
+		}
+	}
+	return failed, nil
+}
+
+func (k *Kernel) applyBatch(changes []table.Change, first int, failed map[int]error) error {
+	requests := make([]request, 0, len(changes))
+	var outdated []request
+	for i, c := range changes {
+		remove := request{change: first + i, route: c.Old, kind: unix.RTM_DELROUTE}
+		if !c.New.Prefix.IsValid() {
+			requests = append(requests, remove)
+			continue
+		}
+		if err := k.watchMetric(c.New.Metric); err != nil {
+			return err
+		}
+		add := request{change: first + i, route: c.New, kind: unix.RTM_NEWROUTE, flags: netlink.Create | netlink.Excl}
+		if c.Old.Prefix == c.New.Prefix && c.Old.Metric == c.New.Metric {
+			add.flags = netlink.Create | netlink.Replace
+		} else if c.Old.Prefix.IsValid() {
+			outdated = append(outdated, remove)
+		}
+		requests = append(requests, add)
+	}
+	if err := k.send(requests, failed); err != nil {
+		return err
+	}
+	return k.send(slices.DeleteFunc(outdated, func(r request) bool { return failed[r.change] != nil }), failed)
+}
+
+// send sends the requests in one system call, and adds the refusals to failed. Only the last request asks for an acknowledgement: the
+// kernel reports a refusal of any, with its sequence number, and goes on.
+func (k *Kernel) send(requests []request, failed map[int]error) error {
+	if len(requests) == 0 {
+		return nil
+	}
+	if k.sequence > math.MaxUint32-batchSize {
+		k.sequence = 0 // no message may have the number 0, which the library replaces
+	}
+	first := k.sequence + 1
+	messages := make([]netlink.Message, len(requests))
+	for i, r := range requests {
+		data, err := k.encode(r.route)
+		if err != nil {
+			return fmt.Errorf("encoding the route to %s: %w", r.route.Prefix, err)
+		}
+		k.sequence++
+		messages[i] = netlink.Message{Header: netlink.Header{Type: r.kind, Flags: netlink.Request | r.flags, Sequence: k.sequence}, Data: data}
+	}
+	messages[len(messages)-1].Header.Flags |= netlink.Acknowledge
+	if _, err := k.write.SendMessages(messages); err != nil {
+		return err
+	}
+	if err := k.write.SetReadDeadline(time.Now().Add(answerTimeout)); err != nil {
+		return err
+	}
+	for answered := uint32(0); answered != k.sequence; {
+		acks, err := k.write.Receive()
+		if err == nil {
+			for _, ack := range acks {
+				answered = ack.Header.Sequence
+			}
+			continue
+		}
+		refusal, ok := errors.AsType[*netlink.OpError](err)
+		if !ok || refusal.Sequence == 0 {
+			return err
+		}
+		answered = refusal.Sequence
+		if answered < first || answered > k.sequence {
+			continue // left over from a batch that ended with an error
+		}
+		if r := requests[answered-first]; r.kind != unix.RTM_DELROUTE || !errors.Is(refusal, unix.ESRCH) {
+			failed[r.change] = explain(refusal)
+		}
+	}
+	return nil
+}
+
+// encode names the next hop also for a removal, so that one that another program has appended stays.
+func (k *Kernel) encode(r table.Route) ([]byte, error) {
+	m := rtnetlink.RouteMessage{
+		Family: unix.AF_INET6, DstLength: uint8(r.Prefix.Bits()), Protocol: Protocol, Type: unix.RTN_UNICAST,
+		Attributes: rtnetlink.RouteAttributes{
+			Dst: r.Prefix.Addr().AsSlice(), Gateway: r.Via.AsSlice(), OutIface: uint32(r.Index), Priority: r.Metric, Table: k.table,
+		},
+	}
+	if r.Index == 0 && !r.Via.IsValid() {
+		m.Type = unix.RTN_UNREACHABLE
+	}
+	return m.MarshalBinary()
+}
+
+// explain puts a refusal in words. The result wraps the unix.Errno.
+func explain(refusal *netlink.OpError) error {
+	switch {
+	case errors.Is(refusal, unix.EEXIST):
+		return fmt.Errorf("there is already a route with this prefix and metric (%w)", refusal.Err)
+	case refusal.Message != "":
+		return fmt.Errorf("%s (%w)", refusal.Message, refusal.Err)
+	}
+	return refusal.Err
+}
