@@ -14,27 +14,29 @@ import (
 
 // Names in the folder.
 const (
-	nodeFile  = "leasehold.yaml"
-	agentFile = "feed.yaml"
-	agentKeys = "feed-tls" // of `leasehold init`
+	nodeFile   = "leasehold.yaml"
+	agentFile  = "feed.yaml"
+	routesFile = "routes.yaml"
+	agentKeys  = "feed-tls" // of `leasehold init`
 )
 
 // Owners are the numbers of those who get the files.
 type Owners struct {
 	NodeUser, NodeGroup, AgentGroup int
+	RoutesUser, RoutesGroup         int // 0: the machine does not have them, and routes.yaml is a file like any other
 }
 
 // folder is a folder whose files get their owners.
 type folder struct {
 	Owners
-	dir         string
-	root        *os.Root
-	node, agent map[string]bool // the paths that each one's configuration names
+	dir                 string
+	root                *os.Root
+	node, agent, routes map[string]bool // the paths that each one's configuration names
 }
 
 // Protect gives all that is in a folder to root, and lets one group read it: the agent's for feed.yaml, the files that it names and those in
-// feed-tls; the node's for all others. It changes nothing outside the folder, and goes on after an error. A service never loses access to a
-// file of its own meanwhile, so both may run it at once.
+// feed-tls; that of `leasehold routes` for routes.yaml and the files that it names; the node's for all others. It changes nothing outside the
+// folder, and goes on after an error. A service never loses access to a file of its own meanwhile, so all may run it at once.
 func Protect(dir string, o Owners) error {
 	dir, err := filepath.Abs(dir)
 	if err == nil {
@@ -48,10 +50,13 @@ func Protect(dir string, o Owners) error {
 		return fmt.Errorf("open the folder: %w", err)
 	}
 	defer f.root.Close()
-	var nodeErr, agentErr error
+	var nodeErr, agentErr, routesErr error
 	f.node, nodeErr = named(filepath.Join(dir, nodeFile))
 	f.agent, agentErr = named(filepath.Join(dir, agentFile))
-	errs := []error{nodeErr, agentErr}
+	if o.RoutesGroup != 0 {
+		f.routes, routesErr = named(filepath.Join(dir, routesFile))
+	}
+	errs := []error{nodeErr, agentErr, routesErr}
 	found := map[string]fs.FileInfo{}
 	_ = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error { // the errors are in errs
 		var info fs.FileInfo
@@ -73,6 +78,9 @@ func Protect(dir string, o Owners) error {
 			if nodeErr != nil && user == o.NodeUser {
 				f.node[path] = true
 			}
+			if routesErr != nil && (user == o.RoutesUser || group == o.RoutesGroup) {
+				f.routes[path] = true
+			}
 		}
 		return nil
 	})
@@ -85,21 +93,33 @@ func Protect(dir string, o Owners) error {
 // set gives a file or a folder its owner and mode.
 func (f *folder) set(path string, info fs.FileInfo) error {
 	user, group, mode := 0, f.NodeGroup, 0o640|info.Mode()&0o100|info.Mode()&0o100>>3
+	var conflict error
 	switch {
 	case info.IsDir():
 		mode = 0o750
-		for file := range f.agent {
-			if below(path, file) {
-				mode = 0o751 // the agent passes through
+		for _, files := range []map[string]bool{f.agent, f.routes} {
+			for file := range files {
+				if below(path, file) {
+					mode = 0o751 // their service passes through
+				}
 			}
 		}
-	case !f.agent[path]:
+	case !f.agent[path] && !f.routes[path]:
 	case public(path): // such as the authority's certificate, which the node may need too
 		mode = 0o644
-	case f.node[path]: // one key for both
+	case f.node[path] && f.agent[path]: // one key for two services: one is its owner, the other its group
 		user, group, mode = f.NodeUser, f.AgentGroup, 0o440
-	default:
+		if f.routes[path] {
+			conflict = fmt.Errorf("only two services can share %s: name a copy of it in %s", path, routesFile)
+		}
+	case f.node[path]:
+		user, group, mode = f.NodeUser, f.RoutesGroup, 0o440
+	case f.agent[path] && f.routes[path]:
+		user, group, mode = f.RoutesUser, f.AgentGroup, 0o440
+	case f.agent[path]:
 		group = f.AgentGroup
+	default:
+		group = f.RoutesGroup
 	}
 	name, err := filepath.Rel(f.dir, path)
 	if hasUser, hasGroup := owner(info); err == nil && (hasUser != user || hasGroup != group) {
@@ -111,7 +131,7 @@ func (f *folder) set(path string, info fs.FileInfo) error {
 	if err != nil {
 		return fmt.Errorf("set who may read %s: %w", path, err)
 	}
-	return nil
+	return conflict
 }
 
 // outside reports the agent's files in other folders that it could read only as a member of the node's group.

@@ -10,11 +10,12 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 )
 
-var owners = Owners{NodeUser: 11, NodeGroup: 12, AgentGroup: 13}
+var owners = Owners{NodeUser: 11, NodeGroup: 12, AgentGroup: 13, RoutesUser: 14, RoutesGroup: 15}
 
 // What a file's owner, group and mode are.
 const (
 	nodes, agents, both, all = "0:12 640", "0:13 640", "11:13 440", "0:12 644"
+	routers                  = "0:15 640"
 	closed, passable         = "0:12 750", "0:12 751"
 )
 
@@ -57,6 +58,14 @@ func TestEachServiceGetsItsOwnFiles(t *testing.T) {
 			map[string]string{".": passable, "cluster-tls": closed, "feed-tls": passable, nodeFile: nodes, "cluster-tls/a.key": nodes,
 				agentFile: agents, "feed-tls/b.key": agents, "feed-tls/former.key": agents},
 		},
+		"a router": {
+			map[string]string{nodeFile: "", routesFile: "tls: {key: tls/r.key, ca: tls/ca.pem}", "tls/r.key": "", "tls/ca.pem": certificate, "tls/a.key": ""},
+			map[string]string{".": passable, "tls": passable, nodeFile: nodes, routesFile: routers, "tls/r.key": routers, "tls/ca.pem": all, "tls/a.key": nodes},
+		},
+		"a router that shares keys": {
+			map[string]string{nodeFile: "key: a.key", agentFile: "key: b.key", routesFile: "[a.key, b.key]", "a.key": "", "b.key": ""},
+			map[string]string{routesFile: routers, "a.key": "11:15 440", "b.key": "14:13 440"},
+		},
 		"all in one folder": {
 			map[string]string{nodeFile: "{key: tls/a.key, ca: tls/ca.pem, other: tls/host.pem}",
 				agentFile:   "{tls: {key: DIR/tls/b.key, ca: tls/ca.pem}, sources: [{password_file: password, key: tls/host.pem, unused: 1}]}",
@@ -75,15 +84,23 @@ func TestEachServiceGetsItsOwnFiles(t *testing.T) {
 }
 
 func TestAMistakeTakesNoKeyAway(t *testing.T) {
-	dir := write(t, map[string]string{nodeFile: "key: host.key", agentFile: "[b.key, host.key]", "b.key": "", "host.key": ""})
+	dir := write(t, map[string]string{nodeFile: "key: host.key", agentFile: "[b.key, host.key]", routesFile: "key: r.key", "b.key": "", "host.key": "", "r.key": ""})
 	clitest.Must(t, Protect(dir, owners))
-	for _, file := range []string{nodeFile, agentFile} {
+	for _, file := range []string{nodeFile, agentFile, routesFile} {
 		clitest.Must(t, os.WriteFile(filepath.Join(dir, file), []byte("key: ["), 0o600))
 		if err := Protect(dir, owners); err == nil || !strings.Contains(err.Error(), file) {
 			t.Errorf("%v, want an error that names %s", err, file)
 		}
-		require(t, dir, map[string]string{".": passable, agentFile: agents, "b.key": agents, "host.key": both})
+		require(t, dir, map[string]string{".": passable, agentFile: agents, "b.key": agents, "host.key": both, "r.key": routers})
 	}
+}
+
+func TestThreeServicesCannotShareAKey(t *testing.T) {
+	dir := write(t, map[string]string{nodeFile: "key: host.key", agentFile: "key: host.key", routesFile: "key: host.key", "host.key": ""})
+	if err := Protect(dir, owners); err == nil || !strings.Contains(err.Error(), "name a copy of it in routes.yaml") {
+		t.Errorf("%v, want an error that says what to do", err)
+	}
+	require(t, dir, map[string]string{"host.key": both})
 }
 
 func TestFilesElsewhereStayAsTheyAre(t *testing.T) {

@@ -11,19 +11,21 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/etcfolder"
 )
 
-// The user and the groups that the package creates (deploy/package/sysusers.conf).
+// The users and the groups that the package creates (deploy/package/sysusers.conf).
 const (
 	nodeUser   = "leasehold" // its group has the same name
 	agentGroup = "leasehold-agent"
+	routesUser = "leasehold-routes"
 )
 
 func configProtectCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "protect",
-		Short: "Let the node and the agent each read only their own files in /etc/leasehold",
+		Short: "Let each service read only its own files in /etc/leasehold",
 		Long: "Set the owners and modes in /etc/leasehold. The group " + agentGroup + " may read feed.yaml, the files that it names, and those in\n" +
-			"feed-tls. The group " + nodeUser + " may read all other files. Both may read a file that both configurations name, and everybody the\n" +
-			"agent's certificates. The units run this as root before each start and reload.\n\n" +
+			"feed-tls. The group " + routesUser + " may read routes.yaml and the files that it names. The group " + nodeUser + " may read all other\n" +
+			"files. Two services may read a file that both their configurations name, and everybody the certificates of feed.yaml and\n" +
+			"routes.yaml. The units run this as root before each start and reload.\n\n" +
 			"It does nothing on a machine without the group " + agentGroup + ", which the package creates.",
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
@@ -40,7 +42,11 @@ func configProtectCommand() *cobra.Command {
 				n, _ := strconv.Atoi(id) // on Unix it is a number
 				return n
 			}
-			return etcfolder.Protect("/etc/leasehold", etcfolder.Owners{NodeUser: number(node.Uid), NodeGroup: number(group.Gid), AgentGroup: number(agent.Gid)})
+			owners := etcfolder.Owners{NodeUser: number(node.Uid), NodeGroup: number(group.Gid), AgentGroup: number(agent.Gid)}
+			if routes, err := user.Lookup(routesUser); err == nil { // an older package did not create it
+				owners.RoutesUser, owners.RoutesGroup = number(routes.Uid), number(routes.Gid)
+			}
+			return etcfolder.Protect("/etc/leasehold", owners)
 		},
 	}
 }
