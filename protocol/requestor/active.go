@@ -1,6 +1,7 @@
 package requestor
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
@@ -8,6 +9,9 @@ import (
 
 // DefaultMaxBindings is how many bindings a Replica holds at most, unless another limit is given.
 const DefaultMaxBindings = 16 << 20
+
+// ErrDataMissing says that a server no longer has all changes that a subscription with ActiveQuery.NoTable asked for (RFC 7653 8.4.1).
+var ErrDataMissing = errors.New("the server no longer has all changes")
 
 // ActiveQuery is what Watch subscribes to (RFC 7653 6.2.1).
 type ActiveQuery struct {
@@ -33,6 +37,9 @@ type ActiveQuery struct {
 	// Table stores the bindings of the subscription, so that Watch can find out which have ended while data was missing. It may be read at any
 	// time. With nil Watch makes one.
 	Table *Replica
+	// NoTable makes Watch store no bindings, for a caller that keeps only some of them. Watch then cannot recover missing data, and ends
+	// with ErrDataMissing instead. It does not go with Full.
+	NoTable bool
 }
 
 // everything reports whether the subscription at a server has no filter.
@@ -47,6 +54,8 @@ func (q *ActiveQuery) check(clientID []byte) error {
 		return fmt.Errorf("%w: a link-address needs a query type", ErrQuery)
 	case !q.everything() && len(q.Recover) > 0:
 		return fmt.Errorf("%w: Recover must be empty for a subscription with a query type, which recovers with its own query", ErrQuery)
+	case q.Full && q.NoTable:
+		return fmt.Errorf("%w: Full needs a table", ErrQuery)
 	case q.Full && q.everything() && len(q.Recover) == 0:
 		return fmt.Errorf("%w: no single bulk query returns everything (RFC 5460 5.3); name several that do so together", ErrQuery)
 	}

@@ -311,7 +311,7 @@ func (s *subscription) change(n updateMessage) error {
 // recover starts to recover missing data, beside the subscription. If a recovery is already running, it notices by itself that more is
 // missing.
 func (s *subscription) recover(ctx context.Context) {
-	if s.recovering {
+	if s.recovering || s.watcher.query.NoTable {
 		return
 	}
 	s.recovering = true

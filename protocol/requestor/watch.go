@@ -28,7 +28,7 @@ const (
 // of Watch must therefore remove, at that EventCatchUpComplete, the bindings that this call has never reported.
 //
 // The error wraps the context's; or it is *AttemptsError when every server refuses the subscription or TLS (RFC 7653 8.6.1); or it wraps
-// ErrQuery or ErrTableFull, or is the handler's own. handler is called for one event at a time, though not always by the same goroutine.
+// ErrQuery, ErrTableFull or ErrDataMissing, or is the handler's own. handler is called for one event at a time, though not always by the same goroutine.
 // While it runs, the server has to wait.
 func Watch(ctx context.Context, servers []string, config Config, q ActiveQuery, handler func(*Event) error) error {
 	config.MaxBackoff = orDefault(config.MaxBackoff, activeIdle)
@@ -189,7 +189,10 @@ func (w *watcher) accepted() {
 
 // tell gives an event of the subscription to the handler. The caller holds mu, or nothing else runs.
 func (w *watcher) tell(e *Event) error {
-	if !e.Recovered { // changes from a recovery are already in the table
+	if w.query.NoTable && e.Kind == EventDataMissing {
+		return &sinkError{ErrDataMissing}
+	}
+	if !e.Recovered && !w.query.NoTable { // changes from a recovery are already in the table
 		if err := w.table.Apply(e); err != nil {
 			return &sinkError{err}
 		}
