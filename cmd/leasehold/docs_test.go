@@ -18,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/daemon"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/monitor"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/routes"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/server"
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/kea"
@@ -67,6 +68,13 @@ type describedMetrics struct {
 	prometheus.Registerer
 	names, histograms map[string]bool
 	descs             []string // as (*prometheus.Desc).String writes them: labels included
+}
+
+// routerMetrics are those of leasehold routes.
+func routerMetrics() *describedMetrics {
+	d := &describedMetrics{names: map[string]bool{}, histograms: map[string]bool{}}
+	routes.DescribeMetrics(d)
+	return d
 }
 
 // allMetrics are those of a node, and those of an agent.
@@ -122,6 +130,7 @@ func (d *describedMetrics) MustRegister(all ...prometheus.Collector) {
 func TestPagesNameRealMetrics(t *testing.T) {
 	d, agents := allMetrics()
 	maps.Copy(d.names, agents.names)
+	maps.Copy(d.names, routerMetrics().names)
 	pages, err := filepath.Glob("../../docs/*.md")
 	if err != nil || len(pages) < 4 {
 		t.Fatalf("%d pages, %v", len(pages), err)

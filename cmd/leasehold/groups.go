@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/query"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/ready"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/relays"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/routes"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/search"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/server"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup"
@@ -35,6 +36,7 @@ func addGrouped(root *cobra.Command, version string) {
 		{"run", "Run nodes, and feed them:", []*cobra.Command{
 			server.ServerCommand(version), agent.Command(), setup.InitCommand(), setup.ConfigCommand(), setup.TLSCommand(), setup.DeployCommand(),
 		}},
+		{"router", "On a Linux router with a relay:", []*cobra.Command{routes.Command()}},
 		{"try", "Try it on this machine:", []*cobra.Command{dev.DemoCommand(), dev.Command(), bench.Command()}},
 		{"change", "Change a cluster, save it, rescue it:", []*cobra.Command{
 			policy.Command(), operator.TransferCommand(), operator.JoinCommand(), operator.LeaveCommand(), operator.RemoveCommand(), operator.SnapshotCommand(), operator.RecoverCommand(),

@@ -89,7 +89,7 @@ tls:
 // configurationPage has the commented reference of each configuration file. It fails the test if one of them lacks a key.
 func configurationPage(t *testing.T) string {
 	var b strings.Builder
-	b.WriteString("# Configuration\n\nEvery key of the three configuration files: of a [node](#node), an [agent](#agent) and a [user](#user).\n")
+	b.WriteString("# Configuration\n\nEvery key of the configuration files: of a [node](#node), an [agent](#agent), a [router](#router) and a [user](#user).\n")
 	for _, file := range []struct {
 		title, use, text string
 		keys             reflect.Type
@@ -98,6 +98,8 @@ func configurationPage(t *testing.T) string {
 			string(config.Reference()), reflect.TypeFor[config.Config]()},
 		{"Agent", "`leasehold feed --config` reads this file, usually `/etc/leasehold/feed.yaml`. `leasehold config reference --feed` prints the text below.",
 			string(config.FeederReference()), reflect.TypeFor[config.Feeder]()},
+		{"Router", "`leasehold routes` reads this file, usually `/etc/leasehold/routes.yaml`. `leasehold config reference --routes` prints the text below.",
+			string(config.RoutesReference()), reflect.TypeFor[config.Routes]()},
 		{"User", "The commands that call a cluster read `~/.config/leasehold/client.yaml`. Flags and environment variables come [before it](commands.md#leasehold).",
 			clientReference, reflect.TypeFor[config.Client]()},
 	} {
@@ -128,6 +130,7 @@ func metricsPage(t *testing.T) string {
 	return "# Metrics\n\nNodes and agents serve their metrics for Prometheus at `/metrics`, on the address of `http.listen`. " +
 		"Those of TLS and UDP are there only if these are configured, and one with labels may be absent until it has a value. " +
 		"Both also serve the usual `go_*` and `process_*`.\n\n## Node\n\n" + metricsTable(t, node) + "\n## Agent\n\n" + metricsTable(t, agent) +
+		"\n## Router\n\n`leasehold routes` serves these if its `http.listen` is set.\n\n" + metricsTable(t, routerMetrics()) +
 		"\n## Raft and gossip libraries\n\nA node also serves what hashicorp/raft and hashicorp/memberlist measure, under their own names. " +
 		"Their times are in milliseconds. Prefer a metric of the first table where there is one. " +
 		"A running cluster has the following; others appear with rare events, such as a snapshot.\n\n- `" +

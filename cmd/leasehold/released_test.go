@@ -36,6 +36,7 @@ func TestReleasedIsStillThere(t *testing.T) {
 	root.InitDefaultCompletionCmd("released")
 	now := slices.Concat(commandLines(root), exitLinesOf(t, root), metricLines(), routeLines(t), jsonLines(t, root),
 		keyLines("node ", reflect.TypeFor[config.Config]()), keyLines("agent ", reflect.TypeFor[config.Feeder]()),
+		keyLines("router ", reflect.TypeFor[config.Routes]()),
 		keyLines("client ", reflect.TypeFor[config.Client]()),
 		protoLines(adminv1.File_admin_v1_admin_proto, adminv1.File_admin_v1_policy_proto, ingestv1.File_ingest_v1_ingest_proto, ingestv1.File_ingest_v1_raw_proto, peerv1.File_peer_v1_peer_proto))
 	slices.Sort(now)
@@ -120,7 +121,7 @@ func keyLines(prefix string, t reflect.Type) (out []string) {
 func metricLines() (out []string) {
 	node, agent := allMetrics()
 	pattern := regexp.MustCompile(`^Desc\{fqName: "(.*?)", help: ".*", constLabels: \{(.*)\}, variableLabels: \{(.*)\}\}$`)
-	for _, desc := range slices.Concat(node.descs, agent.descs) {
+	for _, desc := range slices.Concat(node.descs, agent.descs, routerMetrics().descs) {
 		m := pattern.FindStringSubmatch(desc)
 		out = append(out, "metric "+m[1])
 		for _, label := range strings.Split(m[2]+","+m[3], ",") {

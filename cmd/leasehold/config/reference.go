@@ -8,6 +8,12 @@ var reference []byte
 //go:embed feederreference.yaml
 var feederReference []byte
 
+//go:embed routesreference.yaml
+var routesReference []byte
+
+// RoutesReference is the commented reference configuration of `leasehold routes`.
+func RoutesReference() []byte { return append([]byte(nil), routesReference...) }
+
 // FeederReference is the commented reference configuration of an agent.
 func FeederReference() []byte { return append([]byte(nil), feederReference...) }
 

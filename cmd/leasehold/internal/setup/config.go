@@ -18,7 +18,7 @@ import (
 func ConfigCommand() *cobra.Command {
 	c := &cobra.Command{Use: "config", Short: "Check and protect configuration files, and print the reference"}
 	var sets []string
-	var feeder bool
+	var feeder, routes bool
 	check := &cobra.Command{
 		Use:   "check FILE",
 		Short: "Report every error in a configuration file",
@@ -31,6 +31,8 @@ func ConfigCommand() *cobra.Command {
 			var warnings []config.Problem
 			if feeder {
 				_, warnings, err = agent.CheckConfig(cmd.Context(), args[0], sets)
+			} else if routes {
+				_, warnings, err = config.LoadRoutes(args[0], sets)
 			} else {
 				var c config.Config
 				c, warnings, err = config.Load(args[0], sets)
@@ -48,6 +50,8 @@ func ConfigCommand() *cobra.Command {
 	}
 	check.Flags().StringArrayVar(&sets, "set", nil, "override a key of the file: key=value")
 	check.Flags().BoolVar(&feeder, "feed", false, "the file is that of an agent, for leasehold feed")
+	check.Flags().BoolVar(&routes, "routes", false, "the file is that of a router, for leasehold routes")
+	check.MarkFlagsMutuallyExclusive("feed", "routes")
 	reference := &cobra.Command{
 		Use:   "reference",
 		Short: "Print the commented reference configuration",
@@ -56,12 +60,16 @@ func ConfigCommand() *cobra.Command {
 			text := config.Reference()
 			if feeder {
 				text = config.FeederReference()
+			} else if routes {
+				text = config.RoutesReference()
 			}
 			_, err := cmd.OutOrStdout().Write(text)
 			return err
 		},
 	}
 	reference.Flags().BoolVar(&feeder, "feed", false, "print the reference of an agent, for leasehold feed")
+	reference.Flags().BoolVar(&routes, "routes", false, "print the reference of a router, for leasehold routes")
+	reference.MarkFlagsMutuallyExclusive("feed", "routes")
 	c.AddCommand(check, reference, configProtectCommand())
 	return c
 }

@@ -1,0 +1,168 @@
+package config
+
+import (
+	"encoding/binary"
+	"fmt"
+	"net/netip"
+	"path"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/routes/table"
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/protocol/requestor"
+)
+
+// Routes is the configuration of `leasehold routes`; routesreference.yaml explains each key.
+type Routes struct {
+	Servers      []string       `yaml:"servers"` // host or host:port (547 without one), asked in turn
+	TLS          ClientTLS      `yaml:"tls"`     // STARTTLS where a certificate is given
+	Interfaces   []string       `yaml:"interfaces"`
+	FurtherLinks []FurtherLink  `yaml:"further_links"`
+	InterfaceIDs InterfaceIDs   `yaml:"interface_ids"`
+	Unreachable  []netip.Prefix `yaml:"unreachable"`
+	TableID      uint32         `yaml:"table"` // 0: main, or the VRF's
+	VRF          string         `yaml:"vrf"`
+	Metric       uint32         `yaml:"metric"`
+	StateFile    string         `yaml:"state_file"` // empty: none
+	Active       bool           `yaml:"active"`
+	PollInterval time.Duration  `yaml:"poll_interval"`
+	HTTP         RoutesHTTP     `yaml:"http"`
+	Log          Log            `yaml:"log"`
+}
+
+// RoutesHTTP is where `leasehold routes` serves its metrics.
+type RoutesHTTP struct {
+	Listen string `yaml:"listen"` // host:port; empty: nowhere
+}
+
+// FurtherLink is a link behind a further relay.
+type FurtherLink struct {
+	Prefix    netip.Prefix `yaml:"prefix"`
+	Interface string       `yaml:"interface"`
+}
+
+// InterfaceIDs says what the Interface-Ids of the router's relay mean (RFC 8415 21.18).
+type InterfaceIDs struct {
+	Names bool      `yaml:"names"`
+	Fixed []FixedID `yaml:"fixed"`
+}
+
+// FixedID is an Interface-Id that never changes: Number or Hex.
+type FixedID struct {
+	Interface string  `yaml:"interface"`
+	Number    *uint32 `yaml:"number"`
+	Hex       string  `yaml:"hex"`
+}
+
+// forms returns the octets that the Interface-Id may have; none if it is wrong. Relays write numbers in either byte order.
+func (f FixedID) forms() []string {
+	if f.Number != nil && f.Hex == "" {
+		return []string{string(binary.BigEndian.AppendUint32(nil, *f.Number)), string(binary.LittleEndian.AppendUint32(nil, *f.Number))}
+	}
+	if id, err := binding.ParseHex(f.Hex); err == nil && len(id) > 0 && f.Number == nil {
+		return []string{string(id)}
+	}
+	return nil
+}
+
+// DefaultRoutes is the configuration of `leasehold routes` when its file is empty. Its metric lets a static route (1024) win.
+func DefaultRoutes() Routes {
+	return Routes{
+		Interfaces: []string{"*"}, Metric: 1139, StateFile: "/var/lib/leasehold-routes/routes.json", Active: true, PollInterval: 5 * time.Minute,
+		Log: Log{Level: "info", Format: "text"},
+	}
+}
+
+// LoadRoutes is Load for the file of `leasehold routes`.
+func LoadRoutes(file string, sets []string) (Routes, []Problem, error) {
+	data, err := read(file)
+	if err != nil {
+		return Routes{}, nil, err
+	}
+	return ParseRoutes(file, data, sets)
+}
+
+// ParseRoutes is LoadRoutes for the content of that file.
+func ParseRoutes(file string, data []byte, sets []string) (Routes, []Problem, error) {
+	return parse(file, data, sets, DefaultRoutes(), (*checker).routes)
+}
+
+// Table is the part of the configuration that decides what the routes are.
+func (r *Routes) Table() table.Config {
+	c := table.Config{Interfaces: r.Interfaces, IDsAreNames: r.InterfaceIDs.Names, IDs: map[string]string{}, Unreachable: r.Unreachable, Metric: r.Metric}
+	for _, l := range r.FurtherLinks {
+		c.Further = append(c.Further, table.FurtherLink(l))
+	}
+	for _, f := range r.InterfaceIDs.Fixed {
+		for _, id := range f.forms() {
+			c.IDs[id] = f.Interface
+		}
+	}
+	return c
+}
+
+func (c *checker) routes(r *Routes) {
+	if len(r.Servers) == 0 {
+		c.errorf("servers", "is empty: want the address of a server that speaks leasequery")
+	}
+	for i, s := range r.Servers {
+		if _, err := requestor.ServerAddress(s); err != nil {
+			c.errorf(fmt.Sprintf("servers[%d]", i), "%q: want host or host:port, such as [2001:db8::1]:547", s)
+		}
+	}
+	if c.clientTLS("tls", &r.TLS); r.TLS.Certificate == "" && (r.TLS.CA != "" || r.TLS.ServerName != "") {
+		c.errorf("tls", "servers require a client certificate: set certificate and key")
+	}
+	if len(r.Interfaces) == 0 {
+		c.errorf("interfaces", `is empty: want names or patterns, such as ["cust*"]`)
+	}
+	for i, pattern := range r.Interfaces {
+		if _, err := path.Match(pattern, ""); err != nil {
+			c.errorf(fmt.Sprintf("interfaces[%d]", i), "%q: %v", pattern, err)
+		}
+	}
+	for i, l := range r.FurtherLinks {
+		c.globalPrefix(fmt.Sprintf("further_links[%d].prefix", i), l.Prefix)
+	}
+	for i, p := range r.Unreachable {
+		key := fmt.Sprintf("unreachable[%d]", i)
+		if c.globalPrefix(key, p); p != p.Masked() {
+			c.errorf(key, "%v has bits set behind its length: is it %v?", p, p.Masked())
+		}
+	}
+	c.fixedIDs(r.InterfaceIDs.Fixed)
+	if r.Metric == 0 {
+		c.errorf("metric", "0 is the kernel's default of 1024, which other routes have too: want a metric of its own")
+	}
+	if r.PollInterval < time.Second {
+		c.errorf("poll_interval", "%v, want at least 1s", r.PollInterval)
+	}
+	if r.HTTP.Listen != "" {
+		c.hostPort("http.listen", r.HTTP.Listen)
+	}
+	c.path("state_file", &r.StateFile, false)
+	c.log(r.Log)
+}
+
+func (c *checker) globalPrefix(key string, p netip.Prefix) {
+	if !p.Addr().Is6() || p.Addr().Is4In6() || !p.Addr().IsGlobalUnicast() {
+		c.errorf(key, "want a global IPv6 prefix, such as 2001:db8:3::/64")
+	}
+}
+
+func (c *checker) fixedIDs(fixed []FixedID) {
+	means := map[string]string{}
+	for i, f := range fixed {
+		key := fmt.Sprintf("interface_ids.fixed[%d]", i)
+		if f.Interface == "" || f.forms() == nil {
+			c.errorf(key, "want an interface, and either a number or hex")
+		}
+		for _, id := range f.forms() {
+			if other, ok := means[id]; ok && other != f.Interface {
+				c.errorf(key, "Interface-Id %x could also mean interface %q", id, other)
+				break
+			}
+			means[id] = f.Interface
+		}
+	}
+}

@@ -1,0 +1,41 @@
+# The configuration of `leasehold routes` (docs/routes.md), with every key at its default. Only `servers` is needed.
+
+# Leasequery servers of one cluster, host or host:port. They are tried in turn.
+servers: []
+# With a certificate every connection uses TLS. Paths are of PEM files; relative ones start from this file's folder.
+tls: {ca: "", certificate: "", key: "", server_name: ""}
+
+# The interfaces that customers are behind, as names or patterns. The link of each of their global addresses is asked for.
+interfaces: ["*"]
+# Links behind further relays. `interface` is needed only if this router's relay writes link-address :: for them, as WIDE's does.
+#   - {prefix: "2001:db8:3::/64", interface: cust1}
+further_links: []
+# What the relay's Interface-Ids mean. This is needed only where several interfaces have the same address.
+interface_ids:
+  # They are the interfaces' names.
+  names: false
+  # They are set in the relay's configuration. A number has 4 octets, in either byte order.
+  #   - {interface: cust1, number: 101}
+  #   - {interface: cust2, hex: "0a0b"}
+  fixed: []
+# Pools that are routed to this router. Each gets an unreachable route, so that packets for prefixes that nobody has do not loop.
+unreachable: []
+
+# The routing table; 0 is the main one, or that of `vrf`. All its routes with protocol 139 belong to this command.
+table: 0
+# Use only the interfaces of this VRF.
+vrf: ""
+# No other program may use this metric for the same prefixes. A static route (1024) wins over the default.
+metric: 1139
+# Leases are kept here, so that routes are there after a restart of the router before a server answers. "": nowhere.
+state_file: /var/lib/leasehold-routes/routes.json
+
+# Subscribe to changes (RFC 7653), if the servers allow it.
+active: true
+# Without a subscription, all links are asked for again this often.
+poll_interval: 5m
+
+# Where /metrics is served, such as "127.0.0.1:5479". "": nowhere.
+http: {listen: ""}
+# level: debug (logs each route), info, warn or error. format: text or json.
+log: {level: info, format: text}

@@ -1,0 +1,192 @@
+package routes
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/routes/table"
+	"github.com/leasehold/leasehold/protocol/dhcpv6"
+	"github.com/leasehold/leasehold/protocol/requestor"
+)
+
+// A round and a subscription never run together. The subscription begins at a base time from before the round, so what it reports is at
+// least as new as the round's answers, and the two need not be merged.
+
+const (
+	// While a router starts, its network comes within moments. TCP would repeat a lost connection request only after a second.
+	eagerFor         = time.Minute
+	eagerDialTimeout = 700 * time.Millisecond
+	eagerPause       = 100 * time.Millisecond
+
+	firstBackoff = 250 * time.Millisecond
+	longestAway  = 10 * time.Second // between rounds while no server answers: LQ_MAX_RT (RFC 5007 4.1.4)
+	recheck      = time.Hour        // between rounds while subscribed: a server cannot report that a link was defined anew
+
+	rounding   = time.Second     // lifetimes come in whole seconds
+	endDelay   = 3 * time.Second // that a server may take to report an end to its subscribers
+	checkEvery = 500 * time.Millisecond
+)
+
+// errSubscribed ends a subscription that has served only to get a base time.
+var errSubscribed = errors.New("subscribed")
+
+// follower decides when to make a round, and subscribes in between.
+type follower struct {
+	*service
+	since      *uint32       // base time up to which the table has all changes; nil: not known
+	backoff    time.Duration // the last pause after a failure
+	subscribed atomic.Bool   // and caught up
+	logged     bool          // that there is no subscription
+}
+
+// follow keeps the table current until ctx ends.
+func (s *service) follow(ctx context.Context) {
+	f := &follower{service: s}
+	s.trouble = "nobody has been asked"
+	firstRound := sync.OnceFunc(func() { close(s.asked) })
+	for start := time.Now(); ; {
+		eager, dialTimeout := time.Since(start) < eagerFor, requestor.DefaultDialTimeout
+		if eager {
+			dialTimeout = eagerDialTimeout
+		}
+		r := s.ask(ctx, dialTimeout)
+		if ctx.Err() != nil {
+			return
+		}
+		s.report(r)
+		firstRound()
+		if r.base != nil {
+			f.since = r.base
+		}
+		switch {
+		case r.aborted && eager && unconnected(r.err):
+			pause(ctx, eagerPause)
+		case r.aborted && unconnected(r.err):
+			pause(ctx, time.Second)
+		case r.aborted:
+			pause(ctx, f.slower(longestAway))
+		case r.err != nil:
+			f.wait(ctx, r, f.slower(s.cfg.PollInterval))
+		default:
+			f.wait(ctx, r, 0)
+		}
+	}
+}
+
+// slower returns the next pause after a failure: twice the last, up to most, and a little different at each router (RFC 8415 15).
+func (f *follower) slower(most time.Duration) time.Duration {
+	f.backoff = min(max(2*f.backoff, firstBackoff), most)
+	return f.backoff - rand.N(f.backoff/10+1)
+}
+
+// wait subscribes, if the servers allow it, and returns when another round is needed: after retry at the latest, unless that is 0.
+func (f *follower) wait(ctx context.Context, last round, retry time.Duration) {
+	began := time.Now()
+	ended := make(chan error, 1)
+	if f.cfg.Active && len(last.links) > 0 {
+		subscription, cancel := context.WithCancel(ctx)
+		var watching sync.WaitGroup
+		watching.Go(func() { ended <- f.subscribe(subscription, last.links) })
+		defer watching.Wait()
+		defer cancel()
+	}
+	check := time.NewTicker(checkEvery)
+	defer check.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-f.newLinks:
+			var are bool
+			if f.with(func(t *table.Table) { are = t.HasNewLinks() }); are {
+				return
+			}
+		case err := <-ended:
+			if errors.Is(err, errSubscribed) {
+				return
+			}
+			if errors.Is(err, requestor.ErrDataMissing) { // with a pause, or a server without any history would be asked without end
+				retry = time.Since(began) + f.slower(f.cfg.PollInterval)
+			}
+		case <-check.C:
+		}
+		waited := time.Since(began)
+		if retry == 0 && waited > longestAway {
+			f.backoff = 0
+		}
+		if retry > 0 && waited >= retry || f.due(waited, last.took) {
+			return
+		}
+	}
+}
+
+// due reports whether it is time for a round, when the last one ended so long ago.
+func (f *follower) due(waited, took time.Duration) (due bool) {
+	interval, delay := f.cfg.PollInterval, rounding
+	if f.subscribed.Load() {
+		interval, delay = max(interval, recheck), endDelay
+	}
+	// A lease that seems to have ended may have been renewed, so only a round removes it. Such rounds take little of the servers' time.
+	if waited > max(time.Second, 50*took) || waited > f.cfg.PollInterval {
+		f.with(func(t *table.Table) { due = t.HasEnded(time.Now().Add(-delay)) })
+	}
+	return due || waited >= interval
+}
+
+// subscribe follows the changes until ctx ends, data is missing, or all servers refuse.
+func (f *follower) subscribe(ctx context.Context, links []netip.Prefix) error {
+	defer f.setSubscribed(false)
+	q := requestor.ActiveQuery{Query: requestor.Query{RelayData: true, StartTime: f.since}, NoTable: true}
+	if len(links) == 1 { // RFC 7653 has no subscription to several links
+		q.Type, q.LinkAddress = dhcpv6.QueryByLinkAddress, links[0].Addr()
+	}
+	client := f.client
+	client.FirstAnswer, client.MaxBackoff = longestAway, time.Minute
+	client.Report = func(a requestor.Attempt) {
+		if !f.logged {
+			f.logged = true
+			f.log.Info("no subscription at this server; without any, the servers are asked again every poll_interval",
+				"server", a.Server, "error", a.Err, "poll_interval", f.cfg.PollInterval)
+		}
+	}
+	err := requestor.Watch(ctx, f.servers, client, q, func(e *requestor.Event) error {
+		if e.Client != nil {
+			f.apply(e.Client, netip.Prefix{})
+			signal(f.dirty)
+		}
+		switch {
+		case e.Kind == requestor.EventSubscribed && q.StartTime == nil:
+			f.since = new(e.BaseTime)
+			return errSubscribed
+		case e.Kind == requestor.EventCatchUpComplete:
+			f.log.Info("following the changes of leases", "server", e.Server)
+			f.logged = false
+			f.setSubscribed(true)
+		case e.Kind == requestor.EventTerminated:
+			f.setSubscribed(false)
+		}
+		if e.HasResume {
+			f.since = new(e.Resume)
+		}
+		return nil
+	})
+	if errors.Is(err, requestor.ErrDataMissing) {
+		f.log.Info("the server no longer has all changes; asking for all links again")
+		f.since = nil
+	}
+	return err
+}
+
+func (f *follower) setSubscribed(is bool) {
+	f.subscribed.Store(is)
+	if is {
+		f.metrics.subscribed.Set(1)
+	} else {
+		f.metrics.subscribed.Set(0)
+	}
+}

@@ -1,0 +1,161 @@
+package routes
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/routes/table"
+)
+
+const (
+	inspectEvery = 10 * time.Second // next hops are looked at, and refused routes tried again
+	readyAfter   = 20 * time.Second // at the latest: a server that hangs must not hold up the router's start
+)
+
+// keepInstalled makes the kernel's routes follow the table until ctx ends.
+func (s *service) keepInstalled(ctx context.Context) error {
+	inspect := time.NewTicker(inspectEvery)
+	defer inspect.Stop()
+	asked, late, stale := s.asked, time.After(readyAfter), s.stale
+	var rested <-chan time.Time
+	for {
+		var err error
+		stands := false
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-s.dirty:
+		case <-s.alive:
+		case <-asked:
+			asked, stands = nil, true
+		case <-late:
+			stands = true
+		case <-stale:
+			began := time.Now()
+			err = s.readKernel()
+			stale, rested = nil, time.After(time.Since(began)) // a link that flaps gets at most half of the time
+		case <-rested:
+			stale = s.stale
+		case <-inspect.C:
+			if len(s.refused) > 0 {
+				signal(s.stale)
+			}
+			err = s.inspectNextHops()
+		}
+		if err = cmp.Or(err, s.install()); err != nil {
+			return err
+		}
+		if stands {
+			s.setReady()
+		}
+	}
+}
+
+// readKernel gives the kernel's interfaces and routes to the table.
+func (s *service) readKernel() error {
+	interfaces, err := s.kernel.Interfaces()
+	if err != nil {
+		return fmt.Errorf("read the interfaces: %w", err)
+	}
+	routes, err := s.kernel.Routes()
+	if err != nil {
+		return fmt.Errorf("read the routes: %w", err)
+	}
+	s.with(func(t *table.Table) {
+		if t.SetRoutes(routes); t.SetInterfaces(interfaces) {
+			signal(s.newLinks)
+		}
+	})
+	return nil
+}
+
+// install makes the changes that the table asks for, and reports them.
+func (s *service) install() error {
+	for {
+		var changes []table.Change
+		var unplaced []table.Unplaced
+		s.with(func(t *table.Table) { changes, unplaced = t.Plan() })
+		var failed map[int]error
+		if !s.dryRun && len(changes) > 0 {
+			var err error
+			if failed, err = s.kernel.Apply(changes); err != nil {
+				return fmt.Errorf("change routes: %w", err)
+			}
+		}
+		s.note(changes, failed, unplaced)
+		if err := s.out.flush(); err != nil || len(failed) == 0 { // after a refusal an old route may have to go
+			return err
+		}
+	}
+}
+
+// note reports the changes that were made, and gives those that failed back to the table.
+func (s *service) note(changes []table.Change, failed map[int]error, unplaced []table.Unplaced) {
+	names := map[int]string{}
+	s.with(func(t *table.Table) {
+		for i, c := range changes {
+			names[c.Old.Index], names[c.New.Index] = t.InterfaceName(c.Old.Index), t.InterfaceName(c.New.Index)
+			if err := failed[i]; err != nil {
+				t.Refused(c, err)
+			}
+		}
+		installed, unplaced, refused := t.Counts()
+		s.metrics.installed.Set(float64(installed))
+		s.metrics.unplaced.Set(float64(unplaced))
+		if s.metrics.refused.Set(float64(refused)); refused == 0 {
+			s.refused = map[netip.Prefix]bool{}
+		}
+	})
+	for i, c := range changes {
+		kind, r := eventChange, c.New
+		if c.Old == (table.Route{}) {
+			kind = eventAdd
+		} else if c.New == (table.Route{}) {
+			kind, r = eventRemove, c.Old
+		}
+		if err := failed[i]; err == nil {
+			s.metrics.changes.WithLabelValues(kind).Inc()
+			s.out.write(routeEvent(kind, r, names[r.Index]))
+		} else if !s.refused[r.Prefix] {
+			s.refused[r.Prefix] = true
+			e := routeEvent(eventRefused, r, names[r.Index])
+			e.Reason = err.Error()
+			s.out.write(e)
+		}
+	}
+	for _, u := range unplaced {
+		s.out.write(event{Event: eventUnplaced, Prefix: u.Prefix, Reason: u.Reason})
+	}
+}
+
+// inspectNextHops reports routes whose next hop has stopped answering, or answers again. The routes stay (RFC 8987 S-2). The kernel knows
+// this only of next hops that it has had packets for.
+func (s *service) inspectNextHops() error {
+	failed, err := s.kernel.FailedNeighbours()
+	if err != nil {
+		return fmt.Errorf("read the neighbours: %w", err)
+	}
+	var events []event
+	s.with(func(t *table.Table) {
+		now := map[table.Route]bool{}
+		for _, r := range t.Through(failed) {
+			if now[r] = true; !s.silent[r] {
+				events = append(events, routeEvent(eventSilent, r, t.InterfaceName(r.Index)))
+			}
+		}
+		for r := range s.silent {
+			if !now[r] && t.Installed(r) {
+				events = append(events, routeEvent(eventAnswers, r, t.InterfaceName(r.Index)))
+			}
+		}
+		s.silent = now
+	})
+	s.metrics.silent.Set(float64(len(s.silent)))
+	for _, e := range events {
+		s.out.write(e)
+	}
+	return nil
+}

@@ -1,0 +1,76 @@
+package routes
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/routes/kernel"
+	"github.com/leasehold/leasehold/protocol/requestor"
+)
+
+// Report is what one round has found on a router.
+type Report struct {
+	Links, Routes int                     // that were asked for; that the kernel should have
+	Unknown       []netip.Prefix          // links that the server does not know
+	Unanswered    error                   // nil: every link was answered
+	Differ        int                     // routes that were changed, or would be
+	Unplaced      map[netip.Prefix]string // why; also those that the kernel has refused
+	Silent        []netip.Prefix          // routes whose next hop does not answer
+}
+
+// Examine asks the servers once, and compares their leases with the kernel's routes. It changes nothing.
+func Examine(ctx context.Context, cfg config.Routes) (_ Report, err error) {
+	k, err := kernel.Open(kernel.Config{Table: cfg.TableID, VRF: cfg.VRF, ReadOnly: true})
+	if err != nil {
+		return Report{}, err
+	}
+	defer func() { err = errors.Join(err, k.Close()) }()
+	log := slog.New(slog.DiscardHandler)
+	s, err := newService(cfg, k, log, newOutput(log))
+	if err != nil {
+		return Report{}, err
+	}
+	s.dryRun = true
+	return s.once(ctx)
+}
+
+// onceRounds is how often a single run asks if no server answers: an election may be under way.
+const onceRounds = 3
+
+// once asks for each link, and changes the routes. It does not use the state file.
+func (s *service) once(ctx context.Context) (Report, error) {
+	if err := s.begin(nil); err != nil {
+		return Report{}, err
+	}
+	r := s.ask(ctx, requestor.DefaultDialTimeout)
+	for n := 1; n < onceRounds && r.aborted && pause(ctx, time.Duration(n)*firstBackoff); n++ {
+		r = s.ask(ctx, requestor.DefaultDialTimeout)
+	}
+	report := Report{Links: len(r.links), Unknown: r.unknown, Unanswered: r.err, Unplaced: map[netip.Prefix]string{}}
+	next := s.out.each
+	s.out.each = func(e event) {
+		switch e.Event {
+		case eventUnplaced, eventRefused:
+			report.Unplaced[e.Prefix] = e.Reason
+		case eventSilent:
+			report.Silent = append(report.Silent, e.Prefix)
+		default:
+			report.Differ++
+		}
+		if next != nil {
+			next(e)
+		}
+	}
+	if err := s.install(); err != nil {
+		return report, err
+	}
+	err := errors.Join(s.inspectNextHops(), s.out.flush())
+	report.Routes, _, _ = s.table.Counts()
+	slices.SortFunc(report.Silent, netip.Prefix.Compare)
+	return report, err
+}

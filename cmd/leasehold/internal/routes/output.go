@@ -1,0 +1,128 @@
+package routes
+
+import (
+	"bufio"
+	"encoding/json"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/netip"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/routes/table"
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/protocol/requestor"
+)
+
+// The kinds of event.
+const (
+	eventAdd      = "add"
+	eventChange   = "change"
+	eventRemove   = "remove"
+	eventUnplaced = "unplaced"
+	eventRefused  = "refused" // by the kernel
+	eventSilent   = "silent"  // the next hop does not answer
+	eventAnswers  = "answers" // the kernel no longer has the next hop as failed
+)
+
+// event is a line of --json.
+type event struct {
+	Event       string       `json:"event"`
+	Prefix      netip.Prefix `json:"prefix"`
+	Via         netip.Addr   `json:"via,omitzero"`
+	Interface   string       `json:"interface,omitempty"`
+	Unreachable bool         `json:"unreachable,omitempty"`
+	Reason      string       `json:"reason,omitempty"`
+}
+
+func routeEvent(kind string, r table.Route, name string) event {
+	return event{Event: kind, Prefix: r.Prefix, Via: r.Via, Interface: name, Unreachable: !r.Via.IsValid()}
+}
+
+// String is the event in the words of ip-route(8).
+func (e event) String() string {
+	s := fmt.Sprintf("%s %v", e.Event, e.Prefix)
+	if e.Unreachable {
+		s += " unreachable"
+	} else if e.Via.IsValid() {
+		s += fmt.Sprintf(" via %v dev %s", e.Via, e.Interface)
+	}
+	if e.Reason != "" {
+		s += ": " + e.Reason
+	}
+	return s
+}
+
+// output reports events: all of them to each, and some in the log.
+type output struct {
+	each  func(event) // nil: nobody
+	lines *bufio.Writer
+	log   *slog.Logger
+	limit *rate.Limiter // of warnings
+	left  int           // warnings that were left out
+}
+
+// newOutput returns an output that only logs.
+func newOutput(log *slog.Logger) *output {
+	return &output{log: log, limit: rate.NewLimiter(rate.Every(time.Second), 20)}
+}
+
+// printTo prints each event as a line. Errors are returned by flush.
+func (o *output) printTo(w io.Writer, asJSON bool) {
+	o.lines = bufio.NewWriterSize(w, 64<<10)
+	encoder := json.NewEncoder(o.lines)
+	o.each = func(e event) {
+		if asJSON {
+			_ = encoder.Encode(e)
+		} else {
+			fmt.Fprintln(o.lines, e)
+		}
+	}
+}
+
+func (o *output) write(e event) {
+	if o.each != nil {
+		o.each(e)
+	}
+	var warning string
+	switch e.Event {
+	case eventUnplaced:
+		warning = "a prefix has no route, because it cannot be placed"
+	case eventRefused:
+		warning = "the kernel refuses a route; trying again every 10 s"
+	case eventSilent:
+		warning = "a next hop does not answer: the customer is away, or the DHCP server has kept an old peer-address"
+	default:
+		o.log.Debug("route", "event", e)
+		return
+	}
+	if o.limit.Allow() {
+		o.log.Warn(warning, "event", e.String())
+	} else {
+		o.left++
+	}
+}
+
+// flawed logs a client that cannot be read. Any goroutine may call it.
+func (o *output) flawed(c *requestor.Client) {
+	if o.limit.Allow() {
+		o.log.Warn("cannot read all that the server says about a client; its routes stay", "duid", binding.FormatDUID(c.DUID), "error", c.Flaw)
+	}
+}
+
+// flush ends a series of events.
+func (o *output) flush() error {
+	if o.left > 0 && o.limit.Allow() {
+		o.log.Warn("more warnings about routes were left out; leasehold routes --dry-run lists them all", "count", o.left)
+		o.left = 0
+	}
+	if o.lines == nil {
+		return nil
+	}
+	if err := o.lines.Flush(); err != nil {
+		return fmt.Errorf("print changes: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,146 @@
+package routes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/routes/table"
+	"github.com/leasehold/leasehold/protocol/requestor"
+	"github.com/leasehold/leasehold/protocol/starttls"
+)
+
+// router is the kernel: *kernel.Kernel.
+type router interface {
+	Interfaces() ([]table.Interface, error)
+	Routes() ([]table.Route, error)
+	Apply([]table.Change) (failed map[int]error, err error)
+	Watch(ctx context.Context, changed func()) error
+	FailedNeighbours() (map[table.NextHop]bool, error)
+}
+
+// service keeps the routes of one router.
+type service struct {
+	cfg     config.Routes
+	kernel  router
+	log     *slog.Logger
+	out     *output
+	metrics *metrics
+	dryRun  bool
+
+	// Of the goroutine that asks.
+	servers []string // the one that works comes first
+	client  requestor.Config
+	unknown []netip.Prefix // links that the server did not know in the last round
+	trouble string         // why the last round failed
+
+	// Of the goroutine that installs.
+	silent  map[table.Route]bool
+	refused map[netip.Prefix]bool // reported already
+
+	mu    sync.Mutex
+	table *table.Table
+
+	dirty     chan struct{} // the table has changed
+	stale     chan struct{} // the kernel has changed
+	newLinks  chan struct{} // there may be a link that nobody has asked for
+	asked     chan struct{} // closed when the first round is over
+	alive     chan struct{} // read as long as routes are installed
+	ready     chan struct{}
+	readyOnce sync.Once
+}
+
+func newService(cfg config.Routes, k router, log *slog.Logger, out *output) (*service, error) {
+	s := &service{
+		cfg: cfg, kernel: k, log: log, out: out, metrics: newMetrics(), servers: slices.Clone(cfg.Servers), table: table.New(cfg.Table()),
+		silent: map[table.Route]bool{}, refused: map[netip.Prefix]bool{},
+		dirty: make(chan struct{}, 1), stale: make(chan struct{}, 1), newLinks: make(chan struct{}, 1),
+		asked: make(chan struct{}), alive: make(chan struct{}), ready: make(chan struct{}),
+	}
+	s.client = requestor.Config{ClientID: cli.NewDUID(), Tolerant: true, Rounds: 1, Patience: patience, DataTimeout: dataTimeout, SpoolMemory: spoolMemory}
+	if t := cfg.TLS; t.Certificate != "" {
+		var err error
+		if s.client.TLS, err = starttls.NewClient(starttls.ClientFiles{CA: t.CA, Certificate: t.Certificate, Key: t.Key, ServerName: t.ServerName}); err != nil {
+			return nil, fmt.Errorf("read the files of tls: %w", err)
+		}
+	}
+	return s, nil
+}
+
+// Ready is closed when the first table stands: that of the state file, or else that of the first round, even if no server has answered.
+func (s *service) Ready() <-chan struct{} { return s.ready }
+
+func (s *service) setReady() { s.readyOnce.Do(func() { close(s.ready) }) }
+
+// Run keeps the routes until ctx ends, and then leaves them in the kernel. It returns an error only if it cannot use the kernel.
+func (s *service) Run(ctx context.Context) error {
+	saved, err := readState(s.cfg.StateFile, time.Now())
+	if err != nil {
+		s.log.Warn("cannot read the state file; routes come when a server has answered", "error", err)
+	}
+	if err := s.begin(saved); err != nil {
+		return err
+	}
+	if err := s.install(); err != nil {
+		return err
+	}
+	if installed, _, _ := s.table.Counts(); len(saved) > 0 {
+		s.log.Info("restored the state file", "leases", len(s.table.Leases()), "routes", installed)
+		s.setReady()
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	var watchErr error
+	running.Go(func() { s.follow(ctx) })
+	running.Go(func() { s.keepState(ctx) })
+	running.Go(func() {
+		defer cancel()
+		if err := s.kernel.Watch(ctx, func() { signal(s.stale) }); ctx.Err() == nil {
+			watchErr = fmt.Errorf("watch the kernel's links and routes: %w", err)
+		}
+	})
+	err = s.keepInstalled(ctx)
+	cancel()
+	running.Wait()
+	return errors.Join(err, watchErr)
+}
+
+// begin makes the first table, of the kernel's routes and the saved leases.
+func (s *service) begin(saved []*table.Lease) error {
+	if err := s.readKernel(); err != nil {
+		return err
+	}
+	s.table.Restore(saved, time.Now())
+	return nil
+}
+
+// with runs f while no other goroutine uses the table.
+func (s *service) with(f func(*table.Table)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f(s.table)
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// pause waits for d, and returns false if ctx ends first.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

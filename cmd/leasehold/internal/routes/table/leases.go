@@ -1,0 +1,204 @@
+package table
+
+import (
+	"bytes"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/protocol/dhcpv6"
+	"github.com/leasehold/leasehold/protocol/requestor"
+)
+
+// Apply takes what a server has reported about a client at the time now. asked is the link whose bulk answer has the client, and zero for
+// a change of a subscription, which may be about any router's customer. It returns true if the client has shown a new link.
+func (t *Table) Apply(c *requestor.Client, asked netip.Prefix, now time.Time) (newLink bool) {
+	if c.Unreadable {
+		t.unread[string(c.DUID)] = true
+		return false
+	}
+	for _, a := range c.Addresses {
+		t.applyAddress(c.DUID, a, now)
+	}
+	if len(c.Prefixes) == 0 {
+		return false
+	}
+	links := len(t.links)
+	found := t.locate(c, asked, now)
+	for _, p := range c.Prefixes {
+		l, old := found, t.leases[p.Prefix.Masked()]
+		l.Prefix, l.Until = p.Prefix.Masked(), until(p.Valid, now)
+		same := old != nil && bytes.Equal(old.DUID, c.DUID)
+		if same && len(l.Levels) == 0 && !l.Address.IsValid() { // it says nothing of where the client is
+			l.Link, l.Levels, l.Address, l.AddressUntil = old.Link, old.Levels, old.Address, old.AddressUntil
+		} else if same && !l.Link.IsValid() && clientLink(l.Levels) == clientLink(old.Levels) {
+			l.Link = old.Link
+		}
+		switch {
+		case p.Valid == 0 && !same && (old == nil || old.adopted == nil): // the end of a former client's lease has come late
+		case p.Valid == 0 || !l.Link.IsValid(): // it has ended, or is behind another router now
+			t.remove(l.Prefix)
+		default:
+			t.put(&l)
+		}
+	}
+	return len(t.links) > links
+}
+
+// until is when a lifetime in seconds ends. An infinite one (RFC 8415 7.7) ends after 136 years.
+func until(valid uint32, now time.Time) time.Time {
+	return now.Add(time.Duration(valid) * time.Second)
+}
+
+// clientLink is the link-address of the innermost relay that wrote one (RFC 8415 13.1); zero if none did.
+func clientLink(levels []Level) netip.Addr {
+	for _, l := range slices.Backward(levels) {
+		if l.Link.IsGlobalUnicast() {
+			return l.Link
+		}
+	}
+	return netip.Addr{}
+}
+
+// locate returns what all leases of a client have in common. Its Link is zero if the client is not known to be this router's customer.
+func (t *Table) locate(c *requestor.Client, asked netip.Prefix, now time.Time) Lease {
+	l := Lease{DUID: bytes.Clone(c.DUID), round: t.round}
+	relayed := false // by this router
+	if c.HasRelay {
+		for _, level := range c.Relay.Levels {
+			var id []byte
+			if i := slices.IndexFunc(level.Options, func(o requestor.Option) bool { return o.Code == dhcpv6.OptionInterfaceID }); i >= 0 {
+				id = bytes.Clone(level.Options[i].Data)
+			}
+			l.Levels = append(l.Levels, Level{Link: level.Link, Peer: level.Peer, ID: id})
+			relayed = relayed || len(t.byAddress[level.Link]) > 0
+		}
+		l.Link, _ = longest(t.links, t.lengths, clientLink(l.Levels))
+	}
+	for _, a := range c.Addresses {
+		if p, _ := longest(t.links, t.lengths, a.Address); len(l.Levels) == 0 && a.Valid > 0 && !l.Link.IsValid() && (p.IsValid() || asked.IsValid()) {
+			l.Link, l.Address, l.AddressUntil = p, a.Address, until(a.Valid, now)
+		}
+	}
+	switch {
+	case l.Link.IsValid():
+	case asked.IsValid():
+		l.Link = asked
+	case relayed: // behind a further relay that is not configured
+		p := netip.PrefixFrom(clientLink(l.Levels), 64)
+		t.addLink(p)
+		l.Link = p.Masked()
+	}
+	return l
+}
+
+// applyAddress follows an address that is the next hop of prefixes: they must not be sent to its next client.
+func (t *Table) applyAddress(duid []byte, a requestor.Address, now time.Time) {
+	for _, p := range slices.Clone(t.through[a.Address]) {
+		l := *t.leases[p]
+		switch same := bytes.Equal(l.DUID, duid); {
+		case same && a.Valid > 0:
+			l.AddressUntil = until(a.Valid, now)
+		case same || a.Valid > 0:
+			l.Address, l.AddressUntil = netip.Addr{}, time.Time{}
+		}
+		t.put(&l)
+	}
+}
+
+func (t *Table) put(l *Lease) {
+	t.remove(l.Prefix)
+	t.leases[l.Prefix], t.dirty[l.Prefix] = l, struct{}{}
+	t.version++
+	if l.Address.IsValid() {
+		t.through[l.Address] = append(t.through[l.Address], l.Prefix)
+	}
+	t.noteEnd(l)
+}
+
+func (t *Table) noteEnd(l *Lease) {
+	if end := l.end(); !end.IsZero() && (t.firstEnd.IsZero() || end.Before(t.firstEnd)) {
+		t.firstEnd = end
+	}
+}
+
+func (t *Table) remove(p netip.Prefix) {
+	l := t.leases[p]
+	if l == nil {
+		return
+	}
+	delete(t.leases, p)
+	t.dirty[p] = struct{}{}
+	t.version++
+	if rest := slices.DeleteFunc(t.through[l.Address], func(o netip.Prefix) bool { return o == p }); len(rest) > 0 {
+		t.through[l.Address] = rest
+	} else {
+		delete(t.through, l.Address)
+	}
+}
+
+// HasEnded reports whether a lease has ended before the time, as far as the table knows. It may have been renewed.
+func (t *Table) HasEnded(before time.Time) bool {
+	if t.firstEnd.IsZero() || !t.firstEnd.Before(before) {
+		return false
+	}
+	t.firstEnd = time.Time{}
+	for _, l := range t.leases {
+		t.noteEnd(l)
+	}
+	return !t.firstEnd.IsZero() && t.firstEnd.Before(before)
+}
+
+// Expire removes the leases that have ended before the time.
+func (t *Table) Expire(before time.Time) {
+	if !t.HasEnded(before) {
+		return
+	}
+	for p, l := range t.leases {
+		if end := l.end(); !end.IsZero() && end.Before(before) {
+			t.remove(p)
+		}
+	}
+}
+
+// Version changes whenever a lease does.
+func (t *Table) Version() uint64 { return t.version }
+
+// Leases returns what servers have reported, in no order. The leases never change, so they may be read while the table does.
+func (t *Table) Leases() []*Lease {
+	out := make([]*Lease, 0, len(t.leases))
+	for _, l := range t.leases {
+		if l.DUID != nil {
+			out = append(out, l)
+		}
+	}
+	return out
+}
+
+// adoptedFor is how long a route stays without a server's word if the state file says that its lease has ended: it may be renewed.
+const adoptedFor = time.Minute
+
+// Restore is called once, after SetInterfaces and SetRoutes, with the leases of the state file. The kernel's routes may be newer than
+// that file. So they stay as they are until a server has answered, whatever the file says.
+func (t *Table) Restore(saved []*Lease, now time.Time) {
+	ends := map[netip.Prefix]time.Time{}
+	for _, l := range saved {
+		_, routed := t.installed[l.Prefix]
+		if l.end().After(now) {
+			t.addLink(l.Link)
+			t.put(l)
+		} else if routed {
+			ends[l.Prefix] = now.Add(adoptedFor)
+		}
+	}
+	for p, r := range t.installed {
+		if !r.Via.IsValid() {
+			continue
+		}
+		if l := t.leases[p]; l == nil {
+			t.put(&Lease{Prefix: p, Until: ends[p], adopted: &r})
+		} else if want, _ := t.place(l); want.Via != r.Via || want.Index != r.Index {
+			t.put(&Lease{Prefix: p, Until: l.Until, adopted: &r})
+		}
+	}
+}
