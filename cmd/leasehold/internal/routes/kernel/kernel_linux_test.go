@@ -152,6 +152,16 @@ func TestRouteIsAddedChangedAndRemoved(t *testing.T) {
 	r.wantRoutes()
 }
 
+// While a routing daemon changes the table, the kernel's list can lack routes, which the caller then adds.
+func TestOwnRouteCanBeAddedAgain(t *testing.T) {
+	r := newRouter(t, Config{})
+	r.apply(nil, additions(2)...)
+	moved := route(1)
+	moved.Via = route(9).Via
+	r.apply(nil, table.Change{New: route(0)}, table.Change{New: moved})
+	r.wantRoutes(route(0), moved)
+}
+
 func TestForeignRoutesStay(t *testing.T) {
 	r := newRouter(t, Config{})
 	r.ip("route add 2001:db8:8000::/48 via fe80::1 dev cust1 proto static metric 1139",

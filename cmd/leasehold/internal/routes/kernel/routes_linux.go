@@ -24,7 +24,7 @@ const (
 )
 
 // Routes returns our routes in the table, of any metric, sorted by prefix. If another program changes the table meanwhile, the kernel
-// can leave routes out.
+// can leave routes out; Apply accepts it if they are added again.
 func (k *Kernel) Routes() ([]table.Route, error) {
 	filter := &rtnetlink.RouteMessage{Family: unix.AF_INET6, Protocol: Protocol, Attributes: rtnetlink.RouteAttributes{Table: k.table}}
 	routes, err := dump(k.read, unix.RTM_GETROUTE, filter, k.routeOf)
@@ -103,7 +103,37 @@ func (k *Kernel) applyBatch(changes []table.Change, first int, failed map[int]er
 	if err := k.send(requests, failed); err != nil {
 		return err
 	}
+	var again []request
+	for _, r := range requests {
+		if errors.Is(failed[r.change], unix.EEXIST) && k.occupiedByUs(r.route) {
+			delete(failed, r.change)
+			r.flags = netlink.Create | netlink.Replace
+			again = append(again, r)
+		}
+	}
+	if err := k.send(again, failed); err != nil {
+		return err
+	}
 	return k.send(slices.DeleteFunc(outdated, func(r request) bool { return failed[r.change] != nil }), failed)
+}
+
+// occupiedByUs reports whether the route that has r's prefix and metric is ours, as one is that Routes has missed. The kernel can look up
+// only what it would use for a packet, so the answer is also false if the route is unreachable, or hidden by a better one.
+func (k *Kernel) occupiedByUs(r table.Route) bool {
+	m := rtnetlink.RouteMessage{
+		Family: unix.AF_INET6, DstLength: 128, Flags: unix.RTM_F_FIB_MATCH,
+		Attributes: rtnetlink.RouteAttributes{Dst: r.Prefix.Addr().AsSlice(), OutIface: uint32(r.Index)}, // the interface selects the VRF
+	}
+	data, err := m.MarshalBinary()
+	if err != nil {
+		return false
+	}
+	answer, err := k.read.Execute(netlink.Message{Header: netlink.Header{Type: unix.RTM_GETROUTE, Flags: netlink.Request}, Data: data})
+	if err != nil || len(answer) != 1 || m.UnmarshalBinary(answer[0].Data) != nil {
+		return false
+	}
+	found, ours := k.routeOf(&m)
+	return ours && found.Prefix == r.Prefix && found.Metric == r.Metric && len(m.Attributes.Multipath) == 0
 }
 
 // send sends the requests in one system call, and adds the refusals to failed. Only the last request asks for an acknowledgement: the
