@@ -28,6 +28,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/relays"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/revoke"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/routes"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/search"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/revocation"
@@ -64,6 +65,7 @@ func jsonLines(t *testing.T, root *cobra.Command) []string {
 		fieldsOf(t, "leasehold relays", filled[relays.Object]()),
 		fieldsOf(t, "leasehold relays add", filled[policy.ChangeObject]()),
 		fieldsOf(t, "leasehold relays remove", filled[policy.ChangeObject]()),
+		fieldsOf(t, "leasehold routes", filled[routes.Event]()),
 		fieldsOf(t, "leasehold find", filled[search.Client]()),
 		fieldsOf(t, "leasehold feed push --ack", filled[agent.AckLine]()),
 		fieldsOf(t, "cluster.json", filled[localcluster.Cluster]()),

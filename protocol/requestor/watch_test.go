@@ -277,3 +277,22 @@ func TestTableIsBounded(t *testing.T) {
 		t.Errorf("%d bindings in the table, want 3", got)
 	}
 }
+
+// Without a table any number of bindings may come, and missing data is the caller's to recover: the server gets no bulk query.
+func TestWatchWithoutTable(t *testing.T) {
+	s := newStage(t, map[string][]script{"a": {func(p *peer) {
+		_ = p.read() && p.reply(base(100), holds('a', 1, 50, 0)) && p.data(base(100), holds('b', 2, 50, 0)) && p.data(base(101), says(dhcpv6.StatusDataMissing))
+		p.gone()
+	}}})
+	q, changes := byRelay, 0
+	q.Table, q.NoTable = NewReplica(1), true
+	err := Watch(t.Context(), []string{"a"}, s.config(), q, func(e *Event) error {
+		if e.Client != nil {
+			changes++
+		}
+		return nil
+	})
+	if !errors.Is(err, ErrDataMissing) || changes != 2 || len(q.Table.Holdings()) != 0 {
+		t.Errorf("%v after %d changes, and the table has %v", err, changes, q.Table.Holdings())
+	}
+}

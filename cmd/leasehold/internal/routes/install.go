@@ -127,7 +127,7 @@ func (s *service) note(changes []table.Change, failed map[int]error, unplaced []
 		}
 	}
 	for _, u := range unplaced {
-		s.out.write(event{Event: eventUnplaced, Prefix: u.Prefix, Reason: u.Reason})
+		s.out.write(Event{Event: eventUnplaced, Prefix: u.Prefix, Reason: u.Reason})
 	}
 }
 
@@ -138,7 +138,7 @@ func (s *service) inspectNextHops() error {
 	if err != nil {
 		return fmt.Errorf("read the neighbours: %w", err)
 	}
-	var events []event
+	var events []Event
 	s.with(func(t *table.Table) {
 		now := map[table.Route]bool{}
 		for _, r := range t.Through(failed) {

@@ -53,7 +53,7 @@ func (s *service) once(ctx context.Context) (Report, error) {
 	}
 	report := Report{Links: len(r.links), Unknown: r.unknown, Unanswered: r.err, Unplaced: map[netip.Prefix]string{}}
 	next := s.out.each
-	s.out.each = func(e event) {
+	s.out.each = func(e Event) {
 		switch e.Event {
 		case eventUnplaced, eventRefused:
 			report.Unplaced[e.Prefix] = e.Reason

@@ -27,8 +27,8 @@ const (
 	eventAnswers  = "answers" // the kernel no longer has the next hop as failed
 )
 
-// event is a line of --json.
-type event struct {
+// Event is a line of --json.
+type Event struct {
 	Event       string       `json:"event"`
 	Prefix      netip.Prefix `json:"prefix"`
 	Via         netip.Addr   `json:"via,omitzero"`
@@ -37,12 +37,12 @@ type event struct {
 	Reason      string       `json:"reason,omitempty"`
 }
 
-func routeEvent(kind string, r table.Route, name string) event {
-	return event{Event: kind, Prefix: r.Prefix, Via: r.Via, Interface: name, Unreachable: !r.Via.IsValid()}
+func routeEvent(kind string, r table.Route, name string) Event {
+	return Event{Event: kind, Prefix: r.Prefix, Via: r.Via, Interface: name, Unreachable: !r.Via.IsValid()}
 }
 
 // String is the event in the words of ip-route(8).
-func (e event) String() string {
+func (e Event) String() string {
 	s := fmt.Sprintf("%s %v", e.Event, e.Prefix)
 	if e.Unreachable {
 		s += " unreachable"
@@ -57,7 +57,7 @@ func (e event) String() string {
 
 // output reports events: all of them to each, and some in the log.
 type output struct {
-	each  func(event) // nil: nobody
+	each  func(Event) // nil: nobody
 	lines *bufio.Writer
 	log   *slog.Logger
 	limit *rate.Limiter // of warnings
@@ -73,7 +73,7 @@ func newOutput(log *slog.Logger) *output {
 func (o *output) printTo(w io.Writer, asJSON bool) {
 	o.lines = bufio.NewWriterSize(w, 64<<10)
 	encoder := json.NewEncoder(o.lines)
-	o.each = func(e event) {
+	o.each = func(e Event) {
 		if asJSON {
 			_ = encoder.Encode(e)
 		} else {
@@ -82,7 +82,7 @@ func (o *output) printTo(w io.Writer, asJSON bool) {
 	}
 }
 
-func (o *output) write(e event) {
+func (o *output) write(e Event) {
 	if o.each != nil {
 		o.each(e)
 	}

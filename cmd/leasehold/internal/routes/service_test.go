@@ -1,0 +1,178 @@
+package routes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net"
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/routes/table"
+	"github.com/leasehold/leasehold/protocol/dhcpv6"
+	lq "github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
+)
+
+// site is a kernel, and a server without active leasequery, for tests in which hours pass. Real sockets would stop the clock of synctest.
+type site struct {
+	mu      sync.Mutex
+	routes  map[netip.Prefix]table.Route
+	removed int
+	ends    map[int]time.Time // of the server's leases, by customer
+	gone    bool              // the server
+	queries int
+}
+
+func (s *site) with(f func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f()
+}
+
+func (s *site) Interfaces() ([]table.Interface, error) {
+	return []table.Interface{{Index: 2, Name: "cust1", Up: true, Addresses: []netip.Prefix{netip.MustParsePrefix("2001:db8:1::1/64")}}}, nil
+}
+
+func (s *site) Routes() (all []table.Route, _ error) {
+	s.with(func() { all = slices.Collect(maps.Values(s.routes)) })
+	return all, nil
+}
+
+func (s *site) Apply(changes []table.Change) (map[int]error, error) {
+	s.with(func() {
+		for _, c := range changes {
+			if c.New.Prefix.IsValid() {
+				s.routes[c.New.Prefix] = c.New
+			} else {
+				delete(s.routes, c.Old.Prefix)
+				s.removed++
+			}
+		}
+	})
+	return nil, nil
+}
+
+func (s *site) Watch(ctx context.Context, _ func()) error {
+	<-ctx.Done()
+	return nil
+}
+
+func (s *site) FailedNeighbours() (map[table.NextHop]bool, error) { return nil, nil }
+
+func (s *site) dial(context.Context, string) (conn net.Conn, err error) {
+	s.with(func() {
+		if s.gone {
+			err = &net.OpError{Op: "dial", Err: errors.New("no route to host")}
+			return
+		}
+		var own net.Conn
+		conn, own = net.Pipe()
+		go s.answer(own)
+	})
+	return conn, err
+}
+
+// answer answers one bulk query, and closes the connection of a subscription.
+func (s *site) answer(c net.Conn) {
+	defer c.Close()
+	query, err := dhcpv6.NewReader(c, nil).Next()
+	if err != nil || dhcpv6.MessageType(query[0]) != dhcpv6.MessageLeasequery {
+		return
+	}
+	var out []byte
+	add := func(t dhcpv6.MessageType, options ...[]byte) {
+		m := lq.Cat([]byte{byte(t)}, query[1:4], lq.Cat(options...))
+		out = lq.Cat(out, lq.U16(len(m)), m)
+	}
+	id, _ := dhcpv6.Options(query[4:]).First(dhcpv6.OptionClientID)
+	kind, head := dhcpv6.MessageLeasequeryReply, lq.Cat(lq.Opt(1, id), lq.Opt(2, []byte("server")))
+	s.with(func() {
+		s.queries++
+		for n, end := range s.ends {
+			if left := uint32(max(time.Until(end), 0) / time.Second); left > 0 {
+				relay := lq.Opt(47, lq.Addr("2001:db8:ff::2"), lq.RelayForw(0, "2001:db8:1::1", fmt.Sprintf("fe80::%d", n)))
+				add(kind, head, lq.ClientData(fmt.Sprint("customer", n), 0, lq.IAPrefix(fmt.Sprintf("2001:db8:%d000::/56", n), left, left), relay))
+				kind, head = dhcpv6.MessageLeasequeryData, nil
+			}
+		}
+	})
+	if head == nil {
+		kind = dhcpv6.MessageLeasequeryDone
+	}
+	add(kind, head)
+	_, _ = c.Write(out) // the requestor may have left
+}
+
+// run runs the service while during does. after lets time pass, and then wants so many routes in the kernel.
+func (s *site) run(t *testing.T, stateFile string, during func(after func(d time.Duration, routes int))) {
+	t.Helper()
+	cfg := config.DefaultRoutes()
+	cfg.Servers, cfg.StateFile = []string{"server"}, stateFile
+	log := slog.New(slog.NewTextHandler(t.Output(), nil))
+	service, err := newService(cfg, s, log, newOutput(log))
+	clitest.Must(t, err)
+	service.client.Dial = s.dial
+	ctx, cancel := context.WithCancel(t.Context())
+	ended := make(chan error)
+	go func() { ended <- service.Run(ctx) }()
+	<-service.Ready()
+	during(func(d time.Duration, routes int) {
+		t.Helper()
+		pause(ctx, d)
+		synctest.Wait()
+		if got, _ := s.Routes(); len(got) != routes {
+			t.Errorf("%v later: %v, want %d routes", d, got, routes)
+		}
+	})
+	cancel()
+	clitest.Must(t, <-ended)
+}
+
+func TestServersGoneForAnHour(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		file, now := filepath.Join(t.TempDir(), "state"), time.Now()
+		s := &site{routes: map[netip.Prefix]table.Route{}, ends: map[int]time.Time{1: now.Add(20 * time.Minute), 2: now.Add(50 * time.Minute), 3: now.Add(2 * time.Hour)}}
+		s.run(t, file, func(after func(time.Duration, int)) {
+			after(0, 3)
+			s.with(func() { s.gone = true })
+			after(20*time.Minute-time.Second, 3)
+			after(10*time.Second, 2)
+		})
+		clear(s.routes) // the router restarts
+		s.run(t, file, func(after func(time.Duration, int)) {
+			after(0, 2)
+			after(29*time.Minute, 2)
+			after(11*time.Minute, 1)
+			s.with(func() { s.gone, s.ends[1] = false, time.Now().Add(time.Hour) })
+			after(2*time.Second, 2)
+		})
+	})
+}
+
+// Without a subscription, a lease that is shorter than the poll interval keeps its route as long as it is renewed.
+func TestUnseenRenewalsKeepTheRoute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &site{routes: map[netip.Prefix]table.Route{}, ends: map[int]time.Time{1: time.Now().Add(time.Minute)}}
+		s.run(t, "", func(after func(time.Duration, int)) {
+			for range 120 {
+				after(30*time.Second, 1)
+				s.with(func() { s.ends[1] = time.Now().Add(time.Minute) })
+			}
+			after(70*time.Second, 0)
+			s.with(func() { s.ends[2] = time.Now().Add(time.Hour) })
+			after(5*time.Minute+time.Second, 1)
+		})
+		if s.removed != 1 || s.queries > 130 {
+			t.Errorf("%d routes were removed, and %d queries sent", s.removed, s.queries)
+		}
+	})
+}
