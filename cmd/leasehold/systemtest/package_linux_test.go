@@ -18,8 +18,8 @@ import (
 // packaged are machines on which administrators install, upgrade and remove the Debian package of Leasehold: /root/former.deb has the program
 // of the last release, /root/new.deb this one's, and /root/byhand what somebody had who set up that release by hand.
 type packaged struct {
-	t                             *testing.T
-	fresh, byHand, later, another *netlab.Machine
+	t                                     *testing.T
+	fresh, byHand, later, another, router *netlab.Machine
 }
 
 func newPackaged(t *testing.T) *packaged {
@@ -42,8 +42,8 @@ func newPackaged(t *testing.T) *packaged {
 	unit, err := exec.Command("git", "show", firstRelease+":deploy/systemd/leasehold.service").Output()
 	clitest.Must(t, err)
 	clitest.Must(t, os.WriteFile(filepath.Join(root, "byhand/leasehold.service"), unit, 0o644))
-	machines := netlab.New(t).Machines(files, "fresh", "byhand", "later", "another")
-	return &packaged{t: t, fresh: machines[0], byHand: machines[1], later: machines[2], another: machines[3]}
+	machines := netlab.New(t).Machines(files, "fresh", "byhand", "later", "another", "router")
+	return &packaged{t: t, fresh: machines[0], byHand: machines[1], later: machines[2], another: machines[3], router: machines[4]}
 }
 
 // run runs a script on a machine, as an administrator.
@@ -86,6 +86,7 @@ func TestPackage(t *testing.T) {
 	p := newPackaged(t)
 	for name, step := range map[string]func(*packaged){
 		"on a bare machine": (*packaged).onBareMachine, "over a node set up by hand": (*packaged).overHand, "before an agent's files": (*packaged).beforeAgent,
+		"on a router": (*packaged).onRouter,
 	} {
 		t.Run(name, func(t *testing.T) {
 			own := *p
@@ -116,7 +117,7 @@ func (p *packaged) onBareMachine() {
 	p.require(m, "leasehold query 2001:db8::1", "2001:db8::1")
 	p.tooLate()
 	p.require(m, `readlink /proc/$(systemctl show --property MainPID --value leasehold)/exe`, `^/usr/bin/leasehold\n$`)
-	for _, unit := range []string{"leasehold", "leasehold-feed", "leasehold-ui"} {
+	for _, unit := range []string{"leasehold", "leasehold-feed", "leasehold-ui", "leasehold-routes"} {
 		out := p.run(m, "systemd-analyze security --no-pager "+unit+" | tail -n 1")
 		score := regexp.MustCompile(`: ([0-9.]+) `).FindStringSubmatch(out)
 		if score == nil {

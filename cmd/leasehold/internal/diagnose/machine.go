@@ -19,7 +19,7 @@ func machineRules() []Rule {
 		Cure:   "Run `leasehold doctor` on a node, or name the nodes with --cluster.",
 	}, {
 		ID: ConfigError, About: Machine, Severity: Critical,
-		Means:  "The file of this machine's node or agent has an error, or names a file that cannot be used.",
+		Means:  "The file of this machine's node, agent or `leasehold routes` has an error, or names a file that cannot be used.",
 		Effect: "The program does not start, and refuses a reload.",
 		Cure:   "Correct the file.",
 	}, {
@@ -38,7 +38,7 @@ func machineRules() []Rule {
 		Cure: "Read the agent's log.", Commands: []string{"journalctl -u leasehold-feed -p warning"},
 	}, {
 		ID: ConfigWarning, About: Machine, Severity: Note,
-		Means:  "`leasehold config check` has a warning about the file of this machine's node or agent.",
+		Means:  "`leasehold config check` has a warning about a configuration file of this machine.",
 		Effect: "A setting may not do what you expect.",
 		Cure:   "Look at that key.",
 	}, {

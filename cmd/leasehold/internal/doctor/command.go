@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/monitor"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/routes"
 	"github.com/leasehold/leasehold/fsm/binding"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
@@ -33,6 +34,8 @@ func Command() *cobra.Command {
 		Short: "Find out what is wrong, and what to do",
 		Long: "Report what is wrong with the cluster, its sources and its relays: what it means for customers, and what to type. It needs no\n" +
 			"quorum. On the machine of a node or an agent it also checks that machine, even if nothing runs.\n\n" +
+			"On a router with /etc/leasehold/routes.yaml it asks the servers as `leasehold routes` does, and checks the routes and the kernel's\n" +
+			"settings. There it asks a cluster only if one is named.\n\n" +
 			"Exit status: 0 if nothing is critical, 1 if something is, 2 if it could not ask the cluster.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -62,10 +65,11 @@ func Command() *cobra.Command {
 
 // examination is what one run of all checks has found.
 type examination struct {
-	last     bool              // no further run follows: nobody waits for a node that is starting
-	overview *adminv1.Overview // nil: no node answered
-	findings []*diagnose.Finding
-	checked  []string // what was checked, for people
+	last       bool              // no further run follows: nobody waits for a node that is starting
+	overview   *adminv1.Overview // nil: no node answered
+	routerOnly bool              // this machine was checked as a router, and has no cluster to ask
+	findings   []*diagnose.Finding
+	checked    []string // what was checked, for people
 }
 
 func (e *examination) add(id string, f *diagnose.Finding) {
@@ -78,13 +82,20 @@ func (e *examination) skip(subject, what, why string) {
 
 func examine(ctx context.Context, call *cli.AdminCall, last bool) *examination {
 	e := examination{last: last}
-	o, err := monitor.Ask(ctx, call, 0)
-	e.overview = o
-	e.node(ctx, cli.NodeFile())
+	router := e.router(ctx, routes.ConfigFile())
+	example := router && isExample(cli.NodeFile()) // it comes with the package, and a router does not need it
+	e.routerOnly = router && (call.Flag.Unnamed() != "" || example && call.Flag.OwnNode())
+	var err error
+	if !e.routerOnly {
+		e.overview, err = monitor.Ask(ctx, call, 0)
+	}
+	if !example {
+		e.node(ctx, cli.NodeFile())
+	}
 	e.agent(ctx, cli.AgentFile())
 	if err != nil {
 		e.add(diagnose.ClusterUnreachable, &diagnose.Finding{Title: "No node of the cluster answers", Evidence: err.Error()})
-	} else {
+	} else if !e.routerOnly {
 		e.cluster()
 	}
 	diagnose.Sort(e.findings)
@@ -117,7 +128,7 @@ func (e *examination) status(strict bool) int {
 	switch {
 	case bad || strict && restarting:
 		return statusFound
-	case e.overview == nil:
+	case e.overview == nil && !e.routerOnly:
 		return statusUnchecked
 	}
 	return 0

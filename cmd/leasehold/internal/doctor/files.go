@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 )
 
-// file adds what reading the file of a node or an agent has shown. It returns whether the file can be used for further checks.
+// file adds what reading a configuration file has shown. It returns whether the file can be used for further checks.
 func (e *examination) file(file string, warnings []config.Problem, err error) bool {
 	switch {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
