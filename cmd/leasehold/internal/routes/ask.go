@@ -40,6 +40,7 @@ func (s *service) ask(ctx context.Context, dialTimeout time.Duration) (r round) 
 	client.DialTimeout, client.Keep = dialTimeout, &requestor.Connections{}
 	defer client.Keep.Close()
 	for _, link := range r.links {
+		s.with(func(t *table.Table) { t.Asking(link) })
 		err := s.askLink(ctx, client, link, func(c *requestor.Client) {
 			if r.base == nil && c.HasBaseTime {
 				r.base = new(c.BaseTime - uint32(time.Since(began)/time.Second) - 1)
@@ -64,7 +65,7 @@ func (s *service) ask(ctx context.Context, dialTimeout time.Duration) (r round) 
 	}
 	if ctx.Err() == nil {
 		s.with(func(t *table.Table) {
-			t.EndRound(r.err == nil)
+			t.EndRound(r.err == nil && r.answered > 0)
 			t.Expire(began.Add(-rounding))
 		})
 		signal(s.dirty)
@@ -76,9 +77,13 @@ func (s *service) ask(ctx context.Context, dialTimeout time.Duration) (r round) 
 
 // askLink asks for the clients of one link. The table gets them only if the answer is complete.
 func (s *service) askLink(ctx context.Context, client requestor.Config, link netip.Prefix, seen func(*requestor.Client)) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
 	failed := map[string]bool{}
 	client.Report = func(a requestor.Attempt) {
-		if !notConfigured(a.Err) {
+		if notConfigured(a.Err) {
+			cancel(a.Err) // the others are of the same cluster, and one of them may be silent
+		} else {
 			failed[a.Server] = true
 		}
 	}
@@ -93,6 +98,9 @@ func (s *service) askLink(ctx context.Context, client requestor.Config, link net
 			s.servers = append(s.servers[1:], s.servers[0])
 			break
 		}
+	}
+	if why := context.Cause(ctx); err != nil && notConfigured(why) {
+		return why
 	}
 	return err
 }
@@ -135,7 +143,8 @@ func unconnected(err error) bool {
 	all, ok := errors.AsType[*requestor.AttemptsError](err)
 	return ok && !slices.ContainsFunc(all.Attempts, func(a requestor.Attempt) bool {
 		op, ok := errors.AsType[*net.OpError](a.Err)
-		return !errors.Is(a.Err, requestor.ErrSilent) && (!ok || op.Op != "dial")
+		_, unnamed := errors.AsType[*net.DNSError](a.Err)
+		return !unnamed && !errors.Is(a.Err, requestor.ErrSilent) && (!ok || op.Op != "dial")
 	})
 }
 

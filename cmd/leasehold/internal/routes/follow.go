@@ -68,6 +68,8 @@ func (s *service) follow(ctx context.Context) {
 			pause(ctx, eagerPause)
 		case r.aborted && unconnected(r.err):
 			pause(ctx, time.Second)
+		case r.aborted && eager:
+			pause(ctx, f.slower(time.Second))
 		case r.aborted:
 			pause(ctx, f.slower(longestAway))
 		case r.err != nil:
@@ -104,6 +106,7 @@ func (f *follower) wait(ctx context.Context, last round, retry time.Duration) {
 		case <-f.newLinks:
 			var are bool
 			if f.with(func(t *table.Table) { are = t.HasNewLinks() }); are {
+				pause(ctx, last.took-time.Since(began)) // interfaces that come one after the other get at most half of the time
 				return
 			}
 		case err := <-ended:

@@ -11,8 +11,9 @@ import (
 )
 
 const (
-	inspectEvery = 10 * time.Second // next hops are looked at, and refused routes tried again
-	readyAfter   = 20 * time.Second // at the latest: a server that hangs must not hold up the router's start
+	inspectEvery = 10 * time.Second       // next hops are looked at, and refused routes tried again
+	kernelPause  = 250 * time.Millisecond // after an error of the kernel
+	readyAfter   = 20 * time.Second       // at the latest: a server that hangs must not hold up the router's start
 )
 
 // keepInstalled makes the kernel's routes follow the table until ctx ends.
@@ -46,12 +47,23 @@ func (s *service) keepInstalled(ctx context.Context) error {
 			err = s.inspectNextHops()
 		}
 		if err = cmp.Or(err, s.install()); err != nil {
+			s.kernelFailed(err)
+			stale, rested = nil, time.After(kernelPause)
+		}
+		if err := s.out.flush(); err != nil {
 			return err
 		}
 		if stands {
 			s.setReady()
 		}
 	}
+}
+
+// kernelFailed handles an error that may pass, as when thousands of interfaces are made while they are listed. The kernel is read again,
+// which also shows which changes were made.
+func (s *service) kernelFailed(err error) {
+	s.failing.Do(func() { s.log.Error("cannot use the kernel's routes; retrying", "error", err) })
+	signal(s.stale)
 }
 
 // readKernel gives the kernel's interfaces and routes to the table.
@@ -86,8 +98,8 @@ func (s *service) install() error {
 			}
 		}
 		s.note(changes, failed, unplaced)
-		if err := s.out.flush(); err != nil || len(failed) == 0 { // after a refusal an old route may have to go
-			return err
+		if len(failed) == 0 { // after a refusal an old route may have to go
+			return nil
 		}
 	}
 }

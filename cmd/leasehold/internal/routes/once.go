@@ -66,10 +66,7 @@ func (s *service) once(ctx context.Context) (Report, error) {
 			next(e)
 		}
 	}
-	if err := s.install(); err != nil {
-		return report, err
-	}
-	err := errors.Join(s.inspectNextHops(), s.out.flush())
+	err := errors.Join(s.install(), s.inspectNextHops(), s.out.flush())
 	report.Routes, _, _ = s.table.Counts()
 	slices.SortFunc(report.Silent, netip.Prefix.Compare)
 	return report, err

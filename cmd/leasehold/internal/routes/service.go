@@ -6,9 +6,10 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
-	"slices"
 	"sync"
 	"time"
+
+	"golang.org/x/time/rate"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
@@ -44,6 +45,7 @@ type service struct {
 	// Of the goroutine that installs.
 	silent  map[table.Route]bool
 	refused map[netip.Prefix]bool // reported already
+	failing rate.Sometimes        // logs errors of the kernel
 
 	mu    sync.Mutex
 	table *table.Table
@@ -59,12 +61,19 @@ type service struct {
 
 func newService(cfg config.Routes, k router, log *slog.Logger, out *output) (*service, error) {
 	s := &service{
-		cfg: cfg, kernel: k, log: log, out: out, metrics: newMetrics(), servers: slices.Clone(cfg.Servers), table: table.New(cfg.Table()),
-		silent: map[table.Route]bool{}, refused: map[netip.Prefix]bool{},
+		cfg: cfg, kernel: k, log: log, out: out, metrics: newMetrics(), table: table.New(cfg.Table()),
+		silent: map[table.Route]bool{}, refused: map[netip.Prefix]bool{}, failing: rate.Sometimes{Interval: time.Minute},
 		dirty: make(chan struct{}, 1), stale: make(chan struct{}, 1), newLinks: make(chan struct{}, 1),
 		asked: make(chan struct{}), alive: make(chan struct{}), ready: make(chan struct{}),
 	}
 	s.client = requestor.Config{ClientID: cli.NewDUID(), Tolerant: true, Rounds: 1, Patience: patience, DataTimeout: dataTimeout, SpoolMemory: spoolMemory}
+	for _, given := range cfg.Servers {
+		server, err := requestor.ServerAddress(given) // as failed attempts name it
+		if err != nil {
+			return nil, err
+		}
+		s.servers = append(s.servers, server)
+	}
 	if t := cfg.TLS; t.Certificate != "" {
 		var err error
 		if s.client.TLS, err = starttls.NewClient(starttls.ClientFiles{CA: t.CA, Certificate: t.Certificate, Key: t.Key, ServerName: t.ServerName}); err != nil {
@@ -79,16 +88,21 @@ func (s *service) Ready() <-chan struct{} { return s.ready }
 
 func (s *service) setReady() { s.readyOnce.Do(func() { close(s.ready) }) }
 
-// Run keeps the routes until ctx ends, and then leaves them in the kernel. It returns an error only if it cannot use the kernel.
+// Run keeps the routes until ctx ends, and then leaves them in the kernel. It returns an error if it cannot watch the kernel or print.
 func (s *service) Run(ctx context.Context) error {
 	saved, err := readState(s.cfg.StateFile, time.Now())
 	if err != nil {
 		s.log.Warn("cannot read the state file; routes come when a server has answered", "error", err)
 	}
-	if err := s.begin(saved); err != nil {
-		return err
+	for err := s.begin(saved); err != nil; err = s.begin(saved) {
+		if s.kernelFailed(err); !pause(ctx, kernelPause) {
+			return nil
+		}
 	}
 	if err := s.install(); err != nil {
+		s.kernelFailed(err)
+	}
+	if err := s.out.flush(); err != nil {
 		return err
 	}
 	if installed, _, _ := s.table.Counts(); len(saved) > 0 {

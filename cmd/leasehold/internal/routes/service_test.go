@@ -30,6 +30,8 @@ type site struct {
 	ends    map[int]time.Time // of the server's leases, by customer
 	gone    bool              // the server
 	queries int
+	busy    int // so many lists of the interfaces fail
+	wasted  int // connections to a server that is silent
 }
 
 func (s *site) with(f func()) {
@@ -38,8 +40,13 @@ func (s *site) with(f func()) {
 	f()
 }
 
-func (s *site) Interfaces() ([]table.Interface, error) {
-	return []table.Interface{{Index: 2, Name: "cust1", Up: true, Addresses: []netip.Prefix{netip.MustParsePrefix("2001:db8:1::1/64")}}}, nil
+func (s *site) Interfaces() (_ []table.Interface, err error) {
+	s.with(func() {
+		if s.busy--; s.busy >= 0 {
+			err = errors.New("interrupted")
+		}
+	})
+	return []table.Interface{{Index: 2, Name: "cust1", Up: true, Addresses: []netip.Prefix{netip.MustParsePrefix("2001:db8:1::1/64")}}}, err
 }
 
 func (s *site) Routes() (all []table.Route, _ error) {
@@ -68,7 +75,12 @@ func (s *site) Watch(ctx context.Context, _ func()) error {
 
 func (s *site) FailedNeighbours() (map[table.NextHop]bool, error) { return nil, nil }
 
-func (s *site) dial(context.Context, string) (conn net.Conn, err error) {
+func (s *site) dial(ctx context.Context, server string) (conn net.Conn, err error) {
+	if server == "[2001:db8::dead]:547" {
+		s.with(func() { s.wasted++ })
+		<-ctx.Done()
+		return nil, &net.OpError{Op: "dial", Err: ctx.Err()}
+	}
 	s.with(func() {
 		if s.gone {
 			err = &net.OpError{Op: "dial", Err: errors.New("no route to host")}
@@ -113,10 +125,11 @@ func (s *site) answer(c net.Conn) {
 }
 
 // run runs the service while during does. after lets time pass, and then wants so many routes in the kernel.
-func (s *site) run(t *testing.T, stateFile string, during func(after func(d time.Duration, routes int))) {
+func (s *site) run(t *testing.T, stateFile string, during func(after func(d time.Duration, routes int)), sets ...string) {
 	t.Helper()
-	cfg := config.DefaultRoutes()
-	cfg.Servers, cfg.StateFile = []string{"server"}, stateFile
+	cfg, _, err := config.ParseRoutes("file", []byte("servers: [server]"), sets)
+	clitest.Must(t, err)
+	cfg.StateFile = stateFile
 	log := slog.New(slog.NewTextHandler(t.Output(), nil))
 	service, err := newService(cfg, s, log, newOutput(log))
 	clitest.Must(t, err)
@@ -173,6 +186,17 @@ func TestUnseenRenewalsKeepTheRoute(t *testing.T) {
 		})
 		if s.removed != 1 || s.queries > 130 {
 			t.Errorf("%d routes were removed, and %d queries sent", s.removed, s.queries)
+		}
+	})
+}
+
+// The first server is silent, and the kernel busy. Neither keeps the routes away, and that server is not waited for again.
+func TestSilentServerIsAskedLast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &site{routes: map[netip.Prefix]table.Route{}, ends: map[int]time.Time{1: time.Now().Add(time.Hour)}, busy: 3}
+		s.run(t, "", func(after func(time.Duration, int)) { after(30*time.Minute, 1) }, "servers=['2001:db8::dead', server]", "active=false")
+		if s.wasted != 1 || s.queries < 5 {
+			t.Errorf("%d of %d queries went to the silent server first", s.wasted, s.queries)
 		}
 	})
 }

@@ -124,6 +124,6 @@ func (s *service) keepState(ctx context.Context) {
 		} else if !failing {
 			s.log.Error("cannot write the state file; after a restart of the router, routes come only when a server has answered", "error", err)
 		}
-		failing, rest = err != nil, min(max(time.Duration(len(leases))*time.Millisecond, time.Second), time.Minute)
+		failing, rest = err != nil, min(max(time.Duration(len(leases))*time.Second/5000, time.Second), time.Minute)
 	}
 }

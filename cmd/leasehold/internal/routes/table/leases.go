@@ -36,6 +36,8 @@ func (t *Table) Apply(c *requestor.Client, asked netip.Prefix, now time.Time) (n
 		}
 		switch {
 		case p.Valid == 0 && !same && (old == nil || old.adopted == nil): // the end of a former client's lease has come late
+		case p.Valid > 0 && c.Flaw != nil && old != nil && old.adopted != nil: // its relay data cannot be read
+			t.put(&Lease{Prefix: l.Prefix, Until: l.Until, round: t.round, adopted: old.adopted})
 		case p.Valid == 0 || !l.Link.IsValid(): // it has ended, or is behind another router now
 			t.remove(l.Prefix)
 		default:
@@ -84,7 +86,7 @@ func (t *Table) locate(c *requestor.Client, asked netip.Prefix, now time.Time) L
 	case l.Link.IsValid():
 	case asked.IsValid():
 		l.Link = asked
-	case relayed: // behind a further relay that is not configured
+	case relayed && slices.ContainsFunc(c.Prefixes, func(p requestor.Prefix) bool { return p.Valid > 0 }): // behind a further relay that is not configured
 		p := netip.PrefixFrom(clientLink(l.Levels), 64)
 		t.addLink(p)
 		l.Link = p.Masked()

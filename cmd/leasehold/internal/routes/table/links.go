@@ -13,7 +13,8 @@ type link struct {
 	further  *FurtherLink // nil: it is not configured
 	present  bool         // an interface has it
 	answered uint32       // the last round in which a server has reported all its clients
-	asked    bool         // a round has asked for it
+	asked    uint32       // the last round that has asked for it
+	listed   bool         // by BeginRound
 }
 
 // linkOf is the link of an interface's address. A server may divide a larger prefix into several links.
@@ -89,25 +90,30 @@ func (t *Table) SetInterfaces(all []Interface) (changed bool) {
 // keepAddresses lets an interface that has lost all its addresses keep them, unless they have moved to another. The kernel removes them
 // when the interface goes down. If several interfaces share an address, its customers would else be placed on one that is still up.
 func (t *Table) keepAddresses(all []Interface) {
-	moved := map[netip.Prefix]bool{}
+	gained := map[netip.Prefix]bool{} // by link that an interface has now: whether one has it newly
 	for _, i := range all {
 		for _, a := range i.Addresses {
-			if old := t.byName[i.Name]; old == nil || !slices.Contains(old.Addresses, a) {
-				moved[a.Masked()] = true
-			}
+			old := t.byName[i.Name]
+			gained[a.Masked()] = gained[a.Masked()] || old == nil || !slices.Contains(old.Addresses, a)
 		}
 	}
+	wentDown := map[string]bool{}
 	for n, i := range all {
 		if old := t.byName[i.Name]; old != nil && len(i.Addresses) == 0 {
-			all[n].Addresses = slices.DeleteFunc(slices.Clone(old.Addresses), func(a netip.Prefix) bool { return moved[a.Masked()] })
+			wentDown[i.Name] = !i.Up || t.wentDown[i.Name]
+			all[n].Addresses = slices.DeleteFunc(slices.Clone(old.Addresses), func(a netip.Prefix) bool {
+				newly, elsewhere := gained[a.Masked()]
+				return newly || elsewhere && !wentDown[i.Name]
+			})
 		}
 	}
+	t.wentDown = wentDown
 }
 
 // HasNewLinks reports whether there is a link that no round has asked for.
 func (t *Table) HasNewLinks() bool {
 	for _, l := range t.links {
-		if !l.asked {
+		if !l.listed {
 			return true
 		}
 	}

@@ -78,7 +78,7 @@ func (t *Table) byLevel(level Level, fit []*Interface) (via netip.Addr, _ *Inter
 		name = string(level.ID)
 	}
 	if name != "" {
-		if i := t.byName[name]; slices.Contains(fit, i) {
+		if i := t.byName[name]; i != nil && slices.ContainsFunc(i.Addresses, func(a netip.Prefix) bool { return a.Addr() == level.Link || a.Contains(level.Peer) }) {
 			return level.Peer, i, ""
 		}
 		return via, nil, fmt.Sprintf("its Interface-Id means interface %q, which is not there or does not have link-address %v", name, level.Link)

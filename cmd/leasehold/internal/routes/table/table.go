@@ -59,6 +59,7 @@ type Table struct {
 
 	// links.go
 	interfaces []Interface
+	wentDown   map[string]bool // interfaces that have had no address since then
 	links      map[netip.Prefix]*link
 	lengths    []int // of the links' prefixes, the longest first
 	byAddress  map[netip.Addr][]*Interface

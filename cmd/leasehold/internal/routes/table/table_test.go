@@ -211,6 +211,11 @@ func TestLinksDownAndUp(t *testing.T) {
 	r.want("numbered anew", "add "+p1+" fe80::a 7")
 	r.SetInterfaces([]Interface{iface(7, "cust1"), iface(8, "cust2", "2001:db8:1::1/64")})
 	r.want("the address has moved", "change "+p1+" fe80::a 8")
+	r.SetInterfaces([]Interface{iface(7, "cust1", "2001:db8:1::1/64"), iface(8, "cust2", "2001:db8:1::1/64")})
+	r.SetInterfaces([]Interface{iface(7, "cust1", "2001:db8:1::1/64"), iface(8, "cust2")})
+	r.want("it has moved back, and was added first", "change "+p1+" fe80::a 7")
+	r.SetInterfaces([]Interface{iface(7, "cust1"), iface(8, "cust2")})
+	r.want("it is missing for a moment")
 }
 
 func TestRestartChangesOnlyWhatDiffers(t *testing.T) {
@@ -229,6 +234,10 @@ func TestRestartChangesOnlyWhatDiffers(t *testing.T) {
 		r.round(false, map[string][]*requestor.Client{link2: nil})
 		r.round(true, map[string][]*requestor.Client{link1: nil})
 		r.want("their link is not answered in a complete round")
+		flawed := client("b", p2, 60)
+		flawed.Flaw = errors.New("relay data")
+		r.round(true, map[string][]*requestor.Client{link1: nil, link2: {moved, flawed}})
+		r.want("relay data that cannot be read")
 		r.round(true, map[string][]*requestor.Client{link1: nil, link2: {moved}})
 		r.want("answered", "remove "+p2)
 	}
