@@ -9,7 +9,7 @@ MODELS      := /(fsm|fsm/store|protocol/leasequery)$$
 RACE        := GOGC=400 $(GO) test -exec 'env -u GOGC' -vet=off -race -shuffle=on -p 3 -parallel 3 -timeout 20m
 BROWSER     := internal/tools/browser
 FUZZTIME    ?= 20s
-DEBIAN      := protobuf-compiler tshark iproute2 nftables keepalived bird2 kea-dhcp6-server kea-ctrl-agent kea-admin isc-dhcp-server dnsmasq-base postgresql prometheus jq systemd chromium
+DEBIAN      := protobuf-compiler tshark iproute2 nftables keepalived bird2 kea-dhcp6-server kea-ctrl-agent kea-admin isc-dhcp-server isc-dhcp-relay isc-dhcp-client iputils-ping dnsmasq-base postgresql prometheus jq systemd chromium
 KEA         ?= bookworm trixie sid # releases of Debian, which have Kea 2.2, 2.6 and 3.0
 DIST        ?= deb/amd64 deb/arm64 rpm/amd64 rpm/arm64
 PROGRAMS    := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 freebsd/amd64 freebsd/arm64
@@ -73,12 +73,13 @@ faults: packages ## what lasts too long for make test: the path to relays interr
 	LEASEHOLD_LONG=1 $(GO) test -count=1 -timeout 40m -run '^(TestUDPWhileTheLeaderIsKilled|TestLeaderLinkDown|TestLeaderOfMixedClusterIsReplaced|TestNoElectionUnderLoad|TestNoElectionByARejectedFollower|TestNoElectionWithDelay)$$' -v ./cmd/leasehold/systemtest
 
 # No part of make test: Debian replaces these packages, so the result can change without a commit.
-interop: DEBIAN += mariadb-server
-interop: packages ## the tests with real servers against each Kea in KEA, also with PostgreSQL and MariaDB; needs root on Debian
+interop: DEBIAN += mariadb-server wide-dhcpv6-relay dibbler-relay
+interop: packages ## the tests with real servers against each Kea in KEA, also with PostgreSQL and MariaDB, and with four relay programs; needs root on Debian
 	@[ "$$(id -u)" = 0 ] || { echo "make interop needs root, for network namespaces"; exit 1; }
 	@set -e; for suite in $(KEA); do \
 		bin=$$(internal/tools/kea/unpack $$suite .tools/kea/$$suite); echo "== Kea $$($$bin/kea-dhcp6 -v), of $$suite"; \
 		PATH="$$bin:$$PATH" LEASEHOLD_INTEROP=1 CGO_ENABLED=0 $(GO) test -count=1 -p 1 -parallel 3 -timeout 30m ./feed/feedtest ./feed/kea; done
+	LEASEHOLD_INTEROP=1 CGO_ENABLED=0 $(GO) test -count=1 -parallel 2 -timeout 20m -run '^TestRoutesPage$$' -v ./cmd/leasehold/systemtest
 
 fuzz: ## each fuzz target for FUZZTIME
 	@set -e; grep -rlE '^func Fuzz' --include='*_test.go' . | while read -r f; do \

@@ -93,7 +93,16 @@ func newKeaPage(t *testing.T, ctx context.Context, h *netlab.Host) *keaPage {
 	if err := os.Symlink(clitest.Binary(t), filepath.Join(p.dir, "bin/leasehold")); err != nil {
 		t.Fatal(err)
 	}
-	p.inside = h.Start("unshare", "--mount", "--propagation", "private", "bash", "-euc", fmt.Sprintf(`
+	p.inside = ownFileSystems(t, ctx, h, p.dir)
+	t.Cleanup(p.end)
+	p.run("mkdir -p /etc/leasehold /etc/kea /run/kea /var/lib/kea; rm -f /var/lib/kea/*")
+	return p
+}
+
+// ownFileSystems starts a process whose /etc, /var and /run are its own, in memory below dir. Others get them by nsenter --mount.
+func ownFileSystems(t *testing.T, ctx context.Context, h *netlab.Host, dir string) *netlab.Process {
+	t.Helper()
+	p := h.Start("unshare", "--mount", "--propagation", "private", "bash", "-euc", fmt.Sprintf(`
 mkdir %[1]s/own
 mount -t tmpfs none %[1]s/own
 for folder in etc var; do
@@ -101,16 +110,13 @@ for folder in etc var; do
 	mount -t overlay overlay -o lowerdir=/$folder,upperdir=%[1]s/own/$folder,workdir=%[1]s/own/work$folder /$folder
 done
 mount -t tmpfs none /run
-mkdir -p /etc/leasehold /etc/kea /run/kea /var/lib/kea
-rm -f /var/lib/kea/*
 touch %[1]s/made
-exec sleep infinity`, p.dir))
-	t.Cleanup(p.end)
+exec sleep infinity`, dir))
 	clitest.Until(t, ctx, "the machine's file systems", func() bool {
-		if !p.inside.Running() {
-			t.Fatalf("the machine's file systems cannot be made: %s", p.inside.Output())
+		if !p.Running() {
+			t.Fatalf("the machine's file systems cannot be made: %s", p.Output())
 		}
-		_, err := os.Stat(filepath.Join(p.dir, "made"))
+		_, err := os.Stat(filepath.Join(dir, "made"))
 		return err == nil
 	})
 	return p
