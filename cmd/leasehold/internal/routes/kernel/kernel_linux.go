@@ -22,6 +22,7 @@ type Kernel struct {
 	table               uint32
 	read, write, events *netlink.Conn
 	sequence            uint32   // of the last message on write
+	buffer              []byte   // for the messages of a batch
 	metrics             []uint32 // those that our routes have had, for the filter of events
 }
 

@@ -2,6 +2,7 @@ package kernel
 
 import (
 	"cmp"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
@@ -81,7 +82,7 @@ func (k *Kernel) Apply(changes []table.Change) (failed map[int]error, err error)
 }
 
 func (k *Kernel) applyBatch(changes []table.Change, first int, failed map[int]error) error {
-	requests := make([]request, 0, len(changes))
+	requests := make([]request, 0, batchSize)
 	var outdated []request
 	for i, c := range changes {
 		remove := request{change: first + i, route: c.Old, kind: unix.RTM_DELROUTE}
@@ -143,20 +144,16 @@ func (k *Kernel) send(requests []request, failed map[int]error) error {
 		return nil
 	}
 	if k.sequence > math.MaxUint32-batchSize {
-		k.sequence = 0 // no message may have the number 0, which the library replaces
+		k.sequence = 0 // no message has the number 0, which in an error of the library means none
 	}
 	first := k.sequence + 1
-	messages := make([]netlink.Message, len(requests))
-	for i, r := range requests {
-		data, err := k.encode(r.route)
-		if err != nil {
-			return fmt.Errorf("encoding the route to %s: %w", r.route.Prefix, err)
-		}
+	requests[len(requests)-1].flags |= netlink.Acknowledge
+	k.buffer = k.buffer[:0]
+	for _, r := range requests {
 		k.sequence++
-		messages[i] = netlink.Message{Header: netlink.Header{Type: r.kind, Flags: netlink.Request | r.flags, Sequence: k.sequence}, Data: data}
+		k.buffer = appendRequest(k.buffer, r, k.table, k.sequence)
 	}
-	messages[len(messages)-1].Header.Flags |= netlink.Acknowledge
-	if _, err := k.write.SendMessages(messages); err != nil {
+	if err := k.sendBuffer(); err != nil {
 		return err
 	}
 	if err := k.write.SetReadDeadline(time.Now().Add(answerTimeout)); err != nil {
@@ -185,18 +182,44 @@ func (k *Kernel) send(requests []request, failed map[int]error) error {
 	return nil
 }
 
-// encode names the next hop also for a removal, so that one that another program has appended stays.
-func (k *Kernel) encode(r table.Route) ([]byte, error) {
-	m := rtnetlink.RouteMessage{
-		Family: unix.AF_INET6, DstLength: uint8(r.Prefix.Bits()), Protocol: Protocol, Type: unix.RTN_UNICAST,
-		Attributes: rtnetlink.RouteAttributes{
-			Dst: r.Prefix.Addr().AsSlice(), Gateway: r.Via.AsSlice(), OutIface: uint32(r.Index), Priority: r.Metric, Table: k.table,
-		},
+func (k *Kernel) sendBuffer() error {
+	raw, err := k.write.SyscallConn()
+	if err != nil {
+		return err
 	}
-	if r.Index == 0 && !r.Via.IsValid() {
-		m.Type = unix.RTN_UNREACHABLE
+	var sendErr error
+	err = raw.Write(func(fd uintptr) bool {
+		_, sendErr = unix.Write(int(fd), k.buffer) // the kernel does the work in this call, so there is nothing to wait for
+		return true
+	})
+	return cmp.Or(err, sendErr)
+}
+
+// appendRequest appends a message of rtnetlink(7). The library's encoder allocates so much that it adds a third to the kernel's own time.
+// A removal names the next hop too, so that one that another program has appended stays.
+func appendRequest(b []byte, r request, tableID, sequence uint32) []byte {
+	order, start, kind := binary.NativeEndian, len(b), uint8(unix.RTN_UNICAST)
+	if r.route.Index == 0 && !r.route.Via.IsValid() {
+		kind = unix.RTN_UNREACHABLE
 	}
-	return m.MarshalBinary()
+	attribute := func(kind, size uint16) []byte {
+		return order.AppendUint16(order.AppendUint16(b, unix.SizeofRtAttr+size), kind)
+	}
+
+	b = order.AppendUint32(b, 0) // struct nlmsghdr; the length is set below
+	b = order.AppendUint16(order.AppendUint16(b, uint16(r.kind)), uint16(netlink.Request|r.flags))
+	b = order.AppendUint32(order.AppendUint32(b, sequence), 0)
+	b = append(b, unix.AF_INET6, uint8(r.route.Prefix.Bits()), 0, 0, 0, Protocol, 0, kind, 0, 0, 0, 0) // struct rtmsg
+	b = order.AppendUint32(attribute(unix.RTA_TABLE, 4), tableID)
+	b = order.AppendUint32(attribute(unix.RTA_PRIORITY, 4), r.route.Metric)
+	b = order.AppendUint32(attribute(unix.RTA_OIF, 4), uint32(r.route.Index)) // 0: none
+	destination, via := r.route.Prefix.Addr().As16(), r.route.Via.As16()
+	b = append(attribute(unix.RTA_DST, 16), destination[:]...)
+	if r.route.Via.IsValid() {
+		b = append(attribute(unix.RTA_GATEWAY, 16), via[:]...)
+	}
+	order.PutUint32(b[start:], uint32(len(b)-start))
+	return b
 }
 
 // explain puts a refusal in words. The result wraps the unix.Errno.
