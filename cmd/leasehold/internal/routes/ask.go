@@ -63,9 +63,16 @@ func (s *service) ask(ctx context.Context, dialTimeout time.Duration) (r round) 
 			break
 		}
 	}
+	// A customer who has moved meanwhile to a link that was answered already is in no answer. So look there again before a route is removed.
+	complete, again := r.err == nil && r.answered > 0, false
+	s.with(func(t *table.Table) { again = !r.aborted && len(t.Missing(complete)) > 0 })
+	for i := 0; again && i < len(r.links)-1; i++ {
+		err := s.askLink(ctx, client, r.links[i], func(*requestor.Client) {})
+		again = err == nil || ofOneLink(err)
+	}
 	if ctx.Err() == nil {
 		s.with(func(t *table.Table) {
-			t.EndRound(r.err == nil && r.answered > 0)
+			t.EndRound(complete)
 			t.Expire(began.Add(-rounding))
 		})
 		signal(s.dirty)

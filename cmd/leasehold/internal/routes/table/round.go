@@ -39,8 +39,15 @@ func (t *Table) Answered(link netip.Prefix) { t.links[link.Masked()].answered = 
 
 // EndRound removes the leases that the complete answers of this round did not have. complete says that a link was answered, and no query has failed.
 func (t *Table) EndRound(complete bool) {
+	for _, p := range t.Missing(complete) {
+		t.remove(p)
+	}
+}
+
+// Missing returns the prefixes that EndRound would remove.
+func (t *Table) Missing(complete bool) (missing []netip.Prefix) {
 	if t.unread[""] {
-		return
+		return nil
 	}
 	answered := func(p netip.Prefix) bool { return t.links[p] != nil && t.links[p].answered == t.round }
 	// An adopted route may belong to any link of its interface, or to one behind it.
@@ -57,7 +64,8 @@ func (t *Table) EndRound(complete bool) {
 				(i == nil || !open[i.Name] && slices.ContainsFunc(i.Addresses, func(a netip.Prefix) bool { return answered(linkOf(a).Masked()) }))
 		}
 		if gone {
-			t.remove(p)
+			missing = append(missing, p)
 		}
 	}
+	return missing
 }
