@@ -50,7 +50,6 @@ func (s *service) ask(ctx context.Context, dialTimeout time.Duration) (r round) 
 		case err == nil:
 			r.answered++
 			s.with(func(t *table.Table) { t.Answered(link) })
-			signal(s.dirty)
 		case notConfigured(err):
 			r.unknown = append(r.unknown, link.Masked())
 		default:
@@ -123,6 +122,7 @@ func (s *service) apply(c *requestor.Client, asked netip.Prefix) {
 	if s.table.Apply(c, asked, time.Now()) {
 		signal(s.newLinks)
 	}
+	signal(s.dirty) // the kernel works on the first routes of a large answer while the others are read
 }
 
 // anyStatus reports whether a server has answered with a status that is such.

@@ -160,7 +160,6 @@ func (f *follower) subscribe(ctx context.Context, links []netip.Prefix) error {
 	err := requestor.Watch(ctx, f.servers, client, q, func(e *requestor.Event) error {
 		if e.Client != nil {
 			f.apply(e.Client, netip.Prefix{})
-			signal(f.dirty)
 		}
 		switch {
 		case e.Kind == requestor.EventSubscribed && q.StartTime == nil:

@@ -106,7 +106,7 @@ func (s *service) install() error {
 
 // note reports the changes that were made, and gives those that failed back to the table.
 func (s *service) note(changes []table.Change, failed map[int]error, unplaced []table.Unplaced) {
-	names := map[int]string{}
+	names, made := map[int]string{}, map[string]int{}
 	s.with(func(t *table.Table) {
 		for i, c := range changes {
 			names[c.Old.Index], names[c.New.Index] = t.InterfaceName(c.Old.Index), t.InterfaceName(c.New.Index)
@@ -129,7 +129,7 @@ func (s *service) note(changes []table.Change, failed map[int]error, unplaced []
 			kind, r = eventRemove, c.Old
 		}
 		if err := failed[i]; err == nil {
-			s.metrics.changes.WithLabelValues(kind).Inc()
+			made[kind]++
 			s.out.write(routeEvent(kind, r, names[r.Index]))
 		} else if !s.refused[r.Prefix] {
 			s.refused[r.Prefix] = true
@@ -137,6 +137,9 @@ func (s *service) note(changes []table.Change, failed map[int]error, unplaced []
 			e.Reason = err.Error()
 			s.out.write(e)
 		}
+	}
+	for kind, n := range made {
+		s.metrics.changes.WithLabelValues(kind).Add(float64(n))
 	}
 	for _, u := range unplaced {
 		s.out.write(Event{Event: eventUnplaced, Prefix: u.Prefix, Reason: u.Reason})

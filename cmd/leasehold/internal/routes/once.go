@@ -47,11 +47,7 @@ func (s *service) once(ctx context.Context) (Report, error) {
 	if err := s.begin(nil); err != nil {
 		return Report{}, err
 	}
-	r := s.ask(ctx, requestor.DefaultDialTimeout)
-	for n := 1; n < onceRounds && r.aborted && pause(ctx, time.Duration(n)*firstBackoff); n++ {
-		r = s.ask(ctx, requestor.DefaultDialTimeout)
-	}
-	report := Report{Links: len(r.links), Unknown: r.unknown, Unanswered: r.err, Unplaced: map[netip.Prefix]string{}}
+	report := Report{Unplaced: map[netip.Prefix]string{}}
 	next := s.out.each
 	s.out.each = func(e Event) {
 		switch e.Event {
@@ -66,7 +62,26 @@ func (s *service) once(ctx context.Context) (Report, error) {
 			next(e)
 		}
 	}
-	err := errors.Join(s.install(), s.inspectNextHops(), s.out.flush())
+	asked := make(chan round)
+	go func() {
+		r := s.ask(ctx, requestor.DefaultDialTimeout)
+		for n := 1; n < onceRounds && r.aborted && pause(ctx, time.Duration(n)*firstBackoff); n++ {
+			r = s.ask(ctx, requestor.DefaultDialTimeout)
+		}
+		asked <- r
+	}()
+	var err error
+	for over := false; !over; {
+		select {
+		case <-s.dirty:
+		case r := <-asked:
+			over, report.Links, report.Unknown, report.Unanswered = true, len(r.links), r.unknown, r.err
+		}
+		if err == nil {
+			err = s.install()
+		}
+	}
+	err = errors.Join(err, s.inspectNextHops(), s.out.flush())
 	report.Routes, _, _ = s.table.Counts()
 	slices.SortFunc(report.Silent, netip.Prefix.Compare)
 	return report, err

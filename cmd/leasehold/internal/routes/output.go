@@ -2,6 +2,7 @@ package routes
 
 import (
 	"bufio"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -41,18 +42,18 @@ func routeEvent(kind string, r table.Route, name string) Event {
 	return Event{Event: kind, Prefix: r.Prefix, Via: r.Via, Interface: name, Unreachable: !r.Via.IsValid()}
 }
 
-// String is the event in the words of ip-route(8).
-func (e Event) String() string {
-	s := fmt.Sprintf("%s %v", e.Event, e.Prefix)
+// append appends the event in the words of ip-route(8).
+func (e Event) append(b []byte) []byte {
+	b = e.Prefix.AppendTo(append(append(b, e.Event...), ' '))
 	if e.Unreachable {
-		s += " unreachable"
+		b = append(b, " unreachable"...)
 	} else if e.Via.IsValid() {
-		s += fmt.Sprintf(" via %v dev %s", e.Via, e.Interface)
+		b = append(append(e.Via.AppendTo(append(b, " via "...)), " dev "...), e.Interface...)
 	}
 	if e.Reason != "" {
-		s += ": " + e.Reason
+		b = append(append(b, ": "...), e.Reason...)
 	}
-	return s
+	return b
 }
 
 // output reports events: all of them to each, and some in the log.
@@ -77,7 +78,7 @@ func (o *output) printTo(w io.Writer, asJSON bool) {
 		if asJSON {
 			_ = encoder.Encode(e)
 		} else {
-			fmt.Fprintln(o.lines, e)
+			_, _ = o.lines.Write(append(e.append(o.lines.AvailableBuffer()), '\n'))
 		}
 	}
 }
@@ -95,11 +96,13 @@ func (o *output) write(e Event) {
 	case eventSilent:
 		warning = "a next hop does not answer: the customer is away, or the DHCP server has kept an old peer-address"
 	default:
-		o.log.Debug("route", "event", e)
+		if o.log.Enabled(context.Background(), slog.LevelDebug) {
+			o.log.Debug("route", "event", string(e.append(nil)))
+		}
 		return
 	}
 	if o.limit.Allow() {
-		o.log.Warn(warning, "event", e.String())
+		o.log.Warn(warning, "event", string(e.append(nil)))
 	} else {
 		o.left++
 	}

@@ -47,7 +47,9 @@ func (t *Table) Plan() (changes []Change, unplaced []Unplaced) {
 		changes = append(changes, Change{Old: r})
 	}
 	var removals []Change
-	for _, p := range slices.SortedFunc(maps.Keys(t.dirty), netip.Prefix.Compare) {
+	prefixes := slices.AppendSeq(make([]netip.Prefix, 0, len(t.dirty)), maps.Keys(t.dirty))
+	slices.SortFunc(prefixes, netip.Prefix.Compare)
+	for i, p := range prefixes {
 		var want Route
 		var why string
 		if l := t.leases[p]; l != nil {
@@ -68,7 +70,7 @@ func (t *Table) Plan() (changes []Change, unplaced []Unplaced) {
 			removals = append(removals, Change{Old: have})
 			delete(t.installed, p)
 		default:
-			changes = append(changes, Change{Old: have, New: want})
+			changes = append(slices.Grow(changes, len(prefixes)-i), Change{Old: have, New: want}) // grows once
 			t.installed[p] = want
 		}
 	}
