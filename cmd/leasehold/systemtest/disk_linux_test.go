@@ -20,7 +20,6 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/synthetic"
-	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
 // needMounts skips a test that cannot make file systems of its own.
@@ -75,24 +74,6 @@ func command(t *testing.T, name string, args ...string) {
 	if out, err := exec.Command(name, args...).CombinedOutput(); err != nil {
 		t.Fatalf("%s %s: %v: %s", name, strings.Join(args, " "), err, out)
 	}
-}
-
-// leads is the node that leads, as one of those says that run; nil for none.
-func leads(t *testing.T, c *localcluster.Cluster, but *localcluster.Node) *localcluster.Node {
-	for _, asked := range c.Nodes {
-		if !asked.Running() || asked == but {
-			continue
-		}
-		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
-		r, err := adminOf(t, asked).Status(ctx, &adminv1.StatusRequest{})
-		cancel()
-		for _, n := range c.Nodes {
-			if err == nil && n.Name == r.GetLeader() {
-				return n
-			}
-		}
-	}
-	return nil
 }
 
 // pick waits for a leader and returns it, or a follower.

@@ -179,3 +179,21 @@ func requireRejoins(t *testing.T, c *localcluster.Cluster, n *localcluster.Node,
 	}
 	requireSameState(t, c)
 }
+
+// leads is the node that leads, as one of those says that run; nil for none.
+func leads(t *testing.T, c *localcluster.Cluster, but *localcluster.Node) *localcluster.Node {
+	for _, asked := range c.Nodes {
+		if !asked.Running() || asked == but {
+			continue
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		r, err := adminOf(t, asked).Status(ctx, &adminv1.StatusRequest{})
+		cancel()
+		for _, n := range c.Nodes {
+			if err == nil && n.Name == r.GetLeader() {
+				return n
+			}
+		}
+	}
+	return nil
+}
