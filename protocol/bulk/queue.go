@@ -112,7 +112,9 @@ func (a *admission) advance(s *Server) (left bool) {
 	for len(a.queue.waiters) > 0 {
 		w := a.queue.waiters[0]
 		why := a.place(w.conn, w.who, by, true)
-		if why != "" && time.Since(w.since) < by.config.MaxWait && !a.onlySubscriptions() {
+		// A reload may have lowered its own limit. Then others must not wait behind it for places that are free.
+		own := why == refusedRequestor && orDefault(w.who.entry.MaxConnections, by.config.MaxConnectionsPerRequestor) < by.config.MaxConnections
+		if why != "" && !own && time.Since(w.since) < by.config.MaxWait && !a.onlySubscriptions() {
 			return true
 		}
 		a.release(0, why)

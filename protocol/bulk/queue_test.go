@@ -138,6 +138,19 @@ func TestWaitersFollowChangesOfTheServer(t *testing.T) {
 	})
 }
 
+func TestWaiterPastItsNewLimitHoldsNobodyUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, Config{MaxConnections: 1, MaxWaiting: 10}, &script{}).start(t)
+		running, second, other := f.asking(t, 1), f.asking(t, 1), f.asking(t, 2)
+		f.Reconfigure(Config{MaxConnections: 2, MaxConnectionsPerRequestor: 1, MaxWaiting: 10},
+			policyOf(t, leasequery.Requestor{Name: "all", Prefixes: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/24")}}))
+		expectAfter(t, other, true, 0)
+		expectAfter(t, second, false, 0)
+		expectAfter(t, running, true, 0)
+		f.stop(t)
+	})
+}
+
 // One that is known by its address waits before its handshake, one that is known by its certificate after it.
 func TestWaitersWithTLS(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
