@@ -25,12 +25,13 @@ import (
 // failoverRig is a cluster with one address that leads to whichever node is ready, and a relay that asks there.
 type failoverRig struct {
 	*nsCluster
-	Relay  *netlab.Host
-	Server string // the address that the relay asks, host:port
-	Query  requestor.Query
-	Want   int                                           // clients in a complete answer
-	Holds  func(t testing.TB, n *nsNode) bool            // whether the address leads to the node
-	Told   func(t testing.TB, n *nsNode, is string) bool // whether the node's daemon was told of its readiness
+	Relay     *netlab.Host
+	Server    string // the address that the relay asks, host:port
+	Query     requestor.Query
+	Want      int                                           // clients in a complete answer
+	Holds     func(t testing.TB, n *nsNode) bool            // whether the address leads to the node
+	Takeovers func() int                                    // how often a node has taken the address; nil: not known
+	Told      func(t testing.TB, n *nsNode, is string) bool // whether the node's daemon was told of its readiness
 }
 
 // feedRelay feeds so many leases and makes the relay's query for all of its clients.

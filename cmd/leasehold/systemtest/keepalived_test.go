@@ -24,6 +24,7 @@ func startKeepalived(t testing.TB, set ...string) *failoverRig {
 	r := &failoverRig{nsCluster: startNSCluster(t, 3, set...), Server: net.JoinHostPort(virtual, "547")}
 	r.Relay = r.Lab.Host("relay")
 	tracks := map[*nsNode]string{}
+	var daemons []*netlab.Process
 	for _, n := range r.Nodes {
 		dir := filepath.Join(r.Lab.Dir(), "run-"+n.Name)
 		if err := os.Mkdir(dir, 0o755); err != nil {
@@ -34,14 +35,20 @@ func startKeepalived(t testing.TB, set ...string) *failoverRig {
 			"--binary", binary, "--track-file", tracks[n], "--out", dir)
 		out := filepath.Join(dir, n.Name)
 		n.Host.Start(binary, unitCommands(t, filepath.Join(out, "leasehold-ready.service"))[0][1:]...)
-		n.Host.Start(keepalived, "--dont-fork", "--log-console", "--log-detail", "--use-file", filepath.Join(out, "keepalived.conf"),
-			"--pid", filepath.Join(dir, "pid"), "--vrrp_pid", filepath.Join(dir, "vrrp"), "--checkers_pid", filepath.Join(dir, "checkers"))
+		daemons = append(daemons, n.Host.Start(keepalived, "--dont-fork", "--log-console", "--log-detail", "--use-file", filepath.Join(out, "keepalived.conf"),
+			"--pid", filepath.Join(dir, "pid"), "--vrrp_pid", filepath.Join(dir, "vrrp"), "--checkers_pid", filepath.Join(dir, "checkers")))
 	}
 	r.Told = func(t testing.TB, n *nsNode, is string) bool {
 		b, err := os.ReadFile(tracks[n])
 		return err == nil && strings.TrimSpace(string(b)) == is
 	}
 	r.Holds = func(t testing.TB, n *nsNode) bool { return hasAddress(t, n.Host, virtual) }
+	r.Takeovers = func() (n int) {
+		for _, p := range daemons {
+			n += strings.Count(p.Output(), "Entering MASTER STATE")
+		}
+		return n
+	}
 	return r
 }
 
