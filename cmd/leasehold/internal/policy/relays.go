@@ -2,6 +2,7 @@ package policy
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -27,7 +28,13 @@ func AddCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			added := config.Policy{Relays: []config.Relay{{Name: args[0], Addresses: args[1:], RelayID: relayID}}}
 			if err := added.Check(); err != nil {
-				return fmt.Errorf("nothing was changed: %s", strings.ReplaceAll(err.Error(), "policy: relays[0].", ""))
+				if wrong, ok := errors.AsType[*config.Error](err); ok { // the user has written no file, and no list of relays
+					wrong.File = "the relay"
+					for i, p := range wrong.Problems {
+						wrong.Problems[i].Key = strings.TrimPrefix(p.Key, "relays[0].")
+					}
+				}
+				return fmt.Errorf("nothing was changed: %w", err)
 			}
 			r, err := Edit(cmd.Context(), &call, false, func(p *config.Policy) error {
 				addRelay(p, added.Relays[0])
