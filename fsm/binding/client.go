@@ -37,9 +37,12 @@ const (
 	ByRelayID     By = 3 // QUERY_BY_RELAY_ID: Query.Value is the relay's DUID
 	ByLinkAddress By = 4 // QUERY_BY_LINK_ADDRESS: Query.Links alone decides
 	ByRemoteID    By = 5 // QUERY_BY_REMOTE_ID: Query.Value is enterprise number and remote-id
+	ByMAC         By = 6 // IPv4 only (RFC 4388 6.3): Query.Value is from AppendDUID4
 )
 
 // Query selects clients. A client matches when one of its live entries does.
+//
+// For IPv4, Value is that of option 61 (ByClientID), or that of a sub-option of option 82 (ByRelayID, ByRemoteID).
 type Query struct {
 	By    By
 	Key   Key      // ByAddress
@@ -47,6 +50,8 @@ type Query struct {
 	Links []LinkID // sorted; only clients on these links; nil is every link, for all but ByLinkAddress
 	Ended bool     // whether an end matches as a live entry does
 	Only  bool     // ByAddress: the cursor may leave out a client's entries for other keys, of which there can be thousands
+
+	Family Family // only clients of this family. All entries of a client on a link have one family
 }
 
 // Cursor walks over the clients that a query selects, in the one replicated order: link, then client.

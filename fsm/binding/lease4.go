@@ -1,0 +1,161 @@
+package binding
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"iter"
+	"net/netip"
+)
+
+// Lease4 is what a DHCPv4 lease has beside its times and its link. It is stored as a Binding:
+//
+//	Kind, Prefix  NA, the address with length 32
+//	DUID          see AppendDUID4; the IAID is 0
+//	Options       DHCPv4's options 61, 12, 60 and 82, in this order, each with a code and a length of two octets
+//	Chain         none
+//
+// The hardware address identifies the client, because a client-id may be missing, and a server may drop it from a running lease.
+type Lease4 struct {
+	Address         netip.Addr
+	HardwareType    uint8  // htype (RFC 2131 2)
+	HardwareAddress []byte // chaddr, at most MaxHardwareAddress octets; empty only if there is a client-id
+	ClientID        []byte // the value of option 61 (RFC 2132 9.14)
+	HostName        []byte // the value of option 12
+	VendorClass     []byte // the value of option 60
+	RelayAgentInfo  []byte // the value of option 82 (RFC 3046): its sub-options, as the server has them
+}
+
+// Limits of a Lease4, in octets. With them every answer fits into one packet.
+const (
+	MaxHardwareAddress = 16  // the size of chaddr
+	MaxOption4         = 255 // client-id, host name and vendor class, each
+	MaxRelayAgentInfo  = 510 // two whole options (RFC 3396)
+)
+
+// Sub-options of option 82.
+const (
+	SubOptionCircuitID = 1  // RFC 3046 3.1
+	SubOptionRemoteID  = 2  // RFC 3046 3.2
+	SubOptionRelayID   = 12 // RFC 6925 4
+)
+
+const (
+	option4HostName       = 12
+	option4VendorClass    = 60
+	option4ClientID       = 61
+	option4RelayAgentInfo = 82
+
+	duid4Hardware = 0xffff
+	duid4ClientID = 0xfffe
+)
+
+// AppendDUID4 appends what stands for a DHCPv4 client in place of a DUID: ff ff, htype and chaddr; without chaddr, ff fe and the SHA-256 of the
+// client-id; without both, nothing. A DHCPv6 client can send the same octets: only the address tells the family of a binding.
+func AppendDUID4(dst []byte, hardwareType uint8, hardwareAddress, clientID []byte) []byte {
+	switch {
+	case len(hardwareAddress) > 0:
+		return append(append(binary.BigEndian.AppendUint16(dst, duid4Hardware), hardwareType), hardwareAddress...)
+	case len(clientID) > 0:
+		sum := sha256.Sum256(clientID)
+		return append(binary.BigEndian.AppendUint16(dst, duid4ClientID), sum[:]...)
+	}
+	return dst
+}
+
+// Fill sets the kind, prefix, DUID and options of b. It appends their octets to buffer, and returns that.
+func (l *Lease4) Fill(b *Binding, buffer []byte) []byte {
+	start := len(buffer)
+	buffer = AppendDUID4(buffer, l.HardwareType, l.HardwareAddress, l.ClientID)
+	middle := len(buffer)
+	buffer = l.AppendOptions(buffer)
+	b.Kind, b.Prefix = NA, netip.PrefixFrom(l.Address, 32)
+	b.DUID, b.Options = buffer[start:middle:middle], buffer[middle:len(buffer):len(buffer)]
+	return buffer
+}
+
+// AppendOptions appends the lease's options as Binding.Options has them.
+func (l *Lease4) AppendOptions(dst []byte) []byte {
+	dst = appendOption(dst, option4ClientID, l.ClientID)
+	dst = appendOption(dst, option4HostName, l.HostName)
+	dst = appendOption(dst, option4VendorClass, l.VendorClass)
+	return appendOption(dst, option4RelayAgentInfo, l.RelayAgentInfo)
+}
+
+func appendOption(dst []byte, code uint16, value []byte) []byte {
+	if len(value) == 0 {
+		return dst
+	}
+	return append(binary.BigEndian.AppendUint32(dst, uint32(code)<<16|uint32(len(value))), value...)
+}
+
+// ReadLease4 returns the lease that the address, DUID and options of an IPv4 Binding or Entry stand for. It uses their octets.
+func ReadLease4(address netip.Addr, duid, options []byte) Lease4 {
+	l := Lease4{Address: address}
+	if len(duid) > 3 && binary.BigEndian.Uint16(duid) == duid4Hardware {
+		l.HardwareType, l.HardwareAddress = duid[2], duid[3:]
+	}
+	for code, v := range Options(options) {
+		switch code {
+		case option4ClientID:
+			l.ClientID = v
+		case option4HostName:
+			l.HostName = v
+		case option4VendorClass:
+			l.VendorClass = v
+		case option4RelayAgentInfo:
+			l.RelayAgentInfo = v
+		}
+	}
+	return l
+}
+
+// SubOptions iterates over the sub-options in the value of option 82 (RFC 3046 2.0), without allocating; it stops where they break off.
+func SubOptions(info []byte) iter.Seq2[uint8, []byte] {
+	return func(yield func(uint8, []byte) bool) {
+		for len(info) >= 2 {
+			end := 2 + int(info[1])
+			if len(info) < end || !yield(info[0], info[2:end]) {
+				return
+			}
+			info = info[end:]
+		}
+	}
+}
+
+// SubOption returns the first sub-option with this code in the value of option 82; nil if there is none.
+func SubOption(info []byte, code uint8) []byte {
+	for c, v := range SubOptions(info) {
+		if c == code {
+			return v
+		}
+	}
+	return nil
+}
+
+// Validate returns why the lease must not be stored: an error that wraps ErrInvalid and names the field, or nil. Option 82 may have any
+// content: it is returned as it came.
+func (l *Lease4) Validate() error {
+	switch {
+	case !isUnicast4(l.Address):
+		return fmt.Errorf("%w: %v is not an IPv4 address that a client can have", ErrInvalid, l.Address)
+	case len(l.HardwareAddress) == 0 && len(l.ClientID) == 0:
+		return fmt.Errorf("%w: neither a hardware address nor a client-id", ErrInvalid)
+	}
+	for _, f := range [...]struct {
+		name        string
+		octets, max int
+	}{
+		{"hardware address", len(l.HardwareAddress), MaxHardwareAddress}, {"client-id", len(l.ClientID), MaxOption4},
+		{"host name", len(l.HostName), MaxOption4}, {"vendor class", len(l.VendorClass), MaxOption4},
+		{"option 82", len(l.RelayAgentInfo), MaxRelayAgentInfo},
+	} {
+		if f.octets > f.max {
+			return fmt.Errorf("%w: %s of %d octets, want at most %d", ErrInvalid, f.name, f.octets, f.max)
+		}
+	}
+	return nil
+}
+
+// isUnicast4 reports whether a is an IPv4 address that a server can lease.
+func isUnicast4(a netip.Addr) bool { return a.Is4() && (a.IsGlobalUnicast() || a.IsLinkLocalUnicast()) }

@@ -1,0 +1,51 @@
+package binding
+
+import (
+	"encoding/binary"
+	"math/bits"
+	"net/netip"
+)
+
+// AppendRange appends the fewest prefixes that together have the IPv4 addresses from first to last, in order: a range as Link.Pools has it. It
+// appends nothing if last is before first, or if one of them is not IPv4.
+func AppendRange(dst []netip.Prefix, first, last netip.Addr) []netip.Prefix {
+	if !first.Is4() || !last.Is4() {
+		return dst
+	}
+	from, to := first.As4(), last.As4()
+	at, end := uint64(binary.BigEndian.Uint32(from[:])), uint64(binary.BigEndian.Uint32(to[:]))+1
+	for at < end {
+		host := min(bits.TrailingZeros64(at), bits.Len64(end-at)-1)
+		binary.BigEndian.PutUint32(from[:], uint32(at))
+		dst = append(dst, netip.PrefixFrom(netip.AddrFrom4(from), 32-host))
+		at += 1 << host
+	}
+	return dst
+}
+
+// Vacancy is what the cluster knows of an IPv4 address that has no lease in force (RFC 4388 6.4).
+type Vacancy uint8
+
+// The cases of an address without a lease.
+const (
+	InDoubt  Vacancy = iota // a server may have leased it, and the cluster would not know: there is no answer
+	Unpooled                // it is in no pool, and may be a static address: DHCPLEASEUNKNOWN
+	Free                    // it is in a pool, and its server has not leased it: DHCPLEASEUNASSIGNED
+)
+
+// Pool is addresses that a DHCPv4 server leases on a link.
+type Pool struct {
+	Link   LinkID
+	Prefix netip.Prefix
+}
+
+// View4 is a View that knows what DHCPv4 leasequery needs for a negative answer. In its methods, now is cluster time.
+type View4 interface {
+	View
+	// Stated4 reports whether an IPv4 source has ended a full statement. Until then the cluster cannot say that a client has no lease.
+	Stated4() bool
+	// Vacancy returns what is known of an IPv4 address, if it has no lease in force.
+	Vacancy(a netip.Addr, now Time) Vacancy
+	// AppendPools appends the addresses whose Vacancy is Free, whether they have a lease or not: sorted by address, and each once.
+	AppendPools(dst []Pool, now Time) []Pool
+}
