@@ -44,6 +44,7 @@ type Agent struct {
 	outage outageLog
 	now    func() time.Time
 	clock  *clockCheck
+	family sourceFamily
 
 	complaints *rate.Limiter // of refused changes that are logged
 
@@ -70,7 +71,7 @@ func (a *Agent) log() *slog.Logger { return a.config.Logger.With("source", a.con
 func (a *Agent) Totals() Totals { return a.totals.read(a.now()) }
 
 // Run feeds until the source has said everything and the cluster has acknowledged it: nil. Otherwise the error is the source's, or
-// the end of ctx, or wraps ErrGaveUp or ErrRefused. Run is called once. When ctx ends, what the source has stated by then is still
+// the end of ctx, or wraps ErrGaveUp, ErrRefused or ErrNeedsUpgrade. Run is called once. When ctx ends, what the source has stated by then is still
 // sent, for Config.Linger at most.
 func (a *Agent) Run(ctx context.Context) error {
 	a.totals.start(a.now())
@@ -113,12 +114,22 @@ func (a *Agent) deliver(ctx context.Context, w *window, epoch uint64) error {
 		s := &session{config: a.config, window: w, agent: a, node: node, epoch: epoch, now: a.now}
 		a.status.connecting(node)
 		err := s.run(ctx, node)
+		if errors.Is(err, errGreetAgain) && ctx.Err() == nil {
+			a.status.disconnected(nil)
+			continue
+		}
 		a.status.disconnected(err)
 		if err == nil {
 			return nil
 		}
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
+		}
+		if errors.Is(err, ErrNeedsUpgrade) || refusedFor(err, ingestv1.RefusalNeedsUpgrade) {
+			if err := a.awaitUpgrade(ctx, epoch); err != nil {
+				return err
+			}
+			continue
 		}
 		if s.acked || (s.welcomed && w.idle()) {
 			a.failed = 0
@@ -129,6 +140,15 @@ func (a *Agent) deliver(ctx context.Context, w *window, epoch uint64) error {
 	}
 }
 
+// awaitUpgrade follows a session with a cluster that does not take IPv4: nil to run the next one. The changes stay in the window.
+func (a *Agent) awaitUpgrade(ctx context.Context, epoch uint64) error {
+	if ingestv1.OfCommand(epoch) {
+		return ErrNeedsUpgrade
+	}
+	a.outage.upgrade(a.log(), a.now())
+	return a.pause(ctx, ErrNeedsUpgrade)
+}
+
 // recover decides what follows the end of a session: nil to run the next one.
 func (a *Agent) recover(ctx context.Context, w *window, err error, welcomed bool) error {
 	code := status.Code(err)
@@ -137,6 +157,8 @@ func (a *Agent) recover(ctx context.Context, w *window, err error, welcomed bool
 		return err
 	case code == codes.FailedPrecondition:
 		return fmt.Errorf("%w: %w", errEpochLost, err)
+	case refusedFor(err, ingestv1.RefusalOtherFamily):
+		return fmt.Errorf("%w: %w: %s", ErrRefused, ErrOtherFamily, plain(err.Error()))
 	case code == codes.InvalidArgument && !welcomed:
 		return fmt.Errorf("%w: %w", ErrRefused, err)
 	case code == codes.InvalidArgument && w.inFlight() > 0:

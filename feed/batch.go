@@ -60,9 +60,9 @@ func (t tally) changes() int { return t.leases + t.ends + t.links }
 
 func (t *tally) count(c *ingestv1.Change) {
 	switch c.GetChange().(type) {
-	case *ingestv1.Change_Upsert:
+	case *ingestv1.Change_Upsert, *ingestv1.Change_Upsert4:
 		t.leases++
-	case *ingestv1.Change_End:
+	case *ingestv1.Change_End, *ingestv1.Change_End4:
 		t.ends++
 	default:
 		t.links++
@@ -147,6 +147,10 @@ func describe(c *ingestv1.Change) string {
 		return "lease of " + describeKey(c.Upsert.GetKind(), c.Upsert.GetAddress(), c.Upsert.GetPrefixLength())
 	case *ingestv1.Change_End:
 		return "end of " + describeKey(c.End.GetKind(), c.End.GetAddress(), c.End.GetPrefixLength())
+	case *ingestv1.Change_Upsert4:
+		return "lease of " + describeKey(ingestv1.Kind_KIND_NA, c.Upsert4.GetAddress(), 0)
+	case *ingestv1.Change_End4:
+		return "end of " + describeKey(ingestv1.Kind_KIND_NA, c.End4.GetAddress(), 0)
 	case *ingestv1.Change_DefineLink:
 		return fmt.Sprintf("link %q", c.DefineLink.GetLabel())
 	case *ingestv1.Change_RemoveLink:

@@ -24,7 +24,7 @@ func fill(t *testing.T, config Config, now func() time.Time, state func(*sink)) 
 		t.Fatal(err)
 	}
 	w := newWindow(1 << 30)
-	s := &sink{config: config, window: w, bodies: newBufferPool(config.BatchOctets), now: now, refused: func(*ingestv1.Change, error) {}, stated: func(time.Time) {}}
+	s := &sink{config: config, window: w, bodies: newBufferPool(config.BatchOctets), now: now, refused: func(*ingestv1.Change, error) {}, stated: func(time.Time) {}, family: new(sourceFamily)}
 	state(s)
 	if err := s.Flush(t.Context()); err != nil {
 		t.Fatal(err)
@@ -265,7 +265,7 @@ func TestNumbersOfRefusedBatchesAreGivenAgain(t *testing.T) {
 	refused := func() *window {
 		w := newWindow(1 << 20)
 		for i := range 3 {
-			s := &sink{config: DefaultConfig(), window: w, bodies: newBufferPool(1000), now: time.Now, stated: func(time.Time) {}}
+			s := &sink{config: DefaultConfig(), window: w, bodies: newBufferPool(1000), now: time.Now, stated: func(time.Time) {}, family: new(sourceFamily)}
 			if err := errors.Join(s.Change(t.Context(), leaseOf(i)), s.Flush(t.Context())); err != nil {
 				t.Fatal(err)
 			}

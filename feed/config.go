@@ -42,7 +42,7 @@ type Config struct {
 	BackoffMin    time.Duration // wait before the second round over all addresses; doubles each round, jittered
 	BackoffMax    time.Duration // longest wait
 	Linger        time.Duration // when ctx ends: how long what was stated may still be sent
-	ReportEvery   time.Duration // how often the agent reports to the cluster
+	ReportEvery   time.Duration // how often the agent reports to the cluster; that of an IPv4 source at least every second
 	GiveUp        time.Duration // Run ends with an error when nothing was acknowledged for so long; 0: never
 
 	Epoch func() uint64 // makes a session's number, never 0; nil: random

@@ -1,4 +1,4 @@
-// Package feed sends the leases of a DHCPv6 server to a Leasehold cluster. An Agent runs beside the server. It takes the changes that a
+// Package feed sends the leases of a DHCP server to a Leasehold cluster. An Agent runs beside the server. It takes the changes that a
 // Source reports, numbers them in batches, sends these as proto/ingest/v1 describes, and keeps each batch until the cluster has
 // acknowledged it.
 //
@@ -21,6 +21,9 @@
 // until Config.MaxPending is reached, and then waits for as long as it takes. If the cluster no longer knows the numbers, the source begins
 // again with a resync. When an agent's context ends, it still tries to send what was stated, for at most Config.Linger. An agent
 // reports its own state to the cluster (Report), to its process (Status, Reasons) and to Prometheus (Metrics).
+//
+// A source is either IPv6 or IPv4: the first thing that it states tells which. Nothing of IPv4 is sent to a cluster that does not take it. An
+// agent of an IPv4 source reports every second: the cluster says that an address is free only while it knows that it would hear of a grant.
 //
 // Sources can use Persistent, which restarts a source that fails, and Troubles, which collects problems for Condition. The packages below
 // this one are sources for particular DHCP servers. Package synthetic generates leases.

@@ -47,6 +47,7 @@ type node struct {
 	told    bool                                             // whether a refusal says which change
 	ack     func(ctx context.Context, sequence uint64) error // called before an acknowledgement; nil: none
 	reports func(*ingestv1.Report)                           // takes reports; nil: an older node, which does not know them
+	ipv4    func() bool                                      // whether it takes IPv4; nil: an older node
 	seen    int
 }
 
@@ -90,6 +91,7 @@ func (n *node) Feed(stream ingestv1.Ingest_FeedServer) error {
 	}
 	w := welcome(applied, window)
 	w.GetWelcome().TakesReports = n.reports != nil
+	w.GetWelcome().TakesIpv4 = n.ipv4 != nil && n.ipv4()
 	if err := stream.Send(w); err != nil {
 		return err
 	}

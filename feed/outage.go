@@ -69,6 +69,19 @@ func (o *outageLog) failed(log *slog.Logger, all bool, w *window, err error, now
 	log.Log(context.Background(), level, text, "error", plain(err.Error()), "for", now.Sub(o.since).Round(time.Millisecond), "waiting", changes, "octets", octets, "room", w.limit)
 }
 
+// upgrade logs that the cluster does not take IPv4.
+func (o *outageLog) upgrade(log *slog.Logger, now time.Time) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.since.IsZero() {
+		o.since = now
+	}
+	if now.Sub(o.told) >= outageLogInterval {
+		o.told = now
+		log.Warn("keeping the leases until the cluster has been upgraded; the agent then goes on by itself", "error", ErrNeedsUpgrade)
+	}
+}
+
 // over tells that a node has the feed, and whatever it owes is acknowledged or begins to be.
 func (o *outageLog) over(log *slog.Logger, node string, w *window, now time.Time) {
 	o.mu.Lock()

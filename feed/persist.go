@@ -61,6 +61,9 @@ func (p *PersistentSource) Run(ctx context.Context, sink Sink) error {
 		again := errors.Is(err, errAgain)
 		if !again {
 			p.set(err.Error())
+			if s, ok := sink.(interface{ sourceFailed() }); ok {
+				s.sourceFailed()
+			}
 		}
 		if err := sink.Flush(ctx); err != nil { // what was stated is not to wait for the next beginning
 			return err

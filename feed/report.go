@@ -11,6 +11,12 @@ import (
 // lookEvery is how often a source is asked for its condition.
 const lookEvery = time.Second
 
+// An IPv4 source is asked more often, and reports once in reportLooks4 looks. The cluster doubts it after a few seconds without a report.
+const (
+	lookEvery4   = lookEvery / reportLooks4
+	reportLooks4 = 5
+)
+
 // maxTrouble bounds the trouble in a report, in octets.
 const maxTrouble = 1024
 
@@ -38,7 +44,7 @@ func (a *Agent) observe(ctx context.Context) {
 	look := time.NewTicker(min(lookEvery, a.config.ReportEvery))
 	defer look.Stop()
 	told, change := a.now(), time.Time{} // when the last report was requested, and the time of the newest change then
-	for {
+	for looks4 := 0; ; {
 		if node := a.status.awaited(); node != "" {
 			a.outage.silent(a.log(), node, a.now())
 		}
@@ -48,6 +54,13 @@ func (a *Agent) observe(ctx context.Context) {
 		if now, newest := a.now(), a.Status().LastChange; now.Sub(told) >= a.config.ReportEvery || newest.Sub(change) >= a.config.ReportEvery {
 			told, change = now, newest
 			signal(a.status.due)
+		}
+		if a.family.ipv4() {
+			if looks4%reportLooks4 == 0 {
+				look.Reset(min(lookEvery4, a.config.ReportEvery))
+				signal(a.status.due)
+			}
+			looks4++
 		}
 		select {
 		case <-look.C:
@@ -60,10 +73,11 @@ func (a *Agent) observe(ctx context.Context) {
 // report is what the agent says of itself to the cluster now.
 func (a *Agent) report() *ingestv1.Report {
 	now, s := a.now(), a.Status()
+	away := s.Condition.Away || a.family.ipv4() && a.status.isBehind()
 	out := &ingestv1.Report{Instance: a.config.Instance, ClockMs: now.UnixMilli(), LagMs: milliseconds(s.Lag),
 		ChangeAgeMs: ageOf(s.LastChange, now), ResyncAgeMs: ageOf(s.LastResync, now),
 		RefusedChanges: a.Totals().Refused, RefusedRecords: s.Condition.Refused, Trouble: clip(strings.Trim(s.Condition.Trouble+"; "+s.Condition.Notice, "; "), maxTrouble),
-		Away:      &s.Condition.Away,
+		Away:      &away,
 		PairState: clip(s.Condition.PairState, maxTrouble)}
 	out.Problems = s.Condition.problems()
 	if a.config.Certificate != nil {

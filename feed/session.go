@@ -37,12 +37,13 @@ type session struct {
 	node   string // the address
 
 	welcomed bool // whether the node took the session
+	ipv4     bool // whether the node has welcomed it as one of IPv4
 	reports  bool // whether reports are taken
 	acked    bool // whether it acknowledged anything, by its welcome or later
 }
 
 // run feeds the node at the address until everything is acknowledged (nil) or the stream breaks. The error is a gRPC status, or
-// wraps errEpochLost, errProtocol or errSilent.
+// wraps errEpochLost, errProtocol, errSilent, errGreetAgain or ErrNeedsUpgrade.
 func (s *session) run(ctx context.Context, address string) error {
 	conn, err := grpc.NewClient(address, append(dialOptions(), s.config.DialOptions...)...)
 	if err != nil {
@@ -91,6 +92,9 @@ func (s *session) feed(ctx context.Context, cancel context.CancelCauseFunc, conn
 		cancel(errSend)
 	}
 	errReceive := <-answered
+	if errors.Is(errSend, errGreetAgain) {
+		return errSend
+	}
 	if errSend == nil {
 		return nil // everything is acknowledged, however the node ends the stream
 	}
@@ -99,8 +103,9 @@ func (s *session) feed(ctx context.Context, cancel context.CancelCauseFunc, conn
 
 // handshake says hello to a node and takes its welcome.
 func (s *session) handshake() error {
+	family := s.agent.family.get()
 	hello := &ingestv1.FeedRequest{Request: &ingestv1.FeedRequest_Hello{
-		Hello: &ingestv1.Hello{Source: s.config.Source, Epoch: s.epoch, Instance: s.config.Instance},
+		Hello: &ingestv1.Hello{Source: s.config.Source, Epoch: s.epoch, Instance: s.config.Instance, Family: family},
 	}}
 	if err := s.stream.SendMsg(hello); err != nil && !errors.Is(err, io.EOF) {
 		return err
@@ -112,6 +117,9 @@ func (s *session) handshake() error {
 	welcome := answer.GetWelcome()
 	if welcome == nil {
 		return fmt.Errorf("first answer is %T, not a welcome: %w", answer.GetResponse(), errProtocol)
+	}
+	if s.ipv4 = family == ingestv1.Family_FAMILY_IPV4; s.ipv4 && !welcome.GetTakesIpv4() {
+		return ErrNeedsUpgrade
 	}
 	done, err := s.window.resume(welcome.GetAppliedSequence(), int(welcome.GetMaxBytesInFlight()))
 	if err != nil {
@@ -147,6 +155,12 @@ func (s *session) send(ctx context.Context, answered chan error) error {
 			return err
 		}
 		b, sequence := s.window.take()
+		if !s.ipv4 && s.agent.family.ipv4() { // after take: the family is set before its first batch is pushed
+			if b != nil {
+				b.body.Free()
+			}
+			return errGreetAgain
+		}
 		if b == nil {
 			if s.window.done() {
 				return s.closeSend()

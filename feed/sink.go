@@ -56,6 +56,8 @@ type sink struct {
 	stated   func(at time.Time) // told of changes that are on their way
 	expected bool
 	clock    *clockCheck // nil: none, in tests
+	family   *sourceFamily
+	failed   func() // told that the source has failed, and will begin again
 
 	body  *[]byte // the batch being filled; nil before its first change
 	taken time.Time
@@ -63,6 +65,7 @@ type sink struct {
 	open  bool // whether taken counts for the next change
 
 	statement Statement // the newest
+	mixed     error     // why the full statement under way must not end: the source had a change of the other family
 	trusting  bool      // whether the full statement under way may end the leases that it lacks because no clock was set forward
 }
 
@@ -84,6 +87,9 @@ func (s *sink) EndResync(ctx context.Context) error {
 		return err
 	}
 	s.expected = false
+	if s.mixed != nil {
+		return s.mixed
+	}
 	if s.trusting && s.clock.doubtful() {
 		return errClockSet
 	}
@@ -101,17 +107,22 @@ func (s *sink) Now() time.Time {
 
 // Change appends c to the batch being filled, and pushes the batch when it is full.
 func (s *sink) Change(ctx context.Context, c *ingestv1.Change) error {
-	taken := s.Now()
-	lease := c.GetUpsert()
-	if !utf8.ValidString(lease.GetLinkName()) {
-		lease = nil // the generated code says what is wrong
+	if err := s.family.claim(FamilyOf(c)); err != nil {
+		s.mixed = err
+		return err
 	}
+	taken := s.Now()
+	lease, lease4 := c.GetUpsert(), c.GetUpsert4()
 	var size int
-	if lease != nil {
-		s.clock.granted(lease.GetValid())
+	switch {
+	case lease != nil && utf8.ValidString(lease.LinkName):
+		s.clock.granted(lease.Valid)
 		size = ingestv1.UpsertSize(lease)
-	} else {
-		size = proto.Size(c)
+	case lease4 != nil && utf8.ValidString(lease4.LinkName):
+		s.clock.granted(lease4.Valid)
+		size = ingestv1.Upsert4Size(lease4)
+	default: // of a name that is no UTF-8, the generated code says what is wrong
+		lease, lease4, size = nil, nil, proto.Size(c)
 	}
 	need := protowire.SizeTag(fieldChanges) + protowire.SizeBytes(size)
 	if need > MaxBatchOctets {
@@ -129,9 +140,12 @@ func (s *sink) Change(ctx context.Context, c *ingestv1.Change) error {
 	}
 	body := protowire.AppendTag(*s.body, fieldChanges, protowire.BytesType)
 	body = protowire.AppendVarint(body, uint64(size))
-	if lease != nil {
+	switch {
+	case lease != nil:
 		body = ingestv1.AppendUpsert(body, lease)
-	} else {
+	case lease4 != nil:
+		body = ingestv1.AppendUpsert4(body, lease4)
+	default:
 		var err error
 		if body, err = (proto.MarshalOptions{UseCachedSize: true}).MarshalAppend(body, c); err != nil {
 			s.refused(c, err)
@@ -178,3 +192,6 @@ func (s *sink) Receipt(ctx context.Context) (<-chan struct{}, error) {
 	}
 	return s.window.receipt(), nil
 }
+
+// sourceFailed notes that the cluster may lack leases until the end of the next full statement.
+func (s *sink) sourceFailed() { s.failed() }

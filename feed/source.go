@@ -18,7 +18,7 @@ type Source interface {
 }
 
 // Sink takes what a source states, in order. It is used by one goroutine. Its calls wait while too much is unacknowledged; their
-// errors are the end of ctx.
+// errors are the end of ctx, or wrap ErrOtherFamily.
 type Sink interface {
 	// Expect tells how many changes the next resync will have, for progress. A source that does not know does not call it.
 	Expect(changes int64)
@@ -46,7 +46,7 @@ type Condition struct {
 	Skew     time.Duration // the server's clock minus this machine's
 	Measured bool          // whether Skew was measured: false when the server does not tell its time
 	Trouble  string        // what keeps the source from its server now, for people; empty: nothing
-	Away     bool          // whether the source can read nothing from its server now: later there may be much news
+	Away     bool          // whether the source may miss what its server grants now: later there may be much news
 
 	Notice      string // what people should know of a source that works, shown behind the trouble; empty: nothing
 	NoRelayData bool   // the notice says that the server does not record relays

@@ -10,12 +10,16 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
 // Statement describes a full statement: a list of all leases of a server. It says which leases have ended because the list lacks them. A
 // server may have lost a lease that its client still uses, and a lease that the cluster ends too early costs the client its routes.
 type Statement struct {
 	Links bool // whether the source's links are stated too
+
+	// Family is that of the server, if the source knows it. Otherwise the first change tells it.
+	Family ingestv1.Family
 
 	// Memory identifies the data that the server has now; it comes from NewMemory. Use the same number for as long as the server has
 	// certainly lost no data, and a new one when it may have: it was restarted, or its lease file was replaced. If a lease was stated with
@@ -51,6 +55,9 @@ func BeginStatement(ctx context.Context, sink Sink, s Statement) error {
 func (s *sink) BeginStatement(ctx context.Context, st Statement) error {
 	if err := s.Flush(ctx); err != nil {
 		return err
+	}
+	if s.mixed = s.family.claim(st.Family); s.mixed != nil {
+		return s.mixed
 	}
 	if !s.expected {
 		s.Expect(-1)

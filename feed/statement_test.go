@@ -22,7 +22,7 @@ func TestEndTellsTheServersClock(t *testing.T) {
 		{Statement{Clock: true, All: true}, 0},
 	} {
 		w := newWindow(1 << 20)
-		s := &sink{config: DefaultConfig(), window: w, bodies: newBufferPool(1000), now: func() time.Time { return time.Unix(1_795_000_000, 0) }, stated: func(time.Time) {}}
+		s := &sink{config: DefaultConfig(), window: w, bodies: newBufferPool(1000), now: func() time.Time { return time.Unix(1_795_000_000, 0) }, stated: func(time.Time) {}, family: new(sourceFamily)}
 		ended := new(ingestv1.ResyncEnd)
 		err := errors.Join(s.BeginStatement(t.Context(), tc.Statement), s.EndResync(t.Context()), proto.Unmarshal(w.pending[1].body.ReadOnlyData(), ended))
 		if err != nil || ended.GetNow() != tc.want {
@@ -39,7 +39,7 @@ func TestClockPutForward(t *testing.T) {
 	clock.ahead = clock.lead()
 	clock.granted(5400)
 	w := newWindow(1 << 20)
-	s := &sink{config: DefaultConfig(), window: w, bodies: newBufferPool(1000), now: time.Now, stated: func(time.Time) {}, clock: clock}
+	s := &sink{config: DefaultConfig(), window: w, bodies: newBufferPool(1000), now: time.Now, stated: func(time.Time) {}, family: new(sourceFamily), clock: clock}
 	begin := func(st Statement) uint64 {
 		t.Helper()
 		if err := s.BeginStatement(t.Context(), st); err != nil {

@@ -23,6 +23,7 @@ type agentStatus struct {
 	asked      string // the address of the node that the agent has a session with, or tries to reach
 	lost       string // why there is no session
 	complete   bool   // whether a resync of the present epoch is acknowledged
+	behind     bool   // whether the source has failed since a resync was acknowledged
 	lastChange time.Time
 	lastResync time.Time
 	condition  Condition // as it was looked at last
@@ -110,7 +111,7 @@ func (s *agentStatus) acknowledged(t tally, now time.Time) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.lastResync = now
+	s.lastResync, s.behind = now, false
 	signal(s.due)
 	if !s.complete {
 		s.complete = true
@@ -118,11 +119,25 @@ func (s *agentStatus) acknowledged(t tally, now time.Time) {
 	}
 }
 
+// fellBehind notes that the source has failed, and may have missed changes.
+func (s *agentStatus) fellBehind() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.behind = true
+}
+
+// isBehind reports whether the source has not stated everything since it failed.
+func (s *agentStatus) isBehind() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.behind
+}
+
 // look keeps the condition of the source, and tells those who watch, and the session, when its trouble has changed.
 func (s *agentStatus) look(c Condition) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	changed := s.condition.Trouble != c.Trouble || s.condition.Notice != c.Notice
+	changed := s.condition.Trouble != c.Trouble || s.condition.Notice != c.Notice || s.condition.Away != c.Away
 	s.condition = c
 	if changed {
 		s.notify()

@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"net/netip"
 	"strings"
+
+	"github.com/leasehold/leasehold/feed/internal/serverconf"
+	"github.com/leasehold/leasehold/fsm/binding"
 )
 
 // parseAddress reads an address in a JSON line. Routers write its length behind it, as in 2001:db8::1/128. Any other length may be that of a
@@ -25,4 +28,14 @@ func parseAddress(text string) (netip.Addr, error) {
 func parseNetwork(text string) (netip.Prefix, error) {
 	p, err := netip.ParsePrefix(strings.TrimSpace(text))
 	return p.Masked(), err
+}
+
+// parsePool reads a pool of a link: a prefix, or a range of IPv4 addresses.
+func parsePool(text string) ([]netip.Prefix, error) {
+	if strings.Contains(text, ":") || !strings.Contains(text, ".") {
+		p, err := parseNetwork(text)
+		return []netip.Prefix{p}, err
+	}
+	r, err := serverconf.ParseRange(text)
+	return binding.AppendRange(nil, r.First, r.Last), err
 }

@@ -5,8 +5,12 @@
 //	{"change":"end","address":"2001:db8::1","duid":"00:03:00:01:02:00:00:00:00:01","iaid":1,"reason":"released"}
 //	{"change":"link","link":"vlan7","prefixes":["2001:db8::/64"],"relays":["2001:db8::ff"]}
 //	{"change":"remove-link","link":"vlan7"}
+//	{"address":"192.0.2.10","mac":"02:00:5e:00:53:01","valid":3600,"circuit_id":"text:ge-0/0/7"}
+//	{"change":"link","link":"vlan7","prefixes":["192.0.2.0/24"],"pools":["192.0.2.10-192.0.2.99"]}
 //	{"change":"begin","links":true}
 //	{"change":"complete"}
+//
+// One input is either IPv6 or IPv4: a line of the other family than the first is refused.
 //
 // docs/ingest.md describes every member. A line that cannot be used is reported with its number and the name of the member, and counted; the other
 // lines still count. But if a line between begin and complete was refused, the resync is not completed: the cluster would

@@ -56,14 +56,9 @@ func parseLease(octets []byte) (line, error) {
 		return line{}, newFieldError("duid", "missing")
 	case o.IAID == nil:
 		return line{}, newFieldError("iaid", "missing")
-	case o.Valid == nil:
-		return line{}, newFieldError("valid", "missing")
-	case *o.Valid == 0:
-		return line{}, newFieldError("valid", `0: a lease that is over is {"change":"end"}`)
-	case o.State != "" && tidy(o.State) != binding.Active.String():
-		return line{}, newFieldError("state", `%.40q: a lease that is over is {"change":"end"}`, o.State)
-	case len(o.Link) > binding.MaxLinkName:
-		return line{}, newFieldError("link", "%d octets, want at most %d", len(o.Link), binding.MaxLinkName)
+	}
+	if err := checkLease(o.Valid, o.State, o.Link); err != nil {
+		return line{}, err
 	}
 	l.Kind, l.Address, l.PrefixLength = ingestv1.Kind(kind), prefix.Masked().Addr().AsSlice(), uint32(prefix.Bits())
 	l.Duid, l.Iaid, l.Valid, l.Preferred = duid, uint32(*o.IAID), uint32(*o.Valid), uint32(*o.Valid)
@@ -101,18 +96,40 @@ func parseEnd(octets []byte) (line, error) {
 	case o.IAID != nil:
 		e.Iaid = uint32(*o.IAID)
 	}
-	reasons := map[string]ingestv1.Reason{"": ingestv1.Reason_REASON_DELETED, "deleted": ingestv1.Reason_REASON_DELETED,
-		"expired": ingestv1.Reason_REASON_EXPIRED, "released": ingestv1.Reason_REASON_RELEASED, "declined": ingestv1.Reason_REASON_DECLINED}
-	reason, known := reasons[tidy(o.Reason)]
-	if !known {
-		return line{}, newFieldError("reason", "%.40q: want deleted, expired, released or declined", o.Reason)
+	if e.Reason, err = parseReason(o.Reason); err != nil {
+		return line{}, err
 	}
-	e.Reason = reason
 	at, err := parseWhen(o.AgeSeconds, o.Ended, "ended")
 	if err != nil {
 		return line{}, err
 	}
 	return line{change: &ingestv1.Change{Change: &ingestv1.Change_End{End: e}}, at: at, prefix: prefix}, nil
+}
+
+// checkLease checks the members that leases of both families have.
+func checkLease(valid *whole, state, link string) error {
+	switch {
+	case valid == nil:
+		return newFieldError("valid", "missing")
+	case *valid == 0:
+		return newFieldError("valid", `0: a lease that is over is {"change":"end"}`)
+	case state != "" && tidy(state) != binding.Active.String():
+		return newFieldError("state", `%.40q: a lease that is over is {"change":"end"}`, state)
+	case len(link) > binding.MaxLinkName:
+		return newFieldError("link", "%d octets, want at most %d", len(link), binding.MaxLinkName)
+	}
+	return nil
+}
+
+// parseReason reads why a lease has ended.
+func parseReason(text string) (ingestv1.Reason, error) {
+	reasons := map[string]ingestv1.Reason{"": ingestv1.Reason_REASON_DELETED, "deleted": ingestv1.Reason_REASON_DELETED,
+		"expired": ingestv1.Reason_REASON_EXPIRED, "released": ingestv1.Reason_REASON_RELEASED, "declined": ingestv1.Reason_REASON_DECLINED}
+	reason, known := reasons[tidy(text)]
+	if !known {
+		return 0, newFieldError("reason", "%.40q: want deleted, expired, released or declined", text)
+	}
+	return reason, nil
 }
 
 // key reads from a JSON line what names the binding and the client; duid is nil when there is none. A server may delegate a prefix with bits

@@ -91,7 +91,9 @@ const (
 // parse reads a line of JSON, which is one change. The error is a *fieldError that wraps ErrLine.
 func parse(octets []byte) (line, error) {
 	var head struct {
-		Change *string `json:"change"`
+		Change  *string         `json:"change"`
+		Address json.RawMessage `json:"address"`
+		DUID    json.RawMessage `json:"duid"`
 	}
 	if err := decode(octets, &head, false); err != nil {
 		return line{}, err
@@ -99,6 +101,16 @@ func parse(octets []byte) (line, error) {
 	what := changeLease
 	if head.Change != nil {
 		what = tidy(*head.Change)
+	}
+	if a, is := address4(head.Address); is {
+		switch {
+		case head.DUID != nil:
+			return line{}, newFieldError("address", "%v is not IPv6: a lease of DHCPv4 has mac or client_id in place of duid and iaid", a)
+		case what == changeLease:
+			return parseLease4(octets, a)
+		case what == changeEnd:
+			return parseEnd4(octets, a)
+		}
 	}
 	switch what {
 	case changeLease:
@@ -159,7 +171,7 @@ func decode(octets []byte, into any, strict bool) error {
 func jsonError(err error) error {
 	var mistyped *json.UnmarshalTypeError
 	if errors.As(err, &mistyped) {
-		return newFieldError(strings.TrimPrefix(mistyped.Field, "keyObject."), "a JSON %s, want %s", mistyped.Value, kindOf(mistyped.Type.String()))
+		return newFieldError(strings.TrimPrefix(strings.TrimPrefix(mistyped.Field, "keyObject."), "key4Object."), "a JSON %s, want %s", mistyped.Value, kindOf(mistyped.Type.String()))
 	}
 	if name, is := strings.CutPrefix(err.Error(), "json: unknown field "); is {
 		return newFieldError(strings.Trim(name, `"`), "no such member")

@@ -43,21 +43,21 @@ func parseLink(octets []byte) (line, error) {
 		if err != nil {
 			return line{}, newFieldError(fmt.Sprintf("prefixes[%d]", i), "%w", err)
 		}
-		test.Prefixes, o.Prefixes[i] = append(test.Prefixes, p), p.String()
+		test.Prefixes = append(test.Prefixes, p)
 	}
 	for i, s := range o.Relays {
 		a, err := parseAddress(s)
 		if err != nil {
 			return line{}, newFieldError(fmt.Sprintf("relays[%d]", i), "%w", err)
 		}
-		test.Relays, o.Relays[i] = append(test.Relays, a), a.String()
+		test.Relays = append(test.Relays, a)
 	}
 	for i, s := range o.Pools {
-		p, err := parseNetwork(s)
+		pools, err := parsePool(s)
 		if err != nil {
 			return line{}, newFieldError(fmt.Sprintf("pools[%d]", i), "%w", err)
 		}
-		test.Pools, o.Pools[i] = append(test.Pools, p), p.String()
+		test.Pools = append(test.Pools, pools...)
 	}
 	if o.Link == "" {
 		return line{}, newFieldError("link", "missing")
@@ -65,9 +65,7 @@ func parseLink(octets []byte) (line, error) {
 	if err := test.Validate(); err != nil {
 		return line{}, newFieldError("", "%w", err)
 	}
-	change := &ingestv1.Change{Change: &ingestv1.Change_DefineLink{DefineLink: &ingestv1.Link{
-		Label: o.Link, Names: o.Names, Prefixes: o.Prefixes, Relays: o.Relays, Pools: o.Pools,
-	}}}
+	change := feed.DefineLink(&test)
 	if n := proto.Size(change); n > maxChange { // it would be refused behind our back, and a full statement go on without it
 		return line{}, newFieldError("", "%d octets encoded, want at most %d", n, maxChange)
 	}

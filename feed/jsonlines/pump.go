@@ -228,6 +228,10 @@ func (p *pump) send(ctx context.Context, it *item) error {
 		c.Upsert.AgeMs, c.Upsert.Stamp = age, uint32(it.unix/1000)
 	case *ingestv1.Change_End:
 		c.End.AgeMs = age
+	case *ingestv1.Change_Upsert4:
+		c.Upsert4.AgeMs, c.Upsert4.Stamp = age, uint32(it.unix/1000)
+	case *ingestv1.Change_End4:
+		c.End4.AgeMs = age
 	}
 	return p.sink.Change(ctx, it.change)
 }

@@ -52,6 +52,8 @@ type Source struct {
 
 	complaints *rate.Limiter // of refused lines that are logged
 
+	family ingestv1.Family // of the first line that has one; of the goroutine that reads
+
 	// Of the goroutine of Run.
 	pending    []item // stated and not acknowledged
 	begun      bool   // a full statement was begun, and not completed
@@ -213,6 +215,16 @@ func (s *Source) input(octets []byte, long bool, number int) input {
 		return refuse("", err)
 	case s.config.Resync && parsed.verb != state:
 		return refuse("change", fmt.Errorf("%w: the whole input is one resync", ErrLine))
+	}
+	family := feed.FamilyOf(parsed.change)
+	if s.family = cmp.Or(s.family, family); cmp.Or(family, s.family) != s.family {
+		field := "address"
+		if parsed.change.GetDefineLink() != nil {
+			field = "prefixes"
+		} else if !parsed.prefix.IsSingleIP() && parsed.prefix.IsValid() {
+			field = "prefix"
+		}
+		return refuse(field, fmt.Errorf("%w: %w, and the lines before are of the other family: feed each under a source name of its own", ErrLine, feed.ErrOtherFamily))
 	}
 	return input{item: item{line: parsed, number: number, unix: parsed.at.unix(s.now().UnixMilli())}}
 }

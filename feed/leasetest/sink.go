@@ -10,12 +10,14 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/fsm/binding"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
 // Lease is a lease that a Sink keeps, with its times as they are on this machine.
 type Lease struct {
 	*ingestv1.Lease
+	V4          *ingestv1.Lease4 // in place of Lease, for an IPv4 address
 	Transaction time.Time
 }
 
@@ -96,7 +98,8 @@ func (s *Sink) EndResync(context.Context) error {
 // ranOut tells whether the server no longer lists a lease because it has run out by the server's clock.
 func (s *Sink) ranOut(key netip.Prefix) bool {
 	l := s.leases[key]
-	return s.begun.Clock && int64(l.GetStamp())+int64(l.GetValid()) <= s.Now().Add(s.begun.Skew).Unix()
+	until := int64(l.GetStamp()) + int64(l.GetValid()) + int64(l.V4.GetStamp()) + int64(l.V4.GetValid()) // one of the two is nil
+	return s.begun.Clock && until <= s.Now().Add(s.begun.Skew).Unix()
 }
 
 // Change records one change that a feeder under test sends.
@@ -107,13 +110,18 @@ func (s *Sink) Change(_ context.Context, c *ingestv1.Change) error {
 		switch c := c.GetChange().(type) {
 		case *ingestv1.Change_Upsert:
 			l := c.Upsert
-			key := prefix(l.GetAddress(), l.GetPrefixLength())
-			s.leases[key] = Lease{l, now.Add(-time.Duration(l.GetAgeMs()) * time.Millisecond)}
-			s.memory[key] = s.begun.Memory
-			if s.stated != nil {
-				s.stated[key] = true
+			s.upsert(prefix(l.GetAddress(), l.GetPrefixLength()), Lease{Lease: l, Transaction: now.Add(-time.Duration(l.GetAgeMs()) * time.Millisecond)})
+		case *ingestv1.Change_Upsert4:
+			l := c.Upsert4
+			s.upsert(prefix(l.GetAddress(), 32), Lease{V4: l, Transaction: now.Add(-time.Duration(l.GetAgeMs()) * time.Millisecond)})
+		case *ingestv1.Change_End4:
+			e := c.End4
+			key := prefix(e.GetAddress(), 32)
+			l, who := s.leases[key].V4, client4(e.GetHardwareType(), e.GetHardwareAddress(), e.GetClientId())
+			if who == "" || who == client4(l.GetHardwareType(), l.GetHardwareAddress(), l.GetClientId()) {
+				delete(s.leases, key)
 			}
-			s.steps = append(s.steps, "upsert "+key.String())
+			s.steps = append(s.steps, fmt.Sprintf("%v %v", e.GetReason(), key))
 		case *ingestv1.Change_End:
 			e := c.End
 			key := prefix(e.GetAddress(), e.GetPrefixLength())
@@ -127,6 +135,18 @@ func (s *Sink) Change(_ context.Context, c *ingestv1.Change) error {
 		}
 	})
 	return nil
+}
+
+func (s *Sink) upsert(key netip.Prefix, l Lease) {
+	s.leases[key], s.memory[key] = l, s.begun.Memory
+	if s.stated != nil {
+		s.stated[key] = true
+	}
+	s.steps = append(s.steps, "upsert "+key.String())
+}
+
+func client4(hardwareType uint32, hardwareAddress, clientID []byte) string {
+	return string(binding.AppendDUID4(nil, uint8(max(hardwareType, 1)), hardwareAddress, clientID))
 }
 
 func prefix(address []byte, length uint32) netip.Prefix {
@@ -146,7 +166,7 @@ func (s *Sink) do(f func()) {
 type Seen struct {
 	Leases  map[netip.Prefix]Lease
 	Links   []*ingestv1.Link
-	Ends    []*ingestv1.End // all that came
+	Ends    []*ingestv1.End // all of IPv6 that came
 	Steps   []string        // what came, in words
 	Resyncs int             // that ended
 	Begun   feed.Statement  // the newest full statement, as it was begun

@@ -25,6 +25,8 @@ type Config struct {
 	Preferred uint32 // seconds; 0: 3600
 	Valid     uint32 // seconds; 0: 7200
 	Links     bool   // state each relay's /64 as a link, too, of the name under which leases refer to it
+
+	IPv4 bool // the leases are of DHCPv4, one for each client, and each link is a Subnet with a pool
 }
 
 // Source is a feed.Source of leases that are made up.
@@ -38,24 +40,46 @@ func New(config Config) (*Source, error) {
 	if config.Leases < 0 || int64(config.Leases) > 2*maxClients || config.Relays < 0 || int64(config.Relays) > maxClients {
 		return nil, fmt.Errorf("%w: %d leases behind %d relays: negative, or too many", ErrConfig, config.Leases, config.Relays)
 	}
+	if config.IPv4 {
+		if err := config.check4(); err != nil {
+			return nil, err
+		}
+	}
 	return &Source{config}, nil
 }
 
 // Clients is how many made-up clients there are; the last of an odd number of leases has no prefix.
-func (s *Source) Clients() int { return (s.config.Leases + 1) / 2 }
+func (s *Source) Clients() int {
+	if s.config.IPv4 {
+		return s.config.Leases
+	}
+	return (s.config.Leases + 1) / 2
+}
 
 // LinkName is the name by which the made-up leases behind a relay refer to their link when links are stated.
 func (s *Source) LinkName(relay int) string { return fmt.Sprintf("relay-%d", relay) }
 
 // Run states all made-up leases as one resync and returns. The last transactions lie up to half the preferred lifetime back.
 func (s *Source) Run(ctx context.Context, sink feed.Sink) error {
+	family, state := ingestv1.Family_FAMILY_IPV6, s.state6
+	if s.config.IPv4 {
+		family, state = ingestv1.Family_FAMILY_IPV4, s.state4
+	}
+	sink.Expect(int64(s.config.Leases))
+	if err := feed.BeginStatement(ctx, sink, feed.Statement{Links: s.config.Links, All: true, Family: family}); err != nil {
+		return err
+	}
+	if err := state(ctx, sink); err != nil {
+		return err
+	}
+	return sink.EndResync(ctx)
+}
+
+// state6 states the links, if they are stated, and the leases.
+func (s *Source) state6(ctx context.Context, sink feed.Sink) error {
 	links := 0
 	if s.config.Links {
 		links = s.config.Relays
-	}
-	sink.Expect(int64(s.config.Leases))
-	if err := feed.BeginStatement(ctx, sink, feed.Statement{Links: s.config.Links, All: true}); err != nil {
-		return err
 	}
 	for r := range links {
 		relay := s.Relay(r)
@@ -72,7 +96,7 @@ func (s *Source) Run(ctx context.Context, sink feed.Sink) error {
 			return err
 		}
 	}
-	return sink.EndResync(ctx)
+	return nil
 }
 
 // maker fills one message again and again.

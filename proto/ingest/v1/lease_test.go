@@ -63,9 +63,32 @@ func TestLeaseOctets(t *testing.T) {
 	}
 }
 
+func TestLease4Octets(t *testing.T) {
+	var r LeaseReader
+	full := new(Lease4)
+	fill(full.ProtoReflect())
+	for i, l := range []*Lease4{full, {}, {Valid: 1<<32 - 1, AgeMs: -1 << 63}} {
+		want := marshal(t, &Change{Change: &Change_Upsert4{Upsert4: l}})
+		if got := AppendUpsert4([]byte("before"), l); string(got) != "before"+string(want) || Upsert4Size(l) != len(want) {
+			t.Errorf("lease %d: %x, size %d, want %x", i, got, Upsert4Size(l), want)
+		}
+		if got := r.Read4(want); got == nil || !proto.Equal(got, l) || r.Read(want) != nil {
+			t.Errorf("lease %d is read as %v, want %v", i, got, l)
+		}
+		for n := range want {
+			if got := r.Read4(want[:n]); got != nil {
+				t.Fatalf("the first %d of %d octets are read as %v", n, len(want), got)
+			}
+		}
+	}
+}
+
 // checkRead verifies that what is read is what the generated code reads.
 func checkRead(t *testing.T, r *LeaseReader, change []byte) {
 	t.Helper()
+	if got, want := r.Read4(change), new(Change); got != nil && (proto.Unmarshal(change, want) != nil || !proto.Equal(got, want.GetUpsert4())) {
+		t.Errorf("%x is read as %v, want %v", change, got, want)
+	}
 	got := r.Read(change)
 	if got == nil {
 		return
@@ -121,6 +144,7 @@ func FuzzLease(f *testing.F) {
 	for _, l := range testLeases() {
 		f.Add(marshal(f, upsert(l)))
 	}
+	f.Add(AppendUpsert4(nil, &Lease4{Address: []byte{192, 0, 2, 1}, Valid: 60, Stamp: 9, LinkName: "7"}))
 	f.Fuzz(func(t *testing.T, change []byte) {
 		var r LeaseReader
 		checkRead(t, &r, change)

@@ -13,6 +13,7 @@ const maxRelays = 32
 // LeaseReader reads leases from encoded changes, all into one message.
 type LeaseReader struct {
 	lease  Lease
+	lease4 Lease4
 	relays []*RelayLevel // as many as a lease had so far, up to maxRelays
 }
 

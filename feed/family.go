@@ -1,0 +1,88 @@
+package feed
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"sync/atomic"
+
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
+	"google.golang.org/grpc/status"
+
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
+)
+
+var (
+	// ErrOtherFamily is wrapped when a source states leases or links of one address family, and has stated the other before, or the cluster
+	// has the other under its name. Its full statement gets no end, so that no lease is removed.
+	ErrOtherFamily = errors.New("a source is either IPv6 or IPv4")
+	// ErrNeedsUpgrade is wrapped when a command (ingestv1.CommandEpoch) has IPv4 for a cluster that does not take it. An agent waits.
+	ErrNeedsUpgrade = errors.New(ingestv1.NeedsUpgrade)
+)
+
+// errGreetAgain ends a session that began before the source was known to be IPv4. The next one asks whether the cluster takes that.
+var errGreetAgain = errors.New("the source is IPv4")
+
+// sourceFamily is the address family of an agent's source. The first statement or change that has one sets it for good.
+type sourceFamily struct{ value atomic.Int32 }
+
+func (f *sourceFamily) get() ingestv1.Family { return ingestv1.Family(f.value.Load()) }
+func (f *sourceFamily) ipv4() bool           { return f.get() == ingestv1.Family_FAMILY_IPV4 }
+
+// claim notes the family of what the source states, which may have none. The error wraps ErrOtherFamily.
+func (f *sourceFamily) claim(family ingestv1.Family) error {
+	switch had := f.get(); {
+	case family == had || family == ingestv1.Family_FAMILY_UNSPECIFIED:
+	case had == ingestv1.Family_FAMILY_UNSPECIFIED:
+		f.value.Store(int32(family))
+	default:
+		return fmt.Errorf("%w: this one was %s, and now has %s. No lease is removed. Put the right file back, or start an agent with another source name",
+			ErrOtherFamily, familyName(had), familyName(family))
+	}
+	return nil
+}
+
+func familyName(f ingestv1.Family) string {
+	if f == ingestv1.Family_FAMILY_IPV4 {
+		return "IPv4"
+	}
+	return "IPv6"
+}
+
+// FamilyOf returns the address family of a change. The removal of a link has none.
+func FamilyOf(c *ingestv1.Change) ingestv1.Family {
+	switch c := c.GetChange().(type) {
+	case *ingestv1.Change_Upsert, *ingestv1.Change_End:
+		return ingestv1.Family_FAMILY_IPV6
+	case *ingestv1.Change_Upsert4, *ingestv1.Change_End4:
+		return ingestv1.Family_FAMILY_IPV4
+	case *ingestv1.Change_DefineLink:
+		for _, text := range c.DefineLink.GetPrefixes() {
+			if p, err := netip.ParsePrefix(text); err == nil {
+				return FamilyOfAddress(p.Addr())
+			}
+		}
+	}
+	return ingestv1.Family_FAMILY_UNSPECIFIED
+}
+
+// FamilyOfAddress returns the family of an address. The zero address has none.
+func FamilyOfAddress(a netip.Addr) ingestv1.Family {
+	switch {
+	case a.Is4():
+		return ingestv1.Family_FAMILY_IPV4
+	case a.Is6():
+		return ingestv1.Family_FAMILY_IPV6
+	}
+	return ingestv1.Family_FAMILY_UNSPECIFIED
+}
+
+// refusedFor reports whether a node has ended a session with this reason in its ErrorInfo.
+func refusedFor(err error, reason string) bool {
+	for _, detail := range status.Convert(err).Details() {
+		if info, ok := detail.(*errdetails.ErrorInfo); ok && info.GetReason() == reason {
+			return true
+		}
+	}
+	return false
+}

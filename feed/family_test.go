@@ -1,0 +1,150 @@
+package feed
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
+)
+
+// runs is a source that is a function.
+type runs func(context.Context, Sink) error
+
+func (r runs) Run(ctx context.Context, sink Sink) error { return r(ctx, sink) }
+
+func lease4Of(host byte) *ingestv1.Change {
+	return &ingestv1.Change{Change: &ingestv1.Change_Upsert4{Upsert4: &ingestv1.Lease4{Address: []byte{192, 0, 2, host}, HardwareAddress: []byte{2, 0, 0, 0, 0, host}, Valid: 60}}}
+}
+
+// late4 states two IPv4 leases, but only when its session has begun.
+func late4(ctx context.Context, sink Sink) error {
+	if err := sink.BeginResync(ctx, false); err != nil {
+		return err
+	}
+	begun, err := sink.Receipt(ctx)
+	if err != nil {
+		return err
+	}
+	select {
+	case <-begun:
+	case <-ctx.Done():
+	}
+	return errors.Join(sink.Change(ctx, lease4Of(1)), sink.Change(ctx, lease4Of(2)), sink.EndResync(ctx))
+}
+
+func TestIPv4WaitsForTheUpgrade(t *testing.T) {
+	var upgraded atomic.Bool
+	var asked atomic.Int32
+	c := &cluster{}
+	config := testConfig(serve(t, &node{cluster: c, ipv4: upgraded.Load, hello: func(h *ingestv1.Hello) error {
+		if h.GetFamily() == ingestv1.Family_FAMILY_IPV4 {
+			asked.Add(1)
+		}
+		return nil
+	}}))
+	config.Epoch = func() uint64 { return ingestv1.CommandEpoch(1 << 20) }
+	if err := newAgent(t, config, runs(late4)).Run(t.Context()); !errors.Is(err, ErrNeedsUpgrade) {
+		t.Fatalf("a command: %v", err)
+	}
+	mustEqual(t, "log", []string{"begin links=false"}, c.logged())
+
+	config.Epoch = func() uint64 { return ingestv1.AgentEpoch(2 << 20) }
+	a, done := newAgent(t, config, runs(late4)), make(chan error, 1)
+	go func() { done <- a.Run(t.Context()) }()
+	poll(t, "the agent says why it waits", func() bool {
+		return asked.Load() > 3 && strings.Contains(strings.Join(a.Reasons(), ""), ingestv1.NeedsUpgrade)
+	})
+	mustEqual(t, "log", []string{"begin links=false"}, c.logged())
+	upgraded.Store(true)
+	if err := <-done; err != nil || a.Totals().Leases != 2 || a.Totals().Refused > 0 {
+		t.Fatal(err, a.Totals())
+	}
+	mustEqual(t, "log", []string{"begin links=false", "lease of 192.0.2.1", "lease of 192.0.2.2", "end"}, c.logged())
+}
+
+func poll(t *testing.T, what string, so func() bool) {
+	t.Helper()
+	tick, limit := time.Tick(5*time.Millisecond), time.After(time.Minute)
+	for !so() {
+		select {
+		case <-tick:
+		case <-limit:
+			t.Fatal("never: " + what)
+		}
+	}
+}
+
+func TestOtherFamilyEndsNoStatement(t *testing.T) {
+	refusal, err := status.New(codes.InvalidArgument, "the source has IPv4 leases").WithDetails(&errdetails.ErrorInfo{Reason: ingestv1.RefusalOtherFamily})
+	if err != nil {
+		t.Fatal(err)
+	}
+	careless := runs(func(ctx context.Context, sink Sink) error {
+		_, _, _ = sink.BeginResync(ctx, false), sink.Change(ctx, leaseOf(1)), sink.Change(ctx, lease4Of(1))
+		return sink.EndResync(ctx)
+	})
+	turned := runs(func(ctx context.Context, sink Sink) error {
+		_, _ = sink.Change(ctx, leaseOf(1)), BeginStatement(ctx, sink, Statement{Family: ingestv1.Family_FAMILY_IPV4})
+		return sink.EndResync(ctx)
+	})
+	refuses := func(_ context.Context, sequence uint64) error {
+		if sequence > 1 {
+			return refusal.Err()
+		}
+		return nil
+	}
+	for name, tc := range map[string]struct {
+		source Source
+		ack    func(context.Context, uint64) error
+	}{"a change": {careless, nil}, "a statement": {turned, nil}, "the cluster": {&list{n: 30}, refuses}} {
+		c := &cluster{}
+		err := newAgent(t, testConfig(serve(t, &node{cluster: c, ack: tc.ack, ipv4: func() bool { return true }})), tc.source).Run(t.Context())
+		if !errors.Is(err, ErrOtherFamily) || slices.Contains(c.logged(), "end") {
+			t.Errorf("%s: %v; the cluster has %q", name, err, c.logged())
+		}
+	}
+}
+
+// A source that has failed may have missed grants until it has stated everything again. ReportEvery does not hold back these reports.
+func TestIPv4IsAwayUntilItHasCaughtUp(t *testing.T) {
+	var away, there atomic.Int32
+	config := testConfig(serve(t, &node{cluster: &cluster{}, ipv4: func() bool { return true }, reports: func(r *ingestv1.Report) {
+		switch {
+		case r.GetAway() && r.GetTrouble() == "":
+			away.Add(1)
+		case !r.GetAway() && r.ResyncAgeMs != nil:
+			there.Add(1)
+		}
+	}}))
+	config.ReportEvery = time.Hour
+	failed, read := false, make(chan struct{})
+	a := newAgent(t, config, Persistent(runs(func(ctx context.Context, sink Sink) error {
+		if err := BeginStatement(ctx, sink, Statement{Family: ingestv1.Family_FAMILY_IPV4}); err != nil || !failed {
+			failed = true
+			return errors.New("the file is gone")
+		}
+		select {
+		case <-read:
+		case <-ctx.Done():
+		}
+		err := sink.EndResync(ctx)
+		<-ctx.Done()
+		return err
+	}), nil))
+	ctx, cancel := context.WithCancel(t.Context())
+	done := make(chan error, 1)
+	go func() { done <- a.Run(ctx) }()
+	defer func() { cancel(); <-done }()
+	poll(t, "away without trouble", func() bool { return away.Load() >= 2 })
+	close(read)
+	poll(t, "back", func() bool { return there.Load() >= 2 })
+}

@@ -1,0 +1,166 @@
+package jsonlines
+
+import (
+	"bytes"
+	"encoding/json"
+	"math"
+	"net/netip"
+	"strings"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
+)
+
+// key4Object names an IPv4 address and its client, and says when.
+type key4Object struct {
+	Change       string   `json:"change"`
+	Address      string   `json:"address"`
+	MAC          string   `json:"mac"`
+	HardwareType whole    `json:"hardware_type"`
+	ClientID     string   `json:"client_id"`
+	AgeSeconds   *seconds `json:"age_seconds"`
+	Source       string   `json:"source"` // as in keyObject
+	State        string   `json:"state"`
+}
+
+// lease4Object is a lease of DHCPv4.
+type lease4Object struct {
+	key4Object
+	Valid           *whole   `json:"valid"`
+	LastTransaction *seconds `json:"last_transaction"`
+	Link            string   `json:"link"`
+	RelayAgentInfo  string   `json:"relay_agent_info"`
+	CircuitID       string   `json:"circuit_id"`
+	RemoteID        string   `json:"remote_id"`
+	RelayID         string   `json:"relay_id"`
+	HostName        string   `json:"host_name"`
+	VendorClass     string   `json:"vendor_class"`
+}
+
+// end4Object is the end of a lease of DHCPv4.
+type end4Object struct {
+	key4Object
+	Reason string   `json:"reason"`
+	Ended  *seconds `json:"ended"`
+}
+
+// address4 returns the value of the member "address" if that is an IPv4 address.
+func address4(member json.RawMessage) (netip.Addr, bool) {
+	var text string
+	if bytes.IndexByte(member, ':') >= 0 || json.Unmarshal(member, &text) != nil {
+		return netip.Addr{}, false
+	}
+	a, err := parseAddress(text)
+	return a, err == nil && a.Is4()
+}
+
+func parseLease4(octets []byte, a netip.Addr) (line, error) {
+	var o lease4Object
+	if err := decode(octets, &o, true); err != nil {
+		return line{}, err
+	}
+	l := &ingestv1.Lease4{Address: a.AsSlice(), HardwareType: uint32(o.HardwareType), LinkName: o.Link, HostName: []byte(o.HostName), VendorClass: []byte(o.VendorClass)}
+	var err error
+	if l.HardwareAddress, l.ClientId, err = o.client(a); err != nil {
+		return line{}, err
+	}
+	switch {
+	case l.HardwareAddress == nil && l.ClientId == nil:
+		return line{}, newFieldError("mac", "missing: give mac, client_id or both")
+	case len(o.HostName) > binding.MaxOption4:
+		return line{}, newFieldError("host_name", "%d octets, want at most %d", len(o.HostName), binding.MaxOption4)
+	case len(o.VendorClass) > binding.MaxOption4:
+		return line{}, newFieldError("vendor_class", "%d octets, want at most %d", len(o.VendorClass), binding.MaxOption4)
+	}
+	if err := checkLease(o.Valid, o.State, o.Link); err != nil {
+		return line{}, err
+	}
+	l.Valid = uint32(*o.Valid)
+	if l.RelayAgentInfo, err = o.relayAgentInfo(); err != nil {
+		return line{}, err
+	}
+	at, err := parseWhen(o.AgeSeconds, o.LastTransaction, "last_transaction")
+	return line{change: &ingestv1.Change{Change: &ingestv1.Change_Upsert4{Upsert4: l}}, at: at}, err
+}
+
+func parseEnd4(octets []byte, a netip.Addr) (line, error) {
+	var o end4Object
+	if err := decode(octets, &o, true); err != nil {
+		return line{}, err
+	}
+	e := &ingestv1.End4{Address: a.AsSlice(), HardwareType: uint32(o.HardwareType)}
+	var err error
+	if e.HardwareAddress, e.ClientId, err = o.client(a); err != nil {
+		return line{}, err
+	}
+	if e.Reason, err = parseReason(o.Reason); err != nil {
+		return line{}, err
+	}
+	at, err := parseWhen(o.AgeSeconds, o.Ended, "ended")
+	return line{change: &ingestv1.Change{Change: &ingestv1.Change_End4{End4: e}}, at: at}, err
+}
+
+// client checks the address, and reads who has it. Either result is nil if the line does not have it.
+func (o *key4Object) client(a netip.Addr) (mac, clientID []byte, err error) {
+	if err := (&binding.Lease4{Address: a, ClientID: []byte{0}}).Validate(); err != nil {
+		return nil, nil, newFieldError("address", "%w", err)
+	}
+	if o.HardwareType > math.MaxUint8 {
+		return nil, nil, newFieldError("hardware_type", "%d, want at most %d", o.HardwareType, math.MaxUint8)
+	}
+	if o.MAC != "" {
+		if mac, err = hexField("mac", o.MAC, binding.MaxHardwareAddress); err != nil {
+			return nil, nil, err
+		}
+	}
+	clientID, err = identifier("client_id", o.ClientID, binding.MaxOption4)
+	return mac, clientID, err
+}
+
+// relayAgentInfo returns the value of option 82: the whole, or one made of the sub-options that the line names. If it has both, they must agree.
+func (o *lease4Object) relayAgentInfo() (info []byte, err error) {
+	if o.RelayAgentInfo != "" {
+		if info, err = hexField("relay_agent_info", o.RelayAgentInfo, binding.MaxRelayAgentInfo); err != nil {
+			return nil, err
+		}
+	}
+	for _, sub := range []struct {
+		code       uint8
+		name, text string
+	}{
+		{binding.SubOptionCircuitID, "circuit_id", o.CircuitID}, {binding.SubOptionRemoteID, "remote_id", o.RemoteID}, {binding.SubOptionRelayID, "relay_id", o.RelayID},
+	} {
+		value, err := identifier(sub.name, sub.text, math.MaxUint8)
+		switch {
+		case err != nil:
+			return nil, err
+		case value == nil:
+		case o.RelayAgentInfo != "":
+			if !bytes.Equal(value, binding.SubOption(info, sub.code)) {
+				return nil, newFieldError(sub.name, "differs from sub-option %d in relay_agent_info: give only one of them", sub.code)
+			}
+		case len(info)+2+len(value) > binding.MaxRelayAgentInfo:
+			return nil, newFieldError(sub.name, "option 82 would have more than %d octets", binding.MaxRelayAgentInfo)
+		default:
+			info = append(append(info, sub.code, byte(len(value))), value...)
+		}
+	}
+	return info, nil
+}
+
+// identifier reads hex octets, or text behind "text:"; nil if there is nothing. Guessing would not do: a port may be called "1001".
+func identifier(name, written string, limit int) ([]byte, error) {
+	text, is := strings.CutPrefix(written, "text:")
+	switch {
+	case written == "":
+		return nil, nil
+	case !is:
+		if _, err := binding.ParseHex(written); err != nil {
+			return nil, newFieldError(name, "%w (if it is text, write %.60q)", err, "text:"+written)
+		}
+		return hexField(name, written, limit)
+	case len(text) == 0 || len(text) > limit:
+		return nil, newFieldError(name, "%d octets, want 1 to %d", len(text), limit)
+	}
+	return []byte(text), nil
+}
