@@ -52,6 +52,9 @@ func (f *FSM) applyLog(l *raft.Log) Result {
 	if l.Index <= f.applied { // the state has it: see Restore
 		return Result{Index: l.Index, Clock: f.Clock()}
 	}
+	if l.Term != f.term && f.level.Load() >= ipv4Level { // agents may have leases from the time without a leader
+		f.store.Load().Vouch(l.Index, f.Clock(), nil)
+	}
 	f.term, f.applied = l.Term, l.Index
 	if l.Type != raft.LogCommand {
 		f.store.Load().Advance(l.Index, f.Clock())
@@ -103,6 +106,9 @@ func (f *FSM) applyEntry(e opened, r *Result) error {
 	if e.kind == TypeDocument && f.level.Load() >= documentLevel {
 		return f.applyDocument(e, r)
 	}
+	if e.kind == TypeVouch && f.level.Load() >= ipv4Level {
+		return f.applyVouch(e, r)
+	}
 	if !e.ignorable {
 		return fmt.Errorf("%w: unknown type of entry: %s", ErrVersion, runNewer)
 	}
@@ -142,13 +148,16 @@ func (f *FSM) admit(session wireSession, r *Result) *source {
 func (f *FSM) applyResync(e opened, r *Result) error {
 	c := newCursor(e.payload)
 	session := c.session()
-	st, now := store.Statement{}, uint32(0)
+	st, end := store.Statement{}, store.StatementEnd{}
 	judges := f.level.Load() >= provenLevel
 	switch {
 	case e.kind == TypeResyncBegin:
-		st = c.statement(session.epoch, judges)
+		st = c.statement(session.epoch, f.level.Load())
 	case judges && len(c.rest) > 0:
-		now = c.uint32("clock of the server")
+		end.Now = c.uint32("clock of the server")
+		if end.Dated = len(c.rest) > 0 && f.level.Load() >= ipv4Level; end.Dated {
+			end.DataAge = c.uint32("age of the data")
+		}
 	}
 	if err := c.err(); err != nil {
 		return err
@@ -164,7 +173,7 @@ func (f *FSM) applyResync(e opened, r *Result) error {
 		src.resync = session.epoch
 		s.BeginResync(r.Index, r.Clock, src.name, st.Links)
 	case judges:
-		r.Superseded = !s.EndStatement(r.Index, r.Clock, src.name, session.epoch, now)
+		r.Superseded = !s.EndStatementWith(r.Index, r.Clock, src.name, session.epoch, end)
 		r.Void = r.Superseded && src.resync == session.epoch // which only a begin before that level leaves behind
 		f.maintained.Store(0)
 	case src.resync != session.epoch:

@@ -21,7 +21,7 @@ type Change struct {
 //	of an upsert or an end:
 //	 1 same       1: the DUID, 2: the link name, 4: the chain, 8: the options are those of the upsert or end before it, and left out
 //	   age        varint, zigzag, milliseconds
-//	   length     1, of the prefix; then as many octets of its address as it has significant ones
+//	   length     1, of the prefix, plus 192 for IPv4; then as many octets of its address as it has significant ones
 //	   iaid       4
 //	   duid       1 of length, then the octets
 //	of an upsert, then:
@@ -35,7 +35,7 @@ type Change struct {
 //	   label      text: varint of length, then the octets
 //	   names      varint of how many, then texts
 //	   prefixes   varint of how many, then each as above
-//	   relays     varint of how many, then 16 octets each
+//	   relays     varint of how many, then 16 octets each; IPv4 is mapped
 //	of a definition with more to say (event 5, from provenLevel on), then:
 //	   complete   1
 //	   pools      varint of how many, then each as above
@@ -277,7 +277,7 @@ func (c *cursor) link() *binding.Link {
 	}
 	for range c.count(binding.MaxLinkRelays, "relay addresses") {
 		if b := c.take(16, "relay address"); b != nil {
-			l.Relays = append(l.Relays, netip.AddrFrom16([16]byte(b)))
+			l.Relays = append(l.Relays, netip.AddrFrom16([16]byte(b)).Unmap())
 		}
 	}
 	return l

@@ -106,19 +106,31 @@ func (c *cursor) count(limit int, what string) int {
 	return int(n)
 }
 
-// prefix is an IPv6 prefix in a log entry: a length octet and as many octets of the address as it has significant ones.
+// ipv4Length is added to the length of an IPv4 prefix in a log entry.
+const ipv4Length = 192
+
+// prefix is a prefix in a log entry: a length octet and as many octets of the address as it has significant ones.
 func (c *cursor) prefix(what string) netip.Prefix {
 	bits := int(c.octet(what))
-	if bits > 128 {
-		c.fail(what)
-		return netip.Prefix{}
-	}
 	var a [16]byte
-	copy(a[:], c.take((bits+7)/8, what))
-	return netip.PrefixFrom(netip.AddrFrom16(a), bits)
+	switch {
+	case bits <= 128:
+		copy(a[:], c.take((bits+7)/8, what))
+		return netip.PrefixFrom(netip.AddrFrom16(a), bits)
+	case bits >= ipv4Length && bits <= ipv4Length+32:
+		bits -= ipv4Length
+		copy(a[:], c.take((bits+7)/8, what))
+		return netip.PrefixFrom(netip.AddrFrom4([4]byte(a[:])), bits)
+	}
+	c.fail(what)
+	return netip.Prefix{}
 }
 
 func appendPrefix(dst []byte, p netip.Prefix) []byte {
+	if p.Addr().Is4() {
+		a := p.Addr().As4()
+		return append(append(dst, byte(ipv4Length+p.Bits())), a[:(p.Bits()+7)/8]...)
+	}
 	a := p.Addr().As16()
 	dst = append(dst, byte(p.Bits()))
 	return append(dst, a[:(p.Bits()+7)/8]...)

@@ -27,18 +27,19 @@ type Type uint8
 
 // The types of entry. Their numbers are in every log and never change.
 const (
-	TypeChanges     Type = 1 // changes of one source
-	TypeResyncBegin Type = 2 // a source begins to state everything it has
-	TypeResyncEnd   Type = 3 // it has stated everything
-	TypeTick        Type = 4 // time goes on; what is due expires
-	TypeSettings    Type = 5 // settings of the cluster
-	TypeLevel       Type = 6 // the format level is raised; came with level 2
-	TypeCheckpoint  Type = 7 // what a majority of the voters has applied; came with level 2
-	TypeForget      Type = 8 // an operator ends bindings of a source; came with level 6
-	TypeDocument    Type = 9 // an operator replaces a document; came with level 8
+	TypeChanges     Type = 1  // changes of one source
+	TypeResyncBegin Type = 2  // a source begins to state everything it has
+	TypeResyncEnd   Type = 3  // it has stated everything
+	TypeTick        Type = 4  // time goes on; what is due expires
+	TypeSettings    Type = 5  // settings of the cluster
+	TypeLevel       Type = 6  // the format level is raised; came with level 2
+	TypeCheckpoint  Type = 7  // what a majority of the voters has applied; came with level 2
+	TypeForget      Type = 8  // an operator ends bindings of a source; came with level 6
+	TypeDocument    Type = 9  // an operator replaces a document; came with level 8
+	TypeVouch       Type = 10 // the leader names the IPv4 sources whose agents are up to date; came with level 9
 )
 
-var typeNames = [...]string{"", "changes", "resync-begin", "resync-end", "tick", "settings", "level", "checkpoint", "forget", "document"}
+var typeNames = [...]string{"", "changes", "resync-begin", "resync-end", "tick", "settings", "level", "checkpoint", "forget", "document", "vouch"}
 
 // String returns the name of the log entry's type in lower case.
 func (t Type) String() string {

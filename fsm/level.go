@@ -22,11 +22,12 @@ const (
 	provenLevel   uint32 = 6 // what a lease proves goes before what its source says, and silence of a server ends only what it knew
 	boundedLevel  uint32 = 7 // bindings move to other links a part at a time; leases keep their relays, and a second reporter
 	documentLevel uint32 = 8 // the cluster keeps documents: its policy, and revoked certificates
-	MaxLevel      uint32 = documentLevel
+	ipv4Level     uint32 = 9 // IPv4 leases and links; the leader vouches for their sources
+	MaxLevel      uint32 = ipv4Level
 )
 
 // snapshotVersions is the version of the snapshots that are written at each level.
-var snapshotVersions = [MaxLevel + 1]uint16{FirstLevel: 1, hashedLevel: 2, lastLevel: 3, sweptLevel: 3, silentLevel: 3, provenLevel: 4, boundedLevel: 5, documentLevel: 6}
+var snapshotVersions = [MaxLevel + 1]uint16{FirstLevel: 1, hashedLevel: 2, lastLevel: 3, sweptLevel: 3, silentLevel: 3, provenLevel: 4, boundedLevel: 5, documentLevel: 6, ipv4Level: 7}
 
 // Level is the level that is active: what the log has raised it to.
 func (f *FSM) Level() uint32 { return f.level.Load() }

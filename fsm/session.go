@@ -72,17 +72,17 @@ func AppendResyncBegin(dst []byte, s Session, links bool) ([]byte, error) {
 }
 
 // The payload of a resync's begin is a session and flags: 1 the links are stated, 2 it is all, 4 the agent, text after its length, and the
-// server's memory, 8 octets, follow. The last two came with level 6.
+// server's memory, 8 octets, follow. The last two came with level 6. With level 9 came: 8 a command makes it, 16 IPv4.
 const (
 	beginLinks = 1 << iota
 	beginAll
 	beginAgent
-
-	beginFlags = beginLinks | beginAll | beginAgent
+	beginOnce
+	beginIPv4
 )
 
 // AppendStatementBegin appends a log entry as AppendResyncBegin does, with what is known of the agent and its server; Epoch is the
-// session's. It may be proposed from level StatementLevel on. The error wraps binding.ErrInvalid.
+// session's. It may be proposed from level StatementLevel on, with Once or IPv4 from IPv4Level on. The error wraps binding.ErrInvalid.
 func AppendStatementBegin(dst []byte, s Session, st store.Statement) ([]byte, error) {
 	if len(st.Agent) > MaxSource {
 		return dst, fmt.Errorf("%w: agent name of %d octets, want at most %d", binding.ErrInvalid, len(st.Agent), MaxSource)
@@ -98,16 +98,22 @@ func AppendStatementBegin(dst []byte, s Session, st store.Statement) ([]byte, er
 	if st.All {
 		flags |= beginAll
 	}
+	if st.Once {
+		flags |= beginOnce
+	}
+	if st.IPv4 {
+		flags |= beginIPv4
+	}
 	return binary.BigEndian.AppendUint64(appendText(append(dst, flags), st.Agent), st.Memory), nil
 }
 
 // statement reads what follows the session in a log entry that begins a resync.
-func (c *cursor) statement(epoch uint64, level6 bool) store.Statement {
+func (c *cursor) statement(epoch uint64, level uint32) store.Statement {
 	flags := c.octet("flags of a resync")
-	if flags&^beginFlags != 0 || flags > beginLinks && !level6 {
+	if flags >= beginIPv4<<1 || flags >= beginOnce && level < ipv4Level || flags > beginLinks && level < provenLevel {
 		c.fail("flags of a resync")
 	}
-	st := store.Statement{Epoch: epoch, Links: flags&beginLinks != 0, All: flags&beginAll != 0}
+	st := store.Statement{Epoch: epoch, Links: flags&beginLinks != 0, All: flags&beginAll != 0, Once: flags&beginOnce != 0, IPv4: flags&beginIPv4 != 0}
 	if flags&beginAgent != 0 {
 		st.Agent, st.Memory = string(c.octets(MaxSource, "agent")), c.uint64("memory")
 	}
@@ -122,11 +128,20 @@ func AppendResyncEnd(dst []byte, s Session) ([]byte, error) {
 // AppendStatementEnd appends a log entry as AppendResyncEnd does, and behind the session the time that the server's clock shows: 4 octets, in
 // seconds modulo 2^32; 0: not known. It may be proposed from level StatementLevel on. The error wraps binding.ErrInvalid.
 func AppendStatementEnd(dst []byte, s Session, now uint32) ([]byte, error) {
+	return AppendStatementEndWith(dst, s, store.StatementEnd{Now: now})
+}
+
+// AppendStatementEndWith is AppendStatementEnd with all that a source can say. The age of the server's data, if it is known, follows in 4 octets;
+// then the entry may be proposed from IPv4Level on.
+func AppendStatementEndWith(dst []byte, s Session, end store.StatementEnd) ([]byte, error) {
 	dst, err := AppendResyncEnd(dst, s)
 	if err != nil {
 		return dst, err
 	}
-	return binary.BigEndian.AppendUint32(dst, now), nil
+	if dst = binary.BigEndian.AppendUint32(dst, end.Now); end.Dated {
+		dst = binary.BigEndian.AppendUint32(dst, end.DataAge)
+	}
+	return dst, nil
 }
 
 func appendSessionEntry(dst []byte, t Type, s Session) ([]byte, error) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/forward"
@@ -41,8 +42,12 @@ func (a *absence) text() string {
 
 func instant(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
-// FollowAgents notices which sources lose their last agent while this node leads, until ctx ends.
+// FollowAgents notices which sources lose their last agent while this node leads, and vouches for the IPv4 sources whose agents are up to
+// date, until ctx ends.
 func (s *Service) FollowAgents(ctx context.Context) {
+	var vouching sync.WaitGroup
+	defer vouching.Wait()
+	vouching.Go(func() { s.vouch(ctx) })
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
 	for {

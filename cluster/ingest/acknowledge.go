@@ -97,6 +97,7 @@ func (l *localSession) recordResult(ctx context.Context, f pendingBatch) error {
 		if swept, err = l.sweep(ctx, f); err != nil {
 			return err
 		}
+		l.stated()
 	}
 	if l.ack == nil {
 		l.ack = &ingestv1.Ack{Counts: &ingestv1.Counts{}}

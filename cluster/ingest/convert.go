@@ -112,20 +112,23 @@ func end(e *ingestv1.End, held int64) (fsm.Change, *changeError) {
 	if bad != nil {
 		return fsm.Change{}, bad
 	}
-	reason := binding.Deleted
-	switch e.GetReason() {
-	case ingestv1.Reason_REASON_DELETED:
-	case ingestv1.Reason_REASON_EXPIRED:
-		reason = binding.Expired
-	case ingestv1.Reason_REASON_RELEASED:
-		reason = binding.Released
-	case ingestv1.Reason_REASON_DECLINED:
-		reason = binding.Declined
-	default:
-		return fsm.Change{}, newChangeError("reason", "%v", e.GetReason())
-	}
+	reason, bad := parseReason(e.GetReason())
 	return fsm.Change{AgeMS: age(e.GetAgeMs(), held), Change: binding.Change{Event: binding.End, Reason: reason,
-		Binding: binding.Binding{Kind: kind, Prefix: prefix, DUID: e.GetDuid(), IAID: e.GetIaid()}}}, nil
+		Binding: binding.Binding{Kind: kind, Prefix: prefix, DUID: e.GetDuid(), IAID: e.GetIaid()}}}, bad
+}
+
+func parseReason(r ingestv1.Reason) (binding.State, *changeError) {
+	switch r {
+	case ingestv1.Reason_REASON_DELETED:
+		return binding.Deleted, nil
+	case ingestv1.Reason_REASON_EXPIRED:
+		return binding.Expired, nil
+	case ingestv1.Reason_REASON_RELEASED:
+		return binding.Released, nil
+	case ingestv1.Reason_REASON_DECLINED:
+		return binding.Declined, nil
+	}
+	return 0, newChangeError("reason", "%v", r)
 }
 
 func defineLink(in *ingestv1.Link) (*binding.Link, *changeError) {
@@ -153,11 +156,10 @@ func defineLink(in *ingestv1.Link) (*binding.Link, *changeError) {
 		l.Relays = append(l.Relays, a)
 	}
 	for i, s := range in.GetPools() {
-		p, err := netip.ParsePrefix(s)
-		if err != nil {
+		var err error
+		if l.Pools, err = binding.AppendPool(l.Pools, s); err != nil {
 			return nil, newChangeError(fmt.Sprintf("define_link.pools[%d]", i), "link %q: %w", l.Label, err)
 		}
-		l.Pools = append(l.Pools, p)
 	}
 	return l, nil
 }

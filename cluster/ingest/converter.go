@@ -113,6 +113,10 @@ func (c *converter) change(x *ingestv1.Change, held int64) (fsm.Change, *changeE
 		return c.upsert(x.Upsert, held)
 	case *ingestv1.Change_End:
 		return end(x.End, held)
+	case *ingestv1.Change_Upsert4:
+		return c.upsert4(x.Upsert4, held)
+	case *ingestv1.Change_End4:
+		return c.end4(x.End4, held)
 	case *ingestv1.Change_DefineLink:
 		l, bad := defineLink(x.DefineLink)
 		if l != nil && !c.pools {
@@ -122,5 +126,5 @@ func (c *converter) change(x *ingestv1.Change, held int64) (fsm.Change, *changeE
 	case *ingestv1.Change_RemoveLink:
 		return fsm.Change{Change: binding.Change{Event: binding.RemoveLink, Link: &binding.Link{Label: x.RemoveLink}}}, nil
 	}
-	return fsm.Change{}, newChangeError("change", "want one of upsert, end, define_link and remove_link")
+	return fsm.Change{}, newChangeError("change", "want one of upsert, end, upsert4, end4, define_link and remove_link")
 }

@@ -64,7 +64,10 @@ func invalidField(c *binding.Change) string {
 		return "remove_link"
 	}
 	b := &c.Binding
-	sound := binding.Binding{Kind: b.Kind, Prefix: b.Prefix, DUID: []byte{0}, Valid: 1}
+	sound := binding.Binding{Kind: b.Kind, Prefix: b.Prefix, DUID: binding.AppendDUID4(nil, 1, []byte{0}, nil), Valid: 1} // a DUID of both families
+	if b.Prefix.Addr().Is4() {
+		sound.Options = b.Options // they were checked, and may have what identifies the client
+	}
 	if sound.Validate() != nil {
 		return "address"
 	}

@@ -79,6 +79,7 @@ type Service struct {
 	metrics  *Metrics
 	reports  *reports
 	local    localSessions
+	doubt    chan struct{} // has a value when the sources to vouch for may have changed
 	open     atomic.Int64
 	hold     time.Duration   // how long to wait for a leader: leaderHold
 	gap      time.Duration   // without a leader for this long, the changes that agents held are old: heldLong
@@ -99,7 +100,7 @@ func New(node Node, sessions Sessions, dialer Dialer, log *slog.Logger, metrics 
 	reports := newReports(log, comparer)
 	metrics.reports.Store(reports)
 	return &Service{node: node, sessions: sessions, dialer: dialer, log: log, metrics: metrics, reports: reports,
-		local: localSessions{all: map[string]map[*localSession]struct{}{}}, hold: leaderHold, gap: heldLong, running: running, stop: stop}
+		local: localSessions{all: map[string]map[*localSession]struct{}{}}, doubt: make(chan struct{}, 1), hold: leaderHold, gap: heldLong, running: running, stop: stop}
 }
 
 // Stop ends every session of a feeder, and those that come: their feeders go on at another node.
@@ -180,7 +181,7 @@ func (s *Service) runWithLeader(ctx context.Context, leader string, stream inges
 	if leader != "" {
 		return s.forward(ctx, stream, hello, leader)
 	}
-	return s.serve(ctx, stream, session, hello.GetInstance())
+	return s.serve(ctx, stream, session, hello)
 }
 
 // watch ends a feeder's session when the leader that it was begun with no longer leads.

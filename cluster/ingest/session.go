@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -35,7 +36,12 @@ type localSession struct {
 	gone     bool                // whether the session has ended; reports.mu guards it
 	reported bool                // whether a report has come; reports.mu guards it
 	progress progress
-	again    atomic.Bool // whether the feeder is to start again with everything that it has
+
+	family    binding.Family // of the Hello or of the first change; binding.AnyFamily until then. Only the proposing goroutine uses it
+	ipv4      atomic.Bool    // whether the session is known to be of an IPv4 source
+	assurance assurance
+
+	again atomic.Bool // whether the feeder is to start again with everything that it has
 
 	ack     *ingestv1.Ack // what is to be acknowledged next; nil for nothing
 	rewound bool          // whether the feeder was asked to rewind and has not yet
@@ -63,16 +69,21 @@ func sessionLimit(sessions int64) int64 {
 
 // serve runs a feeder's session on this node, which leads. The welcome counts as an acknowledgement for the feeder, so it
 // waits for the end of a sweep like one: of all that it acknowledges, which is looked up first.
-func (s *Service) serve(ctx context.Context, stream ingestv1.Ingest_FeedServer, session fsm.Session, instance string) error {
+func (s *Service) serve(ctx context.Context, stream ingestv1.Ingest_FeedServer, session fsm.Session, hello *ingestv1.Hello) error {
 	applied, known := s.sessions.Session(session.Source, session.Epoch)
 	if _, err := s.awaitSweep(ctx, session.Source); err != nil {
 		return notStartedError{fmt.Errorf("wait until leases missing from an earlier resync are removed: %w", err)}
 	}
-	l := newLocalSession(s, stream, session, instance)
+	l := newLocalSession(s, stream, session, hello.GetInstance())
+	if err := l.greet(hello.GetFamily()); err != nil {
+		return err
+	}
+	l.assurance.resumed.Store(known && !ingestv1.OfAgent(session.Epoch)) // an agent reports whether it has stated everything
 	l.progress.begin(known, s.fedLately(session.Source), time.Now())
 	s.local.begin(l)
+	defer l.reconsider()
 	defer s.local.end(l)
-	welcome := &ingestv1.Welcome{AppliedSequence: applied, MaxBytesInFlight: uint32(l.limit), TakesReports: true}
+	welcome := &ingestv1.Welcome{AppliedSequence: applied, MaxBytesInFlight: uint32(l.limit), TakesReports: true, TakesIpv4: s.level() >= fsm.IPv4Level}
 	if err := stream.Send(&ingestv1.FeedResponse{Response: &ingestv1.FeedResponse_Welcome{Welcome: welcome}}); err != nil {
 		return err
 	}
@@ -119,6 +130,7 @@ func (l *localSession) receive(ctx context.Context) error {
 func (l *localSession) take(ctx context.Context, r *ingestv1.RawRequest, received time.Time) error {
 	if report := r.GetReport(); report != nil {
 		l.progress.heard(away(report), received)
+		l.heard(report, received)
 		l.service.reports.take(l, report)
 		if l.again.Load() { // it may have no change to send for a long time
 			return status.Error(codes.FailedPrecondition, "an operator has removed leases that this source may also have: the source sends all its leases again")
@@ -200,6 +212,9 @@ func (l *localSession) entry(batch *ingestv1.RawBatch, received time.Time) ([]by
 		var changes []byte
 		if changes, err = join(batch.GetChanges()); err == nil {
 			if entry, err = l.convert.entry(s, changes, held); err == nil {
+				if err := l.checkFamily(l.convert.changes); err != nil {
+					return nil, err
+				}
 				l.progress.looked(l.convert.changes)
 			}
 			l.count()
@@ -224,7 +239,11 @@ func (l *localSession) begin(s fsm.Session, b *ingestv1.ResyncBegin) ([]byte, er
 	if l.service.level() < fsm.StatementLevel {
 		return fsm.AppendResyncBegin(nil, s, b.GetLinks())
 	}
-	return fsm.AppendStatementBegin(nil, s, store.Statement{Agent: l.agent(), Memory: b.GetMemory(), Links: b.GetLinks(), All: b.GetAll()})
+	st := store.Statement{Agent: l.agent(), Memory: b.GetMemory(), Links: b.GetLinks(), All: b.GetAll()}
+	if l.service.level() >= fsm.IPv4Level {
+		st.Once, st.IPv4 = ingestv1.OfCommand(s.Epoch), l.family == binding.IPv4
+	}
+	return fsm.AppendStatementBegin(nil, s, st)
 }
 
 // end makes the log entry that ends a feeder's full statement.
@@ -232,7 +251,8 @@ func (l *localSession) end(s fsm.Session, b *ingestv1.ResyncEnd) ([]byte, error)
 	if l.service.level() < fsm.StatementLevel {
 		return fsm.AppendResyncEnd(nil, s)
 	}
-	return fsm.AppendStatementEnd(nil, s, b.GetNow())
+	dated := b.DataAge != nil && l.service.level() >= fsm.IPv4Level
+	return fsm.AppendStatementEndWith(nil, s, store.StatementEnd{Now: b.GetNow(), Dated: dated, DataAge: b.GetDataAge()})
 }
 
 // count updates the metrics for a feeder's batch that became a log entry, and logs the first refused lease of a virtual

@@ -23,7 +23,7 @@ type LinkID uint32
 
 // Key names a binding: no two live bindings have one key. Addresses and delegated prefixes are separate name spaces.
 type Key struct {
-	Prefix    netip.Prefix // an IPv6 prefix without host bits; /128 for an address
+	Prefix    netip.Prefix // an IPv6 prefix without host bits; /128 for an address, /32 for an IPv4 address
 	Delegated bool         // whether this is a delegated prefix
 }
 
@@ -38,7 +38,7 @@ func (k Key) String() string {
 // Binding is a lease: what a source says of one address or delegated prefix. Its slices may alias a buffer of the code that made it.
 type Binding struct {
 	Kind            Kind
-	Prefix          netip.Prefix // /128 for NA and TA
+	Prefix          netip.Prefix // /128 for NA and TA; an IPv4 address with /32: see Lease4
 	DUID            []byte       // 1 to MaxDUID opaque octets
 	IAID            uint32
 	Preferred       uint32 // seconds granted at LastTransaction; Infinity never ends
@@ -71,6 +71,9 @@ func (b *Binding) Validate() error {
 	if err := validateOptions(b.Options); err != nil {
 		return fmt.Errorf("client options: %w", err)
 	}
+	if b.Prefix.Addr().Is4() {
+		return b.validate4()
+	}
 	return b.Chain.Validate()
 }
 
@@ -78,6 +81,8 @@ func validateKey(k Kind, p netip.Prefix) error {
 	switch {
 	case k > PD:
 		return fmt.Errorf("%w: kind %d", ErrInvalid, uint8(k))
+	case k == NA && p.Addr().Is4() && p.IsSingleIP():
+		return validateAddress4(p.Addr())
 	case !p.IsValid() || !p.Addr().Is6() || p.Addr().Is4In6() || p.Addr().Zone() != "":
 		return fmt.Errorf("%w: prefix %v is not IPv6", ErrInvalid, p)
 	case p != p.Masked():

@@ -43,7 +43,7 @@ func TestValidateBinding(t *testing.T) {
 		"unique local":     {func(b *Binding) { b.Prefix = prefix("fd00::1/128") }, ""},
 		"kind 3":           {func(b *Binding) { b.Kind = 3 }, "kind 3"},
 		"no prefix":        {func(b *Binding) { b.Prefix = netip.Prefix{} }, "is not IPv6"},
-		"IPv4":             {func(b *Binding) { b.Prefix = prefix("192.0.2.1/32") }, "is not IPv6"},
+		"IPv4":             {func(b *Binding) { b.Prefix = prefix("192.0.2.1/32") }, "neither IAID nor relay chain"},
 		"IPv4-mapped":      {func(b *Binding) { b.Prefix = netip.PrefixFrom(addr("::ffff:192.0.2.1"), 128) }, "is not IPv6"},
 		"host bits":        {func(b *Binding) { b.Kind, b.Prefix = PD, netip.PrefixFrom(addr("2001:db8::1"), 64) }, "bits set after its length"},
 		"an address of 64": {func(b *Binding) { b.Prefix = prefix("2001:db8::/64") }, "an address needs length 128, not 64"},

@@ -67,3 +67,14 @@ func (c *Change) Validate() error {
 	}
 	return fmt.Errorf("%w: event %d", ErrInvalid, uint8(c.Event))
 }
+
+// Family returns the family of a valid change. The removal of a link has AnyFamily.
+func (c *Change) Family() Family {
+	switch c.Event {
+	case DefineLink:
+		return c.Link.Family()
+	case RemoveLink:
+		return AnyFamily
+	}
+	return FamilyOf(c.Binding.Prefix.Addr())
+}

@@ -15,7 +15,7 @@ type Family uint8
 const (
 	IPv6      Family = iota
 	IPv4             // see Lease4
-	AnyFamily        // only in a Query for everything or by links
+	AnyFamily        // both: in a Query for everything or by links
 )
 
 // FamilyOf returns the family of the address of a binding or link.

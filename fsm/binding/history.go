@@ -21,7 +21,8 @@ func ChangesFrom(t Time) uint64 {
 }
 
 // History is a View that knows the order of changes: what bulk leasequery with times and active leasequery (RFC 7653) read.
-// Changes are numbered in the order of the log, the same on every node.
+// Changes are numbered in the order of the log, the same on every node. Those of IPv4 leases have numbers too, but Oldest, At and Since
+// never show an IPv4 client.
 type History interface {
 	View
 	// Change is the number of the newest change.

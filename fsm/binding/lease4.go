@@ -133,13 +133,26 @@ func SubOption(info []byte, code uint8) []byte {
 	return nil
 }
 
+// ID returns what a Query with ByClientID, ByRemoteID or ByRelayID compares its value with; nil if the lease has none.
+func (l *Lease4) ID(by By) []byte {
+	switch by {
+	case ByClientID:
+		return l.ClientID
+	case ByRemoteID:
+		return SubOption(l.RelayAgentInfo, SubOptionRemoteID)
+	case ByRelayID:
+		return SubOption(l.RelayAgentInfo, SubOptionRelayID)
+	}
+	return nil
+}
+
 // Validate returns why the lease must not be stored: an error that wraps ErrInvalid and names the field, or nil. Option 82 may have any
 // content: it is returned as it came.
 func (l *Lease4) Validate() error {
-	switch {
-	case !isUnicast4(l.Address):
-		return fmt.Errorf("%w: %v is not an IPv4 address that a client can have", ErrInvalid, l.Address)
-	case len(l.HardwareAddress) == 0 && len(l.ClientID) == 0:
+	if err := validateAddress4(l.Address); err != nil {
+		return err
+	}
+	if len(l.HardwareAddress) == 0 && len(l.ClientID) == 0 {
 		return fmt.Errorf("%w: neither a hardware address nor a client-id", ErrInvalid)
 	}
 	for _, f := range [...]struct {
@@ -157,5 +170,18 @@ func (l *Lease4) Validate() error {
 	return nil
 }
 
-// isUnicast4 reports whether a is an IPv4 address that a server can lease.
-func isUnicast4(a netip.Addr) bool { return a.Is4() && (a.IsGlobalUnicast() || a.IsLinkLocalUnicast()) }
+// validate4 is the part of Validate that is about IPv4 alone.
+func (b *Binding) validate4() error {
+	if b.IAID != 0 || len(b.Chain) > 0 {
+		return fmt.Errorf("%w: an IPv4 lease has neither IAID nor relay chain", ErrInvalid)
+	}
+	l := ReadLease4(b.Prefix.Addr(), b.DUID, b.Options)
+	return l.Validate()
+}
+
+func validateAddress4(a netip.Addr) error {
+	if !a.Is4() || !a.IsGlobalUnicast() && !a.IsLinkLocalUnicast() {
+		return fmt.Errorf("%w: %v is not an IPv4 unicast address", ErrInvalid, a)
+	}
+	return nil
+}

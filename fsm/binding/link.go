@@ -14,13 +14,14 @@ const (
 )
 
 // Link is what a source's configuration says of one link (Kea: a subnet, or a whole shared network). The set of its prefixes
-// is its identity: sources that define the same set share one link.
+// is its identity: sources that define the same set share one link. Its prefixes and addresses are all of one family; an IPv4 link
+// is one subnet.
 type Link struct {
 	Label    string         // what the source calls it, unique in that source; what operators see
 	Names    []string       // the names by which the source's bindings refer to it (Kea: subnet ids)
 	Prefixes []netip.Prefix // at least one, without host bits
 	Relays   []netip.Addr   // addresses that relays on this link use as link-address
-	Pools    []netip.Prefix // what prefixes are delegated from to clients on this link, without host bits (Kea: pd-pools)
+	Pools    []netip.Prefix // what prefixes are delegated from to clients on this link, without host bits (Kea: pd-pools); IPv4: the addresses that are leased
 
 	// Complete says that no lease on the link has its address, or its relay's link-address, outside Prefixes and Relays. One that
 	// has, and names the link, has the name from before it meant this link: it belongs elsewhere.
@@ -42,25 +43,47 @@ func (l *Link) Validate() error {
 	case len(l.Names) > MaxLinkNames:
 		return fmt.Errorf("%w: link %q has %d names, want at most %d", ErrInvalid, l.Label, len(l.Names), MaxLinkNames)
 	}
+	family := l.Family()
 	for _, p := range l.Prefixes {
-		if err := validateKey(PD, p); err != nil {
+		if err := validatePrefix(family, p); err != nil {
 			return fmt.Errorf("link %q: %w", l.Label, err)
 		}
 	}
 	for _, p := range l.Pools {
-		if err := validateKey(PD, p); err != nil {
+		if err := validatePrefix(family, p); err != nil {
 			return fmt.Errorf("link %q: pool: %w", l.Label, err)
 		}
 	}
 	for _, a := range l.Relays {
-		if !isGlobal(a) {
-			return fmt.Errorf("%w: link %q: relay address %v is not a global IPv6 address", ErrInvalid, l.Label, a)
+		if family == IPv6 && !isGlobal(a) || family == IPv4 && validateAddress4(a) != nil {
+			return fmt.Errorf("%w: link %q: relay address %v is not a global %v address", ErrInvalid, l.Label, a, family)
 		}
 	}
 	for _, n := range l.Names {
 		if n == "" || len(n) > MaxLinkName {
 			return fmt.Errorf("%w: link %q: name of %d octets, want 1 to %d", ErrInvalid, l.Label, len(n), MaxLinkName)
 		}
+	}
+	return nil
+}
+
+// Family is that of the link's first prefix.
+func (l *Link) Family() Family {
+	if len(l.Prefixes) == 0 {
+		return IPv6
+	}
+	return FamilyOf(l.Prefixes[0].Addr())
+}
+
+// validatePrefix checks a prefix or a pool of a link.
+func validatePrefix(f Family, p netip.Prefix) error {
+	switch {
+	case f == IPv6:
+		return validateKey(PD, p)
+	case !p.IsValid() || !p.Addr().Is4():
+		return fmt.Errorf("%w: prefix %v is not IPv4", ErrInvalid, p)
+	case p != p.Masked():
+		return fmt.Errorf("%w: prefix %v has bits set after its length", ErrInvalid, p)
 	}
 	return nil
 }

@@ -2,8 +2,10 @@ package binding
 
 import (
 	"encoding/binary"
+	"fmt"
 	"math/bits"
 	"net/netip"
+	"strings"
 )
 
 // AppendRange appends the fewest prefixes that together have the IPv4 addresses from first to last, in order: a range as Link.Pools has it. It
@@ -21,6 +23,24 @@ func AppendRange(dst []netip.Prefix, first, last netip.Addr) []netip.Prefix {
 		at += 1 << host
 	}
 	return dst
+}
+
+// AppendPool appends a pool as people write it: a prefix, or a range of IPv4 addresses such as "192.0.2.10 - 192.0.2.99".
+func AppendPool(dst []netip.Prefix, pool string) ([]netip.Prefix, error) {
+	from, to, isRange := strings.Cut(pool, "-")
+	if !isRange {
+		p, err := netip.ParsePrefix(pool)
+		if err != nil {
+			return dst, err
+		}
+		return append(dst, p), nil
+	}
+	first, _ := netip.ParseAddr(strings.TrimSpace(from))
+	last, _ := netip.ParseAddr(strings.TrimSpace(to))
+	if !first.Is4() || !last.Is4() || last.Less(first) {
+		return dst, fmt.Errorf("pool %q is no range of IPv4 addresses such as 192.0.2.10-192.0.2.99", pool)
+	}
+	return AppendRange(dst, first, last), nil
 }
 
 // Vacancy is what the cluster knows of an IPv4 address that has no lease in force (RFC 4388 6.4).

@@ -14,7 +14,8 @@ import (
 // ErrCorrupt is wrapped by every error about octets that are no table of links.
 var ErrCorrupt = errors.New("corrupt table of links")
 
-// The binary form of a table. Numbers are unsigned varints; a text is its length and its octets; lists begin with their length.
+// The binary form of a table. Numbers are unsigned varints; a text is its length and its octets; lists begin with their length. IPv4
+// addresses and prefixes are IPv4-mapped.
 //
 //	version       1 octet: 1; 2 after PreferProof; 3 after DeferMoves, which has all that 2 has
 //	review        version 2: 0, or one more than the place from which on bindings are to be looked at
@@ -265,8 +266,9 @@ func (r *reader) former(t *Table) {
 func (r *reader) prefixes() []netip.Prefix {
 	list := make([]netip.Prefix, r.count(octetsOfPrefix))
 	for i := range list {
-		p := netip.PrefixFrom(r.addr(), int(r.octet()))
-		if r.err == nil && (p != p.Masked() || i > 0 && comparePrefixes(list[i-1], p) >= 0) {
+		a := r.addr()
+		p := netip.PrefixFrom(a, int(r.octet())-(128-a.BitLen()))
+		if r.err == nil && (!p.IsValid() || p != p.Masked() || i > 0 && comparePrefixes(list[i-1], p) >= 0) {
 			r.fail("prefix %v", p)
 		}
 		list[i] = p

@@ -57,6 +57,9 @@ func (t *Table) describe(e *Effect, id binding.LinkID) {
 		x.labels = append(x.labels, ref.source+"/"+ref.definition.label)
 		x.relays = append(x.relays, ref.definition.relays...)
 		x.pools = append(x.pools, ref.definition.pools...)
+		if r.prefix.Addr().Is4() {
+			x.servers = append(x.servers, Server{Source: ref.source, Pools: ref.definition.pools})
+		}
 	}
 	x.relays = canonical(x.relays, netip.Addr.Compare)
 	x.labels = canonical(x.labels, cmp.Compare[string])
@@ -78,14 +81,14 @@ func (t *Table) list(e *Effect, id binding.LinkID, was, now []netip.Addr) {
 		if _, still := slices.BinarySearchFunc(now, a, netip.Addr.Compare); !still {
 			e.Relays = append(e.Relays, a)
 			t.addFormer(netip.PrefixFrom(a, a.BitLen()), id)
-			listing, _ := t.links.relays.get(addrKey(a, 128))
+			listing, _ := t.links.relays.get(addrKey(a))
 			t.setListing(a, slices.DeleteFunc(slices.Clone(listing), func(x binding.LinkID) bool { return x == id }))
 		}
 	}
 	for _, a := range now {
 		if _, known := slices.BinarySearchFunc(was, a, netip.Addr.Compare); !known {
 			e.Relays = append(e.Relays, a)
-			listing, _ := t.links.relays.get(addrKey(a, 128))
+			listing, _ := t.links.relays.get(addrKey(a))
 			at, _ := slices.BinarySearchFunc(listing, id, t.links.compare)
 			t.setListing(a, slices.Insert(slices.Clone(listing), at, id))
 		}
@@ -110,8 +113,8 @@ func (t *Table) pour(e *Effect, id binding.LinkID, was, now []netip.Prefix) {
 
 func (t *Table) setListing(a netip.Addr, listing linkList) {
 	if len(listing) == 0 {
-		t.links.relays.remove(addrKey(a, 128), t.epoch)
+		t.links.relays.remove(addrKey(a), t.epoch)
 		return
 	}
-	t.links.relays.set(addrKey(a, 128), listing, t.epoch)
+	t.links.relays.set(addrKey(a), listing, t.epoch)
 }

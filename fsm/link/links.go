@@ -43,6 +43,7 @@ type set struct {
 	relays   []netip.Addr
 	labels   []string
 	pools    []netip.Prefix
+	servers  []Server // of an IPv4 link
 }
 
 func (r *record) used() bool { return r.prefix.IsValid() }
@@ -107,10 +108,10 @@ func (l *Links) All() iter.Seq[binding.LinkID] {
 // relay address, and every one that holds it by the longest prefix: two DHCP servers may serve one subnet, but only one of them has it
 // in a shared network. While bindings move after a change of links, it also selects those that it selected before.
 func (l *Links) Select(dst []binding.LinkID, a netip.Addr) []binding.LinkID {
-	if !a.Is6() {
+	if !a.IsValid() {
 		return dst
 	}
-	from, k := len(dst), addrKey(a, 128)
+	from, k := len(dst), addrKey(a)
 	dst = l.holding(dst, k)
 	if l.moving {
 		dst = l.appendFormer(dst, k)
@@ -159,7 +160,7 @@ func (l *Links) Relays(id binding.LinkID) []netip.Addr {
 	return nil
 }
 
-// Pools is the link's pools of delegated prefixes, sorted. The caller must not change them.
+// Pools is the link's pools of delegated prefixes or of IPv4 addresses, sorted. The caller must not change them.
 func (l *Links) Pools(id binding.LinkID) []netip.Prefix {
 	if r := l.record(id); r.set != nil {
 		return r.set.pools
@@ -179,8 +180,8 @@ func (l *Links) Labels(id binding.LinkID) []string {
 // Configured reports whether a source defines the link.
 func (l *Links) Configured(id binding.LinkID) bool { return l.record(id).configured() }
 
-// Identity is the canonical octets of the link's prefix set: for each prefix, sorted, 16 octets of address and one of length.
-// It is the same on every node, whatever the link's number. The caller must not change it.
+// Identity is the canonical octets of the link's prefix set: for each prefix, sorted, 16 octets of address and one of length;
+// an IPv4 prefix is IPv4-mapped. It is the same on every node, whatever the link's number. The caller must not change it.
 func (l *Links) Identity(id binding.LinkID) []byte {
 	if r := l.record(id); r.set != nil {
 		return r.set.identity
@@ -242,7 +243,7 @@ func (l *Links) lowest(id binding.LinkID, p netip.Prefix) netip.Addr {
 
 // holder is the link that holds the address, with the prefix by which it does.
 func (l *Links) holder(a netip.Addr) (prefixKey, binding.LinkID, bool) {
-	k := addrKey(a, 128)
+	k := addrKey(a)
 	if p, id, ok := l.configured.longest(k); ok {
 		return p, id, true
 	}
@@ -251,7 +252,7 @@ func (l *Links) holder(a netip.Addr) (prefixKey, binding.LinkID, bool) {
 
 // after is the address after the last one of a link's prefix p; the zero Addr when there is none.
 func after(p netip.Prefix) netip.Addr {
-	b := p.Addr().As16()
+	b := p.Addr().AsSlice()
 	for i := range b {
 		switch bits := p.Bits() - 8*i; {
 		case bits <= 0:
@@ -260,5 +261,6 @@ func after(p netip.Prefix) netip.Addr {
 			b[i] |= 0xff >> bits
 		}
 	}
-	return netip.AddrFrom16(b).Next()
+	last, _ := netip.AddrFromSlice(b)
+	return last.Next()
 }

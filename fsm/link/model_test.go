@@ -215,7 +215,7 @@ func (m *model) home(f Facts, anchor string) string {
 			}
 			return listing[0]
 		}
-		return identityOfSet(prefix64(a))
+		return identityOfSet(usualSubnet(a))
 	}
 	if f.Delegated && anchor != "" {
 		return anchor
@@ -226,7 +226,7 @@ func (m *model) home(f Facts, anchor string) string {
 	if f.Delegated {
 		return identityOfSet(f.Prefix)
 	}
-	return identityOfSet(prefix64(f.Prefix.Addr()))
+	return identityOfSet(usualSubnet(f.Prefix.Addr()))
 }
 
 func (m *model) relays(identity string) []netip.Addr {

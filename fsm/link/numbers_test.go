@@ -63,7 +63,7 @@ func TestLinkGoesAwayAndItsNumberIsUsedAgain(t *testing.T) {
 	if got := table.Home(unrelayed(9)); got != 2 {
 		t.Errorf("the next link has number %d, want the free 2", got)
 	}
-	if got := before.Prefixes(2); len(got) != 1 || got[0] != prefix64(unrelayed(1).Prefix.Addr()) {
+	if got := before.Prefixes(2); len(got) != 1 || got[0] != usualSubnet(unrelayed(1).Prefix.Addr()) {
 		t.Errorf("the snapshot taken before shows link 2 with prefixes %v", got)
 	}
 }
@@ -142,7 +142,7 @@ func BenchmarkMadeUp(b *testing.B) {
 func BenchmarkHome(b *testing.B) {
 	table := New()
 	for i := range 10_000 {
-		p := prefix64(unrelayed(i).Prefix.Addr())
+		p := usualSubnet(unrelayed(i).Prefix.Addr())
 		table.Define("kea-a", &binding.Link{Label: fmt.Sprint(i), Names: []string{fmt.Sprint(i)}, Prefixes: []netip.Prefix{p}})
 	}
 	named, relayed, madeUp := unrelayed(7), unrelayed(8), unrelayed(20_000)

@@ -5,6 +5,8 @@ import (
 	"math/bits"
 	"net/netip"
 	"slices"
+
+	"github.com/leasehold/leasehold/fsm/binding"
 )
 
 // prefixMap maps prefixes to values and finds the longest prefix that holds an address. It is a trie over a hash of the prefix:
@@ -15,14 +17,15 @@ import (
 // of a dense block of /64 changes.
 type prefixMap[V any] struct {
 	root   *node[V]
-	longer []uint8      // the lengths that are there, longest first; never changed in place
-	counts *[129]uint32 // prefixes by length; the writer's
+	longer [2][]uint8      // by family: the lengths that are there, longest first; never changed in place
+	counts *[2][129]uint32 // prefixes by family and length; the writer's
 }
 
-// prefixKey is a prefix whose bits after its length are zero.
+// prefixKey is a prefix whose bits after its length are zero. An IPv4 address is the first 32 bits.
 type prefixKey struct {
 	hi, lo uint64
 	bits   uint8
+	family binding.Family
 }
 
 // node has either kids, by four bits of the hash, or items.
@@ -43,28 +46,34 @@ const (
 	maxDepth   = 64/fanoutBits - 1 // nodes there have as many items as come
 )
 
-func newPrefixMap[V any]() prefixMap[V] { return prefixMap[V]{counts: new([129]uint32)} }
+func newPrefixMap[V any]() prefixMap[V] { return prefixMap[V]{counts: new([2][129]uint32)} }
 
-func keyOf(p netip.Prefix) prefixKey { return addrKey(p.Addr(), uint8(p.Bits())) }
+func keyOf(p netip.Prefix) prefixKey { return addrKey(p.Addr()).cut(uint8(p.Bits())) }
 
-func addrKey(a netip.Addr, length uint8) prefixKey {
+func addrKey(a netip.Addr) prefixKey {
 	b := a.As16()
-	k := prefixKey{binary.BigEndian.Uint64(b[:8]), binary.BigEndian.Uint64(b[8:]), length}
-	return k.cut(length)
+	hi, lo := binary.BigEndian.Uint64(b[:8]), binary.BigEndian.Uint64(b[8:])
+	if a.Is4() {
+		return prefixKey{lo << 32, 0, 32, binding.IPv4}
+	}
+	return prefixKey{hi, lo, 128, binding.IPv6}
 }
 
 // cut is the key, in the table's map of links by prefix, of the prefix of that length which holds k.
 func (k prefixKey) cut(length uint8) prefixKey {
 	if length <= 64 {
-		return prefixKey{k.hi &^ (^uint64(0) >> length), 0, length}
+		return prefixKey{k.hi &^ (^uint64(0) >> length), 0, length, k.family}
 	}
-	return prefixKey{k.hi, k.lo &^ (^uint64(0) >> (length - 64)), length}
+	return prefixKey{k.hi, k.lo &^ (^uint64(0) >> (length - 64)), length, k.family}
 }
 
 func (k prefixKey) prefix() netip.Prefix {
 	var b [16]byte
 	binary.BigEndian.PutUint64(b[:8], k.hi)
 	binary.BigEndian.PutUint64(b[8:], k.lo)
+	if k.family == binding.IPv4 {
+		return netip.PrefixFrom(netip.AddrFrom4([4]byte(b[:])), int(k.bits))
+	}
 	return netip.PrefixFrom(netip.AddrFrom16(b), int(k.bits))
 }
 
@@ -95,7 +104,7 @@ func (m *prefixMap[V]) get(k prefixKey) (v V, ok bool) {
 
 // longest is the longest prefix in the map of links that holds all of k, with its value.
 func (m *prefixMap[V]) longest(k prefixKey) (found prefixKey, v V, ok bool) {
-	for _, length := range m.longer {
+	for _, length := range m.longer[k.family] {
 		if length > k.bits {
 			continue
 		}
@@ -114,9 +123,9 @@ func (m *prefixMap[V]) set(k prefixKey, v V, epoch uint64) {
 	if !added {
 		return
 	}
-	if m.counts[k.bits]++; m.counts[k.bits] == 1 {
-		at, _ := slices.BinarySearchFunc(m.longer, k.bits, longestFirst)
-		m.longer = slices.Insert(slices.Clone(m.longer), at, k.bits)
+	if m.counts[k.family][k.bits]++; m.counts[k.family][k.bits] == 1 {
+		at, _ := slices.BinarySearchFunc(m.longer[k.family], k.bits, longestFirst)
+		m.longer[k.family] = slices.Insert(slices.Clone(m.longer[k.family]), at, k.bits)
 	}
 }
 
@@ -126,9 +135,9 @@ func (m *prefixMap[V]) remove(k prefixKey, epoch uint64) {
 		return
 	}
 	m.root = m.root.remove(k, k.hash(), epoch)
-	if m.counts[k.bits]--; m.counts[k.bits] == 0 {
-		at, _ := slices.BinarySearchFunc(m.longer, k.bits, longestFirst)
-		m.longer = slices.Delete(slices.Clone(m.longer), at, at+1)
+	if m.counts[k.family][k.bits]--; m.counts[k.family][k.bits] == 0 {
+		at, _ := slices.BinarySearchFunc(m.longer[k.family], k.bits, longestFirst)
+		m.longer[k.family] = slices.Delete(slices.Clone(m.longer[k.family]), at, at+1)
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 func TestPrefixMapEqualsPlainMap(t *testing.T) {
 	drawKey := rapid.Custom(func(t *rapid.T) prefixKey {
 		b := [16]byte{0: 0x20, 6: rapid.Byte().Draw(t, "high"), 9: rapid.Byte().Draw(t, "low")}
-		return addrKey(netip.AddrFrom16(b), rapid.SampledFrom([]uint8{0, 1, 48, 56, 63, 64, 65, 80, 128}).Draw(t, "length"))
+		return addrKey(netip.AddrFrom16(b)).cut(rapid.SampledFrom([]uint8{0, 1, 48, 56, 63, 64, 65, 80, 128}).Draw(t, "length"))
 	})
 	rapid.Check(t, func(t *rapid.T) {
 		m, want, epoch := newPrefixMap[int](), map[prefixKey]int{}, uint64(1)

@@ -39,7 +39,7 @@ func (t *Table) proof(f Facts, named binding.LinkID) binding.LinkID {
 	t.pooled = t.pools.holders(t.pooled[:0], keyOf(f.Prefix))
 	t.fit = t.fit[:0]
 	if f.LinkAddress.IsValid() {
-		k := addrKey(f.LinkAddress, 128)
+		k := addrKey(f.LinkAddress)
 		t.fit = t.configured.holders(t.fit, k)
 		listing, _ := t.links.relays.get(k)
 		t.fit = append(t.fit, listing...)
@@ -99,7 +99,7 @@ func (t *Table) Having(p netip.Prefix) []binding.LinkID {
 // holders appends to dst the links of the table that have a prefix which holds all of k, longest prefix first, then by canonical prefix
 // set.
 func (c *claims) holders(dst []binding.LinkID, k prefixKey) []binding.LinkID {
-	for _, length := range c.winners.longer {
+	for _, length := range c.winners.longer[k.family] {
 		if length <= k.bits {
 			dst = append(dst, c.claimants(k.cut(length))...)
 		}

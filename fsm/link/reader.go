@@ -42,7 +42,7 @@ func (r *reader) octet() byte {
 
 func (r *reader) addr() netip.Addr {
 	if b := r.take(16); b != nil {
-		return netip.AddrFrom16([16]byte(b))
+		return netip.AddrFrom16([16]byte(b)).Unmap()
 	}
 	return netip.IPv6Unspecified()
 }

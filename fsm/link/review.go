@@ -101,12 +101,12 @@ func (t *Table) removeFormer(id binding.LinkID) {
 // need no note: if one has a prefix within a configured link's, its bindings are about to leave it.
 func (l *Links) appendFormer(dst []binding.LinkID, k prefixKey) []binding.LinkID {
 	configured, _, _ := l.configured.longest(k)
-	for _, length := range l.others.longer {
+	for _, length := range l.others.longer[k.family] {
 		if length >= configured.bits {
 			dst = l.others.appendHaving(dst, k.cut(length))
 		}
 	}
-	for _, length := range l.former.longer {
+	for _, length := range l.former.longer[k.family] {
 		links, _ := l.former.get(k.cut(length))
 		dst = append(dst, links...)
 	}

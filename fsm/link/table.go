@@ -148,5 +148,5 @@ const octetsOfPrefix = 17
 // appendPrefix appends a prefix of a link to the identity that distinguishes links.
 func appendPrefix(dst []byte, p netip.Prefix) []byte {
 	a := p.Addr().As16()
-	return append(append(dst, a[:]...), byte(p.Bits()))
+	return append(append(dst, a[:]...), byte(p.Bits()+128-p.Addr().BitLen()))
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/internal/prefetch"
 )
 
-// Changes walks over the clients with a change behind a given one, in the one order of answers: link, then client. It is what
+// Changes walks over the IPv6 clients with a change behind a given one, in the one order of answers: link, then client. It is what
 // catching up (RFC 7653 8.4) and bulk with times read. A client comes whole, its ends included, also one that has nothing but
 // ends left. Pages in which nothing changed are passed over.
 //
@@ -53,7 +53,7 @@ func (c *Changes) Next(out *binding.Client) bool {
 		if p.page.newest() <= c.after {
 			continue
 		}
-		if _, newest := p.record().bounds(0); newest <= c.after {
+		if _, newest := p.record().bounds(0); newest <= c.after || p.record().family() != binding.IPv6 {
 			p.i++
 			if !p.settle() {
 				return false
@@ -118,7 +118,7 @@ var _ binding.Tracker = (*View)(nil)
 // when a snapshot has taken the store's place.
 func (v *View) LinksChanged() uint64 { return v.linksChanged }
 
-// At fills out with the client, ends included, that has an entry with exactly the change m. It allocates nothing but what out
+// At fills out with the IPv6 client, ends included, that has an entry with exactly the change m. It allocates nothing but what out
 // has too little room for.
 func (v *View) At(m binding.Mark, out *binding.Client) bool {
 	c := Cursor{st: v.state}
@@ -126,7 +126,7 @@ func (v *View) At(m binding.Mark, out *binding.Client) bool {
 	if !p.seek(v.clients.root, v.clients.height, &key{place: m.Place}) {
 		return false
 	}
-	for p.settle() && p.place() == m.Place {
+	for p.settle() && p.place() == m.Place && p.record().family() == binding.IPv6 {
 		first := *p
 		duid := p.record().duid()
 		has := false
@@ -168,7 +168,7 @@ func (v *View) Since(m binding.Mark, c *binding.Client) (alone bool) {
 			continue
 		}
 		for ; p.i < p.page.count() && p.place() == m.Place; p.i++ {
-			if r := p.record(); !r.isOf(c.DUID) {
+			if r := p.record(); !r.isOf(c.DUID) || r.family() != binding.IPv6 {
 				alone = false
 			} else if before := len(c.Entries); m.Change == 0 {
 				w.unpack(r, c)
@@ -208,7 +208,9 @@ func (v *View) Oldest(after uint64, dst []binding.Mark) []binding.Mark {
 		}
 		prefetch.Octets(p.following())
 		for i := range p.page.count() {
-			o.look(p.page.place(i), p.page.record(i))
+			if r := p.page.record(i); r.family() == binding.IPv6 {
+				o.look(p.page.place(i), r)
+			}
 		}
 		ok = p.nextPage()
 	}

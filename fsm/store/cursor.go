@@ -12,6 +12,8 @@ type Cursor struct {
 	st      *state
 	query   binding.Query
 	address address
+	byDUID  bool     // whether the query's value is what the records have as DUID
+	byID4   bool     // whether it is an id in the options of an IPv4 lease
 	path    path     // the record where the walk goes on
 	ready   bool     // whether path leads anywhere yet
 	pairs   pairPath // by index: the place being walked
@@ -51,20 +53,28 @@ func (v *View) Reselect(old binding.Cursor, q binding.Query) binding.Cursor {
 // walk makes c the beginning of a walk over the clients in the store.
 func (v *View) walk(c *Cursor, q binding.Query) {
 	*c = Cursor{st: v.state, query: q}
-	switch q.By {
-	case binding.ByAddress:
-		c.address = addressOf(q.Key)
+	switch ipv4 := q.Family == binding.IPv4; {
+	case q.By == binding.ByAddress:
+		c.address, c.query.Family = addressOf(q.Key), binding.FamilyOf(q.Key.Prefix.Addr())
 		c.by(v.addresses, c.address.hash(v.hash))
-	case binding.ByClientID:
+	case q.By == binding.ByMAC:
+		c.byDUID, c.query.Family = true, binding.IPv4
 		c.by(v.duids, v.hash.of(q.Value))
-	case binding.ByRelayID:
+	case ipv4 && q.By == binding.ByRelayID:
+		c.byID4 = true
+		c.by(v.relays, v.hash.of4(q.By, q.Value))
+	case ipv4 && (q.By == binding.ByRemoteID || q.By == binding.ByClientID):
+		c.byID4 = true
+		c.by(v.remotes, v.hash.of4(q.By, q.Value))
+	case q.By == binding.ByClientID:
+		c.byDUID = true
+		c.by(v.duids, v.hash.of(q.Value))
+	case q.By == binding.ByRelayID:
 		c.by(v.relays, v.hash.of(q.Value))
-	case binding.ByRemoteID:
+	case q.By == binding.ByRemoteID:
 		c.by(v.remotes, v.hash.of(q.Value))
-	case binding.ByLinkAddress:
-		if q.Links == nil {
-			c.query.Links = []binding.LinkID{}
-		}
+	case q.By == binding.ByLinkAddress && q.Links == nil:
+		c.query.Links = []binding.LinkID{}
 	}
 }
 
@@ -83,12 +93,28 @@ func (c *Cursor) Next(out *binding.Client) bool {
 	return false
 }
 
-// lead leads to the record of the next client in the store; false at the end.
+// lead leads to the record of the next client in the store that is of the query's family; false at the end. A link has one family, so a
+// walk passes the links of the other at once.
 func (c *Cursor) lead() bool {
-	if c.index.root == nil {
-		return c.nextOnLinks()
+	if c.index.root != nil {
+		for ; c.nextInIndex(); c.inPlace = false {
+			if c.inFamily() {
+				return true
+			}
+		}
+		return false
 	}
-	return c.nextInIndex()
+	for c.nextOnLinks() {
+		if c.inFamily() {
+			return true
+		}
+		c.path.seek(c.st.clients.root, c.st.clients.height, &key{place: place(placeLink(c.path.place())+1, 0)})
+	}
+	return false
+}
+
+func (c *Cursor) inFamily() bool {
+	return c.query.Family == binding.AnyFamily || c.path.record().family() == c.query.Family
 }
 
 // nextOnLinks leads to the record of the next client on the query's links.
@@ -159,7 +185,7 @@ func (c *Cursor) nextPlace() (uint64, bool) {
 	for c.pairs.settle() && c.pairs.pair().thing == c.thing {
 		q := c.pairs.pair()
 		lh := q.place()
-		if c.query.By == binding.ByClientID {
+		if c.byDUID {
 			lh = place(binding.LinkID(q.link), c.thing)
 		}
 		if c.ready && lh <= c.place {
@@ -185,7 +211,7 @@ func (c *Cursor) nextPlace() (uint64, bool) {
 // passPlace passes a pair of the index whose place the walk has been at. AppendPlain may have gone far ahead without the index.
 func (c *Cursor) passPlace() {
 	l, at := c.pairs.leaf, pairOf(c.thing, c.place)
-	if c.query.By != binding.ByClientID && l.p[l.n-1].less(at) {
+	if !c.byDUID && l.p[l.n-1].less(at) {
 		c.pairs.seek(c.index.root, c.index.height, at)
 		return
 	}
@@ -224,7 +250,7 @@ func (c *Cursor) fill(out *binding.Client) (matched bool) {
 		return c.takeOnly(out)
 	}
 	matched = c.take(out)
-	return matched && (c.query.By != binding.ByClientID || string(out.DUID) == string(c.query.Value))
+	return matched && (!c.byDUID || string(out.DUID) == string(c.query.Value))
 }
 
 // dense is how many clients a walk by index has to take from a page for the next page to be worth fetching early.

@@ -34,12 +34,12 @@ type entry struct {
 // The encoding of an entry within a record:
 //
 //	 0 kind (2 bits), state (3 bits), own (1 bit), replaced or, of an end, kept (1 bit), second (1 bit)
-//	 1 length of the prefix, 128 for an address
+//	 1 length of the prefix, 128 for an address, 32 for an IPv4 address (kind NA)
 //	 2 chain, 3 name, 4 options: number of the octet string in the record, from 1; 0 for none
 //	 5 generation
 //	 6 source      2
 //	 8 iaid        4
-//	12 preferred   4   of an end, see ender
+//	12 preferred   4   of an end, see ender; of an IPv4 lease, see infoTime
 //	16 valid       4
 //	20 stamp       4
 //	24 time        6   last transaction; for an end that a session reported (not own): when it ended
@@ -85,6 +85,11 @@ func (e *entry) moved() bool { return e.state == binding.Moved }
 func (e *entry) hasSecond() bool { return e.second.source != 0 && !e.ended() }
 
 func (e *entry) delegated() bool { return e.kind == binding.PD }
+
+// ipv4Bits is the length of an IPv4 lease's address.
+const ipv4Bits = 32
+
+func (e *entry) ipv4() bool { return e.bits == ipv4Bits && e.kind == binding.NA }
 
 func (e *entry) address() address {
 	return address{octets: e.octets, bits: e.bits, delegated: e.delegated()}
@@ -155,6 +160,7 @@ func (p packed) own() bool            { return p[0]&packedOwn != 0 }
 func (p packed) replaced() bool       { return p[0]&packedReplaced != 0 && p.state() == binding.Active }
 func (p packed) kept() bool           { return p[0]&packedKept != 0 && p.state() != binding.Active }
 func (p packed) bits() uint8          { return p[1] }
+func (p packed) ipv4() bool           { return p[1] == ipv4Bits && p.kind() == binding.NA }
 func (p packed) gen() uint8           { return p[5] }
 func (p packed) source() uint16       { return binary.LittleEndian.Uint16(p[6:]) }
 func (p packed) iaid() uint32         { return binary.LittleEndian.Uint32(p[8:]) }

@@ -3,7 +3,6 @@ package store
 import (
 	"encoding/binary"
 	"net/netip"
-	"slices"
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -24,7 +23,8 @@ func (h hasher) of(b []byte) uint32 {
 	return sum
 }
 
-// address is a binding's key in the form in which records hold it: the octets, the length, and which name space it is in.
+// address is a binding's key in the form in which records hold it: the octets, the length, and which name space it is in. An IPv4
+// address is the first four octets: it is the only key of length 32 that is not delegated.
 type address struct {
 	octets    [16]byte
 	bits      uint8
@@ -32,10 +32,17 @@ type address struct {
 }
 
 func addressOf(k binding.Key) address {
-	return address{octets: k.Prefix.Addr().As16(), bits: uint8(k.Prefix.Bits()), delegated: k.Delegated}
+	a := address{octets: k.Prefix.Addr().As16(), bits: uint8(k.Prefix.Bits()), delegated: k.Delegated}
+	if k.Prefix.Addr().Is4() {
+		a.octets = [16]byte{a.octets[12], a.octets[13], a.octets[14], a.octets[15]}
+	}
+	return a
 }
 
 func (a *address) prefix() netip.Prefix {
+	if a.bits == ipv4Bits && !a.delegated {
+		return netip.PrefixFrom(netip.AddrFrom4([4]byte(a.octets[:])), ipv4Bits)
+	}
 	return netip.PrefixFrom(netip.AddrFrom16(a.octets), int(a.bits))
 }
 
@@ -68,72 +75,4 @@ func get48(b []byte) binding.Time {
 // clamp48 brings a time into the range that put48 can write into an entry in the store.
 func clamp48(t binding.Time) binding.Time {
 	return max(-1<<47, min(1<<47-1, t))
-}
-
-// idHashes is the hashes of the relay-ids and remote-ids of a chain.
-type idHashes struct {
-	relays, remotes []uint32
-}
-
-const (
-	optionRemoteID = 37 // OPTION_REMOTE_ID (RFC 4649)
-	optionRelayID  = 53 // OPTION_RELAY_ID (RFC 5460 5.4.1)
-)
-
-func (d *idHashes) clear() { d.relays, d.remotes = d.relays[:0], d.remotes[:0] }
-
-// gather takes the hashes of all relay-ids and remote-ids in a relay chain, which the indexes have, in one reading.
-func (d *idHashes) gather(h hasher, chain binding.Chain) {
-	d.clear()
-	for l := range chain.Levels {
-		for code, id := range binding.Options(l.Options) {
-			switch {
-			case len(id) == 0:
-			case code == optionRelayID:
-				d.relays = append(d.relays, h.of(id))
-			case code == optionRemoteID:
-				d.remotes = append(d.remotes, h.of(id))
-			}
-		}
-	}
-}
-
-// strike removes from the gathered hashes those of a relay chain that the client still has: they stay in the indexes.
-func (d *idHashes) strike(h hasher, chain binding.Chain) {
-	for id := range chain.RelayIDs {
-		d.relays = without(d.relays, h.of(id))
-	}
-	for id := range chain.RemoteIDs {
-		d.remotes = without(d.remotes, h.of(id))
-	}
-}
-
-func without(hs []uint32, h uint32) []uint32 {
-	return slices.DeleteFunc(hs, func(x uint32) bool { return x == h })
-}
-
-// forgetIDs removes the gathered relay-ids and remote-ids from the indexes, but those that an entry at the place still has.
-func (s *Store) forgetIDs(lh uint64) {
-	d := &s.ids
-	if len(d.relays)+len(d.remotes) == 0 {
-		return
-	}
-	var p path
-	if s.clients.seek(&p, &key{place: lh}) {
-		for ok := p.settle(); ok && p.place() == lh && len(d.relays)+len(d.remotes) > 0; ok = p.next() {
-			var last uint8
-			for e := range p.record().all {
-				if c := e[2]; c != last {
-					d.strike(s.hash, p.record().text(c))
-					last = c
-				}
-			}
-		}
-	}
-	for _, h := range d.relays {
-		s.relays.remove(pairOf(h, lh))
-	}
-	for _, h := range d.remotes {
-		s.remotes.remove(pairOf(h, lh))
-	}
 }

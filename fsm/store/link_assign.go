@@ -2,7 +2,6 @@ package store
 
 import (
 	"bytes"
-	"net/netip"
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/link"
@@ -19,10 +18,11 @@ func (s *Store) home(e *entry, duid []byte, h uint32) binding.LinkID {
 
 // homeBeside is home for an entry whose client's anchor is already known. The anchor is the link of the client's lowest address.
 func (s *Store) homeBeside(e *entry, anchor binding.LinkID) binding.LinkID {
+	a := e.address()
 	f := link.Facts{
 		Source:    s.sourceAt(e.source).name,
 		Name:      e.name,
-		Prefix:    netip.PrefixFrom(netip.AddrFrom16(e.octets), int(e.bits)),
+		Prefix:    a.prefix(),
 		Delegated: e.delegated(),
 		Anchor:    anchor,
 	}
@@ -48,7 +48,7 @@ func (s *Store) PreferProof() {
 func (e *entry) anchored() bool { return e.delegated() && len(e.chain) == 0 }
 
 // anchors reports whether an entry may decide the link of its client's delegated prefixes.
-func (e *entry) anchors() bool { return !e.delegated() && len(e.chain) == 0 }
+func (e *entry) anchors() bool { return !e.delegated() && len(e.chain) == 0 && !e.ipv4() }
 
 // anchor is the link of the client's lowest address lease without relay chain from the same source; 0 if it has none.
 func (s *Store) anchor(source uint16, duid []byte, h uint32) (id binding.LinkID) {

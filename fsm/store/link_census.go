@@ -80,8 +80,11 @@ func (c *census) nameKey(e *entry) []byte {
 	return c.key
 }
 
-// add counts a binding in force for its link.
+// add counts a binding in force for its link. IPv4 leases have no link-address, and came after the format levels that read the other counts.
 func (c *census) add(places *tree, link binding.LinkID, e *entry) {
+	if e.ipv4() {
+		return
+	}
 	c.enter(places, spotOf(link, e))
 	if len(e.name) == 0 {
 		return
@@ -97,6 +100,9 @@ func (c *census) add(places *tree, link binding.LinkID, e *entry) {
 
 // drop no longer counts a binding for its link.
 func (c *census) drop(places *tree, link binding.LinkID, e *entry) {
+	if e.ipv4() {
+		return
+	}
 	c.leave(places, spotOf(link, e))
 	if len(e.name) == 0 {
 		return

@@ -40,6 +40,14 @@ func (r record) duid() []byte { return r[recordHead : recordHead+int(r[4]) : rec
 // first is the octets of the client's record in the store from its first entry on.
 func (r record) first() []byte { return r[r.firstAt():] }
 
+// family is that of the client's record in the store, and of all on its link.
+func (r record) family() binding.Family {
+	if packed(r.first()).ipv4() {
+		return binding.IPv4
+	}
+	return binding.IPv6
+}
+
 func (r record) isOf(duid []byte) bool { return string(r.duid()) == string(duid) }
 
 // compare puts the client's record in the store before (-1), at (0) or behind (1) a key of the same place.
@@ -143,7 +151,11 @@ func (c *Cursor) unpack(r record, out *binding.Client) (matched bool) {
 		out.Entries = append(out.Entries, binding.Entry{})
 		e := &out.Entries[len(out.Entries)-1]
 		e.Kind, e.State, e.IAID, e.Preferred, e.Valid = p.kind(), p.state(), p.iaid(), p.preferred(), p.valid()
-		e.Prefix = netip.PrefixFrom(netip.AddrFrom16(p.octets()), int(p.bits()))
+		if p.ipv4() {
+			e.Prefix, e.Preferred = netip.PrefixFrom(netip.AddrFrom4([4]byte(p[entryHead:])), ipv4Bits), e.Valid
+		} else {
+			e.Prefix = netip.PrefixFrom(netip.AddrFrom16(p.octets()), int(p.bits()))
+		}
 		e.LastTransaction, e.Change, e.Changed, e.Source = p.lt(), p.mark(), markTime(p.mark()), p.source()
 		e.Chain = chain
 		if n := p[4]; n != 0 {
@@ -158,12 +170,15 @@ func (c *Cursor) unpack(r record, out *binding.Client) (matched bool) {
 
 // matches reports whether an entry of a client's record in the store is one that the query asks for.
 func (c *Cursor) matches(p packed, e *binding.Entry) bool {
-	switch c.query.By {
-	case binding.ByAddress:
+	switch by := c.query.By; {
+	case by == binding.ByAddress:
 		return p.holds(&c.address)
-	case binding.ByRelayID:
+	case c.byID4:
+		l := lease4(e.Options)
+		return len(c.query.Value) > 0 && string(l.ID(by)) == string(c.query.Value)
+	case by == binding.ByRelayID:
 		return e.Chain.HasRelayID(c.query.Value)
-	case binding.ByRemoteID:
+	case by == binding.ByRemoteID:
 		return e.Chain.HasRemoteID(c.query.Value)
 	}
 	return true

@@ -14,6 +14,9 @@ func (s *Store) renew(src *source, p *path, off int, duid []byte, e *entry) outc
 	if e.stamp == 0 {
 		s.date(e, old.lt, old.stamp)
 	}
+	if e.ipv4() {
+		s.keepInfo(e, &old)
+	}
 	if !s.leaseWins(src, &old, e, sameTransaction(&old, e)) {
 		old = old.clone()
 		if old.source == e.source && sameIA(&old, e) {
@@ -21,7 +24,11 @@ func (s *Store) renew(src *source, p *path, off int, duid []byte, e *entry) outc
 			src.outdated(packed(p.record()[off:]), &old, e)
 		}
 		s.dispute(duid, e, duid, &old)
-		s.noteLoser(&known{lh, duid, old}, e, sameIA(&old, e))
+		k := &known{lh, duid, old}
+		s.noteLoser(k, e, sameIA(&old, e))
+		if e.ipv4() {
+			return s.supplyInfo(k, e)
+		}
 		return ignored
 	}
 	if old.source != e.source || src.rival(&old) {

@@ -144,6 +144,10 @@ func (x *restorer) source() error {
 	src.lastResync = binding.Time(x.u64())
 	src.swept = readPosition(x.next(34))
 	src.swept.duid = bytes.Clone(x.next(int(x.u8())))
+	if flags&flagIPv4 != 0 {
+		src.family = binding.IPv4
+		src.trust = trust{vouched: binding.Time(x.u64()), lostUntil: binding.Time(x.u64()), longest: binary.LittleEndian.Uint32(x.next(4))}
+	}
 	return x.err
 }
 
@@ -273,7 +277,7 @@ func (r record) validateEntry(off, sources int, chain *uint8) (int, error) {
 	prefix := netip.PrefixFrom(netip.AddrFrom16(p.octets()), int(p.bits()))
 	switch {
 	case p.own() && p.state() == binding.Active || p.hasSecond() && p.state() != binding.Active ||
-		p.kind() > binding.PD || p.kind() != binding.PD && p.bits() != 128 || prefix != prefix.Masked():
+		p.kind() > binding.PD || p.kind() != binding.PD && p.bits() != 128 && !p.ipv4() || prefix != prefix.Masked():
 		return 0, fmt.Errorf("%w: kind %d of %v", ErrSnapshot, p[0], prefix)
 	case p.source() == 0 || int(p.source()) > sources:
 		return 0, fmt.Errorf("%w: source %d of %d", ErrSnapshot, p.source(), sources)

@@ -200,11 +200,11 @@ func (b *partBuilder) index(lh uint64, rec record) {
 		a := e.address()
 		x[0] = append(x[0], pairOf(a.hash(s.hash), lh))
 		s.count(lh, &e)
-		if packed[2] == last {
+		if packed.ids() == last {
 			continue
 		}
-		last = packed[2]
-		s.ids.gather(s.hash, e.chain)
+		last = packed.ids()
+		s.ids.gather(s.hash, e.ids())
 		for _, h := range s.ids.relays {
 			x[2] = append(x[2], pairOf(h, lh))
 		}

@@ -13,6 +13,8 @@ type Statement struct {
 	Memory uint64 // what the server remembers: the same number as long as it has forgotten nothing; 0: not known
 	Links  bool   // whether the source's links are stated too
 	All    bool   // whether it is the word of somebody who knows everything of the source, whoever stated the rest
+	Once   bool   // whether a command makes it, after which no agent is expected; from format level 9 on
+	IPv4   bool   // whether it is known to be of a DHCPv4 server, even if it lists nothing; from format level 9 on
 }
 
 // statement is a full statement, and what its session has reported since. Each binding has a generation: the statement in which it was
@@ -210,8 +212,11 @@ func (s *Store) BeginStatement(index uint64, clock binding.Time, name string, st
 	s.begin(index, clock)
 	defer s.mu.Unlock()
 	src := s.source(name)
-	if src == nil {
+	if src == nil || st.IPv4 && !s.adopt(src, binding.IPv4) {
 		return
+	}
+	if !st.Once && src.trust.vouched == never {
+		src.trust.vouched = s.clock // an agent takes over from a command
 	}
 	src.statements = slices.Clone(src.statements) // views have what was
 	if !s.makeRoom(src, forgetRoom) {
@@ -258,6 +263,18 @@ func (src *source) separate(done map[uint64]bool) {
 // links not stated are removed at once. now is what the server's clock shows, in seconds modulo 2^32; 0: not known. It reports whether there
 // was one.
 func (s *Store) EndStatement(index uint64, clock binding.Time, name string, epoch uint64, now uint32) bool {
+	return s.EndStatementWith(index, clock, name, epoch, StatementEnd{Now: now})
+}
+
+// StatementEnd is what a source says of its server at the end of a full statement.
+type StatementEnd struct {
+	Now     uint32 // the server's clock, in seconds modulo 2^32; 0: not known
+	Dated   bool   // whether DataAge is known; from format level 9 on
+	DataAge uint32 // for how many seconds the server has had its data at least
+}
+
+// EndStatementWith is EndStatement with all that a source can say.
+func (s *Store) EndStatementWith(index uint64, clock binding.Time, name string, epoch uint64, end StatementEnd) bool {
 	s.begin(index, clock)
 	defer s.mu.Unlock()
 	src := s.byName[name]
@@ -269,7 +286,10 @@ func (s *Store) EndStatement(index uint64, clock binding.Time, name string, epoc
 	if st == nil || !st.open {
 		return false
 	}
-	s.judge(src, st, now)
+	s.judge(src, st, end.Now)
+	if src.family == binding.IPv4 {
+		s.judgeTrust(src, st, end)
+	}
 	st.open, st.seen = false, nil
 	src.resyncing = src.underWay()
 	src.lastResync = s.clock

@@ -24,9 +24,10 @@ import (
 //	sources      2   how many; then each, by number:
 //	  name           2 octets of length, then the name
 //	  generation 1
-//	  flags      1   1 resyncing, 2 sweeping, 4 its resync states the links
+//	  flags      1   1 resyncing, 2 sweeping, 4 its resync states the links, 8 IPv4
 //	  last       8   end of its last resync
 //	  swept          how far its sweep has got: place 8, kind 1, address 16, length 1, mark 8, DUID behind 1 octet of length
+//	  trust          of an IPv4 source: vouched 8, lost until 8, longest 4
 //	links            4 octets of length, then the link table
 //	statements       of version 2: 4 octets of length, then what resync_codec.go says
 //	records          in order, each: size 2, place 8, then that many octets of record
@@ -42,6 +43,7 @@ const (
 	flagResyncing = 1
 	flagSweeping  = 2
 	flagLinks     = 4
+	flagIPv4      = 8
 )
 
 // snapshotWriter gathers what is written and counts it.
@@ -120,13 +122,7 @@ func (s *snapshotWriter) header(st *state, table []byte) {
 func appendSource(b []byte, src *source) []byte {
 	b = binary.LittleEndian.AppendUint16(b, uint16(len(src.name)))
 	b = append(b, src.name...)
-	var flags byte
-	for i, set := range []bool{src.resyncing, src.sweeping, src.links} {
-		if set {
-			flags |= 1 << i
-		}
-	}
-	b = append(b, src.gen, flags)
+	b = append(b, src.gen, flagsOf(src.resyncing, src.sweeping, src.links, src.family == binding.IPv4))
 	b = binary.LittleEndian.AppendUint64(b, uint64(src.lastResync))
 	at := &src.swept
 	b = binary.LittleEndian.AppendUint64(b, at.place)
@@ -135,7 +131,13 @@ func appendSource(b []byte, src *source) []byte {
 	b = append(b, at.order.bits)
 	b = binary.LittleEndian.AppendUint64(b, at.order.mark)
 	b = append(b, uint8(len(at.duid)))
-	return append(b, at.duid...)
+	b = append(b, at.duid...)
+	if src.family == binding.IPv4 {
+		b = binary.LittleEndian.AppendUint64(b, uint64(src.trust.vouched))
+		b = binary.LittleEndian.AppendUint64(b, uint64(src.trust.lostUntil))
+		b = binary.LittleEndian.AppendUint32(b, src.trust.longest)
+	}
+	return b
 }
 
 // client writes the records of the client that p is at and leads p behind it; false at the end.

@@ -11,6 +11,9 @@ import (
 type source struct {
 	name       string
 	number     uint16
+	family     binding.Family // of its bindings and links: see adopt
+	trust      trust          // of an IPv4 source
+	linkless   bool           // only in a view: it is an IPv4 source that defines no link
 	bindings   uint64
 	passed     Passed // in no snapshot
 	gen        uint8  // counts its resyncs
@@ -46,6 +49,10 @@ type Source struct {
 	Resyncing  bool   // between BeginResync and EndResync
 	Sweeping   bool   // after EndResync, until all that the resync no longer had is gone
 	LastResync binding.Time
+
+	Family    binding.Family
+	Vouched   binding.Time // IPv4: the source is in doubt from then on, unless the leader vouches for it again; 0: it always was
+	LostUntil binding.Time // IPv4: and it is in doubt until then, because its server may have lost leases that the cluster never had
 }
 
 // source finds a source by name, or numbers a new one; nil when there are no more numbers.
@@ -64,11 +71,38 @@ func (s *Store) source(name string) *source {
 
 func (s *Store) sourceAt(number uint16) *source { return s.sources[number-1] }
 
+// adopt gives a source the family of what it reports, and is false if it has bindings or links of the other. Otherwise the lease file of the
+// wrong server would be a full statement without any of the source's leases.
+func (s *Store) adopt(src *source, f binding.Family) bool {
+	switch {
+	case f == src.family || f == binding.AnyFamily:
+	case s.hasFamily(src):
+		return false
+	default:
+		src.family, src.trust = f, trust{}
+	}
+	return true
+}
+
+func (s *Store) hasFamily(src *source) bool {
+	return *src.stated != [256]uint32{} || s.links.Defines(src.name)
+}
+
+// Family returns the family of a source's bindings and links; binding.AnyFamily if it has none. It may be called from any goroutine.
+func (s *Store) Family(name string) binding.Family {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if src := s.byName[name]; src != nil && s.hasFamily(src) {
+		return src.family
+	}
+	return binding.AnyFamily
+}
+
 // Sources is every source that has ever reported, by number.
 func (s *Store) Sources() []Source {
 	out := make([]Source, len(s.sources))
 	for i, src := range s.sources {
-		out[i] = Source{src.name, src.number, src.bindings, src.resyncing, src.sweeping, src.lastResync}
+		out[i] = Source{src.name, src.number, src.bindings, src.resyncing, src.sweeping, src.lastResync, src.family, src.trust.vouched, src.trust.lostUntil}
 	}
 	return out
 }

@@ -161,7 +161,12 @@ func (s *Store) Forget(index uint64, clock binding.Time, name string, what Forge
 		src.sentences[gen] = sentence{all: true, forget: s.level >= boundedLevel}
 	}
 	src.sweeping, src.swept = true, position{} // first: what it ends is not moved
+	if what.Agent == "" {
+		src.trust.lostUntil = 0
+	}
 	if what == (Forget{}) {
+		src.trust = trust{}
+		src.resyncing = src.resyncing && src.family != binding.IPv4 // a first statement that never ended is no reason for doubt any more
 		s.links.BeginSweep(name)
 		s.rehome(s.links.EndSweep(name))
 		s.reviewAtOnce()

@@ -577,7 +577,10 @@ type ResyncEnd struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// What the server's clock shows now, in seconds as in Lease.stamp; 0: not known. A lease that has run out by it is not removed because the
 	// list lacks it: somebody may have set that clock forward. It runs out by the cluster's clock.
-	Now           uint32 `protobuf:"fixed32,1,opt,name=now,proto3" json:"now,omitempty"`
+	Now uint32 `protobuf:"fixed32,1,opt,name=now,proto3" json:"now,omitempty"`
+	// IPv4: for how many seconds the server has had its data at least: the age of the oldest transaction in its lease file, also of a lease that has
+	// ended; 0 for an empty file. Absent: not known. It tells whether the file was lost while no feeder ran, with leases that the cluster never had.
+	DataAge       *uint32 `protobuf:"varint,2,opt,name=data_age,json=dataAge,proto3,oneof" json:"data_age,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -615,6 +618,13 @@ func (*ResyncEnd) Descriptor() ([]byte, []int) {
 func (x *ResyncEnd) GetNow() uint32 {
 	if x != nil {
 		return x.Now
+	}
+	return 0
+}
+
+func (x *ResyncEnd) GetDataAge() uint32 {
+	if x != nil && x.DataAge != nil {
+		return *x.DataAge
 	}
 	return 0
 }
@@ -1933,9 +1943,11 @@ const file_ingest_v1_ingest_proto_rawDesc = "" +
 	"\vResyncBegin\x12\x14\n" +
 	"\x05links\x18\x01 \x01(\bR\x05links\x12\x16\n" +
 	"\x06memory\x18\x02 \x01(\x06R\x06memory\x12\x10\n" +
-	"\x03all\x18\x03 \x01(\bR\x03all\"\x1d\n" +
+	"\x03all\x18\x03 \x01(\bR\x03all\"J\n" +
 	"\tResyncEnd\x12\x10\n" +
-	"\x03now\x18\x01 \x01(\aR\x03now\"\xc1\x02\n" +
+	"\x03now\x18\x01 \x01(\aR\x03now\x12\x1e\n" +
+	"\bdata_age\x18\x02 \x01(\rH\x00R\adataAge\x88\x01\x01B\v\n" +
+	"\t_data_age\"\xc1\x02\n" +
 	"\x06Change\x124\n" +
 	"\x06upsert\x18\x01 \x01(\v2\x1a.leasehold.ingest.v1.LeaseH\x00R\x06upsert\x12,\n" +
 	"\x03end\x18\x02 \x01(\v2\x18.leasehold.ingest.v1.EndH\x00R\x03end\x12<\n" +
@@ -2153,6 +2165,7 @@ func file_ingest_v1_ingest_proto_init() {
 		(*Batch_ResyncBegin)(nil),
 		(*Batch_ResyncEnd)(nil),
 	}
+	file_ingest_v1_ingest_proto_msgTypes[5].OneofWrappers = []any{}
 	file_ingest_v1_ingest_proto_msgTypes[6].OneofWrappers = []any{
 		(*Change_Upsert)(nil),
 		(*Change_End)(nil),

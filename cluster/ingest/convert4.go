@@ -1,0 +1,63 @@
+package ingest
+
+import (
+	"math"
+	"net/netip"
+
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/binding"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
+)
+
+const (
+	hardwareEthernet = 1
+	subOptionVSS     = 151 // of option 82 (RFC 6607 3.2): as OPTION_VSS
+)
+
+// upsert4 is upsert for a lease of a DHCPv4 server.
+func (c *converter) upsert4(in *ingestv1.Lease4, held int64) (fsm.Change, *changeError) {
+	l, bad := client4(in.GetAddress(), in.GetHardwareType(), in.GetHardwareAddress(), in.GetClientId())
+	if bad != nil {
+		return fsm.Change{}, bad
+	}
+	l.HostName, l.VendorClass, l.RelayAgentInfo = in.GetHostName(), in.GetVendorClass(), in.GetRelayAgentInfo()
+	if err := l.Validate(); err != nil {
+		return fsm.Change{}, &changeError{field: "upsert4", err: err}
+	}
+	out := fsm.Change{AgeMS: age(in.GetAgeMs(), held), Change: binding.Change{Event: binding.Upsert,
+		Binding: binding.Binding{Valid: in.GetValid(), Stamp: in.GetStamp(), LinkName: c.keep(in.GetLinkName())}}}
+	b := &out.Binding
+	c.octets = l.Fill(b, c.octets)
+	if vss := binding.SubOption(l.RelayAgentInfo, subOptionVSS); len(vss) > 0 && vss[0] != vssGlobal {
+		c.refused, c.refusedKey = c.refused+1, b.Key()
+		out.Change = binding.Change{Event: binding.End, Reason: binding.Deleted, Binding: binding.Binding{Prefix: b.Prefix, DUID: b.DUID}}
+	}
+	return out, nil
+}
+
+func (c *converter) end4(in *ingestv1.End4, held int64) (fsm.Change, *changeError) {
+	l, bad := client4(in.GetAddress(), in.GetHardwareType(), in.GetHardwareAddress(), in.GetClientId())
+	if bad != nil {
+		return fsm.Change{}, bad
+	}
+	out := fsm.Change{AgeMS: age(in.GetAgeMs(), held), Change: binding.Change{Event: binding.End}}
+	start := len(c.octets)
+	c.octets = binding.AppendDUID4(c.octets, l.HardwareType, l.HardwareAddress, l.ClientID)
+	out.Binding = binding.Binding{Prefix: netip.PrefixFrom(l.Address, 32), DUID: c.octets[start:len(c.octets):len(c.octets)]}
+	out.Reason, bad = parseReason(in.GetReason())
+	return out, bad
+}
+
+// client4 reads what a lease and its end both have.
+func client4(address []byte, hardwareType uint32, hardwareAddress, clientID []byte) (l binding.Lease4, bad *changeError) {
+	switch {
+	case len(address) != 4:
+		return l, newChangeError("address", "%d octets, want 4", len(address))
+	case hardwareType > math.MaxUint8:
+		return l, newChangeError("hardware_type", "%d, want at most %d", hardwareType, math.MaxUint8)
+	case len(hardwareAddress) > binding.MaxHardwareAddress:
+		return l, newChangeError("hardware_address", "%d octets, want at most %d", len(hardwareAddress), binding.MaxHardwareAddress)
+	}
+	return binding.Lease4{Address: netip.AddrFrom4([4]byte(address)), HardwareType: uint8(max(hardwareType, hardwareEthernet)),
+		HardwareAddress: hardwareAddress, ClientID: clientID}, nil
+}

@@ -1,0 +1,79 @@
+package ingest
+
+import (
+	"fmt"
+
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/binding"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
+)
+
+// A source has one family. A session of the other is refused as a whole, not change by change: without its changes, the end of its full
+// statement would end all leases of the source.
+
+// family returns the family of a source's leases and links; binding.AnyFamily if it has none, or the implementation of Sessions does not say.
+func (s *Service) family(source string) binding.Family {
+	if m, ok := s.sessions.(interface{ Family(string) binding.Family }); ok {
+		return m.Family(source)
+	}
+	return binding.AnyFamily
+}
+
+// greet takes the family that a feeder's Hello names. An IPv4 agent is welcomed before the cluster takes IPv4: the Welcome says so.
+func (l *localSession) greet(f ingestv1.Family) error {
+	l.family = binding.AnyFamily
+	switch {
+	case f == ingestv1.Family_FAMILY_IPV6:
+		return l.setFamily(binding.IPv6)
+	case f == ingestv1.Family_FAMILY_IPV4:
+		return l.setFamily(binding.IPv4)
+	}
+	l.ipv4.Store(l.service.family(l.session.Source) == binding.IPv4)
+	return nil
+}
+
+func (l *localSession) setFamily(f binding.Family) error {
+	if has := l.service.family(l.session.Source); has != f && has != binding.AnyFamily {
+		return l.otherFamily(has, f)
+	}
+	l.family = f
+	l.ipv4.Store(f == binding.IPv4)
+	return nil
+}
+
+// checkFamily returns why the session must end instead of proposing these valid changes.
+func (l *localSession) checkFamily(changes []fsm.Change) error {
+	for i := range changes {
+		switch f := changes[i].Family(); {
+		case f == l.family || f == binding.AnyFamily:
+		case l.family != binding.AnyFamily:
+			return l.otherFamily(l.family, f)
+		default:
+			if err := l.setFamily(f); err != nil {
+				return err
+			}
+		}
+	}
+	if l.family == binding.IPv4 && l.service.level() < fsm.IPv4Level {
+		return l.refuseSession(ingestv1.RefusalNeedsUpgrade, ingestv1.NeedsUpgrade)
+	}
+	return nil
+}
+
+func (l *localSession) otherFamily(has, sent binding.Family) error {
+	return l.refuseSession(ingestv1.RefusalOtherFamily, fmt.Sprintf("source %q has %v leases or links, and a source has one family: "+
+		"feed %v under another source name", l.session.Source, has, sent))
+}
+
+func (l *localSession) refuseSession(reason, text string) error {
+	l.service.metrics.invalid.Inc()
+	s := status.New(codes.InvalidArgument, text)
+	if d, err := s.WithDetails(&errdetails.ErrorInfo{Reason: reason, Domain: errorDomain}); err == nil {
+		s = d
+	}
+	return s.Err()
+}

@@ -1,0 +1,188 @@
+package store
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+)
+
+// In DHCPv4 leasequery "no lease" cuts a customer off, and the cluster knows only what agents have reported. So an IPv4 source is in doubt
+// unless the leader vouches for it, again and again. Whatever stops the reports, or the leader, lets that run out.
+
+// VouchFor is how long a source is not in doubt after the leader has vouched for it.
+const VouchFor = 5 * time.Second
+
+// trust is whether the cluster has all leases of an IPv4 source.
+type trust struct {
+	vouched   binding.Time // until when; 0: it never was; never: a command has stated everything, and no agent is expected
+	lostUntil binding.Time // until when leases may run that the server has lost, and the cluster never had
+	longest   uint32       // the longest finite lease time that the source has reported, in seconds
+}
+
+func (t *trust) holds(now binding.Time) bool { return t.lostUntil <= now && now < t.vouched }
+
+func (t *trust) granted(valid uint32) {
+	if valid != binding.Infinity {
+		t.longest = max(t.longest, valid)
+	}
+}
+
+// InDoubt reports whether the source's server may have IPv4 leases at the time now that the cluster does not have.
+func (s *Source) InDoubt(now binding.Time) bool {
+	return s.Family == binding.IPv4 && !(&trust{vouched: s.Vouched, lostUntil: s.LostUntil}).holds(now)
+}
+
+// Vouch notes that the agents of the sources with these numbers, which are sorted, keep the cluster up to date. All other sources that agents
+// feed are in doubt from now on.
+func (s *Store) Vouch(index uint64, clock binding.Time, numbers []uint16) {
+	s.begin(index, clock)
+	defer s.mu.Unlock()
+	for _, src := range s.sources {
+		switch _, listed := slices.BinarySearch(numbers, src.number); {
+		case src.family != binding.IPv4:
+		case listed && src.lastResync > 0:
+			src.trust.vouched = s.clock.Add(VouchFor)
+		case src.trust.vouched != never:
+			src.trust.vouched = min(src.trust.vouched, s.clock)
+		}
+	}
+}
+
+// judgeTrust decides what the end of the full statement st means for the doubt about its source. It is called after judge.
+func (s *Store) judgeTrust(src *source, st *statement, end StatementEnd) {
+	t := &src.trust
+	switch {
+	case st.Once:
+		if t.vouched = never; st.All {
+			t.lostUntil = 0
+		}
+	case t.vouched != 0 && t.vouched <= st.began && s.mayHaveLost(src, st, end):
+		t.lostUntil = s.clock.Add(time.Duration(t.longest) * time.Second)
+	}
+}
+
+// mayHaveLost reports whether a server may have lost its leases while its agent did not run. Then neither it nor the cluster knows those that it
+// gave meanwhile. That is so if st, the first statement of a new session, has nothing from the time before: neither the memory, nor a lease, nor
+// older data. If the age of the data is not known, leases must also be missing.
+func (s *Store) mayHaveLost(src *source, st *statement, end StatementEnd) bool {
+	if st.All || slices.ContainsFunc(st.seen[:], func(p proof) bool { return p.any }) {
+		return false
+	}
+	missing := false
+	for i := range src.statements {
+		switch x := &src.statements[i]; {
+		case x.open || x.Epoch == st.Epoch && x.began == st.began: // it never ended, or is a part of st
+		case x.Epoch == st.Epoch || x.Memory == st.Memory && st.Memory != 0:
+			return false
+		case x.lost && src.stated[x.gen] > 0:
+			missing = true
+		}
+	}
+	if end.Dated {
+		return s.clock.Add(-time.Duration(end.DataAge)*time.Second) > src.trust.vouched
+	}
+	return missing
+}
+
+// trusted is what a view knows of its IPv4 sources, in the form in which answers need it. It is made when it is needed first.
+type trusted struct {
+	once     sync.Once
+	byName   map[string]*trust
+	linkless []*trust // sources without links: any address may be theirs
+	stated   bool
+}
+
+func (st *state) trust() *trusted {
+	t := &st.trusted
+	t.once.Do(func() {
+		t.byName = map[string]*trust{}
+		for i := range st.resyncs {
+			src := &st.resyncs[i]
+			if src.family != binding.IPv4 {
+				continue
+			}
+			t.byName[src.name], t.stated = &src.trust, t.stated || src.lastResync > 0
+			if src.linkless && (src.trust.vouched != 0 || src.resyncing) { // not single leases that an operator has pushed
+				t.linkless = append(t.linkless, &src.trust)
+			}
+		}
+	})
+	return t
+}
+
+func (t *trusted) holds(source string, now binding.Time) bool {
+	x := t.byName[source]
+	return x != nil && x.holds(now)
+}
+
+var _ binding.View4 = (*View)(nil)
+
+// Stated4 reports whether an IPv4 source has ended a full statement.
+func (v *View) Stated4() bool { return v.trust().stated }
+
+// Vacancy returns what is known of an IPv4 address, if it has no lease in force. The first that applies:
+//
+//	it is in a pool of a source that is not in doubt           Free: servers that share a pool share its leases
+//	it is in a pool of a source in doubt                       InDoubt
+//	it is in subnets whose sources are all in doubt            InDoubt: it may be reserved
+//	a source without subnets is in doubt, or Stated4 is false  InDoubt
+//	otherwise                                                  Unpooled
+func (v *View) Vacancy(a netip.Addr, now binding.Time) binding.Vacancy {
+	t := v.trust()
+	var served, sure, pooled bool
+	for id := range v.links.Containing(a) {
+		for _, server := range v.links.Servers(id) {
+			holds, in := t.holds(server.Source, now), slices.ContainsFunc(server.Pools, func(p netip.Prefix) bool { return p.Contains(a) })
+			if holds && in {
+				return binding.Free
+			}
+			served, sure, pooled = true, sure || holds, pooled || in
+		}
+	}
+	if pooled || served && !sure || !t.stated || slices.ContainsFunc(t.linkless, func(x *trust) bool { return !x.holds(now) }) {
+		return binding.InDoubt
+	}
+	return binding.Unpooled
+}
+
+// AppendPools appends the addresses whose Vacancy is Free, whether they have a lease or not: sorted by address, and each once.
+func (v *View) AppendPools(dst []binding.Pool, now binding.Time) []binding.Pool {
+	t, from := v.trust(), len(dst)
+	for id := range v.links.All() {
+		for _, server := range v.links.Servers(id) {
+			if t.holds(server.Source, now) {
+				dst = appendWithin(dst, id, server.Pools, v.links.Prefixes(id))
+			}
+		}
+	}
+	slices.SortFunc(dst[from:], func(x, y binding.Pool) int {
+		return cmp.Or(x.Prefix.Addr().Compare(y.Prefix.Addr()), x.Prefix.Bits()-y.Prefix.Bits(), cmp.Compare(x.Link, y.Link))
+	})
+	out := dst[:from]
+	for _, p := range dst[from:] {
+		if len(out) == from || !out[len(out)-1].Prefix.Overlaps(p.Prefix) { // else it lies within the one before
+			out = append(out, p)
+		}
+	}
+	return out
+}
+
+// appendWithin appends those parts of a link's pools that lie in its prefixes.
+func appendWithin(dst []binding.Pool, id binding.LinkID, pools, prefixes []netip.Prefix) []binding.Pool {
+	for _, pool := range pools {
+		for _, p := range prefixes {
+			if !p.Overlaps(pool) {
+				continue
+			}
+			if p.Bits() < pool.Bits() {
+				p = pool
+			}
+			dst = append(dst, binding.Pool{Link: id, Prefix: p})
+		}
+	}
+	return dst
+}

@@ -1,0 +1,42 @@
+package fsm
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+)
+
+// IPv4Level is the level from which on IPv4 leases and links may be proposed, and entries of AppendVouch.
+const IPv4Level = ipv4Level
+
+// AppendVouch appends a log entry that names, by number, all IPv4 sources whose agents keep the cluster up to date now: see store.Store.Vouch.
+// Its payload is the numbers in order, each a varint. A new term of Raft counts as such an entry without any.
+func AppendVouch(dst []byte, sources []uint16) []byte {
+	dst = appendEntryHeader(dst, TypeVouch)
+	for _, number := range slices.Sorted(slices.Values(sources)) {
+		dst = binary.AppendUvarint(dst, uint64(number))
+	}
+	return dst
+}
+
+func (f *FSM) applyVouch(e opened, r *Result) error {
+	c := newCursor(e.payload)
+	var sources []uint16
+	for len(c.rest) > 0 {
+		number := c.uvarint("source")
+		if number > math.MaxUint16 || len(sources) > 0 && uint16(number) < sources[len(sources)-1] {
+			c.fail("source")
+		}
+		sources = append(sources, uint16(number))
+	}
+	if err := c.err(); err != nil {
+		return err
+	}
+	f.store.Load().Vouch(r.Index, r.Clock, sources)
+	return nil
+}
+
+// Family returns the family of a source's bindings and links; binding.AnyFamily if it has none.
+func (f *FSM) Family(source string) binding.Family { return f.store.Load().Family(source) }
