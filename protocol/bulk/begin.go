@@ -11,8 +11,8 @@ import (
 
 // begin starts the answer to a LEASEQUERY that came over TCP. It first waits until its requestor may run one more query;
 // until then nothing further is read.
-func (c *conn) begin(m dhcpv6.Message) error {
-	q := &query{id: m.TransactionID, arrived: time.Now()}
+func (c *conn) begin(m message) error {
+	q := &query{id: m.id, arrived: time.Now()}
 	if entered, err := c.admit(q); !entered {
 		return err
 	}
@@ -31,7 +31,7 @@ func (c *conn) begin(m dhcpv6.Message) error {
 	if !c.judge() {
 		return c.barBegun(q, m)
 	}
-	a, err := c.server.begin(c.ctx, c.request(m))
+	a, err := c.server.family.begin(c, m)
 	if begun, err := c.take(q, m, a, err); !begun {
 		return err
 	}
@@ -52,14 +52,14 @@ func (c *conn) admit(q *query) (entered bool, err error) {
 	return true, nil
 }
 
-// request returns a message that came over TCP as the leasequery engine needs it.
-func (c *conn) request(m dhcpv6.Message) leasequery.Request {
-	return leasequery.Request{Message: m, Peer: c.peer, Requestor: c.entry, Over: leasequery.TCP}
+// request returns a DHCPv6 message that came over TCP as the leasequery engine needs it.
+func (c *conn) request(m message) leasequery.Request {
+	return leasequery.Request{Message: m.ipv6(), Peer: c.peer, Requestor: c.entry, Over: leasequery.TCP}
 }
 
 // take makes a the answer of the query q on a TCP connection. err is the engine's error for the message m. It returns false
 // when m gets no answer, and errStop when the connection must end.
-func (c *conn) take(q *query, m dhcpv6.Message, a answer, err error) (begun bool, _ error) {
+func (c *conn) take(q *query, m message, a answer, err error) (begun bool, _ error) {
 	switch {
 	case errors.Is(err, leasequery.ErrDiscard):
 		c.leave(q)
@@ -76,17 +76,17 @@ func (c *conn) take(q *query, m dhcpv6.Message, a answer, err error) (begun bool
 
 // notBegun ends the TCP connection because the answer to a query could not be started; mostly because the connection was
 // about to end anyway. The query gets QueryTerminated, like the running ones.
-func (c *conn) notBegun(q *query, m dhcpv6.Message, err error) error {
+func (c *conn) notBegun(q *query, m message, err error) error {
 	const text = "the server could not begin this query"
 	if !errors.Is(err, context.Canceled) {
-		c.log.Error("cannot begin to answer a leasequery; ending its connection", transactionID(m.TransactionID), "error", err)
+		c.log.Error("cannot begin to answer a leasequery; ending its connection", transactionID(m.id), "error", err)
 	}
-	message, err := c.server.refuse(nil, m, dhcpv6.StatusQueryTerminated, text)
+	octets, err := c.server.family.refuse(nil, c.socket, m, dhcpv6.StatusQueryTerminated, text)
 	if err != nil {
 		c.leave(q)
 		c.discarded(err)
 	} else {
-		q.answer = &reply{message: message}
+		q.answer = &reply{message: octets}
 		c.note(q, m)
 		q.refusedWith(dhcpv6.StatusQueryTerminated, text)
 		c.begun = append(c.begun, q)
@@ -96,14 +96,14 @@ func (c *conn) notBegun(q *query, m dhcpv6.Message, err error) error {
 }
 
 // refuse answers a message on the TCP connection with a single status, if the message may be answered at all.
-func (c *conn) refuse(m dhcpv6.Message, s dhcpv6.Status, text string) (refused bool, err error) {
-	message, err := c.server.refuse(nil, m, s, text)
+func (c *conn) refuse(m message, s dhcpv6.Status, text string) (refused bool, err error) {
+	octets, err := c.server.family.refuse(nil, c.socket, m, s, text)
 	if err != nil {
 		c.discarded(err)
 		return false, nil
 	}
 	now := time.Now()
-	q := &query{id: m.TransactionID, arrived: now, begun: now, answer: &reply{message: message}}
+	q := &query{id: m.id, arrived: now, begun: now, answer: &reply{message: octets}}
 	c.note(q, m)
 	q.refusedWith(s, text)
 	entered, err := c.admit(q)

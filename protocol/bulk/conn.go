@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
@@ -316,6 +315,4 @@ func signal(ch chan struct{}) {
 }
 
 // transactionID is how the TCP server's log shows a transaction-id.
-func transactionID(id dhcpv6.TransactionID) slog.Attr {
-	return slog.Uint64("transaction_id", uint64(id[0])<<16|uint64(id[1])<<8|uint64(id[2]))
-}
+func transactionID(id uint32) slog.Attr { return slog.Uint64("transaction_id", uint64(id)) }

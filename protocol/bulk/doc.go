@@ -1,6 +1,7 @@
 // Package bulk is the TCP server of bulk and active leasequery. It decides which connections may be open, reads messages, runs several
 // queries of one connection side by side, streams their answers, and sends subscribers what changes. It also has the server's side of
-// STARTTLS, and the limits, rates and timeouts of requestors. Package leasequery makes the content of the messages.
+// STARTTLS, and the limits, rates and timeouts of requestors. Package leasequery makes the content of the messages. A server made with
+// NewIPv4 answers DHCPv4 (RFC 6926) in the same way, without TLS and subscriptions; the interface family has all that differs.
 //
 // It follows RFC 5460 (sections 5.1, 5.6 and 7) and RFC 7653 (section 9). Where the RFCs leave a choice:
 //

@@ -165,14 +165,14 @@ func newFixture(t testing.TB, config Config, s *script) *fixture {
 	}
 	registry := prometheus.NewRegistry()
 	server := newServer(config, loopbackPolicy(t), nil, NewMetrics(registry))
-	server.begin = s.begin
-	server.refuse = func(dst []byte, m dhcpv6.Message, st dhcpv6.Status, text string) ([]byte, error) {
+	refuse := func(dst []byte, m dhcpv6.Message, st dhcpv6.Status, text string) ([]byte, error) {
 		kind := dhcpv6.MessageLeasequeryReply
 		if m.Type == dhcpv6.MessageStartTLS {
 			kind = dhcpv6.MessageReply
 		}
 		return dhcpv6.StatusCode{Status: st, Text: text}.AppendBinary(dhcpv6.AppendHeader(dst, kind, m.TransactionID))
 	}
+	server.family = &ipv6{answer: s.begin, refusal: refuse}
 	server.accepted = func(dst []byte, m dhcpv6.Message) []byte {
 		return dhcpv6.AppendHeader(dst, dhcpv6.MessageReply, m.TransactionID)
 	}

@@ -24,6 +24,8 @@ const (
 	MetricOctets        = "leasehold_bulk_octets_sent_total"
 	MetricPaced         = "leasehold_bulk_queries_paced_total"
 	MetricQuerySeconds  = "leasehold_bulk_query_seconds"
+	MetricQueriesIPv4   = "leasehold_bulk_ipv4_queries_total"
+	MetricLeasesIPv4    = "leasehold_bulk_ipv4_leases_total"
 	metricLabelOfReason = "reason"
 )
 
@@ -46,6 +48,8 @@ type Metrics struct {
 	paced        prometheus.Counter
 	seconds      prometheus.Histogram
 	active       *active.Metrics
+	queriesIPv4  *prometheus.CounterVec
+	leasesIPv4   *prometheus.CounterVec
 }
 
 // NewMetrics makes the metrics of the TCP server and registers them; with a nil registry they are counted, but not published.
@@ -75,6 +79,10 @@ func NewMetrics(registry prometheus.Registerer) *Metrics {
 		paced:        counter(MetricPaced, "LEASEQUERY and ACTIVELEASEQUERY messages that had to wait because of their requestor's rate limit (RFC 5460 7.3)."),
 		active:       active.NewMetrics(registry),
 		octets:       counter(MetricOctets, "Octets sent, framing included (RFC 5460 5.1)."),
+		queriesIPv4: prometheus.NewCounterVec(prometheus.CounterOpts{Name: MetricQueriesIPv4,
+			Help: "DHCPv4 bulk queries whose answer has ended (RFC 6926 8.2), by type and status."}, []string{"type", "status"}),
+		leasesIPv4: prometheus.NewCounterVec(prometheus.CounterOpts{Name: MetricLeasesIPv4,
+			Help: "DHCPLEASEACTIVE messages in answers to DHCPv4 bulk queries, by the type of the query."}, []string{"type"}),
 		waited: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    MetricWaitSeconds,
 			Help:    "Time that a connection waited until it was served or closed. Those that did not wait are not counted.",
@@ -88,7 +96,7 @@ func NewMetrics(registry prometheus.Registerer) *Metrics {
 	}
 	if registry != nil {
 		registry.MustRegister(m.connections, m.strangers, m.accepted, m.refused, m.closed, m.acceptErrors, m.running, m.queries,
-			m.discarded, m.terminated, m.messages, m.octets, m.paced, m.seconds, m.waiting, m.waited)
+			m.discarded, m.terminated, m.messages, m.octets, m.paced, m.seconds, m.waiting, m.waited, m.queriesIPv4, m.leasesIPv4)
 	}
 	return m
 }

@@ -34,7 +34,7 @@ type runner interface {
 
 // query is one message that gets an answer, from its arrival until the kernel has the last octet of the answer.
 type query struct {
-	id      dhcpv6.TransactionID
+	id      uint32
 	arrived time.Time
 	begun   time.Time // when it got its view
 	tokens  *tokens   // its requestor's, while it holds one of them

@@ -180,7 +180,7 @@ func (c *conn) handle(frame []byte) error {
 	c.mu.Lock()
 	c.frameSince = time.Time{}
 	c.mu.Unlock()
-	m, err := dhcpv6.ParseMessage(frame)
+	m, err := c.server.family.parse(frame)
 	if handled, err := c.gate(m, err == nil); handled {
 		return err
 	}
@@ -189,11 +189,11 @@ func (c *conn) handle(frame []byte) error {
 		c.discard(discardFraming)
 		return nil
 	}
-	if isQuery(m) && !c.judge() {
+	if m.isQuery() && !c.judge() {
 		return c.bar(m)
 	}
-	switch m.Type {
-	case dhcpv6.MessageLeasequery:
+	switch m.kind {
+	case kindQuery:
 		if c.subscribed() {
 			return c.refuseQuery(m)
 		}
@@ -201,12 +201,12 @@ func (c *conn) handle(frame []byte) error {
 			return err
 		}
 		return c.begin(m)
-	case dhcpv6.MessageStartTLS:
+	case kindStartTLS:
 		// RFC 7653 9.1: the connection stays as it is, in clear.
 		c.server.recordConnection(c.from(), querylog.Handshake, "it asked for TLS, and tls.mode is off")
 		_, err := c.refuse(m, dhcpv6.StatusTLSConnectionRefused, "TLS is not available")
 		return err
-	case dhcpv6.MessageActiveLeasequery:
+	case kindSubscription:
 		if err := c.pace(); err != nil {
 			return err
 		}

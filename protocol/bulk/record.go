@@ -14,11 +14,11 @@ import (
 type reporter interface{ Result() leasequery.Result }
 
 // note keeps what q asks for, and who asks, until it ends. Only the receiver may call it.
-func (c *conn) note(q *query, m dhcpv6.Message) {
-	if c.server.config().Queries == nil || !isQuery(m) {
+func (c *conn) note(q *query, m message) {
+	if c.server.config().Queries == nil || !m.isQuery() {
 		return
 	}
-	q.from, q.outcome.Query = c.from(), querylog.Read(m)
+	q.from, q.outcome.Query = c.from(), c.server.family.describe(m)
 	q.outcome.Value = append(q.value[:0], q.outcome.Value...)
 }
 
@@ -66,7 +66,7 @@ func (s *Server) recordConnection(from querylog.From, end querylog.End, reason s
 	if len(reason) > maxReason {
 		reason = strings.Clone(reason[:maxReason])
 	}
-	s.config().Queries.Add(from, &querylog.Outcome{Query: querylog.Query{Kind: querylog.Connection}, End: end, Reason: reason, Last: time.Now()})
+	s.config().Queries.Add(from, &querylog.Outcome{Query: querylog.Query{Kind: querylog.Connection, IPv4: s.ipv4}, End: end, Reason: reason, Last: time.Now()})
 }
 
 // recordTurnedAway writes to the log of queries that a connection was not admitted. That the server starts or stops says nothing about

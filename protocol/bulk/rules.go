@@ -102,16 +102,11 @@ func (c *conn) judgeBy(r *rules) {
 	c.requestor.limit(who.entry, &r.config)
 }
 
-// isQuery reports whether a message on a TCP connection asks for leases: LEASEQUERY or ACTIVELEASEQUERY.
-func isQuery(m dhcpv6.Message) bool {
-	return m.Type == dhcpv6.MessageLeasequery || m.Type == dhcpv6.MessageActiveLeasequery
-}
-
 // notAllowed is the text for a requestor that the policy does not have.
 const notAllowed = "this requestor is not in the server's configuration"
 
 // bar answers NotAllowed to a requestor that is not in the policy, and stops reading its TCP connection (RFC 5460 7.1).
-func (c *conn) bar(m dhcpv6.Message) error {
+func (c *conn) bar(m message) error {
 	c.server.strangers.Asked(c.peer.Addr())
 	if _, err := c.refuse(m, dhcpv6.StatusNotAllowed, notAllowed); err != nil {
 		return err
@@ -120,10 +115,10 @@ func (c *conn) bar(m dhcpv6.Message) error {
 }
 
 // barBegun is bar, which refuses a requestor over TCP, for a message whose query is already among the running ones.
-func (c *conn) barBegun(q *query, m dhcpv6.Message) error {
+func (c *conn) barBegun(q *query, m message) error {
 	q.refusedWith(dhcpv6.StatusNotAllowed, notAllowed)
-	message, err := c.server.refuse(nil, m, dhcpv6.StatusNotAllowed, notAllowed)
-	if begun, err := c.take(q, m, &reply{message: message}, err); !begun && err != nil {
+	octets, err := c.server.family.refuse(nil, c.socket, m, dhcpv6.StatusNotAllowed, notAllowed)
+	if begun, err := c.take(q, m, &reply{message: octets}, err); !begun && err != nil {
 		return err
 	}
 	return errStop

@@ -26,11 +26,11 @@ const (
 // ErrRunning says that Run of the TCP server was called a second time.
 var ErrRunning = errors.New("bulk server is already running")
 
-// Server answers bulk leasequery over TCP (RFC 5460). Make one with New.
+// Server answers bulk leasequery over TCP for one family. Make one with New or NewIPv4.
 type Server struct {
 	rules    atomic.Pointer[rules] // who may ask, and how much
-	begin    func(context.Context, leasequery.Request) (answer, error)
-	refuse   func(dst []byte, m dhcpv6.Message, s dhcpv6.Status, text string) ([]byte, error)
+	family   family
+	ipv4     bool
 	accepted func(dst []byte, m dhcpv6.Message) []byte // answers STARTTLS
 	// subscribe begins a subscription, and hub wakes it; both are nil when subscriptions are not offered.
 	subscribe func(context.Context, leasequery.Request) (subscription, error)
@@ -57,18 +57,18 @@ type Server struct {
 	drained  bool
 }
 
-// New makes a TCP server that answers the requestors in policy with engine. It starts nothing. A nil logger discards; with nil metrics
-// nothing is counted.
+// New makes a TCP server for DHCPv6 (RFC 5460) that answers the requestors in policy with engine. It starts nothing. A nil logger discards;
+// with nil metrics nothing is counted.
 func New(config Config, engine *leasequery.Engine, policy *leasequery.Policy, log *slog.Logger, metrics *Metrics) *Server {
 	s := newServer(config, policy, log, metrics)
-	s.begin = func(ctx context.Context, r leasequery.Request) (answer, error) {
+	s.family = &ipv6{refusal: engine.Refuse, answer: func(ctx context.Context, r leasequery.Request) (answer, error) {
 		a, err := engine.Begin(ctx, r)
 		if err != nil {
 			return nil, err
 		}
 		return a, nil
-	}
-	s.refuse, s.accepted = engine.Refuse, engine.AcceptStartTLS
+	}}
+	s.accepted = engine.AcceptStartTLS
 	if s.config().Active.Enabled {
 		s.offer(func(ctx context.Context, r leasequery.Request) (subscription, error) {
 			sub, err := engine.Subscribe(ctx, r)
@@ -78,6 +78,15 @@ func New(config Config, engine *leasequery.Engine, policy *leasequery.Policy, lo
 			return sub, nil
 		}, engine.Changed)
 	}
+	return s
+}
+
+// NewIPv4 is New for DHCPv4 (RFC 6926). It can share engine, policy and metrics with a server for DHCPv6. TLS and Active of config do not
+// apply.
+func NewIPv4(config Config, engine *leasequery.Engine, policy *leasequery.Policy, log *slog.Logger, metrics *Metrics) *Server {
+	config.TLS, config.Active = TLS{}, active.Config{}
+	s := newServer(config, policy, log, metrics)
+	s.family, s.ipv4 = &ipv4{engine: engine, metrics: s.metrics}, true
 	return s
 }
 
@@ -182,7 +191,7 @@ func (s *Server) accept(listener net.Listener) error {
 // admit serves an accepted TCP connection, at once or after a wait, or closes it if its requestor is unknown or a limit is reached (RFC
 // 5460 7.1).
 func (s *Server) admit(socket net.Conn) {
-	peer := peerOf(socket)
+	peer := addressOf(socket.RemoteAddr())
 	c, w, why := s.admissible(socket, peer)
 	if c == nil {
 		s.countRefused(peer, why)
@@ -246,10 +255,10 @@ func (s *Server) answering() bool {
 	}
 }
 
-// peerOf returns the address of the requestor at the other end of a TCP connection, without a zone, as policies have it; the
-// zero AddrPort when the socket has none.
-func peerOf(socket net.Conn) netip.AddrPort {
-	tcp, ok := socket.RemoteAddr().(*net.TCPAddr)
+// addressOf returns the address of one end of a TCP connection, without a zone, as policies have it; the zero AddrPort when the socket
+// has none.
+func addressOf(end net.Addr) netip.AddrPort {
+	tcp, ok := end.(*net.TCPAddr)
 	if !ok {
 		return netip.AddrPort{}
 	}

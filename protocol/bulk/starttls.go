@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/certificate"
-	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/querylog"
 	"github.com/leasehold/leasehold/protocol/starttls"
 )
@@ -53,14 +52,14 @@ func (c *conn) closeWrite() error {
 // gate applies the rules of TLS to a message before anything else looks at it (RFC 7653 9.1). framed is false when its options are
 // malformed. It returns handled when the message needs no further processing. STARTTLS must be the first message. A requestor with an
 // unknown address may send nothing else first, and neither may any requestor where TLS is required.
-func (c *conn) gate(m dhcpv6.Message, framed bool) (handled bool, err error) {
+func (c *conn) gate(m message, framed bool) (handled bool, err error) {
 	mode := c.server.config().TLS.Mode
 	if mode == starttls.Off {
 		return false, nil // STARTTLS is refused like any message, at any time
 	}
 	first := !c.layer.spoken
 	c.layer.spoken = true
-	asks := framed && m.Type == dhcpv6.MessageStartTLS
+	asks := framed && m.kind == kindStartTLS
 	switch {
 	case asks && first:
 		return true, c.startTLS(m)
@@ -68,13 +67,13 @@ func (c *conn) gate(m dhcpv6.Message, framed bool) (handled bool, err error) {
 		c.end(endStartTLS, "STARTTLS must be the first message")
 		return true, errStop
 	case first && (mode == starttls.Required || c.entry == nil):
-		if mode == starttls.Optional && framed && isQuery(m) { // an unknown requestor gets the reason; where TLS is required nothing is sent without it
+		if mode == starttls.Optional && framed && m.isQuery() { // an unknown requestor gets the reason; where TLS is required nothing is sent without it
 			if err := c.bar(m); !errors.Is(err, errStop) {
 				return true, err
 			}
 		}
-		if mode == starttls.Required && framed && isQuery(m) {
-			c.server.config().Queries.Add(c.from(), &querylog.Outcome{Query: querylog.Read(m), End: querylog.Handshake,
+		if mode == starttls.Required && framed && m.isQuery() {
+			c.server.config().Queries.Add(c.from(), &querylog.Outcome{Query: c.server.family.describe(m), End: querylog.Handshake,
 				Reason: "it asked without TLS, and tls.mode is required", Last: time.Now()})
 		}
 		c.end(endInsecure, "the first message must be STARTTLS")
@@ -87,7 +86,7 @@ func (c *conn) gate(m dhcpv6.Message, framed bool) (handled bool, err error) {
 //
 // Data that came without TLS must never be treated as if it had come inside TLS. So data directly after STARTTLS ends the connection,
 // whether it is in the inbox or still in the kernel when the REPLY goes to the sender. What comes later is read only by the handshake.
-func (c *conn) startTLS(m dhcpv6.Message) error {
+func (c *conn) startTLS(m message) error {
 	creds := c.server.config().TLS.Credentials
 	if c.inbox.partial() || starttls.Pending(c.socket) {
 		creds.Count(starttls.HandshakeInjected)
@@ -101,7 +100,7 @@ func (c *conn) startTLS(m dhcpv6.Message) error {
 	}
 	c.mu.Unlock()
 	now := time.Now()
-	q := &query{id: m.TransactionID, arrived: now, begun: now, answer: &reply{message: c.server.accepted(nil, m)}}
+	q := &query{id: m.id, arrived: now, begun: now, answer: &reply{message: c.server.accepted(nil, m.ipv6())}}
 	if _, ok := c.enter(q); !ok {
 		return errStop
 	}

@@ -42,24 +42,24 @@ func (s *Server) tellStranger(socket net.Conn, peer netip.AddrPort) {
 	if err != nil {
 		return
 	}
-	m, err := dhcpv6.ParseMessage(frame)
+	m, err := s.family.parse(frame)
 	if err != nil {
 		return
 	}
 	status, text := dhcpv6.StatusNotAllowed, notAllowed
-	switch m.Type {
-	case dhcpv6.MessageLeasequery, dhcpv6.MessageActiveLeasequery:
+	switch m.kind {
+	case kindQuery, kindSubscription:
 		s.strangers.Asked(peer.Addr())
 		s.config().Queries.Add(querylog.From{Address: peer.Addr(), Stranger: true},
-			&querylog.Outcome{Query: querylog.Read(m), End: querylog.Refused, Status: status, Reason: text, Last: time.Now()})
-	case dhcpv6.MessageStartTLS:
+			&querylog.Outcome{Query: s.family.describe(m), End: querylog.Refused, Status: status, Reason: text, Last: time.Now()})
+	case kindStartTLS:
 		s.recordTurnedAway(peer.Addr(), nil, refusedStranger)
 		status, text = dhcpv6.StatusTLSConnectionRefused, "TLS is not available"
 	default:
 		return
 	}
 	out, mark := dhcpv6.OpenFrame(nil)
-	if out, err = s.refuse(out, m, status, text); err != nil {
+	if out, err = s.family.refuse(out, socket, m, status, text); err != nil {
 		return
 	}
 	if out, err = dhcpv6.CloseFrame(out, mark); err != nil {

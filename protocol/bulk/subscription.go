@@ -80,7 +80,7 @@ func (c *conn) subscribable() refusal {
 
 // startSubscription begins the subscription that an ACTIVELEASEQUERY asks for. If it is refused, the connection ends after the running
 // answers (RFC 7653 9.3), unless it already has a subscription.
-func (c *conn) startSubscription(m dhcpv6.Message) error {
+func (c *conn) startSubscription(m message) error {
 	if r := c.subscribable(); r.why != "" {
 		refused, err := c.refuse(m, r.status, r.text)
 		if err != nil || !refused {
@@ -95,7 +95,7 @@ func (c *conn) startSubscription(m dhcpv6.Message) error {
 		}
 		return errStop
 	}
-	q := &query{id: m.TransactionID, arrived: time.Now(), joined: true}
+	q := &query{id: m.id, arrived: time.Now(), joined: true}
 	if entered, err := c.admit(q); !entered {
 		c.leaveHub(q)
 		return err
@@ -126,7 +126,7 @@ func (c *conn) subscribed() bool {
 }
 
 // refuseQuery refuses a query on a TCP connection that has a subscription; the subscription continues (RFC 7653 9.4).
-func (c *conn) refuseQuery(m dhcpv6.Message) error {
+func (c *conn) refuseQuery(m message) error {
 	_, err := c.refuse(m, dhcpv6.StatusMalformedQuery, "this connection has a subscription; send queries on another connection")
 	return err
 }

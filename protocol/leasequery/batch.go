@@ -84,7 +84,7 @@ func (b *Batch) Answer(dst []byte, r Request) ([]byte, error) {
 		return dst, err
 	}
 	refused := q.parse(r.Message, UDP)
-	if refused == nil && !r.Requestor.allows(q.kind) {
+	if refused == nil && !r.Requestor.Allows(q.kind) {
 		refused = refuse(dhcpv6.StatusNotAllowed, "this requestor may not use %v", q.kind)
 	}
 	b.begin(r, q.kind)

@@ -42,6 +42,9 @@ func New(config Config, state State) *Engine {
 	return &Engine{config: config, state: state, relays: relaysOfChanges{seed: maphash.MakeSeed()}}
 }
 
+// State returns the state that the engine answers from.
+func (e *Engine) State() State { return e.state }
+
 // Begin takes a LEASEQUERY and returns its answer, which the caller must close. The error wraps ErrDiscard when the message gets no answer;
 // otherwise it is the context's. A node that cannot prove that it is up to date answers QueryTerminated (RFC 5460 7.2).
 func (e *Engine) Begin(ctx context.Context, r Request) (*Answer, error) {
@@ -52,7 +55,7 @@ func (e *Engine) Begin(ctx context.Context, r Request) (*Answer, error) {
 	a := &Answer{engine: e, over: r.Over, id: r.Message.TransactionID, clientID: slices.Clone(client), serverDUID: e.state.ServerDUID()}
 	q, refused := parse(r.Message, r.Over)
 	a.base, a.kind = q.baseTime, q.kind
-	if refused == nil && !r.Requestor.allows(q.kind) {
+	if refused == nil && !r.Requestor.Allows(q.kind) {
 		refused = refuse(dhcpv6.StatusNotAllowed, "this requestor may not use %v", q.kind)
 	}
 	if refused != nil && !a.base {

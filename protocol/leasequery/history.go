@@ -35,6 +35,16 @@ func (e *Engine) stale(h History, catchingUp bool) bool {
 	return !ok || age > bound && !catchingUp
 }
 
+// Newest returns the newest state that this node has, for an answer whose own view has become old. The caller releases it. ok is false if
+// the state has no history, or the newest proof that this node is up to date is older than Config.MaxStaleness.
+func (e *Engine) Newest() (_ binding.View, ok bool) {
+	h, ok := e.state.(History)
+	if !ok || e.stale(h, false) {
+		return nil, false
+	}
+	return h.Latest(), true
+}
+
 // clockOf is the closed time of the newest state that this node has, for the base times of answers and subscriptions.
 func clockOf(h History) binding.Time {
 	v := h.Latest()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gaissmai/bart"
 
+	"github.com/leasehold/leasehold/protocol/dhcpv4"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -55,10 +56,18 @@ type Requestor struct {
 
 	Rate  float64 // queries a second, over TCP and over UDP each; 0 is the server's default
 	Burst int     // how many of them may come at once; 0 is the server's default, or two seconds' worth of Rate: see Limit
+
+	SensitiveIPv4 []dhcpv4.OptionCode // never shown to it in answers of DHCPv4
 }
 
-// allows reports whether the requestor may send this type of query.
-func (r *Requestor) allows(q dhcpv6.QueryType) bool {
+// Types of queries that only DHCPv4 has, for Requestor.QueryTypes and the log of queries. No message has these numbers.
+const (
+	QueryByMAC  dhcpv6.QueryType = 6 // RFC 4388 6.2
+	QueryForAll dhcpv6.QueryType = 7 // RFC 6926 7.2
+)
+
+// Allows reports whether the requestor may send this type of query.
+func (r *Requestor) Allows(q dhcpv6.QueryType) bool {
 	return r == nil || len(r.QueryTypes) == 0 || slices.Contains(r.QueryTypes, q)
 }
 
@@ -120,7 +129,7 @@ func (r *Requestor) SameRights(other *Requestor) bool {
 	rights := func(r *Requestor) Requestor {
 		return Requestor{
 			QueryTypes: r.QueryTypes, Restricted: r.Restricted, Sensitive: r.Sensitive, RelayData: r.RelayData,
-			NoActive: r.NoActive, ActiveSensitive: r.ActiveSensitive,
+			NoActive: r.NoActive, ActiveSensitive: r.ActiveSensitive, SensitiveIPv4: r.SensitiveIPv4,
 		}
 	}
 	return r == other || reflect.DeepEqual(rights(r), rights(other))

@@ -15,6 +15,15 @@ type Restriction struct {
 	Addresses []netip.Addr   // bindings whose chain has one of these as a relay's link-address or source
 }
 
+// MatchesIPv4 reports whether the restriction can allow any IPv4 lease. DHCPv4 servers do not store the address of a lease's relay, so
+// only links and relay-ids can.
+func (r *Restriction) MatchesIPv4() bool {
+	return len(r.RelayIDs) > 0 || slices.ContainsFunc(r.Links, func(p netip.Prefix) bool { return p.Addr().Is4() })
+}
+
+// HoldsLink reports whether the restriction allows everything on a link that has these prefixes.
+func (r *Restriction) HoldsLink(prefixes []netip.Prefix) bool { return holdsLink(r.Links, prefixes) }
+
 // restrictor applies a Restriction to the bindings of one answer.
 type restrictor struct {
 	links     []netip.Prefix
@@ -62,7 +71,7 @@ func (x *restrictor) permits(view binding.View, link binding.LinkID, e *binding.
 		return true
 	}
 	if x.link != link {
-		x.link, x.linkSeen = link, x.holdsLink(view, link)
+		x.link, x.linkSeen = link, holdsLink(x.links, view.LinkPrefixes(link))
 	}
 	if x.linkSeen {
 		return true
@@ -76,9 +85,9 @@ func (x *restrictor) permits(view binding.View, link binding.LinkID, e *binding.
 	return x.chainSeen
 }
 
-func (x *restrictor) holdsLink(view binding.View, link binding.LinkID) bool {
-	for _, p := range view.LinkPrefixes(link) {
-		for _, r := range x.links {
+func holdsLink(allowed, prefixes []netip.Prefix) bool {
+	for _, p := range prefixes {
+		for _, r := range allowed {
 			if r.Bits() <= p.Bits() && r.Contains(p.Addr()) {
 				return true
 			}

@@ -19,7 +19,7 @@ const (
 // Strangers logs requestors that ask but are not in the policy: mostly relays that the operator forgot to configure, and nothing else would
 // show them. Make one with NewStrangers. Any number of goroutines may use it.
 type Strangers struct {
-	log *slog.Logger
+	log func(from netip.Addr)
 
 	mu    sync.Mutex
 	lines *rate.Limiter
@@ -28,6 +28,18 @@ type Strangers struct {
 
 // NewStrangers makes a Strangers, which logs requestors that the policy does not know.
 func NewStrangers(log *slog.Logger) *Strangers {
+	return newStrangers(func(from netip.Addr) {
+		log.Warn("refused a requestor that is not in the configuration; if it is yours, run: leasehold relays add NAME ADDRESS",
+			"requestor", from.String(), "prefix", netip.PrefixFrom(from.WithZone(""), from.BitLen()).String())
+	})
+}
+
+// NewWarning makes a Strangers that logs another warning within the same limits, with the address under key.
+func NewWarning(log *slog.Logger, warning, key string) *Strangers {
+	return newStrangers(func(from netip.Addr) { log.Warn(warning, key, from.String()) })
+}
+
+func newStrangers(log func(netip.Addr)) *Strangers {
 	return &Strangers{log: log, lines: rate.NewLimiter(rate.Every(strangerEvery), strangerBurst), named: map[netip.Addr]time.Time{}}
 }
 
@@ -48,8 +60,7 @@ func (s *Strangers) Asked(from netip.Addr) {
 		}
 	}
 	s.named[from] = now
-	s.log.Warn("refused a requestor that is not in the configuration; if it is yours, run: leasehold relays add NAME ADDRESS",
-		"requestor", from.String(), "prefix", netip.PrefixFrom(from.WithZone(""), from.BitLen()).String())
+	s.log(from)
 }
 
 // Forget allows every unknown requestor to be logged again: after a change of the policy the operator wants to know which are still

@@ -49,7 +49,7 @@ func (r *Requestor) subscribes(q dhcpv6.QueryType) *refusal {
 	switch {
 	case r != nil && r.NoActive:
 		return refuse(dhcpv6.StatusNotAllowed, "this requestor may not subscribe")
-	case r.allows(q):
+	case r.Allows(q):
 		return nil
 	case q == 0:
 		return refuse(dhcpv6.StatusNotAllowed, "this requestor may not subscribe to everything")

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/leasehold/leasehold/protocol/dhcpv4"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -14,9 +15,9 @@ type Kind uint8
 
 // The kinds of queries.
 const (
-	Bulk         Kind = iota + 1 // RFC 5460
+	Bulk         Kind = iota + 1 // RFC 5460, RFC 6926
 	Subscription                 // RFC 7653
-	UDP                          // RFC 5007
+	UDP                          // RFC 5007, RFC 4388
 	Connection                   // a TCP connection that ended before a query was read
 )
 
@@ -25,12 +26,13 @@ type End uint8
 
 // The ends of queries.
 const (
-	Complete  End = iota + 1 // the kernel has the whole answer
-	Refused                  // with an error status, or because the requestor is not in the policy
-	Limited                  // refused at a limit
-	CutOff                   // an answer ended early, or a subscription ended
-	Handshake                // TLS was not set up
-	Running                  // a subscription that has not ended
+	Complete   End = iota + 1 // the kernel has the whole answer
+	Refused                   // with an error status, or because the requestor is not in the policy
+	Limited                   // refused at a limit
+	CutOff                    // an answer ended early, or a subscription ended
+	Handshake                 // TLS was not set up
+	Running                   // a subscription that has not ended
+	Unanswered                // over UDP: silence, because the cluster may have missed a lease
 )
 
 // maxValue is how many octets of a query's value are kept: the longest DUID (RFC 8415 11.1).
@@ -42,7 +44,8 @@ type Query struct {
 	Type  dhcpv6.QueryType // 0: none, or none that is known
 	Link  netip.Addr       // of a query by link-address
 	Value []byte           // the address, DUID or remote-id
-	Trial bool             // whether it was sent with a TrialDUID
+	Trial bool             // whether it was sent with a TrialDUID, or with TrialVendorClass
+	IPv4  bool             // whether it is a query of DHCPv4
 }
 
 // Read returns what a LEASEQUERY or ACTIVELEASEQUERY asks for, as far as it can be read. Value points into the message.
@@ -92,6 +95,16 @@ func IsTrial(m dhcpv6.Message) bool {
 	return bytes.HasPrefix(duid, []byte(trialPrefix))
 }
 
+// TrialVendorClass is option 60 of a DHCPv4 query that a person tries; see TrialDUID.
+const TrialVendorClass = "leasehold trial"
+
+// IsTrialIPv4 reports whether a DHCPv4 query has TrialVendorClass.
+func IsTrialIPv4(m *dhcpv4.Message) bool {
+	var class [255]byte
+	v, _ := m.Options.Value(dhcpv4.OptionVendorClass, class[:0])
+	return string(v) == TrialVendorClass
+}
+
 // Outcome is a query and how it ended. Where repeats are folded, all but First and Count is of the newest.
 type Outcome struct {
 	Query
@@ -116,7 +129,7 @@ func (q *Query) lists() bool {
 
 // alike reports whether two queries are of one kind and ended in the same way, whatever they asked for.
 func (o *Outcome) alike(other *Outcome) bool {
-	return o.Kind == other.Kind && o.Type == other.Type && o.End == other.End && o.Status == other.Status &&
+	return o.Kind == other.Kind && o.IPv4 == other.IPv4 && o.Type == other.Type && o.End == other.End && o.Status == other.Status &&
 		(!o.lists() || (o.Leases == 0) == (other.Leases == 0))
 }
 

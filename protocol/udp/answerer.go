@@ -2,14 +2,8 @@ package udp
 
 import (
 	"context"
-	"errors"
-	"math/rand/v2"
-	"net/netip"
-	"slices"
 	"time"
 
-	"github.com/leasehold/leasehold/protocol/dhcpv6"
-	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/udp/datagram"
 )
 
@@ -25,12 +19,11 @@ const (
 type answerer struct {
 	server *Server
 	room   *queryQueue
-	batch  *leasequery.Batch
+	family family
 	out    *datagram.Writer
 	raw    *datagram.Writer // of Config.Raw; nil when there is none
 	port   uint16           // of the socket
 	octets []byte           // the answers to send
-	relays chain
 	record recorder
 }
 
@@ -50,17 +43,10 @@ func (a *answerer) answerBatch(l *queryBatch) {
 		if a.open(l.questions[0].arrived.Add(a.server.config().Hold)) {
 			now = a.expired(l)
 		}
-		for next := range slices.Chunk(now, leasequery.ExpectAhead) {
-			for i := range next {
-				a.batch.Expect(next[i].message())
-			}
-			for i := range next {
-				a.answerQuery(&next[i])
-			}
-		}
+		a.family.answer(now)
 		a.flush()
 		a.record.flush()
-		a.batch.Close()
+		a.family.close()
 		a.room.mu.Lock()
 		l.questions = append(l.questions[:0], l.questions[len(now):]...)
 		a.room.mu.Unlock()
@@ -76,7 +62,7 @@ func (a *answerer) open(deadline time.Time) (late bool) {
 	defer cancel()
 	a.room.waiting(time.Now())
 	defer a.room.waiting(time.Time{})
-	err := a.batch.Open(ctx)
+	err := a.family.open(ctx)
 	switch {
 	case err == nil:
 		a.server.metrics.views.Inc()
@@ -98,90 +84,11 @@ func (a *answerer) expired(l *queryBatch) []query {
 	return l.questions[:n]
 }
 
-// answerQuery answers one query over UDP, or counts why it gets no answer.
-func (a *answerer) answerQuery(q *query) {
-	begin := len(a.octets)
-	r := leasequery.Request{
-		Message: q.message(),
-		Peer:    netip.AddrPortFrom(q.from.Addr, q.from.Port), Requestor: q.requestor, Over: leasequery.UDP,
-	}
-	to := datagram.Outgoing{To: q.from, Local: q.local, Interface: q.iface}
-	if q.local.IsMulticast() {
-		to.Local = a.server.config().Source
-	}
-	var err error
-	if q.inner > 0 {
-		err = a.relayed(q, r, &to)
-	} else {
-		a.octets, err = a.batch.Answer(a.octets, r)
-	}
-	switch {
-	case err != nil:
-		a.octets = a.octets[:begin]
-		a.discard(err)
-		return
-	case len(a.octets)-begin > maxDatagram:
-		a.octets = a.octets[:begin]
-		a.server.metrics.discard(discardTooLarge, 1)
-		return
-	case q.inner > 0:
-		a.server.metrics.relayed.Inc()
-	default:
-		a.server.metrics.direct.Inc()
-	}
-	a.recordAnswer(q, r.Message)
-	to.Octets = a.octets[begin:len(a.octets):len(a.octets)]
-	full := false
-	if tooLarge(to.Octets) && a.raw != nil && !to.Local.IsUnspecified() && !to.Local.IsMulticast() {
-		a.fragments(to)
-	} else {
-		full = a.out.Add(to)
-	}
+// added sends the collected answers if there is no room for another. full says that a writer has none.
+func (a *answerer) added(full bool) {
 	if full || len(a.octets) > cap(a.octets)-answerRoom {
 		a.flush()
 	}
-}
-
-// fragments sends an answer over UDP in packets that fit through every link.
-func (a *answerer) fragments(to datagram.Outgoing) {
-	a.server.metrics.fragmented.Inc()
-	begin := len(a.octets)
-	from := netip.AddrPortFrom(to.Local, a.port)
-	var size int
-	a.octets, size = appendFragments(a.octets, to.Octets, from, netip.AddrPortFrom(to.To.Addr, to.To.Port), rand.Uint32())
-	to.To.Port = 0
-	for packets := a.octets[begin:]; len(packets) > 0; packets = packets[len(to.Octets):] {
-		to.Octets = packets[:min(size, len(packets))]
-		if a.raw.Add(to) {
-			a.send(a.raw)
-		}
-	}
-}
-
-// relayed answers a query over UDP that came through relays: it puts the answer into as many Relay-reply messages as the
-// query came in (RFC 8415 19.3).
-func (a *answerer) relayed(q *query, r leasequery.Request, to *datagram.Outgoing) (err error) {
-	if reason := a.relays.parse(q.octets, a.server.config().MaxHops); reason != "" {
-		return &leasequery.DiscardError{Reason: reason} // cannot happen: it was checked before
-	}
-	if !a.relays.fromPort() {
-		to.To.Port = a.server.config().RelayPort
-	}
-	if to.To.Scope == 0 {
-		to.Interface = 0 // routes lead to a relay; the interface is only for requestors on the link (RFC 8415 18.3.10)
-	}
-	begin := len(a.octets)
-	a.octets = a.relays.open(a.octets)
-	r.Envelope = len(a.octets) - begin
-	if s, text := a.relays.vpn(); s != dhcpv6.StatusSuccess {
-		a.octets, err = a.batch.Refuse(a.octets, r, s, text)
-	} else {
-		a.octets, err = a.batch.Answer(a.octets, r)
-	}
-	if err == nil {
-		a.relays.close(a.octets)
-	}
-	return err
 }
 
 // flush sends the collected answers over UDP.
@@ -201,13 +108,4 @@ func (a *answerer) send(out *datagram.Writer) {
 		m.sendErrors.Add(float64(lost))
 		a.server.log.Debug("cannot send answers over UDP; dropping them", "lost", lost, "error", err)
 	}
-}
-
-// discard counts a query over UDP that gets no answer because package leasequery refused it.
-func (a *answerer) discard(err error) {
-	reason := "leasequery"
-	if d, ok := errors.AsType[*leasequery.DiscardError](err); ok {
-		reason = d.Reason
-	}
-	a.server.metrics.discard(reason, 1)
 }

@@ -46,7 +46,8 @@ type Config struct {
 	Raw *net.IPConn
 	// Queries remembers what each requestor asked and got. With nil nothing is remembered.
 	Queries *querylog.Log
-	// RelayPort is the port that Relay-reply messages go to unless the relay asks for another (RFC 8357). 0 is 547.
+	// RelayPort is the port that Relay-reply messages go to unless the relay asks for another (RFC 8357). 0 is 547. For DHCPv4 it
+	// is that of all answers, and 0 is 67.
 	RelayPort uint16
 }
 

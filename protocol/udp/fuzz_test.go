@@ -73,7 +73,7 @@ func FuzzDatagram(f *testing.F) {
 		if len(x.vetted) == 0 {
 			return
 		}
-		a := &x.answerer
+		a := x.family.(*ipv6)
 		if err := a.batch.Open(context.Background()); err != nil {
 			t.Fatal(err)
 		}

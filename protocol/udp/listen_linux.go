@@ -73,6 +73,18 @@ func listen(ctx context.Context, address netip.AddrPort, sockets int, multicast 
 	return append(conns, groups...), err
 }
 
+// ListenIPv4 opens the UDP socket for DHCPv4 queries, also at an address that the machine gets only later. It shares its port with nobody:
+// with SO_REUSEADDR or SO_REUSEPORT it could be bound beside a DHCP server, and take its clients' messages. So there is one socket, and the
+// error wraps syscall.EADDRINUSE if another program has the port at this address or at all addresses.
+func ListenIPv4(ctx context.Context, address netip.AddrPort) (*net.UDPConn, error) {
+	l := net.ListenConfig{Control: tune(true)}
+	c, err := l.ListenPacket(ctx, "udp4", address.String())
+	if err != nil {
+		return nil, fmt.Errorf("listen for DHCPv4 leasequery over UDP: %w", err)
+	}
+	return c.(*net.UDPConn), nil
+}
+
 // OpenRaw opens a raw socket for Config.Raw, by which large answers over UDP leave in fragments. It needs CAP_NET_RAW;
 // without it the error wraps os.ErrPermission.
 func OpenRaw(ctx context.Context) (*net.IPConn, error) {
@@ -85,29 +97,33 @@ func OpenRaw(ctx context.Context) (*net.IPConn, error) {
 
 // tune returns what sets the options that a UDP socket for queries must have before it is bound.
 func tune(freeBind bool) func(_, _ string, raw syscall.RawConn) error {
-	return func(_, _ string, raw syscall.RawConn) error {
+	return func(network, _ string, raw syscall.RawConn) error {
 		var failed error
-		err := raw.Control(func(fd uintptr) { failed = tuneSocket(int(fd), freeBind) })
+		err := raw.Control(func(fd uintptr) { failed = tuneSocket(int(fd), network, freeBind) })
 		return errors.Join(err, failed)
 	}
 }
 
-func tuneSocket(fd int, freeBind bool) (failed error) {
+func tuneSocket(fd int, network string, freeBind bool) (failed error) {
 	set := func(level, option, value int, what string, unless ...error) {
 		if err := unix.SetsockoptInt(fd, level, option, value); err != nil && failed == nil && !slices.Contains(unless, err) {
 			failed = fmt.Errorf("set %s: %w", what, err)
 		}
 	}
-	set(unix.SOL_SOCKET, unix.SO_REUSEPORT, 1, "SO_REUSEPORT")
 	if freeBind { // also for multicast: its answers leave from the node's address
 		set(unix.IPPROTO_IP, unix.IP_FREEBIND, 1, "IP_FREEBIND")
 	}
-	set(unix.IPPROTO_IPV6, unix.IPV6_V6ONLY, 1, "IPV6_V6ONLY")
-	set(unix.IPPROTO_IPV6, unix.IPV6_RECVPKTINFO, 1, "IPV6_RECVPKTINFO")
-	set(unix.IPPROTO_IPV6, unix.IPV6_MTU, minMTU, "IPV6_MTU")
-	// Some sandboxes and emulators of Linux do not know these two options. Without them, a node also gets datagrams for groups that other
-	// programs have joined, and cannot count the datagrams that the kernel drops.
-	set(unix.IPPROTO_IPV6, ipv6MulticastAll, 0, "IPV6_MULTICAST_ALL", unix.ENOPROTOOPT)
+	// Some sandboxes and emulators of Linux do not know IPV6_MULTICAST_ALL and SO_RXQ_OVFL. Without them, a node also gets datagrams for
+	// groups that other programs have joined, and cannot count the datagrams that the kernel drops.
+	if network == "udp4" {
+		set(unix.IPPROTO_IP, unix.IP_PKTINFO, 1, "IP_PKTINFO")
+	} else {
+		set(unix.SOL_SOCKET, unix.SO_REUSEPORT, 1, "SO_REUSEPORT")
+		set(unix.IPPROTO_IPV6, unix.IPV6_V6ONLY, 1, "IPV6_V6ONLY")
+		set(unix.IPPROTO_IPV6, unix.IPV6_RECVPKTINFO, 1, "IPV6_RECVPKTINFO")
+		set(unix.IPPROTO_IPV6, unix.IPV6_MTU, minMTU, "IPV6_MTU")
+		set(unix.IPPROTO_IPV6, ipv6MulticastAll, 0, "IPV6_MULTICAST_ALL", unix.ENOPROTOOPT)
+	}
 	set(unix.SOL_SOCKET, unix.SO_RXQ_OVFL, 1, "SO_RXQ_OVFL", unix.ENOPROTOOPT)
 	if unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, receiveBuffer) != nil { // only root may pass the system's limit
 		set(unix.SOL_SOCKET, unix.SO_RCVBUF, receiveBuffer, "SO_RCVBUF")

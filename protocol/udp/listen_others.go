@@ -24,6 +24,15 @@ func Listen(ctx context.Context, address netip.AddrPort, _ int, multicast []stri
 	return []*net.UDPConn{c.(*net.UDPConn)}, nil
 }
 
+// ListenIPv4 opens the UDP socket for DHCPv4 queries.
+func ListenIPv4(ctx context.Context, address netip.AddrPort) (*net.UDPConn, error) {
+	c, err := (&net.ListenConfig{}).ListenPacket(ctx, "udp4", address.String())
+	if err != nil {
+		return nil, fmt.Errorf("listen for DHCPv4 leasequery over UDP: %w", err)
+	}
+	return c.(*net.UDPConn), nil
+}
+
 // OpenRaw is not available on this system: the error wraps errors.ErrUnsupported.
 func OpenRaw(context.Context) (*net.IPConn, error) {
 	return nil, fmt.Errorf("open a raw socket for fragments: %w", errors.ErrUnsupported)

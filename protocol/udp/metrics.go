@@ -1,24 +1,29 @@
 package udp
 
 import (
+	"maps"
+
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/leasehold/leasehold/protocol/dhcpv6"
+	"github.com/leasehold/leasehold/protocol/internal/leasequery4"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
 // Names of the metrics, shared with tests and dashboards.
 const (
-	MetricReceived   = "leasehold_udp_datagrams_received_total"
-	MetricDropped    = "leasehold_udp_datagrams_dropped_total"
-	MetricDiscarded  = "leasehold_udp_messages_discarded_total"
-	MetricAnswers    = "leasehold_udp_answers_total"
-	MetricFragmented = "leasehold_udp_answers_fragmented_total"
-	MetricOctets     = "leasehold_udp_octets_sent_total"
-	MetricSendErrors = "leasehold_udp_send_errors_total"
-	MetricReadErrors = "leasehold_udp_read_errors_total"
-	MetricHeld       = "leasehold_udp_queries_held_total"
-	MetricViews      = "leasehold_udp_views_total"
-	MetricSeconds    = "leasehold_udp_answer_seconds"
+	MetricReceived    = "leasehold_udp_datagrams_received_total"
+	MetricDropped     = "leasehold_udp_datagrams_dropped_total"
+	MetricDiscarded   = "leasehold_udp_messages_discarded_total"
+	MetricAnswers     = "leasehold_udp_answers_total"
+	MetricFragmented  = "leasehold_udp_answers_fragmented_total"
+	MetricOctets      = "leasehold_udp_octets_sent_total"
+	MetricSendErrors  = "leasehold_udp_send_errors_total"
+	MetricReadErrors  = "leasehold_udp_read_errors_total"
+	MetricHeld        = "leasehold_udp_queries_held_total"
+	MetricViews       = "leasehold_udp_views_total"
+	MetricSeconds     = "leasehold_udp_answer_seconds"
+	MetricAnswersIPv4 = "leasehold_udp_ipv4_answers_total"
 )
 
 // Why a datagram gets no answer, beside the reasons of leasequery.
@@ -37,6 +42,10 @@ const (
 	discardTwice     = "held-already"  // the same query is being held
 	discardOverload  = "overload"      // more than can be answered or held
 	discardTooLarge  = "too-large"     // the answer with the relays' messages around it is longer than a datagram
+
+	discardDraft    = "draft-version"  // of DHCPv4: the query of the drafts before RFC 4388
+	discardNoGiaddr = "no-giaddr"      // of DHCPv4
+	discardGiaddr   = "foreign-giaddr" // of DHCPv4: not in the sender's stanza
 )
 
 // reasons is every reason that the UDP server itself has to discard a datagram, so that each has its series from the start.
@@ -62,6 +71,9 @@ type Metrics struct {
 	held       prometheus.Counter
 	views      prometheus.Counter
 	seconds    prometheus.Histogram
+
+	ipv4        *prometheus.CounterVec
+	answersIPv4 [leasequery.QueryByMAC + 1][3]prometheus.Counter // by the types of query and answer
 }
 
 // NewMetrics makes the metrics of the UDP server and registers them; with a nil registry they are counted, but not published.
@@ -70,7 +82,7 @@ func NewMetrics(registry prometheus.Registerer) *Metrics {
 		return prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
 	}
 	answers := prometheus.NewCounterVec(prometheus.CounterOpts{Name: MetricAnswers,
-		Help: "LEASEQUERY-REPLY messages sent, directly (RFC 5007) or relayed in Relay-reply (RFC 8415 19.3)."}, []string{"way"})
+		Help: "Answers sent, directly (RFC 5007, RFC 4388) or relayed in Relay-reply (RFC 8415 19.3)."}, []string{"way"})
 	m := &Metrics{
 		received: counter(MetricReceived, "Datagrams received."),
 		dropped:  counter(MetricDropped, "Datagrams that the kernel dropped because the socket's buffer was full."),
@@ -88,14 +100,31 @@ func NewMetrics(registry prometheus.Registerer) *Metrics {
 		seconds: prometheus.NewHistogram(prometheus.HistogramOpts{Name: MetricSeconds,
 			Help:    "Time from the arrival of the first of the queries that were answered together until all answers were sent.",
 			Buckets: prometheus.ExponentialBuckets(0.00005, 4, 9)}),
+		ipv4: prometheus.NewCounterVec(prometheus.CounterOpts{Name: MetricAnswersIPv4,
+			Help: "Answers to DHCPv4 queries (RFC 4388 6.4), by the type of the query and by answer: active, unassigned or unknown."}, []string{"type", "answer"}),
 	}
 	for _, r := range reasons() {
 		m.byReason[r] = m.discarded.WithLabelValues(r)
 	}
 	if registry != nil {
-		registry.MustRegister(m.received, m.dropped, m.discarded, answers, m.fragmented, m.octets, m.sendErrors, m.readErrors, m.held, m.views, m.seconds)
+		registry.MustRegister(m.received, m.dropped, m.discarded, answers, m.fragmented, m.octets, m.sendErrors, m.readErrors, m.held, m.views, m.seconds, m.ipv4)
 	}
 	return m
+}
+
+// withIPv4 returns metrics that count together with m, and have the series that only a server for DHCPv4 needs.
+func (m *Metrics) withIPv4() *Metrics {
+	with := *m
+	with.byReason = maps.Clone(m.byReason)
+	for _, r := range []string{discardDraft, discardNoGiaddr, discardGiaddr, leasequery4.ReasonMalformed, leasequery4.ReasonNotAllowed, leasequery4.ReasonInDoubt} {
+		with.byReason[r] = m.discarded.WithLabelValues(r)
+	}
+	for _, t := range []dhcpv6.QueryType{dhcpv6.QueryByAddress, dhcpv6.QueryByClientID, dhcpv6.QueryByRemoteID, leasequery.QueryByMAC} {
+		for i, answer := range []string{"unassigned", "unknown", "active"} {
+			with.answersIPv4[t][i] = m.ipv4.WithLabelValues(leasequery4.TypeName(t), answer)
+		}
+	}
+	return &with
 }
 
 // discard counts datagrams that get no answer.

@@ -55,7 +55,7 @@ func listenGroup(group netip.Addr, port uint16, freeBind bool, interfaces ...int
 	if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1); err != nil {
 		return nil, os.NewSyscallError("setsockopt", err)
 	}
-	if err := tuneSocket(fd, freeBind); err != nil {
+	if err := tuneSocket(fd, "udp6", freeBind); err != nil {
 		return nil, err
 	}
 	at := &unix.SockaddrInet6{Port: int(port), Addr: group.As16()}

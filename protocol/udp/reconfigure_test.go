@@ -40,7 +40,7 @@ func TestOnlyAskingStrangersAreNamed(t *testing.T) {
 		want   bool
 	}{"query": {query, true}, "relayed query": {relayedQuery, true}, "solicit": {solicit, false}, "relayed solicit": {relayedSolicit, false},
 		"nothing": {nil, false}, "a broken relay's": {relayedQuery[:40], false}} {
-		if got := new(worker).asks(tc.octets); got != tc.want {
+		if _, got := new(ipv6).describe(tc.octets); got != tc.want {
 			t.Errorf("%s: %v, want %v", name, got, tc.want)
 		}
 	}

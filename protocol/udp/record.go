@@ -22,6 +22,7 @@ func (r *recorder) next(from netip.Addr, stranger, trial bool, by dhcpv6.QueryTy
 		r.flush()
 		r.from = querylog.From{Address: from, Stranger: stranger}
 		o.Kind, o.Trial, o.Type, o.End, o.Status = querylog.UDP, trial, by, end, status
+		o.IPv4 = from.Is4()
 	}
 	o.Count++
 	return o
@@ -34,22 +35,6 @@ func (r *recorder) flush() {
 	}
 }
 
-// recordAnswer counts the answer that was just made for a query.
-func (a *answerer) recordAnswer(q *query, m dhcpv6.Message) {
-	if a.record.log == nil {
-		return
-	}
-	r, end := a.batch.Result(), querylog.Complete
-	if r.Status != dhcpv6.StatusSuccess {
-		end = querylog.Refused
-	}
-	if r.Type > dhcpv6.QueryByRemoteID {
-		r.Type = 0
-	}
-	o := a.record.next(q.from.Addr, false, querylog.IsTrial(m), r.Type, end, r.Status)
-	o.Reason, o.Leases, o.RelayData, o.Last = r.Text, r.Bindings, r.RelayData, q.arrived
-}
-
 // recordDropped counts a datagram that gets no answer, if it is a query and the reason is one that an operator can change.
 func (w *worker) recordDropped(q *query, reason string, now time.Time) {
 	end, text := querylog.Refused, ""
@@ -58,13 +43,20 @@ func (w *worker) recordDropped(q *query, reason string, now time.Time) {
 		text = "this requestor is not in the server's configuration"
 	case discardRelayed:
 		text = "its stanza does not allow relayed queries"
+	case discardDraft:
+		text = draftAdvice
+	case discardNoGiaddr:
+		text = "the query has no giaddr, which is where the answer goes"
+	case discardGiaddr:
+		text = "the query's giaddr, where the answer goes, is not in the sender's stanza of the policy"
 	case discardRate:
 		end, text = querylog.Limited, "the requestor sends more than udp.rate queries a second"
 	}
-	if text == "" || w.record.log == nil || !w.asks(q.octets) {
+	if text == "" || w.record.log == nil {
 		return
 	}
-	m, err := dhcpv6.ParseMessage(q.octets)
-	o := w.record.next(q.from.Addr, reason == discardStranger, err == nil && querylog.IsTrial(m), 0, end, dhcpv6.StatusSuccess)
-	o.Reason, o.Last = text, now
+	if trial, asks := w.family.describe(q.octets); asks {
+		o := w.record.next(q.from.Addr, reason == discardStranger, trial, 0, end, dhcpv6.StatusSuccess)
+		o.Reason, o.Last = text, now
+	}
 }

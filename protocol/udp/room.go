@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/udp/datagram"
 )
@@ -28,25 +27,18 @@ type query struct {
 	from      datagram.Endpoint
 	local     netip.Addr
 	iface     uint32
+	id        uint32 // tells it from other queries of its source
 	requestor *leasequery.Requestor
 	arrived   time.Time
-}
-
-// message is the LEASEQUERY without its relays.
-func (q *query) message() dhcpv6.Message {
-	return dhcpv6.Message{Type: dhcpv6.MessageType(q.octets[q.inner]), TransactionID: dhcpv6.TransactionID(q.octets[q.inner+1 : q.inner+4]),
-		Options: dhcpv6.Options(q.octets[q.inner+4 : q.end])}
 }
 
 // key identifies a query: a repeated copy has the same key.
 type key struct {
 	from datagram.Endpoint
-	id   dhcpv6.TransactionID
+	id   uint32
 }
 
-func (q *query) key() key {
-	return key{from: q.from, id: dhcpv6.TransactionID(q.octets[q.inner+1 : q.inner+4])}
-}
+func (q *query) key() key { return key{from: q.from, id: q.id} }
 
 // queryBatch holds the queries that are answered together, in memory that is used again.
 type queryBatch struct {

@@ -1,6 +1,7 @@
 package udp
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -9,26 +10,30 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leasehold/leasehold/protocol/dhcpv4"
+	"github.com/leasehold/leasehold/protocol/internal/leasequery4"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
 // ErrRunning says that Run of the UDP server was called a second time.
 var ErrRunning = errors.New("udp server is already running")
 
-// Server answers leasequery over UDP (RFC 5007). Make one with New.
+// Server answers leasequery over UDP for one family. Make one with New or NewIPv4.
 type Server struct {
 	rules     atomic.Pointer[rules]
-	engine    *leasequery.Engine
+	newFamily func(*answerer) family
 	log       *slog.Logger
 	metrics   *Metrics
 	limiter   *limiter
 	strangers *leasequery.Strangers
+	drafts    *leasequery.Strangers // of IPv4 only
+	giaddrs   *leasequery.Strangers // of IPv4 only
 	ready     chan struct{}
 	running   atomic.Bool
 }
 
-// New makes a UDP server that answers the requestors in policy with engine. It starts nothing. A nil logger discards; with nil metrics
-// nothing is counted.
+// New makes a UDP server for DHCPv6 (RFC 5007) that answers the requestors in policy with engine. It starts nothing. A nil logger discards;
+// with nil metrics nothing is counted.
 func New(config Config, engine *leasequery.Engine, policy *leasequery.Policy, log *slog.Logger, metrics *Metrics) *Server {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -36,8 +41,21 @@ func New(config Config, engine *leasequery.Engine, policy *leasequery.Policy, lo
 	if metrics == nil {
 		metrics = NewMetrics(nil)
 	}
-	s := &Server{engine: engine, log: log, metrics: metrics, limiter: newLimiter(time.Now()), strangers: leasequery.NewStrangers(log), ready: make(chan struct{})}
+	s := &Server{log: log, metrics: metrics, limiter: newLimiter(time.Now()), strangers: leasequery.NewStrangers(log), ready: make(chan struct{})}
 	s.rules.Store(&rules{config.withDefaults(), policy})
+	s.newFamily = func(a *answerer) family { return &ipv6{answerer: a, batch: engine.NewBatch()} }
+	return s
+}
+
+// NewIPv4 is New for DHCPv4 (RFC 4388, RFC 6148), with a socket from ListenIPv4. It can share engine, policy and metrics with a server for
+// DHCPv6. MaxHops, Leader, Source and Raw of config do not apply.
+func NewIPv4(config Config, engine *leasequery.Engine, policy *leasequery.Policy, log *slog.Logger, metrics *Metrics) *Server {
+	config.RelayPort = cmp.Or(config.RelayPort, dhcpv4.ServerPort)
+	s := New(config, engine, policy, log, metrics)
+	s.metrics = s.metrics.withIPv4()
+	s.drafts = leasequery.NewWarning(s.log, "cannot answer a requestor: "+draftAdvice, "requestor")
+	s.giaddrs = leasequery.NewWarning(s.log, "refused a query whose giaddr is not in its sender's stanza; if the address is the same relay's, add it to that relay or stanza", "giaddr")
+	s.newFamily = func(a *answerer) family { return &ipv4{answerer: a, batch: leasequery4.NewBatch(engine)} }
 	return s
 }
 

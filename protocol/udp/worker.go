@@ -8,7 +8,6 @@ import (
 	"os"
 	"time"
 
-	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/udp/datagram"
 )
 
@@ -21,7 +20,8 @@ type worker struct {
 	conn   *net.UDPConn
 	in     *datagram.Reader
 	room   *queryQueue
-	relays chain    // the reader's
+	family family
+	taken  query    // the reader's: here it needs no allocation
 	vetted []query  // the reader's: what of one read gets an answer
 	record recorder // the reader's
 
@@ -38,7 +38,9 @@ func newWorker(s *Server, conn *net.UDPConn) (*worker, error) {
 		return nil, err
 	}
 	w := &worker{server: s, conn: conn, in: in, room: newQueryQueue(s.metrics), vetted: make([]query, 0, datagram.Slots)}
-	w.answerer = answerer{server: s, room: w.room, batch: s.engine.NewBatch(), out: out, octets: make([]byte, 0, answerOctets)}
+	w.answerer = answerer{server: s, room: w.room, out: out, octets: make([]byte, 0, answerOctets)}
+	w.family = s.newFamily(&w.answerer)
+	w.answerer.family = w.family
 	w.record.log, w.answerer.record.log = s.config().Queries, s.config().Queries
 	if at, ok := conn.LocalAddr().(*net.UDPAddr); ok {
 		w.answerer.port = at.AddrPort().Port()
@@ -91,13 +93,14 @@ func (w *worker) read(ctx context.Context) error {
 
 // take checks one datagram: it goes into the queue, or is counted and dropped.
 func (w *worker) take(d datagram.Datagram, now time.Time) {
-	q := query{octets: d.Octets, end: len(d.Octets), from: d.From, local: d.Local, iface: d.Interface, arrived: now}
-	if reason := w.vet(&q, d.Truncated, now); reason != "" {
+	q := &w.taken
+	*q = query{octets: d.Octets, end: len(d.Octets), from: d.From, local: d.Local, iface: d.Interface, arrived: now}
+	if reason := w.vet(q, d.Truncated, now); reason != "" {
 		w.server.metrics.discard(reason, 1)
-		w.recordDropped(&q, reason, now)
+		w.recordDropped(q, reason, now)
 		return
 	}
-	w.vetted = append(w.vetted, q)
+	w.vetted = append(w.vetted, *q)
 }
 
 // vet returns why a datagram gets no answer from the UDP server, or "". The cheapest checks come first.
@@ -109,7 +112,7 @@ func (w *worker) vet(q *query, truncated bool, now time.Time) (reason string) {
 	rules := s.rules.Load()
 	requestor, ok := rules.policy.Lookup(q.from.Addr)
 	if !ok {
-		if w.asks(q.octets) {
+		if _, asks := w.family.describe(q.octets); asks {
 			s.strangers.Asked(q.from.Addr)
 		}
 		return discardStranger
@@ -127,36 +130,5 @@ func (w *worker) vet(q *query, truncated bool, now time.Time) (reason string) {
 	if !s.limiter.allow(q.from.Addr, rate, burst, now) {
 		return discardRate
 	}
-	if reason := w.unwrap(q, rules.config.MaxHops); reason != "" {
-		return reason
-	}
-	message := q.octets[q.inner:q.end]
-	if len(message) > 0 && dhcpv6.MessageType(message[0]) != dhcpv6.MessageLeasequery {
-		return discardType
-	}
-	if _, err := dhcpv6.ParseMessage(message); err != nil {
-		return discardFraming
-	}
-	return ""
-}
-
-// asks reports whether a datagram of a stranger holds a leasequery: clients and relays that look for a DHCP server are none of ours.
-func (w *worker) asks(octets []byte) bool {
-	if len(octets) > 0 && dhcpv6.MessageType(octets[0]) == dhcpv6.MessageRelayForward && w.relays.parse(octets, maxHops) == "" {
-		octets = octets[w.relays.begin:w.relays.end]
-	}
-	return len(octets) > 0 && dhcpv6.MessageType(octets[0]) == dhcpv6.MessageLeasequery
-}
-
-// unwrap finds the query inside the relays' messages in a datagram.
-func (w *worker) unwrap(q *query, maxHops int) (reason string) {
-	if len(q.octets) == 0 || dhcpv6.MessageType(q.octets[0]) != dhcpv6.MessageRelayForward {
-		return ""
-	}
-	if !q.requestor.Relayed {
-		return discardRelayed
-	}
-	reason = w.relays.parse(q.octets, maxHops)
-	q.inner, q.end = w.relays.begin, w.relays.end
-	return reason
+	return w.family.check(q, rules)
 }

@@ -1,5 +1,5 @@
-// Package datagram reads and sends many UDP datagrams over IPv6 with one system call (recvmmsg, sendmmsg), each with the local address that
-// it came to or leaves from (RFC 3542 6).
+// Package datagram reads and sends many UDP datagrams with one system call (recvmmsg, sendmmsg), each with the local address that
+// it came to or leaves from (RFC 3542 6). A socket is of IPv6 or of IPv4, and so are all of its addresses.
 package datagram
 
 import "net/netip"
@@ -22,7 +22,7 @@ type Endpoint struct {
 type Datagram struct {
 	Octets    []byte // valid until the next are read
 	From      Endpoint
-	Local     netip.Addr // the address that it was sent to; :: where that is unknown
+	Local     netip.Addr // the address that it was sent to, or the interface's for a broadcast of IPv4; :: where that is unknown
 	Interface uint32     // index of the interface that it came by; 0 where that is unknown
 	Truncated bool       // not all of it is there
 }

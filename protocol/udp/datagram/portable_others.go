@@ -27,6 +27,9 @@ func (in *Reader) Read() (int, error) {
 		return 0, err
 	}
 	in.last = Datagram{Octets: in.buffer[:n:n], From: Endpoint{Addr: from.Addr().WithZone(""), Port: from.Port()}, Local: netip.IPv6Unspecified()}
+	if at, ok := in.conn.LocalAddr().(*net.UDPAddr); ok && from.Addr().Is4() {
+		in.last.Local = at.AddrPort().Addr().Unmap()
+	}
 	return 1, nil
 }
 

@@ -24,7 +24,7 @@ type mmsghdr struct {
 	octets uint32
 }
 
-// controlOctets is the space for the control messages of one datagram: IPV6_PKTINFO and SO_RXQ_OVFL.
+// controlOctets is the space for the control messages of one datagram: IPV6_PKTINFO or IP_PKTINFO, and SO_RXQ_OVFL.
 const controlOctets = 96
 
 // Reader reads datagrams from one socket, many at a time.
@@ -90,6 +90,9 @@ func (in *Reader) At(i int) Datagram {
 		Local:     netip.IPv6Unspecified(),
 		Truncated: m.header.Flags&unix.MSG_TRUNC != 0,
 	}
+	if name.Family == unix.AF_INET {
+		d.From.Addr, d.From.Scope = netip.AddrFrom4((*unix.RawSockaddrInet4)(unsafe.Pointer(name)).Addr), 0
+	}
 	in.ancillary(in.control[i][:m.header.Controllen], &d)
 	return d
 }
@@ -111,6 +114,9 @@ func (in *Reader) ancillary(b []byte, d *Datagram) {
 		case h.Level == unix.IPPROTO_IPV6 && h.Type == unix.IPV6_PKTINFO && len(data) >= unix.SizeofInet6Pktinfo:
 			d.Local = netip.AddrFrom16([16]byte(data))
 			d.Interface = binary.NativeEndian.Uint32(data[16:])
+		case h.Level == unix.IPPROTO_IP && h.Type == unix.IP_PKTINFO && len(data) >= unix.SizeofInet4Pktinfo:
+			d.Local = netip.AddrFrom4([4]byte(data[4:])) // ipi_spec_dst
+			d.Interface = binary.NativeEndian.Uint32(data)
 		case h.Level == unix.SOL_SOCKET && h.Type == unix.SO_RXQ_OVFL && len(data) >= 4:
 			in.overflow = binary.NativeEndian.Uint32(data)
 		}

@@ -22,6 +22,7 @@ var sendControlOctets = unix.CmsgSpace(unix.SizeofInet6Pktinfo)
 type Writer struct {
 	conn     socket
 	raw      syscall.RawConn
+	ipv4     bool
 	n        int // how many there are to send
 	messages [Slots]mmsghdr
 	names    [Slots]unix.RawSockaddrInet6
@@ -55,6 +56,9 @@ func newWriter(conn socket) (*Writer, error) {
 		return nil, fmt.Errorf("send by %v: %w", conn.LocalAddr(), err)
 	}
 	out := &Writer{conn: conn, raw: raw}
+	if at, ok := conn.LocalAddr().(*net.UDPAddr); ok {
+		out.ipv4 = len(at.IP) == net.IPv4len
+	}
 	for i := range out.messages {
 		h := &out.messages[i].header
 		h.Name, h.Iov = (*byte)(unsafe.Pointer(&out.names[i])), &out.vectors[i]
@@ -63,6 +67,10 @@ func newWriter(conn socket) (*Writer, error) {
 		c := (*unix.Cmsghdr)(unsafe.Pointer(&out.control[i][0]))
 		c.Level, c.Type = unix.IPPROTO_IPV6, unix.IPV6_PKTINFO
 		c.SetLen(unix.CmsgLen(unix.SizeofInet6Pktinfo))
+		if out.ipv4 {
+			h.Namelen, c.Level, c.Type = unix.SizeofSockaddrInet4, unix.IPPROTO_IP, unix.IP_PKTINFO
+			c.SetLen(unix.CmsgLen(unix.SizeofInet4Pktinfo))
+		}
 	}
 	out.transmit = func(fd uintptr) bool {
 		n, _, errno := unix.RawSyscall6(unix.SYS_SENDMMSG, fd, uintptr(unsafe.Pointer(&out.messages[out.next])), uintptr(out.n-out.next), unix.MSG_DONTWAIT, 0, 0)
@@ -82,14 +90,20 @@ func (out *Writer) Add(r Outgoing) (full bool) {
 	i := out.n
 	out.n++
 	name, v := &out.names[i], &out.vectors[i]
-	*name = unix.RawSockaddrInet6{Family: unix.AF_INET6, Port: swapped(r.To.Port), Addr: r.To.Addr.As16(), Scope_id: r.To.Scope}
 	v.Base = &r.Octets[0]
 	v.SetLen(len(r.Octets))
 	h := &out.messages[i].header
 	h.Control = &out.control[i][0]
+	info, local := out.control[i][unix.CmsgLen(0):], r.Local.As16()
+	if out.ipv4 { // routes choose the interface
+		to := r.To.Addr.As16()
+		*(*unix.RawSockaddrInet4)(unsafe.Pointer(name)) = unix.RawSockaddrInet4{Family: unix.AF_INET, Port: swapped(r.To.Port), Addr: [4]byte(to[12:])}
+		h.SetControllen(unix.CmsgSpace(unix.SizeofInet4Pktinfo))
+		copy(info[4:], local[12:]) // ipi_spec_dst
+		return out.n == Slots
+	}
+	*name = unix.RawSockaddrInet6{Family: unix.AF_INET6, Port: swapped(r.To.Port), Addr: r.To.Addr.As16(), Scope_id: r.To.Scope}
 	h.SetControllen(sendControlOctets)
-	info := out.control[i][unix.CmsgLen(0):]
-	local := r.Local.As16()
 	copy(info, local[:])
 	binary.NativeEndian.PutUint32(info[16:], r.Interface)
 	return out.n == Slots
@@ -130,7 +144,7 @@ func (out *Writer) Flush() (sent, octets, lost int, err error) {
 // answer leaves through the interface of its query (RFC 8415 18.3.10); but when routers are in between, the way back may be another. If a
 // source address is given, Linux treats the interface as a preference anyway.
 func (out *Writer) unroute() bool {
-	if out.errno != unix.ENETUNREACH && out.errno != unix.EHOSTUNREACH || out.names[out.next].Scope_id != 0 {
+	if out.ipv4 || out.errno != unix.ENETUNREACH && out.errno != unix.EHOSTUNREACH || out.names[out.next].Scope_id != 0 {
 		return false
 	}
 	iface := out.control[out.next][unix.CmsgLen(16) : unix.CmsgLen(16)+4]

@@ -1,0 +1,269 @@
+package leasequery4
+
+import (
+	"context"
+	"math"
+	"net/netip"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/protocol/dhcpv4"
+	"github.com/leasehold/leasehold/protocol/dhcpv6"
+	"github.com/leasehold/leasehold/protocol/leasequery"
+)
+
+// freshFor is how long, in milliseconds, an answer uses only its view. Nearly all answers are complete by then.
+const freshFor = 1000
+
+// Answer is the answer to one query over TCP (RFC 6926 8.2), made message by message: the leases, in the answer for all also the free
+// addresses of the pools, and DHCPLEASEQUERYDONE. Its memory does not grow with either. Only one goroutine at a time may use it.
+//
+// Its view decides which addresses it is about, so that each comes once. But a requestor may read for minutes. So before a late message says
+// that an address is free, or leaves out a lease that has run out meanwhile, the newest state is read.
+type Answer struct {
+	engine *leasequery.Engine
+	query  query
+	span   span
+	server netip.Addr // until the first message has it
+	sight  sight
+	view   binding.View4 // nil if the query is refused
+	began  binding.Time  // leases are in force if they were so then
+	now    binding.Time  // times in the messages count from it
+	late   bool          // whether the view is older than freshFor
+	newest binding.View4 // only within a call of Run or Next
+
+	walk   walk // over the leases
+	entry  int  // the next one of walk.client
+	walked bool
+	lookup walk           // for single addresses
+	pools  []binding.Pool // that are left
+	free   netip.Addr     // the last address of pools[0] that was looked at
+
+	status Refusal // of DHCPLEASEQUERYDONE
+	leases uint64
+	ended  bool
+}
+
+// Begin takes a DHCPBULKLEASEQUERY and returns its answer, which the caller must close. The error is the context's.
+func Begin(ctx context.Context, e *leasequery.Engine, r Request) (*Answer, error) {
+	a := &Answer{engine: e, server: r.Server}
+	if a.status = a.query.parseTCP(r.Message); a.status.Reason == "" {
+		a.span, a.status = parseSpan(&r.Message.Options)
+	}
+	if a.status.Reason == "" {
+		a.status = a.query.obey(r.Requestor)
+	}
+	if a.status.Reason != "" {
+		return a, nil
+	}
+	view, err := e.State().View(ctx)
+	if err != nil {
+		a.status = notFresh()
+		return a, context.Cause(ctx)
+	}
+	a.view, a.began = view4(view), e.State().Now()
+	a.now, a.sight = a.began, sight{to: r.Requestor.Restricted, view: view}
+	if a.query.shown.has(dhcpv4.OptionBaseTime) { // a requestor asks for later changes with this time: it must not be after the view's
+		a.now = view.Clock()
+	}
+	if a.query.kind == leasequery.QueryForAll {
+		a.pools = a.view.AppendPools(nil, a.began)
+	}
+	a.walk.begin(view, a.query.selection)
+	return a, nil
+}
+
+// ReadClock makes the next messages count from the present time, unless they have a base-time.
+func (a *Answer) ReadClock() {
+	now := a.engine.State().Now()
+	if a.late = now > a.began+freshFor; !a.query.shown.has(dhcpv4.OptionBaseTime) {
+		a.now = now
+	}
+}
+
+// Run appends messages, as frames, until dst has stop octets, and returns how many. Where it ends before that, Next has the last one.
+func (a *Answer) Run(dst []byte, stop int) (_ []byte, messages int) {
+	defer a.releaseNewest()
+	for ; len(dst) < stop; messages++ {
+		out, mark := dhcpv4.OpenFrame(dst)
+		if out = a.appendAddress(out); len(out) == mark {
+			break
+		}
+		dst = dhcpv4.CloseFrame(out, mark)
+	}
+	return dst, messages
+}
+
+// Next appends one message, without a frame, and reports whether another follows. The error is leasequery.ErrClosed.
+func (a *Answer) Next(dst []byte) (out []byte, more bool, err error) {
+	defer a.releaseNewest()
+	if out = a.appendAddress(dst); len(out) > len(dst) {
+		return out, true, nil
+	}
+	if a.status.Reason == "" && a.view != nil && !a.view.Stated4() {
+		a.status = inDoubt(doubtUnstated)
+	}
+	out, err = a.done(dst)
+	return out, false, err
+}
+
+// Abort appends the message that ends the answer early with a status.
+func (a *Answer) Abort(dst []byte, s dhcpv6.Status, text string) ([]byte, error) {
+	a.status = Refusal{Status: s, Text: text}
+	return a.done(dst)
+}
+
+func (a *Answer) done(dst []byte) ([]byte, error) {
+	if a.ended {
+		return dst, leasequery.ErrClosed
+	}
+	a.ended = true
+	dst = begin(dst, &a.query.header, dhcpv4.MessageLeasequeryDone, a.server)
+	if a.view != nil { // also an empty answer tells the requestor from when to ask next
+		dst = a.query.appendSeconds(dst, dhcpv4.OptionBaseTime, uint32(a.now.Seconds()))
+	}
+	return endWith(dst, a.status.Status, a.status.Text), nil
+}
+
+// Refuse appends the one message that refuses a DHCPBULKLEASEQUERY.
+func Refuse(dst []byte, r Request, s dhcpv6.Status, text string) []byte {
+	h := dhcpv4.Header{Op: dhcpv4.BootReply, TransactionID: r.Message.TransactionID, Flags: r.Message.Flags, RelayAddress: r.Message.RelayAddress}
+	return endWith(begin(dst, &h, dhcpv4.MessageLeasequeryDone, r.Server), s, text)
+}
+
+// endWith ends a DHCPLEASEQUERYDONE, with DHCPv4's status of the same name.
+func endWith(dst []byte, s dhcpv6.Status, text string) []byte {
+	status := dhcpv4.StatusUnspecFail
+	switch s {
+	case dhcpv6.StatusSuccess:
+		return dhcpv4.AppendEnd(dst)
+	case dhcpv6.StatusQueryTerminated:
+		status = dhcpv4.StatusQueryTerminated
+	case dhcpv6.StatusMalformedQuery:
+		status = dhcpv4.StatusMalformedQuery
+	case dhcpv6.StatusNotAllowed:
+		status = dhcpv4.StatusNotAllowed
+	}
+	return dhcpv4.AppendEnd(dhcpv4.AppendStatus(dst, status, text))
+}
+
+// appendAddress appends the message about the next address; nothing if none is left, or the answer cannot go on.
+func (a *Answer) appendAddress(dst []byte) []byte {
+	for start := len(dst); len(dst) == start && !a.ended && a.status.Reason == ""; {
+		if e := a.nextLease(); e != nil {
+			dst = a.appendLease(dst, e)
+		} else if a.nextPooled() {
+			dst = a.appendFree(dst, a.free)
+		} else {
+			break
+		}
+	}
+	return dst
+}
+
+// nextLease returns the next lease of the view that the answer is about, which is an entry of a.walk.client; nil after the last.
+func (a *Answer) nextLease() *binding.Entry {
+	for c := &a.walk.client; !a.walked; {
+		for a.entry < len(c.Entries) {
+			e := &c.Entries[a.entry]
+			a.entry++
+			if inForce(e, a.began) && a.span.has(e.Change) && a.query.matches(c.DUID, e) && a.sight.sees(c.Link, e) {
+				return e
+			}
+		}
+		switch {
+		case a.walk.next():
+			a.entry = 0
+		case a.leases == 0 && a.query.asEthernet():
+			a.walk.begin(a.view, a.query.selection)
+			a.entry, c.Entries = 0, c.Entries[:0]
+		default:
+			a.walked = true
+		}
+	}
+	return nil
+}
+
+// appendLease appends the message about a lease of the view. If it has run out since, the newest state decides.
+func (a *Answer) appendLease(dst []byte, e *binding.Entry) []byte {
+	c := &a.walk.client
+	if !inForce(e, a.now) {
+		address := e.Prefix.Addr()
+		if !a.takeNewest() {
+			return dst
+		}
+		if e, c = a.lookup.holder(a.newest, address, a.now), &a.lookup.client; e == nil && a.query.kind == leasequery.QueryForAll {
+			return a.appendUnassigned(dst, address, dhcpv4.StateExpired, a.now)
+		}
+		if there := (sight{to: a.sight.to, view: a.newest}); e == nil || !a.query.matches(c.DUID, e) || !there.sees(c.Link, e) {
+			return dst
+		}
+	}
+	lease := activeOf(c.DUID, e, a.now)
+	a.leases++
+	dst, a.server = lease.begin(dst, &a.query, a.server), netip.Addr{}
+	return lease.end(a.appendState(dst, dhcpv4.StateActive, e.LastTransaction), &a.query, math.MaxInt)
+}
+
+// appendState appends the options of RFC 6926 8.3 that were asked for. The store does not know since when a client has its lease: for
+// that state, since is its last transaction.
+func (a *Answer) appendState(dst []byte, state dhcpv4.State, since binding.Time) []byte {
+	dst = a.query.appendSeconds(dst, dhcpv4.OptionBaseTime, uint32(a.now.Seconds()))
+	dst = a.query.appendSeconds(dst, dhcpv4.OptionStartOfState, secondsSince(since, a.now))
+	return a.query.appendOption(dst, dhcpv4.OptionState, []byte{byte(state)}, math.MaxInt)
+}
+
+// takeNewest makes a.newest the newest state. If this node is cut off from the cluster, it ends the answer, which would look complete.
+func (a *Answer) takeNewest() bool {
+	if a.newest != nil {
+		return true
+	}
+	view, ok := a.engine.Newest()
+	if ok {
+		a.newest = view4(view)
+	} else {
+		a.status = notFresh()
+	}
+	return ok
+}
+
+func (a *Answer) releaseNewest() {
+	if a.newest != nil {
+		a.lookup.forget()
+		a.newest.Release()
+		a.newest = nil
+	}
+}
+
+// Failed reports that the server could not answer: the connection then ends after the status (RFC 6926 8.5).
+func (a *Answer) Failed() bool { return a.status.Reason == leasequery.DiscardNotFresh }
+
+// Pinned is how many octets of old state are in memory only because of this answer's view.
+func (a *Answer) Pinned() int64 {
+	if p, ok := a.view.(interface{ Pinned() int64 }); ok {
+		return p.Pinned()
+	}
+	return 0
+}
+
+// Kept is how many octets of old state are in memory because of the views of this answer and of newer ones.
+func (a *Answer) Kept() int64 {
+	if p, ok := a.view.(interface{ Kept() int64 }); ok {
+		return p.Kept()
+	}
+	return 0
+}
+
+// Result returns what the answer has said so far. It may be called after Close.
+func (a *Answer) Result() leasequery.Result {
+	return leasequery.Result{
+		Type: a.query.kind, Status: a.status.Status, Text: a.status.Text, Bindings: a.leases, RelayData: a.query.shown.has(dhcpv4.OptionRelayAgentInfo),
+	}
+}
+
+// Close releases the view. A second call does nothing.
+func (a *Answer) Close() {
+	if a.view != nil {
+		a.view.Release()
+	}
+	a.ended, a.view, a.sight, a.walk, a.lookup = true, nil, sight{}, walk{}, walk{}
+}

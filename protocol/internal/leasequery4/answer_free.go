@@ -1,0 +1,79 @@
+package leasequery4
+
+import (
+	"net/netip"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/protocol/dhcpv4"
+)
+
+// nextPooled makes a.free the next address of the pools that the requestor may see, and reports whether there is one.
+func (a *Answer) nextPooled() bool {
+	for ; len(a.pools) > 0; a.pools, a.free = a.pools[1:], (netip.Addr{}) {
+		p := &a.pools[0]
+		if a.free.IsValid() {
+			a.free = a.free.Next()
+		} else {
+			a.free = p.Prefix.Addr()
+		}
+		if p.Prefix.Contains(a.free) && a.sight.seesLink(p.Link) {
+			return true
+		}
+	}
+	return false
+}
+
+// appendFree appends DHCPLEASEUNASSIGNED for an address of a pool, if it has no lease in the view. In a query for a span of time it must
+// have become free then. If the span begins before the oldest end that is kept, it may have: otherwise a requestor would miss a release.
+func (a *Answer) appendFree(dst []byte, address netip.Addr) []byte {
+	state, since, change := dhcpv4.StateAvailable, a.now, uint64(0)
+	selection, c := byAddress(address), &a.lookup.client
+	selection.Ended = true
+	for a.lookup.begin(a.view, selection); a.lookup.next(); {
+		for i := range c.Entries {
+			switch e := &c.Entries[i]; {
+			case e.Prefix.Addr() != address:
+			case inForce(e, a.began):
+				return dst
+			case e.Change >= change && e.State != binding.Moved:
+				state, since, change = stateAfter(e), e.Changed, e.Change
+				if state == dhcpv4.StateExpired {
+					since, _ = binding.Expiry(e.Valid, e.LastTransaction)
+				}
+			}
+		}
+	}
+	if change > 0 && !a.span.has(change) || change == 0 && !a.span.forgotten(a.view) {
+		return dst
+	}
+	return a.appendUnassigned(dst, address, state, since)
+}
+
+// stateAfter returns the state of an address whose newest entry is not in force.
+func stateAfter(e *binding.Entry) dhcpv4.State {
+	switch e.State {
+	case binding.Active, binding.Expired:
+		return dhcpv4.StateExpired
+	case binding.Released:
+		return dhcpv4.StateReleased
+	case binding.Declined:
+		return dhcpv4.StateAbandoned
+	case binding.Deleted, binding.Swept:
+		return dhcpv4.StateReset
+	}
+	return dhcpv4.StateAvailable
+}
+
+// appendUnassigned appends DHCPLEASEUNASSIGNED, unless the newest state says otherwise or is in doubt.
+func (a *Answer) appendUnassigned(dst []byte, address netip.Addr, state dhcpv4.State, since binding.Time) []byte {
+	if a.late || a.newest != nil {
+		now := a.engine.State().Now()
+		if !a.takeNewest() || a.lookup.holder(a.newest, address, now) != nil || a.newest.Vacancy(address, now) != binding.Free || !a.sight.seesFree(address) {
+			return dst
+		}
+	}
+	h := a.query.header
+	h.ClientAddress = address
+	dst, a.server = begin(dst, &h, dhcpv4.MessageLeaseUnassigned, a.server), netip.Addr{}
+	return dhcpv4.AppendEnd(a.appendState(dst, state, since))
+}

@@ -1,0 +1,203 @@
+package leasequery4
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/protocol/dhcpv4"
+	"github.com/leasehold/leasehold/protocol/dhcpv6"
+	"github.com/leasehold/leasehold/protocol/leasequery"
+)
+
+// Batch answers queries over UDP (RFC 4388, RFC 6148): all that came together from one view, without an allocation for a query. Use it
+// again and again: Open, any number of Answer, Close. Only one goroutine at a time may use it.
+type Batch struct {
+	state leasequery.State
+	view  binding.View4 // nil when there is none
+	now   binding.Time
+	query query
+	sight sight
+	walk  walk
+
+	// The leases that the query has found, the newest first.
+	addresses []netip.Addr
+	times     []binding.Time // of their last transactions
+	newest    active
+	octets    []byte // that newest points into
+}
+
+// Result is what became of a query over UDP.
+type Result struct {
+	Type      dhcpv6.QueryType   // 0 if it has no key
+	Answer    dhcpv4.MessageType // 0 for silence
+	Refusal   Refusal            // the reason of the silence
+	Leases    int
+	RelayData bool // whether leases come with option 82
+	ToSource  bool // whether the answer goes to the port that the query came from (RFC 8357 5.1)
+}
+
+// NewBatch makes a closed Batch.
+func NewBatch(e *leasequery.Engine) *Batch { return &Batch{state: e.State()} }
+
+// Open gets the view for the next answers, with everything that was acknowledged before the call. After an error, which is that of
+// leasequery.State, queries get silence.
+func (b *Batch) Open(ctx context.Context) error {
+	view, err := b.state.View(ctx)
+	if err == nil {
+		b.view, b.now = view4(view), b.state.Now()
+	}
+	return err
+}
+
+// Close releases the view.
+func (b *Batch) Close() {
+	if b.view != nil {
+		b.view.Release()
+	}
+	b.view, b.sight = nil, sight{}
+	b.walk.forget()
+}
+
+// Answer appends the message that answers a DHCPLEASEQUERY, or nothing.
+func (b *Batch) Answer(dst []byte, r Request) ([]byte, Result) {
+	q, start := &b.query, len(dst)
+	refused := q.parseUDP(r.Message)
+	if refused.Reason == "" {
+		refused = q.obey(r.Requestor)
+	}
+	if refused.Reason == "" && b.view == nil {
+		refused = notFresh()
+	}
+	out := Result{Type: q.kind, Refusal: refused}
+	if refused.Reason != "" {
+		return dst, out
+	}
+	b.sight = sight{to: r.Requestor.Restricted, view: b.view}
+	if out.Answer, out.Refusal = b.decide(); out.Answer == 0 {
+		return dst, out
+	}
+	if out.Answer == dhcpv4.MessageLeaseActive {
+		dst, out.Leases = b.appendActive(dst, r), len(b.addresses)
+	} else {
+		dst = b.appendNegative(dst, r, out.Answer)
+	}
+	_, out.ToSource = q.info.First(dhcpv4.SubOptionRelayPort)
+	out.RelayData = q.shown.has(dhcpv4.OptionRelayAgentInfo)
+	return dhcpv4.AppendPadding(dst, start), out
+}
+
+// decide returns the type of the answer (RFC 4388 6.4), or why there is none.
+func (b *Batch) decide() (dhcpv4.MessageType, Refusal) {
+	q := &b.query
+	hidden := b.search()
+	if len(b.addresses) > 0 {
+		return dhcpv4.MessageLeaseActive, Refusal{}
+	}
+	if q.kind == dhcpv6.QueryByAddress {
+		a := q.selection.Key.Prefix.Addr()
+		switch vacancy := b.view.Vacancy(a, b.now); {
+		case hidden:
+		case vacancy == binding.InDoubt && !b.view.Stated4():
+			return 0, inDoubt(doubtUnstated)
+		case vacancy == binding.InDoubt:
+			return 0, inDoubt(doubtSource)
+		case vacancy == binding.Free && b.sight.seesFree(a):
+			return dhcpv4.MessageLeaseUnassigned, Refusal{}
+		}
+		return dhcpv4.MessageLeaseUnknown, Refusal{}
+	}
+	doubt := b.mayBeRenewed()
+	switch {
+	case q.asEthernet():
+		if t, refused := b.decide(); t != dhcpv4.MessageLeaseUnknown || !doubt {
+			return t, refused
+		}
+	case !b.view.Stated4():
+		return 0, inDoubt(doubtUnstated)
+	case !doubt:
+		return dhcpv4.MessageLeaseUnknown, Refusal{}
+	}
+	return 0, inDoubt(doubtSource)
+}
+
+// search finds the leases in force that match the query and that the requestor may see. hidden says that there are others.
+func (b *Batch) search() (hidden bool) {
+	b.addresses, b.times = b.addresses[:0], b.times[:0]
+	c := &b.walk.client
+	for b.walk.begin(b.view, b.query.selection); b.walk.next(); {
+		for i := range c.Entries {
+			switch e := &c.Entries[i]; {
+			case !inForce(e, b.now) || !b.query.matches(c.DUID, e):
+			case b.sight.sees(c.Link, e):
+				b.add(c.DUID, e)
+			default:
+				hidden = true
+			}
+		}
+	}
+	return hidden
+}
+
+// maxAssociated is more addresses than a datagram has room for.
+const maxAssociated = maxDatagram / 4
+
+// add puts a lease among those that were found. The one with the newest transaction is described (RFC 4388 6.4.1, RFC 6148 4.4).
+func (b *Batch) add(duid []byte, e *binding.Entry) {
+	i, _ := slices.BinarySearchFunc(b.times, e.LastTransaction, func(other, t binding.Time) int {
+		if other >= t {
+			return -1
+		}
+		return 1
+	})
+	if i == maxAssociated {
+		return
+	}
+	kept := min(len(b.times), maxAssociated-1)
+	b.times, b.addresses = slices.Insert(b.times[:kept], i, e.LastTransaction), slices.Insert(b.addresses[:kept], i, e.Prefix.Addr())
+	if i == 0 { // copied, because the cursor moves on
+		b.octets = append(append(b.octets[:0], duid...), e.Options...)
+		copied := *e
+		copied.Options = b.octets[len(duid):]
+		b.newest = activeOf(b.octets[:len(duid)], &copied, b.now)
+	}
+}
+
+// mayBeRenewed reports whether the query matches a lease that has run out while its source is in doubt. It may only seem to have.
+func (b *Batch) mayBeRenewed() bool {
+	selection, c := b.query.selection, &b.walk.client
+	selection.Ended = true
+	for b.walk.begin(b.view, selection); b.walk.next(); {
+		for i := range c.Entries {
+			e := &c.Entries[i]
+			if (e.State == binding.Active || e.State == binding.Expired) && b.query.matches(c.DUID, e) && b.sight.sees(c.Link, e) &&
+				b.view.Vacancy(e.Prefix.Addr(), b.now) == binding.InDoubt {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// appendActive appends the DHCPLEASEACTIVE. Option 92 lists all addresses, if there are several (RFC 4388 6.4.2), or the newest that fit.
+func (b *Batch) appendActive(dst []byte, r Request) []byte {
+	q, limit := &b.query, len(dst)+room(r.Message)
+	dst = b.newest.begin(dst, q, r.Server)
+	if len(b.addresses) > 1 && q.shown.has(dhcpv4.OptionAssociatedIP) {
+		fit := dhcpv4.AddressesIn(limit - len(dst) - b.newest.tail(q))
+		dst = dhcpv4.AppendAddresses(dst, dhcpv4.OptionAssociatedIP, b.addresses[:min(len(b.addresses), fit)]...)
+	}
+	return b.newest.end(dst, q, limit)
+}
+
+// appendNegative appends DHCPLEASEUNASSIGNED or DHCPLEASEUNKNOWN. They repeat the key, and have no other options (RFC 4388 6.4, RFC 6148 4.3).
+func (b *Batch) appendNegative(dst []byte, r Request, t dhcpv4.MessageType) []byte {
+	q, h := &b.query, b.query.header
+	h.ClientAddress, h.HardwareType, h.HardwareAddress = r.Message.ClientAddress, r.Message.HardwareType, r.Message.HardwareAddress
+	dst = begin(dst, &h, t, r.Server)
+	if q.kind == dhcpv6.QueryByRemoteID {
+		dst = dhcpv4.AppendOption(dst, dhcpv4.OptionRelayAgentInfo, q.info)
+	}
+	return dhcpv4.AppendEnd(dst)
+}

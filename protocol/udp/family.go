@@ -1,0 +1,17 @@
+package udp
+
+import "context"
+
+// family is what differs between DHCPv6 and DHCPv4. Each socket has its own. The reader calls describe and check, and the answerer the rest.
+type family interface {
+	// describe reports whether a datagram holds a leasequery, and whether a person tries it. Clients and relays that look for a DHCP server
+	// are no strangers.
+	describe(octets []byte) (trial, asks bool)
+	// check returns why a datagram of a known requestor gets no answer. Otherwise it sets q.id, and returns "".
+	check(q *query, r *rules) (reason string)
+	// open gets the view for the next answers, and close releases it. Without one, answer counts the queries that need it as dropped.
+	open(ctx context.Context) error
+	close()
+	// answer gives the answers to the answerer's writers.
+	answer(queries []query)
+}

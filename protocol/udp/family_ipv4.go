@@ -1,0 +1,102 @@
+package udp
+
+import (
+	"context"
+	"hash/crc32"
+	"net/netip"
+
+	"github.com/leasehold/leasehold/protocol/dhcpv4"
+	"github.com/leasehold/leasehold/protocol/dhcpv6"
+	"github.com/leasehold/leasehold/protocol/internal/leasequery4"
+	"github.com/leasehold/leasehold/protocol/leasequery"
+	"github.com/leasehold/leasehold/protocol/querylog"
+	"github.com/leasehold/leasehold/protocol/udp/datagram"
+)
+
+// draftAdvice is for the operator of a requestor that sends message type 13, as ARRIS C4 and Motorola BSR do by default.
+const draftAdvice = "it uses a draft of DHCPv4 leasequery; on an ARRIS CMTS set: cable source-verify leasequery version rfc-4388"
+
+// ipv4 is the family of RFC 4388.
+type ipv4 struct {
+	*answerer
+	batch    *leasequery4.Batch
+	answered dhcpv4.Message // the answerer's
+	checked  dhcpv4.Message // the reader's
+}
+
+func (a *ipv4) describe(octets []byte) (trial, asks bool) {
+	m := &a.checked
+	asks = m.Parse(octets) == nil && m.Op == dhcpv4.BootRequest && (m.Type == dhcpv4.MessageLeasequery || m.Type == dhcpv4.MessageLeaseActive)
+	return asks && querylog.IsTrialIPv4(m), asks
+}
+
+func (a *ipv4) check(q *query, r *rules) (reason string) {
+	m := &a.checked
+	switch {
+	case m.Parse(q.octets) != nil:
+		return discardFraming
+	case m.Op == dhcpv4.BootRequest && m.Type == dhcpv4.MessageLeaseActive:
+		a.server.drafts.Asked(q.from.Addr)
+		return discardDraft
+	case m.Op != dhcpv4.BootRequest || m.Type != dhcpv4.MessageLeasequery:
+		return discardType
+	case !m.RelayAddress.IsValid(): // RFC 4388 6.4.3
+		return discardNoGiaddr
+	case m.RelayAddress != q.from.Addr && !sameRequestor(r.policy, q, m.RelayAddress):
+		a.server.giaddrs.Asked(m.RelayAddress)
+		return discardGiaddr
+	}
+	q.id = crc32.ChecksumIEEE(q.octets) // not the xid: a requestor matches answers by their addresses, and may use one xid for all
+	return ""
+}
+
+// sameRequestor reports whether the answer to q may go to an address other than its source. Otherwise one requestor could send answers
+// to a third party, or to a program on this machine.
+func sameRequestor(policy *leasequery.Policy, q *query, giaddr netip.Addr) bool {
+	stanza, _ := policy.Lookup(giaddr)
+	return stanza == q.requestor && (giaddr.IsGlobalUnicast() || giaddr.IsLinkLocalUnicast() || giaddr.IsLoopback() && q.from.Addr.IsLoopback())
+}
+
+func (a *ipv4) open(ctx context.Context) error { return a.batch.Open(ctx) }
+func (a *ipv4) close()                         { a.batch.Close() }
+
+func (a *ipv4) answer(queries []query) {
+	for i := range queries {
+		a.answerQuery(&queries[i])
+	}
+}
+
+// answerQuery answers one query, to its giaddr (RFC 4388 6.4.3), or counts why it gets no answer.
+func (a *ipv4) answerQuery(q *query) {
+	m, begin := &a.answered, len(a.octets)
+	_ = m.Parse(q.octets) // check has read it before
+	var r leasequery4.Result
+	a.octets, r = a.batch.Answer(a.octets, leasequery4.Request{Message: m, Server: q.local, Requestor: q.requestor})
+	a.recordResult(q, &r)
+	if r.Answer == 0 {
+		a.server.metrics.discard(r.Refusal.Reason, 1)
+		return
+	}
+	a.server.metrics.direct.Inc()
+	a.server.metrics.answersIPv4[r.Type][r.Answer-dhcpv4.MessageLeaseUnassigned].Inc()
+	to := datagram.Endpoint{Addr: m.RelayAddress, Port: a.server.config().RelayPort}
+	if r.ToSource {
+		to.Port = q.from.Port
+	}
+	a.added(a.out.Add(datagram.Outgoing{Octets: a.octets[begin:len(a.octets):len(a.octets)], To: to, Local: q.local}))
+}
+
+// recordResult writes to the log of queries what became of one. That this node is not up to date says nothing about the requestor.
+func (a *ipv4) recordResult(q *query, r *leasequery4.Result) {
+	end := querylog.Refused
+	switch reason := r.Refusal.Reason; {
+	case a.record.log == nil, reason == leasequery.DiscardNotFresh:
+		return
+	case reason == "":
+		end = querylog.Complete
+	case reason == leasequery4.ReasonInDoubt:
+		end = querylog.Unanswered
+	}
+	o := a.record.next(q.from.Addr, false, querylog.IsTrialIPv4(&a.answered), r.Type, end, dhcpv6.StatusSuccess)
+	o.Reason, o.Leases, o.RelayData, o.Last = r.Refusal.Text, uint64(r.Leases), r.RelayData, q.arrived
+}
