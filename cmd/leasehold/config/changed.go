@@ -24,7 +24,7 @@ type Change struct {
 
 // counted are the keys, with what is below them, that count otherwise than from the next start on.
 var counted = map[string]Effect{
-	"requestors": AtOnce, "relay_data": AtOnce, "sensitive_options": AtOnce, "bulk": AtOnce, "log.level": AtOnce,
+	"requestors": AtOnce, "relay_data": AtOnce, "sensitive_options": AtOnce, "sensitive_options_ipv4": AtOnce, "bulk": AtOnce, "log.level": AtOnce,
 	"active.sensitive_options": AtOnce, "active.max_subscriptions": AtOnce, "active.max_subscriptions_per_requestor": AtOnce,
 	"active.idle_interval": AtOnce, "active.data_timeout": AtOnce,
 	"udp.rate": AtOnce, "udp.burst": AtOnce, "udp.max_hops": AtOnce, "udp.hold": AtOnce,

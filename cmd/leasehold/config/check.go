@@ -90,6 +90,7 @@ func (c *checker) check(cfg *Config) {
 	c.tls(cfg)
 	c.clusterTLS(cfg)
 	c.policy(cfg)
+	c.ipv4(cfg)
 	c.findings(cfg.Findings)
 	c.log(cfg.Log)
 }

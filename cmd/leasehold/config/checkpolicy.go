@@ -11,9 +11,10 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// queryTypes are the names that a requestor stanza may list, with their numbers (RFC 5007 4.1.2.1, RFC 5460 5.1).
+// queryTypes are the names that a requestor stanza may list, with their numbers (RFC 5007 4.1.2.1, RFC 5460 5.1). The last two
+// are of DHCPv4 only: leasequery.QueryByMAC and QueryForAll.
 func queryTypes() map[string]uint8 {
-	return map[string]uint8{"address": 1, "client-id": 2, "relay-id": 3, "link-address": 4, "remote-id": 5}
+	return map[string]uint8{"address": 1, "client-id": 2, "relay-id": 3, "link-address": 4, "remote-id": 5, "mac": 6, "all": 7}
 }
 
 // QueryTypeNumbers are the numbers of the stanza's query types; nil means all.

@@ -89,7 +89,7 @@ func NodeIdentity(file string) Identity {
 }
 
 // Local has the addresses, host:port, at which programs on the same machine reach a node; empty if unknown.
-type Local struct{ GRPC, Leasequery, HTTP string }
+type Local struct{ GRPC, Leasequery, LeasequeryIPv4, HTTP string }
 
 // LocalNode finds out, from a node's configuration file, how programs on the same machine reach that node. Only an error in grpc.listen is
 // reported; other errors leave addresses empty.
@@ -110,10 +110,15 @@ func LocalNode(file string) (at Local, err error) {
 	if at.GRPC, err = FromHere(c.GRPC.Listen); err != nil {
 		return at, fmt.Errorf("read configuration %q: grpc.listen: %w", file, err)
 	}
-	others := struct{ Leasequery, HTTP struct{ Listen string } }{}
+	type section struct {
+		Listen     string
+		ListenIPv4 string `yaml:"listen_ipv4"`
+	}
+	var others struct{ Leasequery, HTTP section }
 	others.Leasequery.Listen, others.HTTP.Listen = usual.Leasequery.Listen.String(), usual.HTTP.Listen
 	if err := yaml.Load(data, &others); err == nil || isBlank(data) {
 		at.Leasequery, _ = FromHere(others.Leasequery.Listen)
+		at.LeasequeryIPv4, _ = FromHere(others.Leasequery.ListenIPv4)
 		at.HTTP, _ = FromHere(others.HTTP.Listen)
 	}
 	return at, nil

@@ -38,6 +38,8 @@ type Config struct {
 	ServerDUID string      `yaml:"server_duid"` // hex; read at bootstrap only
 	Insecure   bool        `yaml:"insecure"`    // lets Raft, gRPC, gossip and HTTP listen beyond loopback in clear text
 	Log        Log         `yaml:"log"`
+
+	SensitiveIPv4 []uint16 `yaml:"sensitive_options_ipv4"` // codes of DHCPv4 options never shown
 }
 
 // Cluster says which cluster the node belongs to and how it finds it.
@@ -82,6 +84,8 @@ type HTTP struct {
 type Leasequery struct {
 	Listen  netip.AddrPort   `yaml:"listen"`
 	AlsoTCP []netip.AddrPort `yaml:"also_tcp"` // more addresses for bulk and active leasequery
+
+	ListenIPv4 netip.AddrPort `yaml:"listen_ipv4"` // where DHCPv4 relays ask, over UDP and TCP; the zero value: nowhere
 }
 
 // Bulk bounds bulk leasequery over TCP (RFC 5460).

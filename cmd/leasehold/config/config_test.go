@@ -34,6 +34,7 @@ func TestReferenceHoldsEveryKeyWithItsDefault(t *testing.T) {
 	want.Requestors = got.Requestors
 	// An empty sequence in the file is the same as none.
 	got.Cluster.Join, got.Sensitive, got.Active.Sensitive, got.UDP.Multicast, got.Access, got.Findings.Silence = nil, nil, nil, nil, nil, nil
+	got.SensitiveIPv4 = nil
 	if d := cmp.Diff(want, got, equateAddrs); d != "" {
 		t.Errorf("the reference differs from the defaults (-default +reference):\n%s", d)
 	}
@@ -128,7 +129,7 @@ func TestRefused(t *testing.T) {
 		"another spelling":       {minimal + "tls: {mode: optional}\nrequestors: [{names: [bng.example, BNG.example.]}]\n", "is already in requestors[0]"},
 		"a long name":            {"name: " + strings.Repeat("n", 65) + "\ndata_dir: /d\n", "line 1: name: has 65 octets"},
 		"a type without value":   {minimal + "requestors:\n  - prefixes: [\"::1/128\"]\n    query_types:\n      - # address\n", "line 6: requestors[0].query_types[0]: has no value"},
-		"query type":             {minimal + "requestors: [{prefixes: [\"::1/128\"], query_types: [mac]}]\n", "query_types[0]"},
+		"query type":             {minimal + "requestors: [{prefixes: [\"::1/128\"], query_types: [name]}]\n", "query_types[0]"},
 		"relay-id":               {minimal + "requestors: [{prefixes: [\"::1/128\"], restricted: {relay_ids: [zz]}}]\n", "relay_ids[0]"},
 		"relay-id lacks a digit": {minimal + "requestors: [{prefixes: [\"::1/128\"], restricted: {relay_ids: [\"00:03:0:01:2\"]}}]\n", "relay_ids[0]"},
 		"relay-id is an address": {minimal + "requestors: [{prefixes: [\"::1/128\"], restricted: {relay_ids: [\"2001:4860::10\"]}}]\n", "relay_ids[0]"},

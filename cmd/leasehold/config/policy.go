@@ -26,6 +26,8 @@ type Policy struct {
 	Sensitive  []uint16    `yaml:"sensitive_options" json:"sensitive_options,omitempty"`
 	Requestors []Requestor `yaml:"requestors" json:"requestors,omitempty"`
 	Relays     []Relay     `yaml:"relays" json:"relays,omitempty"`
+
+	SensitiveIPv4 []uint16 `yaml:"sensitive_options_ipv4" json:"sensitive_options_ipv4,omitempty"`
 }
 
 // Relay is a relay by name. It may ask from its addresses: with the rights of the stanza that covers them, else for everything.
@@ -73,7 +75,7 @@ func FormatPrefix(p netip.Prefix) string {
 
 // Policy is what a node's file adds to the cluster's policy. A default value of relay_data counts as not set.
 func (c *Config) Policy() Policy {
-	p, usual := Policy{Requestors: c.Requestors, Sensitive: c.Sensitive}, Default().RelayData
+	p, usual := Policy{Requestors: c.Requestors, Sensitive: c.Sensitive, SensitiveIPv4: c.SensitiveIPv4}, Default().RelayData
 	if c.RelayData.Mode != usual.Mode {
 		p.RelayData.Mode = c.RelayData.Mode
 	}
@@ -104,6 +106,7 @@ func (p *Policy) Check() error {
 
 func (c *checker) clusterPolicy(p *Policy) {
 	c.relayData("relay_data", p.RelayData, true)
+	c.optionsIPv4("sensitive_options_ipv4", p.SensitiveIPv4)
 	seen := &stanzas{tls: TLSOptional, prefixes: map[netip.Prefix]string{}, names: map[string]string{}}
 	for i := range p.Requestors {
 		key, r := fmt.Sprintf("requestors[%d]", i), &p.Requestors[i]

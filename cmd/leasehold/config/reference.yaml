@@ -88,6 +88,9 @@ leasequery:
   listen: "[::]:547"
   # More addresses, as ADDRESS:PORT, where relays ask over TCP only. The limits of bulk count for all together.
   also_tcp: []
+  # Where relays ask for IPv4 leases, over UDP (RFC 4388) and TCP (RFC 6926), such as "192.0.2.67:67"; empty: nowhere. The node never shares
+  # the port with a DHCP server. The limits and times of bulk and udp count here too, separately from IPv6; udp.enabled and tls do not.
+  listen_ipv4: ""
 
 # Bulk leasequery over TCP (RFC 5460).
 bulk:
@@ -190,8 +193,9 @@ tls:
 # OPTION_CLIENT_DATA (client-data) or beside it (message). `relay_data: always` sets only the mode.
 relay_data: {mode: on-request, place: client-data}
 
-# Codes of options that no requestor gets, in client data or in relay data.
+# Codes of options that no requestor gets, in client data or in relay data; and the same for DHCPv4.
 sensitive_options: []
+sensitive_options_ipv4: []
 
 # Roles for certificates that have none, because your own authority has signed them. For example:
 #   - {role: feeder, names: [kea1.example.net], sources: [kea-a]}
@@ -220,7 +224,8 @@ requestors:
     prefixes: ["2001:db8:ffff::/48"]
     # Names in the certificate (DNS, URI, address or mail address). An entry with names needs no prefixes.
     names: []
-    # address, client-id, relay-id, link-address, remote-id; an empty list allows all.
+    # address, client-id, relay-id, link-address, remote-id; for DHCPv4 also mac, and all (the query for all addresses). An empty
+    # list allows every type.
     query_types: []
     # Relayed queries over UDP: allow or refuse.
     relayed: refuse
@@ -237,11 +242,13 @@ requestors:
     prefixes: ["2001:db8:eeee::1/128"]
     query_types: [relay-id, link-address]
     # It sees only leases on these links or through these relays. `restricted: {}`: only those relayed by the address that it asks from.
+    # IPv4 leases are matched by links and relay_ids only.
     restricted:
       links: ["2001:db8:1000::/64"]
       relay_ids: ["000200007ed9626e672d612d3031"]
       addresses: ["2001:db8:1000::1"]
     sensitive_options: [79]
+    sensitive_options_ipv4: [12]
     active_sensitive_options: [39]
     relay_data: always
 

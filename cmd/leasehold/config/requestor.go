@@ -13,7 +13,7 @@ type Requestor struct {
 	Name       string         `yaml:"name" json:"name,omitempty"`
 	Prefixes   []netip.Prefix `yaml:"prefixes" json:"prefixes,omitempty"`
 	Names      []string       `yaml:"names" json:"names,omitempty"`             // DNS names, URIs, addresses or mail addresses in the certificate that it shows over TLS
-	QueryTypes []string       `yaml:"query_types" json:"query_types,omitempty"` // address, client-id, relay-id, link-address, remote-id; empty: all
+	QueryTypes []string       `yaml:"query_types" json:"query_types,omitempty"` // address, client-id, relay-id, link-address, remote-id, mac, all; empty: any
 	Restricted *Restricted    `yaml:"restricted" json:"restricted,omitempty"`   // absent: sees everything
 	Sensitive  []uint16       `yaml:"sensitive_options" json:"sensitive_options,omitempty"`
 	RelayData  RelayData      `yaml:"relay_data" json:"relay_data,omitzero"` // empty: as for all
@@ -27,6 +27,8 @@ type Requestor struct {
 	MaxQueriesPerConnection int      `yaml:"max_queries_per_connection" json:"max_queries_per_connection,omitempty"`
 	MaxQueries              int      `yaml:"max_queries" json:"max_queries,omitempty"`
 	MaxSubscriptions        int      `yaml:"max_subscriptions" json:"max_subscriptions,omitempty"`
+
+	SensitiveIPv4 []uint16 `yaml:"sensitive_options_ipv4" json:"sensitive_options_ipv4,omitempty"`
 }
 
 // Restricted names what a requestor relays; it sees nothing else. An empty stanza means: what came through the address it asks from.
@@ -59,7 +61,7 @@ func (c *checker) requestor(key string, r *Requestor, seen *stanzas) {
 	}
 	for i, t := range r.QueryTypes {
 		if _, ok := queryTypes()[t]; !ok {
-			c.errorf(fmt.Sprintf("%s.query_types[%d]", key, i), "%q, want address, client-id, relay-id, link-address or remote-id", t)
+			c.errorf(fmt.Sprintf("%s.query_types[%d]", key, i), "%q, want address, client-id, relay-id, link-address or remote-id, or for DHCPv4 also mac or all", t)
 		}
 	}
 	c.relayData(key+".relay_data", r.RelayData, true)
@@ -68,6 +70,7 @@ func (c *checker) requestor(key string, r *Requestor, seen *stanzas) {
 			c.errorf(key+"."+s[0], "%q, want %s or %s", s[1], Allow, Refuse)
 		}
 	}
+	c.optionsIPv4(key+".sensitive_options_ipv4", r.SensitiveIPv4)
 	c.rate(key, r.Rate, r.Burst)
 	if r.MaxConnections < 0 || r.MaxQueries < 0 || r.MaxQueriesPerConnection < 0 || r.MaxSubscriptions < 0 {
 		c.errorf(key, "limits must be 0 (as for all) or more")

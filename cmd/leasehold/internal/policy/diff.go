@@ -48,6 +48,11 @@ func missing(a, b config.Policy, added bool) (out []change) {
 			out = append(out, change{added: added, what: "sensitive_options", value: fmt.Sprint(code)})
 		}
 	}
+	for _, code := range a.SensitiveIPv4 {
+		if !slices.Contains(b.SensitiveIPv4, code) {
+			out = append(out, change{added: added, what: "sensitive_options_ipv4", value: fmt.Sprint(code)})
+		}
+	}
 	stanzas := map[string]bool{}
 	for _, r := range b.Requestors {
 		stanzas[compact(r)] = true

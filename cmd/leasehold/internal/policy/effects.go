@@ -60,7 +60,7 @@ func effects(next config.Policy, changes []change, files []*adminv1.PolicyFile) 
 func unrestricted(old, next config.Policy) (relays []string) {
 	var limited, covered bart.Lite
 	for _, r := range old.Requestors {
-		if r.Restricted != nil || r.Active == config.Refuse || len(r.QueryTypes)+len(r.Sensitive)+len(r.ActiveSensitive) > 0 {
+		if r.Restricted != nil || r.Active == config.Refuse || len(r.QueryTypes)+len(r.Sensitive)+len(r.SensitiveIPv4)+len(r.ActiveSensitive) > 0 {
 			for _, p := range r.Prefixes {
 				limited.Insert(p)
 			}
@@ -132,12 +132,13 @@ func defeated(next config.Policy, changes []change, file config.Policy, alone, t
 			notes = append(notes, fmt.Sprintf("has the stanza %s, which counts there for %s", nameOf(got), who))
 		}
 	}
+	sensitive := map[string][]uint16{"sensitive_options": file.Sensitive, "sensitive_options_ipv4": file.SensitiveIPv4}
 	for _, c := range changes {
 		if c.what == "relay_data" && Merge(next, file).RelayData != next.RelayData {
 			notes = append(notes, "sets relay_data, which counts there")
 		}
-		if c.what == "sensitive_options" && !c.added && slices.ContainsFunc(file.Sensitive, func(code uint16) bool { return fmt.Sprint(code) == c.value }) {
-			notes = append(notes, "still has "+c.value+" in sensitive_options")
+		if !c.added && slices.ContainsFunc(sensitive[c.what], func(code uint16) bool { return fmt.Sprint(code) == c.value }) {
+			notes = append(notes, "still has "+c.value+" in "+c.what)
 		}
 		for _, p := range c.prefixes {
 			want, _ := alone.Lookup(p.Addr())

@@ -15,6 +15,7 @@ func Merge(cluster, file config.Policy) config.Policy {
 	out := cluster
 	out.RelayData = config.RelayData{Mode: cmp.Or(file.RelayData.Mode, cluster.RelayData.Mode), Place: cmp.Or(file.RelayData.Place, cluster.RelayData.Place)}
 	out.Sensitive = slices.Compact(slices.Sorted(slices.Values(slices.Concat(cluster.Sensitive, file.Sensitive))))
+	out.SensitiveIPv4 = slices.Compact(slices.Sorted(slices.Values(slices.Concat(cluster.SensitiveIPv4, file.SensitiveIPv4))))
 	prefixes, names := map[netip.Prefix]bool{}, map[string]bool{}
 	for _, r := range file.Requestors {
 		for _, p := range r.Prefixes {

@@ -47,7 +47,7 @@ func AddCommand() *cobra.Command {
 		},
 	}
 	call.ChangeFlags(c)
-	c.Flags().StringVar(&relayID, "relay-id", "", "the relay's DUID, in hex, which it sends as OPTION_RELAY_ID")
+	c.Flags().StringVar(&relayID, "relay-id", "", "the relay's DUID, in hex, which it sends as OPTION_RELAY_ID, or in option 82 of DHCPv4")
 	return c
 }
 

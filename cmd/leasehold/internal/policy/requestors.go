@@ -6,10 +6,12 @@ import (
 	"encoding/hex"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/gaissmai/bart"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/protocol/dhcpv4"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
@@ -38,6 +40,13 @@ func optionCodes(codes []uint16) []dhcpv6.OptionCode {
 	var out []dhcpv6.OptionCode
 	for _, c := range codes {
 		out = append(out, dhcpv6.OptionCode(c))
+	}
+	return out
+}
+
+func optionCodesIPv4(codes []uint16) (out []dhcpv4.OptionCode) {
+	for _, c := range codes {
+		out = append(out, dhcpv4.OptionCode(c))
 	}
 	return out
 }
@@ -71,6 +80,7 @@ func stanzas(p config.Policy, activeSensitive []uint16) (list []leasequery.Reque
 // completed adds to a stanza what a policy says for all: so one change of the policy changes all that a requestor is shown.
 func completed(r leasequery.Requestor, p config.Policy, activeSensitive []uint16) leasequery.Requestor {
 	r.Sensitive = append(r.Sensitive, optionCodes(p.Sensitive)...)
+	r.SensitiveIPv4 = append(r.SensitiveIPv4, optionCodesIPv4(p.SensitiveIPv4)...)
 	r.ActiveSensitive = append(r.ActiveSensitive, optionCodes(activeSensitive)...)
 	r.RelayData = cmp.Or(r.RelayData, relayDataMode(p.RelayData.Mode), leasequery.RelayDataOnRequest)
 	r.RelayDataPlace = cmp.Or(r.RelayDataPlace, relayDataPlace(p.RelayData.Place), leasequery.RelayDataInClientData)
@@ -90,9 +100,13 @@ func Digest(p config.Policy, activeSensitive []uint16) string {
 		if x := r.Restricted; x != nil {
 			lists = append(lists, sorted(x.Links), sorted(x.RelayIDs), sorted(x.Addresses))
 		}
+		if len(r.SensitiveIPv4) > 0 {
+			lists, r.SensitiveIPv4 = append(lists, sorted(r.SensitiveIPv4)), nil
+		}
 		r.Rate, r.Burst, r.MaxConnections, r.MaxQueriesPerConnection, r.MaxQueries, r.MaxSubscriptions = 0, 0, 0, 0, 0, 0 // machines differ
 		r.Name, r.Prefixes, r.Names, r.QueryTypes, r.Sensitive, r.ActiveSensitive, r.Restricted = "", nil, nil, nil, nil, nil, nil
-		texts = append(texts, fmt.Sprintf("%+v %q", r, lists))
+		// Versions without DHCPv4 lack that field, and must get the same digest during an upgrade.
+		texts = append(texts, strings.Replace(fmt.Sprintf("%+v %q", r, lists), " SensitiveIPv4:[]", "", 1))
 	}
 	sum := sha256.Sum256([]byte(sorted(texts)))
 	return hex.EncodeToString(sum[:8])
@@ -114,7 +128,7 @@ func Stanza(r *config.Requestor) leasequery.Requestor {
 		RelayData: relayDataMode(r.RelayData.Mode), RelayDataPlace: relayDataPlace(r.RelayData.Place), Relayed: r.Relayed == config.Allow,
 		NoActive: r.Active == config.Refuse, ActiveSensitive: optionCodes(r.ActiveSensitive), Rate: r.Rate, Burst: r.Burst,
 		MaxConnections: r.MaxConnections, MaxQueriesPerConnection: r.MaxQueriesPerConnection, MaxQueries: r.MaxQueries,
-		MaxSubscriptions: r.MaxSubscriptions,
+		MaxSubscriptions: r.MaxSubscriptions, SensitiveIPv4: optionCodesIPv4(r.SensitiveIPv4),
 	}
 	for _, t := range r.QueryTypeNumbers() {
 		x.QueryTypes = append(x.QueryTypes, dhcpv6.QueryType(t))

@@ -36,6 +36,8 @@ type Service struct {
 	Store     *Store
 	File      func() config.Policy     // what the node's file adds now
 	Connected func() []bulk.Connection // the requestors that are connected to the node
+	Level     func() uint32            // the cluster's format level
+	IPv4      bool                     // whether the node answers DHCPv4 leasequery
 }
 
 // Get returns the newest policy.
@@ -116,6 +118,10 @@ func (s *Service) plan(d fsm.Document, r *adminv1.ChangePolicyRequest, files []*
 	if err != nil {
 		return nil, next, status.Error(codes.InvalidArgument, err.Error())
 	}
+	if next.HasIPv4Keys() && s.Level() < fsm.IPv4Level {
+		return nil, next, status.Errorf(codes.FailedPrecondition, "nothing was changed: sensitive_options_ipv4 and the query types mac and all need "+
+			"format level %d: upgrade all nodes (`leasehold status` shows their versions)", fsm.IPv4Level)
+	}
 	old, err := s.Store.Of(d)
 	if err != nil && !r.GetAnyVersion() { // with force it can be replaced
 		return nil, next, err
@@ -134,6 +140,11 @@ func (s *Service) plan(d fsm.Document, r *adminv1.ChangePolicyRequest, files []*
 	out.Changes, out.Summary = first(out.Changes, maxChanges), summary(changes)
 	out.Unrestricted = unrestricted(old, next)
 	out.ShutOut, out.Notes, err = effects(next, changes, files)
+	for _, stanza := range next.Requestors {
+		if s.IPv4 && stanza.SeesNoIPv4() {
+			out.Notes = append(out.Notes, fmt.Sprintf("DHCPv4 queries of %s are refused: its key restricted %s", StanzaName(stanza), config.NoIPv4))
+		}
+	}
 	return out, next, err
 }
 

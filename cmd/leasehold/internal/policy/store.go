@@ -61,10 +61,14 @@ func (s *Store) StoreFirst(ctx context.Context, node *cluster.Node, level func()
 	if len(diff(config.Policy{}, s.first)) == 0 {
 		return
 	}
+	needed := fsm.DocumentLevel
+	if s.first.HasIPv4Keys() {
+		needed = fsm.IPv4Level
+	}
 	tick := time.NewTicker(firstPause)
 	defer tick.Stop()
 	for node.Document(fsm.DocumentPolicy).Version == 0 {
-		if node.IsLeader() && level() >= fsm.DocumentLevel {
+		if node.IsLeader() && level() >= needed {
 			_, err := node.ChangeDocument(ctx, fsm.DocumentPolicy, "cluster.first_policy of "+node.Name(), func(old fsm.Document) ([]byte, error) {
 				if old.Version > 0 {
 					return nil, nil

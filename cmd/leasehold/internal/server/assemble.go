@@ -62,6 +62,8 @@ type Process struct {
 
 	bulk   *bulk.Server
 	udp    *udp.Server           // nil where leasequery over UDP is off
+	bulk4  *bulk.Server          // nil where DHCPv4 leasequery is off
+	udp4   *udp.Server           // the same
 	tls    *starttls.Credentials // nil where TLS is off
 	health *health.Server
 
@@ -190,12 +192,17 @@ func (n *Process) assembleServices(machine *fsm.FSM, registry *prometheus.Regist
 	answering := n.budget.fit(BulkConfig(n.cfg, n.tls), daemon.OpenFiles(), n.log)
 	n.queries = querylog.New()
 	answering.Answering, answering.Queries = n.node.Ready(), n.queries
-	n.bulk = bulk.New(answering, engine, requestors, n.log.With("part", "bulk"), bulk.NewMetrics(registry))
-	n.assembleUDP(engine, requestors, registry)
+	overTCP, overUDP := bulk.NewMetrics(registry), (*udp.Metrics)(nil)
+	if len(n.listeners.udp) > 0 || n.listeners.udp4 != nil {
+		overUDP = udp.NewMetrics(registry)
+	}
+	n.bulk = bulk.New(answering, engine, requestors, n.log.With("part", "bulk"), overTCP)
+	n.assembleUDP(engine, requestors, overUDP)
+	n.assembleIPv4(engine, requestors, overTCP, overUDP)
 	n.relays = relays.NewService(relays.Config{Node: n.node, Dialer: n.pool, Queries: n.queries, Policy: n.rules.inForce})
 	adminv1.RegisterRelaysServer(n.rpc, n.relays)
 	n.node.EnforceDocument(fsm.DocumentPolicy, n.enforcePolicy)
-	policies := &policy.Service{Node: n.node, Dialer: n.pool, Store: n.rules.store, Connected: n.bulk.Connections,
+	policies := &policy.Service{Node: n.node, Dialer: n.pool, Store: n.rules.store, Connected: n.connections, Level: machine.Level, IPv4: n.bulk4 != nil,
 		File: func() config.Policy { return n.now.Load().Policy() }}
 	adminv1.RegisterPolicyServer(n.rpc, policies)
 	n.assembleMonitor(policies, registry)

@@ -25,21 +25,26 @@ type budget struct {
 	http, grpc, gossip connlimit.Limit
 	reserved           int // for all but relays
 	strangers          int // tls.max_strangers, lowered to what fits; like that key it counts until the next start
+	families           int // each has a TCP server with the limits of bulk
 }
 
 func newBudget(cfg *config.Config, files int) budget {
 	grpc := min(max(files/4, 16), 4096)
 	b := budget{
-		http:   daemon.HTTPLimit(files),
-		grpc:   connlimit.Limit{Total: grpc, PerPeer: grpc / 2},
-		gossip: connlimit.Limit{Total: gossipConns, PerPeer: gossipConns / 2},
+		http:     daemon.HTTPLimit(files),
+		grpc:     connlimit.Limit{Total: grpc, PerPeer: grpc / 2},
+		gossip:   connlimit.Limit{Total: gossipConns, PerPeer: gossipConns / 2},
+		families: 1,
 	}
 	b.reserved = ownFiles + closingBulk + b.http.Total + b.grpc.Total + b.gossip.Total
 	if cfg.UDP.Enabled {
 		b.reserved += cmp.Or(cfg.UDP.Sockets, runtime.GOMAXPROCS(0)) + len(cfg.UDP.Multicast)
 	}
+	if cfg.Leasequery.ListenIPv4.IsValid() {
+		b.families, b.reserved = 2, b.reserved+closingBulk+2
+	}
 	if left := files - b.reserved; cfg.TLS.Mode != config.TLSOff {
-		b.strangers = min(cfg.TLS.MaxStrangers, max(left-cfg.Bulk.MaxConnections, left/4, 1))
+		b.strangers = min(cfg.TLS.MaxStrangers, max(left-b.families*cfg.Bulk.MaxConnections, left/4, 1))
 	}
 	return b
 }
@@ -50,7 +55,7 @@ func (b budget) fit(c bulk.Config, files int, log *slog.Logger) bulk.Config {
 	if c.TLS.Credentials != nil {
 		strangers = max(c.TLS.MaxStrangers, 0)
 	}
-	needed := b.reserved + strangers + c.MaxConnections + c.MaxWaiting
+	needed := b.reserved + strangers + b.families*(c.MaxConnections+c.MaxWaiting)
 	level := slog.LevelWarn
 	lower := func(key string, limit *int, to int) {
 		if to < *limit {
@@ -62,15 +67,15 @@ func (b budget) fit(c bulk.Config, files int, log *slog.Logger) bulk.Config {
 	if strangers > 0 && b.strangers > 0 {
 		lower("tls.max_strangers", &c.TLS.MaxStrangers, b.strangers)
 	}
-	configured := c.MaxConnections
-	lower("bulk.max_connections", &c.MaxConnections, max(files-b.reserved-b.strangers, minRelays))
+	configured, left := c.MaxConnections, (files-b.reserved-b.strangers)/b.families
+	lower("bulk.max_connections", &c.MaxConnections, max(left, minRelays))
 	if c.Active.Enabled && c.MaxConnections < configured {
 		// In the same proportion, but not below half: subscriptions are never idle, and must leave room for the queries with which relays recover.
 		share := int64(min(c.Active.MaxSubscriptions, configured)) * int64(c.MaxConnections) / int64(configured)
 		lower("active.max_subscriptions", &c.Active.MaxSubscriptions, max(int(share), c.MaxConnections/2, 1))
 	}
 	level = slog.LevelInfo // a relay that cannot wait asks again
-	lower("bulk.max_waiting", &c.MaxWaiting, max(files-b.reserved-b.strangers-c.MaxConnections, 0))
+	lower("bulk.max_waiting", &c.MaxWaiting, max(left-c.MaxConnections, 0))
 	return c
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -32,7 +33,9 @@ func (n *Process) drain(hurry <-chan os.Signal, failed chan *daemon.Service) {
 	// reset when it moves.
 	for i, half := range []time.Duration{n.cfg.Drain.Delay / 2, n.cfg.Drain.Delay - n.cfg.Drain.Delay/2} {
 		if i == 1 {
-			n.bulk.Retire()
+			for _, s := range n.bulkServers() {
+				s.Retire()
+			}
 		}
 		if !n.pauseDrain(half, hurry, failed) {
 			return
@@ -71,20 +74,29 @@ func (n *Process) serviceFailed(p *daemon.Service) {
 func (n *Process) endAnswers() {
 	over, cancel := context.WithCancel(context.Background())
 	cancel()
-	n.bulk.Drain(over)
+	var ending sync.WaitGroup
+	for _, s := range n.bulkServers() {
+		ending.Go(func() { s.Drain(over) })
+	}
+	ending.Wait()
 }
 
 // stopBulk stops accepting bulk queries, as the node stops, and lets running answers end, for drain.timeout or until hurry
 // says that they must end now.
-func (n *Process) stopBulk(bulk *daemon.Service, hurry <-chan os.Signal) error {
-	bulk.Cancel()
-	select {
-	case <-bulk.Done:
-	case <-hurry:
-		n.log.Info("received another signal; ending running answers with QueryTerminated")
-		n.endAnswers()
+func (n *Process) stopBulk(servers []*daemon.Service, hurry <-chan os.Signal) (err error) {
+	for _, s := range servers {
+		s.Cancel()
 	}
-	return bulk.Stop()
+	for _, s := range servers {
+		select {
+		case <-s.Done:
+		case <-hurry:
+			n.log.Info("received another signal; ending running answers with QueryTerminated")
+			n.endAnswers()
+		}
+		err = errors.Join(err, s.Stop())
+	}
+	return err
 }
 
 // stopMargin is what a planned stop may take beside drain.delay and drain.timeout: the end of broken-off answers, the handover
@@ -96,8 +108,8 @@ const stopMargin = 40 * time.Second
 func (n *Process) stopAll(parts services, hurry <-chan os.Signal) error {
 	n.ingest.Stop()
 	var err error
-	if parts.udp != nil {
-		err = parts.udp.Stop()
+	for _, s := range parts.udp {
+		err = errors.Join(err, s.Stop())
 	}
 	err = errors.Join(err, n.stopBulk(parts.bulk, hurry))
 	n.log.Info("answers have ended; closing the log", "drained", n.drained().Round(time.Millisecond))

@@ -62,6 +62,10 @@ func (n *Process) facts() *adminv1.NodeFacts {
 
 // limits describes the settings that a relay notices when it moves to the node. Some count only from a start on.
 func limits(started, now *config.Config) string {
-	return fmt.Sprintf("bulk.max_connections %d, udp.enabled %t, tls.mode %s, active.enabled %t, active.sensitive_options %v",
+	text := fmt.Sprintf("bulk.max_connections %d, udp.enabled %t, tls.mode %s, active.enabled %t, active.sensitive_options %v",
 		now.Bulk.MaxConnections, started.UDP.Enabled, started.TLS.Mode, started.Active.Enabled, now.Active.Sensitive)
+	if started.Leasequery.ListenIPv4.IsValid() {
+		text += ", leasequery.listen_ipv4 is set"
+	}
+	return text
 }

@@ -24,6 +24,8 @@ type listeners struct {
 	raft, grpc, http, leasequery net.Listener
 	udp                          []*net.UDPConn // none where leasequery over UDP is off
 	raw6                         *net.IPConn    // nil where that or udp.raw_fragments is off, or it may not be opened
+	tcp4                         net.Listener   // nil where DHCPv4 leasequery is off
+	udp4                         *net.UDPConn
 }
 
 // listen opens every socket of the node, so that a port that is taken is reported before anything runs.
@@ -59,7 +61,9 @@ func listen(ctx context.Context, cfg config.Config, log *slog.Logger) (l listene
 		}
 		l.leasequery = joinListeners(l.leasequery, more)
 	}
-	l.udp, err = listenUDP(cfg, l.leasequery.Addr())
+	if l.udp, err = listenUDP(cfg, l.leasequery.Addr()); err == nil && cfg.Leasequery.ListenIPv4.IsValid() {
+		err = l.listenIPv4(ctx, cfg.Leasequery.ListenIPv4, log)
+	}
 	return l, err
 }
 
@@ -68,14 +72,19 @@ func usesGossip(cfg *config.Config) bool {
 	return len(cfg.Cluster.Join) > 0 || cfg.Cluster.BootstrapExpect != 1
 }
 
-// listenForRelays also listens at an address that the machine does not have: keepalived gives a virtual one only to a node that is ready.
-func listenForRelays(ctx context.Context, addr string, log *slog.Logger) (net.Listener, error) {
-	l, err := net.Listen("tcp", addr)
+// listenFreely also listens at an address that the machine does not have: keepalived gives a virtual one only to a node that is ready.
+func listenFreely(ctx context.Context, network, key, addr string, log *slog.Logger) (net.Listener, error) {
+	l, err := net.Listen(network, addr)
 	if errors.Is(err, syscall.EADDRNOTAVAIL) {
-		if l, err = (&net.ListenConfig{Control: freeBind}).Listen(ctx, "tcp", addr); err == nil {
-			log.Warn("this machine does not have the address of leasequery.listen now; the node answers there when it comes, as a virtual address does", "address", addr)
+		if l, err = (&net.ListenConfig{Control: freeBind}).Listen(ctx, network, addr); err == nil {
+			log.Warn("this machine does not have the address of "+key+" now; the node answers there when it comes, as a virtual address does", "address", addr)
 		}
 	}
+	return l, err
+}
+
+func listenForRelays(ctx context.Context, addr string, log *slog.Logger) (net.Listener, error) {
+	l, err := listenFreely(ctx, "tcp", "leasequery.listen", addr, log)
 	if err != nil {
 		return nil, fmt.Errorf("listen for leasequery: %w%s", err, listenHint("leasequery", err))
 	}
@@ -133,13 +142,16 @@ func listenHint(name string, err error) string {
 }
 
 func (l *listeners) close() {
-	for _, x := range []net.Listener{l.raft, l.grpc, l.http, l.leasequery} {
+	for _, x := range []net.Listener{l.raft, l.grpc, l.http, l.leasequery, l.tcp4} {
 		if x != nil {
 			x.Close()
 		}
 	}
 	for _, c := range l.udp {
 		c.Close()
+	}
+	if l.udp4 != nil {
+		l.udp4.Close()
 	}
 	if l.raw6 != nil {
 		l.raw6.Close()

@@ -93,5 +93,9 @@ func (n *Process) reconfigure(cluster config.Policy, cfg *config.Config, log *sl
 	if n.udp != nil {
 		n.udp.Reconfigure(udpConfig(*cfg), requestors)
 	}
+	if n.bulk4 != nil {
+		n.bulk4.Reconfigure(n.bulkConfigIPv4(cfg), requestors)
+		n.udp4.Reconfigure(udpConfig(*cfg), requestors)
+	}
 	return nil
 }

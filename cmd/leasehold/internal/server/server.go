@@ -76,20 +76,20 @@ func runServer(ctx context.Context, cfg config.Config, from *origin, version str
 
 // services are the servers of the process.
 type services struct {
-	http, rpc, node, bulk *daemon.Service
-	tls                   *daemon.Service // nil where TLS with relays is off
-	clusterTLS            *daemon.Service // nil where TLS on the cluster's own ports is off
-	udp                   *daemon.Service // nil where leasequery over UDP is off
+	http, rpc, node *daemon.Service
+	bulk, udp       []*daemon.Service // one for each family that is on
+	tls             *daemon.Service   // nil where TLS with relays is off
+	clusterTLS      *daemon.Service   // nil where TLS on the cluster's own ports is off
 }
 
 // run runs everything that the process is made of until ctx ends, and then stops it in order. A hangup reads files again.
 func (n *Process) run(ctx context.Context, hangup <-chan os.Signal) error {
-	failed := make(chan *daemon.Service, 8)
+	failed := make(chan *daemon.Service, 10)
 	p := services{
 		http: daemon.Start("http", failed, func(c context.Context) error { return n.health.Run(c, n.listeners.http) }),
 		rpc:  daemon.Start("grpc", failed, func(c context.Context) error { return n.rpc.Run(c, n.listeners.grpc) }),
 		node: daemon.Start("node", failed, n.node.Run),
-		bulk: daemon.Start("bulk leasequery", failed, func(c context.Context) error { return n.bulk.Run(c, n.listeners.leasequery) }),
+		bulk: []*daemon.Service{daemon.Start("bulk leasequery", failed, func(c context.Context) error { return n.bulk.Run(c, n.listeners.leasequery) })},
 	}
 	if n.tls != nil {
 		p.tls = daemon.Start("TLS files", failed, n.tls.Run)
@@ -98,7 +98,12 @@ func (n *Process) run(ctx context.Context, hangup <-chan os.Signal) error {
 		p.clusterTLS = daemon.Start("TLS files of the cluster", failed, n.security.credentials.Run)
 	}
 	if n.udp != nil {
-		p.udp = daemon.Start("leasequery over UDP", failed, func(c context.Context) error { return n.udp.Run(c, n.listeners.udp...) })
+		p.udp = append(p.udp, daemon.Start("leasequery over UDP", failed, func(c context.Context) error { return n.udp.Run(c, n.listeners.udp...) }))
+	}
+	if n.bulk4 != nil {
+		n.log.Info("listening for DHCPv4 leasequery", "address", n.listeners.tcp4.Addr().String())
+		p.bulk = append(p.bulk, daemon.Start("DHCPv4 bulk leasequery", failed, func(c context.Context) error { return n.bulk4.Run(c, n.listeners.tcp4) }))
+		p.udp = append(p.udp, daemon.Start("DHCPv4 leasequery over UDP", failed, func(c context.Context) error { return n.udp4.Run(c, n.listeners.udp4) }))
 	}
 	watch, endWatch := context.WithCancel(context.Background())
 	var watching sync.WaitGroup

@@ -9,8 +9,6 @@ import (
 	"net/netip"
 	"syscall"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/udp"
@@ -55,7 +53,7 @@ func udpConfig(cfg config.Config) udp.Config {
 }
 
 // assembleUDP builds what answers over UDP, if anything does.
-func (n *Process) assembleUDP(engine *leasequery.Engine, policy *leasequery.Policy, registry *prometheus.Registry) {
+func (n *Process) assembleUDP(engine *leasequery.Engine, policy *leasequery.Policy, metrics *udp.Metrics) {
 	if len(n.listeners.udp) == 0 {
 		return
 	}
@@ -65,5 +63,5 @@ func (n *Process) assembleUDP(engine *leasequery.Engine, policy *leasequery.Poli
 		c.Leader = n.node.IsLeader
 	}
 	c.Raw = n.listeners.raw6
-	n.udp = udp.New(c, engine, policy, n.log.With("part", "udp"), udp.NewMetrics(registry))
+	n.udp = udp.New(c, engine, policy, n.log.With("part", "udp"), metrics)
 }

@@ -1,0 +1,56 @@
+package config
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/leasehold/leasehold/protocol/leasequery"
+)
+
+// ipv4 checks what a node's file says about DHCPv4 leasequery.
+func (c *checker) ipv4(cfg *Config) {
+	const key = "leasequery.listen_ipv4"
+	c.optionsIPv4("sensitive_options_ipv4", cfg.SensitiveIPv4)
+	at := cfg.Leasequery.ListenIPv4
+	if !at.IsValid() {
+		return
+	}
+	if a := at.Addr(); !a.Is4() || a.IsMulticast() || a == netip.AddrFrom4([4]byte{255, 255, 255, 255}) {
+		c.errorf(key, `%v is not an IPv4 address of a machine: want ADDRESS:PORT, such as "192.0.2.67:67" or "0.0.0.0:67"`, a)
+	}
+	if cfg.TLS.Mode == TLSRequired {
+		c.warnf(key, "DHCPv4 leasequery has no TLS: in spite of tls.mode, requestors get IPv4 leases in clear text")
+	}
+	for i := range cfg.Requestors {
+		if cfg.Requestors[i].SeesNoIPv4() {
+			c.errorf(fmt.Sprintf("requestors[%d].restricted", i), "%s", NoIPv4)
+		}
+	}
+}
+
+// NoIPv4 is what is wrong with a stanza for which SeesNoIPv4 is true.
+const NoIPv4 = "can match no IPv4 lease, because DHCPv4 servers do not store the relay's address: add IPv4 prefixes to links, or relay_ids; " +
+	"or remove the IPv4 prefixes of this requestor"
+
+// SeesNoIPv4 reports whether a stanza lets IPv4 addresses ask, but restricts them to what no IPv4 lease can match. Nodes refuse their
+// DHCPv4 queries.
+func (r *Requestor) SeesNoIPv4() bool {
+	return r.Restricted != nil && slices.ContainsFunc(r.Prefixes, func(p netip.Prefix) bool { return p.Addr().Is4() }) &&
+		!(&leasequery.Restriction{Links: r.Restricted.Links, RelayIDs: r.Restricted.RelayIDBytes()}).MatchesIPv4()
+}
+
+// HasIPv4Keys reports whether a policy has a key or a value that versions without DHCPv4 do not know.
+func (p *Policy) HasIPv4Keys() bool {
+	return len(p.SensitiveIPv4) > 0 || slices.ContainsFunc(p.Requestors, func(r Requestor) bool {
+		return len(r.SensitiveIPv4) > 0 || slices.Contains(r.QueryTypes, "mac") || slices.Contains(r.QueryTypes, "all")
+	})
+}
+
+func (c *checker) optionsIPv4(key string, codes []uint16) {
+	for i, code := range codes {
+		if code < 1 || code > 254 {
+			c.errorf(fmt.Sprintf("%s[%d]", key, i), "%d, want the code of a DHCPv4 option: 1 to 254", code)
+		}
+	}
+}
