@@ -41,35 +41,31 @@ func (a *attempt) run(ctx context.Context) {
 	}
 }
 
+// asker asks the server of an attempt, and calls its method found with each message that has a client.
+type asker func(ctx context.Context, a *attempt) error
+
 func (a *attempt) ask(ctx context.Context) error {
-	config, sink := a.race.config, a.keep
-	if config.Stream {
-		sink = a.handOver
-	}
-	if _, err := config.Keep.query(ctx, a.target, config, a.markAlive, a.race.query, sink); err != nil {
+	if err := a.race.exchange(ctx, a); err != nil {
 		return err
 	}
-	if config.Stream && !a.race.claim(a) { // complete, and perhaps empty
+	if a.race.config.Stream && !a.race.claim(a) { // complete, and perhaps empty
 		return errSuperseded
 	}
 	return nil
 }
 
-// keep stores one message of the server's answer.
-func (a *attempt) keep(message []byte, _ *Client) error {
-	if err := a.spool.add(message); err != nil {
-		return &sinkError{err}
-	}
-	return nil
-}
-
-// handOver gives a client of the server's answer to the caller as soon as it comes. After the first one no other attempt may
-// do so.
-func (a *attempt) handOver(_ []byte, client *Client) error {
-	if !a.race.claim(a) {
+// found takes one message of the server's answer, and stores it. With Config.Stream it calls handOver instead: after the first call no
+// other attempt may do so.
+func (a *attempt) found(message []byte, handOver func() error) (err error) {
+	switch {
+	case !a.race.config.Stream:
+		err = a.spool.add(message)
+	case !a.race.claim(a):
 		return errSuperseded
+	default:
+		err = handOver()
 	}
-	if err := a.race.each(client); err != nil {
+	if err != nil {
 		return &sinkError{err}
 	}
 	return nil
@@ -82,8 +78,7 @@ func (a *attempt) replay() error {
 		return err
 	}
 	frames := dhcpv6.NewReader(r, make([]byte, readBuffer))
-	client := Client{tolerant: a.race.config.Tolerant}
-	for first := true; ; first = false {
+	for {
 		frame, err := frames.Next()
 		if errors.Is(err, io.EOF) {
 			return nil
@@ -91,11 +86,7 @@ func (a *attempt) replay() error {
 		if err != nil {
 			return fmt.Errorf("read the stored answer: %w", err)
 		}
-		m, flaw := open(frame)
-		if _, err := client.parseAnswer(m, flaw, first); err != nil {
-			return fmt.Errorf("read the stored answer: %w", err)
-		}
-		if err := a.race.each(&client); err != nil {
+		if err := a.race.replayed(frame); err != nil {
 			return err
 		}
 	}

@@ -10,30 +10,30 @@ import (
 	"time"
 )
 
-// hedgedQuery is one call of QueryAny. It makes an attempt at the next server when all earlier attempts have failed, or have been silent
+// hedgedQuery is one call of QueryAny or Race. It makes an attempt at the next server when all earlier attempts have failed, or have been silent
 // for Config.Patience. Mostly one attempt runs at a time.
 type hedgedQuery struct {
-	config  Config
-	query   Query
-	each    func(*Client) error
-	servers []*server
-	start   time.Time
-	ended   chan *attempt // each attempt, once
-	chosen  atomic.Pointer[attempt]
-	running sync.WaitGroup
-	stop    context.CancelFunc // ends every attempt
+	config   Config
+	exchange asker
+	replayed func(message []byte) error // hands over one message of the complete answer
+	servers  []*server
+	start    time.Time
+	ended    chan *attempt // each attempt, once
+	chosen   atomic.Pointer[attempt]
+	running  sync.WaitGroup
+	stop     context.CancelFunc // ends every attempt
 
 	all    []*attempt // that have not failed
 	failed []Attempt  // in the order in which they did
 }
 
-func newHedgedQuery(given []string, config Config, q Query, each func(*Client) error) (*hedgedQuery, error) {
+func newHedgedQuery(given []string, config Config, ask asker, replayed func([]byte) error) (*hedgedQuery, error) {
 	servers, err := newServers(given, config)
 	if err != nil {
 		return nil, err
 	}
 	return &hedgedQuery{
-		config: config, query: q, each: each, servers: servers, start: time.Now(), ended: make(chan *attempt), stop: func() {},
+		config: config, exchange: ask, replayed: replayed, servers: servers, start: time.Now(), ended: make(chan *attempt), stop: func() {},
 	}, nil
 }
 

@@ -3,6 +3,7 @@ package requestor
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
@@ -15,12 +16,43 @@ import (
 // for all of its addresses, in turn. Without a complete answer the error is *AttemptsError, or wraps the context's, or ErrQuery.
 //
 // With Config.Stream clients are handed over as they come; an answer that breaks off after its first client is then an error at once.
-func QueryAny(ctx context.Context, servers []string, config Config, q Query, each func(*Client) error) (err error) {
+func QueryAny(ctx context.Context, servers []string, config Config, q Query, each func(*Client) error) error {
 	config = config.withDefaults()
 	if _, err := q.message(dhcpv6.TransactionID{}, config.ClientID); err != nil {
 		return err
 	}
-	r, err := newHedgedQuery(servers, config, q, each)
+	client, first := Client{tolerant: config.Tolerant}, true
+	return hedge(ctx, servers, config, func(ctx context.Context, a *attempt) error {
+		_, err := config.Keep.query(ctx, a.target, config, a.markAlive, q, func(message []byte, c *Client) error {
+			return a.found(message, func() error { return each(c) })
+		})
+		return err
+	}, func(message []byte) error {
+		m, flaw := open(message)
+		if _, err := client.parseAnswer(m, flaw, first); err != nil {
+			return fmt.Errorf("read the stored answer: %w", err)
+		}
+		first = false
+		return each(&client)
+	})
+}
+
+// Exchange asks one server, at an address and port, and returns nil when its answer is complete. It calls heard whenever the server sends
+// something, and found with each message for the caller, of 4 to 65,535 octets. It returns the error of found.
+type Exchange func(ctx context.Context, server string, heard func(), found func(message []byte) error) error
+
+// Race is QueryAny for another protocol, such as DHCPv4: ask talks to the servers, and each gets the messages of the answer that counts. A
+// message is valid during the call.
+func Race(ctx context.Context, servers []string, config Config, ask Exchange, each func(message []byte) error) error {
+	return hedge(ctx, servers, config.withDefaults(), func(ctx context.Context, a *attempt) error {
+		return ask(ctx, a.target.address, a.markAlive, func(message []byte) error {
+			return a.found(message, func() error { return each(message) })
+		})
+	}, each)
+}
+
+func hedge(ctx context.Context, servers []string, config Config, ask asker, replayed func([]byte) error) (err error) {
+	r, err := newHedgedQuery(servers, config, ask, replayed)
 	if err != nil {
 		return err
 	}

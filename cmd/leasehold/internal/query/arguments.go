@@ -16,7 +16,7 @@ import (
 // it.
 func arguments(least int) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
-		if len(args) == 3 && slices.Contains(queryTypes, args[0]) {
+		if len(args) == 3 && slices.Contains(cmd.ValidArgs, args[0]) {
 			return fmt.Errorf("%q is one argument too many%s", args[2], behindServer(cmd, args[2], args[:2]...))
 		}
 		return cobra.RangeArgs(least, 2)(cmd, args)

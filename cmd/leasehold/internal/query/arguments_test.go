@@ -15,7 +15,7 @@ func TestMisplacedArgumentsAreExplained(t *testing.T) {
 	for _, tc := range []struct{ args, want string }{
 		{"query 2001:db8::1 [::1]:5547", "If [::1]:5547 is the server: query 2001:db8::1 --server [::1]:5547"},
 		{"query address 2001:db8::1 node1", "If node1 is the server: query address 2001:db8::1 --server node1"},
-		{"query 192.0.2.1", "If 192.0.2.1 is the server: query VALUE --server 192.0.2.1"},
+		{"query 192.0.2.1:547", "If 192.0.2.1:547 is the server: query VALUE --server 192.0.2.1:547"},
 		{"query 2001:db8::1 address", "The type comes first: query address 2001:db8::1"},
 		{"query duid 00:03:00:01:02:00:00:00:00:01", "Leave it out, and the value decides: query 00:03:00:01:02:00:00:00:00:01"},
 		{"query link 2001:db8:1::", "If you mean link-address: query link-address 2001:db8:1::"},

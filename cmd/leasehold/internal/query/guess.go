@@ -37,6 +37,12 @@ func (q guessed) tell(cmd *cobra.Command, given string, meanings int) {
 // run asks what the arguments of `leasehold query` say: a type and a value, or a value alone.
 func (f *QueryFlags) run(cmd *cobra.Command, args []string) error {
 	f.given = args[len(args)-1]
+	if f.udp && f.tcp {
+		return errors.New("--udp and --tcp exclude each other")
+	}
+	if kind, value, ok := f.ipv4Question(args); ok {
+		return f.askIPv4(cmd, kind, value)
+	}
 	if len(args) == 2 {
 		if err := mistyped(cmd, args[0], args[1]); err != nil {
 			return err
@@ -143,8 +149,8 @@ func Guess(value string) ([]guessed, error) {
 		return []guessed{who, link}, nil
 	}
 	if err == nil && len(id) == macOctets {
-		return nil, fmt.Errorf("%s is a MAC address. Relays cannot ask by it, but you can search for it: leasehold find %s",
-			value, binding.FormatDUID(id))
+		return nil, fmt.Errorf("%s is a MAC address. Relays cannot ask by it for IPv6, but you can search for it: leasehold find %[2]s\n"+
+			"For IPv4: leasehold query mac %[2]s", value, binding.FormatDUID(id))
 	}
 	if _, err := cli.ParseRemoteID(value); err == nil {
 		return []guessed{{"remote-id", value, "is a remote-id"}}, nil

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -39,7 +40,8 @@ type QueryFlags struct {
 	patience    time.Duration
 	rounds      int
 	receive     int
-	udp         bool
+	udp, tcp    bool
+	ipv4        bool
 	sourcePort  int
 	tls         cli.TLSFlags
 }
@@ -48,9 +50,9 @@ type QueryFlags struct {
 func QueryCommand() *cobra.Command {
 	var f QueryFlags
 	c := &cobra.Command{
-		Use:     "query [address|client-id|relay-id|link-address|remote-id] VALUE",
+		Use:     "query [address|client-id|relay-id|link-address|remote-id|mac] VALUE",
 		Aliases: []string{"lease"}, // else cobra proposes "leave", one letter away, which removes a node for good
-		Short:   "Ask for leases, as a relay does (RFC 5460, RFC 5007)",
+		Short:   "Ask for leases, as a relay does (RFC 5460, RFC 5007; for IPv4 RFC 4388, RFC 6926)",
 		Long: "Ask for leases by bulk leasequery over TCP. The servers are tried in turn: when a connection fails, ends before\n" +
 			"LEASEQUERY-DONE or brings QueryTerminated, the next server is asked, from the start. When a server is silent for\n" +
 			"--patience, the next one is asked at the same time, and the first complete answer counts. A name stands for all of its\n" +
@@ -63,6 +65,10 @@ func QueryCommand() *cobra.Command {
 			"to be silent.\n\n" +
 			"If you give no type, the value decides: an address, a DUID in hex, a prefix, or ENTERPRISE:HEX of a remote-id. A DUID may\n" +
 			"be a client's or a relay's, and a prefix a client's or a link's: then both are tried in turn, and standard error shows it.\n\n" +
+			"An IPv4 address, the type mac, and -4 ask for IPv4 leases, by DHCPv4 leasequery at port 67. Queries by address, mac, client-id\n" +
+			"and remote-id go over UDP (RFC 4388, RFC 6148), and give one lease. With --tcp, and by relay-id, all matching leases come\n" +
+			"(RFC 6926). `leasehold query all` also lists the free addresses of the pools. Ids are hex, or else text. ISC dhcpd answers only\n" +
+			"to port 67, so to ask it this command needs that port: as root, on a machine without a DHCP server or relay.\n\n" +
 			"Without --server the node of this machine is asked, or the cluster of `leasehold dev`. The examples find leases in\n" +
 			"`leasehold dev --sample`.\n\n" +
 			"Exit status: 0 something found, 3 nothing found, 4 every server answered with an error status, 1 anything else.",
@@ -71,16 +77,21 @@ func QueryCommand() *cobra.Command {
 			"  leasehold query relay-id 000200007ed9626e672d612d3031 --relay-data --json\n" +
 			"  leasehold query link-address 2001:db8:1003::1\n" +
 			"  leasehold query remote-id 32473:6f6c74312f312f302f30\n" +
-			"  leasehold query address 2001:db8:1000::1001 --server 2001:db8::1,2001:db8::2",
+			"  leasehold query address 2001:db8:1000::1001 --server 2001:db8::1,2001:db8::2\n" +
+			"  leasehold query 198.51.100.7 --server 192.0.2.67\n" +
+			"  leasehold query mac 02:00:5e:00:53:01 --server 192.0.2.67\n" +
+			"  leasehold query all -4 --json --server 192.0.2.67",
 		Args:      arguments(1),
-		ValidArgs: queryTypes,
+		ValidArgs: slices.Concat(queryTypes, []string{"mac", "all"}),
 		RunE:      func(cmd *cobra.Command, args []string) error { return f.run(cmd, args) },
 	}
 	fl := c.Flags()
-	fl.StringSliceVar(&f.servers, "server", []string{cli.DefaultServer}, "servers, host or host:port (547 without one), tried in turn; without any, a cluster of leasehold dev is found too")
+	fl.StringSliceVar(&f.servers, "server", []string{cli.DefaultServer}, "servers, host or host:port (547 without one; for IPv4 67), tried in turn; without any, a cluster of leasehold dev is found too")
 	fl.StringVar(&f.Link, "link", "", "only clients on the link of this address or prefix")
 	fl.BoolVar(&f.udp, "udp", false, "ask over UDP (RFC 5007): by address and by client-id only")
-	fl.IntVar(&f.sourcePort, "source-port", requestor.ClientPort, "with --udp: the port to ask from, if it is available; 0: any free one")
+	fl.BoolVar(&f.tcp, "tcp", false, "ask over TCP, which IPv4 does not by default (RFC 6926)")
+	fl.BoolVarP(&f.ipv4, "ipv4", "4", false, "ask for IPv4 leases, by DHCPv4 leasequery")
+	fl.IntVar(&f.sourcePort, "source-port", requestor.ClientPort, "with --udp: the port to ask from, if it is available; 0, and for IPv4 the default: any free one")
 	fl.BoolVar(&f.relayData, "relay-data", false, "ask for the relays that forwarded each client's message")
 	fl.BoolVar(&f.json, "json", false, "print one JSON object a line for each client")
 	fl.BoolVar(&f.stream, "stream", false, "print clients as they come, and a status line on standard error at the end")
