@@ -141,7 +141,7 @@ func TestPagesNameRealMetrics(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, name := range regexp.MustCompile(`leasehold_[a-z_]+[a-z]`).FindAllString(string(text), -1) {
+		for _, name := range regexp.MustCompile(`leasehold_[a-z0-9_]+[a-z]`).FindAllString(string(text), -1) {
 			if name == "leasehold_node" { // Compose's name of a volume
 				continue
 			}
