@@ -52,12 +52,16 @@ func (s *Store) keepInfo(e, old *entry) {
 
 // supplyInfo gives the lease in force k the option 82 of e, a report of the same lease that has lost against it, if k has none or an older one.
 func (s *Store) supplyInfo(k *known, e *entry) outcome {
-	old, ok := s.entryAt(move{k.place, k.duid, k.entry.order()}) // its reporters may have changed
+	at := move{k.place, k.duid, k.entry.order()}
+	old, ok := s.entryAt(at) // its reporters may have changed
 	l, info := lease4(old.options), lease4(e.options).RelayAgentInfo
 	switch {
-	case !ok || len(info) == 0 || e.keptInfo() || bytes.Equal(info, l.RelayAgentInfo) || !e.lastsUntil(old.lt):
+	case !ok || len(info) == 0 || e.keptInfo() || !e.lastsUntil(old.lt):
 		return ignored
 	case len(l.RelayAgentInfo) > 0 && (!old.keptInfo() || e.infoTime() < old.infoTime()):
+		return ignored
+	case bytes.Equal(info, l.RelayAgentInfo):
+		s.edit(at, func(x *entry) { x.preferred = e.infoTime() })
 		return ignored
 	}
 	next := old

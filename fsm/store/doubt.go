@@ -21,6 +21,7 @@ type trust struct {
 	vouched   binding.Time // until when; 0: it never was; never: a command has stated everything, and no agent is expected
 	lostUntil binding.Time // until when leases may run that the server has lost, and the cluster never had
 	longest   uint32       // the longest finite lease time that the source has reported, in seconds
+	recalled  bool         // whether the newest full statement has repeated a lease that was reported while the leader vouched
 }
 
 func (t *trust) holds(now binding.Time) bool { return t.lostUntil <= now && now < t.vouched }
@@ -69,7 +70,7 @@ func (s *Store) judgeTrust(src *source, st *statement, end StatementEnd) {
 // gave meanwhile. That is so if st, the first statement of a new session, has nothing from the time before: neither the memory, nor a lease, nor
 // older data. If the age of the data is not known, leases must also be missing.
 func (s *Store) mayHaveLost(src *source, st *statement, end StatementEnd) bool {
-	if st.All || slices.ContainsFunc(st.seen[:], func(p proof) bool { return p.any }) {
+	if st.All || src.trust.recalled {
 		return false
 	}
 	missing := false

@@ -146,7 +146,8 @@ func (x *restorer) source() error {
 	src.swept.duid = bytes.Clone(x.next(int(x.u8())))
 	if flags&flagIPv4 != 0 {
 		src.family = binding.IPv4
-		src.trust = trust{vouched: binding.Time(x.u64()), lostUntil: binding.Time(x.u64()), longest: binary.LittleEndian.Uint32(x.next(4))}
+		src.trust = trust{vouched: binding.Time(x.u64()), lostUntil: binding.Time(x.u64()), longest: binary.LittleEndian.Uint32(x.next(4)),
+			recalled: flags&flagRecalled != 0}
 	}
 	return x.err
 }

@@ -176,6 +176,7 @@ func (src *source) repeat(old *entry, e *entry) {
 	case d < 0:
 		p.back = true
 	case d == 0:
+		src.trust.recalled = src.trust.recalled || markTime(old.mark) < src.trust.vouched
 		// What this session was told after its earlier statement the server may have given after it had lost the rest. An earlier session has
 		// seen no server begin again without making a statement.
 		if of := src.of(old.gen); of != nil && of.Epoch == src.speaker.Epoch && of.precedes(old) {
@@ -215,7 +216,7 @@ func (s *Store) BeginStatement(index uint64, clock binding.Time, name string, st
 	if src == nil || st.IPv4 && !s.adopt(src, binding.IPv4) {
 		return
 	}
-	if !st.Once && src.trust.vouched == never {
+	if src.trust.recalled = false; !st.Once && src.trust.vouched == never {
 		src.trust.vouched = s.clock // an agent takes over from a command
 	}
 	src.statements = slices.Clone(src.statements) // views have what was

@@ -24,7 +24,7 @@ import (
 //	sources      2   how many; then each, by number:
 //	  name           2 octets of length, then the name
 //	  generation 1
-//	  flags      1   1 resyncing, 2 sweeping, 4 its resync states the links, 8 IPv4
+//	  flags      1   1 resyncing, 2 sweeping, 4 its resync states the links, 8 IPv4, 16 recalled (see trust)
 //	  last       8   end of its last resync
 //	  swept          how far its sweep has got: place 8, kind 1, address 16, length 1, mark 8, DUID behind 1 octet of length
 //	  trust          of an IPv4 source: vouched 8, lost until 8, longest 4
@@ -44,6 +44,7 @@ const (
 	flagSweeping  = 2
 	flagLinks     = 4
 	flagIPv4      = 8
+	flagRecalled  = 16
 )
 
 // snapshotWriter gathers what is written and counts it.
@@ -122,7 +123,7 @@ func (s *snapshotWriter) header(st *state, table []byte) {
 func appendSource(b []byte, src *source) []byte {
 	b = binary.LittleEndian.AppendUint16(b, uint16(len(src.name)))
 	b = append(b, src.name...)
-	b = append(b, src.gen, flagsOf(src.resyncing, src.sweeping, src.links, src.family == binding.IPv4))
+	b = append(b, src.gen, flagsOf(src.resyncing, src.sweeping, src.links, src.family == binding.IPv4, src.trust.recalled))
 	b = binary.LittleEndian.AppendUint64(b, uint64(src.lastResync))
 	at := &src.swept
 	b = binary.LittleEndian.AppendUint64(b, at.place)
