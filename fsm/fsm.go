@@ -161,6 +161,10 @@ type SourceState struct {
 	LastBatch  binding.Time // the clock of its newest batch
 	LastResync binding.Time // the clock at which its newest complete resync ended; 0 for never
 	Epochs     []EpochState // oldest first, by their newest batch
+
+	Family    binding.Family
+	Vouched   binding.Time // of an IPv4 source: see store.Source
+	LostUntil binding.Time // likewise
 }
 
 // EpochState is how far one run of a source's feeder has got.
@@ -185,7 +189,8 @@ func (f *FSM) Sources() []SourceState {
 	}
 	for name, src := range f.sources {
 		k := known[name]
-		s := SourceState{Name: name, Bindings: k.Bindings, Resyncing: k.Resyncing, Sweeping: k.Sweeping, LastBatch: src.last, LastResync: k.LastResync}
+		s := SourceState{Name: name, Bindings: k.Bindings, Resyncing: k.Resyncing, Sweeping: k.Sweeping, LastBatch: src.last, LastResync: k.LastResync,
+			Family: k.Family, Vouched: k.Vouched, LostUntil: k.LostUntil}
 		for _, e := range src.epochs {
 			s.Epochs = append(s.Epochs, EpochState{e.epoch, e.applied})
 		}

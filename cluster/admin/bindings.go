@@ -90,6 +90,9 @@ func (s *Service) view(ctx context.Context, consistent bool) (*store.View, error
 	return view, nil
 }
 
+// ethernet is the hardware type of a MAC address.
+const ethernet = 1
+
 // listQuery turns an operator's filters into what a view can select by; ok is false where nothing can match.
 func listQuery(v *store.View, r *adminv1.ListBindingsRequest) (q binding.Query, ok bool, err error) {
 	if r.GetLink() != "" {
@@ -107,6 +110,7 @@ func listQuery(v *store.View, r *adminv1.ListBindingsRequest) (q binding.Query, 
 		value []byte
 	}{
 		{binding.ByAddress, r.GetAddress()}, {binding.ByClientID, r.GetDuid()}, {binding.ByRelayID, r.GetRelayId()}, {binding.ByRemoteID, r.GetRemoteId()},
+		{binding.ByMAC, binding.AppendDUID4(nil, ethernet, r.GetMac(), nil)},
 	} {
 		if len(x.value) > 0 {
 			subjects++
@@ -114,7 +118,7 @@ func listQuery(v *store.View, r *adminv1.ListBindingsRequest) (q binding.Query, 
 		}
 	}
 	if subjects > 1 {
-		return q, false, fmt.Errorf("%w: set only one of address, duid, relay_id and remote_id", cluster.ErrInvalid)
+		return q, false, fmt.Errorf("%w: set only one of address, duid, relay_id, remote_id and mac", cluster.ErrInvalid)
 	}
 	if subjects == 0 && len(q.Links) > 0 {
 		q.By = binding.ByLinkAddress
@@ -123,8 +127,8 @@ func listQuery(v *store.View, r *adminv1.ListBindingsRequest) (q binding.Query, 
 		return q, true, nil
 	}
 	a, isAddr := netip.AddrFromSlice(r.GetAddress())
-	if !isAddr || !a.Is6() {
-		return q, false, fmt.Errorf("%w: address of %d octets, want 16", cluster.ErrInvalid, len(r.GetAddress()))
+	if !isAddr {
+		return q, false, fmt.Errorf("%w: address of %d octets, want 16 or 4", cluster.ErrInvalid, len(r.GetAddress()))
 	}
 	if q.Key, _, ok = v.FindAddress(a); !ok {
 		q.Key, _, ok = v.FindDelegated(a)
@@ -151,7 +155,20 @@ func (l *lister) list(r *adminv1.ListBindingsRequest) error {
 	if err != nil || !ok {
 		return err
 	}
+	families, ok := map[uint32][]binding.Family{0: {binding.IPv4, binding.IPv6}, 4: {binding.IPv4}, 6: {binding.IPv6}}[r.GetIpVersion()]
+	if !ok {
+		return fmt.Errorf("%w: ip_version %d, want 0, 4 or 6", cluster.ErrInvalid, r.GetIpVersion())
+	}
 	l.query = query
+	for _, l.query.Family = range families {
+		if err := l.listFamily(); err != nil {
+			return err
+		}
+	}
+	return l.flush()
+}
+
+func (l *lister) listFamily() error {
 	for cursor := l.view.Select(l.query); cursor.Next(&l.client); {
 		if err := l.stream.Context().Err(); err != nil {
 			return err
@@ -165,7 +182,7 @@ func (l *lister) list(r *adminv1.ListBindingsRequest) error {
 			}
 		}
 	}
-	return l.flush()
+	return nil
 }
 
 // matches reports whether an entry of a selected client is itself what the operator asked for, and in force.
@@ -176,12 +193,17 @@ func (l *lister) matches(e *binding.Entry) bool {
 	if l.source != "" && l.view.SourceName(e.Source) != l.source {
 		return false
 	}
-	switch l.query.By {
-	case binding.ByAddress:
+	switch by, a := l.query.By, e.Prefix.Addr(); {
+	case binding.FamilyOf(a) != l.query.Family: // an address or a MAC address selects in its own family
+		return false
+	case by == binding.ByAddress:
 		return e.Prefix == l.query.Key.Prefix && (e.Kind == binding.PD) == l.query.Key.Delegated
-	case binding.ByRelayID:
+	case a.Is4():
+		lease := binding.ReadLease4(a, l.client.DUID, e.Options)
+		return by == binding.ByMAC || bytes.Equal(lease.ID(by), l.query.Value)
+	case by == binding.ByRelayID:
 		return e.Chain.HasRelayID(l.query.Value)
-	case binding.ByRemoteID:
+	case by == binding.ByRemoteID:
 		return e.Chain.HasRemoteID(l.query.Value)
 	}
 	return true
@@ -199,6 +221,9 @@ func (l *lister) add(e *binding.Entry, link string) error {
 	} else {
 		b.Address = e.Prefix.Addr().String()
 	}
+	if b.Ipv4 = Lease4(l.client.DUID, e); b.Ipv4 != nil {
+		b.Duid = nil
+	}
 	l.batch.Bindings = append(l.batch.Bindings, b)
 	if l.chains {
 		b.RelayChain = bytes.Clone(e.Chain)
@@ -208,6 +233,16 @@ func (l *lister) add(e *binding.Entry, link string) error {
 		return nil
 	}
 	return l.flush()
+}
+
+// Lease4 returns a copy of what an entry of an IPv4 client says of that client; nil for an IPv6 entry.
+func Lease4(duid []byte, e *binding.Entry) *adminv1.Lease4 {
+	if !e.Prefix.Addr().Is4() {
+		return nil
+	}
+	l := binding.ReadLease4(e.Prefix.Addr(), bytes.Clone(duid), bytes.Clone(e.Options))
+	return &adminv1.Lease4{HardwareType: uint32(l.HardwareType), HardwareAddress: l.HardwareAddress, ClientId: l.ClientID, HostName: l.HostName,
+		VendorClass: l.VendorClass, RelayAgentInfo: l.RelayAgentInfo}
 }
 
 func (l *lister) flush() error {

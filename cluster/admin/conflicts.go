@@ -15,7 +15,7 @@ func (s *Service) ListConflicts(ctx context.Context, r *adminv1.ListConflictsReq
 	known := s.sources.Conflicts()
 	out := &adminv1.ListConflictsResponse{SinceMs: int64(known.Since), Dropped: known.Dropped}
 	for _, c := range known.Rows {
-		p := &adminv1.Conflict{Kind: c.Kind.String(), Why: "older", Lost: claim(c.Lost), Won: claim(c.Won), FirstMs: int64(c.First), LastMs: int64(c.Last)}
+		p := &adminv1.Conflict{Kind: c.Kind.String(), Why: "older", Lost: claim(c.Key, c.Lost), Won: claim(c.Key, c.Won), FirstMs: int64(c.First), LastMs: int64(c.Last)}
 		if c.Tie {
 			p.Why = "tie"
 		}
@@ -29,6 +29,10 @@ func (s *Service) ListConflicts(ctx context.Context, r *adminv1.ListConflictsReq
 	return out, nil
 }
 
-func claim(c binding.Claim) *adminv1.Claim {
-	return &adminv1.Claim{Source: c.Source, Duid: c.DUID, Iaid: c.IAID, Valid: c.Valid, LastTransactionMs: int64(c.LastTransaction), State: c.State.String()}
+func claim(k binding.Key, c binding.Claim) *adminv1.Claim {
+	out := &adminv1.Claim{Source: c.Source, Duid: c.DUID, Iaid: c.IAID, Valid: c.Valid, LastTransactionMs: int64(c.LastTransaction), State: c.State.String()}
+	if a := k.Prefix.Addr(); a.Is4() {
+		out.Duid, out.HardwareAddress = nil, binding.ReadLease4(a, c.DUID, nil).HardwareAddress
+	}
+	return out
 }

@@ -201,7 +201,7 @@ func TestListBindings(t *testing.T) {
 		})
 	}
 	for name, r := range map[string]*adminv1.ListBindingsRequest{
-		"short address": {Address: []byte{1}}, "IPv4": {Address: []byte{192, 0, 2, 1}}, "link": {Link: "eth0"}, "two subjects": {Duid: []byte("x"), RelayId: []byte("y")},
+		"short address": {Address: []byte{1}}, "family": {IpVersion: 5}, "link": {Link: "eth0"}, "two subjects": {Duid: []byte("x"), RelayId: []byte("y")},
 	} {
 		if _, _, err := list(t, g.at(0), r); status.Code(err) != codes.InvalidArgument {
 			t.Errorf("%s: %v, want InvalidArgument", name, err)

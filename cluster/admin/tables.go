@@ -3,7 +3,9 @@ package admin
 import (
 	"context"
 	"fmt"
+	"time"
 
+	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
@@ -36,6 +38,9 @@ func (s *Service) listSources(ctx context.Context, forwarded bool) *adminv1.Sour
 	out := &adminv1.SourcesResponse{}
 	for _, x := range s.sources.Sources() {
 		p := &adminv1.Source{Name: x.Name, Bindings: x.Bindings, LastBatchMs: int64(x.LastBatch), LastResyncMs: int64(x.LastResync), Resyncing: x.Resyncing || x.Sweeping}
+		if p.Ipv4 = x.Family == binding.IPv4; p.Ipv4 {
+			p.Doubt, p.DoubtSinceMs = doubt(x, s.node.Now())
+		}
 		if n := len(x.Epochs); n > 0 {
 			p.Epoch, p.Sequence = x.Epochs[n-1].Epoch, x.Epochs[n-1].Applied
 		}
@@ -43,6 +48,22 @@ func (s *Service) listSources(ctx context.Context, forwarded bool) *adminv1.Sour
 	}
 	s.addAgents(ctx, forwarded, out)
 	return out
+}
+
+// doubt says why an IPv4 source cannot say that an address is free; "" if it can. since is when its agents were last up to date.
+func doubt(x fsm.SourceState, now binding.Time) (why string, since int64) {
+	instant := func(t binding.Time) string { return time.UnixMilli(int64(t)).UTC().Format(time.RFC3339) }
+	switch {
+	case x.LastResync == 0:
+		return "it has not sent a full list of its leases yet", 0
+	case now >= x.Vouched:
+		since := max(x.Vouched, x.LastResync)
+		return "no agent has been up to date since " + instant(since), int64(since)
+	case now < x.LostUntil:
+		return fmt.Sprintf("its server may have lost leases that it gave while no agent ran; these can last until %s. If it has lost none, run: "+
+			"leasehold sources forget %s --missing", instant(x.LostUntil), x.Name), 0
+	}
+	return "", 0
 }
 
 // Links lists the link table for an operator.
@@ -57,14 +78,14 @@ func (s *Service) Links(ctx context.Context, _ *adminv1.LinksRequest) (*adminv1.
 		if ctx.Err() != nil {
 			return nil, fmt.Errorf("count clients of links: %w", context.Cause(ctx))
 		}
-		l := &adminv1.Link{Representative: links.Representative(id).String(), Labels: links.Labels(id)}
+		l := &adminv1.Link{Representative: links.Representative(id).String(), Labels: links.Labels(id), Pools: binding.FormatPools(links.Pools(id))}
 		for _, p := range links.Prefixes(id) {
 			l.Prefixes = append(l.Prefixes, p.String())
 		}
 		for _, a := range links.Relays(id) {
 			l.Relays = append(l.Relays, a.String())
 		}
-		for c := view.Select(binding.Query{By: binding.ByLinkAddress, Links: []binding.LinkID{id}}); c.Next(&client); {
+		for c := view.Select(binding.Query{By: binding.ByLinkAddress, Links: []binding.LinkID{id}, Family: binding.AnyFamily}); c.Next(&client); {
 			l.Clients++
 		}
 		out.Links = append(out.Links, l)

@@ -86,6 +86,12 @@ groups:
         annotations:
           summary: "{{ $labels.subject }}: An agent cannot read its DHCP server: the server has stopped, or its socket or lease file is not where the agent looks."
           description: "Relays miss its new leases, and leases that it has renewed expire here. After a restart, a relay has no route for them. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-unreadable."
+      - alert: LeaseholdSourceInDoubt
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-in-doubt\"})"
+        for: 120s
+        annotations:
+          summary: "{{ $labels.subject }}: A DHCPv4 server may have leases that the cluster does not have: no agent keeps up with it, or it has lost its lease file while no agent ran."
+          description: "Queries for its addresses get no answer unless the cluster has a lease in force. Hosts with a new lease may be blocked, and others when theirs seems to run out. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-in-doubt."
       - alert: LeaseholdSourceSilent
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-silent\"})"
         for: 0s

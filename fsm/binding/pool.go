@@ -3,6 +3,7 @@ package binding
 import (
 	"encoding/binary"
 	"fmt"
+	"math"
 	"math/bits"
 	"net/netip"
 	"strings"
@@ -41,6 +42,30 @@ func AppendPool(dst []netip.Prefix, pool string) ([]netip.Prefix, error) {
 		return dst, fmt.Errorf("pool %q is no range of IPv4 addresses such as 192.0.2.10-192.0.2.99", pool)
 	}
 	return AppendRange(dst, first, last), nil
+}
+
+// FormatPools writes the sorted pools of a link as AppendPool reads them. IPv4 prefixes that touch or overlap become one range.
+func FormatPools(pools []netip.Prefix) (list []string) {
+	for i := 0; i < len(pools); {
+		if !pools[i].Addr().Is4() {
+			list, i = append(list, pools[i].String()), i+1
+			continue
+		}
+		first, last := pools[i].Addr(), lastAddress(pools[i])
+		for i++; i < len(pools) && pools[i].Addr().Prev().Compare(last) <= 0; i++ {
+			if end := lastAddress(pools[i]); last.Less(end) {
+				last = end
+			}
+		}
+		list = append(list, first.String()+"-"+last.String())
+	}
+	return list
+}
+
+func lastAddress(p netip.Prefix) netip.Addr {
+	a := p.Addr().As4()
+	binary.BigEndian.PutUint32(a[:], binary.BigEndian.Uint32(a[:])|math.MaxUint32>>p.Bits())
+	return netip.AddrFrom4(a)
 }
 
 // Vacancy is what the cluster knows of an IPv4 address that has no lease in force (RFC 4388 6.4).

@@ -32,11 +32,6 @@ func (t *trust) granted(valid uint32) {
 	}
 }
 
-// InDoubt reports whether the source's server may have IPv4 leases at the time now that the cluster does not have.
-func (s *Source) InDoubt(now binding.Time) bool {
-	return s.Family == binding.IPv4 && !(&trust{vouched: s.Vouched, lostUntil: s.LostUntil}).holds(now)
-}
-
 // Vouch notes that the agents of the sources with these numbers, which are sorted, keep the cluster up to date. All other sources that agents
 // feed are in doubt from now on.
 func (s *Store) Vouch(index uint64, clock binding.Time, numbers []uint16) {

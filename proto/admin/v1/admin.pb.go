@@ -1051,14 +1051,16 @@ func (x *TransferLeadershipResponse) GetLeader() string {
 
 type ListBindingsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Address       []byte                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"` // 16 octets: the binding of this address, or the prefix that contains it
-	Duid          []byte                 `protobuf:"bytes,2,opt,name=duid,proto3" json:"duid,omitempty"`
+	Address       []byte                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"` // 16 or 4 octets: the binding of this address, or the prefix that contains it
+	Duid          []byte                 `protobuf:"bytes,2,opt,name=duid,proto3" json:"duid,omitempty"`       // IPv4: the client-id
 	RelayId       []byte                 `protobuf:"bytes,3,opt,name=relay_id,json=relayId,proto3" json:"relay_id,omitempty"`
-	RemoteId      []byte                 `protobuf:"bytes,4,opt,name=remote_id,json=remoteId,proto3" json:"remote_id,omitempty"` // enterprise number and remote-id
+	RemoteId      []byte                 `protobuf:"bytes,4,opt,name=remote_id,json=remoteId,proto3" json:"remote_id,omitempty"` // enterprise number and remote-id; IPv4: only the remote-id
 	Link          string                 `protobuf:"bytes,5,opt,name=link,proto3" json:"link,omitempty"`                         // an address on the link
 	Source        string                 `protobuf:"bytes,6,opt,name=source,proto3" json:"source,omitempty"`
 	Consistent    bool                   `protobuf:"varint,7,opt,name=consistent,proto3" json:"consistent,omitempty"`                      // wait until the node has everything committed before the call
 	RelayChains   bool                   `protobuf:"varint,8,opt,name=relay_chains,json=relayChains,proto3" json:"relay_chains,omitempty"` // whether each binding is to have its relay_chain
+	IpVersion     uint32                 `protobuf:"varint,9,opt,name=ip_version,json=ipVersion,proto3" json:"ip_version,omitempty"`       // 4 or 6: only bindings of this family; 0: both
+	Mac           []byte                 `protobuf:"bytes,10,opt,name=mac,proto3" json:"mac,omitempty"`                                    // the Ethernet address of a DHCPv4 client
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1149,6 +1151,20 @@ func (x *ListBindingsRequest) GetRelayChains() bool {
 	return false
 }
 
+func (x *ListBindingsRequest) GetIpVersion() uint32 {
+	if x != nil {
+		return x.IpVersion
+	}
+	return 0
+}
+
+func (x *ListBindingsRequest) GetMac() []byte {
+	if x != nil {
+		return x.Mac
+	}
+	return nil
+}
+
 type ListBindingsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"` // log index of the view, the same in all messages
@@ -1218,7 +1234,8 @@ type Binding struct {
 	RemainingValid     uint32                 `protobuf:"varint,13,opt,name=remaining_valid,json=remainingValid,proto3" json:"remaining_valid,omitempty"`
 	// The relays that it came through, if asked for: the sender's address (16 octets), then for each relay, the one nearest the server first:
 	// hop-count (1), link-address (16), peer-address (16), length of the options (2), options.
-	RelayChain    []byte `protobuf:"bytes,14,opt,name=relay_chain,json=relayChain,proto3" json:"relay_chain,omitempty"`
+	RelayChain    []byte  `protobuf:"bytes,14,opt,name=relay_chain,json=relayChain,proto3" json:"relay_chain,omitempty"`
+	Ipv4          *Lease4 `protobuf:"bytes,15,opt,name=ipv4,proto3" json:"ipv4,omitempty"` // of an IPv4 address, which has neither duid nor iaid
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1351,6 +1368,98 @@ func (x *Binding) GetRelayChain() []byte {
 	return nil
 }
 
+func (x *Binding) GetIpv4() *Lease4 {
+	if x != nil {
+		return x.Ipv4
+	}
+	return nil
+}
+
+// Lease4 is what a DHCPv4 lease says of its client. Options are their values, without code and length.
+type Lease4 struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	HardwareType    uint32                 `protobuf:"varint,1,opt,name=hardware_type,json=hardwareType,proto3" json:"hardware_type,omitempty"`
+	HardwareAddress []byte                 `protobuf:"bytes,2,opt,name=hardware_address,json=hardwareAddress,proto3" json:"hardware_address,omitempty"`
+	ClientId        []byte                 `protobuf:"bytes,3,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`                     // option 61
+	HostName        []byte                 `protobuf:"bytes,4,opt,name=host_name,json=hostName,proto3" json:"host_name,omitempty"`                     // option 12
+	VendorClass     []byte                 `protobuf:"bytes,5,opt,name=vendor_class,json=vendorClass,proto3" json:"vendor_class,omitempty"`            // option 60
+	RelayAgentInfo  []byte                 `protobuf:"bytes,6,opt,name=relay_agent_info,json=relayAgentInfo,proto3" json:"relay_agent_info,omitempty"` // option 82
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *Lease4) Reset() {
+	*x = Lease4{}
+	mi := &file_admin_v1_admin_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Lease4) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Lease4) ProtoMessage() {}
+
+func (x *Lease4) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_v1_admin_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Lease4.ProtoReflect.Descriptor instead.
+func (*Lease4) Descriptor() ([]byte, []int) {
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *Lease4) GetHardwareType() uint32 {
+	if x != nil {
+		return x.HardwareType
+	}
+	return 0
+}
+
+func (x *Lease4) GetHardwareAddress() []byte {
+	if x != nil {
+		return x.HardwareAddress
+	}
+	return nil
+}
+
+func (x *Lease4) GetClientId() []byte {
+	if x != nil {
+		return x.ClientId
+	}
+	return nil
+}
+
+func (x *Lease4) GetHostName() []byte {
+	if x != nil {
+		return x.HostName
+	}
+	return nil
+}
+
+func (x *Lease4) GetVendorClass() []byte {
+	if x != nil {
+		return x.VendorClass
+	}
+	return nil
+}
+
+func (x *Lease4) GetRelayAgentInfo() []byte {
+	if x != nil {
+		return x.RelayAgentInfo
+	}
+	return nil
+}
+
 type ListConflictsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Consistent    bool                   `protobuf:"varint,1,opt,name=consistent,proto3" json:"consistent,omitempty"` // wait until the node has everything committed before the call
@@ -1360,7 +1469,7 @@ type ListConflictsRequest struct {
 
 func (x *ListConflictsRequest) Reset() {
 	*x = ListConflictsRequest{}
-	mi := &file_admin_v1_admin_proto_msgTypes[19]
+	mi := &file_admin_v1_admin_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1372,7 +1481,7 @@ func (x *ListConflictsRequest) String() string {
 func (*ListConflictsRequest) ProtoMessage() {}
 
 func (x *ListConflictsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[19]
+	mi := &file_admin_v1_admin_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1385,7 +1494,7 @@ func (x *ListConflictsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConflictsRequest.ProtoReflect.Descriptor instead.
 func (*ListConflictsRequest) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{19}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListConflictsRequest) GetConsistent() bool {
@@ -1406,7 +1515,7 @@ type ListConflictsResponse struct {
 
 func (x *ListConflictsResponse) Reset() {
 	*x = ListConflictsResponse{}
-	mi := &file_admin_v1_admin_proto_msgTypes[20]
+	mi := &file_admin_v1_admin_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1418,7 +1527,7 @@ func (x *ListConflictsResponse) String() string {
 func (*ListConflictsResponse) ProtoMessage() {}
 
 func (x *ListConflictsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[20]
+	mi := &file_admin_v1_admin_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1431,7 +1540,7 @@ func (x *ListConflictsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConflictsResponse.ProtoReflect.Descriptor instead.
 func (*ListConflictsResponse) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{20}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ListConflictsResponse) GetConflicts() []*Conflict {
@@ -1472,7 +1581,7 @@ type Conflict struct {
 
 func (x *Conflict) Reset() {
 	*x = Conflict{}
-	mi := &file_admin_v1_admin_proto_msgTypes[21]
+	mi := &file_admin_v1_admin_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1484,7 +1593,7 @@ func (x *Conflict) String() string {
 func (*Conflict) ProtoMessage() {}
 
 func (x *Conflict) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[21]
+	mi := &file_admin_v1_admin_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1497,7 +1606,7 @@ func (x *Conflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Conflict.ProtoReflect.Descriptor instead.
 func (*Conflict) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{21}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Conflict) GetAddress() string {
@@ -1565,13 +1674,14 @@ type Claim struct {
 	Valid             uint32                 `protobuf:"varint,4,opt,name=valid,proto3" json:"valid,omitempty"`                                                      // seconds as granted
 	LastTransactionMs int64                  `protobuf:"zigzag64,5,opt,name=last_transaction_ms,json=lastTransactionMs,proto3" json:"last_transaction_ms,omitempty"` // of an end: when it ended
 	State             string                 `protobuf:"bytes,6,opt,name=state,proto3" json:"state,omitempty"`                                                       // active, or why it ended
+	HardwareAddress   []byte                 `protobuf:"bytes,7,opt,name=hardware_address,json=hardwareAddress,proto3" json:"hardware_address,omitempty"`            // of a DHCPv4 client, in place of duid
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Claim) Reset() {
 	*x = Claim{}
-	mi := &file_admin_v1_admin_proto_msgTypes[22]
+	mi := &file_admin_v1_admin_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1583,7 +1693,7 @@ func (x *Claim) String() string {
 func (*Claim) ProtoMessage() {}
 
 func (x *Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[22]
+	mi := &file_admin_v1_admin_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1596,7 +1706,7 @@ func (x *Claim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claim.ProtoReflect.Descriptor instead.
 func (*Claim) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{22}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Claim) GetSource() string {
@@ -1641,6 +1751,13 @@ func (x *Claim) GetState() string {
 	return ""
 }
 
+func (x *Claim) GetHardwareAddress() []byte {
+	if x != nil {
+		return x.HardwareAddress
+	}
+	return nil
+}
+
 type SourcesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Forwarded     bool                   `protobuf:"varint,1,opt,name=forwarded,proto3" json:"forwarded,omitempty"` // set by a node that asks the leader for reports: they are not asked for again
@@ -1650,7 +1767,7 @@ type SourcesRequest struct {
 
 func (x *SourcesRequest) Reset() {
 	*x = SourcesRequest{}
-	mi := &file_admin_v1_admin_proto_msgTypes[23]
+	mi := &file_admin_v1_admin_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1662,7 +1779,7 @@ func (x *SourcesRequest) String() string {
 func (*SourcesRequest) ProtoMessage() {}
 
 func (x *SourcesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[23]
+	mi := &file_admin_v1_admin_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1675,7 +1792,7 @@ func (x *SourcesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SourcesRequest.ProtoReflect.Descriptor instead.
 func (*SourcesRequest) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{23}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SourcesRequest) GetForwarded() bool {
@@ -1696,7 +1813,7 @@ type SourcesResponse struct {
 
 func (x *SourcesResponse) Reset() {
 	*x = SourcesResponse{}
-	mi := &file_admin_v1_admin_proto_msgTypes[24]
+	mi := &file_admin_v1_admin_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1708,7 +1825,7 @@ func (x *SourcesResponse) String() string {
 func (*SourcesResponse) ProtoMessage() {}
 
 func (x *SourcesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[24]
+	mi := &file_admin_v1_admin_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1721,7 +1838,7 @@ func (x *SourcesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SourcesResponse.ProtoReflect.Descriptor instead.
 func (*SourcesResponse) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{24}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *SourcesResponse) GetSources() []*Source {
@@ -1754,14 +1871,17 @@ type Source struct {
 	LastBatchMs   int64                  `protobuf:"zigzag64,5,opt,name=last_batch_ms,json=lastBatchMs,proto3" json:"last_batch_ms,omitempty"`    // cluster time
 	LastResyncMs  int64                  `protobuf:"zigzag64,6,opt,name=last_resync_ms,json=lastResyncMs,proto3" json:"last_resync_ms,omitempty"` // cluster time at which the newest complete resync ended; 0 for never
 	Resyncing     bool                   `protobuf:"varint,7,opt,name=resyncing,proto3" json:"resyncing,omitempty"`
-	Agents        []*Agent               `protobuf:"bytes,8,rep,name=agents,proto3" json:"agents,omitempty"` // that feed it, or did so lately; sorted by instance
+	Agents        []*Agent               `protobuf:"bytes,8,rep,name=agents,proto3" json:"agents,omitempty"`                                       // that feed it, or did so lately; sorted by instance
+	Ipv4          bool                   `protobuf:"varint,9,opt,name=ipv4,proto3" json:"ipv4,omitempty"`                                          // whether it is a DHCPv4 server
+	Doubt         string                 `protobuf:"bytes,10,opt,name=doubt,proto3" json:"doubt,omitempty"`                                        // IPv4: why no node says that one of its addresses is free, for people; empty: they do
+	DoubtSinceMs  int64                  `protobuf:"zigzag64,11,opt,name=doubt_since_ms,json=doubtSinceMs,proto3" json:"doubt_since_ms,omitempty"` // cluster time, if the reason is that no agent is up to date; else 0
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Source) Reset() {
 	*x = Source{}
-	mi := &file_admin_v1_admin_proto_msgTypes[25]
+	mi := &file_admin_v1_admin_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1773,7 +1893,7 @@ func (x *Source) String() string {
 func (*Source) ProtoMessage() {}
 
 func (x *Source) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[25]
+	mi := &file_admin_v1_admin_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1786,7 +1906,7 @@ func (x *Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Source.ProtoReflect.Descriptor instead.
 func (*Source) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{25}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Source) GetName() string {
@@ -1845,6 +1965,27 @@ func (x *Source) GetAgents() []*Agent {
 	return nil
 }
 
+func (x *Source) GetIpv4() bool {
+	if x != nil {
+		return x.Ipv4
+	}
+	return false
+}
+
+func (x *Source) GetDoubt() string {
+	if x != nil {
+		return x.Doubt
+	}
+	return ""
+}
+
+func (x *Source) GetDoubtSinceMs() int64 {
+	if x != nil {
+		return x.DoubtSinceMs
+	}
+	return 0
+}
+
 // Agent is the newest report of an agent. What it measured at itself is as old as the report. Ages and skews are in milliseconds.
 type Agent struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
@@ -1867,7 +2008,7 @@ type Agent struct {
 
 func (x *Agent) Reset() {
 	*x = Agent{}
-	mi := &file_admin_v1_admin_proto_msgTypes[26]
+	mi := &file_admin_v1_admin_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1879,7 +2020,7 @@ func (x *Agent) String() string {
 func (*Agent) ProtoMessage() {}
 
 func (x *Agent) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[26]
+	mi := &file_admin_v1_admin_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1892,7 +2033,7 @@ func (x *Agent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Agent.ProtoReflect.Descriptor instead.
 func (*Agent) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{26}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Agent) GetInstance() string {
@@ -1997,7 +2138,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_admin_v1_admin_proto_msgTypes[27]
+	mi := &file_admin_v1_admin_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2009,7 +2150,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[27]
+	mi := &file_admin_v1_admin_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2022,7 +2163,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{27}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Problem) GetCode() string {
@@ -2051,7 +2192,7 @@ type CertificateEnd struct {
 
 func (x *CertificateEnd) Reset() {
 	*x = CertificateEnd{}
-	mi := &file_admin_v1_admin_proto_msgTypes[28]
+	mi := &file_admin_v1_admin_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2063,7 +2204,7 @@ func (x *CertificateEnd) String() string {
 func (*CertificateEnd) ProtoMessage() {}
 
 func (x *CertificateEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[28]
+	mi := &file_admin_v1_admin_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2076,7 +2217,7 @@ func (x *CertificateEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateEnd.ProtoReflect.Descriptor instead.
 func (*CertificateEnd) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{28}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CertificateEnd) GetKey() string {
@@ -2112,7 +2253,7 @@ type ForgetRequest struct {
 
 func (x *ForgetRequest) Reset() {
 	*x = ForgetRequest{}
-	mi := &file_admin_v1_admin_proto_msgTypes[29]
+	mi := &file_admin_v1_admin_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2124,7 +2265,7 @@ func (x *ForgetRequest) String() string {
 func (*ForgetRequest) ProtoMessage() {}
 
 func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[29]
+	mi := &file_admin_v1_admin_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2137,7 +2278,7 @@ func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetRequest.ProtoReflect.Descriptor instead.
 func (*ForgetRequest) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{29}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ForgetRequest) GetSource() string {
@@ -2178,7 +2319,7 @@ type ForgetResponse struct {
 
 func (x *ForgetResponse) Reset() {
 	*x = ForgetResponse{}
-	mi := &file_admin_v1_admin_proto_msgTypes[30]
+	mi := &file_admin_v1_admin_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2190,7 +2331,7 @@ func (x *ForgetResponse) String() string {
 func (*ForgetResponse) ProtoMessage() {}
 
 func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[30]
+	mi := &file_admin_v1_admin_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2203,7 +2344,7 @@ func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetResponse.ProtoReflect.Descriptor instead.
 func (*ForgetResponse) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{30}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ForgetResponse) GetEnded() uint64 {
@@ -2228,7 +2369,7 @@ type LinksRequest struct {
 
 func (x *LinksRequest) Reset() {
 	*x = LinksRequest{}
-	mi := &file_admin_v1_admin_proto_msgTypes[31]
+	mi := &file_admin_v1_admin_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2240,7 +2381,7 @@ func (x *LinksRequest) String() string {
 func (*LinksRequest) ProtoMessage() {}
 
 func (x *LinksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[31]
+	mi := &file_admin_v1_admin_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2253,7 +2394,7 @@ func (x *LinksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinksRequest.ProtoReflect.Descriptor instead.
 func (*LinksRequest) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{31}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{32}
 }
 
 type LinksResponse struct {
@@ -2265,7 +2406,7 @@ type LinksResponse struct {
 
 func (x *LinksResponse) Reset() {
 	*x = LinksResponse{}
-	mi := &file_admin_v1_admin_proto_msgTypes[32]
+	mi := &file_admin_v1_admin_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2277,7 +2418,7 @@ func (x *LinksResponse) String() string {
 func (*LinksResponse) ProtoMessage() {}
 
 func (x *LinksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[32]
+	mi := &file_admin_v1_admin_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2290,7 +2431,7 @@ func (x *LinksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinksResponse.ProtoReflect.Descriptor instead.
 func (*LinksResponse) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{32}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *LinksResponse) GetLinks() []*Link {
@@ -2307,13 +2448,14 @@ type Link struct {
 	Relays         []string               `protobuf:"bytes,3,rep,name=relays,proto3" json:"relays,omitempty"`
 	Labels         []string               `protobuf:"bytes,4,rep,name=labels,proto3" json:"labels,omitempty"` // source/label of each definition; none for a link made up
 	Clients        uint64                 `protobuf:"varint,5,opt,name=clients,proto3" json:"clients,omitempty"`
+	Pools          []string               `protobuf:"bytes,6,rep,name=pools,proto3" json:"pools,omitempty"` // prefixes; of an IPv4 link, ranges: 192.0.2.10-192.0.2.99
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_admin_v1_admin_proto_msgTypes[33]
+	mi := &file_admin_v1_admin_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2325,7 +2467,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[33]
+	mi := &file_admin_v1_admin_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2338,7 +2480,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{33}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Link) GetRepresentative() string {
@@ -2376,6 +2518,13 @@ func (x *Link) GetClients() uint64 {
 	return 0
 }
 
+func (x *Link) GetPools() []string {
+	if x != nil {
+		return x.Pools
+	}
+	return nil
+}
+
 type SaveSnapshotRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Consistent    bool                   `protobuf:"varint,1,opt,name=consistent,proto3" json:"consistent,omitempty"` // wait until the node has everything committed before the call
@@ -2385,7 +2534,7 @@ type SaveSnapshotRequest struct {
 
 func (x *SaveSnapshotRequest) Reset() {
 	*x = SaveSnapshotRequest{}
-	mi := &file_admin_v1_admin_proto_msgTypes[34]
+	mi := &file_admin_v1_admin_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2397,7 +2546,7 @@ func (x *SaveSnapshotRequest) String() string {
 func (*SaveSnapshotRequest) ProtoMessage() {}
 
 func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[34]
+	mi := &file_admin_v1_admin_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2410,7 +2559,7 @@ func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{34}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *SaveSnapshotRequest) GetConsistent() bool {
@@ -2429,7 +2578,7 @@ type SaveSnapshotResponse struct {
 
 func (x *SaveSnapshotResponse) Reset() {
 	*x = SaveSnapshotResponse{}
-	mi := &file_admin_v1_admin_proto_msgTypes[35]
+	mi := &file_admin_v1_admin_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2441,7 +2590,7 @@ func (x *SaveSnapshotResponse) String() string {
 func (*SaveSnapshotResponse) ProtoMessage() {}
 
 func (x *SaveSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[35]
+	mi := &file_admin_v1_admin_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2454,7 +2603,7 @@ func (x *SaveSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{35}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *SaveSnapshotResponse) GetData() []byte {
@@ -2551,7 +2700,7 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\x02to\x18\x01 \x01(\tR\x02to\x12\x1c\n" +
 	"\tforwarded\x18\x02 \x01(\bR\tforwarded\"4\n" +
 	"\x1aTransferLeadershipResponse\x12\x16\n" +
-	"\x06leader\x18\x01 \x01(\tR\x06leader\"\xea\x01\n" +
+	"\x06leader\x18\x01 \x01(\tR\x06leader\"\x9b\x02\n" +
 	"\x13ListBindingsRequest\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\fR\aaddress\x12\x12\n" +
 	"\x04duid\x18\x02 \x01(\fR\x04duid\x12\x19\n" +
@@ -2562,10 +2711,14 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"consistent\x18\a \x01(\bR\n" +
 	"consistent\x12!\n" +
-	"\frelay_chains\x18\b \x01(\bR\vrelayChains\"e\n" +
+	"\frelay_chains\x18\b \x01(\bR\vrelayChains\x12\x1d\n" +
+	"\n" +
+	"ip_version\x18\t \x01(\rR\tipVersion\x12\x10\n" +
+	"\x03mac\x18\n" +
+	" \x01(\fR\x03mac\"e\n" +
 	"\x14ListBindingsResponse\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x127\n" +
-	"\bbindings\x18\x02 \x03(\v2\x1b.leasehold.admin.v1.BindingR\bbindings\"\xa2\x03\n" +
+	"\bbindings\x18\x02 \x03(\v2\x1b.leasehold.admin.v1.BindingR\bbindings\"\xd2\x03\n" +
 	"\aBinding\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x12\n" +
@@ -2582,7 +2735,15 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\x13remaining_preferred\x18\f \x01(\rR\x12remainingPreferred\x12'\n" +
 	"\x0fremaining_valid\x18\r \x01(\rR\x0eremainingValid\x12\x1f\n" +
 	"\vrelay_chain\x18\x0e \x01(\fR\n" +
-	"relayChain\"6\n" +
+	"relayChain\x12.\n" +
+	"\x04ipv4\x18\x0f \x01(\v2\x1a.leasehold.admin.v1.Lease4R\x04ipv4\"\xdf\x01\n" +
+	"\x06Lease4\x12#\n" +
+	"\rhardware_type\x18\x01 \x01(\rR\fhardwareType\x12)\n" +
+	"\x10hardware_address\x18\x02 \x01(\fR\x0fhardwareAddress\x12\x1b\n" +
+	"\tclient_id\x18\x03 \x01(\fR\bclientId\x12\x1b\n" +
+	"\thost_name\x18\x04 \x01(\fR\bhostName\x12!\n" +
+	"\fvendor_class\x18\x05 \x01(\fR\vvendorClass\x12(\n" +
+	"\x10relay_agent_info\x18\x06 \x01(\fR\x0erelayAgentInfo\"6\n" +
 	"\x14ListConflictsRequest\x12\x1e\n" +
 	"\n" +
 	"consistent\x18\x01 \x01(\bR\n" +
@@ -2599,21 +2760,22 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\x04lost\x18\x05 \x01(\v2\x19.leasehold.admin.v1.ClaimR\x04lost\x12+\n" +
 	"\x03won\x18\x06 \x01(\v2\x19.leasehold.admin.v1.ClaimR\x03won\x12\x19\n" +
 	"\bfirst_ms\x18\a \x01(\x12R\afirstMs\x12\x17\n" +
-	"\alast_ms\x18\b \x01(\x12R\x06lastMs\"\xa3\x01\n" +
+	"\alast_ms\x18\b \x01(\x12R\x06lastMs\"\xce\x01\n" +
 	"\x05Claim\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x12\n" +
 	"\x04duid\x18\x02 \x01(\fR\x04duid\x12\x12\n" +
 	"\x04iaid\x18\x03 \x01(\rR\x04iaid\x12\x14\n" +
 	"\x05valid\x18\x04 \x01(\rR\x05valid\x12.\n" +
 	"\x13last_transaction_ms\x18\x05 \x01(\x12R\x11lastTransactionMs\x12\x14\n" +
-	"\x05state\x18\x06 \x01(\tR\x05state\".\n" +
+	"\x05state\x18\x06 \x01(\tR\x05state\x12)\n" +
+	"\x10hardware_address\x18\a \x01(\fR\x0fhardwareAddress\".\n" +
 	"\x0eSourcesRequest\x12\x1c\n" +
 	"\tforwarded\x18\x01 \x01(\bR\tforwarded\"\x8d\x01\n" +
 	"\x0fSourcesResponse\x124\n" +
 	"\asources\x18\x01 \x03(\v2\x1a.leasehold.admin.v1.SourceR\asources\x12%\n" +
 	"\x0eagents_missing\x18\x02 \x01(\tR\ragentsMissing\x12\x1d\n" +
 	"\n" +
-	"leading_ms\x18\x03 \x01(\x04R\tleadingMs\"\x85\x02\n" +
+	"leading_ms\x18\x03 \x01(\x04R\tleadingMs\"\xd5\x02\n" +
 	"\x06Source\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bbindings\x18\x02 \x01(\x04R\bbindings\x12\x14\n" +
@@ -2622,7 +2784,11 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\rlast_batch_ms\x18\x05 \x01(\x12R\vlastBatchMs\x12$\n" +
 	"\x0elast_resync_ms\x18\x06 \x01(\x12R\flastResyncMs\x12\x1c\n" +
 	"\tresyncing\x18\a \x01(\bR\tresyncing\x121\n" +
-	"\x06agents\x18\b \x03(\v2\x19.leasehold.admin.v1.AgentR\x06agents\"\xbf\x04\n" +
+	"\x06agents\x18\b \x03(\v2\x19.leasehold.admin.v1.AgentR\x06agents\x12\x12\n" +
+	"\x04ipv4\x18\t \x01(\bR\x04ipv4\x12\x14\n" +
+	"\x05doubt\x18\n" +
+	" \x01(\tR\x05doubt\x12$\n" +
+	"\x0edoubt_since_ms\x18\v \x01(\x12R\fdoubtSinceMs\"\xbf\x04\n" +
 	"\x05Agent\x12\x1a\n" +
 	"\binstance\x18\x01 \x01(\tR\binstance\x12\x1c\n" +
 	"\tconnected\x18\x02 \x01(\bR\tconnected\x12\"\n" +
@@ -2658,13 +2824,14 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\x06passed\x18\x02 \x01(\x04R\x06passed\"\x0e\n" +
 	"\fLinksRequest\"?\n" +
 	"\rLinksResponse\x12.\n" +
-	"\x05links\x18\x01 \x03(\v2\x18.leasehold.admin.v1.LinkR\x05links\"\x94\x01\n" +
+	"\x05links\x18\x01 \x03(\v2\x18.leasehold.admin.v1.LinkR\x05links\"\xaa\x01\n" +
 	"\x04Link\x12&\n" +
 	"\x0erepresentative\x18\x01 \x01(\tR\x0erepresentative\x12\x1a\n" +
 	"\bprefixes\x18\x02 \x03(\tR\bprefixes\x12\x16\n" +
 	"\x06relays\x18\x03 \x03(\tR\x06relays\x12\x16\n" +
 	"\x06labels\x18\x04 \x03(\tR\x06labels\x12\x18\n" +
-	"\aclients\x18\x05 \x01(\x04R\aclients\"5\n" +
+	"\aclients\x18\x05 \x01(\x04R\aclients\x12\x14\n" +
+	"\x05pools\x18\x06 \x03(\tR\x05pools\"5\n" +
 	"\x13SaveSnapshotRequest\x12\x1e\n" +
 	"\n" +
 	"consistent\x18\x01 \x01(\bR\n" +
@@ -2698,7 +2865,7 @@ func file_admin_v1_admin_proto_rawDescGZIP() []byte {
 	return file_admin_v1_admin_proto_rawDescData
 }
 
-var file_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
+var file_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
 var file_admin_v1_admin_proto_goTypes = []any{
 	(*StatusRequest)(nil),              // 0: leasehold.admin.v1.StatusRequest
 	(*StatusResponse)(nil),             // 1: leasehold.admin.v1.StatusResponse
@@ -2719,23 +2886,24 @@ var file_admin_v1_admin_proto_goTypes = []any{
 	(*ListBindingsRequest)(nil),        // 16: leasehold.admin.v1.ListBindingsRequest
 	(*ListBindingsResponse)(nil),       // 17: leasehold.admin.v1.ListBindingsResponse
 	(*Binding)(nil),                    // 18: leasehold.admin.v1.Binding
-	(*ListConflictsRequest)(nil),       // 19: leasehold.admin.v1.ListConflictsRequest
-	(*ListConflictsResponse)(nil),      // 20: leasehold.admin.v1.ListConflictsResponse
-	(*Conflict)(nil),                   // 21: leasehold.admin.v1.Conflict
-	(*Claim)(nil),                      // 22: leasehold.admin.v1.Claim
-	(*SourcesRequest)(nil),             // 23: leasehold.admin.v1.SourcesRequest
-	(*SourcesResponse)(nil),            // 24: leasehold.admin.v1.SourcesResponse
-	(*Source)(nil),                     // 25: leasehold.admin.v1.Source
-	(*Agent)(nil),                      // 26: leasehold.admin.v1.Agent
-	(*Problem)(nil),                    // 27: leasehold.admin.v1.Problem
-	(*CertificateEnd)(nil),             // 28: leasehold.admin.v1.CertificateEnd
-	(*ForgetRequest)(nil),              // 29: leasehold.admin.v1.ForgetRequest
-	(*ForgetResponse)(nil),             // 30: leasehold.admin.v1.ForgetResponse
-	(*LinksRequest)(nil),               // 31: leasehold.admin.v1.LinksRequest
-	(*LinksResponse)(nil),              // 32: leasehold.admin.v1.LinksResponse
-	(*Link)(nil),                       // 33: leasehold.admin.v1.Link
-	(*SaveSnapshotRequest)(nil),        // 34: leasehold.admin.v1.SaveSnapshotRequest
-	(*SaveSnapshotResponse)(nil),       // 35: leasehold.admin.v1.SaveSnapshotResponse
+	(*Lease4)(nil),                     // 19: leasehold.admin.v1.Lease4
+	(*ListConflictsRequest)(nil),       // 20: leasehold.admin.v1.ListConflictsRequest
+	(*ListConflictsResponse)(nil),      // 21: leasehold.admin.v1.ListConflictsResponse
+	(*Conflict)(nil),                   // 22: leasehold.admin.v1.Conflict
+	(*Claim)(nil),                      // 23: leasehold.admin.v1.Claim
+	(*SourcesRequest)(nil),             // 24: leasehold.admin.v1.SourcesRequest
+	(*SourcesResponse)(nil),            // 25: leasehold.admin.v1.SourcesResponse
+	(*Source)(nil),                     // 26: leasehold.admin.v1.Source
+	(*Agent)(nil),                      // 27: leasehold.admin.v1.Agent
+	(*Problem)(nil),                    // 28: leasehold.admin.v1.Problem
+	(*CertificateEnd)(nil),             // 29: leasehold.admin.v1.CertificateEnd
+	(*ForgetRequest)(nil),              // 30: leasehold.admin.v1.ForgetRequest
+	(*ForgetResponse)(nil),             // 31: leasehold.admin.v1.ForgetResponse
+	(*LinksRequest)(nil),               // 32: leasehold.admin.v1.LinksRequest
+	(*LinksResponse)(nil),              // 33: leasehold.admin.v1.LinksResponse
+	(*Link)(nil),                       // 34: leasehold.admin.v1.Link
+	(*SaveSnapshotRequest)(nil),        // 35: leasehold.admin.v1.SaveSnapshotRequest
+	(*SaveSnapshotResponse)(nil),       // 36: leasehold.admin.v1.SaveSnapshotResponse
 }
 var file_admin_v1_admin_proto_depIdxs = []int32{
 	4,  // 0: leasehold.admin.v1.StatusResponse.nodes:type_name -> leasehold.admin.v1.NodeStatus
@@ -2745,43 +2913,44 @@ var file_admin_v1_admin_proto_depIdxs = []int32{
 	7,  // 4: leasehold.admin.v1.OtherCluster.nodes:type_name -> leasehold.admin.v1.Member
 	7,  // 5: leasehold.admin.v1.MembersResponse.members:type_name -> leasehold.admin.v1.Member
 	18, // 6: leasehold.admin.v1.ListBindingsResponse.bindings:type_name -> leasehold.admin.v1.Binding
-	21, // 7: leasehold.admin.v1.ListConflictsResponse.conflicts:type_name -> leasehold.admin.v1.Conflict
-	22, // 8: leasehold.admin.v1.Conflict.lost:type_name -> leasehold.admin.v1.Claim
-	22, // 9: leasehold.admin.v1.Conflict.won:type_name -> leasehold.admin.v1.Claim
-	25, // 10: leasehold.admin.v1.SourcesResponse.sources:type_name -> leasehold.admin.v1.Source
-	26, // 11: leasehold.admin.v1.Source.agents:type_name -> leasehold.admin.v1.Agent
-	27, // 12: leasehold.admin.v1.Agent.problems:type_name -> leasehold.admin.v1.Problem
-	28, // 13: leasehold.admin.v1.Agent.certificate:type_name -> leasehold.admin.v1.CertificateEnd
-	33, // 14: leasehold.admin.v1.LinksResponse.links:type_name -> leasehold.admin.v1.Link
-	0,  // 15: leasehold.admin.v1.Admin.Status:input_type -> leasehold.admin.v1.StatusRequest
-	5,  // 16: leasehold.admin.v1.Admin.Members:input_type -> leasehold.admin.v1.MembersRequest
-	8,  // 17: leasehold.admin.v1.Admin.Join:input_type -> leasehold.admin.v1.JoinRequest
-	10, // 18: leasehold.admin.v1.Admin.Leave:input_type -> leasehold.admin.v1.LeaveRequest
-	12, // 19: leasehold.admin.v1.Admin.Remove:input_type -> leasehold.admin.v1.RemoveRequest
-	14, // 20: leasehold.admin.v1.Admin.TransferLeadership:input_type -> leasehold.admin.v1.TransferLeadershipRequest
-	16, // 21: leasehold.admin.v1.Admin.ListBindings:input_type -> leasehold.admin.v1.ListBindingsRequest
-	19, // 22: leasehold.admin.v1.Admin.ListConflicts:input_type -> leasehold.admin.v1.ListConflictsRequest
-	23, // 23: leasehold.admin.v1.Admin.Sources:input_type -> leasehold.admin.v1.SourcesRequest
-	31, // 24: leasehold.admin.v1.Admin.Links:input_type -> leasehold.admin.v1.LinksRequest
-	34, // 25: leasehold.admin.v1.Admin.SaveSnapshot:input_type -> leasehold.admin.v1.SaveSnapshotRequest
-	29, // 26: leasehold.admin.v1.Sources.Forget:input_type -> leasehold.admin.v1.ForgetRequest
-	1,  // 27: leasehold.admin.v1.Admin.Status:output_type -> leasehold.admin.v1.StatusResponse
-	6,  // 28: leasehold.admin.v1.Admin.Members:output_type -> leasehold.admin.v1.MembersResponse
-	9,  // 29: leasehold.admin.v1.Admin.Join:output_type -> leasehold.admin.v1.JoinResponse
-	11, // 30: leasehold.admin.v1.Admin.Leave:output_type -> leasehold.admin.v1.LeaveResponse
-	13, // 31: leasehold.admin.v1.Admin.Remove:output_type -> leasehold.admin.v1.RemoveResponse
-	15, // 32: leasehold.admin.v1.Admin.TransferLeadership:output_type -> leasehold.admin.v1.TransferLeadershipResponse
-	17, // 33: leasehold.admin.v1.Admin.ListBindings:output_type -> leasehold.admin.v1.ListBindingsResponse
-	20, // 34: leasehold.admin.v1.Admin.ListConflicts:output_type -> leasehold.admin.v1.ListConflictsResponse
-	24, // 35: leasehold.admin.v1.Admin.Sources:output_type -> leasehold.admin.v1.SourcesResponse
-	32, // 36: leasehold.admin.v1.Admin.Links:output_type -> leasehold.admin.v1.LinksResponse
-	35, // 37: leasehold.admin.v1.Admin.SaveSnapshot:output_type -> leasehold.admin.v1.SaveSnapshotResponse
-	30, // 38: leasehold.admin.v1.Sources.Forget:output_type -> leasehold.admin.v1.ForgetResponse
-	27, // [27:39] is the sub-list for method output_type
-	15, // [15:27] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	19, // 7: leasehold.admin.v1.Binding.ipv4:type_name -> leasehold.admin.v1.Lease4
+	22, // 8: leasehold.admin.v1.ListConflictsResponse.conflicts:type_name -> leasehold.admin.v1.Conflict
+	23, // 9: leasehold.admin.v1.Conflict.lost:type_name -> leasehold.admin.v1.Claim
+	23, // 10: leasehold.admin.v1.Conflict.won:type_name -> leasehold.admin.v1.Claim
+	26, // 11: leasehold.admin.v1.SourcesResponse.sources:type_name -> leasehold.admin.v1.Source
+	27, // 12: leasehold.admin.v1.Source.agents:type_name -> leasehold.admin.v1.Agent
+	28, // 13: leasehold.admin.v1.Agent.problems:type_name -> leasehold.admin.v1.Problem
+	29, // 14: leasehold.admin.v1.Agent.certificate:type_name -> leasehold.admin.v1.CertificateEnd
+	34, // 15: leasehold.admin.v1.LinksResponse.links:type_name -> leasehold.admin.v1.Link
+	0,  // 16: leasehold.admin.v1.Admin.Status:input_type -> leasehold.admin.v1.StatusRequest
+	5,  // 17: leasehold.admin.v1.Admin.Members:input_type -> leasehold.admin.v1.MembersRequest
+	8,  // 18: leasehold.admin.v1.Admin.Join:input_type -> leasehold.admin.v1.JoinRequest
+	10, // 19: leasehold.admin.v1.Admin.Leave:input_type -> leasehold.admin.v1.LeaveRequest
+	12, // 20: leasehold.admin.v1.Admin.Remove:input_type -> leasehold.admin.v1.RemoveRequest
+	14, // 21: leasehold.admin.v1.Admin.TransferLeadership:input_type -> leasehold.admin.v1.TransferLeadershipRequest
+	16, // 22: leasehold.admin.v1.Admin.ListBindings:input_type -> leasehold.admin.v1.ListBindingsRequest
+	20, // 23: leasehold.admin.v1.Admin.ListConflicts:input_type -> leasehold.admin.v1.ListConflictsRequest
+	24, // 24: leasehold.admin.v1.Admin.Sources:input_type -> leasehold.admin.v1.SourcesRequest
+	32, // 25: leasehold.admin.v1.Admin.Links:input_type -> leasehold.admin.v1.LinksRequest
+	35, // 26: leasehold.admin.v1.Admin.SaveSnapshot:input_type -> leasehold.admin.v1.SaveSnapshotRequest
+	30, // 27: leasehold.admin.v1.Sources.Forget:input_type -> leasehold.admin.v1.ForgetRequest
+	1,  // 28: leasehold.admin.v1.Admin.Status:output_type -> leasehold.admin.v1.StatusResponse
+	6,  // 29: leasehold.admin.v1.Admin.Members:output_type -> leasehold.admin.v1.MembersResponse
+	9,  // 30: leasehold.admin.v1.Admin.Join:output_type -> leasehold.admin.v1.JoinResponse
+	11, // 31: leasehold.admin.v1.Admin.Leave:output_type -> leasehold.admin.v1.LeaveResponse
+	13, // 32: leasehold.admin.v1.Admin.Remove:output_type -> leasehold.admin.v1.RemoveResponse
+	15, // 33: leasehold.admin.v1.Admin.TransferLeadership:output_type -> leasehold.admin.v1.TransferLeadershipResponse
+	17, // 34: leasehold.admin.v1.Admin.ListBindings:output_type -> leasehold.admin.v1.ListBindingsResponse
+	21, // 35: leasehold.admin.v1.Admin.ListConflicts:output_type -> leasehold.admin.v1.ListConflictsResponse
+	25, // 36: leasehold.admin.v1.Admin.Sources:output_type -> leasehold.admin.v1.SourcesResponse
+	33, // 37: leasehold.admin.v1.Admin.Links:output_type -> leasehold.admin.v1.LinksResponse
+	36, // 38: leasehold.admin.v1.Admin.SaveSnapshot:output_type -> leasehold.admin.v1.SaveSnapshotResponse
+	31, // 39: leasehold.admin.v1.Sources.Forget:output_type -> leasehold.admin.v1.ForgetResponse
+	28, // [28:40] is the sub-list for method output_type
+	16, // [16:28] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_admin_v1_admin_proto_init() }
@@ -2789,14 +2958,14 @@ func file_admin_v1_admin_proto_init() {
 	if File_admin_v1_admin_proto != nil {
 		return
 	}
-	file_admin_v1_admin_proto_msgTypes[26].OneofWrappers = []any{}
+	file_admin_v1_admin_proto_msgTypes[27].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_v1_admin_proto_rawDesc), len(file_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   36,
+			NumMessages:   37,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

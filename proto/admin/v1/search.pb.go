@@ -186,15 +186,16 @@ func (x *FindResponse) GetNowMs() int64 {
 // FoundClient is a client on one link.
 type FoundClient struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
-	Duid       []byte                 `protobuf:"bytes,1,opt,name=duid,proto3" json:"duid,omitempty"`
+	Duid       []byte                 `protobuf:"bytes,1,opt,name=duid,proto3" json:"duid,omitempty"`                               // empty for a DHCPv4 client: its leases say who it is
 	Link       string                 `protobuf:"bytes,2,opt,name=link,proto3" json:"link,omitempty"`                               // the link's representative address
 	LinkLabels []string               `protobuf:"bytes,3,rep,name=link_labels,json=linkLabels,proto3" json:"link_labels,omitempty"` // what its sources call it
 	// What has matched: address, prefix, duid, mac, host-name, interface-id, remote-id, subscriber-id, relay-id, relay-address,
-	// peer-address, or conflict (a client that has lost a lease to this one).
+	// peer-address, client-id, circuit-id, conflict (a client that has lost a lease to this one), or related (only by a Relation).
 	Matched       string        `protobuf:"bytes,4,opt,name=matched,proto3" json:"matched,omitempty"`
 	Leases        []*FoundLease `protobuf:"bytes,5,rep,name=leases,proto3" json:"leases,omitempty"`                   // those in force, then ends; the newest first
 	LeftOut       uint32        `protobuf:"varint,6,opt,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"` // leases and ends beyond the limit for one client
 	Conflicts     []*Conflict   `protobuf:"bytes,7,rep,name=conflicts,proto3" json:"conflicts,omitempty"`
+	Related       []*Relation   `protobuf:"bytes,8,rep,name=related,proto3" json:"related,omitempty"` // clients of the other family that seem to be the same customer
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -278,6 +279,66 @@ func (x *FoundClient) GetConflicts() []*Conflict {
 	return nil
 }
 
+func (x *FoundClient) GetRelated() []*Relation {
+	if x != nil {
+		return x.Related
+	}
+	return nil
+}
+
+// Relation says why a DHCPv4 client and a DHCPv6 client belong together.
+type Relation struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Client        uint32                 `protobuf:"varint,1,opt,name=client,proto3" json:"client,omitempty"`  // index in FindResponse.clients
+	Reasons       []string               `protobuf:"bytes,2,rep,name=reasons,proto3" json:"reasons,omitempty"` // for people: "the same remote-id line-7"
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Relation) Reset() {
+	*x = Relation{}
+	mi := &file_admin_v1_search_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Relation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Relation) ProtoMessage() {}
+
+func (x *Relation) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_v1_search_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Relation.ProtoReflect.Descriptor instead.
+func (*Relation) Descriptor() ([]byte, []int) {
+	return file_admin_v1_search_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Relation) GetClient() uint32 {
+	if x != nil {
+		return x.Client
+	}
+	return 0
+}
+
+func (x *Relation) GetReasons() []string {
+	if x != nil {
+		return x.Reasons
+	}
+	return nil
+}
+
 // FoundLease is a lease in force, or a recent end: then the binding's state is the reason.
 type FoundLease struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -291,7 +352,7 @@ type FoundLease struct {
 
 func (x *FoundLease) Reset() {
 	*x = FoundLease{}
-	mi := &file_admin_v1_search_proto_msgTypes[3]
+	mi := &file_admin_v1_search_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -303,7 +364,7 @@ func (x *FoundLease) String() string {
 func (*FoundLease) ProtoMessage() {}
 
 func (x *FoundLease) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_search_proto_msgTypes[3]
+	mi := &file_admin_v1_search_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -316,7 +377,7 @@ func (x *FoundLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundLease.ProtoReflect.Descriptor instead.
 func (*FoundLease) Descriptor() ([]byte, []int) {
-	return file_admin_v1_search_proto_rawDescGZIP(), []int{3}
+	return file_admin_v1_search_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *FoundLease) GetBinding() *Binding {
@@ -364,7 +425,7 @@ const file_admin_v1_search_proto_rawDesc = "" +
 	"\x04node\x18\x05 \x01(\tR\x04node\x12\x14\n" +
 	"\x05stale\x18\x06 \x01(\bR\x05stale\x12\x15\n" +
 	"\x06age_ms\x18\a \x01(\x12R\x05ageMs\x12\x15\n" +
-	"\x06now_ms\x18\b \x01(\x12R\x05nowMs\"\xff\x01\n" +
+	"\x06now_ms\x18\b \x01(\x12R\x05nowMs\"\xb7\x02\n" +
 	"\vFoundClient\x12\x12\n" +
 	"\x04duid\x18\x01 \x01(\fR\x04duid\x12\x12\n" +
 	"\x04link\x18\x02 \x01(\tR\x04link\x12\x1f\n" +
@@ -373,7 +434,11 @@ const file_admin_v1_search_proto_rawDesc = "" +
 	"\amatched\x18\x04 \x01(\tR\amatched\x126\n" +
 	"\x06leases\x18\x05 \x03(\v2\x1e.leasehold.admin.v1.FoundLeaseR\x06leases\x12\x19\n" +
 	"\bleft_out\x18\x06 \x01(\rR\aleftOut\x12:\n" +
-	"\tconflicts\x18\a \x03(\v2\x1c.leasehold.admin.v1.ConflictR\tconflicts\"\x99\x01\n" +
+	"\tconflicts\x18\a \x03(\v2\x1c.leasehold.admin.v1.ConflictR\tconflicts\x126\n" +
+	"\arelated\x18\b \x03(\v2\x1c.leasehold.admin.v1.RelationR\arelated\"<\n" +
+	"\bRelation\x12\x16\n" +
+	"\x06client\x18\x01 \x01(\rR\x06client\x12\x18\n" +
+	"\areasons\x18\x02 \x03(\tR\areasons\"\x99\x01\n" +
 	"\n" +
 	"FoundLease\x125\n" +
 	"\abinding\x18\x01 \x01(\v2\x1b.leasehold.admin.v1.BindingR\abinding\x12\x18\n" +
@@ -396,27 +461,29 @@ func file_admin_v1_search_proto_rawDescGZIP() []byte {
 	return file_admin_v1_search_proto_rawDescData
 }
 
-var file_admin_v1_search_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_admin_v1_search_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_admin_v1_search_proto_goTypes = []any{
 	(*FindRequest)(nil),  // 0: leasehold.admin.v1.FindRequest
 	(*FindResponse)(nil), // 1: leasehold.admin.v1.FindResponse
 	(*FoundClient)(nil),  // 2: leasehold.admin.v1.FoundClient
-	(*FoundLease)(nil),   // 3: leasehold.admin.v1.FoundLease
-	(*Conflict)(nil),     // 4: leasehold.admin.v1.Conflict
-	(*Binding)(nil),      // 5: leasehold.admin.v1.Binding
+	(*Relation)(nil),     // 3: leasehold.admin.v1.Relation
+	(*FoundLease)(nil),   // 4: leasehold.admin.v1.FoundLease
+	(*Conflict)(nil),     // 5: leasehold.admin.v1.Conflict
+	(*Binding)(nil),      // 6: leasehold.admin.v1.Binding
 }
 var file_admin_v1_search_proto_depIdxs = []int32{
 	2, // 0: leasehold.admin.v1.FindResponse.clients:type_name -> leasehold.admin.v1.FoundClient
-	3, // 1: leasehold.admin.v1.FoundClient.leases:type_name -> leasehold.admin.v1.FoundLease
-	4, // 2: leasehold.admin.v1.FoundClient.conflicts:type_name -> leasehold.admin.v1.Conflict
-	5, // 3: leasehold.admin.v1.FoundLease.binding:type_name -> leasehold.admin.v1.Binding
-	0, // 4: leasehold.admin.v1.Search.Find:input_type -> leasehold.admin.v1.FindRequest
-	1, // 5: leasehold.admin.v1.Search.Find:output_type -> leasehold.admin.v1.FindResponse
-	5, // [5:6] is the sub-list for method output_type
-	4, // [4:5] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	4, // 1: leasehold.admin.v1.FoundClient.leases:type_name -> leasehold.admin.v1.FoundLease
+	5, // 2: leasehold.admin.v1.FoundClient.conflicts:type_name -> leasehold.admin.v1.Conflict
+	3, // 3: leasehold.admin.v1.FoundClient.related:type_name -> leasehold.admin.v1.Relation
+	6, // 4: leasehold.admin.v1.FoundLease.binding:type_name -> leasehold.admin.v1.Binding
+	0, // 5: leasehold.admin.v1.Search.Find:input_type -> leasehold.admin.v1.FindRequest
+	1, // 6: leasehold.admin.v1.Search.Find:output_type -> leasehold.admin.v1.FindResponse
+	6, // [6:7] is the sub-list for method output_type
+	5, // [5:6] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_admin_v1_search_proto_init() }
@@ -431,7 +498,7 @@ func file_admin_v1_search_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_v1_search_proto_rawDesc), len(file_admin_v1_search_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

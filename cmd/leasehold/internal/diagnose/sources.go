@@ -13,6 +13,35 @@ import (
 // missed is the effect of a source whose leases do not arrive.
 const missed = "Relays miss its new leases, and leases that it has renewed expire here. After a restart, a relay has no route for them."
 
+// missed4 is the same for a DHCPv4 server.
+const missed4 = "Queries for its addresses get no answer unless the cluster has a lease in force. Hosts with a new lease may be blocked, and others when theirs seems to run out."
+
+// doubtGrace is how long an IPv4 source may be in doubt without a finding: it is for a moment after each election, and while its agent restarts.
+const doubtGrace = 15 * time.Second
+
+func sourceInDoubt(o *adminv1.Overview) (out []*Finding) {
+	for _, s := range o.GetSources().GetSources() {
+		since := s.GetDoubtSinceMs()
+		if s.GetDoubt() == "" || s.GetLastResyncMs() == 0 && s.GetResyncing() || since > 0 && o.GetStatus().GetClockMs()-since < doubtGrace.Milliseconds() {
+			continue
+		}
+		f := &Finding{Subject: s.GetName(), Title: "Nodes cannot say which addresses of " + s.GetName() + " are free", Evidence: s.GetDoubt()}
+		if s.GetLastResyncMs() == 0 && len(s.GetAgents()) == 0 { // an operator has pushed single leases
+			f.Severity, f.Cure = Note, "If the source has subnets, send all its leases once with `leasehold feed push --resync`."
+		}
+		out = append(out, f)
+	}
+	return out
+}
+
+// effectOf is the effect of a finding about a source whose leases do not arrive; empty: the rule's.
+func effectOf(s *adminv1.Source) string {
+	if s.GetIpv4() {
+		return missed4
+	}
+	return ""
+}
+
 func sourceRules() []Rule {
 	atAgent := []string{"systemctl status leasehold-feed", "leasehold doctor"}
 	return []Rule{{
@@ -23,6 +52,11 @@ func sourceRules() []Rule {
 		ID: "source-unreadable", About: Source, Severity: Warning, Alert: 2 * time.Minute, Find: problem("The agent cannot read the DHCP server of %s", ingestv1.ProblemUnreadable),
 		Means: "An agent cannot read its DHCP server: the server has stopped, or its socket or lease file is not where the agent looks.", Effect: missed,
 		Cure: "Look whether the DHCP server runs, and read the agent's log. On the agent's machine:", Commands: atAgent,
+	}, {
+		ID: "source-in-doubt", About: Source, Severity: Warning, Alert: 2 * time.Minute, Find: sourceInDoubt, HiddenBy: []string{"no-quorum", "source-unfed", "source-unreadable"},
+		Means:  "A DHCPv4 server may have leases that the cluster does not have: no agent keeps up with it, or it has lost its lease file while no agent ran.",
+		Effect: missed4,
+		Cure:   "Start its agent, or read the agent's log. If the DHCP server is gone for good, run `leasehold sources forget SOURCE --all` when its leases have run out.",
 	}, {
 		ID: "source-silent", About: Source, Severity: Warning, Find: sourceSilent, HiddenBy: []string{"no-quorum", "source-unfed", "source-unreadable"},
 		Means:  "A source has sent no change for ten times its usual pause, and for at least findings.source_silence.",
@@ -37,7 +71,7 @@ func sourceRules() []Rule {
 		ID: "source-no-relay-data", About: Source, Severity: Warning, Alert: time.Hour, Find: problem("The DHCP server of %s stores no relay data", ingestv1.ProblemNoRelayData),
 		Means:  "Kea does not record through which relay a client came.",
 		Effect: "Queries by relay-id and remote-id find none of its leases, and relays do not learn a client's port.",
-		Cure:   `Set "store-extended-info": true in Kea's "Dhcp6", and reload Kea. Each lease gets its relay data when the client renews.`,
+		Cure:   `Set "store-extended-info": true in Kea's "Dhcp6" or "Dhcp4", and reload Kea. Each lease gets its relay data when the client renews.`,
 	}, {
 		ID: "source-lost-leases", About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: problem("The DHCP server of %s may have lost leases", ingest.LostLeases),
 		Means:  "A DHCP server no longer lists leases that it had, and did not report their end.",
@@ -93,7 +127,11 @@ func problem(title string, codes ...string) func(*adminv1.Overview) []*Finding {
 			if p == nil {
 				return nil
 			}
-			return &Finding{Title: fmt.Sprintf(title, s.GetName()), Evidence: "agent " + a.GetInstance() + ": " + p.GetText()}
+			f := &Finding{Title: fmt.Sprintf(title, s.GetName()), Evidence: "agent " + a.GetInstance() + ": " + p.GetText()}
+			if p.GetCode() == ingestv1.ProblemUnreadable {
+				f.Effect = effectOf(s)
+			}
+			return f
 		})
 	}
 }
@@ -103,7 +141,7 @@ func sourceUnfed(o *adminv1.Overview) (out []*Finding) {
 		i := slices.IndexFunc(s.GetAgents(), func(a *adminv1.Agent) bool { return problemOf(a, ingest.NoAgent) != nil })
 		if i >= 0 && !slices.ContainsFunc(s.GetAgents(), (*adminv1.Agent).GetConnected) {
 			a := s.GetAgents()[i]
-			out = append(out, &Finding{Subject: s.GetName(), Title: "No agent feeds " + s.GetName(),
+			out = append(out, &Finding{Subject: s.GetName(), Title: "No agent feeds " + s.GetName(), Effect: effectOf(s),
 				Evidence: fmt.Sprintf("agent %s has not been heard for %s; the source has %d leases", a.GetInstance(), Span(milliseconds(a.GetReportAgeMs())), s.GetBindings())})
 		}
 	}

@@ -15,7 +15,8 @@ import (
 // Client is a client as people and programs get it: a line of `leasehold find --json`. It has the fields of `leasehold query --json`.
 // Its texts have no control or direction characters. Times are seconds since 1970.
 type Client struct {
-	DUID            string   `json:"duid"`
+	DUID            string   `json:"duid,omitempty"` // a DHCPv4 client has none
+	IPv4            *Client4 `json:"ipv4,omitempty"`
 	Matched         string   `json:"matched"`
 	HostName        string   `json:"host_name,omitempty"`
 	MACs            []MAC    `json:"macs"` // the most reliable first
@@ -28,6 +29,7 @@ type Client struct {
 	Ended     []End      `json:"ended"`
 	LeftOut   uint32     `json:"left_out,omitempty"` // leases and ends beyond the limit
 	Conflicts []Conflict `json:"conflicts"`
+	Related   []Related  `json:"related,omitempty"`
 
 	// Of the newest lease that has any:
 	Options []Option   `json:"options"`
@@ -38,10 +40,47 @@ type Client struct {
 	CutShort     bool   `json:"cut_short,omitempty"`     // other clients may match, too
 }
 
+// Client4 is what only a DHCPv4 client has, from its newest lease. Octets are in hex.
+type Client4 struct {
+	Name           string `json:"-"` // see NameOf
+	HardwareType   uint32 `json:"hardware_type,omitempty"`
+	ClientID       string `json:"client_id,omitempty"`
+	VendorClass    string `json:"vendor_class,omitempty"`
+	RelayAgentInfo string `json:"relay_agent_info,omitempty"`
+}
+
+// Related is a client of the other family that seems to be the same customer. It is in the answer, too.
+type Related struct {
+	Client  string   `json:"client"` // its ID
+	Link    string   `json:"link"`
+	Leases  []string `json:"leases"` // its prefixes and addresses in force
+	Reasons []string `json:"reasons"`
+}
+
+// ID is what names the client on its link: its DUID, or for IPv4 its hardware address or else its client-id.
+func (c Client) ID() string {
+	if c.IPv4 != nil {
+		return c.IPv4.Name
+	}
+	return c.DUID
+}
+
+// Leases lists the client's prefixes and addresses in force.
+func (c Client) Leases() []string {
+	list := []string{}
+	for _, l := range slices.Concat(c.Prefixes, c.Addresses) {
+		list = append(list, l.Address+l.Prefix)
+	}
+	return list
+}
+
+// OnlyRelated reports whether the client is in the answer only because it belongs to another one.
+func (c Client) OnlyRelated() bool { return c.Matched == matchedRelated }
+
 // MAC is a MAC address of a client.
 type MAC struct {
 	Address string   `json:"address"`
-	Origins []string `json:"origins"` // relay (option 79), duid, peer-address
+	Origins []string `json:"origins"` // relay (option 79), duid, peer-address; for IPv4, lease
 }
 
 // Lease is a lease in force. Its lifetimes are the remaining seconds.
@@ -120,6 +159,14 @@ func Present(r *adminv1.FindResponse) []Client {
 			list[i].StaleSeconds = new(r.GetAgeMs() / 1000)
 		}
 	}
+	for i, found := range r.GetClients() {
+		for _, x := range found.GetRelated() {
+			if int(x.GetClient()) < len(list) {
+				other := list[x.GetClient()]
+				list[i].Related = append(list[i].Related, Related{other.ID(), other.Link, other.Leases(), x.GetReasons()})
+			}
+		}
+	}
 	return list
 }
 
@@ -140,24 +187,36 @@ func present(found *adminv1.FoundClient, now binding.Time) Client {
 	c.LastTransaction = max(0, int64(now.Sub(last).Seconds()))
 	c.Options, c.HostName = optionsOf(options), cli.Text(string(appendHostName(nil, option(options, dhcpv6.OptionClientFQDN))))
 	c.addMACs(found)
+	if leases := found.GetLeases(); len(leases) > 0 && leases[0].GetBinding().GetIpv4() != nil {
+		c.describe4(leases[0].GetBinding().GetIpv4())
+	}
 	for _, label := range found.GetLinkLabels() {
 		c.LinkLabels = append(c.LinkLabels, cli.Text(label))
 	}
 	for _, x := range found.GetConflicts() {
 		c.Conflicts = append(c.Conflicts, Conflict{
 			Address: x.GetAddress(), Prefix: x.GetPrefix(), Kind: x.GetKind(),
-			WonSource: cli.Text(x.GetWon().GetSource()), WonDUID: binding.FormatDUID(x.GetWon().GetDuid()),
-			LostSource: cli.Text(x.GetLost().GetSource()), LostDUID: binding.FormatDUID(x.GetLost().GetDuid()),
+			WonSource: cli.Text(x.GetWon().GetSource()), WonDUID: ClaimantOf(x.GetWon()),
+			LostSource: cli.Text(x.GetLost().GetSource()), LostDUID: ClaimantOf(x.GetLost()),
 		})
 	}
 	return c
 }
 
+func (c *Client) describe4(l *adminv1.Lease4) {
+	c.HostName = cli.Text(string(l.GetHostName()))
+	c.IPv4 = &Client4{Name: NameOf(l), HardwareType: l.GetHardwareType(), ClientID: binding.FormatDUID(l.GetClientId()), VendorClass: printable(l.GetVendorClass()),
+		RelayAgentInfo: hex.EncodeToString(l.GetRelayAgentInfo())}
+	if a := l.GetHardwareAddress(); len(a) > 0 {
+		c.MACs = []MAC{{binding.FormatDUID(a), []string{"lease"}}}
+	}
+}
+
 func (c *Client) addLease(l *adminv1.FoundLease) {
 	b := l.GetBinding()
-	path, source := PathOf(b.GetRelayChain(), l.GetRelayNames()), cli.Text(b.GetSource())
+	path, source := PathOf(b, l.GetRelayNames()), cli.Text(b.GetSource())
 	// Relays know nothing of the path of a lease that has ended: it must not hide that those in force have none.
-	if c.Relay == nil && (l.GetEndedMs() == 0 || len(c.Addresses)+len(c.Prefixes) == 0) {
+	if len(c.Path) == 0 && (l.GetEndedMs() == 0 || len(c.Addresses)+len(c.Prefixes) == 0) {
 		c.Relay, c.Path = RelayDataOf(b.GetRelayChain()), path
 	}
 	if slices.Equal(path, c.Path) {

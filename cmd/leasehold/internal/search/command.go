@@ -25,7 +25,8 @@ func Command() *cobra.Command {
 		Short: "Find a client by address, MAC address, DUID, host name or line",
 		Long: "Find clients, and show their leases, relay and port, source, conflicts, and the leases that have ended lately.\n\n" +
 			"TEXT is an address, a prefix or an address inside one, a MAC address or a DUID in any usual spelling, or part of a host\n" +
-			"name, interface-id, remote-id or subscriber-id. Case does not matter. Up to 5 clients are shown whole, up to 200 in a table.\n" +
+			"name, interface-id, circuit-id, remote-id or subscriber-id. Case does not matter. Up to 5 clients are shown whole, up to 200 in a\n" +
+			"table. A client that is shown whole comes with those of the other address family that seem to be the same customer.\n" +
 			"Without a leader a node answers from its own copy, and says how old that is.\n\n" +
 			"Exit status: 0 if a client was found, also one whose leases have ended; 3 if none was found; 1 for anything else.",
 		Example:    "  leasehold find 0000.5e00.532a\n  leasehold find 2001:db8:100:4c00::1\n  leasehold find 'pon 1/3/12'",

@@ -2,12 +2,14 @@ package search
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"encoding/hex"
 	"net/netip"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/fsm/binding"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -35,6 +37,27 @@ func macOfDUID(duid []byte) (m mac, ok bool) {
 func macOfAddress(address netip.Addr) (m mac, ok bool) {
 	a := address.As16()
 	return mac{a[8] ^ 2, a[9], a[10], a[13], a[14], a[15]}, a[11] == 0xff && a[12] == 0xfe
+}
+
+// subOptionSubscriberID is the sub-option of option 82 that is like OPTION_SUBSCRIBER_ID (RFC 3993).
+const subOptionSubscriberID = 6
+
+// duidOfClientID returns the DUID in a DHCPv4 client-id of RFC 4361 6.1: type 255, IAID, DUID. It is nil for other client-ids.
+func duidOfClientID(id []byte) []byte {
+	if len(id) <= 5 || id[0] != 255 {
+		return nil
+	}
+	return id[5:]
+}
+
+// NameOf is what people call a DHCPv4 client: its hardware address, or else its client-id.
+func NameOf(l *adminv1.Lease4) string {
+	return cmp.Or(binding.FormatDUID(l.GetHardwareAddress()), binding.FormatDUID(l.GetClientId()))
+}
+
+// ClaimantOf is the client of one side of a conflict: its DUID or hardware address.
+func ClaimantOf(c *adminv1.Claim) string {
+	return cmp.Or(binding.FormatDUID(c.GetDuid()), binding.FormatDUID(c.GetHardwareAddress()), "(no hardware address)")
 }
 
 // appendHostName appends the name in OPTION_CLIENT_FQDN (RFC 4704 4) with dots between its labels, and none at its end.

@@ -19,10 +19,24 @@ const stretch = 256
 
 // hit is a client on a link that has matched.
 type hit struct {
-	link binding.LinkID
-	duid []byte
+	link   binding.LinkID
+	duid   []byte
+	family binding.Family
 	match
 	live bool // it has a lease in force
+}
+
+// is reports whether two hits are the same client.
+func (h *hit) is(o hit) bool { return o.link == h.link && bytes.Equal(o.duid, h.duid) }
+
+// read returns the client of a hit, from the view in which it was found.
+func (h *hit) read(view binding.View) (c binding.Client) {
+	q := binding.Query{By: binding.ByClientID, Value: h.duid, Links: []binding.LinkID{h.link}, Ended: true}
+	if h.family == binding.IPv4 {
+		q.By = binding.ByMAC
+	}
+	view.Select(q).Next(&c)
+	return c
 }
 
 // rank sorts whole matches before partial ones, and clients with leases before those without.
@@ -46,12 +60,12 @@ type hits struct {
 func (h *hits) full() bool { return len(h.ranks[0]) > maxClients }
 
 func (h *hits) add(c *binding.Client, m match) {
-	x := hit{link: c.Link, match: m, live: slices.ContainsFunc(c.Entries, func(e binding.Entry) bool { return e.State == binding.Active })}
+	x := hit{link: c.Link, duid: c.DUID, family: familyOf(c), match: m, live: slices.ContainsFunc(c.Entries, func(e binding.Entry) bool { return e.State == binding.Active })}
 	if len(h.ranks[x.rank()]) > maxClients {
 		return
 	}
 	for _, list := range h.ranks {
-		if slices.ContainsFunc(list, func(o hit) bool { return o.link == c.Link && bytes.Equal(o.duid, c.DUID) }) {
+		if slices.ContainsFunc(list, x.is) {
 			return
 		}
 	}
@@ -72,11 +86,14 @@ func (h *hits) list() []hit {
 func (h *hits) lookUp(t *Text) (done bool) {
 	if t.mac != nil { // so that a scan which is cut short has at least this client
 		h.selected("mac", binding.Query{By: binding.ByClientID, Value: append([]byte{0, 3, 0, 1}, t.mac...)})
+		h.selected("mac", binding.Query{By: binding.ByMAC, Value: binding.AppendDUID4(nil, 1, t.mac, nil)})
 		return false
 	}
 	if t.octets != nil {
 		done = h.selected("duid", binding.Query{By: binding.ByClientID, Value: t.octets})
 		done = h.selected("relay-id", binding.Query{By: binding.ByRelayID, Value: t.octets}) || done
+		done = h.selected("client-id", binding.Query{By: binding.ByClientID, Value: t.octets, Family: binding.IPv4}) || done
+		done = h.selected("relay-id", binding.Query{By: binding.ByRelayID, Value: t.octets, Family: binding.IPv4}) || done
 	}
 	if t.remoteID != nil {
 		done = h.selected("remote-id", binding.Query{By: binding.ByRemoteID, Value: t.remoteID}) || done
@@ -86,7 +103,7 @@ func (h *hits) lookUp(t *Text) (done bool) {
 		place = netip.PrefixFrom(t.address, t.address.BitLen())
 		done = h.holders("address", binding.Key{Prefix: place}) || done
 	}
-	for bits := place.Bits(); bits > 0; bits-- { // FindDelegated would not find prefixes that have ended
+	for bits := place.Bits(); bits > 0 && place.Addr().Is6(); bits-- { // FindDelegated would not find prefixes that have ended
 		found := h.holders("prefix", binding.Key{Prefix: netip.PrefixFrom(place.Addr(), bits).Masked(), Delegated: true})
 		done = done || found && t.address.IsValid()
 	}
@@ -114,17 +131,27 @@ func (h *hits) selected(field string, q binding.Query) (found bool) {
 
 // scan compares every client with a text. It is false if ctx has ended before.
 func (h *hits) scan(ctx context.Context, t *Text) (complete bool) {
-	var c binding.Client
 	m := newMatcher(t)
-	for cursor, n := h.view.Select(binding.Query{Ended: true}), 0; !h.full() && cursor.Next(&c); n++ {
+	return walk(ctx, h.view, binding.AnyFamily, func(c *binding.Client) bool {
+		if found := m.client(c); found.field != "" {
+			h.add(c, found)
+		}
+		return !h.full()
+	})
+}
+
+// walk calls f with every client of a family until f returns false. It is false if ctx has ended before.
+func walk(ctx context.Context, view binding.View, family binding.Family, f func(*binding.Client) bool) (complete bool) {
+	var c binding.Client
+	for cursor, n := view.Select(binding.Query{Ended: true, Family: family}), 0; cursor.Next(&c); n++ {
 		if n%stretch == 0 {
 			if ctx.Err() != nil {
 				return false
 			}
 			runtime.Gosched() // answers to relays go first
 		}
-		if found := m.client(&c); found.field != "" {
-			h.add(&c, found)
+		if !f(&c) {
+			break
 		}
 	}
 	return true

@@ -31,6 +31,10 @@ func newMatcher(t *Text) *matcher {
 // client returns the best match in a client's leases and ends.
 func (m *matcher) client(c *binding.Client) match {
 	m.best = match{}
+	if familyOf(c) == binding.IPv4 {
+		m.client4(c)
+		return m.best
+	}
 	m.macAddress(macOfDUID(c.DUID))
 	m.inOctets("duid", c.DUID)
 	var before binding.Entry // the leases of a client mostly have the same relays and options
@@ -48,6 +52,38 @@ func (m *matcher) client(c *binding.Client) match {
 		before.Chain, before.Options = e.Chain, e.Options
 	}
 	return m.best
+}
+
+func (m *matcher) client4(c *binding.Client) {
+	for i := range c.Entries {
+		e := &c.Entries[i]
+		if m.prefix.Contains(e.Prefix.Addr()) {
+			m.note("address", false)
+		}
+		l := binding.ReadLease4(e.Prefix.Addr(), c.DUID, e.Options)
+		m.inOctets("mac", l.HardwareAddress)
+		m.inOctets("client-id", duidOfClientID(l.ClientID))
+		m.identifier("client-id", l.ClientID)
+		m.name = append(append(m.name[:0], l.HostName...), '.')
+		m.inHostName()
+		for code, value := range binding.SubOptions(l.RelayAgentInfo) {
+			switch code {
+			case binding.SubOptionCircuitID:
+				m.identifier("circuit-id", value)
+			case binding.SubOptionRemoteID:
+				m.identifier("remote-id", value)
+			case subOptionSubscriberID:
+				m.identifier("subscriber-id", value)
+			}
+		}
+	}
+}
+
+func familyOf(c *binding.Client) binding.Family {
+	if len(c.Entries) == 0 {
+		return binding.IPv6
+	}
+	return binding.FamilyOf(c.Entries[0].Prefix.Addr())
 }
 
 func fieldOf(delegated bool) string {
@@ -88,7 +124,8 @@ func (m *matcher) options(options []byte) {
 		case dhcpv6.OptionSubscriberID:
 			m.identifier("subscriber-id", value)
 		case dhcpv6.OptionClientFQDN:
-			m.hostName(value)
+			m.name = append(appendHostName(m.name[:0], value), '.')
+			m.inHostName()
 		}
 	}
 }
@@ -118,11 +155,10 @@ func (m *matcher) identifier(field string, value []byte) {
 	}
 }
 
-// hostName counts a name without its domain as whole, too.
-func (m *matcher) hostName(value []byte) {
-	m.name = append(appendHostName(m.name[:0], value), '.')
+// inHostName compares m.name, which ends with a dot. It counts a name without its domain as whole, too.
+func (m *matcher) inHostName() {
 	name := m.toLower(m.name)
-	if i := bytes.Index(name, m.part); i >= 0 {
+	if i := bytes.Index(name, m.part); i >= 0 && len(name) > 1 {
 		m.note("host-name", i == 0 && (len(name) == len(m.part) || name[len(m.part)] == '.'))
 	}
 }

@@ -15,7 +15,7 @@ import (
 const mostWhole = 5
 
 func printClients(w io.Writer, clients []Client) error {
-	if len(clients) > mostWhole {
+	if len(clients) > mostWhole && !clients[mostWhole].OnlyRelated() {
 		return printTable(w, clients)
 	}
 	var blocks []string
@@ -29,10 +29,7 @@ func printClients(w io.Writer, clients []Client) error {
 func printTable(w io.Writer, clients []Client) error {
 	var rows [][]string
 	for _, c := range clients {
-		var leases []string
-		for _, l := range slices.Concat(c.Prefixes, c.Addresses) {
-			leases = append(leases, l.Address+l.Prefix)
-		}
+		leases := c.Leases()
 		if len(leases) > 2 {
 			leases = append(leases[:2], fmt.Sprintf("and %d more", len(leases)-2))
 		} else if len(leases) == 0 && len(c.Ended) > 0 {
@@ -40,7 +37,7 @@ func printTable(w io.Writer, clients []Client) error {
 		}
 		name, address := c.Path.Relay()
 		port, remoteID := c.Path.Line()
-		row := []string{c.DUID, c.HostName, strings.Join(leases, " "), cmp.Or(name, address), port, remoteID, c.Matched}
+		row := []string{c.ID(), c.HostName, strings.Join(leases, " "), cmp.Or(name, address), port, remoteID, c.Matched}
 		for i := range row {
 			row[i] = cmp.Or(row[i], "-")
 		}
@@ -60,16 +57,27 @@ func (c Client) String() string {
 			line(label, "%v", h)
 		}
 	}
-	fmt.Fprintf(&b, "client %s  matched by %s\n", c.DUID, cli.Text(c.Matched))
+	if c.OnlyRelated() {
+		fmt.Fprintf(&b, "client %s  of the same customer\n", c.ID())
+	} else {
+		fmt.Fprintf(&b, "client %s  matched by %s\n", c.ID(), cli.Text(c.Matched))
+	}
 	if c.HostName != "" {
 		line("host name", "%s", c.HostName)
 	}
 	for _, m := range c.MACs {
 		line("MAC", "%s  from its %s", m.Address, strings.NewReplacer("relay", "relay (option 79)", "duid", "DUID").Replace(strings.Join(m.Origins, ", ")))
 	}
+	if c.IPv4 != nil && c.IPv4.ClientID != "" {
+		line("client-id", "%s", c.IPv4.ClientID)
+	}
 	line("link", "%s", strings.Join(append([]string{c.Link}, c.LinkLabels...), "  "))
 	for _, l := range slices.Concat(c.Prefixes, c.Addresses) {
-		line(fieldOf(l.Prefix != ""), "%s  valid %s  renewed %s  iaid %d  source %s", l.Address+l.Prefix, cli.Seconds(l.Valid), moment(l.Renewed), l.IAID, l.Source)
+		iaid := ""
+		if c.IPv4 == nil {
+			iaid = fmt.Sprintf("  iaid %d", l.IAID)
+		}
+		line(fieldOf(l.Prefix != ""), "%s  valid %s  renewed %s%s  source %s", l.Address+l.Prefix, cli.Seconds(l.Valid), moment(l.Renewed), iaid, l.Source)
 		path("  through", l.Path)
 	}
 	if len(c.Prefixes)+len(c.Addresses) == 0 {
@@ -88,6 +96,9 @@ func (c Client) String() string {
 	for _, x := range c.Conflicts {
 		line("conflict", "%s (%s): %s with client %s has won over %s with client %s", x.Address+x.Prefix, x.Kind, x.WonSource, x.WonDUID, x.LostSource, x.LostDUID)
 	}
+	for _, r := range c.Related {
+		line("belongs to", "client %s (%s): %s", r.Client, cmp.Or(strings.Join(r.Leases, " "), "no lease in force"), strings.Join(r.Reasons, "; "))
+	}
 	return b.String()
 }
 
@@ -103,7 +114,9 @@ func (h Hop) String() string {
 	add("address ", h.Address.String(), h.Address.IsValid())
 	add("link-address ", h.Link.String(), h.Link.IsValid())
 	add("port (interface-id) ", h.InterfaceID, h.InterfaceID != "")
-	add("remote-id ", fmt.Sprintf("%s (enterprise %d)", h.RemoteID, h.Enterprise), h.RemoteID != "")
+	add("port (circuit-id) ", h.CircuitID, h.CircuitID != "")
+	add("remote-id ", h.RemoteID, h.RemoteID != "" && h.Enterprise == 0)
+	add("remote-id ", fmt.Sprintf("%s (enterprise %d)", h.RemoteID, h.Enterprise), h.Enterprise != 0)
 	add("subscriber-id ", h.SubscriberID, h.SubscriberID != "")
 	add("relay-id ", h.RelayID, h.RelayID != "")
 	return cmp.Or(strings.Join(parts, "  "), "unknown")

@@ -5,11 +5,13 @@ import (
 	"encoding/binary"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/gaissmai/bart"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/fsm/binding"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -23,13 +25,18 @@ type Hop struct {
 	RemoteID     string     `json:"remote_id,omitempty"`
 	Enterprise   uint32     `json:"enterprise,omitempty"` // of the remote-id
 	SubscriberID string     `json:"subscriber_id,omitempty"`
+	CircuitID    string     `json:"circuit_id,omitempty"` // DHCPv4's interface-id
 }
 
 // Path is the relays of a lease, from the client to the DHCP server.
 type Path []Hop
 
-// PathOf reads a relay chain. names are those of its levels, as far as they are known.
-func PathOf(c binding.Chain, names []string) Path {
+// PathOf reads the relay chain of a lease, or its option 82. names are those of its levels, as far as they are known.
+func PathOf(b *adminv1.Binding, names []string) Path {
+	if info := b.GetIpv4().GetRelayAgentInfo(); len(info) > 0 {
+		return Path{hopOf(info, strings.Join(names, ""))}
+	}
+	c := binding.Chain(b.GetRelayChain())
 	path, from := Path{}, c.Sender()
 	for l := range c.Levels {
 		remote := option(l.Options, dhcpv6.OptionRemoteID)
@@ -48,6 +55,14 @@ func PathOf(c binding.Chain, names []string) Path {
 	}
 	slices.Reverse(path)
 	return path
+}
+
+// hopOf reads option 82. DHCP servers do not keep the address of the relay.
+func hopOf(info []byte, name string) Hop {
+	return Hop{
+		Name: name, RelayID: binding.FormatDUID(binding.SubOption(info, binding.SubOptionRelayID)), CircuitID: printable(binding.SubOption(info, binding.SubOptionCircuitID)),
+		RemoteID: printable(binding.SubOption(info, binding.SubOptionRemoteID)), SubscriberID: printable(binding.SubOption(info, subOptionSubscriberID)),
+	}
 }
 
 func specified(a netip.Addr) netip.Addr {
@@ -70,10 +85,10 @@ func (p Path) Relay() (name, address string) {
 	return h.Name, address
 }
 
-// Line returns what names the subscriber's line: the interface-id and the remote-id nearest to the client.
+// Line returns what names the subscriber's line: the interface-id or circuit-id, and the remote-id, nearest to the client.
 func (p Path) Line() (interfaceID, remoteID string) {
 	for _, h := range p {
-		interfaceID, remoteID = cmp.Or(interfaceID, h.InterfaceID), cmp.Or(remoteID, h.RemoteID)
+		interfaceID, remoteID = cmp.Or(interfaceID, h.InterfaceID, h.CircuitID), cmp.Or(remoteID, h.RemoteID)
 	}
 	return interfaceID, remoteID
 }
@@ -98,8 +113,12 @@ func NewRelayNames(p config.Policy) *RelayNames {
 	return n
 }
 
-// Of returns a name for each level of a relay chain; an empty one for a relay that the policy does not have.
-func (n *RelayNames) Of(c binding.Chain) (names []string) {
+// Of returns a name for each level of a lease's relay chain, or for its option 82; an empty one for a relay that the policy does not have.
+func (n *RelayNames) Of(b *adminv1.Binding) (names []string) {
+	if info := b.GetIpv4().GetRelayAgentInfo(); len(info) > 0 {
+		return []string{n.byID[string(binding.SubOption(info, binding.SubOptionRelayID))]}
+	}
+	c := binding.Chain(b.GetRelayChain())
 	from := c.Sender()
 	for l := range c.Levels {
 		names = append(names, cmp.Or(n.byID[string(option(l.Options, dhcpv6.OptionRelayID))], n.at(from), n.at(l.Link)))

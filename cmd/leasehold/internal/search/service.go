@@ -70,7 +70,7 @@ func (s *Service) Find(ctx context.Context, r *adminv1.FindRequest) (*adminv1.Fi
 	defer view.Release()
 	found := &hits{view: view}
 	if !found.lookUp(&text) {
-		if out.CutShort, err = s.scan(ctx, found, &text); err != nil {
+		if out.CutShort, err = s.scan(ctx, func(ctx context.Context) bool { return found.scan(ctx, &text) }); err != nil {
 			return nil, err
 		}
 	}
@@ -83,8 +83,17 @@ func (s *Service) Find(ctx context.Context, r *adminv1.FindRequest) (*adminv1.Fi
 	if err != nil {
 		return nil, err
 	}
+	list := found.list()
+	customers := newCustomers(view, list)
+	if customers.worthScan() && out.CutShort == "" {
+		if why, err := s.scan(ctx, customers.scan); why != "" || err != nil { // the clients that were asked for are worth an answer
+			out.CutShort, customers = "the leases of the other address family could not be searched now", newCustomers(view, nil)
+		}
+	}
 	a := answer{view: view, now: s.node.Now(), names: names, conflicts: conflicts.GetConflicts()}
-	a.fill(out, found.list())
+	list, relations := customers.join(list)
+	a.fill(out, list)
+	relate(out.Clients, relations)
 	return out, nil
 }
 
@@ -115,7 +124,7 @@ func (s *Service) view(ctx context.Context, out *adminv1.FindResponse) (*store.V
 }
 
 // scan reads all clients when it is this search's turn. cutShort says why it has not come to the end.
-func (s *Service) scan(ctx context.Context, found *hits, text *Text) (cutShort string, err error) {
+func (s *Service) scan(ctx context.Context, read func(context.Context) (complete bool)) (cutShort string, err error) {
 	select {
 	case s.turn <- struct{}{}:
 		defer func() { <-s.turn }()
@@ -126,7 +135,7 @@ func (s *Service) scan(ctx context.Context, found *hits, text *Text) (cutShort s
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.scanTime)
 	defer cancel()
-	if !found.scan(ctx, text) {
+	if !read(ctx) {
 		return fmt.Sprintf("not all leases could be read in %v", s.scanTime), nil
 	}
 	return "", nil
@@ -149,7 +158,7 @@ func (s *Service) relayNames() (*RelayNames, error) {
 func (h *hits) winners(t *Text, conflicts []*adminv1.Conflict) {
 	m := newMatcher(t)
 	for _, c := range conflicts {
-		if m.client(&binding.Client{DUID: c.GetLost().GetDuid()}).whole {
+		if m.client(&binding.Client{DUID: c.GetLost().GetDuid()}).whole || t.mac != nil && bytes.Equal(t.mac, c.GetLost().GetHardwareAddress()) {
 			h.holders("conflict", keyOf(c))
 		}
 	}
@@ -185,20 +194,24 @@ func (a *answer) fill(out *adminv1.FindResponse, list []hit) {
 }
 
 func (a *answer) client(h hit) *adminv1.FoundClient {
-	var c binding.Client
-	a.view.Select(binding.Query{By: binding.ByClientID, Value: h.duid, Links: []binding.LinkID{h.link}, Ended: true}).Next(&c) // the hit is from this view
+	c := h.read(a.view)
 	out := &adminv1.FoundClient{Duid: h.duid, Link: a.view.Representative(h.link).String(), LinkLabels: a.view.Links().Labels(h.link), Matched: h.field}
+	is := func(x *adminv1.Claim) bool { return bytes.Equal(x.GetDuid(), h.duid) }
+	if h.family == binding.IPv4 {
+		mac := binding.ReadLease4(netip.Addr{}, h.duid, nil).HardwareAddress
+		out.Duid, is = nil, func(x *adminv1.Claim) bool { return mac != nil && bytes.Equal(x.GetHardwareAddress(), mac) }
+	}
 	entries := slices.Clone(c.Entries)
 	slices.SortStableFunc(entries, func(x, y binding.Entry) int {
 		endX, endY := a.ended(&x), a.ended(&y)
 		return cmp.Or(cmp.Compare(min(endX, 1), min(endY, 1)), cmp.Compare(endY, endX), cmp.Compare(y.LastTransaction, x.LastTransaction))
 	})
 	for i := range entries[:min(len(entries), maxLeases)] {
-		out.Leases = append(out.Leases, a.lease(&entries[i]))
+		out.Leases = append(out.Leases, a.lease(h.duid, &entries[i]))
 	}
 	out.LeftOut = uint32(len(entries) - len(out.Leases))
 	for _, x := range a.conflicts {
-		if len(out.Conflicts) < maxLeases && (bytes.Equal(x.GetWon().GetDuid(), h.duid) || bytes.Equal(x.GetLost().GetDuid(), h.duid)) {
+		if len(out.Conflicts) < maxLeases && (is(x.GetWon()) || is(x.GetLost())) {
 			out.Conflicts = append(out.Conflicts, x)
 		}
 	}
@@ -219,10 +232,10 @@ func (a *answer) ended(e *binding.Entry) binding.Time {
 	return e.Changed
 }
 
-func (a *answer) lease(e *binding.Entry) *adminv1.FoundLease {
+func (a *answer) lease(duid []byte, e *binding.Entry) *adminv1.FoundLease {
 	b := &adminv1.Binding{
 		Iaid: e.IAID, Preferred: e.Preferred, Valid: e.Valid, LastTransactionMs: int64(e.LastTransaction), State: e.State.String(),
-		Source: a.view.SourceName(e.Source), Temporary: e.Kind == binding.TA, RelayChain: bytes.Clone(e.Chain),
+		Source: a.view.SourceName(e.Source), Temporary: e.Kind == binding.TA, RelayChain: bytes.Clone(e.Chain), Ipv4: admin.Lease4(duid, e),
 	}
 	if e.Kind == binding.PD {
 		b.Prefix = e.Prefix.String()
@@ -236,5 +249,9 @@ func (a *answer) lease(e *binding.Entry) *adminv1.FoundLease {
 	} else if e.State == binding.Active {
 		b.State = binding.Expired.String()
 	}
-	return &adminv1.FoundLease{Binding: b, Options: bytes.Clone(e.Options), EndedMs: int64(ended), RelayNames: a.names.Of(e.Chain)}
+	out := &adminv1.FoundLease{Binding: b, EndedMs: int64(ended), RelayNames: a.names.Of(b)}
+	if b.Ipv4 == nil {
+		out.Options = bytes.Clone(e.Options)
+	}
+	return out
 }

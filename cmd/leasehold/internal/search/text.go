@@ -44,16 +44,16 @@ func Read(text string) (t Text, err error) {
 		return t, errors.New("the text to search for is empty")
 	}
 	t.part = []byte(strings.ToLower(text))
-	if a, err := netip.ParseAddr(strings.Trim(text, "[]")); err == nil && a.Is6() {
-		t.address = a.WithZone("")
-	} else if p, err := netip.ParsePrefix(text); err == nil && p.Addr().Is6() {
+	if a, err := netip.ParseAddr(strings.Trim(text, "[]")); err == nil {
+		t.address = a.WithZone("").Unmap()
+	} else if p, err := netip.ParsePrefix(text); err == nil {
 		if p.IsSingleIP() || p != p.Masked() { // as `ip address` prints an address
 			t.address = p.Addr()
 		} else {
 			t.prefix = p
 		}
 	}
-	if octets := readHex(string(t.part)); len(octets) >= minOctets {
+	if octets := readHex(string(t.part)); len(octets) >= minOctets && !t.address.Is4() { // 10.10.10.10 is no hex
 		t.octets = octets
 	}
 	if len(t.octets) == macOctets {

@@ -12,6 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/query"
@@ -21,14 +23,17 @@ import (
 
 // bindingFilter holds the flags of the bindings command.
 type bindingFilter struct {
-	address, clientID, relayID, remoteID, link, source string
-	consistent, conflicts                              bool
+	address, clientID, relayID, remoteID, mac, link, source string
+	consistent, conflicts, ipv4, ipv6                       bool
 }
 
 // noBindingArgs refuses arguments of `leasehold bindings`, and names the flag that takes the value of the first one.
 func noBindingArgs(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
+	}
+	if a, err := parsePlace(args[0]); err == nil && a.Is4() {
+		return fmt.Errorf("a value needs its flag: %s --address %v", cmd.CommandPath(), a)
 	}
 	meant, err := query.Guess(args[0])
 	if err != nil {
@@ -63,7 +68,9 @@ func BindingsCommand() *cobra.Command {
 			if f.conflicts {
 				return f.listConflicts(cmd, &call)
 			}
-			query.TellOneLink(cmd, f.link)
+			if strings.Contains(f.link, ":") {
+				query.TellOneLink(cmd, f.link)
+			}
 			p.json = call.JSON
 			req.RelayChains = !p.json || p.relayData
 			return call.Ask(cmd.Context(), func(ctx context.Context, conn grpc.ClientConnInterface) error {
@@ -84,9 +91,12 @@ func BindingsCommand() *cobra.Command {
 	c.Flags().Lookup("timeout").DefValue = "0s"
 	call.Timeout = 0
 	c.Flags().StringVar(&f.address, "address", "", "only the binding of this address or delegated prefix, or the delegated prefix that contains it")
-	c.Flags().StringVar(&f.clientID, "client-id", "", "only this client, its DUID in hex")
+	c.Flags().StringVar(&f.clientID, "client-id", "", "only this client: its DUID, or its DHCPv4 client-id, in hex")
+	c.Flags().StringVar(&f.mac, "mac", "", "only the IPv4 leases of this MAC address")
+	c.Flags().BoolVarP(&f.ipv4, "ipv4", "4", false, "only IPv4 leases")
+	c.Flags().BoolVarP(&f.ipv6, "ipv6", "6", false, "only IPv6 leases")
 	c.Flags().StringVar(&f.relayID, "relay-id", "", "only bindings that came through this relay, its DUID in hex")
-	c.Flags().StringVar(&f.remoteID, "remote-id", "", "only bindings with this remote-id, ENTERPRISE:HEX")
+	c.Flags().StringVar(&f.remoteID, "remote-id", "", "only bindings with this remote-id, ENTERPRISE:HEX; with -4, hex or else text")
 	c.Flags().StringVar(&f.link, "link", "", "only bindings on the link of this address or prefix")
 	c.Flags().StringVar(&f.source, "source", "", "only bindings of this source")
 	c.Flags().BoolVar(&f.consistent, "consistent", true, "first wait until the node has everything that was acknowledged")
@@ -94,6 +104,8 @@ func BindingsCommand() *cobra.Command {
 	c.Flags().BoolVar(&p.asCSV, "csv", false, "print CSV, for a spreadsheet")
 	c.Flags().BoolVar(&p.relayData, "relay-data", false, "with --json: add sender and relays, as feed push reads them")
 	c.MarkFlagsMutuallyExclusive("csv", "json")
+	c.MarkFlagsMutuallyExclusive("ipv4", "ipv6")
+	c.MarkFlagsMutuallyExclusive("mac", "ipv6")
 	c.MarkFlagsMutuallyExclusive("csv", "conflicts")
 	return c
 }
@@ -101,14 +113,14 @@ func BindingsCommand() *cobra.Command {
 func (f *bindingFilter) request() (*adminv1.ListBindingsRequest, error) {
 	req := &adminv1.ListBindingsRequest{Source: f.source, Consistent: f.consistent}
 	if f.link != "" {
-		a, err := query.ParsePlace(f.link)
+		a, err := parsePlace(f.link)
 		if err != nil {
 			return nil, fmt.Errorf("--link: %w", err)
 		}
 		req.Link = a.String()
 	}
 	if f.address != "" {
-		a, err := query.ParsePlace(f.address)
+		a, err := parsePlace(f.address)
 		if err != nil {
 			return nil, fmt.Errorf("--address: %w", err)
 		}
@@ -121,12 +133,38 @@ func (f *bindingFilter) request() (*adminv1.ListBindingsRequest, error) {
 	if req.RelayId, err = binding.ParseHex(f.relayID); err != nil {
 		return nil, fmt.Errorf("--relay-id: %w", err)
 	}
+	if req.Mac, err = binding.ParseHex(f.mac); err != nil {
+		return nil, fmt.Errorf("--mac: %w", err)
+	}
+	parseRemoteID := cli.ParseRemoteID
+	if f.ipv4 || f.mac != "" {
+		req.IpVersion, parseRemoteID = 4, hexOrText
+	} else if f.ipv6 {
+		req.IpVersion = 6
+	}
 	if f.remoteID != "" {
-		if req.RemoteId, err = cli.ParseRemoteID(f.remoteID); err != nil {
+		if req.RemoteId, err = parseRemoteID(f.remoteID); err != nil {
 			return nil, fmt.Errorf("--remote-id: %w", err)
 		}
 	}
 	return req, nil
+}
+
+// parsePlace is query.ParsePlace for both families.
+func parsePlace(s string) (netip.Addr, error) {
+	address, _, _ := strings.Cut(s, "/")
+	if a, err := netip.ParseAddr(address); err == nil && a.Is4() {
+		return a, nil
+	}
+	return query.ParsePlace(s)
+}
+
+// hexOrText reads an identifier of DHCPv4, as `leasehold query` does.
+func hexOrText(s string) ([]byte, error) {
+	if id, err := binding.ParseHex(s); err == nil {
+		return id, nil
+	}
+	return []byte(s), nil
 }
 
 // mostSorted is how many bindings are sorted by address, which costs some 50 MB. A longer list is printed as it comes.
@@ -155,6 +193,9 @@ func listBindings(ctx context.Context, admin adminv1.AdminClient, req *adminv1.L
 			return listed, fmt.Errorf("%w: %w", cli.ErrInterrupted, cli.CallError{Err: err})
 		case err != nil:
 			return listed, err
+		}
+		if req.GetIpVersion() == 4 && slices.ContainsFunc(r.GetBindings(), func(b *adminv1.Binding) bool { return b.GetIpv4() == nil }) {
+			return listed, status.Error(codes.Unavailable, "its version has no IPv4 leases: upgrade it")
 		}
 		listed += len(r.GetBindings())
 		if held = append(held, r.GetBindings()...); listed <= mostSorted {

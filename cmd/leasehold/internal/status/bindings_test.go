@@ -75,7 +75,7 @@ func TestBindingsTakePrefixes(t *testing.T) {
 			t.Errorf("a conflict about %s is listed: %v, %v", prefix, is, err)
 		}
 	}
-	for _, f := range []bindingFilter{{address: "2001:db8::/129"}, {link: "192.0.2.0/24"}, {link: "2001:db8::x"}} {
+	for _, f := range []bindingFilter{{address: "2001:db8::/129"}, {link: "192.0.2/24"}, {link: "2001:db8::x"}} {
 		if _, err := f.request(); err == nil {
 			t.Errorf("%+v is taken", f)
 		}

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -54,10 +55,13 @@ func (p *bindingPrinter) print(list []*adminv1.Binding) (err error) {
 	}
 	enc := json.NewEncoder(p.w)
 	for i := 0; i < len(list) && err == nil; i++ {
-		if p.json {
-			err = enc.Encode(bindingJSON(list[i]))
-		} else {
-			err = p.printOne(list[i])
+		switch b := list[i]; {
+		case !p.json:
+			err = p.printOne(b)
+		case placeOf(b).Addr().Is4():
+			err = enc.Encode(binding4JSON(b))
+		default:
+			err = enc.Encode(bindingJSON(b))
 		}
 	}
 	if err != nil {
@@ -67,10 +71,15 @@ func (p *bindingPrinter) print(list []*adminv1.Binding) (err error) {
 }
 
 func (p *bindingPrinter) printOne(b *adminv1.Binding) error {
-	path := search.PathOf(b.GetRelayChain(), p.names.Of(b.GetRelayChain()))
+	path := search.PathOf(b, p.names.Of(b))
 	name, address := path.Relay()
 	port, remoteID := path.Line()
 	duid, since := binding.FormatDUID(b.GetDuid()), time.UnixMilli(b.GetLastTransactionMs()).UTC().Format(time.RFC3339)
+	client := fmt.Sprintf("client %s  iaid %d", duid, b.GetIaid())
+	if l := b.GetIpv4(); l != nil {
+		duid = search.NameOf(l) // the columns stay as they are
+		client = "client " + duid
+	}
 	if p.asCSV {
 		return p.csv.Write(b.GetAddress(), b.GetPrefix(), duid, fmt.Sprint(b.GetIaid()), b.GetLink(), fmt.Sprint(b.GetPreferred()),
 			fmt.Sprint(b.GetValid()), since, b.GetSource(), name, address, port, remoteID)
@@ -81,8 +90,8 @@ func (p *bindingPrinter) printOne(b *adminv1.Binding) error {
 			relay.WriteString("  " + part[0] + " " + part[1])
 		}
 	}
-	_, err := cli.Fprintf(p.w, "%-40s client %s  iaid %d  link %s  valid %s of %s  since %s  %s%s\n", cmp.Or(b.GetAddress(), b.GetPrefix()), duid,
-		b.GetIaid(), b.GetLink(), cli.Seconds(b.GetRemainingValid()), cli.Seconds(b.GetValid()), since, b.GetSource(), relay.String())
+	_, err := cli.Fprintf(p.w, "%-40s %s  link %s  valid %s of %s  since %s  %s%s\n", cmp.Or(b.GetAddress(), b.GetPrefix()), client,
+		b.GetLink(), cli.Seconds(b.GetRemainingValid()), cli.Seconds(b.GetValid()), since, b.GetSource(), relay.String())
 	return err
 }
 
@@ -124,4 +133,29 @@ func bindingJSON(b *adminv1.Binding) bindingObject {
 		o.Sender, o.Relays = r.Peer, r.Levels
 	}
 	return o
+}
+
+// binding4Object is bindingObject for an IPv4 lease.
+type binding4Object struct {
+	Address         string `json:"address"`
+	MAC             string `json:"mac,omitempty"`
+	HardwareType    uint32 `json:"hardware_type,omitempty"`
+	ClientID        string `json:"client_id,omitempty"`
+	Link            string `json:"link"`
+	Valid           uint32 `json:"valid"`
+	LastTransaction int64  `json:"last_transaction"`
+	State           string `json:"state"`
+	Source          string `json:"source"`
+	RelayAgentInfo  string `json:"relay_agent_info,omitempty"`
+	HostName        string `json:"host_name,omitempty"`
+	VendorClass     string `json:"vendor_class,omitempty"`
+}
+
+func binding4JSON(b *adminv1.Binding) binding4Object {
+	l := b.GetIpv4()
+	return binding4Object{
+		Address: b.GetAddress(), MAC: binding.FormatDUID(l.GetHardwareAddress()), HardwareType: l.GetHardwareType(), ClientID: binding.FormatDUID(l.GetClientId()),
+		Link: b.GetLink(), Valid: b.GetValid(), LastTransaction: binding.Time(b.GetLastTransactionMs()).Seconds(), State: b.GetState(), Source: b.GetSource(),
+		RelayAgentInfo: hex.EncodeToString(l.GetRelayAgentInfo()), HostName: string(l.GetHostName()), VendorClass: string(l.GetVendorClass()),
+	}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/query"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/search"
 	"github.com/leasehold/leasehold/fsm/binding"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
@@ -35,6 +35,7 @@ type conflictObject struct {
 type claimObject struct {
 	Source          string `json:"source"`
 	DUID            string `json:"duid"`
+	MAC             string `json:"mac,omitempty"` // of a DHCPv4 client, which has no DUID
 	IAID            uint32 `json:"iaid"`
 	Valid           uint32 `json:"valid"`
 	LastTransaction int64  `json:"last_transaction"`
@@ -43,7 +44,7 @@ type claimObject struct {
 
 // listConflicts prints what lost. The asked node does the listing, the filters are applied here: there are few rows.
 func (f *bindingFilter) listConflicts(cmd *cobra.Command, call *cli.AdminCall) error {
-	if f.relayID != "" || f.remoteID != "" || f.link != "" {
+	if f.relayID != "" || f.remoteID != "" || f.link != "" || f.mac != "" || f.ipv4 || f.ipv6 {
 		return errors.New("--conflicts goes with --address, --client-id and --source only")
 	}
 	return call.Do(cmd.Context(), func(ctx context.Context, admin adminv1.AdminClient) error {
@@ -110,7 +111,7 @@ func (f *bindingFilter) matchesConflict(c *adminv1.Conflict) (bool, error) {
 	if f.address == "" {
 		return true, nil
 	}
-	a, err := query.ParsePlace(f.address)
+	a, err := parsePlace(f.address)
 	if err != nil {
 		return false, err
 	}
@@ -123,7 +124,7 @@ func (f *bindingFilter) matchesConflict(c *adminv1.Conflict) (bool, error) {
 
 func conflictJSON(c *adminv1.Conflict) conflictObject {
 	claim := func(c *adminv1.Claim) claimObject {
-		return claimObject{Source: c.GetSource(), DUID: binding.FormatDUID(c.GetDuid()), IAID: c.GetIaid(), Valid: c.GetValid(),
+		return claimObject{Source: c.GetSource(), DUID: binding.FormatDUID(c.GetDuid()), MAC: binding.FormatDUID(c.GetHardwareAddress()), IAID: c.GetIaid(), Valid: c.GetValid(),
 			LastTransaction: binding.Time(c.GetLastTransactionMs()).Seconds(), State: c.GetState()}
 	}
 	return conflictObject{Address: c.GetAddress(), Prefix: c.GetPrefix(), Kind: c.GetKind(), Why: c.GetWhy(), Lost: claim(c.GetLost()), Won: claim(c.GetWon()),
@@ -154,7 +155,7 @@ func printConflict(w io.Writer, c *adminv1.Conflict) error {
 		more  string
 	}{{"lost", c.GetLost(), fmt.Sprintf("seen from %s to %s: %s", atMS(c.GetFirstMs()), atMS(c.GetLastMs()), why)}, {"won ", c.GetWon(), ""}} {
 		x := side.claim
-		if _, err := cli.Fprintf(w, "  %s  %s  client %s  iaid %d  valid %s since %s  %s  %s\n", side.word, x.GetSource(), binding.FormatDUID(x.GetDuid()),
+		if _, err := cli.Fprintf(w, "  %s  %s  client %s  iaid %d  valid %s since %s  %s  %s\n", side.word, x.GetSource(), search.ClaimantOf(x),
 			x.GetIaid(), cli.Seconds(x.GetValid()), atMS(x.GetLastTransactionMs()), x.GetState(), side.more); err != nil {
 			return err
 		}

@@ -3,6 +3,7 @@ package status
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -10,6 +11,7 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/fsm/binding"
 )
 
 // SourcesCommand returns the command `leasehold sources`.
@@ -24,7 +26,8 @@ func SourcesCommand() *cobra.Command {
 			"LAG is the age of the oldest change that the cluster has not acknowledged. REFUSED counts the changes that the cluster\n" +
 			"refused and, after the plus, the DHCP server's records that could not be read: the agent's log names them. SKEW is the\n" +
 			"clock of the agent's machine minus the leader's, SERVER SKEW that of the DHCP server: leases are right in any case.\n" +
-			"TROUBLE says what does not work.",
+			"TROUBLE says what does not work.\n\n" +
+			"If there are IPv4 sources, IN DOUBT says why nodes do not answer queries for a source's free addresses.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return call.Do(cmd.Context(), func(ctx context.Context, admin adminv1.AdminClient) error {
@@ -35,12 +38,15 @@ func SourcesCommand() *cobra.Command {
 				if call.JSON {
 					return cli.PrintJSON(cmd.OutOrStdout(), sourcesJSON(r))
 				}
-				rows := make([][]string, 0, len(r.GetSources()))
+				rows, head := make([][]string, 0, len(r.GetSources())), []string{"SOURCE", "BINDINGS", "LAST NEWS", "LAST RESYNC", "RESYNCING"}
+				if slices.ContainsFunc(r.GetSources(), (*adminv1.Source).GetIpv4) {
+					head = append(head, "FAMILY", "IN DOUBT")
+				}
 				for _, s := range r.GetSources() {
 					rows = append(rows, []string{s.GetName(), fmt.Sprint(s.GetBindings()), formatTime(s.GetLastBatchMs()), formatTime(s.GetLastResyncMs()),
-						cli.YesNo(s.GetResyncing())})
+						cli.YesNo(s.GetResyncing()), familyOf(s).String(), orDash(s.GetDoubt())}[:len(head)])
 				}
-				if err := cli.PrintTable(cmd.OutOrStdout(), []string{"SOURCE", "BINDINGS", "LAST NEWS", "LAST RESYNC", "RESYNCING"}, rows); err != nil {
+				if err := cli.PrintTable(cmd.OutOrStdout(), head, rows); err != nil {
 					return err
 				}
 				if len(rows) == 0 { // on standard error, because scripts read the table
@@ -63,6 +69,8 @@ type sourceObject struct {
 	LastBatchMS  int64  `json:"last_batch_ms"`
 	LastResyncMS int64  `json:"last_resync_ms"`
 	Resyncing    bool   `json:"resyncing"`
+	IPv4         bool   `json:"ipv4,omitempty"`
+	Doubt        string `json:"doubt,omitempty"`
 
 	Agents []agentObject `json:"agents"`
 }
@@ -77,9 +85,17 @@ func sourcesJSON(r *adminv1.SourcesResponse) sourcesObject {
 	out := []sourceObject{}
 	for _, s := range r.GetSources() {
 		out = append(out, sourceObject{Name: s.GetName(), Bindings: s.GetBindings(), Epoch: fmt.Sprintf("%016x", s.GetEpoch()),
-			Sequence: s.GetSequence(), LastBatchMS: s.GetLastBatchMs(), LastResyncMS: s.GetLastResyncMs(), Resyncing: s.GetResyncing(), Agents: agentsJSON(s)})
+			Sequence: s.GetSequence(), LastBatchMS: s.GetLastBatchMs(), LastResyncMS: s.GetLastResyncMs(), Resyncing: s.GetResyncing(),
+			IPv4: s.GetIpv4(), Doubt: s.GetDoubt(), Agents: agentsJSON(s)})
 	}
 	return sourcesObject{Sources: out, AgentsMissing: r.GetAgentsMissing(), LeadingMS: r.GetLeadingMs()}
+}
+
+func familyOf(s *adminv1.Source) binding.Family {
+	if s.GetIpv4() {
+		return binding.IPv4
+	}
+	return binding.IPv6
 }
 
 // formatTime writes milliseconds since 1970 for the table of `leasehold sources`; 0 is never.

@@ -51,14 +51,14 @@ func (s *Server) search(r *request) *page {
 func results(r *request, answer *adminv1.FindResponse) *page {
 	p := &page{Clients: search.Present(answer)}
 	if duid, on := r.query.Get("duid"), r.query.Get("link"); on != "" { // a client has a page for each link
-		p.Clients = slices.DeleteFunc(p.Clients, func(c search.Client) bool { return c.DUID != duid || c.Link != on })
+		p.Clients = slices.DeleteFunc(p.Clients, func(c search.Client) bool { return c.ID() != duid || c.Link != on })
 	}
 	lead := "Read as " + strings.Join(answer.GetReadAs(), "; or ") + "."
-	switch len(p.Clients) {
-	case 0:
+	switch {
+	case len(p.Clients) == 0:
 		p.Verdict = newVerdict(unknown, "No client was found", lead+" No lease matches, and none that has ended lately.")
 		p.show(r, troubling(diagnose.Source)) // their leases may be missing
-	case 1:
+	case oneCustomer(p.Clients):
 		p.client(r, p.Clients[0])
 	default:
 		p.Verdict = newVerdict(note, some(len(p.Clients), "client matches", "clients match"), lead)
@@ -78,11 +78,20 @@ func results(r *request, answer *adminv1.FindResponse) *page {
 	return p
 }
 
+// oneCustomer reports whether all clients but the first belong to the first, whose page then shows them.
+func oneCustomer(clients []search.Client) bool {
+	return len(clients[0].Related) == len(clients)-1
+}
+
+func clientLink(name, id, on string) cell {
+	return link(name, "client?"+url.Values{"duid": {id}, "link": {on}}.Encode())
+}
+
 func nameOf(c search.Client) string {
 	if c.HostName == "" && len(c.MACs) > 0 {
 		return c.MACs[0].Address
 	}
-	return cmp.Or(c.HostName, c.DUID)
+	return cmp.Or(c.HostName, c.ID())
 }
 
 func searchFor(s string) cell {
@@ -103,10 +112,7 @@ func relayOf(path search.Path) cell {
 func clientsTable(clients []search.Client) *table {
 	t := &table{Title: "Clients", Head: []string{"Client", "Leases", "Relay", "Port", "Remote-id", "Matched by"}}
 	for _, c := range clients {
-		var leases []string
-		for _, l := range slices.Concat(c.Prefixes, c.Addresses) {
-			leases = append(leases, l.Address+l.Prefix)
-		}
+		leases := c.Leases()
 		held := ident(strings.Join(leases[:min(len(leases), 3)], " "))
 		if len(leases) == 0 {
 			held = dim("none in force")
@@ -114,7 +120,7 @@ func clientsTable(clients []search.Client) *table {
 			held.Text += fmt.Sprintf(" +%d", len(leases)-3)
 		}
 		port, remoteID := c.Path.Line()
-		t.add(link(nameOf(c), "client?"+url.Values{"duid": {c.DUID}, "link": {c.Link}}.Encode()), held, relayOf(c.Path), ident(port), ident(remoteID), dim(c.Matched))
+		t.add(clientLink(nameOf(c), c.ID(), c.Link), held, relayOf(c.Path), ident(port), ident(remoteID), dim(c.Matched))
 	}
 	return t
 }
@@ -129,7 +135,7 @@ func leasesExport(clients []search.Client) *table {
 				path = l.Path
 			}
 			port, remoteID := path.Line()
-			t.add(text(l.Address+l.Prefix), count(uint64(l.Valid)), text(c.DUID), text(c.HostName), text(c.Link), text(l.Source), relayOf(path), text(port), text(remoteID))
+			t.add(text(l.Address+l.Prefix), count(uint64(l.Valid)), text(c.ID()), text(c.HostName), text(c.Link), text(l.Source), relayOf(path), text(port), text(remoteID))
 		}
 	}
 	return t
@@ -147,7 +153,7 @@ func (p *page) client(r *request, c search.Client) {
 			left.Class = ""
 		}
 		leases.add(ident(l.Address+l.Prefix), dim(map[bool]string{true: "delegated prefix", false: "address"}[l.Prefix != ""]), left, dim(clockTime(time.Unix(l.Renewed, 0))),
-			dim(fmt.Sprint(l.IAID)), subjectOf(diagnose.Source, l.Source))
+			dim(map[bool]string{true: fmt.Sprint(l.IAID)}[c.IPv4 == nil]), subjectOf(diagnose.Source, l.Source))
 		sources = append(sources, l.Source)
 	}
 	p.Tables, p.Ticket, p.Path = []*table{leases}, c.String(), pathCards(c, sources)
@@ -169,7 +175,11 @@ func (p *page) client(r *request, c search.Client) {
 	for _, x := range c.Conflicts {
 		conflicts.add(ident(x.Address+x.Prefix).is(warning), text(x.Kind), text(x.WonSource), searchFor(x.WonDUID), text(x.LostSource), searchFor(x.LostDUID))
 	}
-	p.Tables = append(p.Tables, slices.DeleteFunc([]*table{conflicts, ended}, func(t *table) bool { return len(t.Rows) == 0 })...)
+	related := &table{Title: "The same customer over " + map[bool]string{true: "IPv4", false: "IPv6"}[c.IPv4 == nil], Head: []string{"Client", "Leases", "Why they belong together"}}
+	for _, x := range c.Related {
+		related.add(clientLink(x.Client, x.Client, x.Link), ident(cmp.Or(strings.Join(x.Leases, " "), "none in force")), text(strings.Join(x.Reasons, "; ")))
+	}
+	p.Tables = append(p.Tables, slices.DeleteFunc([]*table{related, conflicts, ended}, func(t *table) bool { return len(t.Rows) == 0 })...)
 	if c.LeftOut > 0 {
 		leases.Below = some(c.LeftOut, "older lease or end is", "older leases and ends are") + " left out."
 	}
@@ -196,13 +206,18 @@ func pathCards(c search.Client, sources []string) []card {
 		add(&client, "MAC is from", text(strings.NewReplacer("duid", "DUID").Replace(strings.Join(m.Origins, ", "))))
 	}
 	add(&client, "DUID", ident(c.DUID))
+	if c.IPv4 != nil {
+		add(&client, "Client-id", ident(c.IPv4.ClientID))
+		add(&client, "Vendor class", text(c.IPv4.VendorClass))
+	}
 	cards := []card{client}
 	for _, h := range c.Path {
-		hop := card{Title: text("without a name"), Remark: map[bool]string{true: "relay", false: "access node"}[h.Link.IsValid()]}
+		hop := card{Title: text("without a name"), Remark: map[bool]string{true: "relay", false: "access node"}[h.Link.IsValid() || c.IPv4 != nil]}
 		if h.Name != "" {
 			hop.Title = subjectOf(diagnose.Relay, h.Name)
 		}
 		add(&hop, "Interface-id", searchFor(h.InterfaceID))
+		add(&hop, "Circuit-id", searchFor(h.CircuitID))
 		add(&hop, "Remote-id", searchFor(h.RemoteID))
 		add(&hop, "Subscriber-id", searchFor(h.SubscriberID))
 		if h.Link.IsValid() {
