@@ -119,7 +119,7 @@ func TestBadConfig(t *testing.T) {
 		"a list":              {"[]", 1, 1, `the file begins with "[]"; want Kea's kea-dhcp6.conf`},
 		"lease file":          {"address,duid,valid_lifetime\n", 1, 1, "this is a lease file of Kea; want Kea's kea-dhcp6.conf"},
 		"other text":          {"authoring-byte-order little-endian;\n", 1, 1, `the file begins with "authoring-byte-order little-endian;"; want`},
-		"DHCPv4":              {`{"Dhcp4":{}}`, 1, 1, "the file is for Dhcp4, and has no Dhcp6; want Kea's kea-dhcp6.conf"},
+		"DDNS":                {`{"DhcpDdns":{}}`, 1, 1, "the file is for DhcpDdns, and has no Dhcp6; want Kea's kea-dhcp6.conf"},
 		"no Dhcp6":            {`{}`, 1, 1, "the file has no Dhcp6"},
 		"something behind":    {in("") + "\n}", 6, 1, "behind the end"},
 		"no comma":            {in(`"a": 1 "b": 2`), 3, 8, "want ','"},

@@ -106,7 +106,7 @@ func TestSubnetsAreAskedForAgain(t *testing.T) {
 		"nonsense":             {`[{"result":0,"arguments":{"Dh`, 200, false, true},
 		"forbidden":            {`[{"result":403,"text":"Forbidden"}]`, 403, false, false},
 		"not known":            {`[{"result":2,"text":"not supported"}]`, 200, false, false},
-		"of another server":    {`[{"result":0,"arguments":{"Dhcp4":{}}}]`, 200, false, false},
+		"of another server":    {`[{"result":0,"arguments":{"DhcpDdns":{}}}]`, 200, false, false},
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			w.WriteHeader(tc.status)

@@ -1,7 +1,9 @@
 package kea
 
 import (
+	"cmp"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -15,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
 
 // TestHints: who gets an error is told what to do, and nothing that is beside the point.
@@ -37,8 +40,10 @@ func TestHints(t *testing.T) {
 			t.Errorf("%v: hint %q, want one with %q", tc.err, got, tc.want)
 		}
 	}
-	_, err := record.ParseHeader([]byte("address,hwaddr,client_id,valid_lifetime,expire,subnet_id,fqdn_fwd,fqdn_rev,hostname,state,user_context,pool_id"))
-	if err == nil || !strings.Contains(err.Error(), "DHCPv4") {
+	columns, err := record.ParseHeader([]byte("address,hwaddr,client_id,valid_lifetime,expire,subnet_id,fqdn_fwd,fqdn_rev,hostname,state,user_context,pool_id"))
+	p := record.Parser{Family: new(scan.SourceFamily)}
+	p.Family.Set(scan.IPv6)
+	if err = cmp.Or(err, p.Use(columns)); !errors.Is(err, ErrHeader) || !strings.Contains(err.Error(), "DHCPv4") {
 		t.Errorf("the header of a DHCPv4 server: %v", err)
 	}
 	_, err = leasefile.OpenSet(t.Context(), leasefile.RealDisk{}, filepath.Join(t.TempDir(), "absent"))

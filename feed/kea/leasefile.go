@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/keaconfig"
+	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 )
 
@@ -19,6 +20,7 @@ func CheckLeases(leases, keaConfig string) error {
 	if err != nil {
 		return err
 	}
+	text.Want = leasefile.FamilyOf(leases)
 	return keaconfig.ReadDatabase(text).Follows(leases)
 }
 
@@ -89,6 +91,9 @@ func (w *fileReader) reconfigured() bool {
 	}
 	if w.configured = sha256.Sum256(text.Text); w.configured != before {
 		return true
+	}
+	if w.links.Family != nil {
+		text.Want = w.links.Family.Get()
 	}
 	if d := keaconfig.ReadDatabase(text); d.Follows(w.links.Leases) == nil || !w.begun(d) {
 		w.left = time.Time{}

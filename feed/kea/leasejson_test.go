@@ -102,7 +102,7 @@ func TestLeaseInJSONEqualsItsLineInTheFile(t *testing.T) {
 			}
 			for _, text := range pageObjects(t, filepath.Join(s.folder, "lease6-get-page.jsonl")) {
 				var r record.Row
-				if err := record.ParseLease(text, &r); err != nil {
+				if err := record.ParseLease(scan.IPv6, text, &r); err != nil {
 					t.Fatalf("%s: %v", text, err)
 				}
 				if r.Valid == 0 {
@@ -164,7 +164,7 @@ func TestLeaseInJSON(t *testing.T) {
 			want := want.Clone()
 			tc.want(&want)
 			var got record.Row
-			if err := record.ParseLease([]byte(tc.text), &got); err != nil {
+			if err := record.ParseLease(scan.IPv6, []byte(tc.text), &got); err != nil {
 				t.Fatal(err)
 			}
 			if !errors.Is(got.RelaysFail, want.RelaysFail) {
@@ -221,7 +221,7 @@ func TestLeaseInJSONErrorsNameTheField(t *testing.T) {
 				t.Fatal("the text has no mistake")
 			}
 			r := record.Row{IAID: 77}
-			err := record.ParseLease([]byte(tc.text), &r)
+			err := record.ParseLease(scan.IPv6, []byte(tc.text), &r)
 			var field *scan.FieldError
 			if !errors.As(err, &field) || field.Field != tc.field || (tc.err != nil && !errors.Is(err, tc.err)) {
 				t.Errorf("error %v, want field %q and %v", err, tc.field, tc.err)
@@ -235,7 +235,7 @@ func TestLeaseInJSONErrorsNameTheField(t *testing.T) {
 
 func TestLeaseInJSONCutShort(t *testing.T) {
 	for i := range leaseText {
-		if err := record.ParseLease([]byte(leaseText[:i]), new(record.Row)); err == nil {
+		if err := record.ParseLease(scan.IPv6, []byte(leaseText[:i]), new(record.Row)); err == nil {
 			t.Errorf("%q is taken", leaseText[:i])
 		}
 	}
@@ -250,7 +250,7 @@ func FuzzLeaseJSON(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {
 		var r record.Row
-		err := record.ParseLease(text, &r)
+		err := record.ParseLease(scan.IPv6, text, &r)
 		if err != nil {
 			var field *scan.FieldError
 			if !errors.As(err, &field) {

@@ -14,12 +14,14 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/fsm/binding"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
 // Config says what a Memfile reads.
 type Config struct {
 	Files      []string              // lease files, each with what LFC has set aside of it; of an address that several have, the last file's is used
 	KeaConfig  string                // Kea's configuration file, whose subnets become links; empty: links are not stated
+	IPv4       bool                  // the files must be of the DHCPv4 server; without it, the first one tells
 	ShiftTimes bool                  // replay the files as if their newest transaction were now
 	Logger     *slog.Logger          // nil: none
 	Progress   feed.Progress         // of reading; nil: none
@@ -32,6 +34,7 @@ type Config struct {
 // wrote its newest lease, this machine's clock may only be ahead; then no lease ends.
 type Memfile struct {
 	config Config
+	family scan.SourceFamily
 
 	mu     sync.Mutex
 	totals leasefile.Totals
@@ -47,7 +50,11 @@ func NewMemfile(config Config) (*Memfile, error) {
 	if config.Progress == nil {
 		config.Progress = noProgress{}
 	}
-	return &Memfile{config: config}, nil
+	m := &Memfile{config: config}
+	if config.IPv4 {
+		m.family.Set(scan.IPv4)
+	}
+	return m, nil
 }
 
 type noProgress struct{}
@@ -74,6 +81,7 @@ func (m *Memfile) Condition() feed.Condition { return feed.Condition{Notice: m.s
 // An agent may feed the same source. What it reported before the cluster began the statement ends if the statement lacks it. So the files
 // count as they are after that, and are read again if Kea has written to them.
 func (m *Memfile) Run(ctx context.Context, sink feed.Sink) (err error) {
+	m.family.Claim(leasefile.FamilyOf(m.config.Files[0]))
 	var links []binding.Link
 	var reserved keaconfig.Reservations
 	linked := false // whether these are all links
@@ -93,7 +101,7 @@ func (m *Memfile) Run(ctx context.Context, sink feed.Sink) (err error) {
 	}
 	if p.complete() && p.Doubtful() == 0 && alone == nil {
 		// All: who runs this command says that the source has no other leases.
-		if err := feed.BeginStatement(ctx, sink, feed.Statement{Links: linked, All: true}); err != nil {
+		if err := feed.BeginStatement(ctx, sink, feed.Statement{Links: linked, All: true, Family: ingestv1.Family(m.family.Get())}); err != nil {
 			return err
 		}
 		if err := acknowledged(ctx, sink); err != nil {
@@ -183,6 +191,8 @@ func (m *Memfile) links() (links []binding.Link, whole bool, reserved keaconfig.
 	if err != nil {
 		return nil, false, nil, err
 	}
+	text.Want = m.family.Get()
+	m.family.Claim(text.Server())
 	links, warnings, err := keaconfig.ReadLinks(text)
 	if err != nil {
 		return nil, false, nil, err

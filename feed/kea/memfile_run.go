@@ -28,6 +28,7 @@ type memfileRun struct {
 func newMemfileRun(ctx context.Context, m *Memfile, files []leasefile.LeaseFile) (*memfileRun, error) {
 	p := &memfileRun{ctx: ctx, memfile: m, opened: files, now: time.Now()}
 	p.FileIndex = leasefile.NewFileIndex(p.report)
+	p.Parser.Family = &m.family
 	for _, f := range files {
 		r, err := leasefile.NewFileCursor(f)
 		if err != nil {
@@ -130,7 +131,7 @@ func (p *memfileRun) stateLease(sink feed.Sink, c *record.Change, r *record.Row,
 	}
 	if r.RelaysFail != nil {
 		p.Totals.WithoutRelays++
-		p.report(&scan.LineError{File: name, Line: p.Lines.Number, Field: "user_context", Kept: true, Err: r.RelaysFail})
+		p.report(r.LostLine(name, p.Lines.Number))
 	}
 	if err := c.Fill(r, p.Totals.Shift, sink.Now().UnixMilli()); err != nil {
 		p.Totals.WithoutName++

@@ -75,7 +75,8 @@ func (s *Server) Serve(ctx context.Context) error {
 // introduce tells at the start what Kea's pushes do not tell, where nothing else does at once: nobody should have to find
 // out.
 func (s *Server) introduce() {
-	const lacks = "Kea pushes neither changes by operators (lease6-add, lease6-update, lease6-del, lease6-wipe) nor leases that it removes by itself"
+	s.readFamily()
+	lacks := s.family.Get().Spell("Kea pushes neither changes by operators (lease6-add, lease6-update, lease6-del, lease6-wipe) nor leases that it removes by itself")
 	switch {
 	case s.config.Leases != "":
 	case s.config.Control != nil:

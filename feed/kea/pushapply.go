@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
 
 // apply does lease6-bulk-apply, the command by which Kea pushes leases. A lease that cannot be used costs only itself, and
@@ -66,13 +67,14 @@ func (h *pushHandler) tellClock(rows []record.Row, arrived time.Time) {
 // take appends the row of a lease that Kea pushed in JSON, or says what is wrong with it.
 func (h *pushHandler) take(rows *[]record.Row, text json.RawMessage, place func() string, deleted bool) *control.RecordError {
 	var one record.Row
-	if err := record.ParseLease(text, &one); err != nil {
+	if err := record.ParseLease(h.server.family.Get(), text, &one); err != nil {
 		e := control.NewRecordError(err, place())
 		h.server.badRecord(e)
 		return e
 	}
 	if one.RelaysFail != nil {
-		h.server.logBad(&control.RecordError{Place: place(), Field: "user-context", Kept: true, Err: one.RelaysFail})
+		field, err := one.Lost("user-context")
+		h.server.logBad(&control.RecordError{Place: place(), Field: field, Kept: true, Err: err})
 	}
 	if deleted {
 		one.State = record.StateReleased
@@ -81,10 +83,30 @@ func (h *pushHandler) take(rows *[]record.Row, text json.RawMessage, place func(
 	return nil
 }
 
+// hooked does lease4-update and lease4-del as the HA hook of the DHCPv4 server sends them, with the whole lease. A lease that cannot be used
+// does not cost the client its answer.
+func (h *pushHandler) hooked(r request, arrived time.Time, conn uint64, deleted bool) response {
+	var rows []record.Row
+	if e := h.take(&rows, r.Arguments, func() string { return r.Command }, deleted); e != nil {
+		return response{Text: "The lease cannot be used: " + e.Error()}
+	}
+	h.tellClock(rows, arrived)
+	if why := h.submit(rows, len(r.Arguments), arrived, conn); why != "" {
+		return response{Result: resultError, Text: why}
+	}
+	if deleted {
+		return response{Text: "IPv4 lease deleted."}
+	}
+	return response{Text: "IPv4 lease updated."}
+}
+
 // single does lease6-add, -update and -del, which a script may send, or a peer that predates lease6-bulk-apply. What a script leaves out is
 // filled in: the last transaction is now.
 func (h *pushHandler) single(r request, arrived time.Time, conn uint64, deleted bool) response {
-	members := map[string]json.RawMessage{}
+	if r.fromHook() {
+		return h.hooked(r, arrived, conn, deleted)
+	}
+	family, members := h.server.family.Get(), map[string]json.RawMessage{}
 	if err := json.Unmarshal(r.Arguments, &members); err != nil || len(members) == 0 {
 		return response{Result: resultError, Text: r.Command + ": the arguments are not a lease"}
 	}
@@ -94,7 +116,7 @@ func (h *pushHandler) single(r request, arrived time.Time, conn uint64, deleted 
 	}
 	if deleted {
 		for name, value := range map[string]string{"valid-lft": "0", "preferred-lft": "0", "iaid": "0", "duid": `"00"`} {
-			if absent(name) {
+			if absent(name) && (family != scan.IPv4 || name == "valid-lft") {
 				members[name] = json.RawMessage(value)
 			}
 		}
@@ -104,7 +126,7 @@ func (h *pushHandler) single(r request, arrived time.Time, conn uint64, deleted 
 		return response{Result: resultError, Text: r.Command + ": " + err.Error()}
 	}
 	var one record.Row
-	if err := record.ParseLease(text, &one); err != nil {
+	if err := record.ParseLease(family, text, &one); err != nil {
 		e := control.NewRecordError(err, r.Command)
 		h.server.badRecord(e)
 		if errors.Is(err, record.ErrMissing) && deleted {
@@ -117,13 +139,13 @@ func (h *pushHandler) single(r request, arrived time.Time, conn uint64, deleted 
 	case deleted:
 		one.Valid, one.State, done = 0, record.StateDefault, "IPv6 lease deleted."
 		one.Expire = arrived.Add(h.server.significantSkew()).Unix()
-	case r.Command == "lease6-update":
+	case r.Command == family.Spell("lease6-update"):
 		done = "IPv6 lease updated."
 	}
 	if why := h.submit([]record.Row{one}, len(text), arrived, conn); why != "" {
 		return response{Result: resultError, Text: why}
 	}
-	return response{Text: done}
+	return response{Text: family.Spell(done)}
 }
 
 // Bounds of what is read at once. Kea's own requests are a few thousand octets long.

@@ -8,9 +8,11 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
 
-// foreigners are the DHCPv4 servers of Kea that take this agent for their backup peer. Kea's two servers have the same hook, and whoever put
+// foreigners are the servers of the other family that take this agent for their backup peer. Kea's two servers have the same hook, and whoever put
 // the peer into the configuration of the wrong one sees nothing wrong there.
 type foreigners struct {
 	mu   sync.Mutex
@@ -18,7 +20,7 @@ type foreigners struct {
 	told string            // the one that was logged last
 }
 
-// senders are the machines from which Kea's DHCPv6 servers push leases. There are two if both servers of a pair have this agent as their
+// senders are the machines from which Kea's servers push leases. There are two if both servers of a pair have this agent as their
 // backup peer. If the connection between the two servers is cut, each gives leases that the other does not list, and this agent reads the
 // list of only one.
 type senders struct {
@@ -63,12 +65,25 @@ func hostOf(r *http.Request) string {
 	return from
 }
 
-// isDHCPv4 tells whether a command is of Kea's DHCPv4 server.
-func (r *request) isDHCPv4() bool {
-	return strings.HasPrefix(r.Command, "lease4-") || bytes.Contains(r.Service, []byte(`"dhcp4"`))
+// family tells which of Kea's servers a command is of; 0 if it does not show that.
+func (r *request) family() scan.Family {
+	switch {
+	case strings.HasPrefix(r.Command, "lease6-"):
+		return scan.IPv6
+	case strings.HasPrefix(r.Command, "lease4-"), bytes.Contains(r.Service, []byte(`"dhcp4"`)):
+		return scan.IPv4
+	}
+	return 0
 }
 
-// foreign notes a push of Kea's DHCPv4 server, which does not belong here, and logs it once for each.
+// fromHook reports whether Kea's HA hook has sent leases, and not a script. For IPv4 both use the same commands, but only the hook names the
+// service and always gives the time.
+func (r *request) fromHook() bool {
+	return r.Command == "lease6-bulk-apply" || (r.Command == "lease4-update" || r.Command == "lease4-del") && len(r.Service) > 0 &&
+		bytes.Contains(r.Arguments, []byte(`"expire"`))
+}
+
+// foreign notes a push of Kea's other server, which does not belong here, and logs it once for each.
 func (s *Server) foreign(r *http.Request, conn uint64) {
 	from, f := hostOf(r), &s.foreigners
 	f.mu.Lock()
@@ -80,19 +95,19 @@ func (s *Server) foreign(r *http.Request, conn uint64) {
 	f.told = from
 	f.mu.Unlock()
 	if news {
-		s.warnLimited("a " + misled(from))
+		s.warnLimited("a " + misled(from, s.family.Get()))
 	}
 }
 
-// left notes that the connection of a DHCPv4 server of Kea was closed.
+// left notes that the connection of such a server was closed.
 func (f *foreigners) left(conn uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	delete(f.open, conn)
 }
 
-// trouble is about a DHCPv4 server of Kea that is connected; empty: none is.
-func (f *foreigners) trouble() string {
+// trouble is about such a server that is connected; empty: none is. own is the family of the source.
+func (f *foreigners) trouble(own scan.Family) string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	least := ""
@@ -104,9 +119,10 @@ func (f *foreigners) trouble() string {
 	if least == "" {
 		return ""
 	}
-	return "a " + misled(least)
+	return "a " + misled(least, own)
 }
 
-func misled(from string) string {
-	return "DHCPv4 server of Kea (kea-dhcp4) pushes from " + from + ", and its leases are not fed: make this agent a backup peer of the DHCPv6 server (kea-dhcp6)"
+func misled(from string, own scan.Family) string {
+	return own.Other().Spell("DHCPv6 server of Kea (kea-dhcp6) pushes from ") + from +
+		own.Spell(", and its leases are not fed: make this agent a backup peer of the DHCPv6 server (kea-dhcp6), and give the other server an agent of its own")
 }

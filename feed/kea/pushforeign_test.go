@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
+	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
 
 // logged is a log that may be read while it is written.
@@ -31,6 +32,7 @@ func (l *logged) String() string {
 func TestTheWrongKeaPushes(t *testing.T) {
 	var log logged
 	r := start(t, ServerConfig{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	r.server.family.Set(scan.IPv6)
 	for range 3 {
 		reply := r.post(`{"command":"lease4-update","service":["dhcp4"],"arguments":{"ip-address":"192.0.2.7","force-create":true}}`)
 		if reply.status != 200 || reply.result != control.ResultUnsupported {

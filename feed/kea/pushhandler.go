@@ -68,10 +68,9 @@ func (h *pushHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	conn := h.server.markProven(r)
-	switch {
-	case asked.isDHCPv4():
+	if h.server.isForeign(r.Context(), &asked) {
 		h.server.foreign(r, conn)
-	case asked.Command == "lease6-bulk-apply": // the HA hook sends these; scripts send other commands
+	} else if asked.fromHook() {
 		h.server.senders.note(r, arrived)
 	}
 	write(w, http.StatusOK, []response{h.command(asked, arrived, conn)}) // a list, as Kea answers over HTTP
@@ -134,14 +133,20 @@ func (s *Server) logBad(e *control.RecordError) {
 
 // command does a command that Kea sends and gives its answer.
 func (h *pushHandler) command(r request, arrived time.Time, conn uint64) response {
+	family := h.server.family.Get()
 	switch r.Command {
 	case "lease6-bulk-apply":
-		return h.apply(r, arrived, conn)
-	case "lease6-add", "lease6-update":
+		if family != scan.IPv4 {
+			return h.apply(r, arrived, conn)
+		}
+	case family.Spell("lease6-add"), family.Spell("lease6-update"):
 		return h.single(r, arrived, conn, false)
-	case "lease6-del":
+	case family.Spell("lease6-del"):
 		return h.single(r, arrived, conn, true)
 	case "list-commands":
+		if family == scan.IPv4 {
+			return response{Arguments: slices.Clone(pushCommands4[:])}
+		}
 		return response{Arguments: slices.Clone(pushCommands[:])}
 	case "version-get":
 		return response{Text: "leasehold", Arguments: map[string]any{"extended": "leasehold, a backup peer for Kea's HA hook"}}
@@ -169,6 +174,8 @@ func (h *pushHandler) heartbeat() response {
 var pushCommands = [...]string{
 	"build-report", "ha-heartbeat", "lease6-add", "lease6-bulk-apply", "lease6-del", "lease6-update", "list-commands", "status-get", "version-get",
 }
+
+var pushCommands4 = [...]string{"build-report", "ha-heartbeat", "lease4-add", "lease4-del", "lease4-update", "list-commands", "status-get", "version-get"}
 
 // submit gives the rows of a push of Kea to the pump and waits for the cluster. The text is why that did not come to its
 // end; empty: it did.

@@ -25,6 +25,7 @@ type readerRun struct {
 
 	mu      sync.Mutex
 	failure string
+	stale   bool // it has failed, and not ended a statement since
 }
 
 func newReaderRun(file, standby bool) *readerRun {
@@ -39,12 +40,12 @@ func (s *Server) newReaders() (ways []*readerRun) {
 		ways = append(ways, w)
 	}
 	if s.config.Leases != "" {
-		links := control.LinkReader{Control: s.config.Control, File: s.config.KeaConfig, Logger: s.log, Leases: s.config.Leases}
+		links := control.LinkReader{Control: s.config.Control, File: s.config.KeaConfig, Family: s.family, Logger: s.log, Leases: s.config.Leases}
 		if s.config.Control != nil {
 			links.Logger = slog.New(slog.DiscardHandler) // the pages are read for each statement, too, and tell the same
 		}
 		add(func(glances <-chan struct{}) record.LeaseReader {
-			w := newFileReader(leasefile.NewFollower(leasefile.FollowConfig{Path: keaconfig.BehindLinks(s.config.Leases), Logger: s.log, Report: s.badLine, Past: &s.followed}),
+			w := newFileReader(leasefile.NewFollower(leasefile.FollowConfig{Path: keaconfig.BehindLinks(s.config.Leases), Logger: s.log, Report: s.badLine, Past: &s.followed, Family: s.family}),
 				s.config.Control, links, glances)
 			w.pushed = s.config.Push != nil
 			return w
@@ -84,8 +85,17 @@ func (w *readerRun) trouble() string {
 func (w *readerRun) fail(text string) (news bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	news, w.failure = text != w.failure, text
+	news, w.failure, w.stale = text != w.failure, text, w.stale || text != ""
 	return news
+}
+
+// missing reports whether this way may have missed leases that Kea has given.
+func (w *readerRun) missing() bool {
+	w.mu.Lock()
+	stale := w.stale
+	w.mu.Unlock()
+	x, ok := w.way.(interface{ Missing() bool })
+	return stale || ok && x.Missing()
 }
 
 // want asks for a full statement of Kea's leases.
@@ -133,6 +143,11 @@ func (w *readerRun) out(ctx context.Context, c record.Chunk) error {
 	case w.chunks <- c:
 		if c.Begin != nil { // an attempt that fails again before that is the same failure
 			w.fail("")
+		}
+		if c.End {
+			w.mu.Lock()
+			w.stale = w.failure != ""
+			w.mu.Unlock()
 		}
 		return nil
 	case <-ctx.Done():

@@ -57,7 +57,9 @@ type Place = keaconfig.Place
 // interface-id alone. Everything else is passed over. The error is a *ConfigError, or that of opening the file.
 //
 // A subnet without id, which Kea before 3.0 numbers itself, gives a link without that name, and a Warning. A link that the
-// cluster does not take, because it is larger than a link may be, is left out, with a Warning. The code is in package
+// cluster does not take, because it is larger than a link may be, is left out, with a Warning.
+//
+// Of the DHCPv4 server each subnet is a link, also in a shared network, with its pools and without relays. The code is in package
 // keaconfig; this name is for programs of others.
 func ReadConfig(path string) ([]binding.Link, []Warning, error) { return keaconfig.ReadConfig(path) }
 

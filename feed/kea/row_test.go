@@ -376,7 +376,6 @@ func TestHeaders(t *testing.T) {
 		"unknown columns":     {"zzz," + sampleHeader + "9," + row, true},
 		"line ends of others": {strings.ReplaceAll(sampleHeader+row, "\n", "\r\n"), true},
 		"blank lines":         {sampleHeader + "\n" + row + "\n", true},
-		"a DHCPv4 file":       {"address,hwaddr,client_id,valid_lifetime,expire,subnet_id,fqdn_fwd,fqdn_rev,hostname,state,user_context,pool_id\n", false},
 		"a column twice":      {"iaid," + sampleHeader, false},
 		"too many columns":    {strings.Repeat("x,", 100) + sampleHeader, false},
 		"too long":            {strings.Repeat("x", 2*scan.MaxLine) + "\n", false},

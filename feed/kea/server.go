@@ -28,6 +28,10 @@ type ServerConfig struct {
 	KeaConfig string           // Kea's configuration file: its subnets become links where Control does not tell them; empty: none
 	Control   *control.Control // Kea's command API; nil: none
 
+	// IPv4 says that it is Kea's DHCPv4 server. Without it, the lease file, Kea itself, the configuration file or the first push tell
+	// which it is. A control agent that stands before both servers is asked for the DHCPv6 server, unless a file is of the other.
+	IPv4 bool
+
 	Push         net.Listener // where Kea's HA hook sends what changes; nil: none. Serve closes it
 	PushUser     string       // of basic authentication; empty: none is asked for
 	PushPassword string
@@ -58,32 +62,34 @@ const (
 // Two methods are to be run beside each other: Serve once, for as long as the program runs, and Run by the agent. Between two runs
 // pushes are kept.
 type Server struct {
-	config      ServerConfig
-	sooner      bool // see pages.PageReaderConfig
-	log         *slog.Logger
-	queue       *queue
-	breaker     breaker
-	clock       clock // Kea's clock, as its pushes show it
-	written     clock // Kea's clock, as its lease file and its lists show it; some may be old, because an operator has added them
-	steps       clockSteps
-	counter     serverCounter
-	complaints  *rate.Limiter // of bad input that is logged
-	arbiter     *arbiter
-	lookup      *leaseLookup
-	strays      strays          // the pump's, but for notice
-	foreigners  foreigners      // of the listener for pushes
-	senders     senders         // who pushes to the same listener
-	large       chan struct{}   // a place for each long request that is being taken
-	listed      control.Memory  // of Kea's own lists
-	inForce     pages.Ledger    // what Kea's next list should have
-	followed    leasefile.Past  // what earlier runs knew of the lease file
-	memory      uint64          // of the newest statement that had one; only Run uses it
-	sql         bool            // see record.ResyncStart; only Run uses it
-	ahead       *time.Duration  // skew when checkClock was called last; only Run uses it
-	subnets     map[string]bool // the ids that links or leases have had; only Run uses it
-	subnetAdded bool            // a lease has added one; only Run uses it
-	unpushed    atomic.Bool     // with pushes alone: Kea's configuration file turns them off
-	pending     []*pendingPush  // what was stated and is not known to be acknowledged, in order; Run's
+	config                   ServerConfig
+	family                   *scan.SourceFamily
+	sooner                   bool // see pages.PageReaderConfig
+	log                      *slog.Logger
+	queue                    *queue
+	breaker                  breaker
+	clock                    clock // Kea's clock, as its pushes show it
+	written                  clock // Kea's clock, as its lease file and its lists show it; some may be old, because an operator has added them
+	steps                    clockSteps
+	counter                  serverCounter
+	complaints               *rate.Limiter // of bad input that is logged
+	arbiter                  *arbiter
+	lookup                   *leaseLookup
+	strays                   strays          // the pump's, but for notice
+	foreigners               foreigners      // of the listener for pushes
+	senders                  senders         // who pushes to the same listener
+	large                    chan struct{}   // a place for each long request that is being taken
+	listed                   control.Memory  // of Kea's own lists
+	inForce                  pages.Ledger    // what Kea's next list should have
+	followed                 leasefile.Past  // what earlier runs knew of the lease file
+	memory                   uint64          // of the newest statement that had one; only Run uses it
+	sql                      bool            // see record.ResyncStart; only Run uses it
+	ahead                    *time.Duration  // skew when checkClock was called last; only Run uses it
+	subnets                  map[string]bool // the ids that links or leases have had; only Run uses it
+	subnetAdded              bool            // a lease has added one; only Run uses it
+	unpushed                 atomic.Bool     // with pushes alone: Kea's configuration file turns them off
+	lostPushes, mendedPushes atomic.Uint64   // how often a push was missed, and that number when the last complete statement began
+	pending                  []*pendingPush  // what was stated and is not known to be acknowledged, in order; Run's
 
 	mu      sync.Mutex
 	readers []*readerRun // of the present run
@@ -116,6 +122,12 @@ func NewServer(config ServerConfig) (*Server, error) {
 		arbiter: newArbiter(config.Leases != "", config.Control != nil),
 		lookup:  newLeaseLookup(), large: make(chan struct{}, pushLarge), complaints: loglimit.New(),
 	}
+	if s.family = new(scan.SourceFamily); config.Control != nil {
+		s.family = &config.Control.Family
+	}
+	if config.IPv4 {
+		s.family.Set(scan.IPv4)
+	}
 	return s, nil
 }
 
@@ -123,7 +135,9 @@ var _ feed.Reporter = (*Server)(nil)
 
 // Run states what Kea has and what changes, until ctx ends. See feed.Source.
 func (s *Server) Run(ctx context.Context, sink feed.Sink) error {
+	s.readFamily()
 	ctx, cancel := context.WithCancel(ctx)
+	defer func() { s.reconsider(context.Cause(ctx)) }()
 	p, readers := newPump(s, sink), s.newReaders()
 	s.mu.Lock()
 	s.readers = readers // nobody else writes it
@@ -158,17 +172,18 @@ func (s *Server) Condition() feed.Condition {
 		}
 		if x, ok := w.way.(interface{ Notice() string }); ok && c.Notice == "" { // the notice is the same for each way to one Kea
 			c.Notice = x.Notice()
-			c.NoRelayData = c.Notice == control.NoRelays
+			c.NoRelayData = c.Notice == control.NoRelays || c.Notice == control.NoOption82
 		}
 		if x, ok := w.way.(interface{ Away() bool }); ok && x.Away() {
 			c.Away = true
 		}
 	}
+	c.Away = c.Away || s.IPv4() && s.missing()
 	if s.unpushed.Load() {
 		c.Trouble = scan.Join(c.Trouble, ErrNoUpdates.Error())
 	}
 	c.Notice = scan.Join(c.Notice, s.strays.notice())
-	if foreign := s.foreigners.trouble(); s.counter.read().Pushed == 0 {
+	if foreign := s.foreigners.trouble(s.family.Get()); s.counter.read().Pushed == 0 {
 		c.Trouble = scan.Join(c.Trouble, foreign)
 	} else {
 		c.Notice = scan.Join(c.Notice, foreign) // only a notice: the right server pushes too
@@ -186,6 +201,7 @@ func (s *Server) warnLimited(message string, args ...any) {
 
 // pushMissed notes that a push of Kea was missed: a full statement makes it good.
 func (s *Server) pushMissed() {
+	s.lostPushes.Add(1)
 	s.breaker.miss()
 	s.queue.wake()
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
 
 // rig is a Server that runs: its listener, and its runs into one cluster.
@@ -483,7 +484,7 @@ func TestTroubleIsToldOnce(t *testing.T) {
 		{"", "Kea is away", "Kea is away"},
 		{"no file", "", "no file"},
 	} {
-		s := &Server{config: ServerConfig{now: time.Now}, readers: []*readerRun{{way: stuck(tc.file)}, {way: stuck(tc.pages)}}}
+		s := &Server{family: new(scan.SourceFamily), config: ServerConfig{now: time.Now}, readers: []*readerRun{{way: stuck(tc.file)}, {way: stuck(tc.pages)}}}
 		if got := s.Condition().Trouble; got != tc.want {
 			t.Errorf("%q and %q: %q, want %q", tc.file, tc.pages, got, tc.want)
 		}

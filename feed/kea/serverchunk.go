@@ -75,10 +75,10 @@ func (p *pump) begin(ctx context.Context, w *readerRun, b *record.ResyncStart) e
 		}
 		if !b.Partial {
 			p.arbiter.begin()
-			p.open, p.looked, p.vague = w, p.arbiter.now, false
+			p.open, p.looked, p.vague, p.lost = w, p.arbiter.now, false, p.lostPushes.Load()
 			p.strays.begin(b.Links, b.Linked, b.Reserved)
 		}
-		if err := feed.BeginStatement(ctx, p.sink, feed.Statement{Links: b.Linked && !b.Partial, Memory: b.Memory, Clock: true, Skew: p.significantSkew()}); err != nil {
+		if err := p.beginStatement(ctx, feed.Statement{Links: b.Linked && !b.Partial, Memory: b.Memory, Clock: true, Skew: p.significantSkew()}); err != nil {
 			return err
 		}
 	}
@@ -97,7 +97,7 @@ func (p *pump) doubted(ctx context.Context) error {
 		p.open = nil
 		p.arbiter.endResync()
 	}
-	return feed.BeginStatement(ctx, p.sink, feed.Statement{Memory: feed.NewMemory()})
+	return p.beginStatement(ctx, feed.Statement{Memory: feed.NewMemory()})
 }
 
 // apart states again what came since Kea may have begun without its leases, before anybody noticed that: as part of a statement of its own
@@ -110,7 +110,7 @@ func (p *pump) apart(ctx context.Context, since time.Time) error {
 		}
 		if !begun {
 			begun = true
-			if err := feed.BeginStatement(ctx, p.sink, feed.Statement{Memory: feed.NewMemory()}); err != nil {
+			if err := p.beginStatement(ctx, feed.Statement{Memory: feed.NewMemory()}); err != nil {
 				return err
 			}
 		}
@@ -144,6 +144,7 @@ func (p *pump) end(ctx context.Context, w *readerRun) error {
 	p.open = nil
 	p.arbiter.endResync()
 	p.strays.end(p.log)
+	p.mendedPushes.Store(p.lost)
 	if p.vague {
 		w.want()
 	}

@@ -58,6 +58,11 @@ func (w *fileReader) Trouble() string {
 	return scan.Join(w.follower.Trouble(), fault)
 }
 
+// Missing reports whether Kea may write leases that are not read.
+func (w *fileReader) Missing() bool {
+	return w.follower.Trouble() != "" || w.evidence != nil && w.evidence.trouble() != ""
+}
+
 // Notice says what operators should change in this Kea's configuration, although its leases can be fed; empty: nothing.
 func (w *fileReader) Notice() string {
 	w.mu.Lock()

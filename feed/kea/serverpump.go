@@ -30,6 +30,7 @@ type pump struct {
 	armed      bool      // whether flush runs
 	sent       time.Time // when the newest batch went
 	mended     time.Time
+	lost       uint64             // lostPushes when the statement under way began
 	configured control.LinkReader // with pushes alone
 	again      *time.Timer        // until the next full statement may be asked for because of missed pushes
 }
@@ -37,7 +38,7 @@ type pump struct {
 func newPump(s *Server, sink feed.Sink) *pump {
 	p := &pump{Server: s, sink: sink, answers: make(chan lookupResult), flush: time.NewTimer(flushAfter), again: time.NewTimer(mendPause)}
 	p.writer = &writer{server: s, sink: sink, change: record.NewChange()}
-	p.configured = control.LinkReader{File: s.config.KeaConfig, Logger: s.log}
+	p.configured = control.LinkReader{File: s.config.KeaConfig, Family: s.family, Logger: s.log}
 	p.flush.Stop()
 	p.again.Stop()
 	return p

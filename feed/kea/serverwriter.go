@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/internal/lease4"
 	"github.com/leasehold/leasehold/feed/internal/shared"
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
@@ -122,14 +123,18 @@ func (w *writer) grant(ctx context.Context, r *record.Row, now time.Time) error 
 // agent has reported it, but no lease that another server has given later. If the row has no transaction, the address counts as free since
 // noticed.
 func (w *writer) end(ctx context.Context, r *record.Row, now, noticed time.Time) error {
+	age := w.sink.Now().Sub(noticed).Milliseconds()
+	if r.Transaction() > 0 {
+		age = max(age, now.UnixMilli()-r.Transaction()*1000-sameTime.Milliseconds())
+	}
+	if r.IPv4() {
+		l := r.Lease4()
+		return w.sink.Change(ctx, lease4.End(&l, reasonOf(r), age))
+	}
 	a := r.Prefix.Masked().Addr().As16()
-	e := &ingestv1.End{Kind: ingestv1.Kind(r.Kind), Address: a[:], PrefixLength: uint32(r.Prefix.Bits()), Reason: reasonOf(r),
-		AgeMs: w.sink.Now().Sub(noticed).Milliseconds()}
+	e := &ingestv1.End{Kind: ingestv1.Kind(r.Kind), Address: a[:], PrefixLength: uint32(r.Prefix.Bits()), Reason: reasonOf(r), AgeMs: age}
 	if r.State != record.StateRegistered { // in a registration, the DUID is that of the client that has registered
 		e.Duid, e.Iaid = r.DUID, r.IAID
-	}
-	if r.Transaction() > 0 {
-		e.AgeMs = max(e.AgeMs, now.UnixMilli()-r.Transaction()*1000-sameTime.Milliseconds())
 	}
 	return w.sink.Change(ctx, &ingestv1.Change{Change: &ingestv1.Change_End{End: e}})
 }

@@ -31,6 +31,7 @@ type Kea struct {
 	Config  string        `yaml:"config"`  // Kea's configuration file: its subnets become links without control
 	Control Control       `yaml:"control"` // Kea's command API
 	Push    Push          `yaml:"push"`    // where Kea's HA hook sends what changes
+	IPv4    bool          `yaml:"ipv4"`    // it is the DHCPv4 server; needed only if a control agent stands before both, and no file tells
 	Resync  time.Duration `yaml:"resync"`  // how often everything is stated again; 0: the package's choice
 	Page    int           `yaml:"page"`    // leases asked for at once; 0: the package's choice
 }

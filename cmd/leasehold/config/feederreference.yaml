@@ -24,6 +24,7 @@ log:
   format: text # or json
 
 # The DHCP servers. Two servers that share their leases may have the same name here: then run an agent beside each.
+# A source is either IPv6 or IPv4: give a machine's two servers a name each.
 sources:
   - name: kea-a
     # ISC Kea, 2.2 to 3.3. Give one or more of leases, control and push: each has what another misses.
@@ -56,6 +57,8 @@ sources:
         # the next change on a connection (without multi-threading it has only one), so this is faster. Use it only with wait-backup-ack
         # false, and with leases or control, which replace what is lost when the agent crashes.
         early: false
+      # It is Kea's DHCPv4 server. The agent finds that out by itself, unless control is a control agent for both servers and no file is given.
+      ipv4: false
       # How often the agent compares all leases, if nothing else requires it. 0: every hour with leases, every minute with control alone.
       # With control and push also every minute, or less often, so that it uses at most a hundredth of Kea's time.
       resync: 0s

@@ -144,7 +144,7 @@ func onThisMachine(host string) bool {
 func onlyFiles(c config.Source) (files config.Source, kind, leases string) {
 	switch {
 	case c.Kea != nil && there(c.Kea.Leases):
-		return config.Source{Name: c.Name, Kea: &config.Kea{Leases: c.Kea.Leases}}, "kea", c.Kea.Leases
+		return config.Source{Name: c.Name, Kea: &config.Kea{Leases: c.Kea.Leases, IPv4: c.Kea.IPv4}}, "kea", c.Kea.Leases
 	case c.ISC != nil && there(c.ISC.Leases):
 		return config.Source{Name: c.Name, ISC: &config.ISC{Leases: c.ISC.Leases}}, "isc_dhcp", c.ISC.Leases
 	case c.Dnsmasq != nil && there(c.Dnsmasq.Leases):

@@ -33,7 +33,7 @@ func TestCheckFilesSaysWhatTheAgentWould(t *testing.T) {
 	}
 	for source, want := range map[string]struct{ refused, warned string }{
 		"kea: {leases: kea-leases6.csv, config: kea.conf}":                                       {},
-		"kea: {leases: words}":                                                                   {refused: "sources[0].kea: " + dir + "/words:1: this is no DHCPv6 lease file of Kea: its first line, \"these are\", has no column \"address\". Kea's configuration has the path of the right file: lease-database > name"},
+		"kea: {leases: words}":                                                                   {refused: "sources[0].kea: " + dir + "/words:1: this is no lease file of Kea: its first line, \"these are\", has no column \"address\". Kea's configuration has the path of the right file: lease-database > name"},
 		"kea: {leases: kea-leases6.csv, config: words}":                                          {warned: "sources[0].kea.config: the agent will feed the leases without links: " + dir + "/words:1"},
 		"kea: {leases: kea-leases6.csv, config: words, control: {url: \"unix:/absent/socket\"}}": {},
 		"kea: {leases: partly.csv}":                                                              {warned: "records that cannot be used: 1"},

@@ -21,18 +21,20 @@ func feedKeaCommand() *cobra.Command {
 		Long: "Feed the leases of ISC Kea in one or more of three ways: follow its lease file (--leases); ask its command API, with the\n" +
 			"hook lease_cmds (--control); be a backup peer of its HA hook (--push). docs/kea.md says what each knows and needs.\n" +
 			"Passwords and certificates need a configuration file: leasehold feed --config.\n\n" +
+			"One agent feeds either the DHCPv6 or the DHCPv4 server, each under a source name of its own. It finds out which it is.\n\n" +
 			"With --once the command reads the lease files once and ends. Leases that are no longer in the files are removed. A line\n" +
 			"that cannot be read is reported and left out; then no lease is removed. No lease is removed either if some have expired\n" +
 			"since Kea's newest entry, because the clock of this machine may be ahead.\n\n" +
 			"Kea records the relay data that relays ask for only with \"store-extended-info\": true.",
 		Example: "  leasehold feed kea --leases /var/lib/kea/kea-leases6.csv --control unix:/run/kea/kea6-ctrl-socket \\\n" +
 			"      --source kea-a --cluster 192.0.2.1:5470,192.0.2.2:5470\n" +
+			"  leasehold feed kea --leases /var/lib/kea/kea-leases4.csv --control unix:/run/kea/kea4-ctrl-socket --source kea-a4\n" +
 			"  leasehold feed kea --control http://192.0.2.10:8001/ --push 192.0.2.20:5478 --source kea-a --cluster 192.0.2.1:5470",
 		Args: noArguments(behindLeases),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			j.Out = cmd.OutOrStdout()
 			j.Files, j.KeaConfig, j.Source, j.Cluster, j.Flag = leases, k.Config, f.source, f.cluster, f.flag
-			if j.Once {
+			if j.IPv4 = k.IPv4; j.Once {
 				return j.RunOnce(cmd, k)
 			}
 			if err := onlyWith(cmd, "once", "shift-times", "give-up", "quiet"); err != nil {
@@ -57,6 +59,7 @@ func feedKeaCommand() *cobra.Command {
 	fl.StringVar(&k.Push.Listen, "push", "", "address to listen on as a backup peer of Kea's HA hook, host:port")
 	fl.BoolVar(&k.Push.Early, "push-early", false, "answer Kea before the cluster has a change: faster, but only for wait-backup-ack false")
 	fl.StringVar(&k.Config, "kea-config", "", "Kea's configuration file, whose subnets and shared networks become links")
+	fl.BoolVar(&k.IPv4, "ipv4", false, "it is the DHCPv4 server; needed only if --control is a control agent for both servers, and no file is given")
 	fl.BoolVar(&j.Once, "once", false, "read the lease files once, then end")
 	fl.BoolVar(&j.Shift, "shift-times", false, "with --once: replay an old file as if its newest transaction were now")
 	fl.DurationVar(&j.GiveUp, "give-up", time.Minute, "with --once: end with an error when no node has accepted anything for this long; 0 tries forever")

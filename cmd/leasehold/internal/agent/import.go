@@ -28,6 +28,7 @@ import (
 type KeaImport struct {
 	Files     []string
 	KeaConfig string
+	IPv4      bool
 	Once      bool
 	Shift     bool
 	Source    string
@@ -58,7 +59,7 @@ func (j *KeaImport) Run(ctx context.Context) (kea.Totals, error) {
 	if !j.Quiet {
 		progress = cli.NewProgress(os.Stderr)
 	}
-	memfile, err := kea.NewMemfile(kea.Config{Files: j.Files, KeaConfig: j.KeaConfig, ShiftTimes: j.Shift, Logger: log, Progress: progress})
+	memfile, err := kea.NewMemfile(kea.Config{Files: j.Files, KeaConfig: j.KeaConfig, IPv4: j.IPv4, ShiftTimes: j.Shift, Logger: log, Progress: progress})
 	if err != nil {
 		return kea.Totals{}, err
 	}

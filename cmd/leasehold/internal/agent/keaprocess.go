@@ -41,14 +41,28 @@ func watchKea(s feed.Source, c config.Source, log *slog.Logger) feed.Source {
 	if !ok || c.Kea == nil || c.Kea.Control.URL != "" || c.Kea.Push.Listen != "" {
 		return s
 	}
-	return &keaProcess{Reporter: r, runs: keaRuns, log: log}
+	k := &keaProcess{Reporter: r, log: log}
+	k.runs = func() bool { return keaRuns(k.spell("kea-dhcp6")) }
+	return k
+}
+
+// IPv4 reports whether the process is kea-dhcp4.
+func (k *keaProcess) IPv4() bool { return isIPv4(k.Reporter) }
+
+// spell puts the name of the source's program into a text about kea-dhcp6.
+func (k *keaProcess) spell(text string) string {
+	if k.IPv4() {
+		return strings.ReplaceAll(text, "kea-dhcp6", "kea-dhcp4")
+	}
+	return text
 }
 
 // Condition is that of the source, with a notice while Kea does not run.
 func (k *keaProcess) Condition() feed.Condition {
 	c := k.Reporter.Condition()
 	if k.stopped(time.Now()) {
-		c.Notice, c.Stopped = strings.TrimPrefix(c.Notice+"; "+keaStopped, "; "), true
+		c.Notice, c.Stopped = strings.TrimPrefix(c.Notice+"; "+k.spell(keaStopped), "; "), true
+		c.Away = c.Away || k.IPv4() // its HA partner may give leases that this file does not get
 	}
 	return c
 }
@@ -72,18 +86,18 @@ func (k *keaProcess) look() {
 	k.here = k.last
 	switch {
 	case !k.here:
-		k.log.Warn(keaStopped)
+		k.log.Warn(k.spell(keaStopped))
 	case k.seen:
-		k.log.Info("a kea-dhcp6 runs on this machine again")
+		k.log.Info(k.spell("a kea-dhcp6 runs on this machine again"))
 	}
 	k.seen = true
 }
 
-// keaRuns reports whether this machine has a process of Kea's DHCPv6 server that the agent may see.
-func keaRuns() bool {
+// keaRuns reports whether this machine has a process of this program that the agent may see.
+func keaRuns(program string) bool {
 	names, _ := filepath.Glob("/proc/[0-9]*/comm") // only a wrong pattern gives an error
 	return slices.ContainsFunc(names, func(name string) bool {
 		b, err := os.ReadFile(name) // a process may end meanwhile
-		return err == nil && string(b) == "kea-dhcp6\n"
+		return err == nil && string(b) == program+"\n"
 	})
 }

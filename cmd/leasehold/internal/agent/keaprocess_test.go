@@ -72,7 +72,7 @@ func TestKeaIsSeen(t *testing.T) {
 	if err := process.Start(); err != nil {
 		t.Fatal(err)
 	}
-	if !keaRuns() {
+	if !keaRuns("kea-dhcp6") {
 		t.Error("a process kea-dhcp6 runs, and is not seen")
 	}
 	if err := errors.Join(in.Close(), process.Wait()); err != nil { // cat ends with its input

@@ -55,6 +55,13 @@ func (m *mountWatch) Condition() feed.Condition {
 	c := m.Reporter.Condition()
 	if trouble := m.troubles.String(); trouble != "" {
 		c.Trouble = strings.TrimSuffix(trouble+"; "+c.Trouble, "; ")
+		c.Away = c.Away || isIPv4(m.Reporter) // the server may already write another file
 	}
 	return c
+}
+
+// isIPv4 reports whether a source knows that it is of IPv4.
+func isIPv4(s feed.Source) bool {
+	x, ok := s.(interface{ IPv4() bool })
+	return ok && x.IPv4()
 }

@@ -13,7 +13,7 @@ import (
 
 // openKea makes a source of Kea, and opens the listener that Kea pushes to.
 func openKea(name string, c *config.Kea, log *slog.Logger) (_ FeederSource, err error) {
-	k := kea.ServerConfig{Leases: c.Leases, KeaConfig: c.Config, Resync: c.Resync, Page: c.Page, Logger: log}
+	k := kea.ServerConfig{Leases: c.Leases, KeaConfig: c.Config, IPv4: c.IPv4, Resync: c.Resync, Page: c.Page, Logger: log}
 	if c.Control.URL != "" {
 		if k.Control, err = newControl(&c.Control, log); err != nil {
 			return FeederSource{}, err

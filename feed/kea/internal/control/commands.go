@@ -15,6 +15,7 @@ import (
 
 // Page is a page of leases.
 type Page struct {
+	Family scan.Family
 	Rows   []record.Row
 	Listed int            // leases of the page, also those that cannot be read
 	Bad    []*RecordError // of those
@@ -47,12 +48,12 @@ const FirstPage = "start"
 
 // Page asks Kea for the leases behind a cursor, at most limit.
 func (c *Control) Page(ctx context.Context, cursor string, limit int) (Page, error) {
-	const command = "lease6-get-page"
+	command := c.Spell("lease6-get-page")
 	r, err := c.Ask(ctx, command, map[string]any{"from": cursor, "limit": limit})
 	if err != nil {
 		return Page{Asked: r.asked}, err
 	}
-	p := Page{Asked: r.asked, Took: r.received.Sub(r.asked), Cursor: cursor}
+	p := Page{Family: c.Family.Get(), Asked: r.asked, Took: r.received.Sub(r.asked), Cursor: cursor}
 	if r.result == ResultEmpty {
 		return p, nil
 	}
@@ -71,7 +72,7 @@ func (p *Page) Read(arguments json.RawMessage, place string) error {
 	p.Rows = make([]record.Row, 0, len(content.Leases))
 	for i, text := range content.Leases {
 		var r record.Row
-		if err := record.ParseLease(text, &r); err != nil {
+		if err := record.ParseLease(p.Family, text, &r); err != nil {
 			p.Bad = append(p.Bad, NewRecordError(err, fmt.Sprintf("%s: lease %d %s", place, i+1, leaseAddress(text))))
 			continue
 		}
@@ -108,15 +109,18 @@ func NewRecordError(err error, place string) *RecordError {
 // Lease asks Kea for one lease; found is false when Kea has none. asked is when it was asked. The error of a lease that
 // cannot be read is a *RecordError.
 func (c *Control) Lease(ctx context.Context, address netip.Addr, kind binding.Kind) (r record.Row, found bool, asked time.Time, err error) {
-	const command = "lease6-get"
-	answer, err := c.Ask(ctx, command, map[string]any{"ip-address": address.String(), "type": kind.String()})
+	command, arguments := c.Spell("lease6-get"), map[string]any{"ip-address": address.String()}
+	if !address.Is4() {
+		arguments["type"] = kind.String()
+	}
+	answer, err := c.Ask(ctx, command, arguments)
 	if errors.Is(err, ErrForbidden) {
 		return c.NextLease(ctx, address, kind)
 	}
 	if err != nil || answer.result == ResultEmpty {
 		return record.Row{}, false, answer.asked, err
 	}
-	if err := record.ParseLease(answer.Arguments, &r); err != nil {
+	if err := record.ParseLease(c.Family.Get(), answer.Arguments, &r); err != nil {
 		return record.Row{}, false, answer.asked, NewRecordError(err, fmt.Sprintf("%s of %v", command, address))
 	}
 	return r, true, answer.asked, nil

@@ -65,6 +65,10 @@ type Control struct {
 	carrier transport
 	service bool // a control agent wants to know for whom a command is; whoever is not one does not mind
 
+	Family     scan.SourceFamily // of the source that asks; see Identify
+	Prefer     scan.SourceFamily
+	identified atomic.Int64 // the pid of the Kea that Identify has asked; -1: it is not known; 0: there was none
+
 	clock     DateClock
 	reloads   reloadCounter
 	watch     configWatch
@@ -122,17 +126,24 @@ type reply struct {
 	received  time.Time // when the answer was there
 }
 
-// Ask sends Kea a command and reads its answer. arguments is encoded as JSON; nil: none. The error is a *CommandError when
+// Ask sends Kea a command, which is named as for the DHCPv6 server, and reads its answer.
+// arguments is encoded as JSON; nil: none. The error is a *CommandError when
 // Kea, or what stands before it, did not do it (empty, no error: the caller looks at result); it wraps ErrReply when the
 // answer is not one of Kea's; else there was no answer.
 func (c *Control) Ask(ctx context.Context, command string, arguments any) (reply, error) {
+	family := cmp.Or(c.Family.Get(), c.Prefer.Get())
+	return c.ask(ctx, family, family.Spell(command), arguments)
+}
+
+// ask is Ask for the server of a family.
+func (c *Control) ask(ctx context.Context, family scan.Family, command string, arguments any) (reply, error) {
 	request := struct {
 		Command   string   `json:"command"`
 		Service   []string `json:"service,omitempty"`
 		Arguments any      `json:"arguments,omitempty"`
 	}{Command: command, Arguments: arguments}
 	if c.service {
-		request.Service = []string{"dhcp6"}
+		request.Service = []string{family.Spell("dhcp6")}
 	}
 	text, err := json.Marshal(request)
 	if err != nil {
@@ -143,7 +154,7 @@ func (c *Control) Ask(ctx context.Context, command string, arguments any) (reply
 	asked := time.Now()
 	a, err := c.carrier.carry(limited, text)
 	if err != nil {
-		return reply{}, fmt.Errorf("%s: Kea at %s: %w", command, c.Config.URL, withHint(err, c.Config.Timeout))
+		return reply{}, fmt.Errorf("%s: Kea at %s: %w", command, c.Config.URL, withHint(err, c.Config.Timeout, family))
 	}
 	received := time.Now()
 	if !a.date.IsZero() {
@@ -151,6 +162,9 @@ func (c *Control) Ask(ctx context.Context, command string, arguments any) (reply
 	}
 	r, err := ParseReply(command, a)
 	r.asked, r.received = asked, received
+	if refused, ok := errors.AsType[*CommandError](err); ok {
+		refused.Hint = family.Spell(refused.Hint)
+	}
 	return r, err
 }
 
@@ -199,19 +213,20 @@ func decodeOne(text []byte, into any) error {
 }
 
 // withHint adds what people may do about an error of the network on the way to Kea.
-func withHint(err error, timeout time.Duration) error {
+func withHint(err error, timeout time.Duration, family scan.Family) error {
 	if errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("no answer within %v: %w", timeout, err)
 	}
 	if hint := NetworkHint(err); hint != "" {
-		return fmt.Errorf("%w (%s)", err, hint)
+		return fmt.Errorf("%w (%s)", err, family.Spell(hint))
 	}
 	return err
 }
 
 // Received asks Kea how many messages of clients it has got.
 func (c *Control) Received(ctx context.Context) (int64, error) {
-	const command, name = "statistic-get", "pkt6-received"
+	const command = "statistic-get"
+	name := c.Spell("pkt6-received")
 	r, err := c.Ask(ctx, command, map[string]any{"name": name})
 	if err != nil {
 		return 0, err

@@ -77,7 +77,7 @@ func newCommandError(command string, status int, r reply) *CommandError {
 	const most = 300 // octets of a text worth showing
 	e := &CommandError{Command: command, Status: status, Result: r.result, Text: strings.ToValidUTF8(r.text[:min(len(r.text), most)], "?")}
 	switch {
-	case errors.Is(e, ErrUnsupported) && strings.HasPrefix(command, "lease6-"):
+	case errors.Is(e, ErrUnsupported) && strings.HasPrefix(command, "lease"):
 		e.Hint = hookHint("lease_cmds")
 	case errors.Is(e, ErrUnsupported) && strings.HasPrefix(command, "ha-"):
 		e.Hint = hookHint("ha")
@@ -85,7 +85,7 @@ func newCommandError(command string, status int, r reply) *CommandError {
 		e.Hint = "this address does not allow the command: the HA hook's listener refuses it (restrict-commands); use one of Kea's own control-sockets, of the type unix, http or https"
 	case errors.Is(e, ErrUnauthorized):
 		e.Hint = "set user and password file as in authentication.clients of Kea's control socket, or basic-auth-user of the HA peer"
-	case strings.Contains(r.text, "forwarding socket is not configured"):
+	case strings.Contains(r.text, notForwarded):
 		e.Hint = "add Kea's unix socket as control-sockets.dhcp6 to the control agent's configuration"
 	case status == http.StatusNotFound, status == http.StatusMethodNotAllowed:
 		e.Hint = "is this the address of Kea's command API?"

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/keaconfig"
+	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
@@ -21,18 +22,19 @@ type LinkReader struct {
 	Control *Control // nil: none
 	File    string   // empty: none
 	Logger  *slog.Logger
-	Leases  string // the lease file that is followed; empty: none
+	Family  *scan.SourceFamily // of the source; nil: that of the configuration
+	Leases  string             // the lease file that is followed; empty: none
 
 	Database keaconfig.Database // as of the last read; what read could not learn it does not say
 
 	Reserved  keaconfig.Reservations // as of the last read
 	NoUpdates bool                   // as of the last read: see ErrNoUpdates
 
-	Refusal   string // why the last read could not tell them; empty: it could, or was not to
-	said      string // what was logged last
-	warned    string // of which parts
-	relayless bool   // whether Kea does not record relays; that was logged
-	Last      struct {
+	Refusal string // why the last read could not tell them; empty: it could, or was not to
+	said    string // what was logged last
+	warned  string // of which parts
+	notice  string // that Kea does not record relays; it was logged
+	Last    struct {
 		links   []binding.Link
 		of      Health
 		changes uint64 // see configWatch
@@ -114,13 +116,11 @@ func (s *LinkReader) Read(ctx context.Context) (links []binding.Link, known bool
 // NoRelays is the notice for operators whose Kea does not record relays.
 const NoRelays = `Kea does not store relay data: only queries by relay-id and remote-id find no leases (set "store-extended-info": true in its "Dhcp6")`
 
+// NoOption82 is NoRelays for the DHCPv4 server.
+const NoOption82 = `Kea does not store option 82: answers lack it, and queries by relay-id and remote-id find no leases (set "store-extended-info": true in its "Dhcp4")`
+
 // Notice says what operators should change in Kea's configuration, as of the last read, although its leases can be fed; empty: nothing.
-func (s *LinkReader) Notice() string {
-	if s.relayless {
-		return NoRelays
-	}
-	return ""
-}
+func (s *LinkReader) Notice() string { return s.notice }
 
 // recordsRelays matches a configuration that has Kea record relays: all, or those of a network or a subnet.
 var recordsRelays = regexp.MustCompile(`"store-extended-info"\s*:\s*true`)
@@ -133,6 +133,9 @@ var sendsNoUpdates = regexp.MustCompile(`"send-lease-updates"\s*:\s*false`)
 
 // Take reads what Kea's configuration says of links, and tells of what is passed over.
 func (s *LinkReader) Take(text *keaconfig.FlatConfig) ([]binding.Link, error) {
+	if s.Family != nil {
+		text.Want = s.Family.Get()
+	}
 	links, warnings, err := keaconfig.ReadLinks(text)
 	if err != nil {
 		return nil, err
@@ -143,11 +146,16 @@ func (s *LinkReader) Take(text *keaconfig.FlatConfig) ([]binding.Link, error) {
 			s.Logger.Warn("cannot use all of Kea's configuration", "place", w.Place, "reason", w.Reason)
 		}
 	}
-	relayless := !recordsRelays.Match(text.Text)
-	if relayless && !s.relayless {
-		s.Logger.Warn(NoRelays)
+	notice := NoRelays
+	if text.Server() == scan.IPv4 {
+		notice = NoOption82
 	}
-	s.relayless = relayless
+	if recordsRelays.Match(text.Text) {
+		notice = ""
+	} else if s.notice == "" {
+		s.Logger.Warn(notice)
+	}
+	s.notice = notice
 	s.Database, s.Reserved, s.NoUpdates = keaconfig.ReadDatabase(text), keaconfig.ReadReservations(text), sendsNoUpdates.Match(text.Text)
 	return links, nil
 }

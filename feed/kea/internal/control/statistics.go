@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
+	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
@@ -16,7 +17,11 @@ const StatisticsMost = 1000
 
 // Granted is how many leases Kea has given since it was started.
 func (c *Control) Granted(ctx context.Context) (n int64, err error) {
-	for _, name := range [...]string{"cumulative-assigned-nas", "cumulative-assigned-pds"} {
+	names := []string{"cumulative-assigned-nas", "cumulative-assigned-pds"}
+	if c.Family.Get() == scan.IPv4 {
+		names = []string{"cumulative-assigned-addresses"}
+	}
+	for _, name := range names {
 		all, err := c.Statistics(ctx, name)
 		if err != nil {
 			return 0, err
@@ -30,13 +35,14 @@ func (c *Control) Granted(ctx context.Context) (n int64, err error) {
 // for itself: when its database loses leases, the count stays.
 func (c *Control) Assigned(ctx context.Context) (n, granted int64, err error) {
 	all, err := c.Statistics(ctx, "")
+	addresses, given := c.Spell("].assigned-nas"), c.Spell("cumulative-assigned-nas")
 	for name, samples := range all {
 		value := samples.Value()
 		subnet := strings.HasPrefix(name, "subnet[") && !strings.Contains(name, "pool[") // since 2.6 there are those of pools, too
 		switch {
-		case subnet && (strings.HasSuffix(name, "].assigned-nas") || strings.HasSuffix(name, "].assigned-pds")):
+		case subnet && (strings.HasSuffix(name, addresses) || strings.HasSuffix(name, "].assigned-pds")):
 			n += value
-		case name == "cumulative-assigned-nas" || name == "cumulative-assigned-pds":
+		case name == given || name == "cumulative-assigned-pds":
 			granted += value
 		}
 	}
@@ -49,7 +55,7 @@ func (c *Control) LoadMemory(ctx context.Context, links []binding.Link) uint64 {
 	if len(links) == 0 || len(links[0].Names) == 0 {
 		return 0
 	}
-	name := "subnet[" + links[0].Names[0] + "].total-nas"
+	name := "subnet[" + links[0].Names[0] + c.Spell("].total-nas")
 	r, err := c.Ask(ctx, "statistic-get", map[string]any{"name": name})
 	var content map[string][][]json.RawMessage
 	if err != nil || json.Unmarshal(r.Arguments, &content) != nil || len(content[name]) != 1 || len(content[name][0]) != 2 {

@@ -31,6 +31,8 @@ type Warning struct {
 //
 // A subnet without id, which Kea before 3.0 numbers itself, gives a link without that name, and a Warning. A link that the cluster
 // does not take, because it is larger than a link may be, is left out, with a Warning.
+//
+// Of the DHCPv4 server each subnet is a link, also in a shared network, with its pools and without relays.
 func ReadConfig(path string) ([]binding.Link, []Warning, error) {
 	text, err := OpenConfig(path)
 	if err != nil {
@@ -50,7 +52,7 @@ func OpenConfig(path string) (*FlatConfig, error) {
 
 // ReadLinks is ReadConfig of the text of Kea's configuration.
 func ReadLinks(text *FlatConfig) ([]binding.Link, []Warning, error) {
-	c := &configReader{flat: text, json: scan.Reader{Src: text.Text, Trailing: true, Octets: true}, ids: map[uint32]int{}, labels: map[string]int{}}
+	c := &configReader{flat: text, family: text.Server(), json: scan.Reader{Src: text.Text, Trailing: true, Octets: true}, ids: map[uint32]int{}, labels: map[string]int{}}
 	if err := c.read(); err != nil {
 		offset := c.json.Pos
 		var syntax *scan.SyntaxError
@@ -65,6 +67,7 @@ func ReadLinks(text *FlatConfig) ([]binding.Link, []Warning, error) {
 // configReader walks over a configuration.
 type configReader struct {
 	flat     *FlatConfig
+	family   scan.Family
 	json     scan.Reader
 	links    []binding.Link
 	warnings []Warning
@@ -78,7 +81,8 @@ type subnet struct {
 	id     uint32 // 0: none given
 	relays []netip.Addr
 	pools  []netip.Prefix
-	known  bool // by interface-id: relays may have any link-address
+	ranges []serverconf.Range // of IPv4
+	known  bool               // by interface-id: relays may have any link-address
 }
 
 func (c *configReader) failAt(offset int, format string, args ...any) error {
@@ -98,15 +102,15 @@ func (c *configReader) warn(offset int, format string, args ...any) {
 func (c *configReader) read() error {
 	found, other := false, ""
 	if c.json.Next() != '{' {
-		return c.failAt(c.json.Pos, "%s; want Kea's kea-dhcp6.conf", resembles(c.json.Src[c.json.Pos:]))
+		return c.failAt(c.json.Pos, c.family.Spell("%s; want Kea's kea-dhcp6.conf"), resembles(c.json.Src[c.json.Pos:]))
 	}
 	err := c.json.Object(func(key []byte) error {
-		if string(key) != "Dhcp6" {
+		if string(key) != c.family.Spell("Dhcp6") {
 			other = string(key)
 			return c.json.Skip()
 		}
 		found = true
-		return c.json.Object(c.dhcp6)
+		return c.json.Object(c.server)
 	})
 	if err != nil {
 		return err
@@ -115,41 +119,50 @@ func (c *configReader) read() error {
 		return err
 	}
 	if !found {
-		what := "the file has no Dhcp6"
+		what := c.family.Spell("the file has no Dhcp6")
 		if other != "" {
-			what = fmt.Sprintf("the file is for %.40s, and has no Dhcp6", other)
+			what = fmt.Sprintf(c.family.Spell("the file is for %.40s, and has no Dhcp6"), other)
 		}
-		return c.failAt(0, "%s; want Kea's kea-dhcp6.conf", what)
+		return c.failAt(0, c.family.Spell("%s; want Kea's kea-dhcp6.conf"), what)
 	}
 	return nil
 }
 
-func (c *configReader) dhcp6(key []byte) error {
+func (c *configReader) server(key []byte) error {
 	switch string(key) {
-	case "subnet6":
-		return c.json.Array(func() error {
-			c.json.Next()
-			at := c.json.Pos
-			s, err := c.subnet()
-			if err != nil {
-				return err
-			}
-			label := "subnet " + s.prefix.String()
-			if s.id != 0 {
-				label = "subnet " + strconv.FormatUint(uint64(s.id), 10)
-			}
-			if _, used := c.labels[label]; used && s.id == 0 { // Kea tells such subnets apart by their host bits
-				label = fmt.Sprintf("%s (%d)", label, len(c.labels)+1)
-			}
-			return c.define(at, label, s.relays, []subnet{s})
-		})
+	case c.family.Spell("subnet6"):
+		return c.json.Array(c.subnetLink)
 	case "shared-networks":
 		return c.json.Array(c.sharedNetwork)
 	}
 	return c.json.Skip()
 }
 
+// subnetLink takes a subnet that is a link of its own.
+func (c *configReader) subnetLink() error {
+	c.json.Next()
+	at := c.json.Pos
+	s, err := c.subnet()
+	if err != nil {
+		return err
+	}
+	label := "subnet " + s.prefix.String()
+	if s.id != 0 {
+		label = "subnet " + strconv.FormatUint(uint64(s.id), 10)
+	}
+	if _, used := c.labels[label]; used && s.id == 0 { // Kea tells such subnets apart by their host bits
+		label = fmt.Sprintf("%s (%d)", label, len(c.labels)+1)
+	}
+	if c.family == scan.IPv4 {
+		c.finish4(at, &s)
+	}
+	return c.define(at, label, s.relays, []subnet{s})
+}
+
 func (c *configReader) sharedNetwork() error {
+	if c.family == scan.IPv4 {
+		return c.json.Object(c.server) // all that counts of it is its subnets
+	}
 	c.json.Next()
 	at := c.json.Pos
 	var name string
@@ -210,6 +223,11 @@ func (c *configReader) subnet() (subnet, error) {
 			s.known, err = c.given()
 		case "pd-pools":
 			s.pools, err = c.pools()
+		case "pools":
+			if c.family != scan.IPv4 {
+				return c.json.Skip()
+			}
+			s.ranges, err = c.ranges()
 		default:
 			err = c.json.Skip()
 		}
@@ -220,6 +238,8 @@ func (c *configReader) subnet() (subnet, error) {
 		return s, err
 	case !s.prefix.IsValid():
 		return s, c.failAt(at, "a subnet without its prefix, the key subnet")
+	case s.id == 0 && c.family == scan.IPv4: // an address is on the link of its subnet
+		return s, nil
 	case s.id == 0:
 		c.warn(at, "subnet %v has no \"id\": this matters only for leases outside of its prefix and its pd-pools", s.prefix)
 		return s, nil
@@ -260,14 +280,17 @@ func (c *configReader) prefix() (netip.Prefix, error) {
 	if err != nil {
 		return netip.Prefix{}, c.failAt(at, "subnet: %w", err)
 	}
-	if !p.Addr().Is6() {
-		return netip.Prefix{}, c.failAt(at, "subnet %v is not IPv6", p)
+	if p.Addr().Is4() != (c.family == scan.IPv4) {
+		return netip.Prefix{}, c.failAt(at, c.family.Spell("subnet %v is not IPv6"), p)
 	}
 	return p.Masked(), nil
 }
 
 // relay takes the value of relay: {"ip-addresses": ["2001:db8::1"]}; before Kea 1.4 ip-address, of one.
 func (c *configReader) relay() (relays []netip.Addr, err error) {
+	if c.family == scan.IPv4 {
+		return nil, c.json.Skip()
+	}
 	one := func() error {
 		c.json.Next()
 		at := c.json.Pos

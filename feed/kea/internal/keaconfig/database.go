@@ -28,6 +28,8 @@ type Database struct {
 	Name     string // of the memfile; empty: Kea's default
 	folder   string // in which it is unless its name says it; empty: Kea's default
 
+	family scan.Family
+
 	Subnets bool // whether Kea also has subnets in a database, which only Kea can tell
 }
 
@@ -63,7 +65,7 @@ func ReadDatabase(flat *FlatConfig) (d Database) {
 			return r.Skip()
 		})
 	}
-	dhcp6 := func(key []byte) error {
+	server := func(key []byte) error {
 		switch string(key) {
 		case "config-control":
 			return r.Object(backends)
@@ -75,11 +77,11 @@ func ReadDatabase(flat *FlatConfig) (d Database) {
 		return r.Skip()
 	}
 	err := r.Object(func(key []byte) error {
-		if string(key) != "Dhcp6" {
+		if string(key) != flat.Server().Spell("Dhcp6") {
 			return r.Skip()
 		}
-		d.Known = true
-		return r.Object(dhcp6)
+		d.Known, d.family = true, flat.Server()
+		return r.Object(server)
 	})
 	if err != nil {
 		return Database{} // a value of another type than Kea takes
@@ -135,7 +137,7 @@ func (d Database) MayWrite(leases string) bool {
 // file is where Kea keeps its leases; told: it says the folder, too.
 func (d Database) file() (path string, told bool) {
 	name, folder := d.Name, d.folder
-	name = cmp.Or(name, keaLeases6)
+	name = cmp.Or(name, d.family.Spell(keaLeases6))
 	if filepath.IsAbs(name) {
 		return name, true
 	}

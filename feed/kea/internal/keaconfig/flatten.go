@@ -9,6 +9,7 @@ import (
 	"sort"
 
 	"github.com/leasehold/leasehold/feed/internal/serverconf"
+	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/feed/text"
 )
 
@@ -51,6 +52,7 @@ func (p Place) String() string { return fmt.Sprintf("%s:%d:%d", p.File, p.Line, 
 // the reader.
 type FlatConfig struct {
 	Text   []byte
+	Want   scan.Family // the server whose part is read; 0: see Server
 	pieces []piece
 	path   string // of the outermost file
 

@@ -7,22 +7,23 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
 
-// Reservations has the addresses (as /128) and prefixes that Kea's configuration reserves for hosts, each with the ids of the subnets that
+// Reservations has the addresses (as /128 or /32) and prefixes that Kea's configuration reserves for hosts, each with the ids of the subnets that
 // reserve it. The id is empty for a global reservation, and for a subnet without id.
 type Reservations map[netip.Prefix][]string
 
 // ReadReservations reads the reservations of a configuration whose links could be read. It skips what it cannot read.
 func ReadReservations(flat *FlatConfig) Reservations {
 	r, all := scan.Reader{Src: flat.Text, Trailing: true, Octets: true}, Reservations{}
+	server, subnets := flat.Server().Spell("Dhcp6"), flat.Server().Spell("subnet6")
 	var scope func() error // the whole file, Dhcp6, a shared network or a subnet
 	scope = func() error {
 		var id string
 		var reserved []netip.Prefix
 		err := r.Object(func(key []byte) error {
 			switch string(key) {
-			case "Dhcp6":
+			case server:
 				return scope()
-			case "shared-networks", "subnet6":
+			case "shared-networks", subnets:
 				return r.Array(scope)
 			case "reservations":
 				return r.Array(func() error { return readHost(&r, &reserved) })
@@ -47,6 +48,13 @@ func ReadReservations(flat *FlatConfig) Reservations {
 // readHost appends what one element of reservations reserves.
 func readHost(r *scan.Reader, to *[]netip.Prefix) error {
 	return r.Object(func(key []byte) error {
+		if string(key) == "ip-address" { // of IPv4
+			text, err := r.String()
+			if a, ok := scan.IPv4.ParseAddr(text); ok {
+				*to = append(*to, netip.PrefixFrom(a, a.BitLen()))
+			}
+			return err
+		}
 		if string(key) != "ip-addresses" && string(key) != "prefixes" {
 			return r.Skip()
 		}

@@ -163,7 +163,7 @@ func (c *FileChain) checkSuccessor(last *FileCursor) error {
 	case direct:
 		c.Broken = &chainBreak{reason: "the lease file was rotated too often while it could not be read"}
 	case replaced || again:
-		c.Broken = &chainBreak{reason: "lease6-write replaced the lease file, and it was rotated"}
+		c.Broken = &chainBreak{reason: last.Columns.Family.Spell("lease6-write replaced the lease file, and it was rotated")}
 	case hidden != nil && (rotated || compacted):
 		c.Broken = &chainBreak{reason: fmt.Sprintf("the lease file was rotated, and perhaps replaced too: %v", hidden)}
 	case compacted:

@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"math"
+	"os"
 	"time"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
@@ -72,7 +73,9 @@ func (r *FileCursor) Each(l *scan.Lines, p *record.Parser, end int64, beat func(
 			return err
 		}
 	}
-	p.Columns, p.Width = r.Columns, r.Columns.Count
+	if err := p.Use(r.Columns); err != nil {
+		return &scan.LineError{File: r.File.Name(), Line: 1, Err: err}
+	}
 	for n := 1; ; n++ {
 		if n%beatLines == 0 {
 			if err := beat(); err != nil {
@@ -124,6 +127,22 @@ func (r *FileCursor) head(l *scan.Lines) (known bool, err error) {
 	}
 	l.Reset(nil, scan.Position{}) // it is read again another time
 	return false, wrong
+}
+
+// FamilyOf returns which of Kea's servers has written a lease file, by its header; 0 if that cannot be read.
+func FamilyOf(path string) scan.Family {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return 0
+	}
+	file, err := RealDisk{}.Open(path)
+	if err != nil {
+		return 0
+	}
+	defer file.Close() // it was only read
+	r, lines := FileCursor{File: file}, scan.NewLines()
+	lines.Reset(io.NewSectionReader(file, 0, WholeFile), scan.Position{})
+	_, _ = r.head(lines) // whoever follows the file reports what is wrong with it
+	return r.Columns.Family
 }
 
 // WholeFile is an end for each that no file reaches.

@@ -29,6 +29,7 @@ type FollowConfig struct {
 	Path   string
 	Logger *slog.Logger          // nil: none
 	Report func(*scan.LineError) // told of each line that is left out or loses a field, once; nil: nobody
+	Family *scan.SourceFamily    // nil: that of the first file
 	Past   *Past                 // of the run before; nil: each run is the first
 }
 
@@ -75,6 +76,7 @@ type FollowCounts struct {
 // NewFollower makes a Follower of Kea's lease file; it starts nothing.
 func NewFollower(config FollowConfig) *Follower {
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
+	config.Family = cmp.Or(config.Family, new(scan.SourceFamily))
 	f := &Follower{Config: config, Disk: RealDisk{}, Clock: time.Now, Rows: TailRows, limit: loglimit.New()}
 	f.NewBell = func() Bell { return doorbell.New(config.Path, config.Logger) }
 	return f
@@ -148,6 +150,7 @@ func (f *Follower) badLine(e *scan.LineError) {
 func (f *Follower) Read(ctx context.Context, ring <-chan struct{}, out func(context.Context, record.Chunk) error) (err error) {
 	b := f.NewBell()
 	s := &FollowRun{Follower: f, Ctx: ctx, due: true, tells: true, pause: statementPause, Lines: scan.NewLines()}
+	s.parser.Family = f.Config.Family
 	if f.Config.Past != nil {
 		s.stated = f.Config.Past.stated
 	}

@@ -25,24 +25,25 @@ func placeOf(file int, offset int64) place { return place(uint64(file)<<offsetBi
 // it reads only these lines. So it needs memory for each address, but not for each line. Both times it reads the same files, up to the same
 // length, even if Kea renames them meanwhile.
 type FileIndex struct {
-	Lines  *scan.Lines
-	Parser record.Parser
-	Files  []*FileCursor
-	Last   map[[16]byte]place // by address alone, as in Kea: an address is never leased and a delegated prefix at once
-	Ends   bool               // whether Last also has lines that say that an address is not leased: the reader goes on to follow Kea
-	shared shared.Leases[struct{}]
-	ranOut map[[16]byte]int64 // addresses whose last line has a lease that ran out between since and now: when it did
-	since  int64              // seconds since 1970; 0: ranOut is not needed
-	now    int64
-	Totals Totals
-	First  *scan.LineError // the first line that is left out, also of those that were reported already
-	report func(*scan.LineError)
+	Lines    *scan.Lines
+	Parser   record.Parser
+	Files    []*FileCursor
+	Last     map[[16]byte]place // by address alone, as in Kea: an address is never leased and a delegated prefix at once
+	Ends     bool               // whether Last also has lines that say that an address is not leased: the reader goes on to follow Kea
+	shared   shared.Leases[struct{}]
+	ranOut   map[[16]byte]int64 // addresses whose last line has a lease that ran out between since and now: when it did
+	released map[[16]byte]bool  // IPv4 addresses whose line in Last is a release
+	since    int64              // seconds since 1970; 0: ranOut is not needed
+	now      int64
+	Totals   Totals
+	First    *scan.LineError // the first line that is left out, also of those that were reported already
+	report   func(*scan.LineError)
 }
 
 // NewFileIndex makes an empty index of Kea's lease files, which finds the last line of each address; report is called for
 // each bad line.
 func NewFileIndex(report func(*scan.LineError)) *FileIndex {
-	return &FileIndex{Lines: scan.NewLines(), Last: map[[16]byte]place{}, ranOut: map[[16]byte]int64{}, report: report}
+	return &FileIndex{Lines: scan.NewLines(), Last: map[[16]byte]place{}, ranOut: map[[16]byte]int64{}, released: map[[16]byte]bool{}, report: report}
 }
 
 // Judge has Doubtful count by this time, in seconds since 1970. It is called before Read.
@@ -118,6 +119,10 @@ func (s *FileIndex) note(i int, line []byte, err error) {
 		delete(s.ranOut, key)
 	}
 	s.noteNetwork(r)
+	if s.Ends && r.IPv4() && s.reclaimsReleased(key, r) {
+		s.Totals.Ended++
+		return
+	}
 	if r.Leased() {
 		s.Last[key] = placeOf(i, s.Lines.Start)
 		return
@@ -127,6 +132,20 @@ func (s *FileIndex) note(i int, line []byte, err error) {
 	} else {
 		delete(s.Last, key)
 	}
+}
+
+// reclaimsReleased reports whether a line of the DHCPv4 server only reclaims a lease that was released. Then the line of the release stays the
+// last one: this one would look like an expiry, which is not reported.
+func (s *FileIndex) reclaimsReleased(key [16]byte, r *record.Row) bool {
+	switch r.State {
+	case record.StateReclaimed:
+		return s.released[key]
+	case record.StateReleased:
+		s.released[key] = true
+	default:
+		delete(s.released, key)
+	}
+	return false
 }
 
 // noteNetwork notes what a line says of a delegated prefix, so that Winners knows the newest lease of its network before it gets there.

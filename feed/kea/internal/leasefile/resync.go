@@ -54,6 +54,7 @@ func (s *FollowRun) open() (*resync, error) {
 	}
 	t := &resync{FollowRun: s}
 	t.survey = NewFileIndex(t.reported)
+	t.survey.Parser.Family = s.Config.Family
 	t.survey.Ends, t.survey.since, t.survey.now = true, t.stated, s.Clock().Unix()
 	for _, f := range files {
 		r, err := NewFileCursor(f)
@@ -152,7 +153,7 @@ func (t *resync) say() error {
 			return nil
 		}
 		if r.RelaysFail != nil && t.survey.Lines.Start >= of.known {
-			t.badLine(&scan.LineError{File: of.File.Name(), Line: t.survey.Lines.Number, Field: "user_context", Kept: true, Err: r.RelaysFail})
+			t.badLine(r.LostLine(of.File.Name(), t.survey.Lines.Number))
 		}
 		if rows.add(r) {
 			return flush()

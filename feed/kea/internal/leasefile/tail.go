@@ -198,7 +198,7 @@ func (s *FollowRun) readOn(r *FileCursor, whole bool) error {
 func (s *FollowRun) event(rows *rowBatch, r *FileCursor, flush func() error) error {
 	row := &s.parser.Row
 	if row.RelaysFail != nil {
-		s.badLine(&scan.LineError{File: r.File.Name(), Line: s.Lines.Number, Field: "user_context", Kept: true, Err: row.RelaysFail})
+		s.badLine(row.LostLine(r.File.Name(), s.Lines.Number))
 	}
 	if s.stating != nil {
 		s.stating.Outdate(row)

@@ -61,5 +61,5 @@ func (l sentLeases) ends() []record.Row {
 
 // end is the end of a lease that Kea's pages do not list any more.
 func (l sentLease) end(a [16]byte) record.Row {
-	return record.Row{Prefix: netip.PrefixFrom(netip.AddrFrom16(a), int(l.bits)), Kind: l.kind, Expire: int64(l.at)}
+	return record.Row{Prefix: netip.PrefixFrom(netip.AddrFrom16(a).Unmap(), int(l.bits)), Kind: l.kind, Expire: int64(l.at)}
 }

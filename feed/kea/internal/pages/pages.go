@@ -1,6 +1,7 @@
 package pages
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -61,7 +62,11 @@ func (w *PageReader) recordFault(err error) {
 
 // greet adds to the begin of a statement what Kea says of itself and of its links.
 func (w *PageReader) greet(ctx context.Context, begin *record.ResyncStart) (err error) {
-	if _, err = w.vigil.Check(ctx); err == nil {
+	_, err = w.vigil.Check(ctx)
+	if _, refused := errors.AsType[*control.CommandError](err); err == nil || refused { // a control agent may not have the server that was asked
+		err = cmp.Or(err, w.Config.Control.Identify(ctx))
+	}
+	if err == nil {
 		begin.Links, begin.Linked, err = w.Subnets.Of(ctx, w.vigil.Last)
 		begin.Reserved = w.Subnets.Reserved
 		w.mu.Lock()
@@ -95,6 +100,7 @@ func (w *PageReader) attempt(ctx context.Context, out func(context.Context, reco
 		known = begin.Memory == 0
 	}
 	proof := w.newProof(ctx, begin, load)
+	w.noteGrants(ctx)
 	if err := out(ctx, record.Chunk{Begin: begin}); err != nil {
 		return err
 	}
@@ -130,6 +136,7 @@ func (w *PageReader) attempt(ctx context.Context, out func(context.Context, reco
 			return err
 		}
 		w.ended = remembered
+		w.setMissing(false)
 	}
 	if w.vigil.Paired() {
 		if err := (&secondRead{PageReader: w, stated: stated, partial: begin.Partial, sql: begin.SQL, out: out}).run(ctx); err != nil {
@@ -233,7 +240,7 @@ func (w *PageReader) Pages(ctx context.Context, out func(context.Context, record
 			return t, nil
 		}
 		if !circle.Advance(cursor, p.Cursor) {
-			return t, &faultError{fmt.Errorf("lease6-get-page from %s: %w: the pages repeat", p.Cursor, control.ErrReply)}
+			return t, &faultError{fmt.Errorf("%s from %s: %w: the pages repeat", w.Config.Control.Spell("lease6-get-page"), p.Cursor, control.ErrReply)}
 		}
 		cursor = p.Cursor
 		if err := retry.PauseFor(ctx, pause(ctx, p.Took)); err != nil {

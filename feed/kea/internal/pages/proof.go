@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/feed/internal/retry"
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
@@ -202,7 +203,9 @@ func (p *proof) readStatistics(ctx context.Context, listed int64) (err error) {
 	}
 	if p.ledger.inherited {
 		for _, subnet := range p.subnets {
-			wanted[poolID{subnet, false}], wanted[poolID{subnet, true}] = nil, nil
+			if wanted[poolID{subnet, false}] = nil; p.Config.Control.Family.Get() != scan.IPv4 {
+				wanted[poolID{subnet, true}] = nil
+			}
 		}
 	}
 	p.read = nil
@@ -227,7 +230,7 @@ func (p *proof) readAll(ctx context.Context, into map[poolID]control.Statistic) 
 	all, err := p.Config.Control.Statistics(ctx, "")
 	p.Cost += time.Since(began)
 	for id := range into {
-		into[id] = all[id.statistic()]
+		into[id] = all[p.Config.Control.Spell(id.statistic())]
 	}
 	return err
 }
@@ -237,7 +240,7 @@ func (p *proof) readEach(ctx context.Context, into map[poolID]control.Statistic)
 	const turn = 10 * time.Millisecond // about as long as a page takes
 	pause, began := p.pacer(), time.Now()
 	for id := range into {
-		name := id.statistic()
+		name := p.Config.Control.Spell(id.statistic())
 		one, err := p.Config.Control.Statistics(ctx, name)
 		if err != nil {
 			return err

@@ -59,11 +59,13 @@ type PageReader struct {
 	Cost    time.Duration // that Kea was busy with the pages of the last one
 	ended   uint64        // the value of Kea's memory when this reader last completed a statement
 	pushes  pushWatch
+	granted int64     // see noteGrants
 	read    time.Time // when Read last returned
 
 	mu       sync.Mutex
 	failure  string // of the last attempt to ask Kea
 	away     bool   // Kea could not be asked, and no statement has begun since
+	missing  bool   // see Missing; it ends with a statement
 	fault    string // of the last statement
 	refusal  string // why there are no links
 	notice   string // see LinkReader.Notice
@@ -100,7 +102,7 @@ func NewPageReader(config PageReaderConfig) *PageReader {
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
 	return &PageReader{
 		Config: config, vigil: control.NewHAMonitor(config.Control), pushes: pushWatch{pushes: config.Pushes},
-		Subnets: control.LinkReader{Control: config.Control, File: config.KeaConfig, Logger: config.Logger},
+		Subnets: control.LinkReader{Control: config.Control, File: config.KeaConfig, Family: &config.Control.Family, Logger: config.Logger},
 	}
 }
 
@@ -136,7 +138,7 @@ func (w *PageReader) Note(err error) {
 	}
 	w.mu.Lock()
 	before := w.failure
-	w.failure, w.away = now, w.away || err != nil
+	w.failure, w.away, w.missing = now, w.away || err != nil, w.missing || err != nil
 	w.mu.Unlock()
 	switch {
 	case now != "" && before == "" && errors.Is(err, control.ErrUnsupported): // Kea answers, and the error says which hook it lacks
@@ -174,6 +176,7 @@ func (w *PageReader) Read(ctx context.Context, ring <-chan struct{}, out func(co
 
 // introduce logs which Kea it is whose pages are read. What fails here and matters will fail again, and be told then.
 func (w *PageReader) introduce(ctx context.Context) {
+	_ = w.Config.Control.Identify(ctx)
 	version, err := w.Config.Control.Version(ctx)
 	if err != nil {
 		return
@@ -184,7 +187,7 @@ func (w *PageReader) introduce(ctx context.Context) {
 		log.Info("connected to Kea")
 		return
 	}
-	log.Info("connected to Kea", "lease_cmds", slices.Contains(names, "lease6-get-page"), "ha", slices.Contains(names, "ha-heartbeat"))
+	log.Info("connected to Kea", "lease_cmds", slices.Contains(names, w.Config.Control.Spell("lease6-get-page")), "ha", slices.Contains(names, "ha-heartbeat"))
 }
 
 // scheduled is the reason of a statement that nothing asks for.
@@ -220,6 +223,8 @@ func (w *PageReader) await(ctx context.Context, ring <-chan struct{}, began time
 			return "requested", nil
 		case <-due.C:
 			return scheduled, nil
+		case <-w.grantTimer():
+			w.lookForGrants(ctx)
 		case <-w.Config.Glances:
 			pace.Soon()
 		case <-pace.Timer.C:

@@ -28,6 +28,7 @@ const (
 	colHostname
 	colState   // since schema 3.0
 	colContext // since schema 3.0
+	colClientID
 	columnCount
 
 	requiredColumns = colHostname + 1 // Kea itself accepts no file with fewer
@@ -35,8 +36,17 @@ const (
 
 var columnNames = [columnCount]string{
 	"address", "duid", "valid_lifetime", "expire", "subnet_id", "pref_lifetime", "lease_type", "iaid", "prefix_len", "fqdn_fwd", "fqdn_rev",
-	"hostname", "state", "user_context",
+	"hostname", "state", "user_context", absent,
 }
+
+// columnNames4 are those of the DHCPv4 server.
+var columnNames4 = [columnCount]string{
+	"address", "hwaddr", "valid_lifetime", "expire", "subnet_id", absent, absent, absent, absent, "fqdn_fwd", "fqdn_rev",
+	"hostname", "state", "user_context", "client_id",
+}
+
+// absent stands for a column that only the other server has. No column of a file can have this name.
+const absent = ","
 
 // maxColumns bounds a header; Kea 3.3 writes 18.
 const maxColumns = 64
@@ -45,26 +55,36 @@ const maxColumns = 64
 const keaHeader = "address,duid,valid_lifetime,expire,subnet_id,pref_lifetime,lease_type,iaid,prefix_len,fqdn_fwd,fqdn_rev,hostname,hwaddr,state," +
 	"user_context,hwtype,hwaddr_source,pool_id"
 
+const keaHeader4 = "address,hwaddr,client_id,valid_lifetime,expire,subnet_id,fqdn_fwd,fqdn_rev,hostname,state,user_context,pool_id"
+
+var keaWidths4 = []int{9, 10, 11, 12}
+
 // KeaWidths are how many columns the releases of Kea write.
 var KeaWidths = []int{12, 13, 14, 15, 17, 18}
 
 // Columns says where a file has which column.
 type Columns struct {
-	Count int              // of the header
-	At    [columnCount]int // index of each, or -1
-	comma byte             // between two columns: spreadsheets of some countries save a semicolon
-	other bool             // a spreadsheet or people have saved the file: there may be quotes, and spaces at the ends of columns
-	kea   bool             // they are in Kea's order: another release may have written lines with more of them than the header, or fewer
+	Family scan.Family
+	Count  int              // of the header
+	At     [columnCount]int // index of each, or -1
+	comma  byte             // between two columns: spreadsheets of some countries save a semicolon
+	other  bool             // a spreadsheet or people have saved the file: there may be quotes, and spaces at the ends of columns
+	kea    bool             // they are in Kea's order: another release may have written lines with more of them than the header, or fewer
 }
 
 // fit reports whether a line of Kea's lease file may have n columns. Kea goes on with the file of another release when it
 // cannot rotate it.
-func (c *Columns) fit(n int) bool { return n == c.Count || c.kea && slices.Contains(KeaWidths, n) }
+func (c *Columns) fit(n int) bool {
+	if c.Family == scan.IPv4 {
+		return n == c.Count || c.kea && slices.Contains(keaWidths4, n)
+	}
+	return n == c.Count || c.kea && slices.Contains(KeaWidths, n)
+}
 
 // ParseHeader reads the first line of Kea's lease file, the names of its columns. Columns may be in any order; those that
 // the reader does not use are passed over. The error wraps ErrHeader.
 func ParseHeader(line []byte) (Columns, error) {
-	c, first := Columns{comma: ','}, line
+	c, first := Columns{comma: ',', Family: scan.IPv6}, line
 	for i := range c.At {
 		c.At[i] = -1
 	}
@@ -74,17 +94,21 @@ func ParseHeader(line []byte) (Columns, error) {
 	if !bytes.HasPrefix(line, []byte(columnNames[0]+",")) || bytes.ContainsAny(line, "'\" \t") {
 		line = c.tidy(line)
 	}
-	if whole := []byte(keaHeader); len(line) < len(whole) && bytes.HasPrefix(whole, line) && whole[len(line)] == ',' {
+	header, wanted := keaHeader, &columnNames
+	if bytes.Contains(line, []byte("client_id")) && !bytes.Contains(line, []byte("duid")) {
+		c.Family, header, wanted = scan.IPv4, keaHeader4, &columnNames4
+	}
+	if whole := []byte(header); len(line) < len(whole) && bytes.HasPrefix(whole, line) && whole[len(line)] == ',' {
 		line, c.Count = whole, bytes.Count(line, []byte{','})+1 // lines that are longer have the columns that come next
 	}
-	c.kea = bytes.HasPrefix(line, []byte(keaHeader))
+	c.kea = bytes.HasPrefix(line, []byte(header))
 	names := bytes.Split(line, []byte{','})
 	if len(names) > maxColumns {
 		return c, fmt.Errorf("%w: %d columns, at most %d are supported", scan.ErrHeader, len(names), maxColumns)
 	}
 	c.Count = cmp.Or(c.Count, len(names))
 	for i, name := range names {
-		known := slices.Index(columnNames[:], string(name))
+		known := slices.Index(wanted[:], string(name))
 		if known < 0 {
 			continue
 		}
@@ -94,8 +118,8 @@ func ParseHeader(line []byte) (Columns, error) {
 		c.At[known] = i
 	}
 	for i := range requiredColumns {
-		if c.At[i] < 0 || c.At[i] >= c.Count {
-			return c, fmt.Errorf("%w: its first line, %s, has no column %q. %s", scan.ErrHeader, beginning(first), columnNames[i], rightFile(names))
+		if wanted[i] != absent && (c.At[i] < 0 || c.At[i] >= c.Count) {
+			return c, fmt.Errorf("%w: its first line, %s, has no column %q. %s", scan.ErrHeader, beginning(first), wanted[i], rightFile)
 		}
 	}
 	return c, nil
@@ -127,11 +151,14 @@ func beginning(line []byte) string {
 }
 
 // rightFile says where Kea's lease file is, to somebody who has given another.
-func rightFile(names [][]byte) string {
-	for _, name := range names {
-		if string(name) == "client_id" {
-			return "It is the lease file of Kea's DHCPv4 server, which is not fed: the DHCPv6 server writes kea-leases6.csv"
-		}
-	}
-	return "Kea's configuration has the path of the right file: lease-database > name"
+const rightFile = "Kea's configuration has the path of the right file: lease-database > name"
+
+// otherServer is the family of a lease file that is not the source's. It is an ErrHeader.
+type otherServer scan.Family
+
+func (o otherServer) Error() string {
+	is := scan.Family(o)
+	return is.Spell("this is the lease file of Kea's DHCPv6 server, ") + is.Other().Spell("but the source is IPv6: its server writes kea-leases6.csv")
 }
+
+func (otherServer) Unwrap() error { return scan.ErrHeader }

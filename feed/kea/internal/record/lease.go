@@ -1,6 +1,7 @@
 package record
 
 import (
+	"github.com/leasehold/leasehold/feed/internal/lease4"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
@@ -12,12 +13,14 @@ type Change struct {
 	levels  []*ingestv1.RelayLevel
 	octets  []byte // of addresses
 	options []byte
+	ipv4    lease4.Upsert
+	ipv6    ingestv1.Change_Upsert
 }
 
 // NewChange makes the message of a Kea lease, which can be filled again and again.
 func NewChange() *Change {
 	c := new(Change)
-	c.Message.Change = &ingestv1.Change_Upsert{Upsert: &c.Lease}
+	c.ipv6.Upsert, c.Message.Change = &c.Lease, &c.ipv6
 	return c
 }
 
@@ -25,7 +28,16 @@ func NewChange() *Change {
 // error says why the lease goes without OPTION_CLIENT_FQDN; c is filled all the same. c aliases the row.
 func (c *Change) Fill(r *Row, shift, now int64) error {
 	transaction := r.Transaction() + shift
+	if r.IPv4() {
+		l := r.Lease4()
+		c.Message.Change = c.ipv4.Fill(&l, r.Valid, transaction, now).Change
+		if c.ipv4.Lease.LinkName != string(r.Subnet) {
+			c.ipv4.Lease.LinkName = string(r.Subnet)
+		}
+		return nil
+	}
 	l := &c.Lease
+	c.Message.Change = &c.ipv6
 	c.octets = c.octets[:0]
 	l.Kind = ingestv1.Kind(r.Kind)
 	l.Address = c.address(r.Prefix.Masked().Addr().As16())

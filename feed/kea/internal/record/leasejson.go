@@ -46,22 +46,26 @@ var leaseNumbers = [numberCount]struct {
 // A prefix is of type IA_PD and has prefix-len. lease6-bulk-apply has expire (cltt + valid-lft) in place of cltt. hw-address is not
 // looked at (see the package's comment), and neither is a member that is not known. Members that a script may leave out, as with
 // lease6-add: type (IA_NA), state (0), subnet-id, hostname, fqdn-fwd and fqdn-rev.
+//
+// A lease of the DHCPv4 server has hw-address and client-id in place of duid, iaid, type and preferred-lft.
 type leaseJSON struct {
-	json    scan.Reader
-	values  [numberCount]uint64
-	seen    [numberCount]bool
-	address []byte
-	duid    []byte
-	context []byte // JSON
-	row     Row
+	json     scan.Reader
+	values   [numberCount]uint64
+	seen     [numberCount]bool
+	address  []byte
+	family   scan.Family
+	duid     []byte // of IPv4: hw-address
+	clientID []byte
+	context  []byte // JSON
+	row      Row
 }
 
 // ParseLease reads a lease from Kea's JSON. The row owns its octets. The error is a *fieldError; into is then as it was.
 //
 // As in the lease file, only what is needed to end a lease is looked at when it is not in force, and relay data that cannot be used
 // is no error, but the row's relaysFail.
-func ParseLease(text []byte, into *Row) error {
-	l := leaseJSON{json: scan.Reader{Src: text, Octets: true}}
+func ParseLease(family scan.Family, text []byte, into *Row) error {
+	l := leaseJSON{json: scan.Reader{Src: text, Octets: true}, family: family}
 	err := l.json.Object(l.member)
 	if err == nil {
 		err = l.json.End()
@@ -86,6 +90,13 @@ func (l *leaseJSON) member(key []byte) error {
 	switch string(key) {
 	case "duid":
 		l.duid, err = l.text("duid")
+	case "hw-address":
+		if l.family != scan.IPv4 {
+			return l.json.Skip()
+		}
+		l.duid, err = l.text("hw-address")
+	case "client-id":
+		l.clientID, err = l.text("client-id")
 	case "hostname":
 		l.row.Hostname, err = l.text("hostname")
 	case "ip-address":
@@ -162,7 +173,7 @@ func (l *leaseJSON) number(key []byte) error {
 // finish makes the row of the members of a lease in Kea's JSON.
 func (l *leaseJSON) finish() error {
 	for _, i := range []int{numValid, numIAID} {
-		if !l.seen[i] {
+		if !l.seen[i] && (i == numValid || l.family != scan.IPv4) {
 			return &scan.FieldError{Field: leaseNumbers[i].name, Err: ErrMissing}
 		}
 	}
@@ -179,6 +190,9 @@ func (l *leaseJSON) finish() error {
 	}
 	if l.seen[numSubnet] {
 		r.Subnet = strconv.AppendUint(nil, l.values[numSubnet], 10)
+	}
+	if l.family == scan.IPv4 {
+		return r.finish4(fields4{l.address, l.duid, l.clientID, "ip-address", "hw-address", "client-id", "user-context"}, l.userContext)
 	}
 	if r.Kind == binding.PD && !l.seen[numPrefixLen] {
 		return &scan.FieldError{Field: "prefix-len", Err: ErrMissing}
@@ -214,12 +228,20 @@ func (l *leaseJSON) client() error {
 	case l.context == nil:
 		return nil
 	}
-	var context UserContext
-	if err := context.read(l.context); err != nil {
+	context, err := l.userContext()
+	if err != nil {
 		return &scan.FieldError{Field: "user-context", Err: err}
 	}
 	r.Relays, r.RelaysFail = context.Relays, context.Problem
 	return nil
+}
+
+func (l *leaseJSON) userContext() (*UserContext, error) {
+	context := new(UserContext)
+	if l.context == nil {
+		return context, nil
+	}
+	return context, context.read(l.context)
 }
 
 // leasePrefix is an address, or a prefix of so many bits, as Kea knows it: a prefix that is reserved off its boundary has bits behind its

@@ -56,6 +56,7 @@ type ResyncStart struct {
 func (r *Row) Clone() Row {
 	c := *r
 	c.DUID, c.Hostname, c.Subnet = bytes.Clone(r.DUID), bytes.Clone(r.Hostname), bytes.Clone(r.Subnet)
+	c.ClientID, c.AgentInfo = bytes.Clone(r.ClientID), bytes.Clone(r.AgentInfo)
 	if len(r.Relays) > 0 {
 		c.Relays = make([]Relay, len(r.Relays))
 		for i := range r.Relays {
@@ -105,5 +106,6 @@ func ContentOf(r *Row) uint64 {
 		b = append(b, byte(len(level.Options)>>8), byte(len(level.Options)))
 		b = append(b, level.Options...)
 	}
+	b = append(append(append(b, byte(len(r.ClientID))), r.ClientID...), r.AgentInfo...)
 	return xxhash.Sum64(b) | 2 // never that of an end
 }

@@ -24,12 +24,13 @@ type Relay struct {
 //
 // The outermost relay is first. relay-id and remote-id are passed over: options holds them, and in both releases.
 type UserContext struct {
-	json    scan.Reader
-	text    []byte  // unescaped
-	Relays  []Relay // reused
-	octets  []byte  // of all options
-	Problem error   // why the relay data cannot be used; the JSON itself is sound
-	current bool    // relays came from the key of 2.4
+	json      scan.Reader
+	text      []byte  // unescaped
+	Relays    []Relay // reused
+	AgentInfo []byte  // of IPv4; reused
+	octets    []byte  // of all options
+	Problem   error   // why the relay data cannot be used; the JSON itself is sound
+	current   bool    // relays came from the key of 2.4
 }
 
 // Parse reads the escaped column user_context of Kea's lease file, which has the relay data. The error says why the text is
@@ -45,6 +46,7 @@ func (u *UserContext) Parse(escaped []byte) (err error) {
 
 // reset forgets what the user context of the last Kea lease had.
 func (u *UserContext) reset() {
+	u.AgentInfo = u.AgentInfo[:0]
 	u.Relays, u.octets, u.Problem, u.current = u.Relays[:0], u.octets[:0], nil, false
 }
 
@@ -75,6 +77,9 @@ func (u *UserContext) top(key []byte) error {
 }
 
 func (u *UserContext) isc(key []byte) error {
+	if string(key) == "relay-agent-info" {
+		return u.agentInfo()
+	}
 	current := string(key) == "relay-info"
 	if (!current && string(key) != "relays") || (u.current && !current) {
 		return u.json.Skip()

@@ -25,7 +25,9 @@ const (
 type Row struct {
 	Prefix     netip.Prefix // /128 for an address; as Kea has it, by whose address it is asked for: Masked is the network that is bound
 	Kind       binding.Kind
-	DUID       []byte // empty for a declined lease
+	DUID       []byte // of IPv4: the hardware address; empty for a declined lease
+	ClientID   []byte // of IPv4
+	AgentInfo  []byte // of IPv4: the value of option 82
 	IAID       uint32
 	Valid      uint32
 	Preferred  uint32
@@ -36,7 +38,7 @@ type Row struct {
 	FQDNRev    bool
 	Hostname   []byte // unescaped
 	Relays     []Relay
-	RelaysFail error // why the relay data of a lease in force cannot be used
+	RelaysFail error // why the relay data of a lease in force cannot be used; of IPv4 also another part: see Lost
 	Shared     bool  // the lease file has other leases for its network, too
 	Older      bool  // one of them is newer
 }
@@ -60,8 +62,11 @@ func (r *Row) Transaction() int64 { return r.Expire - int64(r.Valid) }
 func (r *Row) Leased() bool { return r.State == StateDefault && r.Valid > 0 }
 
 // Expired reports whether Kea has reclaimed the lease because it ran out by Kea's clock. Since 2.4 Kea also reclaims released leases, but
-// sets both their lifetimes to 0. An expired lease keeps its preferred lifetime, even in the line that deletes it.
-func (r *Row) Expired() bool { return r.State == StateReclaimed && (r.Valid > 0 || r.Preferred > 0) }
+// sets both their lifetimes to 0. An expired lease keeps its preferred lifetime, even in the line that deletes it. IPv4 has no such lifetime, so
+// each of its reclaimed leases counts.
+func (r *Row) Expired() bool {
+	return r.State == StateReclaimed && (r.Valid > 0 || r.Preferred > 0 || r.IPv4())
+}
 
 // RunsOut is when the lease in a row of Kea runs out; ok is false when it never does.
 func (r *Row) RunsOut() (seconds int64, ok bool) { return r.Expire, r.Valid != binding.Infinity }
@@ -69,6 +74,7 @@ func (r *Row) RunsOut() (seconds int64, ok bool) { return r.Expire, r.Valid != b
 // Parser turns lines of one file into rows, without allocating once its buffers have grown.
 type Parser struct {
 	Columns Columns
+	Family  *scan.SourceFamily // of the files that are read; see Use
 	fields  [maxColumns][]byte
 	Width   int // columns of the newest line
 	Row     Row
@@ -104,7 +110,7 @@ func (p *Parser) Parse(line []byte) error {
 	if err := p.split(line); err != nil {
 		return err
 	}
-	p.Row = Row{DUID: p.Row.DUID[:0], Hostname: p.Row.Hostname[:0]}
+	p.Row = Row{DUID: p.Row.DUID[:0], ClientID: p.Row.ClientID[:0], Hostname: p.Row.Hostname[:0]}
 	r := &p.Row
 	numbers := [...]struct {
 		column column
@@ -118,8 +124,8 @@ func (p *Parser) Parse(line []byte) error {
 	for i := range numbers {
 		n := &numbers[i]
 		text := p.field(n.column)
-		if n.column == colState && len(text) == 0 {
-			continue // schemas before 3.0 have no states
+		if len(text) == 0 && (n.column == colState || p.Columns.At[n.column] < 0) {
+			continue // schemas before 3.0 have no states, and IPv4 has fewer columns
 		}
 		var ok bool
 		if n.value, ok = scan.ParseUint(text, n.most); !ok && n.column == colIAID {
@@ -136,10 +142,32 @@ func (p *Parser) Parse(line []byte) error {
 	r.Kind, r.IAID = binding.Kind(numbers[4].value), uint32(numbers[5].value)
 	r.Expire = expiry(r.Expire, r.Valid)
 	r.FQDNFwd, r.FQDNRev, r.State = numbers[7].value == 1, numbers[8].value == 1, uint8(numbers[9].value)
+	if p.Columns.Family == scan.IPv4 {
+		return p.parse4()
+	}
 	if err := p.parsePrefix(int(numbers[6].value)); err != nil {
 		return err
 	}
 	return p.parseClient()
+}
+
+// parse4 reads the rest of a line of the DHCPv4 server.
+func (p *Parser) parse4() error {
+	p.Row.Hostname = scan.AppendUnescaped(p.Row.Hostname, p.field(colHostname))
+	return p.Row.finish4(fields4{p.field(ColAddress), p.field(colDUID), p.field(colClientID), "address", "hwaddr", "client_id", "user_context"},
+		func() (*UserContext, error) { return &p.context, p.context.Parse(p.field(colContext)) })
+}
+
+// Use has the parser read the lines of a file with these columns. The error, which wraps ErrHeader, says that the source is of Kea's other server.
+func (p *Parser) Use(c Columns) error {
+	if p.Family == nil {
+		p.Family = new(scan.SourceFamily)
+	}
+	if !p.Family.Claim(c.Family) {
+		return otherServer(c.Family)
+	}
+	p.Columns, p.Width = c, c.Count
+	return nil
 }
 
 // numberHint returns advice if the text, in the place of a number, is a date, or was rounded by a spreadsheet; else nothing.
@@ -201,7 +229,7 @@ func noDUID(duid []byte) bool {
 func (p *Parser) Address(line []byte) (netip.Addr, bool) {
 	if p.Columns.other {
 		err := p.splitOther(line)
-		a, ok := scan.ParseAddr(p.field(ColAddress))
+		a, ok := p.Columns.Family.ParseAddr(p.field(ColAddress))
 		return a, ok && err == nil
 	}
 	rest := line
@@ -209,7 +237,7 @@ func (p *Parser) Address(line []byte) (netip.Addr, bool) {
 		_, rest, _ = bytes.Cut(rest, []byte{','})
 	}
 	field, _, _ := bytes.Cut(rest, []byte{','})
-	return scan.ParseAddr(field)
+	return p.Columns.Family.ParseAddr(field)
 }
 
 // parseNegative reads an IAID as PostgreSQL has those from 1<<31 on, and kea-admin lease-dump writes them: 1<<32 less than they are.

@@ -16,7 +16,7 @@ var (
 	ErrDUID     = errors.New("not a DUID")
 	ErrEscape   = errors.New("broken escape") // Deprecated: what is no escape stands for itself.
 	ErrRelays   = errors.New("unusable relay data")
-	ErrHeader   = errors.New("this is no DHCPv6 lease file of Kea")
+	ErrHeader   = errors.New("this is no lease file of Kea")
 	ErrShared   = errors.New("two delegated prefixes are the same network")
 	ErrTorn     = errors.New("last line is not complete")
 )

@@ -1,0 +1,61 @@
+package keaconfig
+
+import (
+	"cmp"
+
+	"github.com/leasehold/leasehold/feed/internal/serverconf"
+	"github.com/leasehold/leasehold/feed/kea/internal/scan"
+)
+
+// Server returns which of Kea's servers is read from the configuration: that of Want; without it the DHCPv4 server if the text is only for
+// that, else the DHCPv6 server.
+func (f *FlatConfig) Server() scan.Family {
+	if f.Want != 0 {
+		return f.Want
+	}
+	var found scan.Family
+	r := scan.Reader{Src: f.Text, Trailing: true}
+	_ = r.Object(func(key []byte) error { // whoever reads the links reports the error
+		switch string(key) {
+		case "Dhcp6":
+			found = scan.IPv6
+		case "Dhcp4":
+			found = cmp.Or(found, scan.IPv4)
+		}
+		return r.Skip()
+	})
+	f.Want = cmp.Or(found, scan.IPv6)
+	return f.Want
+}
+
+// ranges takes the value of pools in a DHCPv4 subnet: [{"pool": "192.0.2.10 - 192.0.2.99"}, {"pool": "192.0.2.128/26"}].
+func (c *configReader) ranges() (ranges []serverconf.Range, err error) {
+	err = c.json.Array(func() error {
+		return c.json.Object(func(key []byte) error {
+			if string(key) != "pool" {
+				return c.json.Skip()
+			}
+			c.json.Next()
+			at := c.json.Pos
+			text, err := c.json.String()
+			if err != nil {
+				return err
+			}
+			if r, err := serverconf.ParseRange(plainPrefix(text)); err != nil {
+				c.warn(at, "a pool is skipped: %v", err)
+			} else {
+				ranges = append(ranges, r)
+			}
+			return nil
+		})
+	})
+	return ranges, err
+}
+
+// finish4 makes the pools of a DHCPv4 subnet. Its link has no relays, because Kea does not keep a lease's giaddr.
+func (c *configReader) finish4(at int, s *subnet) {
+	var leftOut int
+	if s.pools, leftOut = serverconf.Pools(s.prefix, s.ranges); leftOut > 0 {
+		c.warn(at, "subnet %v has too many pools: the free addresses of the %d smallest parts are reported as unknown", s.prefix, leftOut)
+	}
+}

@@ -1,0 +1,86 @@
+package kea
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/kea/internal/keaconfig"
+	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
+	"github.com/leasehold/leasehold/feed/kea/internal/pages"
+	"github.com/leasehold/leasehold/feed/kea/internal/scan"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
+)
+
+// IPv4 reports whether the source is known to be of Kea's DHCPv4 server. It may be called at any time from any goroutine.
+func (s *Server) IPv4() bool { return s.family.Get() == scan.IPv4 }
+
+// readFamily learns the source's family from the header of the lease file, if it is not known. The configuration file only counts where
+// nothing else will tell: it may be the wrong one, and must then cost no more than the links.
+func (s *Server) readFamily() {
+	if s.family.Get() != 0 {
+		return
+	}
+	if family := leasefile.FamilyOf(s.config.Leases); family != 0 {
+		s.family.Claim(family)
+		return
+	}
+	text, err := keaconfig.OpenConfig(s.config.KeaConfig)
+	switch {
+	case err != nil:
+	case s.config.Control != nil:
+		s.config.Control.Prefer.Set(text.Server())
+	case s.config.Leases == "":
+		s.family.Claim(text.Server())
+	}
+}
+
+// isForeign reports whether a command is of Kea's other server. If nothing else tells the source's family, the first lease does.
+func (s *Server) isForeign(ctx context.Context, r *request) bool {
+	family := r.family()
+	if family == 0 {
+		return false
+	}
+	s.readFamily()
+	if s.family.Get() == 0 && family == scan.IPv4 && s.config.Control != nil {
+		_ = s.config.Control.Identify(ctx) // the reader of the pages reports a Kea that does not answer
+	}
+	if strings.HasPrefix(r.Command, "lease") {
+		s.family.Claim(family)
+	}
+	return s.family.Get() == family.Other()
+}
+
+// reconsider forgets the family, and all leases, if the run has ended because the cluster has the other family for this source. Somebody may put
+// the right file in place, or start the right server. Where pushes have told the family, they came from the wrong one.
+func (s *Server) reconsider(cause error) {
+	if !errors.Is(cause, feed.ErrOtherFamily) || s.config.IPv4 {
+		return
+	}
+	var next scan.Family
+	if s.config.Leases == "" && s.config.Control == nil && s.config.KeaConfig == "" {
+		next = s.family.Get().Other()
+	}
+	s.family.Set(next)
+	for _, h := range append(s.pending, s.queue.take()...) {
+		s.queue.done(h)
+	}
+	s.pending, s.inForce, s.arbiter = nil, pages.Ledger{}, newArbiter(s.config.Leases != "", s.config.Control != nil)
+}
+
+// beginStatement begins a full statement of the source's family.
+func (p *pump) beginStatement(ctx context.Context, st feed.Statement) error {
+	st.Family = ingestv1.Family(p.family.Get())
+	return feed.BeginStatement(ctx, p.sink, st)
+}
+
+// missing reports whether Kea, or its HA partner, may have given leases that the cluster will not get soon. The caller holds mu.
+func (s *Server) missing() bool {
+	for _, w := range s.readers {
+		if w.missing() {
+			return true
+		}
+	}
+	return s.config.Control != nil && s.config.Control.MayMiss() || s.config.Leases == "" && s.lostPushes.Load() != s.mendedPushes.Load()
+}
