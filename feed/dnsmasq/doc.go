@@ -1,11 +1,11 @@
-// Package dnsmasq feeds the DHCPv6 leases of dnsmasq 2.90: from its lease file, and from the events that it reports to its dhcp-script.
+// Package dnsmasq feeds the DHCPv6 leases, or the DHCPv4 leases, of dnsmasq 2.90: from its lease file, and from the events that it reports to its dhcp-script.
 //
 // The lease file decides which leases exist. At each change dnsmasq truncates the file and writes it again. So the agent always reads the
 // whole file, and uses it only if it ends with a line end, has the server's DUID, and has not changed for a moment. A file without the
 // DUID, such as an empty one, is incomplete: perhaps the disk is full. The agent finds changes by comparing the file with the one that it
 // used before.
 //
-//	1795000000 02:00:5e:00:53:01 192.0.2.9 host *        ignored: IPv4
+//	1795000000 02:00:5e:00:53:01 192.0.2.9 host *        expiry, hardware address, address, name or *, client-id or *
 //	duid 00:01:00:01:32:96:c2:4e:56:f1:b7:87:de:be       the server's
 //	1795433012 1 2001:db8:1000::145a * 00:01:00:01:…     expiry (0: never), IAID (T before it: IA_TA), address, name or *, DUID
 //
@@ -43,6 +43,9 @@
 //
 // The time of expiry is always exact. The preferred lifetime is set to the valid one, as dnsmasq grants them; for an address range that is
 // configured as deprecated this is too long. dnsmasq delegates no prefixes.
+//
+// With Config.IPv4 the same holds for the leases of DHCPv4. Events then add the circuit-id, remote-id and subscriber-id of option 82, also at a
+// renewal that has passed a relay. The file needs no DUID, and may be empty: dnsmasq writes none unless it serves DHCPv6.
 //
 // A line that cannot be read is reported as a *LineError and counted. It affects nothing else: the lease that it may describe stays as it
 // was known.

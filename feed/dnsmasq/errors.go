@@ -17,7 +17,7 @@ var (
 	ErrDUID    = errors.New("not a DUID")
 	ErrLength  = errors.New("a time before 2001: this dnsmasq writes how long leases last, not when they end")
 	ErrTorn    = errors.New("the last line has no line end: the file is incomplete, or an editor has saved it without one")
-	ErrNoDUID  = errors.New("the server's DUID is missing: the file is incomplete, or this dnsmasq does not serve DHCPv6")
+	ErrNoDUID  = errors.New("the server's DUID is missing: the file is incomplete, or this dnsmasq does not serve DHCPv6 (for its DHCPv4 leases use --ipv4)")
 	ErrLarge   = errors.New("too large")
 )
 

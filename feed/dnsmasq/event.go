@@ -34,11 +34,29 @@ var ErrEvent = errors.New("event refused")
 // SendEvent tells the agent that listens at a unix socket of an event: args are the arguments that dnsmasq gave its dhcp-script
 // (add, old or del; the DUID or MAC address; the address; the name), environment its environment ("NAME=value"), of which what begins
 // with DNSMASQ_ is sent. It returns when the agent has remembered the event, and tries again until ctx ends while there is none.
-// An event that is not of a DHCPv6 lease is not sent. The error wraps ErrEvent or is of the connection.
+// The error wraps ErrEvent or is of the connection.
+//
+// An event that is not of a lease is not sent. One of a DHCPv4 lease is sent once, and is no error if that fails: there may be no agent for it.
 func SendEvent(ctx context.Context, socket string, args, environment []string) error {
-	if !ofDHCPv6(args) {
+	switch {
+	case !ofLease(args):
+	case !isIPv4(args[2]):
+		return send(ctx, socket, args, environment, true)
+	default:
+		_ = send(ctx, socket, args, environment, false)
+	}
+	return nil
+}
+
+// SendEvent4 is SendEvent for an agent with Config.IPv4: it sends only the events of DHCPv4 leases, and tries again until ctx ends.
+func SendEvent4(ctx context.Context, socket string, args, environment []string) error {
+	if !ofLease(args) || !isIPv4(args[2]) {
 		return nil
 	}
+	return send(ctx, socket, args, environment, true)
+}
+
+func send(ctx context.Context, socket string, args, environment []string, again bool) error {
 	m := message{Args: args, Environment: map[string]string{}}
 	for _, e := range environment {
 		if name, value, ok := strings.Cut(e, "="); ok && strings.HasPrefix(name, "DNSMASQ_") {
@@ -54,7 +72,7 @@ func SendEvent(ctx context.Context, socket string, args, environment []string) e
 	}
 	for wait := 10 * time.Millisecond; ; wait = min(2*wait, 500*time.Millisecond) {
 		err := deliver(ctx, socket, append(line, '\n'))
-		if err == nil || errors.Is(err, ErrEvent) {
+		if err == nil || errors.Is(err, ErrEvent) || !again {
 			return err
 		}
 		if retry.PauseFor(ctx, wait) != nil {
@@ -63,12 +81,9 @@ func SendEvent(ctx context.Context, socket string, args, environment []string) e
 	}
 }
 
-// ofDHCPv6 tells whether dnsmasq ran its dhcp-script, with these arguments, for a DHCPv6 lease.
-func ofDHCPv6(args []string) bool {
-	if len(args) < 3 || args[0] != "add" && args[0] != "old" && args[0] != "del" {
-		return false
-	}
-	return !isIPv4(args[2])
+// ofLease tells whether dnsmasq ran its dhcp-script, with these arguments, for a lease.
+func ofLease(args []string) bool {
+	return len(args) > 2 && (args[0] == "add" || args[0] == "old" || args[0] == "del")
 }
 
 // deliver sends an event of dnsmasq's script to the agent once.
@@ -103,6 +118,9 @@ type event struct {
 	remaining int64
 }
 
+// locates reports whether the event says where the client is. A renewal of IPv4 does if it has passed a relay.
+func (e *event) locates() bool { return e.added || e.lease.info != "" }
+
 // ends reports whether the event of dnsmasq's script says that the lease l is over. An event may be late, and be about an earlier lease of
 // the same client.
 func (e *event) ends(l *lease) bool {
@@ -115,15 +133,19 @@ func parseEvent(line []byte) (event, error) {
 	if err := json.Unmarshal(line, &m); err != nil {
 		return event{}, fmt.Errorf("read event: %w", err)
 	}
-	if !ofDHCPv6(m.Args) {
+	if !ofLease(m.Args) {
 		return event{}, fmt.Errorf("%w: %d arguments", ErrFields, len(m.Args))
 	}
 	e := event{gone: m.Args[0] == "del", added: m.Args[0] == "add"}
 	var problems [5]error
 	l := &e.lease
-	l.duid, problems[0] = parseDUID(m.Args[1])
-	l.address, problems[1] = parseAddress(m.Args[2])
-	l.iaid, l.kind, problems[2] = parseIAID(m.Environment["DNSMASQ_IAID"])
+	if isIPv4(m.Args[2]) {
+		problems[0] = l.read4(&m)
+	} else {
+		l.duid, problems[0] = parseDUID(m.Args[1])
+		l.address, problems[1] = parseAddress(m.Args[2])
+		l.iaid, l.kind, problems[2] = parseIAID(m.Environment["DNSMASQ_IAID"])
+	}
 	if len(m.Args) > 3 {
 		l.name = m.Args[3]
 	}
@@ -135,7 +157,7 @@ func parseEvent(line []byte) (event, error) {
 		}
 		e.remaining = int64(n)
 	}
-	if text, ok := m.Environment["DNSMASQ_RELAY_ADDRESS"]; ok {
+	if text, ok := m.Environment["DNSMASQ_RELAY_ADDRESS"]; ok && !isIPv4(m.Args[2]) {
 		a, err := netip.ParseAddr(text)
 		if err != nil || !a.Is6() || a.Zone() != "" {
 			return event{}, fmt.Errorf("relay: %w: %.60q", ErrAddress, text)

@@ -3,8 +3,10 @@ package dnsmasq
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
+	"net/netip"
 	"os"
 	"sync"
 	"time"
@@ -14,10 +16,11 @@ import (
 )
 
 const (
-	poll              = time.Second            // how often the file is looked at when the kernel does not tell of changes
-	settleTime        = 20 * time.Millisecond  // how long a file must not have changed to be believed
-	busyFileTimeout   = 200 * time.Millisecond // after which one that changes all the time is believed too, but for what it lacks
-	incompleteTimeout = 10 * time.Second       // how long a file may be incomplete before that is trouble
+	poll               = time.Second            // how often the file is looked at when the kernel does not tell of changes
+	settleTime         = 20 * time.Millisecond  // how long a file must not have changed to be believed
+	busyFileTimeout    = 200 * time.Millisecond // after which one that changes all the time is believed too, but for what it lacks
+	incompleteTimeout  = 10 * time.Second       // how long a file may be incomplete before that is trouble
+	incompleteTimeout4 = time.Second            // the same for IPv4, where the cluster takes missing leases for free addresses
 )
 
 // follower is one Run of a Source.
@@ -84,6 +87,7 @@ func (f *follower) remember() {
 	f.source.troubles.Set(stateFile, err)
 	if m != nil {
 		k.memory = m
+		maps.DeleteFunc(held, func(a netip.Addr, _ lease) bool { return a.Is4() != f.source.config.IPv4 }) // another agent has used the file before
 		maps.Copy(held, k.held)
 		k.held, k.server = held, cmp.Or(k.server, m.server.duid)
 		k.writers.keptOpen = k.writers.keptOpen || m.server.keptOpen
@@ -148,6 +152,10 @@ func (f *follower) wait(ctx context.Context, rung <-chan struct{}, events <-chan
 
 // handleEvent takes an event of dnsmasq's script, and answers it.
 func (f *follower) handleEvent(ctx context.Context, d delivery) error {
+	if d.event.lease.address.Is4() != f.source.config.IPv4 {
+		d.answer <- nil // one script serves both families
+		return nil
+	}
 	f.source.count(func(t *Totals) { t.Events++ })
 	k := f.source.known
 	k.heard = k.heard || f.canResync()
@@ -205,7 +213,12 @@ func (f *follower) checkFile(ctx context.Context) error {
 		f.again = settleTime
 		return nil
 	}
-	lacks := c.missingPart()
+	lacks, patience := c.missingPart(), incompleteTimeout
+	if f.source.config.IPv4 {
+		if patience = incompleteTimeout4; errors.Is(lacks, ErrNoDUID) { // without DHCPv6 dnsmasq writes none
+			lacks = nil
+		}
+	}
 	if f.again = settleTime - now.Sub(f.asked); f.again > 0 {
 		if now.Sub(f.waiting) > busyFileTimeout && lacks == nil {
 			if twice, err := readFile(path); err == nil && twice.same(c) {
@@ -217,7 +230,7 @@ func (f *follower) checkFile(ctx context.Context) error {
 	f.again = 0
 	if lacks != nil {
 		f.again = poll
-		if now.Sub(f.waiting) > incompleteTimeout {
+		if now.Sub(f.waiting) > patience {
 			f.source.troubles.Set(leaseFile, fmt.Errorf("lease file %s: %w", path, lacks))
 		}
 		return nil
@@ -236,7 +249,11 @@ func (f *follower) acceptBusyFile(ctx context.Context, c *content) error {
 // acceptFile takes what the lease file says; whole tells that it is surely all that dnsmasq wrote.
 func (f *follower) acceptFile(ctx context.Context, c *content, whole bool) error {
 	f.source.troubles.Set(leaseFile, nil)
-	s := parseLeases(c.text)
+	parse := parseLine
+	if f.source.config.IPv4 {
+		parse = parseLine4
+	}
+	s := parseLeasesBy(parse, c.text)
 	copied := whole && f.source.known.writers.copied()
 	s.replaced, s.first = f.hold(c) || copied, !f.canResync()
 	if f.source.known.number == 0 {

@@ -74,7 +74,7 @@ func TestEvents(t *testing.T) {
 	if err := SendEvent(ctx, socket, []string{"add", "xx", "2001:db8::1"}, environment); !errors.Is(err, ErrEvent) {
 		t.Errorf("a bad event: %v", err)
 	}
-	must(t, SendEvent(ctx, filepath.Join(dir, "nobody"), []string{"add", "02:00:5e:00:53:01", "192.0.2.1"}, nil)) // IPv4: not sent
+	must(t, SendEvent(ctx, filepath.Join(dir, "nobody"), []string{"add", "02:00:5e:00:53:01", "192.0.2.1"}, nil)) // IPv4: nobody need listen
 	if totals := source.Totals(); totals.Events != 1 || totals.BadEvents != 1 || source.Condition().Refused != 1 {
 		t.Errorf("%+v", totals)
 	}

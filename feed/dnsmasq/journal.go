@@ -50,6 +50,9 @@ type entry struct {
 	Valid       uint32       `json:"valid,omitempty"`
 	Guessed     bool         `json:"guessed,omitempty"`
 	Relay       netip.Addr   `json:"relay,omitzero"`
+	ClientID    []byte       `json:"client_id,omitempty"`
+	Info        []byte       `json:"relay_agent_info,omitempty"`
+	Vendor      string       `json:"vendor_class,omitempty"`
 }
 
 // openJournal opens the journal of dnsmasq's leases, Config.State, and gives what it remembers. Lines that cannot be read
@@ -110,12 +113,12 @@ func (m *journal) remember(line []byte, leases map[netip.Addr]lease) {
 	duid, err := hex.DecodeString(e.DUID)
 	m.server = cmp.Or(serverFacts{e.Server, e.KeptOpen}, m.server)
 	switch {
-	case err != nil || !e.Address.Is6() || len(duid) > binding.MaxDUID || e.Kind > binding.TA:
+	case err != nil || !e.Address.IsValid() || len(duid) > binding.MaxDUID || e.Kind > binding.TA:
 	case e.Gone:
 		delete(leases, e.Address)
 	case len(duid) > 0 && e.Valid > 0:
 		leases[e.Address] = lease{address: e.Address, kind: e.Kind, duid: string(duid), iaid: e.IAID, name: e.Name, expires: e.Expires,
-			transaction: e.Transaction, valid: e.Valid, guessed: e.Guessed, relay: e.Relay}
+			transaction: e.Transaction, valid: e.Valid, guessed: e.Guessed, relay: e.Relay, clientID: string(e.ClientID), info: string(e.Info), vendor: e.Vendor}
 	}
 }
 
@@ -170,7 +173,7 @@ func (m *journal) line(e entry) ([]byte, error) {
 
 func entryOf(l *lease) entry {
 	return entry{Address: l.address, Kind: l.kind, DUID: hex.EncodeToString([]byte(l.duid)), IAID: l.iaid, Name: l.name, Expires: l.expires,
-		Transaction: l.transaction, Valid: l.valid, Guessed: l.guessed, Relay: l.relay}
+		Transaction: l.transaction, Valid: l.valid, Guessed: l.guessed, Relay: l.relay, ClientID: []byte(l.clientID), Info: []byte(l.info), Vendor: l.vendor}
 }
 
 // note appends to the journal of dnsmasq's leases. all is what is so now, for when it is written anew.

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/leasehold/leasehold/feed/internal/hostname"
+	"github.com/leasehold/leasehold/feed/internal/lease4"
 	"github.com/leasehold/leasehold/fsm/binding"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -14,7 +15,7 @@ import (
 type lease struct {
 	address     netip.Addr
 	kind        binding.Kind
-	duid        string // octets
+	duid        string // octets; of IPv4: see binding.AppendDUID4
 	iaid        uint32
 	name        string     // empty: none
 	expires     int64      // seconds since 1970; 0: never
@@ -22,7 +23,12 @@ type lease struct {
 	valid       uint32     // seconds
 	guessed     bool       // transaction is only the latest that it can have been
 	relay       netip.Addr // link-address of the relay; invalid when not known
+
+	clientID, info, vendor string // of IPv4: the values of options 61, 82 and 60
 }
+
+// locate takes from another lease what only dnsmasq's script tells.
+func (l *lease) locate(o *lease) { l.relay, l.info, l.vendor = o.relay, o.info, o.vendor }
 
 // sameClient reports whether two leases of dnsmasq are of one client's association.
 func (l *lease) sameClient(o *lease) bool {
@@ -44,6 +50,9 @@ func (l *lease) granted(at int64) {
 
 // upsert is the message that states dnsmasq's lease to the cluster; now is in milliseconds since 1970.
 func (l *lease) upsert(now int64) *ingestv1.Change {
+	if l.address.Is4() {
+		return new(lease4.Upsert).Fill(l.lease4(), l.valid, l.transaction, now)
+	}
 	a := l.address.As16()
 	m := &ingestv1.Lease{Kind: ingestv1.Kind(l.kind), Address: a[:], PrefixLength: 128, Duid: []byte(l.duid), Iaid: l.iaid,
 		Preferred: l.valid, Valid: l.valid, AgeMs: now - l.transaction*1000, Stamp: uint32(l.transaction), Options: hostname.Option(l.name)}
@@ -56,6 +65,9 @@ func (l *lease) upsert(now int64) *ingestv1.Change {
 
 // end returns the message that reports that dnsmasq's lease was released at a time, in milliseconds like now.
 func (l *lease) end(now, at int64) *ingestv1.Change {
+	if l.address.Is4() {
+		return lease4.End(l.lease4(), ingestv1.Reason_REASON_RELEASED, max(now-at, 0))
+	}
 	a := l.address.As16()
 	e := &ingestv1.End{Kind: ingestv1.Kind(l.kind), Address: a[:], PrefixLength: 128, Duid: []byte(l.duid), Iaid: l.iaid,
 		Reason: ingestv1.Reason_REASON_RELEASED, AgeMs: max(now-at, 0)}

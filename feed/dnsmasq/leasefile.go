@@ -114,7 +114,7 @@ func (f *follower) release() {
 
 // survey is what a lease file says.
 type survey struct {
-	leases   map[netip.Addr]lease     // of IPv6; transaction and valid are not set
+	leases   map[netip.Addr]lease     // of one family; transaction and valid are not set
 	refused  map[netip.Addr]bool      // addresses of lines that cannot be used
 	unnamed  map[netip.Addr]LineError // leases without DUID: dnsmasq writes * when a client comes back whose lease it has lost
 	problems []LineError              // without the file
@@ -128,13 +128,13 @@ type survey struct {
 // errNoClient says that a lease has no DUID, and that it is not known from before.
 var errNoClient = fmt.Errorf("%w: dnsmasq has lost it, and the client is not known from before", ErrDUID)
 
-// parseLeases reads the text of a lease file. Of several lines of one address the last counts, as for dnsmasq.
-func parseLeases(rest []byte) survey {
+// parseLeasesBy reads the text of a lease file, for the family whose lines parse reads. Of several lines of one address the last counts, as for dnsmasq.
+func parseLeasesBy(parse func(string) (lease, bool, error), rest []byte) survey {
 	s := survey{leases: map[netip.Addr]lease{}, refused: map[netip.Addr]bool{}, unnamed: map[netip.Addr]LineError{}}
 	for n := 1; len(rest) > 0; n++ {
 		line, after, whole := bytes.Cut(rest, []byte{'\n'})
 		rest = after
-		l, ok, err := parseLine(string(line))
+		l, ok, err := parse(string(line))
 		if !whole && len(line) > 0 {
 			ok, err = false, ErrTorn
 		}

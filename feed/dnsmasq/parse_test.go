@@ -197,3 +197,5 @@ func FuzzEvent(f *testing.F) {
 		}
 	})
 }
+
+func parseLeases(text []byte) survey { return parseLeasesBy(parseLine, text) }

@@ -33,6 +33,9 @@ type Config struct {
 	Resync time.Duration   // how often everything is stated again; 0: DefaultResync
 	Logger *slog.Logger    // nil: none
 	Report func(LineError) // is told of each line that cannot be used, once as long as it is there; nil: they are logged
+
+	IPv4   bool   // feed the leases of DHCPv4, and not those of DHCPv6: dnsmasq has both in one file
+	Config string // with IPv4: path of dnsmasq's configuration, whose ranges become links (see ReadConfig); empty: Links are what there is
 }
 
 // bell wakes whoever waits for the file to change.
@@ -63,6 +66,7 @@ var _ feed.Reporter = (*Source)(nil)
 const (
 	leaseFile   = "dnsmasq's lease file"
 	eventSocket = "the socket for dnsmasq's events"
+	confFile    = "dnsmasq's configuration, which has the links"
 	stateFile   = "the state file"
 )
 
@@ -84,7 +88,13 @@ func New(config Config) (*Source, error) {
 	if config.Resync < 0 {
 		return nil, fmt.Errorf("%w: resync %v, want 0 or more", ErrConfig, config.Resync)
 	}
+	if config.Config != "" && !config.IPv4 {
+		return nil, fmt.Errorf("%w: dnsmasq's configuration is read only for IPv4", ErrConfig)
+	}
 	for i := range config.Links {
+		if (config.Links[i].Family() == binding.IPv4) != config.IPv4 {
+			return nil, fmt.Errorf("%w: link %q is of the other address family", ErrConfig, config.Links[i].Label)
+		}
 		if err := config.Links[i].Validate(); err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrConfig, err)
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
 // canResync tells whether enough is known of dnsmasq's leases for a full statement: of a file that was read once while it
@@ -51,8 +52,12 @@ func (f *follower) state(ctx context.Context, d *differences, at int64) error {
 
 // statement tells the cluster of every lease of dnsmasq that is known.
 func (f *follower) statement(ctx context.Context) error {
-	links := f.source.config.Links
-	if err := feed.BeginStatement(ctx, f.sink, feed.Statement{Links: len(links) > 0, Memory: f.source.known.begin(f.sink.Now().Unix()), Clock: true}); err != nil {
+	links, linked := f.links()
+	st := feed.Statement{Links: linked, Memory: f.source.known.begin(f.sink.Now().Unix()), Clock: true, Family: ingestv1.Family_FAMILY_IPV6}
+	if f.source.config.IPv4 {
+		st.Family = ingestv1.Family_FAMILY_IPV4
+	}
+	if err := feed.BeginStatement(ctx, f.sink, st); err != nil {
 		return err
 	}
 	for i := range links {

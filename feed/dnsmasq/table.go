@@ -65,6 +65,12 @@ func (k *leaseTable) applyEvent(e event, received time.Time) (changed, ended *le
 	if !e.gone {
 		delete(k.gone, a) // a client has got the address again
 	}
+	if g, ok := k.hints[a]; ok && g.event.lease.sameClient(&e.lease) && g.event.locates() && !e.added && !e.gone {
+		if !e.locates() {
+			e.lease.locate(&g.event.lease) // of an event that the file has not confirmed
+		}
+		e.added = g.event.added
+	}
 	switch {
 	case e.gone:
 		if g, ok := k.hints[a]; ok && g.event.lease.sameClient(&e.lease) {
@@ -86,9 +92,6 @@ func (k *leaseTable) applyEvent(e event, received time.Time) (changed, ended *le
 		}
 		k.set(n)
 		return &n, nil
-	}
-	if g, ok := k.hints[a]; ok && g.event.lease.sameClient(&e.lease) && g.event.added && !e.added {
-		e.added, e.lease.relay = true, g.event.lease.relay // of an add that the file has not confirmed either
 	}
 	k.hints[a] = pendingEvent{e, received}
 	if e.added {
@@ -117,9 +120,10 @@ func (e *event) granted(received time.Time) lease {
 // learn takes what an event of the same client and expiry tells. What remains was so when dnsmasq's script was run, which is
 // as late as the lease's grant or later: so of two lengths the longer one is nearer to the truth.
 func (l *lease) learn(e event) {
-	if e.added {
-		l.relay, l.guessed = e.lease.relay, false
+	if e.locates() {
+		l.locate(&e.lease)
 	}
+	l.guessed = l.guessed && !e.added
 	if l.expires != 0 && e.remaining > int64(l.valid) {
 		l.granted(l.expires - e.remaining)
 	}
@@ -240,7 +244,10 @@ func (k *leaseTable) applyFile(s *survey, whole bool, asked, written time.Time) 
 // have lost leases, such leases get another stamp, and then prove nothing.
 func (k *leaseTable) upsert(l *lease, now int64) *ingestv1.Change {
 	c := l.upsert(now)
-	if l.guessed {
+	switch {
+	case l.guessed && l.address.Is4():
+		c.GetUpsert4().Stamp += k.losses
+	case l.guessed:
 		c.GetUpsert().Stamp += k.losses
 	}
 	return c
@@ -249,7 +256,7 @@ func (k *leaseTable) upsert(l *lease, now int64) *ingestv1.Change {
 // merge is what is known of a lease that dnsmasq's file has, as n; h is what was known of its address.
 func (k *leaseTable) merge(n, h lease, held bool, asked, written time.Time) lease {
 	if o, ok := k.over[n.address]; !held && ok && o.lease.sameClient(&n) {
-		if n.relay = o.lease.relay; n.expires != 0 && n.expires == o.lease.expires {
+		if n.locate(&o.lease); n.expires != 0 && n.expires == o.lease.expires {
 			h, held = o.lease, true
 		}
 	}
@@ -258,9 +265,10 @@ func (k *leaseTable) merge(n, h lease, held bool, asked, written time.Time) leas
 		n.granted(written.Unix())
 		n.guessed = !k.read
 	case h.expires == n.expires:
-		n.transaction, n.valid, n.guessed, n.relay = h.transaction, h.valid, h.guessed, h.relay
+		n.transaction, n.valid, n.guessed = h.transaction, h.valid, h.guessed
+		n.locate(&h)
 	default:
-		n.relay = h.relay
+		n.locate(&h)
 		n.granted(written.Unix())
 		n.guessed = !k.read
 		as := n.expires - int64(h.valid) // when it was given if it is as long as before
@@ -280,8 +288,8 @@ func (k *leaseTable) merge(n, h lease, held bool, asked, written time.Time) leas
 	default:
 		if g.event.lease.expires == n.expires {
 			n.learn(g.event)
-		} else if g.event.added {
-			n.relay = g.event.lease.relay
+		} else if g.event.locates() {
+			n.locate(&g.event.lease)
 		}
 		delete(k.hints, n.address)
 	}

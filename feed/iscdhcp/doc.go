@@ -1,6 +1,6 @@
-// Package iscdhcp follows the leases of ISC dhcpd 4.4: its DHCPv6 lease file (dhcpd6.leases), and the subnets in its configuration.
+// Package iscdhcp follows the leases of ISC dhcpd 4.4: its lease file, and the subnets in its configuration.
 //
-// The lease file is a journal of blocks, one for each identity association, with the addresses or prefixes that it has:
+// The lease file of dhcpd -6 is a journal of blocks, one for each identity association, with the addresses or prefixes that it has:
 //
 //	ia-na "7\"\\\012\000\001…" {
 //	  cltt 1 2026/11/23 09:21:20;
@@ -22,8 +22,8 @@
 // somebody else replaces the file, dhcpd writes to the old one until the hour is over. So the agent keeps the old file open, reads it again
 // when it grows, and reports this to the operator.
 //
-// Some files cannot have been written completely by dhcpd: an empty one, one that is cut inside a block or has NUL octets, one of IPv4 or
-// of another program. Such a file removes no lease, and the agent waits for a complete one.
+// Some files cannot have been written completely by dhcpd: an empty one, one that is cut inside a block or has NUL octets, one of the other
+// address family or of another program. Such a file removes no lease, and the agent waits for a complete one.
 //
 // dhcpd records the end of a lease before it leaves the lease out. So if a lease is missing without a recorded end, dhcpd may have lost it,
 // for example because it was started with yesterday's file. dhcpd also loses leases that are in force while it runs: if two devices on
@@ -40,6 +40,10 @@
 // By itself dhcpd stores no relay data, but it stores what `on commit { set NAME = … }` sets. deploy/examples/iscdhcp has the configuration
 // for that, and Variable says what the names mean. dhcpd can give the link-address and peer-address of the outermost relay, and the options
 // of up to four relays, but not the addresses of the relays between. These are stated as ::.
+//
+// The file of dhcpd -4 has a block "lease ADDRESS { … }" for each address, with option 82. Only the state active is in force. reader4.finish says
+// how such a lease is dated, and grants.judge which other blocks end one, also in a failover pair. The first lease, or else the configuration,
+// tells which family the source has.
 //
 // A block that cannot be read is reported as a *RecordError and counted. It affects nothing else.
 package iscdhcp

@@ -19,6 +19,8 @@ var (
 	ErrRelays  = errors.New("unusable relay data")
 )
 
+var errAddress4 = errors.New("not an IPv4 address that a client can have")
+
 // RecordError tells what is wrong with a record of the lease file or a statement of the configuration.
 type RecordError struct {
 	File string

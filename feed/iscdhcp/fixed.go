@@ -13,6 +13,7 @@ var ErrFixedHosts = errors.New("dhcpd does not write the leases of such hosts in
 // fixedHosts counts the hosts that always get the same address or prefix.
 type fixedHosts struct {
 	hosts int
+	ipv4  bool
 	here  bool // the host being read is one
 }
 
@@ -33,8 +34,12 @@ func (f *fixedHosts) unseen() error {
 	if f.hosts == 0 {
 		return nil
 	}
+	what := "fixed-address6 or fixed-prefix6"
+	if f.ipv4 {
+		what = "fixed-address"
+	}
 	return fmt.Errorf("%s not fed, because %w: relays get no client for these addresses (add them with `leasehold feed push`, under a separate source name)",
-		binding.FormatCount(f.hosts, "host with fixed-address6 or fixed-prefix6 is", "hosts with fixed-address6 or fixed-prefix6 are"), ErrFixedHosts)
+		binding.FormatCount(f.hosts, "host with "+what+" is", "hosts with "+what+" are"), ErrFixedHosts)
 }
 
 // CheckHosts reads a configuration file of dhcpd. The error wraps ErrFixedHosts when it has hosts that cannot be fed, and says how many;

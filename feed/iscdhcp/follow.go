@@ -145,6 +145,10 @@ func (f *follower) read(ctx context.Context, whole bool) error {
 		return f.change(ctx, l)
 	})
 	f.source.marks = f.marks
+	if f.source.familyNow() == 0 && f.shape.family != 0 { // the first lease of a new server
+		f.source.claim(f.shape.family)
+		f.due = f.due || f.source.IPv4()
+	}
 	if err != nil || !some {
 		return err
 	}
@@ -208,7 +212,14 @@ func (f *follower) record(r record, each func(*lease) error) error {
 		}
 	}
 	for i := range f.parser.leases {
-		if err := each(&f.parser.leases[i]); err != nil {
+		l := &f.parser.leases[i]
+		if (l.v4 != nil) != (f.shape.family == ipv4) {
+			continue
+		}
+		if l.v4 != nil {
+			f.source.grants.judge(l, !f.stated)
+		}
+		if err := each(l); err != nil {
 			return err
 		}
 	}

@@ -42,6 +42,8 @@ type lease struct {
 	status      status
 	relays      []relay // outermost first
 	name        string  // the name that dhcpd has registered in DNS; empty: none
+
+	v4 *block4 // nil for IPv6
 }
 
 // relay is what is known of one relay.
@@ -94,6 +96,9 @@ func (l *lease) leased(now int64) bool { return l.status == active && l.ends > n
 
 // change is the message that states dhcpd's lease to the cluster as it is at now, which is in milliseconds since 1970.
 func (l *lease) change(now int64) *ingestv1.Change {
+	if l.v4 != nil {
+		return l.change4(now)
+	}
 	if l.status != active {
 		return &ingestv1.Change{Change: &ingestv1.Change_End{End: l.end(now)}}
 	}
@@ -111,15 +116,17 @@ func (l *lease) change(now int64) *ingestv1.Change {
 // end returns the message for a lease that dhcpd has ended before it ran out.
 func (l *lease) end(now int64) *ingestv1.End {
 	a := l.prefix.Addr().As16()
-	e := &ingestv1.End{Kind: ingestv1.Kind(l.kind), Address: a[:], PrefixLength: uint32(l.prefix.Bits()), Duid: l.duid, Iaid: l.iaid,
-		AgeMs: max(now-l.cltt*1000, 0)}
+	return &ingestv1.End{Kind: ingestv1.Kind(l.kind), Address: a[:], PrefixLength: uint32(l.prefix.Bits()), Duid: l.duid, Iaid: l.iaid,
+		AgeMs: max(now-l.cltt*1000, 0), Reason: l.reason()}
+}
+
+// reason is why the lease has ended.
+func (l *lease) reason() ingestv1.Reason {
 	switch l.status {
 	case released:
-		e.Reason = ingestv1.Reason_REASON_RELEASED
+		return ingestv1.Reason_REASON_RELEASED
 	case abandoned:
-		e.Reason = ingestv1.Reason_REASON_DECLINED
-	default:
-		e.Reason = ingestv1.Reason_REASON_DELETED
+		return ingestv1.Reason_REASON_DECLINED
 	}
-	return e
+	return ingestv1.Reason_REASON_DELETED
 }

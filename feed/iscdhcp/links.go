@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/feed/internal/serverconf"
 	"github.com/leasehold/leasehold/feed/text"
 	"github.com/leasehold/leasehold/fsm/binding"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
 // Bounds of a configuration.
@@ -27,6 +28,9 @@ var ErrMeaning = errors.New("not a usable configuration")
 // groups. What prefix6 delegates from are the link's pools. A label that comes again gets a number. An included file with a relative name is
 // looked for beside the file that includes it, and in the folders above. A subnet that cannot be a link, such as ::/0, is passed over, as
 // is everything else. The error is a *RecordError, or that of opening a file.
+//
+// A configuration without subnet6 is that of dhcpd -4. Each of its subnets is a link, also in a shared network. Its pools are its ranges,
+// without the hosts' fixed addresses.
 func ReadConfig(path string) ([]binding.Link, error) {
 	c, err := readConfig(path)
 	if err != nil {
@@ -36,15 +40,26 @@ func ReadConfig(path string) ([]binding.Link, error) {
 }
 
 // readConfig is ReadConfig that returns all that was found.
-func readConfig(path string) (*configReader, error) {
-	c := &configReader{outermost: path, labels: map[string]int{}}
+func readConfig(path string) (*configReader, error) { return readConfigOf(path, 0) }
+
+// readConfigOf is readConfig for the server of a family; 0: whichever it is.
+func readConfigOf(path string, family ingestv1.Family) (*configReader, error) {
+	c := &configReader{outermost: path, labels: map[string]int{}, family: ipv6}
 	if err := c.read(path, nil); err != nil {
 		return nil, err
 	}
-	if c.subnets == 0 {
-		return nil, &RecordError{File: path, Line: 1, Err: fmt.Errorf("%w: no subnet6: this is not the configuration of ISC's DHCPv6 server (usually dhcpd6.conf)", ErrMeaning)}
+	lacks := "no subnet6: this is not the configuration of ISC's DHCPv6 server (usually dhcpd6.conf)"
+	switch {
+	case c.subnets > 0 && family != ipv4:
+		return c, nil
+	case len(c.v4.Prefixes) > 0 && family != ipv6:
+		c.family, c.links, c.fixed, c.cache = ipv4, c.v4.Links(), c.v4.fixed, leaseCache{}
+		c.skipped, c.fixed.ipv4 = c.v4.Skipped, true
+		return c, nil
+	case family == ipv4:
+		lacks = "no subnet: this is not the configuration of ISC's DHCPv4 server (usually dhcpd.conf)"
 	}
-	return c, nil
+	return nil, &RecordError{File: path, Line: 1, Err: fmt.Errorf("%w: %s", ErrMeaning, lacks)}
 }
 
 // configReader walks over a configuration.
@@ -58,6 +73,8 @@ type configReader struct {
 	pools   []netip.Prefix // of the link being read
 	fixed   fixedHosts
 	cache   leaseCache
+	v4      subnets4
+	family  ingestv1.Family // of what the fields above v4 say, when all is read
 
 	outermost string
 	path      string
@@ -135,6 +152,7 @@ func (c *configReader) block(network *binding.Link, depth int) error {
 // statement looks in dhcpd's configuration for includes, for pools of delegated prefixes, and for what hosts always get.
 func (c *configReader) statement(words []token, network *binding.Link) error {
 	c.cache.statement(words)
+	c.statement4(words)
 	if len(words) > 1 && (words[0].named("fixed-address6") || words[0].named("fixed-prefix6")) {
 		c.fixed.here = true
 		return nil
@@ -166,7 +184,9 @@ func (c *configReader) open(t token, words []token, network *binding.Link, depth
 	case depth > maxNesting:
 		return c.fail(t, ErrLong, "the nesting of blocks")
 	case len(words) > 0 && words[0].named("host"):
-		return c.fixed.count(func() error { return c.block(network, depth) })
+		return c.fixed.count(func() error { return c.v4.fixed.count(func() error { return c.block(network, depth) }) })
+	case len(words) == 4 && words[0].named("subnet"):
+		c.subnet4(words)
 	case len(words) == 2 && words[0].named("shared-network"):
 		return c.network(words[1], depth)
 	case len(words) > 1 && words[0].named("subnet6"):

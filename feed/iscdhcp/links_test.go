@@ -49,7 +49,7 @@ group { subnet6 2001:db8:2::/48 { prefix6 2001:db8:8000:100:: 2001:db8:8000:5ff:
 	}
 	for text, line := range map[string]int{
 		"\nsubnet6 2001:db8::1/64 { }": 2, "subnet6 2001:db8::/64 {\n": 2, "a;\n}\n": 2, "x \"abc\n;": 1, "x \"a\nb\";\nsubnet6 2001:db8::1/64 { }": 3, "x": 1,
-		"\ninclude \"nowhere.conf\";": 2, "": 1, "subnet 192.0.2.0 netmask 255.255.255.0 { }": 1, `{ "Dhcp6": { "subnet6": [ { "subnet": "2001:db8:1::/64" } ] } }`: 1,
+		"\ninclude \"nowhere.conf\";": 2, "": 1, `{ "Dhcp6": { "subnet6": [ { "subnet": "2001:db8:1::/64" } ] } }`: 1,
 	} {
 		_, err := ReadConfig(write("bad.conf", text))
 		var e *RecordError

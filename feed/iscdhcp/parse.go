@@ -11,9 +11,9 @@ import (
 // blockKinds are the blocks of leases.
 var blockKinds = map[string]binding.Kind{"ia-na": binding.NA, "ia-ta": binding.TA, "ia-pd": binding.PD}
 
-// passedOver are statements that the lease file may hold and that say nothing of DHCPv6 leases.
+// passedOver are statements that the lease file may hold and that say nothing of leases.
 var passedOver = map[string]bool{
-	"server-duid": true, "lease": true, "failover": true, "host": true, "group": true, "class": true, "subclass": true, "key": true,
+	"server-duid": true, "failover": true, "host": true, "group": true, "class": true, "subclass": true, "key": true,
 	"zone": true, "option": true,
 }
 
@@ -30,6 +30,7 @@ func (s *statement) is(first string) bool { return len(s.words) > 0 && s.words[0
 type recordParser struct {
 	variables map[string]Variable
 	order     binary.ByteOrder // of IAIDs
+	pairs     failoverStates
 
 	in       tokens
 	leases   []lease      // of the record
@@ -37,7 +38,7 @@ type recordParser struct {
 }
 
 func newRecordParser(variables []Variable) *recordParser {
-	p := &recordParser{variables: map[string]Variable{}, order: binary.NativeEndian}
+	p := &recordParser{variables: map[string]Variable{}, order: binary.NativeEndian, pairs: failoverStates{}}
 	for _, v := range variables {
 		p.variables[v.Name] = v
 	}
@@ -61,6 +62,10 @@ func (p *recordParser) parse(r record) {
 		}
 	case first[0].is("authoring-byte-order"):
 		p.byteOrder(s)
+	case s.block && len(first) == 2 && first[0].is("lease"):
+		p.lease4(first[1])
+	case s.block && len(first) == 4 && first[0].is("failover"):
+		p.failover(first[2])
 	case passedOver[string(first[0].keyword())]:
 	case s.block && len(first) == 2 && first[0].kind == word:
 		if kind, ok := blockKinds[string(first[0].keyword())]; ok {

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -56,7 +57,13 @@ type Source struct {
 	skipped string  // what was logged last of the parts of the configuration that are no links
 	aside   []aside // lease files that were replaced; they stay open between two Runs
 
+	grants grants // of IPv4
+
+	family atomic.Int32 // an ingestv1.Family
+	unread atomic.Bool  // whether the last look at the lease file failed
+
 	troubles   *feed.Troubles
+	pair       *feed.Troubles // shown before the notices
 	notices    *feed.Troubles // that do not keep it from dhcpd
 	advice     *feed.Troubles // shown behind the notices
 	complaints *rate.Limiter  // of bad input that is logged
@@ -67,10 +74,11 @@ type Source struct {
 
 // What trouble can be about.
 const (
-	leaseFile = "dhcpd's lease file"
-	confFile  = "dhcpd's configuration, which has the links"
-	fixedHost = "hosts with a fixed address or prefix"
-	cache     = "dhcpd's cache of leases"
+	leaseFile    = "dhcpd's lease file"
+	confFile     = "dhcpd's configuration, which has the links"
+	fixedHost    = "hosts with a fixed address or prefix"
+	failoverPair = "dhcpd's failover pair"
+	cache        = "dhcpd's cache of leases"
 )
 
 var _ feed.Reporter = (*Source)(nil)
@@ -108,7 +116,7 @@ func New(config Config) (*Source, error) {
 	config.Resync = cmp.Or(config.Resync, DefaultResync)
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
 	s := &Source{config: config, troubles: feed.NewTroubles(config.Logger), notices: feed.NewTroubles(config.Logger),
-		advice: feed.NewTroubles(config.Logger), complaints: loglimit.New()}
+		pair: feed.NewTroubles(config.Logger), grants: grants{}, advice: feed.NewTroubles(config.Logger), complaints: loglimit.New()}
 	s.notices.Set(leaseFile, nil) // set first, so that it comes before other notices
 	s.newBell = func() bell { return doorbell.New(config.Leases, config.Logger) }
 	return s, nil
@@ -117,7 +125,11 @@ func New(config Config) (*Source, error) {
 // Condition is what keeps the source from the files, and how many records it refused. dhcpd runs on this machine: its clock is ours.
 func (s *Source) Condition() feed.Condition {
 	notice := strings.Trim(s.notices.String()+"; "+s.advice.String(), "; ")
-	return feed.Condition{Refused: s.Totals().Refused, Measured: true, Trouble: s.troubles.String(), Notice: notice, Away: s.troubles.Has(leaseFile)}
+	away := s.troubles.Has(leaseFile)
+	if s.IPv4() {
+		notice, away = strings.Trim(s.pair.String()+"; "+notice, "; "), away || s.unread.Load() || s.pair.Has(failoverPair)
+	}
+	return feed.Condition{Refused: s.Totals().Refused, Measured: true, Trouble: s.troubles.String(), Notice: notice, Away: away}
 }
 
 // Totals counts what was read of dhcpd's lease file until now; it may be called at any time from any goroutine.
@@ -157,6 +169,9 @@ func (s *Source) Run(ctx context.Context, sink feed.Sink) error {
 	b := s.newBell()
 	f := &follower{source: s, sink: sink}
 	err := f.run(ctx, b)
+	if errors.Is(context.Cause(ctx), feed.ErrOtherFamily) { // the cluster has the other family for this source: somebody may put the right file in place
+		s.family.Store(0)
+	}
 	if closing := errors.Join(f.close(), b.Close()); err == nil && closing != nil {
 		return fmt.Errorf("stop following dhcpd: %w", closing)
 	}

@@ -26,7 +26,7 @@ type record struct {
 
 // blockStart is the line that begins a block of leases as dhcpd writes it. Nothing else ends like this; so wherever it is met, a
 // block begins, and what was before it is broken off.
-var blockStart = regexp.MustCompile(`ia-(?:na|ta|pd) (?:"(?:[^"\\\n]|\\[^\n])*"|[0-9a-fA-F:]+) \{\s*$`)
+var blockStart = regexp.MustCompile(`(?:ia-(?:na|ta|pd) (?:"(?:[^"\\\n]|\\[^\n])*"|[0-9a-fA-F:]+)|lease [0-9.]+) \{\s*$`)
 
 // splitter cuts a lease file into records. A record at the end of what there is that is not complete yet is left for another time.
 type splitter struct {
@@ -127,7 +127,7 @@ func (s *splitter) feed(line []byte, at place) {
 
 // begins is where in a line of dhcpd's lease file a block begins; -1: nowhere.
 func (s *splitter) begins(line []byte) int {
-	if !bytes.Contains(line, []byte("ia-")) || bytes.HasPrefix(bytes.TrimLeft(line, " \t"), []byte{'#'}) {
+	if !bytes.Contains(line, []byte("ia-")) && !bytes.Contains(line, []byte("lease ")) || bytes.HasPrefix(bytes.TrimLeft(line, " \t"), []byte{'#'}) {
 		return -1
 	}
 	if loc := blockStart.FindIndex(line); loc != nil {

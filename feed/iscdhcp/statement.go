@@ -1,6 +1,7 @@
 package iscdhcp
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"maps"
@@ -22,13 +23,18 @@ func (f *follower) statement(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := f.settleFamily(); err != nil {
+		f.whole = false
+		return err
+	}
+	f.shape.family = f.source.familyNow()
 	if f.earlier.continues() {
 		f.source.memory = f.earlier.memory
 	}
 	f.earlier, f.source.marks = nil, f.marks
 	f.dropRunOut(last)
 	links, linked := f.links()
-	if err := feed.BeginStatement(ctx, f.sink, feed.Statement{Links: linked, Memory: f.source.memory, Clock: true}); err != nil {
+	if err := feed.BeginStatement(ctx, f.sink, feed.Statement{Links: linked, Memory: f.source.memory, Clock: true, Family: f.source.familyNow()}); err != nil {
 		return f.keepSinkError(err)
 	}
 	for i := range links {
@@ -60,6 +66,7 @@ func (f *follower) dropRunOut(last map[netip.Prefix]lease) {
 		doubt = doubt || l.status == active && l.ends <= now
 		return l.ends <= now
 	})
+	f.source.grants.forget(now)
 	if f.source.stated = now; doubt {
 		f.source.memory = feed.NewMemory()
 	}
@@ -69,10 +76,12 @@ func (f *follower) dropRunOut(last map[netip.Prefix]lease) {
 // ends all other leases by itself. The error is an *incompleteError if the file is not complete.
 func (f *follower) survey(ctx context.Context) (map[netip.Prefix]lease, error) {
 	last := map[netip.Prefix]lease{}
-	f.at, f.parser, f.shape, f.marks = place{line: 1}, newRecordParser(f.source.config.Variables), wholeness{}, marks{}
+	f.at, f.parser, f.shape, f.marks = place{line: 1}, newRecordParser(f.source.config.Variables), wholeness{family: f.source.familyNow()}, marks{}
 	f.earlier.seek()
-	var beginning [2]byte
-	if _, err := f.file.ReadAt(beginning[:], 0); err == nil && string(beginning[:]) == "\x1f\x8b" {
+	var beginning [256]byte
+	_, _ = f.file.ReadAt(beginning[:], 0) // an error comes again
+	f.shape.titled = bytes.Contains(beginning[:], []byte("# This lease file was written by isc-dhcp"))
+	if string(beginning[:2]) == "\x1f\x8b" {
 		return nil, fmt.Errorf("lease file %s cannot be read: %w", f.source.config.Leases, errCompressed)
 	}
 	since := f.sink.Now().Unix()
@@ -82,6 +91,8 @@ func (f *follower) survey(ctx context.Context) (map[netip.Prefix]lease, error) {
 	note := func(l *lease) error {
 		before, ok := last[l.key()]
 		switch {
+		case l.v4 != nil:
+			noteLast4(last, l, since)
 		case l.status != active && ok && !before.sameClient(l):
 		case l.ends > since:
 			last[l.key()] = *l
@@ -112,7 +123,7 @@ func (f *follower) links() (links []binding.Link, known bool) {
 	if f.source.config.Config == "" {
 		return links, len(links) > 0
 	}
-	read, err := readConfig(f.source.config.Config)
+	read, err := readConfigOf(f.source.config.Config, f.source.familyNow())
 	f.source.troubles.Set(confFile, err)
 	if err != nil {
 		return nil, false

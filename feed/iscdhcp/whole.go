@@ -2,6 +2,7 @@ package iscdhcp
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -10,20 +11,23 @@ import (
 	"time"
 
 	"github.com/cespare/xxhash/v2"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// What a file lacks if it is not a complete lease file of dhcpd -6. dhcpd writes a new file under another name, and begins it with the byte
+// What a file lacks if it is not a complete lease file of the source's dhcpd. dhcpd writes a new file under another name, and begins it with the byte
 // order (before 4.3.4: with the server's DUID). When the file is complete, dhcpd renames it, and then only appends. So any other file was
 // copied or damaged. It does not prove that the leases that it lacks have ended.
 var (
 	ErrEmpty  = errors.New("it is empty")
 	ErrHeader = errors.New("it does not begin with authoring-byte-order or server-duid, as dhcpd's lease files do")
-	ErrIPv4   = errors.New("it has IPv4 leases, which are not fed: it is the file of dhcpd -4 (that of dhcpd -6 is usually dhcpd6.leases)")
+	ErrIPv4   = errors.New("it has IPv4 leases, but the source is IPv6: it is the file of dhcpd -4 (that of dhcpd -6 is usually dhcpd6.leases)")
 	ErrZeroes = errors.New("it contains NUL bytes, as after a crash of the machine")
 	ErrCut    = errors.New("it ends inside a lease")
 
 	ErrChanged = errors.New("it was overwritten while it was read")
 )
+
+var errIPv6 = errors.New("it has IPv6 leases, but the source is IPv4: it is the file of dhcpd -6 (that of dhcpd -4 is usually dhcpd.leases)")
 
 var errCompressed = errors.New("it is compressed by gzip (unpack it, or pipe it from zcat and read /dev/stdin)")
 
@@ -49,6 +53,10 @@ func (e *incompleteError) Unwrap() error { return e.lacks }
 
 // tell notes how the last look at dhcpd's lease file went: a file that is being written is no trouble at first.
 func (f *follower) tell(err error) {
+	f.source.unread.Store(err != nil)
+	if f.parser != nil && f.source.IPv4() {
+		f.source.pair.Set(failoverPair, f.parser.pairs.cutOff())
+	}
 	var incomplete *incompleteError
 	switch {
 	case !errors.As(err, &incomplete):
@@ -64,19 +72,31 @@ func (f *follower) tell(err error) {
 
 // wholeness is what the records of a file say of whether it is whole.
 type wholeness struct {
-	begun bool
-	flaw  error
+	begun  bool
+	titled bool            // it begins with dhcpd's comment: before 4.3.4, a file of IPv4 has no other header
+	family ingestv1.Family // of the source, or else of the first lease
+	flaw   error
 }
 
 // note takes the next record of dhcpd's lease file, to find out whether that is whole.
 func (w *wholeness) note(r record) {
 	first, _ := (&tokens{text: r.text}).next()
+	var family ingestv1.Family
+	if _, is := blockKinds[string(first.keyword())]; is {
+		family = ipv6
+	} else if first.is("lease") || first.is("failover") {
+		family = ipv4
+	}
+	w.family = cmp.Or(w.family, family)
 	switch {
 	case w.flaw != nil:
 	case bytes.IndexByte(r.text, 0) >= 0:
 		w.flaw = ErrZeroes
-	case first.is("lease"), first.is("failover"):
+	case family == ipv4 && w.family == ipv6:
 		w.flaw = ErrIPv4
+	case family == ipv6 && w.family == ipv4:
+		w.flaw = errIPv6
+	case family == ipv4 && w.titled:
 	case !w.begun && !first.is("authoring-byte-order") && !first.is("server-duid"):
 		w.flaw = ErrHeader
 	}

@@ -41,6 +41,7 @@ func TestAFileThatIsNotWholeRemovesNothing(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "dhcpd6.leases")
 			source, err := New(Config{Leases: file, Report: func(*RecordError) {}})
 			must(t, err)
+			source.claim(ipv6)
 			sink := leasetest.NewSink(followNow)
 			f := &follower{source: source, sink: sink}
 			put := func(text string, leases int) {

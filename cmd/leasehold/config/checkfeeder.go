@@ -105,6 +105,12 @@ func (c *checker) source(key string, s *Source) {
 		c.path(key+".dnsmasq.socket", &s.Dnsmasq.Socket, false)
 		c.path(key+".dnsmasq.state", &s.Dnsmasq.State, false)
 		c.links(key+".dnsmasq.links", s.Dnsmasq.Links)
+		c.path(key+".dnsmasq.config", &s.Dnsmasq.Config, false)
+		if s.Dnsmasq.IPv4 && len(s.Dnsmasq.Links) > 0 {
+			c.errorf(key+".dnsmasq.links", "is for IPv6: with ipv4, set config to dnsmasq's configuration file")
+		} else if !s.Dnsmasq.IPv4 && s.Dnsmasq.Config != "" {
+			c.errorf(key+".dnsmasq.config", "is read only with ipv4: true. For IPv6, set links")
+		}
 		c.resync(key+".dnsmasq.resync", s.Dnsmasq.Resync)
 	}
 	if s.Upstream != nil {

@@ -70,8 +70,8 @@ type ServerTLS struct {
 
 // ISC says where ISC dhcpd keeps its leases.
 type ISC struct {
-	Leases string        `yaml:"leases"` // dhcpd6.leases, which is followed
-	Config string        `yaml:"config"` // dhcpd6.conf: its subnets become links
+	Leases string        `yaml:"leases"` // dhcpd6.leases or dhcpd.leases, which is followed
+	Config string        `yaml:"config"` // dhcpd6.conf or dhcpd.conf: its subnets become links
 	Resync time.Duration `yaml:"resync"`
 }
 
@@ -80,7 +80,9 @@ type Dnsmasq struct {
 	Leases string        `yaml:"leases"` // the lease file
 	Socket string        `yaml:"socket"` // where `leasehold feed dnsmasq event` sends what dnsmasq's script is told; empty: the file alone
 	State  string        `yaml:"state"`  // a file that keeps relay addresses across restarts of the agent; empty: none
-	Links  []Link        `yaml:"links"`
+	Links  []Link        `yaml:"links"`  // of IPv6
+	IPv4   bool          `yaml:"ipv4"`   // feed its DHCPv4 leases, and not those of DHCPv6
+	Config string        `yaml:"config"` // with ipv4: its configuration file or folder, whose ranges become links
 	Resync time.Duration `yaml:"resync"`
 }
 

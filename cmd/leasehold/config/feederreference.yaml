@@ -66,7 +66,7 @@ sources:
       page: 0
 
   - name: isc-a
-    # ISC dhcpd 4.4. Relay data needs the recipe in deploy/examples/iscdhcp.
+    # ISC dhcpd 4.4, for IPv6 or IPv4: its files tell which. Relay data of IPv6 needs the recipe in deploy/examples/iscdhcp.
     isc_dhcp:
       leases: /var/lib/dhcp/dhcpd6.leases
       config: /etc/dhcp/dhcpd6.conf # its subnets become links
@@ -82,6 +82,8 @@ sources:
         - name: lan
           prefixes: ["2001:db8:1::/64"]
           relays: []
+      ipv4: false # true: feed its DHCPv4 leases instead. Leave out links then
+      config: "" # with ipv4: dnsmasq's configuration file or folder; its ranges become links
       resync: 1h
 
   - name: cpnr

@@ -14,6 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/dnsmasq"
 	"github.com/leasehold/leasehold/feed/iscdhcp"
 	"github.com/leasehold/leasehold/feed/kea"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
@@ -107,6 +108,9 @@ func checkLinks(c config.Source) (key string, err error) {
 			err = nil // config.Feeder.Unseen tells of these
 		}
 		return "isc_dhcp.config", err
+	case c.Dnsmasq != nil && there(c.Dnsmasq.Config):
+		_, err = dnsmasq.ReadConfig(c.Dnsmasq.Config)
+		return "dnsmasq.config", err
 	}
 	return "", nil
 }
@@ -148,7 +152,7 @@ func onlyFiles(c config.Source) (files config.Source, kind, leases string) {
 	case c.ISC != nil && there(c.ISC.Leases):
 		return config.Source{Name: c.Name, ISC: &config.ISC{Leases: c.ISC.Leases}}, "isc_dhcp", c.ISC.Leases
 	case c.Dnsmasq != nil && there(c.Dnsmasq.Leases):
-		return config.Source{Name: c.Name, Dnsmasq: &config.Dnsmasq{Leases: c.Dnsmasq.Leases}}, "dnsmasq", c.Dnsmasq.Leases
+		return config.Source{Name: c.Name, Dnsmasq: &config.Dnsmasq{Leases: c.Dnsmasq.Leases, IPv4: c.Dnsmasq.IPv4}}, "dnsmasq", c.Dnsmasq.Leases
 	}
 	return config.Source{}, "", ""
 }

@@ -156,11 +156,13 @@ func feedISCCommand() *cobra.Command {
 	var f feederFlags
 	var i config.ISC
 	c := &cobra.Command{
-		Use:     "isc-dhcp --leases FILE --source NAME",
-		Short:   "Feed the leases of ISC dhcpd 4.4",
-		Long:    "Follow the lease file of ISC dhcpd (dhcpd6.leases). It has relay data only with the recipe in deploy/examples/iscdhcp.",
-		Example: "  leasehold feed isc-dhcp --leases /var/lib/dhcp/dhcpd6.leases --dhcpd-config /etc/dhcp/dhcpd6.conf --source isc-a",
-		Args:    noArguments(behindLeases),
+		Use:   "isc-dhcp --leases FILE --source NAME",
+		Short: "Feed the leases of ISC dhcpd 4.4",
+		Long: "Follow the lease file of ISC dhcpd: dhcpd6.leases, or dhcpd.leases for IPv4. That of IPv6 has relay data only with the recipe\n" +
+			"in deploy/examples/iscdhcp. For a failover pair, run an agent beside each server, with the same source name.",
+		Example: "  leasehold feed isc-dhcp --leases /var/lib/dhcp/dhcpd6.leases --dhcpd-config /etc/dhcp/dhcpd6.conf --source isc-a\n" +
+			"  leasehold feed isc-dhcp --leases /var/lib/dhcp/dhcpd.leases --dhcpd-config /etc/dhcp/dhcpd.conf --source isc-a4",
+		Args: noArguments(behindLeases),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			i.Resync = f.resync
 			return f.run(cmd, config.Source{ISC: &i})
@@ -221,6 +223,7 @@ func feedDnsmasqCommand() *cobra.Command {
 		Short: "Feed the leases of dnsmasq 2.90",
 		Long: "Follow the lease file of dnsmasq. The file does not have the relays' link-addresses. With --socket they come from\n" +
 			"dnsmasq's dhcp-script: deploy/examples/dnsmasq.\n\n" +
+			"The file has the leases of both families. With --ipv4 the agent feeds those of DHCPv4, under a source name of their own.\n\n" +
 			"If an agent with --socket feeds the same source, use --once only with that agent's --state file, which is then only read.\n" +
 			"Without it the leases lose their relays in the cluster, until the agent compares all leases again.",
 		Example: "  leasehold feed dnsmasq --leases /var/lib/misc/dnsmasq.leases --socket /run/leasehold-feed/dnsmasq.sock --source dnsmasq-a",
@@ -228,6 +231,9 @@ func feedDnsmasqCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if f.once && d.Socket != "" {
 				return cli.WithUsage(cmd, errors.New("--once reads the lease file: use --leases, without --socket"))
+			}
+			if err := onlyWith(cmd, "ipv4", "dnsmasq-config"); err != nil {
+				return err
 			}
 			d.Resync = f.resync
 			return f.run(cmd, config.Source{Dnsmasq: &d})
@@ -237,6 +243,8 @@ func feedDnsmasqCommand() *cobra.Command {
 	f.addOnce(c)
 	c.Flags().StringVar(&d.Leases, "leases", "", "dnsmasq's lease file")
 	c.Flags().StringVar(&d.Socket, "socket", "", "a unix socket that the event command sends to")
+	c.Flags().BoolVar(&d.IPv4, "ipv4", false, "feed the leases of DHCPv4, and not those of DHCPv6")
+	c.Flags().StringVar(&d.Config, "dnsmasq-config", "", "with --ipv4: dnsmasq's configuration file or folder, whose ranges become links")
 	c.Flags().StringVar(&d.State, "state", "", "a file that keeps relay addresses across restarts of the agent")
 	_ = c.MarkFlagRequired("leases") // the flag was defined above
 	c.AddCommand(dnsmasqEventCommand())
@@ -245,6 +253,7 @@ func feedDnsmasqCommand() *cobra.Command {
 
 func dnsmasqEventCommand() *cobra.Command {
 	var socket string
+	var ipv4 bool
 	c := &cobra.Command{
 		Use:   "event --socket PATH -- ARGUMENT...",
 		Short: "Send an event of dnsmasq's dhcp-script to the agent",
@@ -254,10 +263,14 @@ func dnsmasqEventCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), eventPatience)
 			defer cancel()
+			if ipv4 {
+				return dnsmasq.SendEvent4(ctx, socket, args, os.Environ())
+			}
 			return dnsmasq.SendEvent(ctx, socket, args, os.Environ())
 		},
 	}
 	c.Flags().StringVar(&socket, "socket", "", "the agent's socket")
+	c.Flags().BoolVar(&ipv4, "ipv4", false, "the agent feeds DHCPv4: wait for it with those events, and send no others")
 	_ = c.MarkFlagRequired("socket") // the flag was defined above
 	return c
 }

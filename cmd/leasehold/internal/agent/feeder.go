@@ -28,6 +28,9 @@ import (
 // feederPause is how long an agent rests that the cluster refuses (too many sources, a name that it does not take).
 const feederPause = time.Minute
 
+// familyPause is the same where the cluster has the other address family for the source: somebody may be putting the right file back.
+const familyPause = 5 * time.Second
+
 // feederStop is how long a stop may take at the most, for systemd to know.
 const feederStop = 20 * time.Second
 
@@ -183,7 +186,7 @@ func (f *FeederProcess) serve(failed chan<- *daemon.Service) (servers []*daemon.
 func (f *FeederProcess) feed(ctx context.Context, i int) {
 	s := f.Sources[i]
 	log := f.Log.With("source", s.Name)
-	for {
+	for logged := (time.Time{}); ; {
 		c := FeedConfig(s.Name, f.cfg.Cluster, 0, f.Log, nil) // the agent names its source itself
 		c.Instance, c.Metrics, c.DialOptions, c.Advice = f.cfg.Instance, f.metrics, Dial(f.credentials), f.Advice
 		if own := f.credentials; own != nil {
@@ -198,8 +201,15 @@ func (f *FeederProcess) feed(ctx context.Context, i int) {
 		if ctx.Err() != nil {
 			return
 		}
-		log.Error("the source's agent failed; starting it again after a pause", "error", err, "wait", feederPause)
-		timer := time.NewTimer(feederPause)
+		wait := feederPause
+		if errors.Is(err, feed.ErrOtherFamily) {
+			wait = familyPause
+		}
+		if time.Since(logged) >= feederPause {
+			logged = time.Now()
+			log.Error("the source's agent failed; starting it again after a pause", "error", err, "wait", wait)
+		}
+		timer := time.NewTimer(wait)
 		select {
 		case <-timer.C:
 		case <-ctx.Done():

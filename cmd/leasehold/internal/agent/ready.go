@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"sync"
@@ -18,12 +19,13 @@ const feederQuiet = time.Second
 type running struct {
 	mu      sync.Mutex
 	agents  []*feed.Agent
+	ended   []error       // why each ended last
 	changed chan struct{} // capacity 1: signalled when agents or what they say of their readiness may have changed
 }
 
 // NewRunning makes the readiness of several agents together.
 func NewRunning(sources int) *running {
-	return &running{agents: make([]*feed.Agent, sources), changed: make(chan struct{}, 1)}
+	return &running{agents: make([]*feed.Agent, sources), ended: make([]error, sources), changed: make(chan struct{}, 1)}
 }
 
 func (r *running) tell() {
@@ -42,7 +44,21 @@ func (r *running) Run(ctx context.Context, i int, a *feed.Agent) error {
 	watched.Go(func() { r.watch(watching, a) })
 	defer watched.Wait()
 	defer end()
-	return a.Run(ctx)
+	err := a.Run(ctx)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.ended[i] = err
+	return err
+}
+
+// why says that the agent of a source does not run, and why, if that is the address family of its files.
+func (r *running) why(i int) string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if errors.Is(r.ended[i], feed.ErrOtherFamily) {
+		return r.ended[i].Error()
+	}
+	return "the agent does not run"
 }
 
 func (r *running) watch(ctx context.Context, a *feed.Agent) {
@@ -76,7 +92,7 @@ func (f *FeederProcess) reasons() (out []string) {
 	for i, a := range f.Running.list() {
 		name := f.Sources[i].Name
 		if a == nil {
-			out = append(out, name+": the agent does not run")
+			out = append(out, name+": "+f.Running.why(i))
 			continue
 		}
 		for _, r := range a.Reasons() {

@@ -45,7 +45,8 @@ func openDnsmasq(name string, c *config.Dnsmasq, log *slog.Logger) (FeederSource
 		}
 		links = append(links, *l)
 	}
-	s, err := dnsmasq.New(dnsmasq.Config{Leases: c.Leases, Socket: c.Socket, State: c.State, Links: links, Resync: orElseResync(c.Resync), Logger: log})
+	s, err := dnsmasq.New(dnsmasq.Config{Leases: c.Leases, Socket: c.Socket, State: c.State, Links: links, IPv4: c.IPv4, Config: c.Config,
+		Resync: orElseResync(c.Resync), Logger: log})
 	return FeederSource{Name: name, source: s}, err
 }
 

@@ -1,0 +1,163 @@
+package dnsmasq
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/feed/internal/serverconf"
+	"github.com/leasehold/leasehold/feed/text"
+	"github.com/leasehold/leasehold/fsm/binding"
+)
+
+// maxConfig bounds a configuration file, in octets.
+const maxConfig = 64 << 20
+
+// ReadConfig reads the IPv4 links that the dhcp-range lines of dnsmasq's configuration describe, also in the files that conf-file and conf-dir
+// name: one for each subnet, labelled "subnet PREFIX", with the ranges as its pools. path may be a folder, as for conf-dir.
+//
+// A range without netmask is in the subnet of the interface of this machine that has it, or else in the network of its class, as for dnsmasq.
+func ReadConfig(path string) ([]binding.Link, error) {
+	r := configReader{read: map[string]bool{}}
+	read := r.file
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		read = func(path string) error { return r.folder(path, nil) }
+	}
+	if err := read(path); err != nil {
+		return nil, fmt.Errorf("read dnsmasq's configuration: %w", err)
+	}
+	if len(r.Prefixes) == 0 {
+		return nil, fmt.Errorf("%s has no dhcp-range of IPv4 (if dnsmasq is started with --conf-dir, name that folder)", path)
+	}
+	return r.Links(), nil
+}
+
+type configReader struct {
+	serverconf.Subnets
+	read map[string]bool // dnsmasq reads each file once
+}
+
+func (r *configReader) file(path string) error {
+	if r.read[path] {
+		return nil
+	}
+	if r.read[path] = true; len(r.read) > serverconf.MaxIncludes {
+		return fmt.Errorf("%w: more than %d files", ErrLarge, serverconf.MaxIncludes)
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close() // it was only read
+	content, err := io.ReadAll(io.LimitReader(text.NewReader(f), maxConfig+1))
+	if err != nil {
+		return err
+	}
+	if len(content) > maxConfig {
+		return fmt.Errorf("%s: %w: more than %d octets", path, ErrLarge, maxConfig)
+	}
+	for line := range strings.Lines(string(content)) {
+		line, _, _ = strings.Cut(strings.ReplaceAll(line, "\t", " "), " #")
+		key, value, _ := strings.Cut(line, "=")
+		values := strings.Split(value, ",")
+		for i := range values {
+			values[i] = strings.Trim(values[i], "\" \r\n")
+		}
+		switch strings.TrimSpace(key) {
+		case "dhcp-range":
+			r.dhcpRange(values)
+		case "conf-file":
+			err = r.include(values[0], path, r.file)
+		case "conf-dir":
+			err = r.include(values[0], path, func(folder string) error { return r.folder(folder, values[1:]) })
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *configReader) include(name, from string, read func(string) error) error {
+	if name == "" {
+		return nil
+	}
+	path, err := serverconf.FindInclude(name, from)
+	if err != nil {
+		return fmt.Errorf("%s: include %w", from, err)
+	}
+	return read(path)
+}
+
+// folder reads the files of a conf-dir. An ending with * before it selects files; any other rules them out.
+func (r *configReader) folder(path string, endings []string) error {
+	entries, err := os.ReadDir(path)
+	if err != nil {
+		return err
+	}
+	selects := slices.ContainsFunc(endings, func(e string) bool { return strings.HasPrefix(e, "*") })
+	for _, entry := range entries {
+		name := entry.Name()
+		has := func(star bool) bool {
+			return slices.ContainsFunc(endings, func(e string) bool {
+				ending, starred := strings.CutPrefix(e, "*")
+				return starred == star && e != "" && strings.HasSuffix(name, ending)
+			})
+		}
+		if entry.IsDir() || name[0] == '.' || name[0] == '#' || strings.HasSuffix(name, "~") || strings.Contains(name, ".dpkg-") || has(false) || selects && !has(true) {
+			continue
+		}
+		if err := r.file(filepath.Join(path, name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// dhcpRange takes [tag:…,][set:…,]start[,end|mode][,netmask[,broadcast]][,lease time].
+func (r *configReader) dhcpRange(values []string) {
+	i := slices.IndexFunc(values, isIPv4)
+	if i < 0 || slices.Contains(values, "proxy") { // of IPv6, or another server gives the addresses
+		return
+	}
+	values = append(values[i:], "", "")
+	first := netip.MustParseAddr(values[0])
+	if last, err := netip.ParseAddr(values[1]); err == nil && last.Is4() {
+		if last.Less(first) {
+			first, last = last, first
+		}
+		r.Ranges = append(r.Ranges, serverconf.Range{First: first, Last: last})
+	}
+	mask, _ := netip.ParseAddr(values[2])
+	bits, of := net.IPMask(mask.AsSlice()).Size()
+	if of != 32 {
+		bits, _ = impliedMask(first.AsSlice()).Size()
+	}
+	r.Prefixes = append(r.Prefixes, netip.PrefixFrom(first, bits).Masked())
+}
+
+func impliedMask(ip net.IP) net.IPMask {
+	own, _ := net.InterfaceAddrs() // without them the class counts
+	for _, a := range own {
+		if network, ok := a.(*net.IPNet); ok && network.Contains(ip) {
+			return network.Mask[len(network.Mask)-net.IPv4len:]
+		}
+	}
+	return ip.DefaultMask()
+}
+
+// links returns the source's links; known is false if there may be others.
+func (f *follower) links() (links []binding.Link, known bool) {
+	links = f.source.config.Links
+	if f.source.config.Config == "" {
+		return links, len(links) > 0
+	}
+	read, err := ReadConfig(f.source.config.Config)
+	f.source.troubles.Set(confFile, err)
+	return slices.Concat(links, read), err == nil
+}

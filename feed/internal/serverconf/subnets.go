@@ -1,0 +1,59 @@
+package serverconf
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+)
+
+// Subnets gathers what a configuration says of IPv4, in any order.
+type Subnets struct {
+	Prefixes []netip.Prefix
+	Ranges   []Range
+	Fixed    []netip.Addr // that the server gives without a lease
+	Skipped  []error      // why parts of the configuration are not used
+}
+
+// Links returns a link for each subnet, labelled "subnet PREFIX". Its pools are the ranges that begin in it, without the fixed addresses.
+func (s *Subnets) Links() (links []binding.Link) {
+	ranges := map[netip.Prefix][]Range{}
+	for _, p := range s.Prefixes {
+		ranges[p] = nil
+	}
+	slices.SortFunc(s.Fixed, netip.Addr.Compare)
+	for _, r := range s.Ranges {
+		for bits := r.First.BitLen(); bits >= 0; bits-- {
+			p := netip.PrefixFrom(r.First, bits).Masked()
+			if before, is := ranges[p]; is {
+				ranges[p] = s.appendUnfixed(before, r)
+				break
+			}
+		}
+	}
+	slices.SortFunc(s.Prefixes, netip.Prefix.Compare)
+	for _, p := range slices.Compact(slices.Clone(s.Prefixes)) {
+		pools, leftOut := Pools(p, ranges[p])
+		if leftOut > 0 {
+			s.Skipped = append(s.Skipped, fmt.Errorf("subnet %v has too many ranges: the free addresses of the %d smallest parts are reported as unknown", p, leftOut))
+		}
+		links = append(links, binding.Link{Label: "subnet " + p.String(), Prefixes: []netip.Prefix{p}, Pools: pools})
+	}
+	return links
+}
+
+// appendUnfixed appends the parts of a range between the fixed addresses.
+func (s *Subnets) appendUnfixed(dst []Range, r Range) []Range {
+	i, _ := slices.BinarySearchFunc(s.Fixed, r.First, netip.Addr.Compare)
+	for ; i < len(s.Fixed) && s.Fixed[i].Compare(r.Last) <= 0; i++ {
+		if r.First.Less(s.Fixed[i]) {
+			dst = append(dst, Range{r.First, s.Fixed[i].Prev()})
+		}
+		if s.Fixed[i] == r.Last {
+			return dst
+		}
+		r.First = s.Fixed[i].Next()
+	}
+	return append(dst, r)
+}

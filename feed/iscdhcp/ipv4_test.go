@@ -1,0 +1,215 @@
+package iscdhcp
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/leasehold/leasehold/feed/leasetest"
+)
+
+// at4 is a time of the day of the recordings of dhcpd -4.
+func at4(clock string) time.Time {
+	t, _ := time.Parse(time.DateTime, "2026-12-26 "+clock)
+	return t
+}
+
+// follower4 follows a file with this text into a sink whose time stands still.
+type follower4 struct {
+	*follower
+	t    *testing.T
+	sink *leasetest.Sink
+}
+
+func follow4(t *testing.T, text, config string, now time.Time) follower4 {
+	t.Helper()
+	source, err := New(Config{Leases: filepath.Join(t.TempDir(), "dhcpd.leases"), Config: config, Report: func(e *RecordError) { t.Log(e) }})
+	must(t, err)
+	sink := leasetest.NewSink(now)
+	f := follower4{&follower{source: source, sink: sink}, t, sink}
+	t.Cleanup(func() { must(t, f.close()) })
+	must(t, f.write(text, 0))
+	return f
+}
+
+func (f follower4) write(text string, flag int) error {
+	file, err := os.OpenFile(f.source.config.Leases, os.O_CREATE|os.O_WRONLY|flag, 0o600)
+	must(f.t, err)
+	_, err = file.WriteString(text)
+	must(f.t, errors.Join(err, file.Close()))
+	err = f.look(f.t.Context())
+	f.tell(err)
+	return err
+}
+
+func (f follower4) leases() map[string]string {
+	all := map[string]string{}
+	for p, l := range f.sink.Seen().Leases {
+		v := l.V4
+		all[p.Addr().String()] = fmt.Sprintf("%s+%d %d/%x %x %q %q %+q", l.Transaction.UTC().Format(time.TimeOnly), v.Valid, v.HardwareType, v.HardwareAddress,
+			v.ClientId, v.HostName, v.VendorClass, v.RelayAgentInfo)
+	}
+	return all
+}
+
+func (f follower4) ends() []string {
+	return slices.DeleteFunc(f.sink.Seen().Steps, func(s string) bool { return !strings.HasPrefix(s, "REASON") })
+}
+
+func recorded4(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile("testdata/" + name)
+	must(t, err)
+	return string(text)
+}
+
+func TestIPv4Recording(t *testing.T) {
+	f := follow4(t, recorded4(t, "dhcpd4.leases"), "testdata/dhcpd4.conf", at4("14:21:40"))
+	got := f.leases()
+	for address, want := range map[string]string{
+		"198.51.100.10": `14:21:15+7200 1/02005e58b791 0102005e58b791 "cpe-plain" "dslforum.org" "\x01\x12olt1 eth 1/1/1:101\x02\nline-08271\f\x05bng-1"`,
+		"198.51.100.18": `14:21:26+7200 1/02005e757423  "" "" ""`,
+		"198.51.100.28": `"\x01\x06a,\"b\"\\\x02\x04\x00\xff,\x00`,
+		"198.51.100.35": "+4294967295 1/",
+		"198.51.100.36": " 6/02005e80a940 ",
+		"198.51.100.37": " 32/ ff00000002",
+		"203.0.113.11":  `"\x01\x04\x80\x01\x00\x1a\x02\x06\x02\x00^\u02e7\xfc\t\t\x00\x00\x11\x8b\x04\x01\x02\x03\x01\f\n\x00\x03\x00\x01\x02\x00^\xb1e\""`,
+		"203.0.113.14":  `\x05\x04\xcb\x00q\x01`,
+	} {
+		if !strings.Contains(got[address], want) {
+			t.Errorf("%s is %s, want %s", address, got[address], want)
+		}
+	}
+	if ends := f.ends(); len(got) != 9 || !slices.Equal(ends, []string{"REASON_RELEASED 198.51.100.16/32", "REASON_DECLINED 198.51.100.17/32"}) {
+		t.Errorf("%d leases, ends %q", len(got), ends)
+	}
+	c, seen := f.source.Condition(), f.sink.Seen()
+	if c.Away || c.Trouble != "" || c.Refused > 0 || !strings.HasPrefix(c.Notice, "2 hosts with fixed-address are not fed") || seen.Begun.Family != ipv4 || len(seen.Links) != 4 {
+		t.Errorf("%+v, %+v, %v", c, seen.Begun, seen.Links)
+	}
+}
+
+// TestIPv4Pair: a copy from the partner has the same end, and is older than the partner's own report. Dividing addresses and expiry end nothing.
+func TestIPv4Pair(t *testing.T) {
+	now := at4("14:22:40")
+	primary, secondary := follow4(t, recorded4(t, "dhcpd4.primary.leases"), "", now), follow4(t, recorded4(t, "dhcpd4.secondary.leases"), "", now)
+	if own, copied := primary.leases()["198.51.100.56"], secondary.leases()["198.51.100.56"]; !strings.HasPrefix(own, "14:22:13+7200 ") ||
+		!strings.Contains(own, "olt1") || copied != `14:22:12+7201 1/02005e344c41 0102005e344c41 "" "" ""` {
+		t.Errorf("the primary has %s, the secondary %s", own, copied)
+	}
+	for _, f := range []follower4{primary, secondary} {
+		if ends := f.ends(); !slices.Equal(ends, []string{"REASON_DECLINED 198.51.100.62/32", "REASON_RELEASED 203.0.113.30/32"}) {
+			t.Errorf("ends: %q", ends)
+		}
+	}
+	if c := secondary.source.Condition(); !c.Away || !strings.Contains(c.Notice, "communications-interrupted") {
+		t.Errorf("without its partner: %+v", c)
+	}
+	must(t, secondary.write("failover peer \"pair\" state {\n  my state partner-down at 6 2026/12/26 14:22:39;\n}\n", os.O_APPEND))
+	if c := secondary.source.Condition(); c.Away || c.Notice != "" {
+		t.Errorf("after the partner was declared down: %+v", c)
+	}
+}
+
+func leaseBlock(starts, ends, state, rest string) string {
+	return fmt.Sprintf("lease 192.0.2.7 {\n  starts 6 2026/12/26 %s;\n  ends 6 2026/12/26 %s;\n  binding state %s;\n  next binding state free;\n  %s\n}\n", starts, ends, state, rest)
+}
+
+const client4 = "hardware ethernet 02:00:5e:00:53:01;"
+
+// TestIPv4WhatEndsALease: only an end before the lease's time is reported, and it is dated at the transaction that this server knows.
+func TestIPv4WhatEndsALease(t *testing.T) {
+	now := at4("12:30:00")
+	for name, tc := range map[string]struct{ next, want string }{
+		"release":                   {leaseBlock("12:00:00", "12:29:59", "free", client4), "REASON_RELEASED"},
+		"release in a pair":         {leaseBlock("12:00:00", "12:29:59", "released", client4) + leaseBlock("12:00:00", "12:29:59", "backup", client4), "REASON_RELEASED"},
+		"decline":                   {leaseBlock("12:00:00", "12:29:59", "abandoned", ""), "REASON_DECLINED"},
+		"expiry by a wrong clock":   {leaseBlock("12:00:00", "13:00:00", "free", client4), ""},
+		"expiry in a pair":          {leaseBlock("12:00:00", "13:00:00", "expired", client4) + leaseBlock("12:00:00", "13:00:00", "free", client4), ""},
+		"to the partner's share":    {leaseBlock("12:29:59", "11:00:00", "backup", client4), ""},
+		"the end of an older lease": {leaseBlock("11:00:00", "11:30:00", "released", client4), ""},
+		"the partner knows nothing": {"lease 192.0.2.7 {\n  binding state free;\n}\n", ""},
+		"reset":                     {leaseBlock("12:00:00", "12:29:59", "reset", client4), "REASON_RELEASED"},
+	} {
+		f := follow4(t, head+leaseBlock("12:00:00", "13:00:00", "active", client4), "", now)
+		must(t, f.write(tc.next, os.O_APPEND))
+		if got := strings.TrimSuffix(strings.Join(f.ends(), ""), " 192.0.2.7/32"); got != tc.want || (len(f.leases()) == 0) != (got != "") {
+			t.Errorf("%s: %q, want %q; leases %v", name, got, tc.want, f.leases())
+		}
+	}
+	l := lease{status: released, transaction: at4("12:00:00").Unix(), v4: new(block4)}
+	if age := time.Duration(l.change(now.UnixMilli()).GetEnd4().GetAgeMs()) * time.Millisecond; age <= 30*time.Minute-time.Second/2 || age >= 30*time.Minute {
+		t.Errorf("the end is %v old", age)
+	}
+}
+
+func TestIPv4OddBlocks(t *testing.T) {
+	const cltt = client4 + " cltt 6 2026/12/26 12:00:00; option agent.circuit-id \"a\"; "
+	for rest, want := range map[string]string{
+		cltt + "option agent.DOCSIS-device-class 2; option agent.relay-port ; on expiry { set a = 1; }": `"\x01\x01a\x04\x04\x00\x00\x00\x02\x13\x00"`,
+		cltt + "option agent.remote-id <error>;":                                                        `"" "" ""`,
+		cltt + `uid "\777"; client-hostname "` + strings.Repeat("x", 256) + `";`:                        ` "" "" "\x01\x01a"`,
+		strings.Replace(cltt, "12:00:00", "11:00:00", 1):                                                `11:59:59+3601 1/02005e005301  "" "" ""`,
+	} {
+		if got := follow4(t, head+leaseBlock("12:00:00", "13:00:00", "active", rest), "", at4("12:30:00")).leases()["192.0.2.7"]; !strings.HasSuffix(got, want) {
+			t.Errorf("%s: %s, want %s", rest, got, want)
+		}
+	}
+	torn := head + "lease 192.0.2.8 {\n  starts 6 2026/1" + leaseBlock("12:00:00", "13:00:00", "active", client4)
+	if f := follow4(t, torn, "", at4("12:30:00")); len(f.leases()) != 1 || f.source.Totals().Refused != 1 {
+		t.Errorf("behind a torn block: %v", f.leases())
+	}
+}
+
+// TestIPv4KeepsItsFamily: a new server's first lease tells the family. After that, a file that is not its whole one removes nothing.
+func TestIPv4KeepsItsFamily(t *testing.T) {
+	f := follow4(t, head, "", at4("12:30:00"))
+	whole := head + leaseBlock("12:00:00", "13:00:00", "active", client4)
+	must(t, f.write(whole[len(head):], os.O_APPEND))
+	must(t, f.look(t.Context()))
+	if seen := f.sink.Seen(); seen.Begun.Family != ipv4 || seen.Resyncs != 2 {
+		t.Errorf("%+v", seen)
+	}
+	for text, want := range map[string]error{head + na('a', "a", "active", 1): errIPv6, "": ErrEmpty, whole[:len(whole)-20]: ErrCut, whole[len(head):]: ErrHeader} {
+		if err := f.write(text, os.O_TRUNC); !errors.Is(err, want) || len(f.leases()) != 1 || !f.source.Condition().Away {
+			t.Errorf("%q: %v, leases %v", text, err, f.leases())
+		}
+		if must(t, f.write(whole, os.O_TRUNC)); f.source.Condition().Away {
+			t.Error("still away")
+		}
+	}
+}
+
+func TestIPv4Links(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "dhcpd.conf")
+	must(t, os.WriteFile(path, []byte(`shared-network a {
+  pool { range 192.0.2.16 192.0.2.31; range dynamic-bootp 198.51.100.7; }
+  subnet 192.0.2.0 netmask 255.255.255.0 { range 192.0.2.35 192.0.2.32; }
+  group { subnet 198.51.100.0 netmask 255.255.255.128 { } }
+}
+subnet 203.0.113.0 netmask 255.255.255.0 { range first last; }
+host h { fixed-address 192.0.2.16, 192.0.2.35, name; }`), 0o600))
+	c, err := readConfig(path)
+	must(t, err)
+	got := map[netip.Prefix]string{}
+	for _, l := range c.links {
+		must(t, l.Validate())
+		got[l.Prefixes[0]] = fmt.Sprint(l.Pools)
+	}
+	want := map[netip.Prefix]string{netip.MustParsePrefix("198.51.100.0/25"): "[198.51.100.7/32]", netip.MustParsePrefix("203.0.113.0/24"): "[]",
+		netip.MustParsePrefix("192.0.2.0/24"): "[192.0.2.17/32 192.0.2.18/31 192.0.2.20/30 192.0.2.24/29 192.0.2.32/31 192.0.2.34/32]"}
+	if diff := cmp.Diff(want, got); diff != "" || len(c.skipped) != 1 {
+		t.Error(diff, c.skipped)
+	}
+	if _, err := readConfigOf(path, ipv6); !errors.Is(err, ErrMeaning) {
+		t.Errorf("for dhcpd -6: %v", err)
+	}
+}

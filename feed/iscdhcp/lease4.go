@@ -1,0 +1,212 @@
+package iscdhcp
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math"
+	"net/netip"
+	"strconv"
+
+	"github.com/leasehold/leasehold/feed/internal/lease4"
+	"github.com/leasehold/leasehold/fsm/binding"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
+)
+
+// block4 is what a lease block of dhcpd -4 has beside the times and the state of a lease.
+type block4 struct {
+	binding.Lease4
+	starts int64 // seconds since 1970; 0: the block has none
+}
+
+// hardwareTypes are dhcpd's words for htype.
+var hardwareTypes = map[string]uint8{"ethernet": 1, "token-ring": 6, "fddi": 8, "infiniband": 32}
+
+// subOptions are dhcpd's names for sub-options of option 82, in small letters.
+var subOptions = map[string]uint8{
+	"circuit-id": 1, "remote-id": 2, "agent-id": 3, "docsis-device-class": 4, "link-selection": 5, "subscriber-id": 6, "relay-port": 19,
+}
+
+// lease4 reads a lease block behind its "{".
+func (p *recordParser) lease4(address token) {
+	a, err := netip.ParseAddr(string(address.text))
+	if err != nil || !lease4.Leasable(a) {
+		p.problem(newLineError(address, errAddress4, ""))
+		return
+	}
+	r := reader4{lease: lease{prefix: netip.PrefixFrom(a, a.BitLen()), v4: &block4{Lease4: binding.Lease4{Address: a}}, status: free}}
+	for {
+		s, ok := p.statement()
+		switch {
+		case !ok:
+			return
+		case s.block && !p.skip():
+			p.problem(newLineError(address, ErrTorn, ""))
+			return
+		case s.close:
+			if bad := r.finish(address); bad != nil {
+				p.problem(bad)
+				return
+			}
+			if r.lost != nil {
+				r.lost.kept = true
+				p.problem(r.lost)
+			}
+			p.leases = append(p.leases, r.lease)
+			return
+		case !s.block && len(s.words) > 1:
+			if bad := r.take(s.words); bad != nil {
+				p.problem(bad)
+				return
+			}
+		}
+	}
+}
+
+// reader4 reads the statements of a lease block.
+type reader4 struct {
+	lease
+	hasStatus bool
+	noInfo    bool       // a sub-option cannot be read: the rest of option 82 would be another place
+	lost      *lineError // a part that cannot be read, without which the lease is used
+}
+
+func (r *reader4) take(words []token) (bad *lineError) {
+	v, last := r.v4, words[len(words)-1]
+	switch string(words[0].keyword()) {
+	case "starts":
+		v.starts, bad = parseTime(words[1:])
+	case "ends":
+		r.ends, bad = parseTime(words[1:])
+	case "cltt":
+		r.cltt, bad = parseTime(words[1:])
+	case "binding":
+		if r.status, r.hasStatus = statuses[string(last.keyword())]; last.is("bootp") || last.is("reserved") { // of older releases
+			r.status, r.hasStatus = active, true
+		}
+		if !r.hasStatus {
+			return newLineError(last, ErrSyntax, "binding state")
+		}
+	case "hardware":
+		var ok bool
+		if v.HardwareType, ok = numbered(hardwareTypes, words[1].keyword()); ok && len(words) > 2 {
+			v.HardwareAddress, ok = hexOctets(last.text)
+		}
+		if !ok {
+			return newLineError(last, ErrSyntax, "hardware")
+		}
+	case "uid":
+		v.ClientID = r.optional(last, "uid")
+	case "client-hostname":
+		v.HostName = r.optional(last, "client-hostname")
+	case "set":
+		if words[1].is("vendor-class-identifier") {
+			v.VendorClass = r.optional(last, "vendor-class-identifier")
+		}
+	case "option":
+		if name, is := bytes.CutPrefix(words[1].keyword(), []byte("agent.")); is && !r.subOption(name, words[2:]) {
+			r.noInfo, r.lost = true, newLineError(last, ErrRelays, "option 82")
+		}
+	}
+	return bad
+}
+
+// numbered returns the number of a name, which may be "unknown-" and the number.
+func numbered(names map[string]uint8, name []byte) (uint8, bool) {
+	if digits, is := bytes.CutPrefix(name, []byte("unknown-")); is {
+		n, err := strconv.ParseUint(string(digits), 10, 8)
+		return uint8(n), err == nil
+	}
+	n, ok := names[string(name)]
+	return n, ok
+}
+
+// data reads octets, which dhcpd writes as a string or in hex.
+func data(t token) ([]byte, bool) {
+	if t.kind != quoted {
+		return hexOctets(t.text)
+	}
+	octets, err := t.octets()
+	return octets, err == nil
+}
+
+func (r *reader4) optional(t token, name string) []byte {
+	octets, ok := data(t)
+	if !ok {
+		r.lost = newLineError(t, ErrString, name)
+	}
+	return octets
+}
+
+// subOption appends a sub-option to option 82, and reports whether it could be read. dhcpd writes them in the order in which they came.
+func (r *reader4) subOption(name []byte, words []token) bool {
+	const deviceClass = 4 // a number of 32 bits
+	code, ok := numbered(subOptions, name)
+	var value []byte
+	if len(words) > 0 && ok {
+		a, _ := netip.ParseAddr(string(words[0].text))
+		switch n, err := strconv.ParseUint(string(words[0].text), 10, 32); {
+		case a.Is4():
+			value = a.AsSlice()
+		case code == deviceClass && err == nil:
+			value = binary.BigEndian.AppendUint32(nil, uint32(n))
+		default:
+			value, ok = data(words[0])
+		}
+	}
+	r.v4.RelayAgentInfo = append(append(r.v4.RelayAgentInfo, code, byte(len(value))), value...)
+	return ok && len(words) < 2 && len(value) <= math.MaxUint8
+}
+
+// finish dates the lease, and returns why it cannot be used.
+//
+// A server of a failover pair also writes the leases that its partner has given: with their starts and ends, but without cltt, option 82 and
+// names, or with those of the last time that it served the client itself. Such a copy is dated a second early, with the same end. So it counts
+// over all earlier transactions, but never over the partner's own report.
+func (r *reader4) finish(address token) *lineError {
+	v := r.v4
+	if r.noInfo {
+		v.RelayAgentInfo = nil
+	}
+	if err := lease4.Trim(&v.Lease4); err != nil {
+		r.lost = &lineError{line: address.line, err: err}
+	}
+	r.transaction = max(v.starts, r.cltt)
+	switch {
+	case !r.hasStatus:
+		return newLineError(address, ErrMissing, "binding state")
+	case r.transaction > math.MaxUint32:
+		return newLineError(address, ErrTime, "starts or cltt")
+	case r.status != active:
+		return nil
+	case r.ends == 0:
+		return newLineError(address, ErrMissing, "ends")
+	case r.transaction <= 0:
+		return newLineError(address, ErrMissing, "starts")
+	case !v.hasClient():
+		return newLineError(address, ErrMissing, "hardware or uid")
+	}
+	if r.cltt > 0 && r.cltt < v.starts {
+		v.RelayAgentInfo = nil // the client may have moved since
+	}
+	if r.cltt < v.starts {
+		r.transaction--
+	}
+	if r.valid = binding.Infinity; r.ends != never {
+		r.valid = min(max(lifetime(r.ends-r.transaction), 1), binding.Infinity-1)
+	}
+	return nil
+}
+
+func (v *block4) hasClient() bool { return len(v.HardwareAddress) > 0 || len(v.ClientID) > 0 }
+
+// endsAfter is how long after the transaction of its lease an end is dated, in milliseconds. So it ends that lease, whichever server of a pair
+// has reported it, but no renewal of which this server has not heard.
+const endsAfter = 250
+
+// change4 is change for a lease of dhcpd -4.
+func (l *lease) change4(now int64) *ingestv1.Change {
+	if l.status == active {
+		return new(lease4.Upsert).Fill(&l.v4.Lease4, l.valid, l.transaction, now)
+	}
+	return lease4.End(&l.v4.Lease4, l.reason(), max(now-l.transaction*1000-endsAfter, 0))
+}

@@ -1,0 +1,56 @@
+package iscdhcp
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/feed/internal/serverconf"
+)
+
+// subnets4 is what a configuration says of IPv4. A pool of a shared network may stand outside its subnet, so the links are made at the end.
+type subnets4 struct {
+	serverconf.Subnets
+	fixed fixedHosts
+}
+
+// subnet4 reads "subnet 192.0.2.0 netmask 255.255.255.0".
+func (c *configReader) subnet4(words []token) {
+	a, _ := netip.ParseAddr(string(words[1].text)) // dhcpd also takes names
+	mask, _ := netip.ParseAddr(string(words[3].text))
+	bits, of := net.IPMask(mask.AsSlice()).Size()
+	if !a.Is4() || of != 32 {
+		c.v4.Skipped = append(c.v4.Skipped, c.fail(words[1], ErrMeaning, "subnet"))
+		return
+	}
+	c.v4.Prefixes = append(c.v4.Prefixes, netip.PrefixFrom(a, bits).Masked())
+}
+
+// statement4 looks for ranges and fixed addresses.
+func (c *configReader) statement4(words []token) {
+	switch {
+	case len(words) < 2:
+	case words[0].named("range"):
+		bounds := slices.DeleteFunc(slices.Clone(words[1:]), func(t token) bool { return t.named("dynamic-bootp") })
+		r, err := serverconf.Range{}, error(ErrMeaning)
+		if n := len(bounds); n > 0 {
+			if r, err = serverconf.ParseRange(fmt.Sprintf("%s-%s", bounds[0].text, bounds[n-1].text)); err != nil { // dhcpd takes them in any order
+				r, err = serverconf.ParseRange(fmt.Sprintf("%s-%s", bounds[n-1].text, bounds[0].text))
+			}
+		}
+		if err != nil {
+			c.v4.Skipped = append(c.v4.Skipped, c.fail(words[1], ErrMeaning, "range"))
+			return
+		}
+		c.v4.Ranges = append(c.v4.Ranges, r)
+	case words[0].named("fixed-address"): // it has no lease in the file, so it must never count as free
+		c.v4.fixed.here = true
+		for text := range strings.SplitSeq(string(join(words[1:]).text), ",") {
+			if a, err := netip.ParseAddr(text); err == nil {
+				c.v4.Fixed = append(c.v4.Fixed, a)
+			}
+		}
+	}
+}
