@@ -92,6 +92,34 @@ func TestBirdTakesWhatIsWritten(t *testing.T) {
 	}
 }
 
+// TestDeployIPv4: IPv4 alone and beside IPv6.
+func TestDeployIPv4(t *testing.T) {
+	bird := needs(t, "bird", "bird2")
+	for _, six := range []bool{false, true} {
+		nodes, anycast, virtual := []string{"--node=a=192.0.2.1", "--node=b=192.0.2.2"}, []string{"bird", "--address=203.0.113.67", "--peer=192.0.2.254=64500"}, []string{"keepalived", "--unicast", "--address=192.0.2.67/24"}
+		if six {
+			nodes = []string{"--node=a=192.0.2.1,2001:db8::1", "--node=b=2001:db8::2,192.0.2.2"}
+			anycast, virtual = append(anycast, "--address=2001:db8:1::547", "--peer=2001:db8::fe=64500"), append(virtual, "--address=2001:db8::547/64")
+		}
+		dir := deployWith(t, deployWith(t, t.TempDir(), append(virtual, nodes...)...), append(anycast, nodes...)...)
+		if out, err := exec.Command(bird, "-p", "-c", filepath.Join(dir, "a", "bird.conf")).CombinedOutput(); err != nil {
+			t.Errorf("bird -p: %v: %s", err, out)
+		}
+		files := texts(t, dir)
+		for _, x := range [][3]string{
+			{"a/bird.conf", "local 192.0.2.1 as", "local 2001:db8::1 as"},
+			{"a/leasehold-ready.service", `enable leasehold_ipv4"`, "enable leasehold &&"},
+			{"a/leasehold-anycast.service", "replace 203.0.113.67/32", "replace 2001:db8:1::547/128"},
+			{"a/keepalived.conf", "unicast_src_ip 192.0.2.1\n    unicast_peer {\n        192.0.2.2\n", "unicast_src_ip 2001:db8::1\n    unicast_peer {\n        2001:db8::2\n"},
+			{"a/keepalived.conf", "        192.0.2.67/24\n    }", "fe80::"},
+		} {
+			if text := files[x[0]]; !strings.Contains(text, x[1]) || strings.Contains(text, x[2]) != six {
+				t.Errorf("%s must have %q, and only with IPv6 (%t) %q:\n%s", x[0], x[1], six, x[2], text)
+			}
+		}
+	}
+}
+
 func TestDeployRefuses(t *testing.T) {
 	node := []string{"--node", "a=2001:db8::1", "--node", "b=2001:db8::2"}
 	for _, tc := range []struct {
@@ -99,7 +127,11 @@ func TestDeployRefuses(t *testing.T) {
 		want string
 	}{
 		{[]string{"keepalived", "--address", "2001:db8::1/64"}, "is a node's"},
-		{[]string{"keepalived", "--address", "192.0.2.1/24"}, "IPv6"},
+		{[]string{"keepalived", "--address", "192.0.2.1/24", "--unicast"}, "node a needs an IPv4 address"},
+		{[]string{"keepalived", "--address", "224.0.0.1/24"}, "virtual address"},
+		{[]string{"keepalived", "--address", "192.0.2.9/24", "--node", "c=192.0.2.1,192.0.2.2"}, "name=address"},
+		{[]string{"bird", "--address", "192.0.2.9", "--peer", "2001:db8::fe=64500"}, "a router with an IPv4 address"},
+		{[]string{"bird", "--address", "192.0.2.9", "--peer", "192.0.2.254=64500"}, "node a needs an IPv4 address"},
 		{[]string{"keepalived", "--address", "2001:db8::9/64", "--router-id", "256"}, "router id"},
 		{[]string{"keepalived", "--address", "2001:db8::9/64", "--advert", "5ms"}, "--advert 5ms"},
 		{[]string{"keepalived", "--address", "2001:db8::9/64", "--interface", "eth0; }"}, "interface"},
@@ -127,7 +159,7 @@ func TestDeployRefuses(t *testing.T) {
 func TestDeployAsksTheCluster(t *testing.T) {
 	c := startCluster(t, 1)
 	status, _, stderr := clitest.Run(t, "deploy", "keepalived", "--cluster", strings.Join(c.GRPC(), ","), "--address", "2001:db8::9/64", "--out", t.TempDir())
-	// A cluster on a laptop talks over IPv4, which no virtual IPv6 address goes with.
+	// A cluster on a laptop talks over loopback, which no virtual address goes with.
 	if status != 1 || !strings.Contains(stderr, "node1 has the address 127.0.0.1") {
 		t.Errorf("status %d, want 1 and an error that names the node and its address\n%s", status, stderr)
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 )
 
@@ -15,7 +16,7 @@ const (
 
 // Peer is a router that the nodes tell their routes to.
 type Peer struct {
-	Addr netip.Addr // IPv6
+	Addr netip.Addr // it gets the routes of this family
 	AS   uint32
 }
 
@@ -48,9 +49,19 @@ func (b Bird) Files() ([]File, error) {
 	if err := b.check(); err != nil {
 		return nil, err
 	}
-	tell := b.Birdc
+	birdc := b.Birdc
 	if b.Socket != "" {
-		tell += " -s " + b.Socket
+		birdc += " -s " + b.Socket
+	}
+	tell := func(verb string) string { // a static protocol has one family
+		var commands []string
+		if len(b.Of(false)) > 0 {
+			commands = append(commands, birdc+" "+verb+" leasehold")
+		}
+		if len(b.Of(true)) > 0 {
+			commands = append(commands, birdc+" "+verb+" leasehold_ipv4")
+		}
+		return strings.Join(commands, " && ")
 	}
 	first := b.RouterIDs.As4()
 	var files []File
@@ -58,8 +69,8 @@ func (b Bird) Files() ([]File, error) {
 		var id [4]byte
 		binary.BigEndian.PutUint32(id[:], binary.BigEndian.Uint32(first[:])+uint32(i)+1)
 		data := birdNode{Bird: b, Node: n, RouterID: netip.AddrFrom4(id),
-			Agent:    fmt.Sprintf("--up \"%s enable leasehold\" --down \"%s disable leasehold\"", tell, tell),
-			AfterAll: tell + " disable leasehold", User: "bird"}
+			Agent:    fmt.Sprintf("--up \"%s\" --down \"%s\"", tell("enable"), tell("disable")),
+			AfterAll: tell("disable"), User: "bird"}
 		for _, f := range [][2]string{{"bird.conf", "bird.conf.tmpl"}, {"leasehold-ready.service", "ready.service.tmpl"},
 			{"leasehold-anycast.service", "anycast.service.tmpl"}} {
 			file, err := render(n.Name, f[0], f[1], data)
@@ -76,21 +87,27 @@ func (b Bird) check() error {
 	if err := b.Plan.check(); err != nil {
 		return err
 	}
-	seen := map[netip.Addr]bool{}
-	for _, n := range b.Nodes {
-		seen[n.Addr] = true
-	}
+	seen := b.taken()
 	for _, a := range b.Addresses {
 		if !usable(a) || seen[a] {
-			return fmt.Errorf("%w: anycast address %v: want a global IPv6 address, not a node's, and not twice", ErrPlan, a)
+			return fmt.Errorf("%w: anycast address %v: want a global address, not a node's, and not twice", ErrPlan, a)
 		}
 		seen[a] = true
+		if len(b.Peers) > 0 && !slices.ContainsFunc(b.Peers, func(p Peer) bool { return p.Addr.Is4() == a.Is4() }) {
+			return fmt.Errorf("%w: anycast address %v needs a router with an %s address: add a --peer", ErrPlan, a, family(a))
+		}
 	}
 	for _, p := range b.Peers {
-		if !p.Addr.Is6() || p.Addr.Is4In6() || p.Addr.Zone() != "" || p.AS == 0 || seen[p.Addr] {
-			return fmt.Errorf("%w: router %v of AS %d: want its IPv6 address and AS number, not twice", ErrPlan, p.Addr, p.AS)
+		if !p.Addr.IsValid() || p.Addr.Is4In6() || p.Addr.Zone() != "" || p.AS == 0 || seen[p.Addr] {
+			return fmt.Errorf("%w: router %v of AS %d: want its address and AS number, not twice", ErrPlan, p.Addr, p.AS)
 		}
 		seen[p.Addr] = true
+		if err := b.reaches(p.Addr); err != nil {
+			return err
+		}
+		if len(b.Addresses) > 0 && len(b.Of(p.Addr.Is4())) == 0 {
+			return fmt.Errorf("%w: router %v would get no route: there is no anycast address of %s", ErrPlan, p.Addr, family(p.Addr))
+		}
 	}
 	switch {
 	case len(b.Addresses) == 0:
@@ -107,13 +124,9 @@ func (b Bird) check() error {
 	return nil
 }
 
-// Local lists the anycast addresses as arguments of ip.
-func (b Bird) Local() []string {
-	var out []string
-	for _, a := range b.Addresses {
-		out = append(out, fmt.Sprintf("%v/128 dev lo preferred_lft 0", a))
-	}
-	return out
+// Of returns the anycast addresses of IPv4, or the others.
+func (b Bird) Of(ipv4 bool) []netip.Addr {
+	return slices.DeleteFunc(slices.Clone(b.Addresses), func(a netip.Addr) bool { return a.Is4() != ipv4 })
 }
 
 // List is the anycast addresses for a title.

@@ -88,18 +88,18 @@ func (k Keepalived) check() error {
 	if err := k.Plan.check(); err != nil {
 		return err
 	}
-	seen := map[netip.Addr]bool{}
-	for _, n := range k.Nodes {
-		seen[n.Addr] = true
-	}
+	seen := k.taken()
 	for _, a := range k.Addresses {
 		switch {
 		case !usable(a.Addr()):
-			return fmt.Errorf("%w: virtual address %v: want an IPv6 address with its prefix length", ErrPlan, a)
+			return fmt.Errorf("%w: virtual address %v: want an address with its prefix length", ErrPlan, a)
 		case seen[a.Addr()]:
 			return fmt.Errorf("%w: virtual address %v is a node's, or given twice", ErrPlan, a.Addr())
 		}
 		seen[a.Addr()] = true
+		if err := k.reaches(a.Addr()); err != nil && k.Unicast {
+			return err
+		}
 	}
 	switch last := k.RouterID + len(k.Addresses) - 1; {
 	case len(k.Addresses) == 0:

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"text/template"
 )
@@ -25,7 +26,21 @@ var sources embed.FS
 // Node is a node of the cluster.
 type Node struct {
 	Name string     // its folder
-	Addr netip.Addr // on the network of relays or routers; IPv6
+	Addr netip.Addr // on the network of relays or routers; IPv6. One of the two may be missing
+	IPv4 netip.Addr // the same, of IPv4
+}
+
+// On returns the node's address of the family that a has; the zero Addr if it has none.
+func (n Node) On(a netip.Addr) netip.Addr {
+	if a.Is4() {
+		return n.IPv4
+	}
+	return n.Addr
+}
+
+// Addresses returns those that the node has, IPv6 first.
+func (n Node) Addresses() []netip.Addr {
+	return slices.DeleteFunc([]netip.Addr{n.Addr, n.IPv4}, func(a netip.Addr) bool { return !a.IsValid() })
 }
 
 // Plan is what both kinds of deployment have in common.
@@ -61,12 +76,19 @@ func (p Plan) check() error {
 			return fmt.Errorf("%w: node name %q: want letters, digits, dots and dashes", ErrPlan, n.Name)
 		case seen[n.Name]:
 			return fmt.Errorf("%w: node %s is given twice", ErrPlan, n.Name)
-		case seen[n.Addr.String()]:
-			return fmt.Errorf("%w: two nodes have the address %v", ErrPlan, n.Addr)
-		case !usable(n.Addr):
-			return fmt.Errorf("%w: node %s has address %v: want its IPv6 address on the network of relays or routers", ErrPlan, n.Name, n.Addr)
+		case len(n.Addresses()) == 0:
+			return fmt.Errorf("%w: node %s has no address", ErrPlan, n.Name)
 		}
-		seen[n.Name], seen[n.Addr.String()] = true, true
+		seen[n.Name] = true
+		for _, a := range n.Addresses() {
+			switch {
+			case seen[a.String()]:
+				return fmt.Errorf("%w: two nodes have the address %v", ErrPlan, a)
+			case !usable(a) || n.On(a) != a:
+				return fmt.Errorf("%w: node %s has address %v: want its %s address on the network of relays or routers", ErrPlan, n.Name, a, family(a))
+			}
+			seen[a.String()] = true
+		}
 	}
 	switch {
 	case len(p.Nodes) == 0:
@@ -85,7 +107,36 @@ func (p Plan) check() error {
 
 // usable tells whether an address can be a node's or a virtual one of keepalived or bird.
 func usable(a netip.Addr) bool {
-	return a.Is6() && !a.Is4In6() && a.Zone() == "" && a.IsGlobalUnicast()
+	return !a.Is4In6() && a.Zone() == "" && a.IsGlobalUnicast()
+}
+
+func family(a netip.Addr) string {
+	if a.Is4() {
+		return "IPv4"
+	}
+	return "IPv6"
+}
+
+// taken returns the addresses of all nodes.
+func (p Plan) taken() map[netip.Addr]bool {
+	taken := map[netip.Addr]bool{}
+	for _, n := range p.Nodes {
+		for _, a := range n.Addresses() {
+			taken[a] = true
+		}
+	}
+	return taken
+}
+
+// reaches returns an error unless every node has an address of the family of a.
+func (p Plan) reaches(a netip.Addr) error {
+	for _, n := range p.Nodes {
+		if !n.On(a).IsValid() {
+			return fmt.Errorf("%w: for %v, node %s needs an %s address: list all nodes with --node name=address; both families with a comma between them",
+				ErrPlan, a, n.Name, family(a))
+		}
+	}
+	return nil
 }
 
 // render makes a node's file, such as keepalived.conf, from a template.

@@ -40,7 +40,7 @@ func (f *deployFlags) add(c *cobra.Command) {
 	fl := c.Flags()
 	f.call.Flag = cli.AddNodesFlag(c, &f.call.Cluster, "; every member gets its files")
 	fl.DurationVar(&f.call.Timeout, "timeout", 10*time.Second, "give up asking the cluster after this long")
-	fl.StringArrayVar(&f.nodes, "node", nil, "a node, name=address: its IPv6 address on the network of relays or routers; instead of --cluster")
+	fl.StringArrayVar(&f.nodes, "node", nil, "a node, name=address: its address on the network of relays or routers, or IPV6,IPV4; instead of --cluster")
 	fl.StringVar(&f.out, "out", "", "folder to write to; each node gets a folder in it")
 	fl.StringVar(&f.plan.Interface, "interface", "eth0", "the nodes' interface to relays or routers")
 	fl.StringVar(&f.plan.HTTP, "http", deployment.DefaultHTTP, "http.listen of each node, as seen on its own machine")
@@ -65,7 +65,11 @@ func (f *deployFlags) complete(cmd *cobra.Command) error {
 	}
 	line := []string{cmd.CommandPath()}
 	for _, n := range f.plan.Nodes {
-		line = append(line, "--node", n.Name+"="+n.Addr.String())
+		var addresses []string
+		for _, a := range n.Addresses() {
+			addresses = append(addresses, a.String())
+		}
+		line = append(line, "--node", n.Name+"="+strings.Join(addresses, ","))
 	}
 	for _, name := range repeatable {
 		fl := cmd.Flags().Lookup(name)
@@ -88,14 +92,30 @@ func (f *deployFlags) complete(cmd *cobra.Command) error {
 func parseNodes(list []string) ([]deployment.Node, error) {
 	var out []deployment.Node
 	for _, s := range list {
-		name, addr, ok := strings.Cut(s, "=")
-		a, err := netip.ParseAddr(addr)
-		if !ok || err != nil {
-			return nil, fmt.Errorf("--node %q: want name=address, such as node1=2001:db8:547::1", s)
+		name, addresses, _ := strings.Cut(s, "=")
+		n, ok := nodeAt(name, strings.Split(addresses, ",")...)
+		if !ok {
+			return nil, fmt.Errorf("--node %q: want name=address, such as node1=2001:db8:547::1, or node1=2001:db8:547::1,192.0.2.1", s)
 		}
-		out = append(out, deployment.Node{Name: name, Addr: a})
+		out = append(out, n)
 	}
 	return out, nil
+}
+
+// nodeAt returns a node with these addresses; ok is false unless they are addresses, at most one of each family.
+func nodeAt(name string, addresses ...string) (n deployment.Node, ok bool) {
+	n.Name = name
+	for _, s := range addresses {
+		switch a, err := netip.ParseAddr(s); {
+		case err != nil || n.On(a).IsValid():
+			return n, false
+		case a.Is4():
+			n.IPv4 = a
+		default:
+			n.Addr = a
+		}
+	}
+	return n, true
 }
 
 // askNodes takes the members of the cluster, at the addresses by which they know each other. `leasehold deploy` does it
@@ -114,11 +134,11 @@ func (f *deployFlags) askNodes(ctx context.Context, admin adminv1.AdminClient) e
 		if err != nil {
 			return fmt.Errorf("raft address of %s: %w", m.GetName(), err)
 		}
-		a, err := netip.ParseAddr(host)
-		if err != nil || !a.Is6() || a.Is4In6() {
-			return fmt.Errorf("%s has the address %s, and virtual addresses are IPv6: list all nodes with --node name=address", m.GetName(), host)
+		n, ok := nodeAt(m.GetName(), host)
+		if !ok || n.IPv4.IsLoopback() {
+			return fmt.Errorf("%s has the address %s, which is none on the network of relays or routers: list all nodes with --node name=address", m.GetName(), host)
 		}
-		f.plan.Nodes = append(f.plan.Nodes, deployment.Node{Name: m.GetName(), Addr: a})
+		f.plan.Nodes = append(f.plan.Nodes, n)
 	}
 	return nil
 }
@@ -167,7 +187,7 @@ func deployKeepalivedCommand() *cobra.Command {
 	}
 	f.add(c)
 	fl := c.Flags()
-	fl.StringArrayVar(&addresses, "address", nil, "a virtual address with its prefix length; several move independently")
+	fl.StringArrayVar(&addresses, "address", nil, "a virtual address, of IPv6 or IPv4, with its prefix length; several move independently")
 	fl.IntVar(&k.RouterID, "router-id", deployment.DefaultRouterID, "virtual router id of the first address, 1 to 255, that nothing else on the network uses")
 	fl.DurationVar(&k.Advert, "advert", deployment.DefaultAdvert, "time between VRRP advertisements; a dead machine is detected after three")
 	fl.BoolVar(&k.Unicast, "unicast", false, "advertise to each node's address, for networks without multicast")

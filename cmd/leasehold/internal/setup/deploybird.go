@@ -39,8 +39,8 @@ func deployBirdCommand() *cobra.Command {
 	}
 	f.add(c)
 	fl := c.Flags()
-	fl.StringArrayVar(&addresses, "address", nil, "an anycast address")
-	fl.StringArrayVar(&peers, "peer", nil, "a router that each node has a BGP session with, address=AS")
+	fl.StringArrayVar(&addresses, "address", nil, "an anycast address, of IPv6 or IPv4")
+	fl.StringArrayVar(&peers, "peer", nil, "a router that each node has a BGP session with, address=AS; it gets the routes of its family")
 	fl.Uint32Var(&b.AS, "as", deployment.DefaultAS, "AS number of the nodes")
 	fl.StringVar(&ids, "router-ids", deployment.DefaultRouterIDs, "IPv4 address; the router ids of the nodes follow it")
 	fl.BoolVar(&b.BFD, "bfd", true, "find dead machines by BFD, if the router speaks it")
