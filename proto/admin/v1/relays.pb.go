@@ -88,6 +88,7 @@ const (
 	RelayQuery_CUT_OFF         RelayQuery_End = 4 // an answer ended early, or a subscription ended
 	RelayQuery_HANDSHAKE       RelayQuery_End = 5 // TLS was not set up
 	RelayQuery_RUNNING         RelayQuery_End = 6 // a subscription
+	RelayQuery_UNANSWERED      RelayQuery_End = 7 // a DHCPv4 query over UDP got no answer, because the cluster may have missed a lease
 )
 
 // Enum value maps for RelayQuery_End.
@@ -100,6 +101,7 @@ var (
 		4: "CUT_OFF",
 		5: "HANDSHAKE",
 		6: "RUNNING",
+		7: "UNANSWERED",
 	}
 	RelayQuery_End_value = map[string]int32{
 		"END_UNSPECIFIED": 0,
@@ -109,6 +111,7 @@ var (
 		"CUT_OFF":         4,
 		"HANDSHAKE":       5,
 		"RUNNING":         6,
+		"UNANSWERED":      7,
 	}
 )
 
@@ -152,21 +155,23 @@ const (
 	RelayProblem_DATA_MISSING       RelayProblem_Kind = 7
 	RelayProblem_RELAY_DATA_UNASKED RelayProblem_Kind = 8
 	RelayProblem_STRANGER           RelayProblem_Kind = 9
+	RelayProblem_UNANSWERED         RelayProblem_Kind = 10
 )
 
 // Enum value maps for RelayProblem_Kind.
 var (
 	RelayProblem_Kind_name = map[int32]string{
-		0: "KIND_UNSPECIFIED",
-		1: "REFUSED",
-		2: "LIMIT",
-		3: "CUT_OFF",
-		4: "EMPTY",
-		5: "GONE",
-		6: "BEHIND",
-		7: "DATA_MISSING",
-		8: "RELAY_DATA_UNASKED",
-		9: "STRANGER",
+		0:  "KIND_UNSPECIFIED",
+		1:  "REFUSED",
+		2:  "LIMIT",
+		3:  "CUT_OFF",
+		4:  "EMPTY",
+		5:  "GONE",
+		6:  "BEHIND",
+		7:  "DATA_MISSING",
+		8:  "RELAY_DATA_UNASKED",
+		9:  "STRANGER",
+		10: "UNANSWERED",
 	}
 	RelayProblem_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED":   0,
@@ -179,6 +184,7 @@ var (
 		"DATA_MISSING":       7,
 		"RELAY_DATA_UNASKED": 8,
 		"STRANGER":           9,
+		"UNANSWERED":         10,
 	}
 )
 
@@ -676,7 +682,7 @@ type RelayReport struct {
 	NeverAsked       uint32                 `protobuf:"varint,9,opt,name=never_asked,json=neverAsked,proto3" json:"never_asked,omitempty"`                        // relays in the policy of which no node remembers a query
 	NeverAskedNames  []string               `protobuf:"bytes,10,rep,name=never_asked_names,json=neverAskedNames,proto3" json:"never_asked_names,omitempty"`       // the first of them
 	Troubled         []*Relay               `protobuf:"bytes,11,rep,name=troubled,proto3" json:"troubled,omitempty"`                                              // relays that have problems, at most 20 for each kind; without their queries
-	AskedByRelayData bool                   `protobuf:"varint,12,opt,name=asked_by_relay_data,json=askedByRelayData,proto3" json:"asked_by_relay_data,omitempty"` // a relay asks by relay-id or by remote-id
+	AskedByRelayData bool                   `protobuf:"varint,12,opt,name=asked_by_relay_data,json=askedByRelayData,proto3" json:"asked_by_relay_data,omitempty"` // a relay asks for IPv6 leases by relay-id or by remote-id
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -869,10 +875,10 @@ type Relay struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	Name             string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // in the policy; else the name in its certificate; else its address
 	Addresses        []string               `protobuf:"bytes,2,rep,name=addresses,proto3" json:"addresses,omitempty"`
-	RelayId          []byte                 `protobuf:"bytes,3,opt,name=relay_id,json=relayId,proto3" json:"relay_id,omitempty"` // in the policy; else what it asked by
-	Configured       bool                   `protobuf:"varint,4,opt,name=configured,proto3" json:"configured,omitempty"`         // it is among the relays of the policy
-	Stranger         bool                   `protobuf:"varint,5,opt,name=stranger,proto3" json:"stranger,omitempty"`             // the policy does not allow it
-	Leases           uint64                 `protobuf:"varint,6,opt,name=leases,proto3" json:"leases,omitempty"`
+	RelayId          []byte                 `protobuf:"bytes,3,opt,name=relay_id,json=relayId,proto3" json:"relay_id,omitempty"`                                // in the policy; else what it asked by
+	Configured       bool                   `protobuf:"varint,4,opt,name=configured,proto3" json:"configured,omitempty"`                                        // it is among the relays of the policy
+	Stranger         bool                   `protobuf:"varint,5,opt,name=stranger,proto3" json:"stranger,omitempty"`                                            // the policy does not allow it
+	Leases           uint64                 `protobuf:"varint,6,opt,name=leases,proto3" json:"leases,omitempty"`                                                // of both families
 	MatchedBy        string                 `protobuf:"bytes,7,opt,name=matched_by,json=matchedBy,proto3" json:"matched_by,omitempty"`                          // how its leases were found: relay-id, address or link; empty: none were
 	Sources          []string               `protobuf:"bytes,8,rep,name=sources,proto3" json:"sources,omitempty"`                                               // of its leases
 	Links            []*LinkCount           `protobuf:"bytes,9,rep,name=links,proto3" json:"links,omitempty"`                                                   // of its leases, at most 20; only where one relay was asked for
@@ -1003,7 +1009,7 @@ type RelayQuery struct {
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	From          string                 `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
 	Kind          RelayQuery_Kind        `protobuf:"varint,3,opt,name=kind,proto3,enum=leasehold.admin.v1.RelayQuery_Kind" json:"kind,omitempty"`
-	Type          string                 `protobuf:"bytes,4,opt,name=type,proto3" json:"type,omitempty"`   // address, client-id, relay-id, link-address or remote-id; empty: none
+	Type          string                 `protobuf:"bytes,4,opt,name=type,proto3" json:"type,omitempty"`   // address, client-id, relay-id, link-address, remote-id, mac or all; empty: none
 	Value         string                 `protobuf:"bytes,5,opt,name=value,proto3" json:"value,omitempty"` // empty over UDP, and where it is a customer's and the caller may not see it
 	End           RelayQuery_End         `protobuf:"varint,6,opt,name=end,proto3,enum=leasehold.admin.v1.RelayQuery_End" json:"end,omitempty"`
 	Status        string                 `protobuf:"bytes,7,opt,name=status,proto3" json:"status,omitempty"` // such as Success or NotAllowed; empty: none was sent
@@ -1018,6 +1024,7 @@ type RelayQuery struct {
 	Stranger      bool                   `protobuf:"varint,16,opt,name=stranger,proto3" json:"stranger,omitempty"`                                  // the requestor was not in the policy at that time
 	DelayMs       int64                  `protobuf:"varint,17,opt,name=delay_ms,json=delayMs,proto3" json:"delay_ms,omitempty"`                     // of a subscription that runs: for how long changes have been waiting to be sent
 	DataMissingMs int64                  `protobuf:"varint,18,opt,name=data_missing_ms,json=dataMissingMs,proto3" json:"data_missing_ms,omitempty"` // of a subscription: when it last got DataMissing; 0: never
+	Ipv4          bool                   `protobuf:"varint,19,opt,name=ipv4,proto3" json:"ipv4,omitempty"`                                          // it is a query of DHCPv4
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1178,6 +1185,13 @@ func (x *RelayQuery) GetDataMissingMs() int64 {
 	return 0
 }
 
+func (x *RelayQuery) GetIpv4() bool {
+	if x != nil {
+		return x.Ipv4
+	}
+	return false
+}
+
 // RelayProblem is a failure that nothing has made good since.
 type RelayProblem struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1252,8 +1266,10 @@ type LeaseCounts struct {
 	Pools                   []*PoolCount           `protobuf:"bytes,8,rep,name=pools,proto3" json:"pools,omitempty"`                       // the fullest 20
 	Falls                   []*LeaseFall           `protobuf:"bytes,9,rep,name=falls,proto3" json:"falls,omitempty"`                       // the largest 20
 	CountedMs               int64                  `protobuf:"varint,10,opt,name=counted_ms,json=countedMs,proto3" json:"counted_ms,omitempty"`
-	unknownFields           protoimpl.UnknownFields
-	sizeCache               protoimpl.SizeCache
+	// The same for IPv4 leases, whose relay data is option 82; not set if there are none. Of the fields above, only falls has both families.
+	Ipv4          *LeaseCounts `protobuf:"bytes,11,opt,name=ipv4,proto3" json:"ipv4,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LeaseCounts) Reset() {
@@ -1356,6 +1372,13 @@ func (x *LeaseCounts) GetCountedMs() int64 {
 	return 0
 }
 
+func (x *LeaseCounts) GetIpv4() *LeaseCounts {
+	if x != nil {
+		return x.Ipv4
+	}
+	return nil
+}
+
 type RelayIDCount struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	RelayId       []byte                 `protobuf:"bytes,1,opt,name=relay_id,json=relayId,proto3" json:"relay_id,omitempty"`
@@ -1422,8 +1445,8 @@ type LinkCount struct {
 	Labels           []string               `protobuf:"bytes,2,rep,name=labels,proto3" json:"labels,omitempty"`
 	Leases           uint64                 `protobuf:"varint,3,opt,name=leases,proto3" json:"leases,omitempty"`
 	WithoutRelayData uint64                 `protobuf:"varint,4,opt,name=without_relay_data,json=withoutRelayData,proto3" json:"without_relay_data,omitempty"`
-	PoolUsed         float64                `protobuf:"fixed64,5,opt,name=pool_used,json=poolUsed,proto3" json:"pool_used,omitempty"` // of its fullest pool, 0 to 1
-	Pools            []string               `protobuf:"bytes,6,rep,name=pools,proto3" json:"pools,omitempty"`                         // of delegated prefixes, at most 20
+	PoolUsed         float64                `protobuf:"fixed64,5,opt,name=pool_used,json=poolUsed,proto3" json:"pool_used,omitempty"` // of its fullest pool, or of all of its IPv4 pools together, 0 to 1
+	Pools            []string               `protobuf:"bytes,6,rep,name=pools,proto3" json:"pools,omitempty"`                         // of delegated prefixes, or ranges of IPv4 addresses; at most 20
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -1707,7 +1730,7 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\x12without_relay_data\x18\n" +
 	" \x01(\x04R\x10withoutRelayData\x128\n" +
 	"\aqueries\x18\v \x03(\v2\x1e.leasehold.admin.v1.RelayQueryR\aqueries\x12<\n" +
-	"\bproblems\x18\f \x03(\v2 .leasehold.admin.v1.RelayProblemR\bproblems\"\xcc\x05\n" +
+	"\bproblems\x18\f \x03(\v2 .leasehold.admin.v1.RelayProblemR\bproblems\"\xf0\x05\n" +
 	"\n" +
 	"RelayQuery\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
@@ -1729,14 +1752,15 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\x05trial\x18\x0f \x01(\bR\x05trial\x12\x1a\n" +
 	"\bstranger\x18\x10 \x01(\bR\bstranger\x12\x19\n" +
 	"\bdelay_ms\x18\x11 \x01(\x03R\adelayMs\x12&\n" +
-	"\x0fdata_missing_ms\x18\x12 \x01(\x03R\rdataMissingMs\"Q\n" +
+	"\x0fdata_missing_ms\x18\x12 \x01(\x03R\rdataMissingMs\x12\x12\n" +
+	"\x04ipv4\x18\x13 \x01(\bR\x04ipv4\"Q\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\b\n" +
 	"\x04BULK\x10\x01\x12\x10\n" +
 	"\fSUBSCRIPTION\x10\x02\x12\a\n" +
 	"\x03UDP\x10\x03\x12\x0e\n" +
 	"\n" +
-	"CONNECTION\x10\x04\"k\n" +
+	"CONNECTION\x10\x04\"{\n" +
 	"\x03End\x12\x13\n" +
 	"\x0fEND_UNSPECIFIED\x10\x00\x12\f\n" +
 	"\bCOMPLETE\x10\x01\x12\v\n" +
@@ -1744,11 +1768,13 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\aLIMITED\x10\x03\x12\v\n" +
 	"\aCUT_OFF\x10\x04\x12\r\n" +
 	"\tHANDSHAKE\x10\x05\x12\v\n" +
-	"\aRUNNING\x10\x06\"\xb7\x02\n" +
+	"\aRUNNING\x10\x06\x12\x0e\n" +
+	"\n" +
+	"UNANSWERED\x10\a\"\xc7\x02\n" +
 	"\fRelayProblem\x129\n" +
 	"\x04kind\x18\x01 \x01(\x0e2%.leasehold.admin.v1.RelayProblem.KindR\x04kind\x12\x19\n" +
 	"\bsince_ms\x18\x02 \x01(\x03R\asinceMs\x124\n" +
-	"\x05query\x18\x03 \x01(\v2\x1e.leasehold.admin.v1.RelayQueryR\x05query\"\x9a\x01\n" +
+	"\x05query\x18\x03 \x01(\v2\x1e.leasehold.admin.v1.RelayQueryR\x05query\"\xaa\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\v\n" +
 	"\aREFUSED\x10\x01\x12\t\n" +
@@ -1760,7 +1786,10 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\x06BEHIND\x10\x06\x12\x10\n" +
 	"\fDATA_MISSING\x10\a\x12\x16\n" +
 	"\x12RELAY_DATA_UNASKED\x10\b\x12\f\n" +
-	"\bSTRANGER\x10\t\"\xe5\x03\n" +
+	"\bSTRANGER\x10\t\x12\x0e\n" +
+	"\n" +
+	"UNANSWERED\x10\n" +
+	"\"\x9a\x04\n" +
 	"\vLeaseCounts\x12\x16\n" +
 	"\x06leases\x18\x01 \x01(\x04R\x06leases\x12,\n" +
 	"\x12without_relay_data\x18\x02 \x01(\x04R\x10withoutRelayData\x12;\n" +
@@ -1773,7 +1802,8 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\x05falls\x18\t \x03(\v2\x1d.leasehold.admin.v1.LeaseFallR\x05falls\x12\x1d\n" +
 	"\n" +
 	"counted_ms\x18\n" +
-	" \x01(\x03R\tcountedMs\"W\n" +
+	" \x01(\x03R\tcountedMs\x123\n" +
+	"\x04ipv4\x18\v \x01(\v2\x1f.leasehold.admin.v1.LeaseCountsR\x04ipv4\"W\n" +
 	"\fRelayIDCount\x12\x19\n" +
 	"\brelay_id\x18\x01 \x01(\fR\arelayId\x12\x16\n" +
 	"\x06leases\x18\x02 \x01(\x04R\x06leases\x12\x14\n" +
@@ -1861,19 +1891,20 @@ var file_admin_v1_relays_proto_depIdxs = []int32{
 	18, // 16: leasehold.admin.v1.LeaseCounts.relay_ids:type_name -> leasehold.admin.v1.RelayIDCount
 	20, // 17: leasehold.admin.v1.LeaseCounts.pools:type_name -> leasehold.admin.v1.PoolCount
 	21, // 18: leasehold.admin.v1.LeaseCounts.falls:type_name -> leasehold.admin.v1.LeaseFall
-	3,  // 19: leasehold.admin.v1.Relays.ListRelays:input_type -> leasehold.admin.v1.ListRelaysRequest
-	5,  // 20: leasehold.admin.v1.Relays.CountLeases:input_type -> leasehold.admin.v1.CountLeasesRequest
-	7,  // 21: leasehold.admin.v1.Relays.CountLinks:input_type -> leasehold.admin.v1.CountLinksRequest
-	9,  // 22: leasehold.admin.v1.Relays.ListRequestors:input_type -> leasehold.admin.v1.ListRequestorsRequest
-	4,  // 23: leasehold.admin.v1.Relays.ListRelays:output_type -> leasehold.admin.v1.ListRelaysResponse
-	6,  // 24: leasehold.admin.v1.Relays.CountLeases:output_type -> leasehold.admin.v1.CountLeasesResponse
-	8,  // 25: leasehold.admin.v1.Relays.CountLinks:output_type -> leasehold.admin.v1.CountLinksResponse
-	10, // 26: leasehold.admin.v1.Relays.ListRequestors:output_type -> leasehold.admin.v1.ListRequestorsResponse
-	23, // [23:27] is the sub-list for method output_type
-	19, // [19:23] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	17, // 19: leasehold.admin.v1.LeaseCounts.ipv4:type_name -> leasehold.admin.v1.LeaseCounts
+	3,  // 20: leasehold.admin.v1.Relays.ListRelays:input_type -> leasehold.admin.v1.ListRelaysRequest
+	5,  // 21: leasehold.admin.v1.Relays.CountLeases:input_type -> leasehold.admin.v1.CountLeasesRequest
+	7,  // 22: leasehold.admin.v1.Relays.CountLinks:input_type -> leasehold.admin.v1.CountLinksRequest
+	9,  // 23: leasehold.admin.v1.Relays.ListRequestors:input_type -> leasehold.admin.v1.ListRequestorsRequest
+	4,  // 24: leasehold.admin.v1.Relays.ListRelays:output_type -> leasehold.admin.v1.ListRelaysResponse
+	6,  // 25: leasehold.admin.v1.Relays.CountLeases:output_type -> leasehold.admin.v1.CountLeasesResponse
+	8,  // 26: leasehold.admin.v1.Relays.CountLinks:output_type -> leasehold.admin.v1.CountLinksResponse
+	10, // 27: leasehold.admin.v1.Relays.ListRequestors:output_type -> leasehold.admin.v1.ListRequestorsResponse
+	24, // [24:28] is the sub-list for method output_type
+	20, // [20:24] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_admin_v1_relays_proto_init() }

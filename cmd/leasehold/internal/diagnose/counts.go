@@ -46,7 +46,10 @@ func WithoutRelayData(c *adminv1.LeaseCounts) string {
 
 // NoSuchRelayID says why a query by a relay-id that no lease has finds nothing, in one or more lines.
 func NoSuchRelayID(c *adminv1.LeaseCounts) string {
-	if c.GetLeases() == 0 {
+	switch {
+	case c.GetLeases() == 0 && c.GetIpv4() != nil:
+		return "the cluster has no IPv6 leases"
+	case c.GetLeases() == 0:
 		return "the cluster has no leases"
 	}
 	lines := []string{"no lease has this relay-id"}

@@ -39,6 +39,11 @@ func relayRules() []Rule {
 		Means: "An answer by relay-id or link-address ended early, and no node has completed one for 10 s.", Effect: "The relay has no route for the customers that were not sent.",
 		Cure: "Make the relay ask again. If it reads slowly, raise bulk.data_timeout and bulk.max_view_age.",
 	}, {
+		ID: "relay-unanswered", About: Relay, Severity: Note, HiddenBy: []string{"no-quorum"},
+		Find:  byRelay(adminv1.RelayProblem_UNANSWERED, retryGrace, "%s gets no answer for some IPv4 addresses"),
+		Means: "Nodes leave DHCPv4 queries without an answer, because the cluster may have missed a lease. A finding about a source has the cause.", Effect: blocked,
+		Cure: "Look which source of IPv4 leases is in doubt, and start its agent:", Commands: []string{"leasehold sources"},
+	}, {
 		ID: "relay-empty", About: Relay, Severity: Warning, Alert: 5 * time.Minute, Find: byRelay(adminv1.RelayProblem_EMPTY, 0, "%s gets an empty answer"),
 		Means:  "A relay asks by a relay-id that no lease has, or only for links that are not known. It is a note if no lease can be the relay's.",
 		Effect: noRoutes,
@@ -69,7 +74,7 @@ func relayRules() []Rule {
 }
 
 // NeverAsked says what to do about a relay of which no query has arrived.
-const NeverAsked = "If the relay has tried, a firewall is the usual cause: open port 547, TCP and UDP, from the relay to every node. Also check which servers it asks."
+const NeverAsked = "If the relay has tried, a firewall is the usual cause: open port 547 (for DHCPv4: 67), TCP and UDP, from the relay to every node. Also check which servers it asks."
 
 // byRelay finds the relays that have had a problem of one kind for at least grace. title has a verb for the relay's name.
 func byRelay(kind adminv1.RelayProblem_Kind, grace time.Duration, title string) func(*adminv1.Overview) []*Finding {
@@ -84,6 +89,9 @@ func byRelay(kind adminv1.RelayProblem_Kind, grace time.Duration, title string) 
 			if unproven(report, r, p) {
 				f.Severity = Note
 			}
+			if p.GetQuery().GetIpv4() {
+				f.Effect = blocked
+			}
 			out = append(out, f)
 		}
 		return out
@@ -92,7 +100,7 @@ func byRelay(kind adminv1.RelayProblem_Kind, grace time.Duration, title string) 
 
 // unproven reports whether a problem may be no relay's, or may affect no customer.
 func unproven(report *adminv1.RelayReport, r *adminv1.Relay, p *adminv1.RelayProblem) bool {
-	counts := report.GetCounts()
+	counts := countsFor(report, p.GetQuery())
 	movesOn := p.GetKind() == adminv1.RelayProblem_CUT_OFF || p.GetKind() == adminv1.RelayProblem_GONE || p.GetKind() == adminv1.RelayProblem_LIMIT
 	switch q := p.GetQuery(); {
 	case movesOn && slices.ContainsFunc(report.GetNodes(), (*adminv1.RelayWitness).GetRuns): // that node may have answered it, as during an upgrade
@@ -128,6 +136,8 @@ func Evidence(report *adminv1.RelayReport, r *adminv1.Relay, p *adminv1.RelayPro
 	switch kind := p.GetKind(); {
 	case kind == adminv1.RelayProblem_DATA_MISSING:
 		text += fmt.Sprintf("\nit got DataMissing %s ago, and has sent no bulk query since", Span(milliseconds(report.GetNowMs()-p.GetSinceMs())))
+	case kind == adminv1.RelayProblem_EMPTY && q.GetIpv4():
+		text += "\n" + noSuchRelayID4(countsFor(report, q))
 	case kind == adminv1.RelayProblem_EMPTY && q.GetType() == "relay-id":
 		text += "\n" + NoSuchRelayID(report.GetCounts())
 	case kind == adminv1.RelayProblem_STRANGER && r.GetLeases() > 0:
@@ -139,7 +149,12 @@ func Evidence(report *adminv1.RelayReport, r *adminv1.Relay, p *adminv1.RelayPro
 // Asked says what a query asked for.
 func Asked(q *adminv1.RelayQuery) string {
 	text := strings.ToLower(q.GetKind().String())
-	if q.GetType() != "" {
+	if q.GetIpv4() {
+		text = "IPv4 " + text
+	}
+	if q.GetType() == "all" {
+		text += " for all"
+	} else if q.GetType() != "" {
 		text = strings.TrimSpace(text + " by " + q.GetType() + " " + q.GetValue())
 	}
 	if q.GetTrial() {
@@ -157,6 +172,8 @@ func Got(q *adminv1.RelayQuery) (text string) {
 		return "subscribed, delay " + Span(milliseconds(q.GetDelayMs()))
 	case adminv1.RelayQuery_LIMITED:
 		text = "refused at a limit"
+	case adminv1.RelayQuery_UNANSWERED:
+		text = "no answer: in doubt"
 	case adminv1.RelayQuery_HANDSHAKE:
 		text = "no TLS"
 	case adminv1.RelayQuery_CUT_OFF:
@@ -173,7 +190,7 @@ func Got(q *adminv1.RelayQuery) (text string) {
 func leases(n uint64) string { return binding.FormatCount(n, "lease", "leases") }
 
 func nobodyAllowed(o *adminv1.Overview) []*Finding {
-	if r := o.GetRelays(); r.GetNobodyAllowed() && r.GetCounts().GetLeases() > 0 {
+	if r := o.GetRelays(); r.GetNobodyAllowed() && r.GetCounts().GetLeases()+r.GetCounts().GetIpv4().GetLeases() > 0 {
 		return []*Finding{{Title: "No relay may ask", Evidence: "the policy has neither a relay nor a stanza"}}
 	}
 	return nil

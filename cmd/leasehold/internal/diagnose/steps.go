@@ -49,6 +49,9 @@ func failedBy(r *adminv1.Relay, findings []*Finding, ids ...string) (Step, bool)
 	for _, f := range findings {
 		concerns := f.GetAbout() == Cluster || f.GetAbout() == Relay && f.GetSubject() == r.GetName() ||
 			f.GetAbout() == Source && (len(r.GetSources()) == 0 || slices.Contains(r.GetSources(), f.GetSubject()))
+		if f.GetId() == "source-in-doubt" {
+			concerns = concerns && f.GetSeverity() != Note && slices.ContainsFunc(r.GetQueries(), (*adminv1.RelayQuery).GetIpv4)
+		}
 		if concerns && slices.Contains(ids, f.GetId()) {
 			return Step{State: Failed, Evidence: f.GetTitle() + ": " + f.GetEvidence(), Finding: f.GetId(), Cure: f.GetCure(), Commands: f.GetCommands()}, true
 		}
@@ -62,16 +65,26 @@ func ConcernsRelays(f *Finding) bool {
 }
 
 func leasesStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Finding) Step {
-	if step, ok := failedBy(r, findings, "source-unfed", "source-unreadable", "source-silent", "source-lagging", "leases-falling"); ok {
+	if step, ok := failedBy(r, findings, "source-unfed", "source-unreadable", "source-in-doubt", "source-silent", "source-lagging", "leases-falling"); ok {
 		return step
 	}
-	switch counts := report.GetCounts(); {
+	counts, none := report.GetCounts(), "the cluster has no leases"
+	all := counts.GetIpv4().GetLeases()
+	switch {
+	case AsksOnlyIPv4(r):
+		none = "the cluster has no IPv4 leases"
+	case all > 0 && len(r.GetQueries()) > 0 && !slices.ContainsFunc(r.GetQueries(), (*adminv1.RelayQuery).GetIpv4):
+		all, none = counts.GetLeases(), "the cluster has no IPv6 leases"
+	default:
+		all += counts.GetLeases()
+	}
+	switch {
 	case counts == nil:
 		return Step{State: Unknown, Evidence: "the node is still counting"}
-	case counts.GetLeases() == 0:
-		return Step{State: Failed, Evidence: "the cluster has no leases", Cure: "Start an agent beside the DHCP server.", Commands: []string{"leasehold sources"}}
+	case all == 0:
+		return Step{State: Failed, Evidence: none, Cure: "Start an agent beside the DHCP server.", Commands: []string{"leasehold sources"}}
 	case r.GetLeases() == 0:
-		return Step{State: Unknown, Evidence: "the cluster has " + leases(counts.GetLeases()) + ", but none with this relay's relay-id or address"}
+		return Step{State: Unknown, Evidence: "the cluster has " + leases(all) + ", but none with this relay's relay-id or address"}
 	}
 	text := fmt.Sprintf("%s, by its %s", leases(r.GetLeases()), r.GetMatchedBy())
 	if len(r.GetSources()) > 0 {
@@ -85,6 +98,8 @@ func relayDataStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Fi
 		return step
 	}
 	switch counts := report.GetCounts(); {
+	case AsksOnlyIPv4(r):
+		return option82Step(counts.GetIpv4())
 	case r.GetWithoutRelayData() >= minWithoutRelayData:
 		return failed("leases-no-relay-data", leases(r.GetWithoutRelayData())+" on its links have no relay data")
 	case counts.GetLeases() == 0:
@@ -151,7 +166,8 @@ func answerStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Findi
 	if step, ok := failedBy(r, findings, "no-quorum"); ok {
 		return step
 	}
-	if p := ProblemOf(r, adminv1.RelayProblem_CUT_OFF, adminv1.RelayProblem_EMPTY, adminv1.RelayProblem_GONE, adminv1.RelayProblem_DATA_MISSING, adminv1.RelayProblem_BEHIND); p != nil {
+	if p := ProblemOf(r, adminv1.RelayProblem_CUT_OFF, adminv1.RelayProblem_UNANSWERED, adminv1.RelayProblem_EMPTY,
+		adminv1.RelayProblem_GONE, adminv1.RelayProblem_DATA_MISSING, adminv1.RelayProblem_BEHIND); p != nil {
 		return failed(RuleOf(p.GetKind()), Evidence(report, r, p))
 	}
 	answers := slices.DeleteFunc(slices.Clone(r.GetQueries()), func(q *adminv1.RelayQuery) bool {

@@ -76,6 +76,8 @@ func countLeases(ctx context.Context, relayID []byte) (counts *adminv1.CountLeas
 func cause(q requestor.Query, c *adminv1.LeaseCounts) (text string) {
 	has := slices.ContainsFunc(c.GetRelayIds(), func(id *adminv1.RelayIDCount) bool { return bytes.Equal(id.GetRelayId(), q.RelayID) })
 	switch {
+	case c.GetLeases() == 0 && c.GetIpv4() != nil:
+		return ": the cluster has only IPv4 leases. To ask for them, add -4"
 	case c.GetLeases() == 0:
 		return ": the cluster has no leases. `leasehold sources` shows what feeds it"
 	case q.Type == dhcpv6.QueryByRelayID && has && q.LinkAddress.IsValid():

@@ -29,14 +29,17 @@ type seenAt struct {
 	path    int
 }
 
-type linkCount struct{ leases, withoutRelayData uint64 }
+type linkCount struct {
+	leases, withoutRelayData uint64
+	pooled                   uint64 // IPv4 leases in its pools
+}
 
 type poolCount struct {
 	leases uint64
 	used   float64 // of its address space
 }
 
-// census is the result of one walk over all leases. It never changes.
+// census is the result of one walk over all leases of a family. It never changes.
 type census struct {
 	change, linksChanged uint64 // of the state that was counted
 	at                   time.Time
@@ -52,6 +55,8 @@ type census struct {
 	byRelayID              map[string][]int // indexes of paths
 	byAddress              []seenAt         // sorted by address
 	falls                  []fall
+
+	ipv4 *census // in the census of IPv6: that of the same view
 }
 
 // walker counts leases. It allocates only for what it meets for the first time.
@@ -66,6 +71,32 @@ type walker struct {
 
 // takeCensus counts the leases in a view. It returns nil if ctx ends first.
 func takeCensus(ctx context.Context, view *store.View) *census {
+	c := countFamily(ctx, view, binding.IPv6)
+	if c == nil {
+		return nil
+	}
+	if c.ipv4 = countFamily(ctx, view, binding.IPv4); c.ipv4 == nil {
+		return nil
+	}
+	c.took += c.ipv4.took
+	return c
+}
+
+// of returns the census of one family; nil for a nil census.
+func (c *census) of(ipv4 bool) *census {
+	if c != nil && ipv4 {
+		return c.ipv4
+	}
+	return c
+}
+
+// ofLink returns the census that has the leases of a link.
+func (c *census) ofLink(id binding.LinkID) *census {
+	prefixes := c.table.Prefixes(id)
+	return c.of(len(prefixes) > 0 && prefixes[0].Addr().Is4())
+}
+
+func countFamily(ctx context.Context, view *store.View, family binding.Family) *census {
 	c := &census{
 		change: view.Change(), linksChanged: view.LinksChanged(), at: time.Now(), table: view.Links(),
 		sources: map[string]uint64{}, withoutRelayData: map[string]uint64{}, links: map[binding.LinkID]*linkCount{},
@@ -73,7 +104,7 @@ func takeCensus(ctx context.Context, view *store.View) *census {
 	}
 	w := walker{census: c, view: view, known: map[string]int{}}
 	var client binding.Client
-	for n, cursor := 0, view.Walk(binding.Query{}); cursor.Next(&client); n++ {
+	for n, cursor := 0, view.Walk(binding.Query{Family: family}); cursor.Next(&client); n++ {
 		if n%4096 == 0 && ctx.Err() != nil {
 			return nil
 		}
@@ -111,12 +142,19 @@ func (w *walker) count(id binding.LinkID, e *binding.Entry) {
 	if e.Kind == binding.PD {
 		w.countInPool(id, e.Prefix)
 	}
-	if len(e.Chain) == 0 {
+	var info []byte
+	if a := e.Prefix.Addr(); a.Is4() {
+		info = binding.ReadLease4(a, nil, e.Options).RelayAgentInfo
+		if slices.ContainsFunc(w.table.Pools(id), func(p netip.Prefix) bool { return p.Contains(a) }) {
+			on.pooled++
+		}
+	}
+	if len(e.Chain)+len(info) == 0 {
 		on.withoutRelayData++
 		w.bare[e.Source]++
 		return
 	}
-	w.countOnPath(id, e)
+	w.countOnPath(id, e, binding.SubOption(info, binding.SubOptionRelayID))
 }
 
 func (w *walker) countInPool(id binding.LinkID, prefix netip.Prefix) {
@@ -134,7 +172,8 @@ func (w *walker) countInPool(id binding.LinkID, prefix netip.Prefix) {
 	}
 }
 
-func (w *walker) countOnPath(id binding.LinkID, e *binding.Entry) {
+// countOnPath counts a lease that has relay data. An IPv4 lease has no chain, but may have relayID4.
+func (w *walker) countOnPath(id binding.LinkID, e *binding.Entry, relayID4 []byte) {
 	sender := e.Chain.Sender().As16()
 	w.key = append(binary.BigEndian.AppendUint64(w.key[:0], uint64(id)<<16|uint64(e.Source)), sender[:]...)
 	for level := range e.Chain.Levels {
@@ -145,7 +184,7 @@ func (w *walker) countOnPath(id binding.LinkID, e *binding.Entry) {
 	for relayID := range e.Chain.RelayIDs {
 		w.key = append(append(w.key, byte(len(relayID))), relayID...)
 	}
-	if len(w.key) == bare {
+	if w.key = append(w.key, relayID4...); len(w.key) == bare {
 		w.withoutRelayID++
 	}
 	i, ok := w.known[string(w.key)]
@@ -153,7 +192,9 @@ func (w *walker) countOnPath(id binding.LinkID, e *binding.Entry) {
 		if len(w.paths) == maxPaths {
 			return
 		}
-		i = w.addPath(id, e)
+		if i = w.addPath(id, e); len(relayID4) > 0 {
+			w.byRelayID[string(relayID4)] = append(w.byRelayID[string(relayID4)], i)
+		}
 	}
 	w.paths[i].leases++
 }

@@ -27,9 +27,9 @@ const (
 
 // counter keeps the newest census. It walks only when somebody asks and the leases have changed.
 type counter struct {
-	view   func() *store.View
-	wanted chan struct{} // one token: run is to walk
-	peaks  []peak        // of run
+	view             func() *store.View
+	wanted           chan struct{} // one token: run is to walk
+	peaks, peaksIPv4 peaks         // of run
 
 	mu     sync.Mutex
 	newest *census
@@ -55,7 +55,8 @@ func (c *counter) run(ctx context.Context) {
 		if counted == nil {
 			return
 		}
-		c.compare(last, counted)
+		c.peaks.compare(last, counted)
+		c.peaksIPv4.compare(last.of(true), counted.ipv4)
 		last = counted
 		c.mu.Lock()
 		close(c.next)
@@ -108,6 +109,9 @@ type peak struct {
 	leases      map[holder]uint64
 }
 
+// peaks are those of fallWindow, the oldest first.
+type peaks struct{ peaks []peak }
+
 // fall says that a holder has lost many leases.
 type fall struct {
 	holder
@@ -129,7 +133,7 @@ func (c *census) holders() map[holder]uint64 {
 
 // compare finds the falls of a new census. Leases that have passed to another source or relay are not lost, so the cluster as a whole must
 // have lost at least half as many.
-func (c *counter) compare(last, counted *census) {
+func (c *peaks) compare(last, counted *census) {
 	if last == nil {
 		return
 	}
@@ -191,6 +195,9 @@ func (c *census) summary(owners map[string]string, like []byte, now time.Time) *
 		if now.Before(f.until) {
 			out.Falls = append(out.Falls, &adminv1.LeaseFall{Source: f.source, RelayId: []byte(f.relayID), Relay: owners[f.relayID], Before: f.before, Now: f.now})
 		}
+	}
+	if four := c.ipv4.summary(owners, like, now); four.GetLeases() > 0 || len(four.GetFalls()) > 0 {
+		out.Ipv4, out.Falls, four.Falls = four, append(out.Falls, four.Falls...), nil
 	}
 	out.RelayIds, out.Pools, out.Falls = first(out.RelayIds, maxListed), first(out.Pools, maxListed), first(out.Falls, maxListed)
 	return out

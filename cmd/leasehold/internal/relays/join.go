@@ -101,44 +101,70 @@ func ownQueries(queries []*adminv1.RelayQuery) []*adminv1.RelayQuery {
 	return slices.DeleteFunc(slices.Clone(queries), (*adminv1.RelayQuery).GetTrial)
 }
 
-// match finds the leases of a relay: by its relay-id, else by its addresses in their relay data, else by the links that it asks for.
+// ofFamily returns the queries of DHCPv4, or the others. What one family gets says nothing about the other.
+func ofFamily(queries []*adminv1.RelayQuery, ipv4 bool) []*adminv1.RelayQuery {
+	other := func(q *adminv1.RelayQuery) bool { return q.GetIpv4() != ipv4 }
+	if !slices.ContainsFunc(queries, other) {
+		return queries
+	}
+	return slices.DeleteFunc(slices.Clone(queries), other)
+}
+
+// match finds the leases of a relay, in each family.
 func (j *joined) match(x *relay) {
-	queries, c := ownQueries(x.Queries), j.census
-	if i := slices.IndexFunc(queries, func(q *adminv1.RelayQuery) bool { return q.GetType() == byRelayID }); i >= 0 && len(x.RelayId) == 0 {
-		x.RelayId, _ = binding.ParseHex(queries[i].GetValue()) // a malformed query has none
+	configured := x.RelayId
+	for _, ipv4 := range []bool{false, true} {
+		queries, id := ofFamily(ownQueries(x.Queries), ipv4), configured
+		if i := slices.IndexFunc(queries, func(q *adminv1.RelayQuery) bool { return q.GetType() == byRelayID }); i >= 0 && (len(id) == 0 || ipv4) {
+			id, _ = binding.ParseHex(queries[i].GetValue()) // a malformed query has none
+		}
+		if len(x.RelayId) == 0 {
+			x.RelayId = id
+		}
+		if j.census != nil {
+			x.matchIn(j.census.of(ipv4), ipv4, id, queries)
+		}
 	}
-	if c == nil {
-		return
-	}
-	paths, by := c.byRelayID[string(x.RelayId)], byRelayID
+	slices.Sort(x.Sources)
+}
+
+// matchIn adds the relay's leases of one family: by its relay-id, else by its addresses in their relay data, else by the links that it asks
+// for. IPv4 leases do not have their relay's address, but a relay that asks for them has an address on each of its links, as giaddr.
+func (x *relay) matchIn(c *census, ipv4 bool, relayID []byte, queries []*adminv1.RelayQuery) {
+	paths, by := c.byRelayID[string(relayID)], byRelayID
 	if len(paths) == 0 {
 		paths, by = c.through(x.prefixes), byAddress
 	}
-	x.Leases = c.on(paths)
+	var links []binding.LinkID
+	leases := c.on(paths)
 	for _, i := range paths {
-		x.links = append(x.links, c.paths[i].link)
+		links = append(links, c.paths[i].link)
 		if !slices.Contains(x.Sources, c.paths[i].source) {
 			x.Sources = append(x.Sources, c.paths[i].source)
 		}
 	}
 	for _, q := range queries {
 		if a, err := netip.ParseAddr(q.GetValue()); len(paths) == 0 && q.GetType() == byLink && err == nil {
-			x.links, by = append(x.links, c.selected(a)...), "link"
+			links, by = append(links, c.selected(a)...), "link"
 		}
 	}
-	slices.Sort(x.Sources)
-	slices.Sort(x.links)
-	x.links = slices.Compact(x.links)
-	for _, id := range x.links {
-		if on := c.links[id]; on != nil {
+	for _, p := range x.prefixes {
+		if ipv4 && len(paths) == 0 && len(queries) > 0 && p.Addr().Is4() {
+			links, by = slices.AppendSeq(links, c.table.Containing(p.Addr())), "link"
+		}
+	}
+	slices.Sort(links)
+	for _, id := range slices.Compact(links) {
+		on := cmp.Or(c.links[id], &linkCount{})
+		if x.links = append(x.links, id); !ipv4 { // many DHCPv4 relays send no option 82
 			x.WithoutRelayData += on.withoutRelayData
-			if len(paths) == 0 {
-				x.Leases += on.leases
-			}
+		}
+		if len(paths) == 0 {
+			leases += on.leases
 		}
 	}
-	if x.Leases > 0 {
-		x.MatchedBy = by
+	if x.Leases += leases; leases > 0 {
+		x.MatchedBy = cmp.Or(x.MatchedBy, by)
 	}
 }
 
@@ -166,7 +192,7 @@ func (j *joined) report() *adminv1.RelayReport {
 			if q.GetEnd() == adminv1.RelayQuery_RUNNING {
 				out.Subscriptions++
 			}
-			if (q.GetType() == byRelayID || q.GetType() == byRemoteID) && !q.GetTrial() && !x.Stranger {
+			if (q.GetType() == byRelayID || q.GetType() == byRemoteID) && !q.GetTrial() && !x.Stranger && !q.GetIpv4() {
 				out.AskedByRelayData = true
 			}
 		}

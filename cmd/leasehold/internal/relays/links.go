@@ -3,6 +3,8 @@ package relays
 import (
 	"cmp"
 	"context"
+	"math"
+	"net/netip"
 	"slices"
 
 	"google.golang.org/grpc"
@@ -21,16 +23,19 @@ func (c *census) linkCount(id binding.LinkID) *adminv1.LinkCount {
 		return nil
 	}
 	l := &adminv1.LinkCount{Prefix: prefixes[0].String(), Labels: first(c.table.Labels(id), maxListed)}
-	if on := c.links[id]; on != nil {
-		l.Leases, l.WithoutRelayData = on.leases, on.withoutRelayData
-	}
-	for _, pool := range c.table.Pools(id) {
-		if len(l.Pools) < maxListed {
-			l.Pools = append(l.Pools, pool.String())
-		}
+	on, pools, addresses := cmp.Or(c.ofLink(id).links[id], &linkCount{}), c.table.Pools(id), 0.0
+	l.Leases, l.WithoutRelayData, l.Pools = on.leases, on.withoutRelayData, first(binding.FormatPools(pools), maxListed)
+	var counted netip.Prefix
+	for _, pool := range pools {
 		if p := c.pools[pool]; p != nil {
 			l.PoolUsed = max(l.PoolUsed, min(p.used, 1))
 		}
+		if pool.Addr().Is4() && !counted.Overlaps(pool) { // they are sorted, and those of two servers may overlap
+			counted, addresses = pool, addresses+math.Ldexp(1, 32-pool.Bits())
+		}
+	}
+	if on.pooled > 0 {
+		l.PoolUsed = min(float64(on.pooled)/addresses, 1)
 	}
 	return l
 }

@@ -33,7 +33,7 @@ type QueryObject struct {
 	Kind     string `json:"kind"` // bulk, subscription, udp or connection
 	Type     string `json:"type"`
 	Value    string `json:"value"`
-	End      string `json:"end"` // complete, refused, limited, cut-off, handshake or running
+	End      string `json:"end"` // complete, refused, limited, cut-off, handshake, running or unanswered
 	Status   string `json:"status"`
 	Reason   string `json:"reason,omitempty"`
 	Leases   uint64 `json:"leases"`
@@ -41,6 +41,7 @@ type QueryObject struct {
 	TookMS   int64  `json:"took_ms"`
 	DelayMS  int64  `json:"delay_ms,omitempty"`
 	Trial    bool   `json:"trial,omitempty"`
+	IPv4     bool   `json:"ipv4,omitempty"`
 }
 
 func objectOf(r *adminv1.Relay, steps []diagnose.Step) Object {
@@ -56,7 +57,7 @@ func objectOf(r *adminv1.Relay, steps []diagnose.Step) Object {
 			Time: q.GetLastMs() / 1000, First: q.GetFirstMs() / 1000, Count: q.GetCount(), Node: q.GetNode(), From: q.GetFrom(),
 			Kind: strings.ToLower(q.GetKind().String()), Type: q.GetType(), Value: q.GetValue(), End: strings.ReplaceAll(strings.ToLower(q.GetEnd().String()), "_", "-"),
 			Status: q.GetStatus(), Reason: q.GetReason(), Leases: q.GetLeases(), Complete: q.GetEnd() == adminv1.RelayQuery_COMPLETE,
-			TookMS: q.GetTookUs() / 1000, DelayMS: q.GetDelayMs(), Trial: q.GetTrial(),
+			TookMS: q.GetTookUs() / 1000, DelayMS: q.GetDelayMs(), Trial: q.GetTrial(), IPv4: q.GetIpv4(),
 		})
 	}
 	return o

@@ -64,7 +64,7 @@ func trouble(r *adminv1.Relay) string {
 	case r.GetStranger():
 		return "not in the policy"
 	case len(r.GetQueries()) == 0:
-		all = append(all, "never asked: is port 547 open?")
+		all = append(all, "never asked: is port "+diagnose.Port(r)+" open?")
 	}
 	for _, p := range r.GetProblems() {
 		switch kind := p.GetKind(); {
@@ -88,18 +88,14 @@ func printCounts(w io.Writer, c *adminv1.LeaseCounts) error {
 		fmt.Fprintln(w, "The node is still counting the leases.")
 		return nil
 	}
-	var rows [][]string
-	for _, id := range c.GetRelayIds() {
-		rows = append(rows, []string{binding.FormatDUID(id.GetRelayId()), fmt.Sprint(id.GetLeases()), cmp.Or(id.GetRelay(), "-")})
+	if err := cmp.Or(printRelayIDs(w, c, "RELAY-ID IN LEASES"), printRelayIDs(w, c.GetIpv4(), "RELAY-ID IN IPV4 LEASES")); err != nil {
+		return err
 	}
-	if len(rows) > 0 {
-		if err := cli.PrintTable(w, []string{"RELAY-ID IN LEASES", "LEASES", "RELAY"}, rows); err != nil {
-			return err
+	if four := c.GetIpv4(); four != nil {
+		if fmt.Fprintf(w, "%s.\n", diagnose.WithoutOption82(four)); c.GetLeases() == 0 {
+			return nil
 		}
-		if more := int(c.GetRelayIdCount()) - len(rows); more > 0 {
-			fmt.Fprintf(w, "and %d more\n", more)
-		}
-		fmt.Fprintln(w)
+		fmt.Fprint(w, "IPv6: ")
 	}
 	if c.GetWithoutRelayId() > 0 {
 		fmt.Fprintf(w, "%d of %d leases came through a relay that sends no relay-id.\n", c.GetWithoutRelayId(), c.GetLeases())
@@ -108,15 +104,35 @@ func printCounts(w io.Writer, c *adminv1.LeaseCounts) error {
 	return err
 }
 
+func printRelayIDs(w io.Writer, c *adminv1.LeaseCounts, title string) error {
+	var rows [][]string
+	for _, id := range c.GetRelayIds() {
+		rows = append(rows, []string{binding.FormatDUID(id.GetRelayId()), fmt.Sprint(id.GetLeases()), cmp.Or(id.GetRelay(), "-")})
+	}
+	if len(rows) == 0 {
+		return nil
+	}
+	err := cli.PrintTable(w, []string{title, "LEASES", "RELAY"}, rows)
+	if more := int(c.GetRelayIdCount()) - len(rows); more > 0 {
+		fmt.Fprintf(w, "and %d more\n", more)
+	}
+	fmt.Fprintln(w)
+	return err
+}
+
 func printOne(w io.Writer, report *adminv1.RelayReport, r *adminv1.Relay, steps []diagnose.Step) error {
 	cause := slices.IndexFunc(steps, func(s diagnose.Step) bool { return s.State == diagnose.Failed })
 	if cause >= 0 {
 		cli.Fprintf(w, "%s: step %d fails [%s]\n", r.GetName(), cause+1, cmp.Or(steps[cause].Finding, steps[cause].ID))
 	} else {
-		cli.Fprintf(w, "%s: no step fails. The nodes know what they sent, not whether the relay made routes from it.\n", r.GetName())
+		unknown := "whether the relay made routes from it"
+		if diagnose.AsksOnlyIPv4(r) {
+			unknown = "what the relay did with it"
+		}
+		cli.Fprintf(w, "%s: no step fails. The nodes know what they sent, not %s.\n", r.GetName(), unknown)
 		if len(r.GetQueries()) > 0 {
-			fmt.Fprintf(w, "Its last query came %s ago. If it has asked since, as after a restart, that query has not arrived: look for a firewall on port 547.\n",
-				ago(report, r.GetQueries()[0].GetLastMs()))
+			fmt.Fprintf(w, "Its last query came %s ago. If it has asked since, as after a restart, that query has not arrived: look for a firewall on port %s.\n",
+				ago(report, r.GetQueries()[0].GetLastMs()), diagnose.Port(r))
 		}
 	}
 	cli.Fprintf(w, "address %s, relay-id %s\n\n", strings.Join(r.GetAddresses(), ", "), cmp.Or(binding.FormatDUID(r.GetRelayId()), "not known"))

@@ -22,13 +22,16 @@ const (
 	slack = 5 * time.Second
 	// minDelay is the least delay of a subscription that is a problem.
 	minDelay = time.Second
+	// A DHCPv4 requestor repeats a query without an answer at least this often (RFC 4388 6.6).
+	retryIPv4 = 70 * time.Second
 )
 
 // problems returns the newest failure of each kind that nothing has made good.
 func (j *joined) problems(x *relay) (out []*adminv1.RelayProblem) {
 	queries := ownQueries(x.Queries)
+	families := map[bool][]*adminv1.RelayQuery{false: ofFamily(queries, false), true: ofFamily(queries, true)}
 	for _, q := range queries {
-		kind, since := j.problem(x, q, queries)
+		kind, since := j.problem(x, q, families[q.GetIpv4()])
 		if q.GetKind() != adminv1.RelayQuery_UDP { // anybody can send a datagram: it must not hide what a connection proves
 			out = slices.DeleteFunc(out, func(p *adminv1.RelayProblem) bool {
 				return p.GetKind() == kind && p.GetQuery().GetKind() == adminv1.RelayQuery_UDP
@@ -55,7 +58,7 @@ func (j *joined) problem(x *relay, q *adminv1.RelayQuery, all []*adminv1.RelayQu
 		return 0, 0
 	case end == adminv1.RelayQuery_RUNNING:
 		return j.problemOfSubscription(q, all)
-	case end == adminv1.RelayQuery_COMPLETE && q.GetLeases() > 0 && lists(q) && !q.GetRelayData() && !q.GetTrial():
+	case end == adminv1.RelayQuery_COMPLETE && q.GetLeases() > 0 && lists(q) && !q.GetRelayData() && !q.GetTrial() && !q.GetIpv4():
 		if !slices.ContainsFunc(all, func(o *adminv1.RelayQuery) bool { return o.GetRelayData() && o.GetLastMs() >= q.GetLastMs() }) {
 			return adminv1.RelayProblem_RELAY_DATA_UNASKED, q.GetFirstMs()
 		}
@@ -95,6 +98,8 @@ func answered(q *adminv1.RelayQuery) bool {
 // failure returns what went wrong with a query that has ended; 0 if nothing did.
 func (j *joined) failure(q *adminv1.RelayQuery) adminv1.RelayProblem_Kind {
 	switch end := q.GetEnd(); {
+	case end == adminv1.RelayQuery_UNANSWERED:
+		return adminv1.RelayProblem_UNANSWERED
 	case end == adminv1.RelayQuery_LIMITED:
 		return adminv1.RelayProblem_LIMIT
 	case end == adminv1.RelayQuery_CUT_OFF && q.GetKind() == adminv1.RelayQuery_SUBSCRIPTION:
@@ -117,7 +122,7 @@ func (j *joined) selectsNothing(q *adminv1.RelayQuery) bool {
 	switch q.GetType() {
 	case byRelayID:
 		id, err := binding.ParseHex(q.GetValue())
-		return err == nil && len(j.census.byRelayID[string(id)]) == 0
+		return err == nil && len(j.census.of(q.GetIpv4()).byRelayID[string(id)]) == 0
 	case byLink:
 		a, err := netip.ParseAddr(q.GetValue())
 		return err == nil && len(j.census.selected(a)) == 0
@@ -146,6 +151,8 @@ func makesGood(o, q *adminv1.RelayQuery, kind adminv1.RelayProblem_Kind) bool {
 		return runs || subscribed && later
 	case q.GetKind() == adminv1.RelayQuery_CONNECTION:
 		return later && o.GetKind() != adminv1.RelayQuery_UDP
+	case q.GetKind() == adminv1.RelayQuery_UDP && q.GetIpv4() && kind != adminv1.RelayProblem_LIMIT: // it may concern only some of its subnets, which ask less often
+		return o.GetKind() == q.GetKind() && o.GetLastMs() > q.GetLastMs()+retryIPv4.Milliseconds()
 	case q.GetKind() == adminv1.RelayQuery_UDP && kind == adminv1.RelayProblem_LIMIT: // some pass, while others are dropped
 		return o.GetKind() == q.GetKind() && o.GetLastMs() > q.GetLastMs()+time.Second.Milliseconds()
 	}

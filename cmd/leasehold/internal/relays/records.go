@@ -19,6 +19,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
+	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/querylog"
 )
 
@@ -29,6 +30,8 @@ const (
 	byRelayID  = "relay-id"
 	byLink     = "link-address"
 	byRemoteID = "remote-id"
+	byMAC      = "mac"
+	forAll     = "all"
 )
 
 // ownRequestors returns what this node remembers.
@@ -53,7 +56,7 @@ func (s *Service) ownRequestors(brief bool) (out []*adminv1.Requestor) {
 func queryOf(o *querylog.Outcome) *adminv1.RelayQuery {
 	q := &adminv1.RelayQuery{
 		Kind: adminv1.RelayQuery_Kind(o.Kind), End: adminv1.RelayQuery_End(o.End), // both have the same numbers
-		Reason: strings.ToValidUTF8(o.Reason, "?"), Leases: o.Leases, Count: o.Count, RelayData: o.RelayData, Trial: o.Trial,
+		Reason: strings.ToValidUTF8(o.Reason, "?"), Leases: o.Leases, Count: o.Count, RelayData: o.RelayData, Trial: o.Trial, Ipv4: o.IPv4,
 		FirstMs: o.First.UnixMilli(), LastMs: o.Last.UnixMilli(), TookUs: o.Took.Microseconds(), DelayMs: o.Delay.Milliseconds(),
 	}
 	if o.Status != dhcpv6.StatusSuccess || o.End == querylog.Complete || o.End == querylog.Running {
@@ -75,6 +78,10 @@ func queryOf(o *querylog.Outcome) *adminv1.RelayQuery {
 		q.Type = byRelayID
 	case dhcpv6.QueryByRemoteID:
 		q.Type = byRemoteID
+	case leasequery.QueryByMAC:
+		q.Type = byMAC
+	case leasequery.QueryForAll:
+		q.Type = forAll
 	case dhcpv6.QueryByLinkAddress:
 		q.Type = byLink
 		if o.Link.IsValid() {
@@ -85,7 +92,9 @@ func queryOf(o *querylog.Outcome) *adminv1.RelayQuery {
 }
 
 // lists reports whether a query is one by which a relay gets all of its leases. The others are about one customer.
-func lists(q *adminv1.RelayQuery) bool { return q.GetType() == byRelayID || q.GetType() == byLink }
+func lists(q *adminv1.RelayQuery) bool {
+	return q.GetType() == byRelayID || q.GetType() == byLink || q.GetType() == forAll
+}
 
 // HideCustomer removes from a query what it says about a customer.
 func HideCustomer(q *adminv1.RelayQuery) {

@@ -54,7 +54,7 @@ func verdictOf(o *adminv1.Overview) verdict {
 		return newVerdict(unknown, "A node is restarting", "The others answer its relays. If it does not come back within a minute, that becomes a warning.")
 	case o.GetSources().GetAgentsMissing() != "" || report.GetCounts() == nil:
 		return newVerdict(unknown, "Not everything is known yet", "The leases are being counted, or the leader has not said how the agents are.")
-	case report.GetCounts().GetLeases() == 0:
+	case report.GetCounts().GetLeases()+report.GetCounts().GetIpv4().GetLeases() == 0:
 		return newVerdict(unknown, "The cluster has no leases yet", "The nodes are ready. Start an agent beside your DHCP server: leasehold feed.")
 	case report.GetRelays() == report.GetNeverAsked():
 		return newVerdict(unknown, "No relay has asked yet", "Nodes and sources are well. Whether relays reach the nodes is not known.")

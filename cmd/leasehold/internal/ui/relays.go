@@ -45,7 +45,8 @@ func firstFailed(steps []diagnose.Step) int {
 
 // failure says a step that has failed.
 func failure(s diagnose.Step) string {
-	byFinding := map[string]string{"relay-empty": "gets no leases", "relay-gone": "is no longer subscribed", "relay-limit": "is refused at a limit", "no-quorum": "gets no answer"}
+	byFinding := map[string]string{"relay-empty": "gets no leases", "relay-gone": "is no longer subscribed", "relay-limit": "is refused at a limit", "no-quorum": "gets no answer",
+		"relay-unanswered": "gets no answer for some IPv4 addresses"}
 	return cmp.Or(byFinding[s.Finding], map[string]string{"leases": "may miss leases", "relay-data": "lacks relay data", "reaches": "has never asked", "allowed": "is refused", "answer": "gets no whole answer"}[s.ID])
 }
 
@@ -158,7 +159,7 @@ func relayPage(r *request, report *adminv1.RelayReport, x *adminv1.Relay) *page 
 		p.Steps = append(p.Steps, shown)
 	}
 	if firstFailed(steps) < 0 {
-		lead += " Nodes know what they sent, not whether it made routes from it. If it has asked since its last query below, look for a firewall on port 547."
+		lead += " Nodes know what they sent, not whether it made routes from it. If it has asked since its last query below, look for a firewall on port " + diagnose.Port(x) + "."
 	}
 	p.Verdict = newVerdict(is, x.GetName()+" "+how, lead)
 	id := binding.FormatDUID(x.GetRelayId())

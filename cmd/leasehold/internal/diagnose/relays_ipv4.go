@@ -1,0 +1,72 @@
+package diagnose
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// blocked is the effect on a relay that gets no answer about IPv4 leases.
+const blocked = "The relay cannot verify its hosts' IPv4 addresses, and may drop their packets until they renew."
+
+// AsksOnlyIPv4 reports whether a relay has sent queries of DHCPv4, and no others. Its addresses do not show that: over TCP, DHCPv6 queries
+// can come from IPv4 addresses.
+func AsksOnlyIPv4(r *adminv1.Relay) bool {
+	return len(r.GetQueries()) > 0 && !slices.ContainsFunc(r.GetQueries(), func(q *adminv1.RelayQuery) bool { return !q.GetIpv4() })
+}
+
+// Port names the ports at which a relay asks, or probably would.
+func Port(r *adminv1.Relay) string {
+	ipv4, ipv6 := false, false
+	for _, q := range r.GetQueries() {
+		ipv4, ipv6 = ipv4 || q.GetIpv4(), ipv6 || !q.GetIpv4()
+	}
+	for _, s := range r.GetAddresses() {
+		s, _, _ = strings.Cut(s, "/")
+		if a, _ := netip.ParseAddr(s); len(r.GetQueries()) == 0 && !a.IsLoopback() {
+			ipv4, ipv6 = ipv4 || a.Is4(), ipv6 || a.Is6()
+		}
+	}
+	switch {
+	case ipv4 && ipv6:
+		return "547 and 67"
+	case ipv4:
+		return "67"
+	}
+	return "547"
+}
+
+// WithoutOption82 says how many IPv4 leases have no relay data.
+func WithoutOption82(c *adminv1.LeaseCounts) string {
+	return fmt.Sprintf("%d of %s have no option 82", c.GetWithoutRelayData(), strings.Replace(leases(c.GetLeases()), " lease", " IPv4 lease", 1))
+}
+
+// countsFor returns the counts of the leases that a query is about.
+func countsFor(report *adminv1.RelayReport, q *adminv1.RelayQuery) *adminv1.LeaseCounts {
+	if q.GetIpv4() {
+		return report.GetCounts().GetIpv4()
+	}
+	return report.GetCounts()
+}
+
+// option82Step is relayDataStep for DHCPv4. It never fails: many relays send no option 82, and need none.
+func option82Step(counts *adminv1.LeaseCounts) Step {
+	switch {
+	case counts.GetLeases() == 0:
+		return Step{State: Unknown}
+	case counts.GetWithoutRelayData() == 0:
+		return Step{State: Passed, Evidence: "option 82, for all IPv4 leases"}
+	}
+	return Step{State: Unknown, Evidence: WithoutOption82(counts)}
+}
+
+// noSuchRelayID4 is NoSuchRelayID for DHCPv4.
+func noSuchRelayID4(c *adminv1.LeaseCounts) string {
+	if c.GetLeases() == 0 {
+		return "the cluster has no IPv4 leases"
+	}
+	return strings.NewReplacer("option 53", "sub-option 12", "no lease", "no IPv4 lease", "relay data", "option 82").Replace(NoSuchRelayID(c))
+}

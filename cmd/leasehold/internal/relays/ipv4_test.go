@@ -1,0 +1,93 @@
+package relays
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+	"github.com/leasehold/leasehold/protocol/dhcpv6"
+	"github.com/leasehold/leasehold/protocol/leasequery"
+	"github.com/leasehold/leasehold/protocol/querylog"
+)
+
+// onlyIPv4 counts 16 leases on a link with a relay and a pool of 32 addresses. 4 have the relay-id "bng", and the others no option 82.
+func onlyIPv4(t *testing.T) *census {
+	pools, _ := binding.AppendPool(nil, "198.51.100.10-198.51.100.41")
+	changes := []binding.Change{{Event: binding.DefineLink, Link: &binding.Link{
+		Label: "cable", Prefixes: []netip.Prefix{netip.MustParsePrefix("198.51.100.0/24")}, Relays: []netip.Addr{netip.MustParseAddr("198.51.100.1")}, Pools: pools,
+	}}}
+	for i := range byte(16) {
+		l, c := binding.Lease4{Address: netip.AddrFrom4([4]byte{198, 51, 100, 10 + i}), ClientID: []byte{i}}, binding.Change{Event: binding.Upsert}
+		if i < 4 {
+			l.RelayAgentInfo = []byte("\x0c\x03bng")
+		}
+		l.Fill(&c.Binding, nil)
+		c.Binding.Valid, c.Binding.LastTransaction = 3600, 1000
+		changes = append(changes, c)
+	}
+	s := store.New()
+	s.SetLevel(9)
+	s.Apply(store.Batch{Index: 1, Clock: 1000, Source: "kea4", Changes: changes})
+	view := s.View()
+	defer view.Release()
+	return takeCensus(t.Context(), view)
+}
+
+func TestRelaysThatAskForIPv4(t *testing.T) {
+	now, c := time.Now(), onlyIPv4(t)
+	outcome := func(kind querylog.Kind, by dhcpv6.QueryType, value string, end querylog.End, leases uint64, ago time.Duration) querylog.Outcome {
+		return querylog.Outcome{Query: querylog.Query{Kind: kind, Type: by, Value: []byte(value), IPv4: true}, End: end, Leases: leases, Count: 1, First: now.Add(-ago), Last: now.Add(-ago)}
+	}
+	answered, silence := outcome(querylog.UDP, dhcpv6.QueryByAddress, "", querylog.Complete, 1, 0), outcome(querylog.UDP, dhcpv6.QueryByAddress, "", querylog.Unanswered, 0, time.Minute)
+	refused6 := outcome(querylog.Bulk, dhcpv6.QueryByClientID, "x", querylog.Refused, 0, time.Minute)
+	refused6.IPv4 = false
+	for name, tc := range map[string]struct {
+		outcomes []querylog.Outcome
+		leases   uint64
+		findings string
+		step     string // the first that fails
+		printed  string
+	}{
+		"by address":          {[]querylog.Outcome{answered}, 16, "", "", "IPv4 udp by address"},
+		"by its relay-id":     {[]querylog.Outcome{outcome(querylog.Bulk, dhcpv6.QueryByRelayID, "bng", querylog.Complete, 4, 0)}, 4, "", "", "12 of 16 IPv4 leases have no option 82"},
+		"for all":             {[]querylog.Outcome{outcome(querylog.Bulk, leasequery.QueryForAll, "", querylog.Complete, 16, 0)}, 16, "", "", "IPv4 bulk for all"},
+		"by another relay-id": {[]querylog.Outcome{outcome(querylog.Bulk, dhcpv6.QueryByRelayID, "x", querylog.Complete, 0, 0)}, 16, "relay-empty", "answer", "no lease has this relay-id"},
+		"in doubt":            {[]querylog.Outcome{answered, silence}, 16, "relay-unanswered", "answer", "relay-unanswered"},
+		"no longer in doubt":  {[]querylog.Outcome{answered, outcome(querylog.UDP, leasequery.QueryByMAC, "", querylog.Unanswered, 0, 2*time.Minute)}, 16, "", "", "cmts"},
+		"refused for IPv6":    {[]querylog.Outcome{outcome(querylog.Bulk, leasequery.QueryByMAC, "m", querylog.Complete, 1, 0), refused6}, 16, "relay-refused", "allowed", "relay-refused"},
+	} {
+		asked := &adminv1.Requestor{Address: "198.51.100.1", Allowed: true}
+		for i := range tc.outcomes {
+			asked.Queries = append(asked.Queries, queryOf(&tc.outcomes[i]))
+		}
+		j := join(newRoster(config.Policy{Relays: []config.Relay{{Name: "cmts", Addresses: []string{asked.Address}}}}, &leasequery.Policy{}), memory{requestors: []*adminv1.Requestor{asked}}, c, now)
+		report, relay := j.report(), j.list("cmts")[0]
+		var ids []string
+		for _, f := range diagnose.Find(&adminv1.Overview{Relays: report}) {
+			if id := f.GetId(); strings.HasPrefix(id, "relay-") || strings.HasPrefix(id, "leases-") || id == "pool-full" {
+				ids = append(ids, id)
+			}
+		}
+		steps, failed := diagnose.Steps(report, relay, nil), ""
+		if i := slices.IndexFunc(steps, func(s diagnose.Step) bool { return s.State == diagnose.Failed }); i >= 0 {
+			failed = steps[i].ID
+		}
+		var printed strings.Builder
+		if err := printAll(&printed, report, []*adminv1.Relay{relay}); err != nil {
+			t.Fatal(err)
+		}
+		if relay.GetLeases() != tc.leases || strings.Join(ids, " ") != tc.findings || failed != tc.step || !strings.Contains(printed.String(), tc.printed) {
+			t.Errorf("%s: %d leases, findings %q, failed step %q; want %d, %q, %q, and %q in\n%s", name, relay.GetLeases(), ids, failed, tc.leases, tc.findings, tc.step, tc.printed, &printed)
+		}
+		if l := relay.GetLinks()[0]; l.GetLeases() != 16 || l.GetPoolUsed() != 0.5 || !slices.Equal(l.GetPools(), []string{"198.51.100.10-198.51.100.41"}) {
+			t.Errorf("%s: its link is %v", name, l)
+		}
+	}
+}
