@@ -39,3 +39,15 @@ func TestPolicyDigest(t *testing.T) {
 		t.Errorf("two of five policies have one digest: %q", seen)
 	}
 }
+
+// During an upgrade, old and new nodes with the same policy must not seem to differ.
+func TestDigestIsThatOfVersionsWithoutIPv4(t *testing.T) {
+	p := config.Policy{Sensitive: []uint16{79}, Requestors: []config.Requestor{{Names: []string{"bng"}, QueryTypes: []string{"address"}}}}
+	const released = "29775917746d481a"
+	if got := Digest(p, nil); got != released {
+		t.Errorf("digest %s, want %s", got, released)
+	}
+	if p.SensitiveIPv4 = []uint16{82}; Digest(p, nil) == released || !p.HasIPv4Keys() || len(diff(config.Policy{Sensitive: p.Sensitive, Requestors: p.Requestors}, p)) != 1 {
+		t.Error("sensitive_options_ipv4 makes no difference")
+	}
+}

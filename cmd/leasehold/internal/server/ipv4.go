@@ -18,8 +18,15 @@ import (
 
 // listenIPv4 opens the sockets of DHCPv4 leasequery.
 func (l *listeners) listenIPv4(ctx context.Context, at netip.AddrPort, log *slog.Logger) (err error) {
-	if l.tcp4, err = listenFreely(ctx, "tcp4", "leasequery.listen_ipv4", at.String(), log); err == nil {
+	for tries := 1; ; tries++ {
+		if l.tcp4, err = listenFreely(ctx, "tcp4", "leasequery.listen_ipv4", at.String(), log); err != nil {
+			break
+		}
 		l.udp4, err = udp.ListenIPv4(ctx, netip.AddrPortFrom(at.Addr(), l.tcp4.Addr().(*net.TCPAddr).AddrPort().Port()))
+		if at.Port() != 0 || tries == 10 || !errors.Is(err, syscall.EADDRINUSE) { // a port that is free for TCP may be taken for UDP
+			break
+		}
+		l.tcp4.Close()
 	}
 	switch {
 	case err == nil:
