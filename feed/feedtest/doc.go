@@ -6,5 +6,8 @@
 // lease6-get-all, and the output of `leasehold bindings` and `leasehold query`. For ISC dhcpd and dnsmasq they run the files in
 // deploy/examples, and compare with the results of simple readers of the lease files.
 //
+// For DHCPv4, ISC dhclient runs behind ISC dhcrelay, served by Kea, a failover pair of dhcpd, and dnsmasq. The answers of the nodes, and those
+// of the servers that speak leasequery, are compared with what the clients hold.
+//
 // The tests need what netlab needs, and the programs of the servers; otherwise they are skipped.
 package feedtest
