@@ -158,7 +158,7 @@ func (a *Agent) recover(ctx context.Context, w *window, err error, welcomed bool
 	case code == codes.FailedPrecondition:
 		return fmt.Errorf("%w: %w", errEpochLost, err)
 	case refusedFor(err, ingestv1.RefusalOtherFamily):
-		return fmt.Errorf("%w: %w: %s", ErrRefused, ErrOtherFamily, plain(err.Error()))
+		return fmt.Errorf("%w: %w: %s", ErrRefused, ErrOtherFamily, plain(plain(err.Error()))) // the node wraps a status in another
 	case code == codes.InvalidArgument && !welcomed:
 		return fmt.Errorf("%w: %w", ErrRefused, err)
 	case code == codes.InvalidArgument && w.inFlight() > 0:
