@@ -22,6 +22,8 @@ type Cluster struct {
 	Relays   []netip.Prefix `yaml:"relays"`   // who gets answers on the first day
 	// RelaysInPolicy says that the relays are in the cluster's policy. Version 0.2.0 wrote them into each node's file, and so its clusters go on.
 	RelaysInPolicy bool `yaml:"relays_in_policy"`
+	// IPv4 says that nodes answer DHCPv4 leasequery too, and that each DHCP server has a DHCPv4 server beside it.
+	IPv4 bool `yaml:"ipv4,omitempty"`
 
 	Nodes     []Node   `yaml:"nodes"`
 	Servers   []Server `yaml:"dhcp_servers"`
@@ -113,6 +115,7 @@ func (c *Cluster) add(told *Cluster, dir string) error {
 	} else if len(told.Relays) > 0 && !slices.Equal(c.Relays, told.Relays) {
 		wrong("--relays: the cluster began with %v. To add a relay to the running cluster: leasehold relays add NAME PREFIX", c.Relays)
 	}
+	c.IPv4 = c.IPv4 || told.IPv4
 	has, saved := c.names(), *c
 	isNew := func(name, what string, same bool) bool { // same: what has the name already is of the same kind, and has files
 		is, known := has[name]

@@ -24,6 +24,9 @@ type Server struct {
 	Kind    Kind   `yaml:"kind"`
 }
 
+// Source4 is the source of the server's IPv4 leases: a source has one family.
+func (s Server) Source4() string { return s.Source + "-ipv4" }
+
 // Kind is the software of a DHCP server.
 type Kind string
 

@@ -19,6 +19,8 @@ type Written struct {
 	All   *Cluster // with what it had before
 	Begun bool     // the cluster was there before
 
+	GotIPv4 bool // it was there without IPv4
+
 	New       *Cluster // who needs all files
 	Rewritten *Cluster // those of New whose former files somebody has deleted
 	Keys      *Cluster // who needs only certificates and keys
@@ -42,6 +44,7 @@ func (w *Written) Next(found func(name string) bool) string {
 	w.operators(say)
 	w.readers(say)
 	w.lists(say)
+	w.ipv4(say)
 	if len(w.New.Nodes)+len(w.New.Servers)+len(w.New.Readers) > 0 {
 		w.ports(say)
 	}
@@ -201,7 +204,11 @@ func (w *Written) ports(say printer) {
 		feeders = append(feeders, s.Name)
 	}
 	say("Ports of the nodes that must be open:")
-	say("  %-31s for relays (%s)", "TCP 547, UDP 547", strings.Join(relays, ", "))
+	leasequery := "TCP 547, UDP 547"
+	if w.All.IPv4 {
+		leasequery = "TCP and UDP 547 and 67"
+	}
+	say("  %-31s for relays (%s)", leasequery, strings.Join(relays, ", "))
 	say("  %-31s for %s", "TCP "+p["grpc"], strings.Join(append(feeders, "operators"), ", "))
 	say("  %-31s for each other", fmt.Sprintf("TCP %s, %s, %s, UDP %s", p["grpc"], p["raft"], p["gossip"], p["gossip"]))
 	if len(w.All.Readers) > 0 {

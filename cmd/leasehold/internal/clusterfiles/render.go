@@ -17,6 +17,9 @@ import (
 //go:embed *.tmpl
 var templates embed.FS
 
+// source4Template is the source of a DHCPv4 server in an agent's configuration.
+const source4Template = "source4.yaml.tmpl"
+
 // nodeData is what the template of a node's configuration is given.
 type nodeData struct {
 	*Cluster
@@ -57,7 +60,7 @@ func (w *writer) render(to, file, source string, data any, check func(path strin
 
 // fill returns the text of a template with its data.
 func fill(source string, data any) ([]byte, error) {
-	t, err := template.New(source).Funcs(template.FuncMap{"quote": quote, "addresses": addresses, "at": at, "agentAt": agentAt, "listen": listen, "everywhere": everywhere, "prefixes": prefixes}).ParseFS(templates, source)
+	t, err := template.New(source).Funcs(template.FuncMap{"quote": quote, "addresses": addresses, "at": at, "agentAt": agentAt, "listen": listen, "everywhere": everywhere, "prefixes": prefixes}).ParseFS(templates, source, source4Template)
 	if err != nil {
 		return nil, fmt.Errorf("read template %s: %w", source, err)
 	}

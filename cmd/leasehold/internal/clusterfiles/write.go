@@ -40,6 +40,7 @@ type writer struct {
 	dir   string
 	keys  certfolder.Folder
 	fresh bool // no node has files, or the first run has not ended
+	grows bool // the cluster was there without IPv4, and gets it in this run
 
 	// By the names of folders:
 	known   map[string]string // those that cluster.yaml had before this run
@@ -64,12 +65,16 @@ func Write(dir string, told *Cluster) (*Written, error) {
 	if begun && told.empty() {
 		told.Nodes, told.Servers, told.Operators, told.Support, told.Readers = all.Nodes, all.Servers, all.Operators, all.Support, all.Readers
 	}
+	grows := begun && told.IPv4 && !all.IPv4
 	if err := all.add(told, dir); err != nil {
 		return nil, err
 	}
+	if grows {
+		told.Servers = all.Servers
+	}
 	w := writer{
 		Cluster: &all, dir: dir, keys: certfolder.Folder(filepath.Join(dir, certificates)), fresh: !begun || len(all.absent(dir).Nodes) == len(all.Nodes),
-		known: known, whole: map[string]bool{}, renewed: map[string]bool{},
+		grows: grows, known: known, whole: map[string]bool{}, renewed: map[string]bool{},
 	}
 	if !begun { // cluster.yaml itself may be lost, and the files are right
 		all.RelaysInPolicy = !slices.ContainsFunc(all.Nodes, func(n Node) bool {
@@ -95,12 +100,12 @@ func Write(dir string, told *Cluster) (*Written, error) {
 	}
 	isNew := func(name string) bool { return known[name] == "" || w.whole[name] }
 	out := &Written{
-		Dir: dir, All: &all, Begun: begun, New: all.only(isNew), Successors: w.successors,
+		Dir: dir, All: &all, Begun: begun, GotIPv4: grows, New: all.only(isNew), Successors: w.successors,
 		Rewritten: all.only(func(name string) bool { return known[name] != "" && w.whole[name] }),
 		Keys:      all.only(func(name string) bool { return w.renewed[name] && !isNew(name) }),
 		Lists:     lists.only(func(name string) bool { return !isNew(name) }),
 	}
-	if out.New.empty() && out.Keys.empty() && out.Lists.empty() { // somebody wants to read it again
+	if !grows && out.New.empty() && out.Keys.empty() && out.Lists.empty() { // somebody wants to read it again
 		out.Keys, out.Unchanged = told, true
 	}
 	return out, all.save(dir) // last, so that the same command goes on where an error has ended it
@@ -182,7 +187,16 @@ func (w *writer) nodeData(n Node) nodeData {
 }
 
 func (w *writer) server(s Server) error {
-	if err := w.certify(s.Name, feedTLS, mtls.Identity{Role: mtls.Feeder, Name: s.Name, Sources: []string{s.Source}}); err != nil {
+	holder := mtls.Identity{Role: mtls.Feeder, Name: s.Name, Sources: []string{s.Source}}
+	if w.IPv4 {
+		holder.Sources = append(holder.Sources, s.Source4())
+	}
+	if w.grows && exists(w.keys.Files(s.Name).Certificate) {
+		if _, _, err := w.keys.Issue(certfolder.Order{Holder: holder, Base: s.Name, Valid: certfolder.MemberDays * 24 * time.Hour, Renew: true}); err != nil {
+			return err
+		}
+	}
+	if err := w.certify(s.Name, feedTLS, holder); err != nil {
 		return err
 	}
 	data := serverData{Cluster: w.Cluster, Server: s}

@@ -62,6 +62,7 @@ func InitCommand() *cobra.Command {
 	fl.StringArrayVar(&told.Support, "support", nil, "a person or a help desk that may search for clients and change nothing; may be repeated, or a list with commas")
 	fl.StringArrayVar(&nonVoters, "non-voter", nil, "a node without a vote, as for a distant region, NAME=ADDRESS; may be repeated, or a list with commas")
 	fl.StringArrayVar(&told.Readers, "reader", nil, "a program that may read status and metrics, such as Prometheus; may be repeated, or a list with commas")
+	fl.BoolVar(&told.IPv4, "ipv4", false, "also DHCPv4: nodes answer on port 67, and each agent also feeds the DHCPv4 server of its machine, as SOURCE-ipv4")
 	fl.StringVar(&told.Name, "name", "", "the cluster's name (default: leasehold)")
 	fl.StringVar(&dir, "out", "cluster", "folder to write to")
 	return c
