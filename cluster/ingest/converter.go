@@ -100,6 +100,9 @@ func (c *converter) decode(encoded []byte, held int64) (fsm.Change, *changeError
 	if l := c.leases.Read(encoded); l != nil {
 		return c.upsert(l, held)
 	}
+	if l := c.leases.Read4(encoded); l != nil {
+		return c.upsert4(l, held)
+	}
 	x := new(ingestv1.Change)
 	if err := proto.Unmarshal(encoded, x); err != nil {
 		return fsm.Change{}, newChangeError("change", "%w", err)

@@ -32,7 +32,7 @@ type devFlags struct {
 	kea   []string
 	shift bool
 
-	sample bool
+	sample, ipv4 bool
 
 	shiftSaid bool // whether the command line says anything about shift
 	temporary bool // whether dir was made for this run
@@ -51,7 +51,8 @@ func Command() *cobra.Command {
 			"Last it prints the address of the page (see `leasehold ui`), for one browser.\n\n" +
 			"With --sample the cluster serves a small network. The agents kea-a and kea-b feed made-up clients that renew, come and go.\n" +
 			"Five relays, such as bng-7, ask for their leases and subscribe, from 127.0.0.1 to 127.0.0.5. Where loopback has only the first\n" +
-			"of these addresses, as on macOS, only bng-7 asks. The source dev has 520 leases that were recorded from a real Kea.\n\n" +
+			"of these addresses, as on macOS, only bng-7 asks. The source dev has 520 leases that were recorded from a real Kea. The\n" +
+			"made-up clients also have IPv4 addresses, which kea-a-ipv4 and kea-b-ipv4 feed.\n\n" +
 			"Without --data-dir everything is in a temporary folder, which is removed at the end.\n\n" +
 			"Any program on this machine may ask everything and subscribe, over TCP and UDP. If the ports are free, the first three\n" +
 			"nodes have the addresses that commands ask by default. --set changes the configuration of all nodes.",
@@ -69,6 +70,7 @@ func Command() *cobra.Command {
 	fl.IntVar(&f.nodes, "nodes", 3, "how many nodes")
 	fl.StringArrayVar(&f.kea, "kea-leases", nil, "a Kea lease file to feed once, as source dev (leasehold feed kea follows one)")
 	fl.BoolVar(&f.sample, "sample", false, "run a small network: relays that ask and subscribe, clients that come and go, and recorded leases of a real Kea")
+	fl.BoolVar(&f.ipv4, "ipv4", false, "also answer DHCPv4 leasequery, as with --sample")
 	fl.BoolVar(&f.shift, "shift-times", false, "feed the files as if their newest transaction were now")
 	fl.StringArrayVar(&f.set, "set", nil, "configuration key=value for every node")
 	c.MarkFlagsMutuallyExclusive("sample", "kea-leases")
@@ -78,7 +80,7 @@ func Command() *cobra.Command {
 func (f *devFlags) run(ctx context.Context, out io.Writer) (err error) {
 	defer cli.IgnoreSIGPIPE()()
 	for _, s := range f.set {
-		if key, at, _ := strings.Cut(s, "="); f.nodes > 1 && strings.HasSuffix(key, ".listen") && !strings.HasSuffix(at, ":0") {
+		if key, at, _ := strings.Cut(s, "="); f.nodes > 1 && strings.HasSuffix(strings.TrimSuffix(key, "_ipv4"), ".listen") && !strings.HasSuffix(at, ":0") {
 			return fmt.Errorf("--set %s: all %d nodes would listen there; add --nodes 1", s, f.nodes)
 		}
 	}
@@ -97,7 +99,7 @@ func (f *devFlags) run(ctx context.Context, out io.Writer) (err error) {
 		}
 		defer func() { err = errors.Join(err, os.RemoveAll(f.dir)) }()
 	}
-	cluster, err := localcluster.New(localcluster.Config{Binary: binary, Dir: f.dir, Nodes: f.nodes, Usual: true, ManyRelays: f.sample, Set: f.settings()})
+	cluster, err := localcluster.New(localcluster.Config{Binary: binary, Dir: f.dir, Nodes: f.nodes, Usual: true, ManyRelays: f.sample, IPv4: f.sample || f.ipv4, Set: f.settings()})
 	if err != nil {
 		return err
 	}
@@ -165,6 +167,9 @@ func (f *devFlags) serve(ctx context.Context, cluster *localcluster.Cluster, out
 	fmt.Fprintf(out, "%s ready; %s/cluster.json says where to reach the cluster\n", binding.FormatCount(len(cluster.Nodes), "node is", "nodes are"), f.dir)
 	for _, n := range cluster.Nodes {
 		fmt.Fprintf(out, "  %s  pid %d  leasequery %s  grpc %s  http %s\n", n.Name, n.PID, n.LeasequeryTCP, n.GRPC, n.HTTP)
+	}
+	if at := cluster.DHCPv4(); len(at) > 0 {
+		fmt.Fprintf(out, "They answer DHCPv4 leasequery at %s\n", strings.Join(at, ","))
 	}
 	printHints(out, cluster, lease)
 	fmt.Fprint(out, "Ctrl-C stops the nodes")

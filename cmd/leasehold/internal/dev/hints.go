@@ -33,7 +33,12 @@ func printHints(out io.Writer, cluster *localcluster.Cluster, lease string) {
 		}
 	}
 	server := " --server '" + strings.Join(cluster.Leasequery(), ",") + "'" // a shell may take brackets for a pattern
-	if lease != "" {
+	if strings.Contains(lease, ".") {
+		section("In another terminal", "status", "find "+lease)
+		if at := cluster.DHCPv4(); len(at) > 0 {
+			fmt.Fprintf(out, "  %s query %s --server %s\n", os.Args[0], lease, strings.Join(at, ","))
+		}
+	} else if lease != "" {
 		section("In another terminal", "status", "query "+lease+server, "watch"+server)
 	} else {
 		section("There are no leases yet. In another terminal, follow those of a Kea on this machine",

@@ -27,6 +27,7 @@ type Config struct {
 	// ManyRelays has the nodes also answer over TCP at 127.0.0.1. Nodes tell relays apart by their addresses, and without root only IPv4
 	// has more than one on loopback.
 	ManyRelays bool
+	IPv4       bool // the nodes answer DHCPv4 leasequery, too; with Usual, the first ones at UsualLeasequeryIPv4
 }
 
 // Cluster is a cluster on this machine. Its JSON form is cluster.json.
@@ -90,6 +91,14 @@ func writeNode(c Config, dir string, i int, at []ports) (*Node, error) {
 		}
 		c.Set = append([]string{fmt.Sprintf("leasequery.also_tcp=[%q]", ipv4)}, c.Set...)
 	}
+	allowed := `"::1/128"`
+	if c.IPv4 {
+		if err := findIPv4(at, i, c.Usual); err != nil {
+			return nil, err
+		}
+		allowed += `, "127.0.0.0/8"`
+		c.Set = append([]string{"leasequery.listen_ipv4=" + at[i].dhcpv4}, c.Set...)
+	}
 	p := at[i]
 	var join []string
 	for j := range at {
@@ -111,8 +120,8 @@ http: {listen: %q}
 leasequery: {listen: %q}
 drain: {delay: 0s, timeout: 2s}
 requestors:
-  - {name: loopback, prefixes: ["::1/128"], relayed: allow}
-`, name, filepath.Join(dir, name), c.Nodes, orEmptyList(list, join), p.raft, p.gossip, p.grpc, p.http, p.leasequery)
+  - {name: loopback, prefixes: [%s], relayed: allow}
+`, name, filepath.Join(dir, name), c.Nodes, orEmptyList(list, join), p.raft, p.gossip, p.grpc, p.http, p.leasequery, allowed)
 	data, err := config.Overlay([]byte(text), c.Set)
 	if err != nil {
 		return nil, err
@@ -126,8 +135,12 @@ requestors:
 		return nil, fmt.Errorf("write configuration of %s: %w", name, err)
 	}
 	lq := cfg.Leasequery.Listen.String()
-	return &Node{Name: name, Config: file, LeasequeryTCP: lq, LeasequeryUDP: lq, GRPC: cfg.GRPC.Listen, HTTP: cfg.HTTP.Listen,
-		ipv4: ipv4, binary: c.Binary, log: filepath.Join(dir, name+".log"), ports: p}, nil
+	n := &Node{Name: name, Config: file, LeasequeryTCP: lq, LeasequeryUDP: lq, GRPC: cfg.GRPC.Listen, HTTP: cfg.HTTP.Listen,
+		ipv4: ipv4, binary: c.Binary, log: filepath.Join(dir, name+".log"), ports: p}
+	if a := cfg.Leasequery.ListenIPv4; a.IsValid() {
+		n.DHCPv4 = a.String()
+	}
+	return n, nil
 }
 
 func orEmptyList(b []byte, list []string) string {
@@ -190,6 +203,16 @@ func (c *Cluster) Leasequery() []string {
 	var out []string
 	for _, n := range c.Nodes {
 		out = append(out, n.LeasequeryTCP)
+	}
+	return out
+}
+
+// DHCPv4 lists where the nodes answer DHCPv4 leasequery; nothing if they do not.
+func (c *Cluster) DHCPv4() (out []string) {
+	for _, n := range c.Nodes {
+		if n.DHCPv4 != "" {
+			out = append(out, n.DHCPv4)
+		}
 	}
 	return out
 }

@@ -21,6 +21,7 @@ type Node struct {
 	Config        string `json:"config"` // path of its configuration file
 	LeasequeryTCP string `json:"leasequery_tcp"`
 	LeasequeryUDP string `json:"leasequery_udp"`
+	DHCPv4        string `json:"leasequery_ipv4,omitempty"` // UDP and TCP
 	GRPC          string `json:"grpc"`
 	HTTP          string `json:"http"`
 

@@ -12,6 +12,7 @@ import (
 // ports are the loopback addresses of one node, and what keeps others away from them.
 type ports struct {
 	leasequery, raft, gossip, grpc, http string
+	dhcpv4                               string // only with Config.IPv4
 
 	held []io.Closer
 }
@@ -98,6 +99,18 @@ func preferUsual(at []ports) {
 			at[i].prefer(&at[i].leasequery, UsualLeasequery[i])
 		}
 	}
+}
+
+// findIPv4 finds the port at which node i answers DHCPv4 leasequery: if it may, the usual one, by the rule of preferUsual.
+func findIPv4(at []ports, i int, usual bool) (err error) {
+	p := &at[i]
+	if usual && i < len(UsualLeasequeryIPv4) && (i == 0 || at[0].dhcpv4 == UsualLeasequeryIPv4[0]) {
+		p.prefer(&p.dhcpv4, UsualLeasequeryIPv4[i])
+	}
+	if p.dhcpv4 == "" {
+		p.dhcpv4, err = p.find(netip.AddrFrom4([4]byte{127, 0, 0, 1}))
+	}
+	return err
 }
 
 // prefer gives a node on this machine another port, if it is free.

@@ -27,14 +27,20 @@ func QueryTCP(ctx context.Context, servers []string, config requestor.Config, q 
 	return race(ctx, servers, config, each, func(ctx context.Context, server string, heard func(), found func([]byte) error) error {
 		dialer := net.Dialer{Timeout: cmp.Or(config.DialTimeout, requestor.DefaultDialTimeout),
 			KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 5}}
-		conn, err := dialer.DialContext(ctx, "tcp4", server)
+		dial := config.Dial
+		if dial == nil {
+			dial = func(ctx context.Context, server string) (net.Conn, error) {
+				return dialer.DialContext(ctx, "tcp4", server)
+			}
+		}
+		conn, err := dial(ctx, server)
 		if err != nil {
 			return err
 		}
 		defer conn.Close()
 		defer context.AfterFunc(ctx, func() { conn.Close() })()
-		if config.ReceiveBuffer > 0 {
-			if err := conn.(*net.TCPConn).SetReadBuffer(config.ReceiveBuffer); err != nil {
+		if tcp, ok := conn.(*net.TCPConn); ok && config.ReceiveBuffer > 0 {
+			if err := tcp.SetReadBuffer(config.ReceiveBuffer); err != nil {
 				return err
 			}
 		}

@@ -8,7 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/fsm/binding"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
+	"github.com/leasehold/leasehold/protocol/dhcpv4"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -31,10 +33,21 @@ func (c *client) mac() []byte {
 	return []byte{2, 0x1a, 0x2b, c.relay.number, byte(c.number * 37), byte(c.number)}
 }
 
-func (c *client) hostName() []byte {
+func (c *client) name() string {
 	names := strings.Fields(families)
+	return fmt.Sprintf("%s-%d", names[c.number%len(names)], c.number/len(names)+1)
+}
+
+// line is its remote-id, and port the name that its access node has for its port.
+func (c *client) line() []byte { return fmt.Appendf(nil, "line-%d%04d", c.relay.number, c.number+1) }
+
+func (c *client) port() []byte {
+	return fmt.Appendf(nil, "olt-%s-%d pon 0/%d/%d", c.relay.town, c.number/portsPerOLT+1, c.number%portsPerOLT/16+1, c.number%16+1)
+}
+
+func (c *client) hostName() []byte {
 	wire := []byte{0} // flags (RFC 4704 4.1)
-	for _, label := range []string{fmt.Sprintf("%s-%d", names[c.number%len(names)], c.number/len(names)+1), c.relay.town, "example", "net", ""} {
+	for _, label := range []string{c.name(), c.relay.town, "example", "net", ""} {
 		wire = append(append(wire, byte(len(label))), label...)
 	}
 	return wire
@@ -49,13 +62,13 @@ func option(code dhcpv6.OptionCode, value []byte) []byte {
 func (c *client) chain() []*ingestv1.RelayLevel {
 	m, olt := c.mac(), c.number/portsPerOLT+1
 	peer := []byte{0xfe, 0x80, 0, 0, 0, 0, 0, 0, m[0] ^ 2, m[1], m[2], 0xff, 0xfe, m[3], m[4], m[5]}
-	line := fmt.Appendf(binary.BigEndian.AppendUint32(nil, enterprise), "line-%d%04d", c.relay.number, c.number+1)
+	line := append(binary.BigEndian.AppendUint32(nil, enterprise), c.line()...)
 	return []*ingestv1.RelayLevel{
 		{HopCount: 1, LinkAddress: c.relay.onLink(1).AsSlice(), PeerAddress: peer, Options: slices.Concat(
 			option(dhcpv6.OptionInterfaceID, fmt.Appendf(nil, "ae0.%d", 100+olt)),
 			option(dhcpv6.OptionRelayID, c.relay.id()))},
 		{PeerAddress: peer, Options: slices.Concat(
-			option(dhcpv6.OptionInterfaceID, fmt.Appendf(nil, "olt-%s-%d pon 0/%d/%d", c.relay.town, olt, c.number%portsPerOLT/16+1, c.number%16+1)),
+			option(dhcpv6.OptionInterfaceID, c.port()),
 			option(dhcpv6.OptionRemoteID, line),
 			option(dhcpv6.OptionClientLinkLayer, append([]byte{0, 1}, m...)))},
 	}
@@ -82,4 +95,17 @@ func (c *client) changes(now time.Time) (out []*ingestv1.Change) {
 		}}})
 	}
 	return out
+}
+
+// changes4 returns the client's IPv4 address, or its release if it is away.
+func (c *client) changes4(now time.Time) []*ingestv1.Change {
+	address := c.relay.inSubnet(firstPooled + c.number).AsSlice()
+	if c.last.IsZero() {
+		return []*ingestv1.Change{{Change: &ingestv1.Change_End4{End4: &ingestv1.End4{Address: address, HardwareAddress: c.mac(), Reason: ingestv1.Reason_REASON_RELEASED}}}}
+	}
+	info := dhcpv4.SubOptions(nil).Append(binding.SubOptionCircuitID, c.port()).Append(binding.SubOptionRemoteID, c.line()).Append(binding.SubOptionRelayID, c.relay.id())
+	return []*ingestv1.Change{{Change: &ingestv1.Change_Upsert4{Upsert4: &ingestv1.Lease4{
+		Address: address, HardwareAddress: c.mac(), ClientId: append([]byte{1}, c.mac()...), Valid: valid, AgeMs: max(0, now.Sub(c.last).Milliseconds()),
+		Stamp: uint32(c.last.Unix()), LinkName: c.relay.town, RelayAgentInfo: info, HostName: []byte(c.name()),
+	}}}}
 }

@@ -34,18 +34,20 @@ type Network struct {
 	ready   chan struct{}
 }
 
-// New makes the network of a cluster that has localcluster.Config.ManyRelays. It starts nothing. A relay that gives up is reported to out.
+// New makes the network of a cluster that has localcluster.Config.ManyRelays and IPv4. It starts nothing. A relay that gives up is reported to out.
 func New(cluster *localcluster.Cluster, out io.Writer) *Network {
-	a, b := &server{name: "kea-a"}, &server{name: "kea-b"}
-	n := &Network{cluster: cluster, out: out, servers: []*server{a, b}, ready: make(chan struct{})}
+	a, b := []*server{{name: "kea-a"}, {name: "kea-a-ipv4", ipv4: true}}, []*server{{name: "kea-b"}, {name: "kea-b-ipv4", ipv4: true}}
+	n := &Network{cluster: cluster, out: out, servers: slices.Concat(a, b), ready: make(chan struct{})}
 	for i, site := range [relayCount]struct {
 		number  byte
 		town    string
 		clients int // a pool has 256 prefixes
-		server  *server
+		servers []*server
 	}{{7, "harbour", 212, a}, {1, "old-town", 168, a}, {2, "hillside", 121, a}, {3, "riverside", 187, b}, {4, "airport", 54, b}} {
 		r := &relay{number: site.number, town: site.town, from: localcluster.RelayAddress(i)}
-		site.server.serve(r, site.clients)
+		for _, s := range site.servers {
+			s.serve(r, site.clients)
+		}
 		if r.hasAddress() {
 			n.relays = append(n.relays, r)
 		}
@@ -55,7 +57,7 @@ func New(cluster *localcluster.Cluster, out io.Writer) *Network {
 
 // Describe says in a line what the network has.
 func (n *Network) Describe() string {
-	text := "the sample: kea-a and kea-b feed made-up clients, and " + binding.FormatCount(len(n.relays), "relay asks", "relays ask") + " for their leases"
+	text := "the sample: kea-a and kea-b feed made-up clients, with IPv6 and IPv4, and " + binding.FormatCount(len(n.relays), "relay asks", "relays ask") + " for their leases"
 	if len(n.relays) < relayCount {
 		text += " (more relays need more addresses on loopback: 127.0.0.2 to 127.0.0.5)"
 	}
@@ -89,11 +91,11 @@ func (n *Network) Run(ctx context.Context) error {
 	if err := n.addRelays(ctx); err != nil {
 		return err
 	}
-	nodes := n.cluster.LeasequeryIPv4()
+	nodes, nodes4 := n.cluster.LeasequeryIPv4(), n.cluster.DHCPv4()
 	for i, r := range n.relays {
 		first := i % len(nodes)
 		own := slices.Concat(nodes[first:], nodes[:first])
-		running.Go(func() { r.audit(ctx, own) })
+		running.Go(func() { r.audit(ctx, own, slices.Concat(nodes4[first:], nodes4[:first])) })
 		running.Go(func() {
 			if err := r.subscribe(ctx, own); ctx.Err() == nil { // the user may have turned subscriptions off
 				fmt.Fprintf(n.out, "the sample's relay %s does not subscribe any more: %v\n", r.name(), err)

@@ -8,6 +8,9 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/requestor4"
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/protocol/dhcpv4"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
@@ -30,6 +33,25 @@ func (r *relay) id() []byte { return []byte{0, 3, 0, 1, 0, 0, 0x5e, 0, 0x53, r.n
 // onLink returns an address on its link. The relay itself is host 1.
 func (r *relay) onLink(host int) netip.Addr {
 	return netip.MustParseAddr(fmt.Sprintf("2001:db8:20%02d::%x", r.number, host))
+}
+
+// The pool of an IPv4 subnet.
+const firstPooled, lastPooled = 10, 254
+
+// inSubnet returns an IPv4 address on its link, from the addresses that providers share (RFC 6598): those for documentation are too few.
+func (r *relay) inSubnet(host int) netip.Addr {
+	return netip.AddrFrom4([4]byte{100, 64, r.number, byte(host)})
+}
+
+// link returns what a DHCP server's configuration says of its link.
+func (r *relay) link(ipv4 bool) *binding.Link {
+	l := &binding.Link{Label: r.town, Names: []string{r.town}, Prefixes: []netip.Prefix{netip.PrefixFrom(r.onLink(0), 64)},
+		Relays: []netip.Addr{r.onLink(1)}, Pools: []netip.Prefix{netip.PrefixFrom(r.delegated(0).Addr(), 48)}}
+	if ipv4 {
+		l.Prefixes, l.Relays = []netip.Prefix{netip.PrefixFrom(r.inSubnet(0), 24)}, nil
+		l.Pools = binding.AppendRange(nil, r.inSubnet(firstPooled), r.inSubnet(lastPooled))
+	}
+	return l
 }
 
 // delegated returns a prefix of its link's pool.
@@ -62,9 +84,10 @@ func (r *relay) subscribe(ctx context.Context, nodes []string) error {
 	return requestor.Watch(ctx, nodes, r.config(), requestor.ActiveQuery{Query: r.query(), Full: true}, func(*requestor.Event) error { return nil })
 }
 
-// audit asks for all leases of the relay now and then, until ctx ends.
-func (r *relay) audit(ctx context.Context, nodes []string) {
+// audit asks for all leases of the relay now and then, until ctx ends. nodes4 are the nodes' addresses for DHCPv4.
+func (r *relay) audit(ctx context.Context, nodes, nodes4 []string) {
 	for {
+		_ = requestor4.QueryTCP(ctx, nodes4, r.config(), requestor4.Query{RelayID: r.id()}, func(*dhcpv4.Message) error { return nil }) // as below
 		select {
 		case <-time.After(auditEvery/2 + rand.N(auditEvery)):
 		case <-ctx.Done():

@@ -3,11 +3,9 @@ package sample
 import (
 	"context"
 	"math/rand/v2"
-	"net/netip"
 	"time"
 
 	"github.com/leasehold/leasehold/feed"
-	"github.com/leasehold/leasehold/fsm/binding"
 )
 
 const (
@@ -18,6 +16,7 @@ const (
 // server is a DHCP server, as a feed.Source.
 type server struct {
 	name    string
+	ipv4    bool
 	relays  []*relay
 	clients []*client // in the order in which they take turns
 	next    int
@@ -56,7 +55,7 @@ func (s *server) Run(ctx context.Context, sink feed.Sink) error {
 		} else {
 			c.last = time.Time{}
 		}
-		if err := state(ctx, sink, c); err != nil {
+		if err := s.state(ctx, sink, c); err != nil {
 			return err
 		}
 		if err := sink.Flush(ctx); err != nil {
@@ -70,9 +69,7 @@ func (s *server) stateAll(ctx context.Context, sink feed.Sink) error {
 		return err
 	}
 	for _, r := range s.relays {
-		link := binding.Link{Label: r.town, Names: []string{r.town}, Prefixes: []netip.Prefix{netip.PrefixFrom(r.onLink(0), 64)},
-			Relays: []netip.Addr{r.onLink(1)}, Pools: []netip.Prefix{netip.PrefixFrom(r.delegated(0).Addr(), 48)}}
-		if err := sink.Change(ctx, feed.DefineLink(&link)); err != nil {
+		if err := sink.Change(ctx, feed.DefineLink(r.link(s.ipv4))); err != nil {
 			return err
 		}
 	}
@@ -80,15 +77,19 @@ func (s *server) stateAll(ctx context.Context, sink feed.Sink) error {
 		if c.last.IsZero() {
 			continue
 		}
-		if err := state(ctx, sink, c); err != nil {
+		if err := s.state(ctx, sink, c); err != nil {
 			return err
 		}
 	}
 	return sink.EndResync(ctx)
 }
 
-func state(ctx context.Context, sink feed.Sink, c *client) error {
-	for _, change := range c.changes(sink.Now()) {
+func (s *server) state(ctx context.Context, sink feed.Sink, c *client) error {
+	changes := c.changes
+	if s.ipv4 {
+		changes = c.changes4
+	}
+	for _, change := range changes(sink.Now()) {
 		if err := sink.Change(ctx, change); err != nil {
 			return err
 		}
