@@ -27,7 +27,9 @@ func (c Config) builds() (builds []Config, reference string) {
 
 // takeTurns reports whether only parts are chosen that take turns with the other build themselves. Against is then left out.
 func takeTurns(only []string) bool {
-	return len(only) > 0 && !slices.ContainsFunc(only, func(name string) bool { return name != "crowd" && name != "failover" && name != "rest" })
+	return len(only) > 0 && !slices.ContainsFunc(only, func(name string) bool {
+		return !slices.Contains([]string{"crowd", "dual-stack", "failover", "rest"}, name)
+	})
 }
 
 // alternate starts a cluster with so many bindings for each build, and calls measure with one after the other, rounds times with each.

@@ -23,6 +23,7 @@ type Config struct {
 	Say      func(format string, args ...any) // told of progress
 
 	manyRelays bool     // as in localcluster.Config
+	ipv4       bool     // likewise
 	set        []string // more configuration of the nodes, as in localcluster.Config
 }
 
@@ -101,7 +102,7 @@ func (c Config) start(ctx context.Context, name string) (*benchRun, error) {
 		return nil, err
 	}
 	settings = append(settings, "log.level=warn", "active.enabled=true", "active.insecure=true", fmt.Sprint("bulk.max_connections=", benchConnections), "udp.rate=0")
-	cluster, err := localcluster.New(localcluster.Config{Binary: c.Binary, Dir: filepath.Join(c.Dir, name), Nodes: benchNodes, Set: append(settings, c.set...), ManyRelays: c.manyRelays})
+	cluster, err := localcluster.New(localcluster.Config{Binary: c.Binary, Dir: filepath.Join(c.Dir, name), Nodes: benchNodes, Set: append(settings, c.set...), ManyRelays: c.manyRelays, IPv4: c.ipv4})
 	if err != nil {
 		return nil, err
 	}

@@ -32,6 +32,8 @@ func rungs() []rung {
 		{"links", "many subnets change, and one large shared network, while relays ask", (*benchRun).relinks},
 		{"policy", "a policy with 20,000 relays: one more is added, and queries are answered", (*benchRun).policy},
 		{"ui", "the overview of leasehold ui with 2,000 relays, and what seven open tabs cost a node", (*benchRun).ui},
+		{"ipv4", "DHCPv4: memory, UDP beside ISC dhcpd (needs root) and bulk answers beside Kea 3, if these are in PATH", (*benchRun).dhcpv4},
+		{"dual-stack", "IPv6 with as many IPv4 leases in the store, beside IPv6 alone", (*benchRun).dualStack},
 		{"failover", "the leader is killed or frozen: how long relays wait, and what is lost over UDP", (*benchRun).failover},
 		{"rest", "processor time of nodes that have nothing to do", (*benchRun).rest},
 	}

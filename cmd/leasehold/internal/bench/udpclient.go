@@ -34,7 +34,12 @@ func newUDPClient(ctx context.Context, server netip.AddrPort) (*udpClient, error
 	if err != nil {
 		return nil, fmt.Errorf("ask over UDP: %w", err)
 	}
-	c := &udpClient{conn: p.(*net.UDPConn), to: datagram.Endpoint{Addr: server.Addr(), Port: server.Port()}}
+	return udpClientOn(p.(*net.UDPConn), server)
+}
+
+// udpClientOn makes a client that owns the socket.
+func udpClientOn(conn *net.UDPConn, server netip.AddrPort) (_ *udpClient, err error) {
+	c := &udpClient{conn: conn, to: datagram.Endpoint{Addr: server.Addr(), Port: server.Port()}}
 	if err = c.conn.SetReadBuffer(udpReceiveBuffer); err == nil {
 		c.in, err = datagram.NewReader(c.conn)
 	}
@@ -92,7 +97,12 @@ func udpFloodOne(ctx context.Context, server netip.AddrPort, queries [][]byte, s
 		return 0, err
 	}
 	defer c.conn.Close()
-	next, short, more := 0, 0, udpWindow
+	return c.flood(ctx, queries, func(answer []byte) bool { return len(answer) >= size/2 }, end)
+}
+
+// flood keeps udpWindow queries under way until the end. found reports whether an answer has a client, which all must have.
+func (c *udpClient) flood(ctx context.Context, queries [][]byte, found func([]byte) bool, end time.Time) (answers int64, err error) {
+	next, empty, more := 0, 0, udpWindow
 	for time.Now().Before(end) && ctx.Err() == nil {
 		for range more {
 			c.send(queries[next%len(queries)])
@@ -110,8 +120,8 @@ func udpFloodOne(ctx context.Context, server netip.AddrPort, queries [][]byte, s
 			return answers, err
 		}
 		for i := range n {
-			if len(c.in.At(i).Octets) < size/2 {
-				short++
+			if !found(c.in.At(i).Octets) {
+				empty++
 			}
 		}
 		answers += int64(n)
@@ -125,8 +135,8 @@ func udpFloodOne(ctx context.Context, server netip.AddrPort, queries [][]byte, s
 		}
 		open -= n
 	}
-	if short > 0 {
-		return answers, fmt.Errorf("%d answers over UDP are too short to tell of a client", short)
+	if empty > 0 {
+		return answers, fmt.Errorf("%d answers over UDP have no client", empty)
 	}
 	return answers, nil
 }

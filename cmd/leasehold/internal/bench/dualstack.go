@@ -1,0 +1,71 @@
+package bench
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"time"
+)
+
+// dualStack measures IPv6 in a cluster that has as many IPv4 leases. The reference has none, and is the other build if there is one.
+func (m *benchRun) dualStack() error {
+	n, alone := m.Bindings/2, m.Config
+	alone.Binary = cmp.Or(m.Other, m.Binary)
+	_, reference := m.builds()
+	var renewals, bulk, udp [2]samples
+	err := alternate(m.ctx, []Config{m.Config, alone}, n, 1+turns, func(c *benchRun, which, round int) error {
+		if round == 0 {
+			if which == 0 {
+				return c.fill4(n)
+			}
+			return nil
+		}
+		r, b, u, err := c.speeds6()
+		c.Say("%s: %s renewals/s, %s messages/s, %s queries/s", []string{"with IPv4", "alone"}[which], number(r), number(b), number(u))
+		renewals[which], bulk[which], udp[which] = append(renewals[which], r), append(bulk[which], b), append(udp[which], u)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	reference = "without IPv4 leases: " + cmp.Or(reference, "this build, in turns")
+	with := fmt.Sprintf(", beside %d IPv4 leases", n)
+	m.note(medians("dual-stack.renewals", "IPv6 renewals"+with, "bindings/s", renewals, reference))
+	m.note(medians("dual-stack.bulk", "IPv6 bulk answer"+with, "messages/s", bulk, reference))
+	m.note(medians("dual-stack.udp", "IPv6 queries over UDP"+with, "queries/s", udp, reference))
+	return nil
+}
+
+// speeds6 measures once how many renewals, messages of bulk answers and queries over UDP the cluster does in a second.
+func (m *benchRun) speeds6() (renewals, bulk, udp float64, err error) {
+	source, err := m.leases(m.Bindings)
+	if err != nil {
+		return 0, 0, 0, err
+	}
+	took, err := m.feed(m.ctx, "ladder", &part{source: source})
+	if err != nil {
+		return 0, 0, 0, err
+	}
+	if err := wait(m.ctx, 2*time.Second); err != nil { // for followers, and for a snapshot that the renewals have caused
+		return 0, 0, 0, err
+	}
+	node := m.cluster.Nodes[0]
+	relays, err := m.relayIDs()
+	if err != nil {
+		return 0, 0, 0, err
+	}
+	s, err := streamRelays(m.ctx, dialClear, node.LeasequeryTCP, relays, referenceTime)
+	if err != nil {
+		return 0, 0, 0, err
+	}
+	queries, err := m.udpQueries()
+	if err != nil {
+		return 0, 0, 0, err
+	}
+	server := netip.MustParseAddrPort(node.LeasequeryUDP)
+	size, err := udpAnswer(m.ctx, server, queries[0])
+	if err == nil {
+		udp, err = udpFlood(m.ctx, server, queries, size, referenceTime)
+	}
+	return float64(m.Bindings) / took.Seconds(), float64(s.messages) / s.took.Seconds(), udp, err
+}

@@ -1,0 +1,169 @@
+package bench
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/requestor4"
+	"github.com/leasehold/leasehold/feed/synthetic"
+	"github.com/leasehold/leasehold/protocol/dhcpv4"
+)
+
+// comparedLeases is with how many leases DHCPv4 is measured beside other servers, which need minutes to read millions.
+const comparedLeases = 100_000
+
+// leases4 are n generated IPv4 leases, each with a client-id and an option 82 of 43 octets.
+func (c Config) leases4(n int) (*synthetic.Source, error) {
+	return synthetic.New(synthetic.Config{Leases: n, Relays: c.Relays, Seed: 1, Valid: 86400, Preferred: 43200, Links: true, IPv4: true})
+}
+
+func (m *benchRun) fill4(n int) error {
+	source, err := m.leases4(n)
+	if err != nil {
+		return err
+	}
+	if _, err := m.settle(0); err != nil { // IPv4 needs the newest format level
+		return err
+	}
+	_, err = m.feed(m.ctx, "ladder4", source)
+	return err
+}
+
+// with4 calls measure with a cluster of its own that has n IPv4 leases.
+func (m *benchRun) with4(n int, measure func(*benchRun) error) (err error) {
+	const folder = "ipv4"
+	config := m.Config
+	config.ipv4 = true
+	c, err := config.start(m.ctx, folder)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, c.end(), os.RemoveAll(filepath.Join(m.Dir, folder))) }()
+	if err := c.fill4(n); err != nil {
+		return err
+	}
+	return measure(c)
+}
+
+// dhcpv4 measures the memory of IPv4 leases, and answers beside those of other servers.
+func (m *benchRun) dhcpv4() error {
+	err := m.with4(m.Bindings, func(c *benchRun) error {
+		_, most, err := c.memory()
+		name := fmt.Sprintf("memory of a whole node, the largest of three, with %d IPv4 leases with option 82", m.Bindings)
+		m.note(row("ipv4.memory", name, float64(most-c.before)/float64(m.Bindings), "octets a lease", 0, ""))
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	n := min(m.Bindings, comparedLeases)
+	source, err := m.leases4(n)
+	if err != nil {
+		return err
+	}
+	return m.with4(n, func(c *benchRun) error {
+		node := netip.MustParseAddrPort(c.cluster.Nodes[0].DHCPv4)
+		if err := m.udp4(node, source); err != nil {
+			return err
+		}
+		return m.bulk4(node, source)
+	})
+}
+
+// beside notes a figure of DHCPv4 that was measured in turns with another server, or without it if that could not be started.
+func (m *benchRun) beside(r Row, missing error, measure func(which int) (float64, error)) error {
+	var rates [2]samples
+	for i := range 2 * turns {
+		if which := i % 2; which == 0 || missing == nil {
+			rate, err := measure(which)
+			if err != nil {
+				return fmt.Errorf("ask %s: %w", []string{"the node", r.Note}[which], err)
+			}
+			rates[which] = append(rates[which], rate)
+		}
+	}
+	if missing != nil {
+		m.Say("%s has no reference: %v", r.Name, missing)
+	}
+	m.note(medians(r.Key, r.Name, r.Unit, rates, r.Note))
+	return nil
+}
+
+// udp4 measures queries by address with one socket, because ISC dhcpd answers only to port 67.
+func (m *benchRun) udp4(node netip.AddrPort, source *synthetic.Source) error {
+	conn, err := net.ListenUDP("udp4", net.UDPAddrFromAddrPort(netip.AddrPortFrom(node.Addr(), 0)))
+	if err != nil {
+		return fmt.Errorf("ask over UDP: %w", err)
+	}
+	var clients [2]*udpClient
+	if clients[0], err = udpClientOn(conn, node); err != nil {
+		return err
+	}
+	defer conn.Close()
+	dhcpd, missing := m.startDHCPD(source)
+	if missing == nil {
+		defer dhcpd.stop()
+		clients[1] = dhcpd.client
+	}
+	r := Row{Key: "ipv4.udp", Name: "DHCPv4 over UDP, by address, one socket", Unit: "queries/s", Note: "ISC dhcpd with the same leases, behind a veth pair, without its log"}
+	return m.beside(r, missing, func(which int) (float64, error) {
+		answers, err := flood4(m.ctx, clients[which], source, referenceTime)
+		return float64(answers) / referenceTime.Seconds(), err
+	})
+}
+
+// flood4 asks for addresses all over the leases for a while, and returns the number of answers.
+func flood4(ctx context.Context, c *udpClient, source *synthetic.Source, during time.Duration) (int64, error) {
+	giaddr, queries := c.conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr(), make([][]byte, min(udpSubjects, source.Clients()))
+	for i := range queries {
+		queries[i] = (&requestor4.Query{Address: source.Client4(i * source.Clients() / len(queries)).Address}).AppendUDP(nil, uint32(i), giaddr)
+	}
+	var answer dhcpv4.Message
+	return c.flood(ctx, queries, func(b []byte) bool {
+		return answer.Parse(b) == nil && answer.Type == dhcpv4.MessageLeaseActive && answer.Options.Has(dhcpv4.OptionRelayAgentInfo)
+	}, time.Now().Add(during))
+}
+
+// bulk4 measures answers by relay-id, one after the other on one connection.
+func (m *benchRun) bulk4(node netip.AddrPort, source *synthetic.Source) error {
+	servers := [2]netip.AddrPort{node}
+	kea, missing := m.startKea(source)
+	if missing == nil {
+		defer kea.stop()
+		servers[1] = kea.address
+	}
+	r := Row{Key: "ipv4.bulk", Name: "DHCPv4 bulk answer, by relay-id, one connection", Unit: "messages/s", Note: "Kea with the same leases in its memory"}
+	return m.beside(r, missing, func(which int) (float64, error) { return m.stream4(servers[which], source, referenceTime) })
+}
+
+// stream4 asks for the leases of one relay after the other, at least once, and returns how many came in a second.
+func (m *benchRun) stream4(server netip.AddrPort, source *synthetic.Source, during time.Duration) (float64, error) {
+	conn, err := dialClear(m.ctx, server.String())
+	if err != nil {
+		return 0, err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(m.ctx, func() { conn.Close() })()
+	in, begin, messages := bufio.NewReaderSize(conn, 256<<10), time.Now(), 0
+	for i := 0; i == 0 || time.Since(begin) < during; i++ {
+		relay, before := i%m.Relays, messages
+		query := requestor4.Query{RelayID: source.Subnet(relay).RelayID}
+		if _, err := conn.Write(query.AppendTCP(nil, uint32(i+1))); err != nil {
+			return 0, err
+		}
+		if err := requestor4.ReadAnswer(in, uint32(i+1), func([]byte) error { messages++; return nil }); err != nil {
+			return 0, err
+		}
+		if want := (source.Clients() - relay + m.Relays - 1) / m.Relays; messages-before != want {
+			return 0, fmt.Errorf("an answer has %d leases, want %d", messages-before, want)
+		}
+	}
+	return float64(messages) / time.Since(begin).Seconds(), nil
+}

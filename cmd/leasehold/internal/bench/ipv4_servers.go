@@ -1,0 +1,158 @@
+package bench
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/feed/synthetic"
+	"github.com/leasehold/leasehold/fsm/binding"
+)
+
+// otherServer is a DHCP server that is the reference for DHCPv4. It has the generated leases, and no client can reach it.
+type otherServer struct {
+	cmd     *exec.Cmd
+	said    bytes.Buffer
+	ended   chan struct{}
+	client  *udpClient     // of ISC dhcpd
+	address netip.AddrPort // of Kea's bulk leasequery
+}
+
+// newOtherServer writes the files of a server into a new folder, in which it is to run.
+func (m *benchRun) newOtherServer(files map[string]string, program string, args ...string) (*otherServer, error) {
+	dir, err := os.MkdirTemp(m.Dir, "server")
+	for name, text := range files {
+		if err == nil {
+			err = os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644)
+		}
+	}
+	s := &otherServer{cmd: exec.CommandContext(m.ctx, program, args...), ended: make(chan struct{})}
+	s.cmd.Dir, s.cmd.Stdout, s.cmd.Stderr = dir, &s.said, &s.said
+	return s, err
+}
+
+func (s *otherServer) start() error {
+	if err := s.cmd.Start(); err != nil {
+		return err
+	}
+	go func() {
+		defer close(s.ended)
+		_ = s.cmd.Wait() // it is killed, or await reports what it said
+	}()
+	return nil
+}
+
+func (s *otherServer) stop() {
+	_ = s.cmd.Process.Kill() // it may have ended
+	<-s.ended
+	if s.client != nil {
+		s.client.conn.Close()
+	}
+}
+
+// await waits until the server answers, and stops it if it does not.
+func (s *otherServer) await(ctx context.Context, answers func() bool) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
+	for !answers() {
+		select {
+		case <-time.After(100 * time.Millisecond):
+			continue
+		case <-s.ended:
+		case <-ctx.Done():
+		}
+		s.stop()
+		return fmt.Errorf("it does not answer; it said: %.600s", s.said.Bytes())
+	}
+	return nil
+}
+
+// The two ends of the veth pair between the client and ISC dhcpd, each in a network namespace of its own.
+const dhcpdAddress, dhcpdClient = "192.0.2.1", "192.0.2.2"
+
+func (m *benchRun) startDHCPD(source *synthetic.Source) (*otherServer, error) {
+	if _, err := exec.LookPath("dhcpd"); err != nil {
+		return nil, err
+	}
+	var conf, leases strings.Builder
+	conf.WriteString("authoritative; allow leasequery; subnet 192.0.2.0 netmask 255.255.255.0 {}\n")
+	for r := range m.Relays {
+		s := source.Subnet(r)
+		fmt.Fprintf(&conf, "subnet %v netmask %v { range %v %v; }\n", s.Prefix.Addr(), net.IP(net.CIDRMask(s.Prefix.Bits(), 32)), s.First, s.Last)
+	}
+	now, hex := time.Now().Unix(), binding.FormatDUID
+	for i := range source.Clients() {
+		l := source.Client4(i)
+		fmt.Fprintf(&leases, "lease %v { starts epoch %d; ends epoch %d; cltt epoch %[2]d; binding state active; next binding state free; hardware ethernet %[4]s; "+
+			"uid %s; option agent.circuit-id %s; option agent.remote-id %s; option agent.unknown-12 %s; }\n", l.Address, now, now+86400, hex(l.HardwareAddress),
+			hex(l.ClientID), hex(binding.SubOption(l.RelayAgentInfo, binding.SubOptionCircuitID)), hex(l.ID(binding.ByRemoteID)), hex(l.ID(binding.ByRelayID)))
+	}
+	// It would log each query to the machine's log. It starts when its input ends: by then it has its interface.
+	script := "read x; [ ! -e /dev/log ] || mount --bind /dev/null /dev/log; ip address add " + dhcpdAddress + "/24 dev server && ip link set server up && " +
+		"exec dhcpd -4 -f --no-pid -cf dhcpd.conf -lf dhcpd.leases server"
+	s, err := m.newOtherServer(map[string]string{"dhcpd.conf": conf.String(), "dhcpd.leases": leases.String()}, "sh", "-c", script)
+	if err == nil {
+		err = s.startBehindVeth()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("start dhcpd in a network namespace: %w", err)
+	}
+	return s, s.await(m.ctx, func() bool {
+		answers, err := flood4(m.ctx, s.client, source, time.Millisecond)
+		return answers > 0 && err == nil
+	})
+}
+
+func (m *benchRun) startKea(source *synthetic.Source) (*otherServer, error) {
+	version, err := exec.CommandContext(m.ctx, "kea-dhcp4", "-v").Output()
+	if err != nil {
+		return nil, fmt.Errorf("ask kea-dhcp4 for its version: %w", err)
+	}
+	if version = bytes.TrimSpace(version); string(version) < "3" {
+		return nil, fmt.Errorf("kea-dhcp4 is of version %s; leasequery came with 3.0", version)
+	}
+	free, err := net.Listen("tcp4", "127.0.0.1:0")
+	if err != nil {
+		return nil, fmt.Errorf("find a port for Kea: %w", err)
+	}
+	address := free.Addr().(*net.TCPAddr).AddrPort()
+	var subnets []string
+	for r := range m.Relays {
+		s := source.Subnet(r)
+		subnets = append(subnets, fmt.Sprintf(`{"id": %d, "subnet": "%v", "pools": [{"pool": "%v - %v"}]}`, r+1, s.Prefix, s.First, s.Last))
+	}
+	conf := fmt.Sprintf(`{"Dhcp4": {"store-extended-info": true, "lease-database": {"type": "memfile", "name": "leases.csv", "lfc-interval": 0},
+"hooks-libraries": [{"library": "libdhcp_lease_query.so", "parameters": {"requesters": ["127.0.0.1"],
+  "advanced": {"bulk-query-enabled": true, "lease-query-ip": "127.0.0.1", "lease-query-tcp-port": %d}}}],
+"loggers": [{"name": "kea-dhcp4", "severity": "ERROR", "output-options": [{"output": "stderr"}]}], "subnet4": [%s]}}`, address.Port(), strings.Join(subnets, ","))
+	var leases strings.Builder
+	leases.WriteString("address,hwaddr,client_id,valid_lifetime,expire,subnet_id,fqdn_fwd,fqdn_rev,hostname,state,user_context,pool_id\n")
+	for i, expire := 0, time.Now().Unix()+86400; i < source.Clients(); i++ {
+		l := source.Client4(i)
+		fmt.Fprintf(&leases, `%v,%s,%s,86400,%d,%d,0,0,,0,{"ISC": {"relay-agent-info": {"relay-id": "%X"&#x2c "remote-id": "%X"&#x2c "sub-options": "0x%X"}}},0`+"\n",
+			l.Address, binding.FormatDUID(l.HardwareAddress), binding.FormatDUID(l.ClientID), expire, i%m.Relays+1, l.ID(binding.ByRelayID), l.ID(binding.ByRemoteID), l.RelayAgentInfo)
+	}
+	s, err := m.newOtherServer(map[string]string{"kea.json": conf, "leases.csv": leases.String()}, "kea-dhcp4", "-c", "kea.json")
+	if err = errors.Join(err, free.Close()); err == nil {
+		s.address, s.cmd.Env = address, os.Environ()
+		for _, name := range []string{"KEA_DHCP_DATA_DIR", "KEA_PIDFILE_DIR", "KEA_LOCKFILE_DIR"} {
+			s.cmd.Env = append(s.cmd.Env, name+"="+s.cmd.Dir)
+		}
+		err = s.start()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("start kea-dhcp4: %w", err)
+	}
+	return s, s.await(m.ctx, func() bool {
+		_, err := m.stream4(address, source, 0)
+		return err == nil
+	})
+}

@@ -1,0 +1,54 @@
+package bench
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+	"os/exec"
+	"runtime"
+	"syscall"
+)
+
+// startBehindVeth starts the server in new network and mount namespaces, and makes its client in another network namespace. ISC dhcpd needs
+// an Ethernet interface, and takes port 67 of all addresses. The namespaces go with the server and the client's socket.
+func (s *otherServer) startBehindVeth() error {
+	done := make(chan error)
+	go func() {
+		runtime.LockOSThread() // and never unlocked: the thread ends with the goroutine
+		err := syscall.Unshare(syscall.CLONE_NEWNET)
+		if err == nil {
+			err = s.startFromHere()
+		}
+		done <- err
+	}()
+	return <-done
+}
+
+// startFromHere runs on a thread in the client's namespace.
+func (s *otherServer) startFromHere() (err error) {
+	s.cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS}
+	input, err := s.cmd.StdinPipe()
+	if err != nil {
+		return err
+	}
+	if err := s.start(); err != nil {
+		return err
+	}
+	defer func() {
+		if err != nil {
+			s.stop()
+		}
+	}()
+	script := fmt.Sprintf("ip link add client type veth peer name server netns %d && ip address add %s/24 dev client && ip link set client up", s.cmd.Process.Pid, dhcpdClient)
+	if said, err := exec.Command("sh", "-c", script).CombinedOutput(); err != nil {
+		return fmt.Errorf("make a veth pair: %w: %s", err, said)
+	}
+	conn, err := net.ListenUDP("udp4", net.UDPAddrFromAddrPort(netip.MustParseAddrPort(dhcpdClient+":67")))
+	if err != nil {
+		return err
+	}
+	if s.client, err = udpClientOn(conn, netip.MustParseAddrPort(dhcpdAddress+":67")); err != nil {
+		return err
+	}
+	return input.Close()
+}

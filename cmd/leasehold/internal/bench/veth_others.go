@@ -1,0 +1,7 @@
+//go:build !linux
+
+package bench
+
+import "errors"
+
+func (s *otherServer) startBehindVeth() error { return errors.ErrUnsupported }
