@@ -42,7 +42,8 @@ const (
 
 // Query selects clients. A client matches when one of its live entries does.
 //
-// For IPv4, Value is that of option 61 (ByClientID), or that of a sub-option of option 82 (ByRelayID, ByRemoteID).
+// For IPv4, Value is that of option 61 (ByClientID), or that of a sub-option of option 82 (ByRelayID, ByRemoteID). By client-id, the client whose
+// hardware address that is comes last, whatever its link.
 type Query struct {
 	By    By
 	Key   Key      // ByAddress

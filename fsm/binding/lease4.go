@@ -12,7 +12,8 @@ import (
 //
 //	Kind, Prefix  NA, the address with length 32
 //	DUID          see AppendDUID4; the IAID is 0
-//	Options       DHCPv4's options 61, 12, 60 and 82, in this order, each with a code and a length of two octets
+//	Options       DHCPv4's options 61, 12, 60 and 82, in this order, each with a code and a length of two octets. Option 61 is empty if the
+//	              client-id is htype and chaddr, as nearly all are
 //	Chain         none
 //
 // The hardware address identifies the client, because a client-id may be missing, and a server may drop it from a running lease.
@@ -76,7 +77,11 @@ func (l *Lease4) Fill(b *Binding, buffer []byte) []byte {
 
 // AppendOptions appends the lease's options as Binding.Options has them.
 func (l *Lease4) AppendOptions(dst []byte) []byte {
-	dst = appendOption(dst, option4ClientID, l.ClientID)
+	if id := l.ClientID; len(id) > 1 && id[0] == l.HardwareType && string(id[1:]) == string(l.HardwareAddress) {
+		dst = binary.BigEndian.AppendUint32(dst, option4ClientID<<16)
+	} else {
+		dst = appendOption(dst, option4ClientID, id)
+	}
 	dst = appendOption(dst, option4HostName, l.HostName)
 	dst = appendOption(dst, option4VendorClass, l.VendorClass)
 	return appendOption(dst, option4RelayAgentInfo, l.RelayAgentInfo)
@@ -90,6 +95,7 @@ func appendOption(dst []byte, code uint16, value []byte) []byte {
 }
 
 // ReadLease4 returns the lease that the address, DUID and options of an IPv4 Binding or Entry stand for. It uses their octets.
+// Without the DUID the lease has no hardware address, and no client-id that is made of that.
 func ReadLease4(address netip.Addr, duid, options []byte) Lease4 {
 	l := Lease4{Address: address}
 	if len(duid) > 3 && binary.BigEndian.Uint16(duid) == duid4Hardware {
@@ -98,7 +104,9 @@ func ReadLease4(address netip.Addr, duid, options []byte) Lease4 {
 	for code, v := range Options(options) {
 		switch code {
 		case option4ClientID:
-			l.ClientID = v
+			if l.ClientID = v; len(v) == 0 && l.HardwareAddress != nil {
+				l.ClientID = duid[2:]
+			}
 		case option4HostName:
 			l.HostName = v
 		case option4VendorClass:

@@ -12,7 +12,9 @@ import (
 // ISC dhcpd never gets it. So while a client has an address, the option stays until a report brings a newer one, in whatever order reports come.
 
 // lease4 reads the options of an IPv4 lease.
-func lease4(options []byte) binding.Lease4 { return binding.ReadLease4(netip.Addr{}, nil, options) }
+func lease4(duid, options []byte) binding.Lease4 {
+	return binding.ReadLease4(netip.Addr{}, duid, options)
+}
 
 // infoTime is the time of the transaction from which an IPv4 lease has its option 82, in seconds. If that is not the lease's last one, it is
 // stored in place of the preferred lifetime, which IPv4 does not have.
@@ -33,15 +35,15 @@ func (e *entry) lastsUntil(t binding.Time) bool {
 
 // keepInfo gives the reported lease e the option 82 of old, if it has none. old is what is known of the same address and client: in force, or
 // it only seemed to run out, because its renewal is reported late. The new options are valid until the next call.
-func (s *Store) keepInfo(e, old *entry) {
+func (s *Store) keepInfo(duid []byte, e, old *entry) {
 	if old.ended() && old.state != binding.Expired || !old.lastsUntil(e.lt) {
 		return
 	}
-	l := lease4(e.options)
+	l := lease4(duid, e.options)
 	if len(l.RelayAgentInfo) > 0 {
 		return
 	}
-	if l.RelayAgentInfo = lease4(old.options).RelayAgentInfo; len(l.RelayAgentInfo) == 0 {
+	if l.RelayAgentInfo = lease4(nil, old.options).RelayAgentInfo; len(l.RelayAgentInfo) == 0 {
 		return
 	}
 	s.options = l.AppendOptions(s.options[:0])
@@ -54,7 +56,7 @@ func (s *Store) keepInfo(e, old *entry) {
 func (s *Store) supplyInfo(k *known, e *entry) outcome {
 	at := move{k.place, k.duid, k.entry.order()}
 	old, ok := s.entryAt(at) // its reporters may have changed
-	l, info := lease4(old.options), lease4(e.options).RelayAgentInfo
+	l, info := lease4(k.duid, old.options), lease4(nil, e.options).RelayAgentInfo
 	switch {
 	case !ok || len(info) == 0 || e.keptInfo() || !e.lastsUntil(old.lt):
 		return ignored

@@ -12,11 +12,13 @@ type Cursor struct {
 	st      *state
 	query   binding.Query
 	address address
-	byDUID  bool     // whether the query's value is what the records have as DUID
-	byID4   bool     // whether it is an id in the options of an IPv4 lease
-	path    path     // the record where the walk goes on
-	ready   bool     // whether path leads anywhere yet
-	pairs   pairPath // by index: the place being walked
+	byDUID  bool                                 // whether the walk is by the index of DUIDs
+	duid    []byte                               // then: the one that is wanted
+	room    [3 + binding.MaxHardwareAddress]byte // for duid
+	byID4   bool                                 // whether the query's value is an id in the options of an IPv4 lease
+	path    path                                 // the record where the walk goes on
+	ready   bool                                 // whether path leads anywhere yet
+	pairs   pairPath                             // by index: the place being walked
 	index   pairRoot
 	thing   uint32
 	place   uint64 // by index: the place that path is in
@@ -58,8 +60,8 @@ func (v *View) walk(c *Cursor, q binding.Query) {
 		c.address, c.query.Family = addressOf(q.Key), binding.FamilyOf(q.Key.Prefix.Addr())
 		c.by(v.addresses, c.address.hash(v.hash))
 	case q.By == binding.ByMAC:
-		c.byDUID, c.query.Family = true, binding.IPv4
-		c.by(v.duids, v.hash.of(q.Value))
+		c.query.Family = binding.IPv4
+		c.byClient(q.Value)
 	case ipv4 && q.By == binding.ByRelayID:
 		c.byID4 = true
 		c.by(v.relays, v.hash.of4(q.By, q.Value))
@@ -67,8 +69,7 @@ func (v *View) walk(c *Cursor, q binding.Query) {
 		c.byID4 = true
 		c.by(v.remotes, v.hash.of4(q.By, q.Value))
 	case q.By == binding.ByClientID:
-		c.byDUID = true
-		c.by(v.duids, v.hash.of(q.Value))
+		c.byClient(q.Value)
 	case q.By == binding.ByRelayID:
 		c.by(v.relays, v.hash.of(q.Value))
 	case q.By == binding.ByRemoteID:
@@ -81,6 +82,23 @@ func (v *View) walk(c *Cursor, q binding.Query) {
 func (c *Cursor) by(index pairRoot, thing uint32) {
 	c.index, c.thing = index, thing
 	c.pairs.seek(index.root, index.height, pair{thing: thing})
+}
+
+func (c *Cursor) byClient(duid []byte) {
+	c.byDUID, c.duid = true, duid
+	c.by(c.st.duids, c.st.hash.of(duid))
+}
+
+// goOnByMAC makes a walk by the client-id of IPv4, which has come to the end of the index of ids, go on with the client whose hardware address
+// that client-id is. It is false for other walks.
+func (c *Cursor) goOnByMAC() bool {
+	id := c.query.Value
+	if !c.byID4 || c.byDUID || c.query.By != binding.ByClientID || len(id) < 2 || len(id) > 1+binding.MaxHardwareAddress {
+		return false
+	}
+	*c = Cursor{st: c.st, query: c.query, byID4: true}
+	c.byClient(binding.AppendDUID4(c.room[:0], id[0], id[1:], nil))
+	return true
 }
 
 // Next fills out with the next client in the store and all of its entries on that link; false at the end.
@@ -102,7 +120,7 @@ func (c *Cursor) lead() bool {
 				return true
 			}
 		}
-		return false
+		return c.goOnByMAC() && c.lead()
 	}
 	for c.nextOnLinks() {
 		if c.inFamily() {
@@ -250,7 +268,7 @@ func (c *Cursor) fill(out *binding.Client) (matched bool) {
 		return c.takeOnly(out)
 	}
 	matched = c.take(out)
-	return matched && (!c.byDUID || string(out.DUID) == string(c.query.Value))
+	return matched && (!c.byDUID || string(out.DUID) == string(c.duid))
 }
 
 // dense is how many clients a walk by index has to take from a page for the next page to be worth fetching early.

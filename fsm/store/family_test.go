@@ -64,6 +64,9 @@ func drawTwin(t *rapid.T, f binding.Family, now binding.Time) binding.Change {
 	if rapid.Bool().Draw(t, "relayed") {
 		l.ClientID, l.RelayAgentInfo = id("client-id"), slices.Concat([]byte{2, 5}, remote, []byte{12, 5}, relay)
 	}
+	if rapid.Bool().Draw(t, "client-id of a MAC address") { // its own, or that of the device before
+		l.ClientID = append([]byte{1}, id("client-id")...)
+	}
 	c := grant4(l, now)
 	if f == binding.IPv6 {
 		var a [16]byte
@@ -144,7 +147,8 @@ func twinQueries(f binding.Family) (list []binding.Query) {
 		id := []byte{0, 0, 0, 9, n}
 		duid := binding.AppendDUID4(nil, 1, id, nil)
 		list = append(list, binding.Query{Family: f, By: binding.ByRelayID, Value: id}, binding.Query{Family: f, By: binding.ByRemoteID, Value: id},
-			binding.Query{Family: f, By: binding.ByClientID, Value: id}, binding.Query{Family: f, By: binding.ByClientID, Value: duid})
+			binding.Query{Family: f, By: binding.ByClientID, Value: id}, binding.Query{Family: f, By: binding.ByClientID, Value: duid},
+			binding.Query{Family: f, By: binding.ByClientID, Value: duid[2:]})
 		if f == binding.IPv4 {
 			list = append(list, binding.Query{Family: f, By: binding.ByMAC, Value: duid})
 		}
@@ -187,7 +191,7 @@ func checkIndexes4(t *rapid.T, v *View) {
 				want = append(want, showClient(v, &c))
 			}
 		}
-		if d := gocmp.Diff(want, collect(v, v.Select(q))); d != "" {
+		if d := gocmp.Diff(slices.SortedFunc(slices.Values(want), byHome), slices.SortedFunc(slices.Values(collect(v, v.Select(q))), byHome)); d != "" {
 			t.Fatalf("%+v (-walk +index):\n%s", q, d)
 		}
 	}

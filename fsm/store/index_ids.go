@@ -64,7 +64,7 @@ func (d *idHashes) gather(h hasher, x ids) {
 }
 
 func (d *idHashes) gather4(h hasher, options []byte) {
-	l := lease4(options)
+	l := lease4(nil, options) // the index of DUIDs finds a client-id that is made of the hardware address
 	if id := l.ID(binding.ByRelayID); len(id) > 0 {
 		d.relays = append(d.relays, h.of4(binding.ByRelayID, id))
 	}

@@ -15,7 +15,7 @@ func (s *Store) renew(src *source, p *path, off int, duid []byte, e *entry) outc
 		s.date(e, old.lt, old.stamp)
 	}
 	if e.ipv4() {
-		s.keepInfo(e, &old)
+		s.keepInfo(duid, e, &old)
 	}
 	if !s.leaseWins(src, &old, e, sameTransaction(&old, e)) {
 		old = old.clone()

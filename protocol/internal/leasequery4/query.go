@@ -197,7 +197,7 @@ func (q *query) matches(duid []byte, e *binding.Entry) bool {
 	case binding.ByMAC:
 		return string(duid) == string(s.Value)
 	}
-	l := binding.ReadLease4(e.Prefix.Addr(), nil, e.Options)
+	l := binding.ReadLease4(e.Prefix.Addr(), duid, e.Options)
 	switch s.By {
 	case binding.ByRemoteID:
 		return string(binding.SubOption(l.RelayAgentInfo, binding.SubOptionRemoteID)) == string(s.Value)
