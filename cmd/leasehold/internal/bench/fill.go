@@ -68,18 +68,19 @@ func (m *benchRun) fillTimed(n int) (time.Duration, error) {
 type part struct {
 	source *synthetic.Source
 	from   int       // how many leases to leave out at the beginning
+	to     int       // after how many to leave out the rest; 0: none
 	begun  time.Time // when the first was stated
 }
 
 // Run states the part's leases to a sink, for the benchmark.
 func (p *part) Run(ctx context.Context, sink feed.Sink) error {
-	return p.source.Run(ctx, &partSink{Sink: sink, part: p, skip: p.from})
+	return p.source.Run(ctx, &partSink{Sink: sink, part: p})
 }
 
 type partSink struct {
 	feed.Sink
 	part *part
-	skip int
+	seen int
 }
 
 // Expect does nothing: nobody watches the benchmark's feeder.
@@ -93,8 +94,7 @@ func (s *partSink) EndResync(ctx context.Context) error { return s.Flush(ctx) }
 
 // Change states a lease of the benchmark, unless it is to be left out.
 func (s *partSink) Change(ctx context.Context, c *ingestv1.Change) error {
-	if s.skip > 0 {
-		s.skip--
+	if s.seen++; s.seen <= s.part.from || s.part.to > 0 && s.seen > s.part.to {
 		return nil
 	}
 	if s.part.begun.IsZero() {

@@ -36,8 +36,8 @@ func (m *benchRun) fill4(n int) error {
 	return err
 }
 
-// with4 calls measure with a cluster of its own that has n IPv4 leases.
-func (m *benchRun) with4(n int, measure func(*benchRun) error) (err error) {
+// with4 calls measure with an empty cluster of its own that answers DHCPv4 leasequery.
+func (m *benchRun) with4(measure func(*benchRun) error) (err error) {
 	const folder = "ipv4"
 	config := m.Config
 	config.ipv4 = true
@@ -46,19 +46,42 @@ func (m *benchRun) with4(n int, measure func(*benchRun) error) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, c.end(), os.RemoveAll(filepath.Join(m.Dir, folder))) }()
-	if err := c.fill4(n); err != nil {
-		return err
-	}
 	return measure(c)
+}
+
+// footprint4 returns the octets that the largest node needs for a lease. The cluster is filled as the parts before "memory" fill it for IPv6: half,
+// a restart, the rest.
+func (m *benchRun) footprint4() (float64, error) {
+	source, err := m.leases4(m.Bindings)
+	if err == nil {
+		_, err = m.feed(m.ctx, "ladder4", &part{source: source, to: m.Bindings / 2})
+	}
+	if err == nil {
+		err = m.stopNodes()
+	}
+	if err == nil {
+		err = m.cluster.Start(m.ctx)
+	}
+	if err == nil {
+		_, err = m.feed(m.ctx, "ladder4", &part{source: source, from: m.Bindings / 2})
+	}
+	if err != nil {
+		return 0, err
+	}
+	_, most, err := m.memory()
+	return float64(most-m.before) / float64(m.Bindings), err
 }
 
 // dhcpv4 measures the memory of IPv4 leases, and answers beside those of other servers.
 func (m *benchRun) dhcpv4() error {
-	err := m.with4(m.Bindings, func(c *benchRun) error {
-		_, most, err := c.memory()
+	err := m.with4(func(c *benchRun) error {
+		each, err := c.footprint4()
+		if err != nil {
+			return err
+		}
 		name := fmt.Sprintf("memory of a whole node, the largest of three, with %d IPv4 leases with option 82", m.Bindings)
-		m.note(row("ipv4.memory", name, float64(most-c.before)/float64(m.Bindings), "octets a lease", 0, ""))
-		return err
+		m.note(row("ipv4.memory", name, each, "octets a lease", 0, ""))
+		return nil
 	})
 	if err != nil {
 		return err
@@ -68,7 +91,10 @@ func (m *benchRun) dhcpv4() error {
 	if err != nil {
 		return err
 	}
-	return m.with4(n, func(c *benchRun) error {
+	return m.with4(func(c *benchRun) error {
+		if err := c.fill4(n); err != nil {
+			return err
+		}
 		node := netip.MustParseAddrPort(c.cluster.Nodes[0].DHCPv4)
 		if err := m.udp4(node, source); err != nil {
 			return err
