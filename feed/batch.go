@@ -26,6 +26,7 @@ const (
 	fieldBeginMemory   = 2 // ResyncBegin.memory
 	fieldBeginAll      = 3 // ResyncBegin.all
 	fieldEndNow        = 1 // ResyncEnd.now
+	fieldEndDataAge    = 2 // ResyncEnd.data_age
 )
 
 // What is counted for each batch beside its body, in octets: on the wire, headers and framing; in memory, bookkeeping too.

@@ -65,6 +65,7 @@ type sink struct {
 	open  bool // whether taken counts for the next change
 
 	statement Statement // the newest
+	oldest    *int64    // see DataSince; nil: not known
 	mixed     error     // why the full statement under way must not end: the source had a change of the other family
 	trusting  bool      // whether the full statement under way may end the leases that it lacks because no clock was set forward
 }
@@ -93,8 +94,9 @@ func (s *sink) EndResync(ctx context.Context) error {
 	if s.trusting && s.clock.doubtful() {
 		return errClockSet
 	}
-	now := s.now()
-	return s.window.push(ctx, &batch{content: resyncEnd, body: mem.SliceBuffer(s.statement.encodeEnd(now)), taken: now, tally: tally{resyncs: 1}})
+	now, oldest := s.now(), s.oldest
+	s.oldest = nil
+	return s.window.push(ctx, &batch{content: resyncEnd, body: mem.SliceBuffer(s.statement.encodeEnd(now, oldest)), taken: now, tally: tally{resyncs: 1}})
 }
 
 // Now is when the batch being filled was begun.

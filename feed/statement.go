@@ -3,6 +3,7 @@ package feed
 import (
 	"cmp"
 	"context"
+	"math"
 	"sync"
 	"time"
 
@@ -69,6 +70,18 @@ func (s *sink) BeginStatement(ctx context.Context, st Statement) error {
 	s.trusting, s.statement = !doubtful && !st.All, st
 	return s.window.push(ctx, &batch{content: resyncBegin, body: mem.SliceBuffer(st.encode()), taken: s.now()})
 }
+
+// DataSince tells a sink, before the end of a full statement of IPv4, the time of the oldest transaction in the server's lease file, also of a
+// lease that has ended: seconds since 1970 by the server's clock; 0 for an empty file. By that the cluster knows whether the file was lost while no
+// agent ran, with leases that clients still use. Only the sinks of this package use it.
+func DataSince(sink Sink, oldest int64) {
+	if to, ok := sink.(interface{ DataSince(oldest int64) }); ok {
+		to.DataSince(oldest)
+	}
+}
+
+// DataSince notes the time for the next end of a full statement.
+func (s *sink) DataSince(oldest int64) { s.oldest = &oldest }
 
 // ClockSetForward tells a sink that somebody has set the clock of the source's DHCP server forward, if that is not this machine's clock:
 // the sink notices this by itself. Until all leases from before have run out, no lease ends because a full statement lacks it. Only the
@@ -150,11 +163,18 @@ func (c *clockCheck) doubtful() bool {
 	return c.running() < c.until
 }
 
-// encodeEnd is the message ResyncEnd, which ends a source's full statement at the time now.
-func (st *Statement) encodeEnd(now time.Time) (body []byte) {
+// encodeEnd is the message ResyncEnd, which ends a source's full statement at the time now. oldest is from DataSince; nil: not known.
+func (st *Statement) encodeEnd(now time.Time, oldest *int64) (body []byte) {
 	if st.Clock && !st.All {
 		body = protowire.AppendTag(body, fieldEndNow, protowire.Fixed32Type)
 		body = protowire.AppendFixed32(body, uint32(now.Add(st.Skew).Unix()))
+	}
+	if oldest != nil && st.Family == ingestv1.Family_FAMILY_IPV4 {
+		age := int64(0)
+		if *oldest > 0 {
+			age = min(max(0, now.Add(st.Skew).Unix()+1-*oldest), math.MaxUint32) // rounded up
+		}
+		body = protowire.AppendVarint(protowire.AppendTag(body, fieldEndDataAge, protowire.VarintType), uint64(age))
 	}
 	return body
 }

@@ -30,6 +30,7 @@ type follower struct {
 	parser  *recordParser
 	whole   bool      // the file was complete once: if its end is incomplete now, dhcpd is still writing
 	shape   wholeness // whether the part that was read can be complete
+	oldest  int64     // transaction that the last survey has read, seconds since 1970; 0: none
 	marks   marks     // of the part that was read
 	earlier *earlier  // what was known before the file was read again from its beginning; nil after the next full statement
 

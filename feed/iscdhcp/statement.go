@@ -49,6 +49,7 @@ func (f *follower) statement(ctx context.Context) error {
 			}
 		}
 	}
+	feed.DataSince(f.sink, f.oldest)
 	if err := f.sink.EndResync(ctx); err != nil {
 		return f.keepSinkError(err)
 	}
@@ -77,6 +78,7 @@ func (f *follower) dropRunOut(last map[netip.Prefix]lease) {
 func (f *follower) survey(ctx context.Context) (map[netip.Prefix]lease, error) {
 	last := map[netip.Prefix]lease{}
 	f.at, f.parser, f.shape, f.marks = place{line: 1}, newRecordParser(f.source.config.Variables), wholeness{family: f.source.familyNow()}, marks{}
+	f.oldest = 0
 	f.earlier.seek()
 	var beginning [256]byte
 	_, _ = f.file.ReadAt(beginning[:], 0) // an error comes again
@@ -89,6 +91,9 @@ func (f *follower) survey(ctx context.Context) (map[netip.Prefix]lease, error) {
 		since = min(since, f.source.stated)
 	}
 	note := func(l *lease) error {
+		if l.transaction > 0 && (f.oldest == 0 || l.transaction < f.oldest) {
+			f.oldest = l.transaction
+		}
 		before, ok := last[l.key()]
 		switch {
 		case l.v4 != nil:

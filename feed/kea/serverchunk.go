@@ -17,6 +17,9 @@ func (p *pump) chunk(ctx context.Context, w *readerRun, c record.Chunk) error {
 	case c.Begin != nil:
 		return p.begin(ctx, w, c.Begin)
 	case c.End:
+		if w.file {
+			feed.DataSince(p.sink, c.Oldest)
+		}
 		return p.end(ctx, w)
 	case c.Doubt != "":
 		p.requestResync(c.Doubt)

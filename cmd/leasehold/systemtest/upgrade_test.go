@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/fsm"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
 // oldestVersion is the commit of the oldest version that can be upgraded from: its log entries and snapshots are of format level 1.
@@ -98,6 +99,7 @@ func TestRollingUpgrade(t *testing.T) {
 				if n == leader && from != oldestVersion {
 					said()
 					requireUpgradeNamed(t, c, n)
+					pushIPv4(t, c, ingestv1.NeedsUpgrade) // under the old leader
 					ctx := clitest.Deadline(t, time.Minute)
 					clitest.Until(t, ctx, "leadership is handed over", func() bool { // under load a node may take too long to take it
 						_, err := adminOf(t, order[0]).TransferLeadership(ctx, &adminv1.TransferLeadershipRequest{To: order[0].Name})
@@ -107,17 +109,29 @@ func TestRollingUpgrade(t *testing.T) {
 						return err == nil
 					})
 					said()
+					pushIPv4(t, c, ingestv1.NeedsUpgrade)
 				}
 				replace(n, clitest.Binary(t))
 			}
 			awaitLevel(t, c, fsm.MaxLevel)
 			said()
+			pushIPv4(t, c, "")
 			moveStanzas(t, c)
 			for range roundsOf(t, 1) {
 				restart(t, leaderOf(t, c), true)
 			}
 			l.finish()
 		})
+	}
+}
+
+// pushIPv4 feeds the end of an IPv4 lease, which changes nothing that the load looks at, and wants it refused with a text, or else taken.
+func pushIPv4(t *testing.T, c *localcluster.Cluster, refusal string) {
+	t.Helper()
+	push := exec.Command(clitest.Binary(t), "feed", "push", "--give-up", "1m", "--source", "ipv4", "--cluster", strings.Join(c.GRPC(), ","))
+	push.Stdin = strings.NewReader(`{"change":"end","address":"192.0.2.7","reason":"released"}` + "\n")
+	if said, err := push.CombinedOutput(); (err == nil) != (refusal == "") || !strings.Contains(string(said), refusal) {
+		t.Errorf("push of IPv4: %v, want the refusal %q:\n%s", err, refusal, said)
 	}
 }
 

@@ -36,6 +36,7 @@ type FileIndex struct {
 	since    int64              // seconds since 1970; 0: ranOut is not needed
 	now      int64
 	Totals   Totals
+	oldest   int64           // transaction of any line, seconds since 1970; 0: none
 	First    *scan.LineError // the first line that is left out, also of those that were reported already
 	report   func(*scan.LineError)
 }
@@ -109,6 +110,9 @@ func (s *FileIndex) note(i int, line []byte, err error) {
 	}
 	r := &s.Parser.Row
 	s.Totals.Newest = max(s.Totals.Newest, r.Transaction())
+	if at := r.Transaction(); at > 0 && (s.oldest == 0 || at < s.oldest) {
+		s.oldest = at
+	}
 	key := r.Prefix.Addr().As16()
 	if _, known := s.Last[key]; known {
 		s.Totals.Superseded++

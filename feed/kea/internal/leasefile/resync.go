@@ -43,7 +43,7 @@ func (s *FollowRun) state() (err error) {
 		return t.next.Broken
 	}
 	s.tells = false
-	return s.Out(record.Chunk{End: true})
+	return s.Out(record.Chunk{End: true, Oldest: t.survey.oldest})
 }
 
 // open opens Kea's lease files for a full statement.

@@ -31,6 +31,7 @@ type Chunk struct {
 	Asked  time.Time // rows are not older than this: Kea had written, or was asked, later
 	Gone   bool      // rows are leases that Kea had and no longer has: only the addresses, and the last transactions
 	End    bool      // the full statement ends: what it did not have Kea does not have
+	Oldest int64     // with the End of a lease file: see feed.DataSince
 	// receipt is given what is closed when the cluster has acknowledged everything that was said before. Its capacity is 1.
 	Receipt chan<- (<-chan struct{})
 	// Rewritten tells, with a doubt, that somebody has written the lease file anew: what follows as events may be older than what was told.
