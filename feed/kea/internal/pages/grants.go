@@ -21,28 +21,78 @@ func (w *PageReader) setMissing(missing bool) {
 	w.missing = missing
 }
 
-// grantTimer fires when Kea is to be asked whether it has given leases since the last list: where only lists bring them, and they are of IPv4.
-// It is nil otherwise, and once the answer was yes.
+// noGrants is the notice for operators whose Kea cannot be asked whether it has given leases.
+const noGrants = "Kea's statistics do not show when it gives a lease, so no address counts as free: add --leases or --push"
+
+// grantCount is what Kea's statistics and the pushes came to at one time.
+type grantCount struct {
+	granted  int64  // -1: the statistics could not be read
+	assigned int64  // only where a partner's leases come by lists: Kea does not count those as granted
+	pushed   uint64 // read first, because Kea counts before it pushes
+	late     bool   // at the last look Kea had granted more, and no push had come
+}
+
+// listsOnly reports whether nothing but lists brings leases.
+func (w *PageReader) listsOnly() bool { return w.Config.Pushes == nil || w.unpushed }
+
+// blind reports whether Kea can give a lease of IPv4 without the agent noticing it before the next list.
+func (w *PageReader) blind() bool { return w.listsOnly() && w.grants.granted < 0 }
+
+func (w *PageReader) countGrants(ctx context.Context) (c grantCount, err error) {
+	c.pushed = w.pushes.count()
+	if w.listsOnly() && w.vigil.Paired() {
+		c.assigned, c.granted, err = w.Config.Control.Assigned(ctx)
+	} else {
+		c.granted, err = w.Config.Control.Granted(ctx)
+	}
+	return c, err
+}
+
+// grantTimer fires when Kea is to be asked whether it has given leases of IPv4 that have not arrived. It is nil for IPv6, and once the
+// answer was yes.
 func (w *PageReader) grantTimer() <-chan time.Time {
-	if w.Config.Control.Family.Get() != scan.IPv4 || w.Config.Pushes != nil && !w.unpushed || w.Missing() || w.granted < 0 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.Config.Control.Family.Get() != scan.IPv4 || w.missing || w.grants.granted < 0 {
 		return nil
 	}
 	return time.After(min(w.Config.Poll, control.FastPoll))
 }
 
-// lookForGrants notes whether Kea has given leases since the last list began. The next list ends that.
-func (w *PageReader) lookForGrants(ctx context.Context) {
-	granted, err := w.Config.Control.Granted(ctx)
-	w.setMissing(err != nil || granted != w.granted)
+// lookForGrants notes whether Kea has given leases that neither the last list nor a push has brought. The next list ends that; due says
+// that it is to begin now.
+func (w *PageReader) lookForGrants(ctx context.Context) (due bool) {
+	now, err := w.countGrants(ctx)
+	switch {
+	case w.listsOnly():
+		w.setMissing(err != nil || now.granted != w.grants.granted || now.assigned != w.grants.assigned)
+	case err != nil: // the look at Kea's health reports that
+	case now.pushed != w.grants.pushed || now.granted <= w.grants.granted:
+		w.grants = now
+	case !w.grants.late: // the push may be on its way
+		w.grants.late = true
+	default:
+		w.setMissing(true)
+		return !w.pushes.silent() // else there is a list every minute already
+	}
+	return false
 }
 
-// noteGrants is called before a list. A Kea that does not tell its statistics is not asked for them again until the next one.
-func (w *PageReader) noteGrants(ctx context.Context) {
+// noteGrants is called before a list of a Kea with so many links. If it does not tell its statistics, or they are too many to read every few
+// seconds, it is not asked for them again until the next list.
+func (w *PageReader) noteGrants(ctx context.Context, links int) {
 	if w.Config.Once || w.Config.Control.Family.Get() != scan.IPv4 {
 		return
 	}
-	var err error
-	if w.granted, err = w.Config.Control.Granted(ctx); err != nil {
-		w.granted = -1
+	w.grants = grantCount{granted: -1}
+	if !w.listsOnly() || !w.vigil.Paired() || links <= control.StatisticsMost {
+		if now, err := w.countGrants(ctx); err == nil {
+			w.grants = now
+		}
+	}
+	if w.blind() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.missing, w.notice = true, scan.Join(noGrants, w.notice)
 	}
 }

@@ -100,7 +100,7 @@ func (w *PageReader) attempt(ctx context.Context, out func(context.Context, reco
 		known = begin.Memory == 0
 	}
 	proof := w.newProof(ctx, begin, load)
-	w.noteGrants(ctx)
+	w.noteGrants(ctx, len(begin.Links))
 	if err := out(ctx, record.Chunk{Begin: begin}); err != nil {
 		return err
 	}
@@ -136,7 +136,7 @@ func (w *PageReader) attempt(ctx context.Context, out func(context.Context, reco
 			return err
 		}
 		w.ended = remembered
-		w.setMissing(false)
+		w.setMissing(w.blind())
 	}
 	if w.vigil.Paired() {
 		if err := (&secondRead{PageReader: w, stated: stated, partial: begin.Partial, sql: begin.SQL, out: out}).run(ctx); err != nil {

@@ -59,8 +59,8 @@ type PageReader struct {
 	Cost    time.Duration // that Kea was busy with the pages of the last one
 	ended   uint64        // the value of Kea's memory when this reader last completed a statement
 	pushes  pushWatch
-	granted int64     // see noteGrants
-	read    time.Time // when Read last returned
+	grants  grantCount // see noteGrants
+	read    time.Time  // when Read last returned
 
 	mu       sync.Mutex
 	failure  string // of the last attempt to ask Kea
@@ -224,7 +224,9 @@ func (w *PageReader) await(ctx context.Context, ring <-chan struct{}, began time
 		case <-due.C:
 			return scheduled, nil
 		case <-w.grantTimer():
-			w.lookForGrants(ctx)
+			if w.lookForGrants(ctx) {
+				return "Kea gave leases and did not push them", nil
+			}
 		case <-w.Config.Glances:
 			pace.Soon()
 		case <-pace.Timer.C:

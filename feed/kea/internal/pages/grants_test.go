@@ -1,0 +1,121 @@
+package pages
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/feed/kea/internal/control"
+	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	"github.com/leasehold/leasehold/feed/kea/internal/scan"
+)
+
+// countingKea is a kea-dhcp4 of a pair that lists no leases, and whose statistics the test sets.
+type countingKea struct {
+	granted, assigned atomic.Int64
+	pushed            atomic.Uint64
+	forbidden         bool // its statistics are
+}
+
+func (k *countingKea) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	var c struct{ Command string }
+	_ = json.NewDecoder(r.Body).Decode(&c) // no command is an unsupported one
+	switch {
+	case strings.HasPrefix(c.Command, "statistic-get") && k.forbidden:
+		http.Error(w, `{"result": 403, "text": "Forbidden"}`, http.StatusForbidden)
+	case strings.HasPrefix(c.Command, "statistic-get"):
+		fmt.Fprintf(w, `[{"result": 0, "arguments": {"cumulative-assigned-addresses": [[%d, "t"]], "subnet[1].assigned-addresses": [[%d, "t"]]}}]`,
+			k.granted.Load(), k.assigned.Load())
+	case c.Command == "ha-heartbeat":
+		fmt.Fprint(w, `[{"result": 0, "arguments": {"state": "hot-standby"}}]`)
+	case c.Command == "lease4-get-page":
+		fmt.Fprint(w, `[{"result": 3, "arguments": {"leases": [], "count": 0}}]`)
+	default:
+		fmt.Fprint(w, `[{"result": 2, "text": "not supported"}]`)
+	}
+}
+
+// listed returns a reader that has made one statement.
+func (k *countingKea) listed(t *testing.T, pushes func() uint64) *PageReader {
+	t.Helper()
+	server := httptest.NewServer(k)
+	t.Cleanup(server.Close)
+	c, err := control.NewControl(control.ControlConfig{URL: server.URL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Family.Set(scan.IPv4)
+	w := NewPageReader(PageReaderConfig{Control: c, Pushes: pushes, Lag: time.Millisecond})
+	list(t, w)
+	return w
+}
+
+func list(t *testing.T, w *PageReader) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	err := w.Statement(ctx, "a test", func(_ context.Context, c record.Chunk) error {
+		if c.Receipt != nil {
+			done := make(chan struct{})
+			close(done)
+			c.Receipt <- done
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err, w.Trouble())
+	}
+}
+
+func TestGrantWithoutPush(t *testing.T) {
+	k := &countingKea{}
+	w := k.listed(t, k.pushed.Load)
+	look := func(what string, want bool) {
+		t.Helper()
+		if w.grantTimer() == nil {
+			t.Fatalf("%s: Kea is not asked", what)
+		}
+		if due := w.lookForGrants(t.Context()); due != want || w.Missing() != want {
+			t.Fatalf("%s: due %v, missing %v", what, due, w.Missing())
+		}
+	}
+	look("idle", false)
+	k.granted.Add(1)
+	look("the push is on its way", false)
+	k.pushed.Add(1)
+	look("it has come", false)
+	look("idle again", false)
+	k.granted.Add(1)
+	look("the first look", false)
+	look("the second look", true)
+	list(t, w)
+	look("after the list", false)
+}
+
+func TestGrantOfThePartner(t *testing.T) {
+	k := &countingKea{}
+	w := k.listed(t, nil)
+	if w.lookForGrants(t.Context()); w.Missing() {
+		t.Error("an idle Kea misses leases")
+	}
+	k.assigned.Add(1)
+	if w.lookForGrants(t.Context()); !w.Missing() {
+		t.Error("the partner's lease is not noticed")
+	}
+}
+
+func TestGrantsWithoutStatistics(t *testing.T) {
+	k := &countingKea{forbidden: true}
+	if w := k.listed(t, nil); !w.Missing() || !strings.Contains(w.Notice(), noGrants) {
+		t.Errorf("lists alone: missing %v, %q", w.Missing(), w.Notice())
+	}
+	if w := k.listed(t, k.pushed.Load); w.Missing() {
+		t.Error("with pushes, leases are missing")
+	}
+}
