@@ -16,6 +16,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/feed/leasetest"
@@ -203,6 +204,23 @@ func TestIPv4Pushes(t *testing.T) {
 		if !s.isForeign(t.Context(), &request{Command: "lease6-bulk-apply"}) {
 			t.Error("a push of the DHCPv6 server is taken")
 		}
+	}
+}
+
+// TestIPv4PushWhileKeaIsDown: where the command API will tell the family, a push of kea-dhcp4 does not.
+func TestIPv4PushWhileKeaIsDown(t *testing.T) {
+	kea := newTestControl(t, control.ControlConfig{URL: "unix:" + filepath.Join(t.TempDir(), "none")})
+	s, err := NewServer(ServerConfig{Push: idleListener{}, Control: kea})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := request{Command: "lease4-update"}
+	s.isForeign(t.Context(), &r)
+	if answer := (&pushHandler{server: s}).command(r, time.Now(), 1); s.IPv4() || answer.Result != control.ResultUnsupported {
+		t.Errorf("IPv4: %v, %+v", s.IPv4(), answer)
+	}
+	if s.isForeign(t.Context(), &request{Command: "lease6-bulk-apply"}) {
+		t.Error("a push of the DHCPv6 server is refused")
 	}
 }
 

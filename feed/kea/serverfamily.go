@@ -44,7 +44,9 @@ func (s *Server) isForeign(ctx context.Context, r *request) bool {
 	}
 	s.readFamily()
 	if s.family.Get() == 0 && family == scan.IPv4 && s.config.Control != nil {
-		_ = s.config.Control.Identify(ctx) // the reader of the pages reports a Kea that does not answer
+		if s.config.Control.Identify(ctx) != nil && s.family.Get() == 0 {
+			return false // the command is refused. The reader of the pages reports that Kea does not answer, and lists its leases when it does
+		}
 	}
 	if strings.HasPrefix(r.Command, "lease") {
 		s.family.Claim(family)
