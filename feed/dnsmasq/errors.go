@@ -23,6 +23,7 @@ var (
 
 var (
 	errCompressed = errors.New("it is compressed by gzip (unpack it into another file)")
+	errEmptied    = errors.New("it is empty, but had the server's DUID before: check whether the disk is full")
 	errNoFile     = errors.New("it is not a regular file, and dnsmasq's leases cannot be read from a pipe (write them into a file)")
 )
 

@@ -217,6 +217,9 @@ func (f *follower) checkFile(ctx context.Context) error {
 	if f.source.config.IPv4 {
 		if patience = incompleteTimeout4; errors.Is(lacks, ErrNoDUID) { // without DHCPv6 dnsmasq writes none
 			lacks = nil
+			if len(c.text) == 0 && f.source.known.server != "" { // but it keeps one that it has had
+				lacks = errEmptied
+			}
 		}
 	}
 	if f.again = settleTime - now.Sub(f.asked); f.again > 0 {

@@ -77,6 +77,33 @@ func TestIPv4LostFile(t *testing.T) {
 	}
 }
 
+// TestIPv4EmptiedFile: an empty file is whole unless dnsmasq had a DUID. A file with leases needs none: DHCPv6 may have been turned off.
+func TestIPv4EmptiedFile(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "leases")
+	put := func(text string) {
+		must(t, errors.Join(os.WriteFile(path+".new", []byte(text), 0o600), os.Rename(path+".new", path)))
+	}
+	put("")
+	source, sink, stop := follow(t, Config{IPv4: true, Leases: path})
+	defer stop()
+	await := func(what string, so func() bool) {
+		t.Helper()
+		for end := time.Now().Add(time.Minute); !so(); <-time.After(10 * time.Millisecond) {
+			if time.Now().After(end) {
+				t.Fatalf("waiting for %s: %+v", what, source.Condition())
+			}
+		}
+	}
+	await("the empty list", func() bool { return sink.Seen().Resyncs > 0 && !source.Condition().Away })
+	const line = "0 02:00:5e:00:53:01 192.0.2.1 * *\n"
+	put(line + "duid 00:01\n")
+	await("the lease", func() bool { return len(sink.Seen().Leases) == 1 })
+	put("")
+	await("away", func() bool { return source.Condition().Away })
+	put(line)
+	await("the end of away", func() bool { return !source.Condition().Away })
+}
+
 func TestIPv4Lines(t *testing.T) {
 	for line, want := range map[string]error{
 		"0 02:00:5e:00:53:01 192.0.2.1 * zz": nil,
