@@ -144,7 +144,11 @@ func (n *network4) feed() {
 	}
 	if n.waiting = nil; !n.stated {
 		n.stated = true
-		n.propose(AppendStatementBegin(nil, n.next(), store.Statement{Agent: "a", Memory: uint64(len(n.log.logs)), Links: true, IPv4: true}))
+		begin := store.Statement{Agent: "a", Memory: uint64(len(n.log.logs)), Links: true, IPv4: true}
+		for range rapid.IntRange(1, 2).Draw(n.t, "begins") { // the first may break off
+			n.propose(AppendStatementBegin(nil, n.next(), begin))
+			n.log.clock++
+		}
 		changes, end := []Change{subnet4()}, store.StatementEnd{Dated: true}
 		for _, a := range slices.Sorted(maps.Keys(n.file)) {
 			if at := n.file[a]; n.log.clock < at+modelValid*1000 {

@@ -37,10 +37,11 @@ func (l *localSession) greet(f ingestv1.Family) error {
 }
 
 func (l *localSession) setFamily(f binding.Family) error {
-	if has := l.service.family(l.session.Source); has != f && has != binding.AnyFamily {
+	has := l.service.family(l.session.Source)
+	if has != f && has != binding.AnyFamily {
 		return l.otherFamily(has, f)
 	}
-	l.family = f
+	l.family, l.settled = f, has == f
 	l.ipv4.Store(f == binding.IPv4)
 	return nil
 }

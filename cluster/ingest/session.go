@@ -38,6 +38,7 @@ type localSession struct {
 	progress progress
 
 	family    binding.Family // of the Hello or of the first change; binding.AnyFamily until then. Only the proposing goroutine uses it
+	settled   bool           // whether the source was seen to have that family; likewise
 	ipv4      atomic.Bool    // whether the session is known to be of an IPv4 source
 	assurance assurance
 
@@ -201,6 +202,11 @@ func (l *localSession) enter(ctx context.Context, f *pendingBatch) error {
 func (l *localSession) entry(batch *ingestv1.RawBatch, received time.Time) ([]byte, error) {
 	s := l.session
 	s.Sequence = batch.GetSequence()
+	if l.family != binding.AnyFamily && !l.settled { // a session of the other family may have been the first to feed a new source
+		if err := l.setFamily(l.family); err != nil {
+			return nil, err
+		}
+	}
 	var entry []byte
 	var err error
 	switch {
@@ -241,7 +247,8 @@ func (l *localSession) begin(s fsm.Session, b *ingestv1.ResyncBegin) ([]byte, er
 	}
 	st := store.Statement{Agent: l.agent(), Memory: b.GetMemory(), Links: b.GetLinks(), All: b.GetAll()}
 	if l.service.level() >= fsm.IPv4Level {
-		st.Once, st.IPv4 = ingestv1.OfCommand(s.Epoch), l.family == binding.IPv4
+		// A command does not end the doubt about an agent that is there, and cannot keep up.
+		st.Once, st.IPv4 = ingestv1.OfCommand(s.Epoch) && !l.service.local.hasAgent(s.Source), l.family == binding.IPv4
 	}
 	return fsm.AppendStatementBegin(nil, s, st)
 }

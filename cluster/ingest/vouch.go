@@ -35,8 +35,8 @@ func (l *localSession) heard(r *ingestv1.Report, at time.Time) {
 		limit = firstLag
 	}
 	keepsUp := !away(r) && r.GetLagMs() <= uint64(limit.Milliseconds())
-	if ingestv1.OfAgent(l.session.Epoch) && r.ResyncAgeMs != nil {
-		a.resumed.CompareAndSwap(false, l.progress.ranOn)
+	if l.ipv4.Load() && r.ResyncAgeMs != nil && l.progress.ranOn && !a.resumed.Load() && l.hasBegun() {
+		a.resumed.Store(true)
 	}
 	if keepsUp {
 		a.until.Store(at.Add(reportLasts).UnixNano())
@@ -46,6 +46,17 @@ func (l *localSession) heard(r *ingestv1.Report, at time.Time) {
 	if keepsUp != a.caughtUp.Load() {
 		l.reconsider()
 	}
+}
+
+// hasBegun reports whether the session's epoch has begun a full statement. The resync of which an agent reports may be of an earlier one.
+func (l *localSession) hasBegun() bool {
+	m, ok := l.service.sessions.(interface{ View() *store.View })
+	if !ok {
+		return false
+	}
+	v := m.View()
+	defer v.Release()
+	return v.HasBegun(l.session.Source, l.session.Epoch)
 }
 
 // stated notes that a full statement of the session has ended.
@@ -133,4 +144,16 @@ func (s *localSessions) upToDate(now time.Time) map[string]bool {
 		}
 	}
 	return names
+}
+
+// hasAgent reports whether an agent of the source has a session here.
+func (s *localSessions) hasAgent(source string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for l := range s.all[source] {
+		if ingestv1.OfAgent(l.session.Epoch) {
+			return true
+		}
+	}
+	return false
 }

@@ -99,6 +99,7 @@ func TestTheLeaderVouchesWhileAnAgentKeepsUp(t *testing.T) {
 		t.Error("the leader vouches for an agent that has started again, and has not stated everything")
 	}
 	agent.hangUp()
+	until(t, "the agent has gone", func() bool { return !s.local.has("kea4") })
 
 	command := callAs(t, addr, "kea4", ingestv1.CommandEpoch(1), ingestv1.Family_FAMILY_UNSPECIFIED)
 	command.welcome()
@@ -122,12 +123,16 @@ func TestASessionOfTheOtherFamilyIsRefused(t *testing.T) {
 	t.Parallel()
 	n := newLone(t)
 	addr := serve(t, New(n, n.state, nil, nil, nil))
-	six := call(t, addr, "kea", 1)
+	six, early := call(t, addr, "kea", 1), callAs(t, addr, "kea", 5, ingestv1.Family_FAMILY_IPV4)
+	early.welcome() // the source has no family yet
 	six.welcome()
 	six.changes(1, upsert(lease(1)))
 	six.acked(1)
 	const text = `source "kea" has IPv6 leases or links, and a source has one family: feed IPv4 under another source name`
 	requireRefusal(t, callAs(t, addr, "kea", 2, ingestv1.Family_FAMILY_IPV4).failed(), ingestv1.RefusalOtherFamily, text)
+
+	early.changes(1, upsert4(lease4(7)))
+	requireRefusal(t, early.failed(), ingestv1.RefusalOtherFamily, text)
 
 	wrongFile := call(t, addr, "kea", 3)
 	wrongFile.welcome()

@@ -71,8 +71,7 @@ func (s *Store) mayHaveLost(src *source, st *statement, end StatementEnd) bool {
 	missing := false
 	for i := range src.statements {
 		switch x := &src.statements[i]; {
-		case x.open || x.Epoch == st.Epoch && x.began == st.began: // it never ended, or is a part of st
-		case x.Epoch == st.Epoch || x.Memory == st.Memory && st.Memory != 0:
+		case x.began < src.trust.vouched && (x.Epoch == st.Epoch || x.Memory == st.Memory && st.Memory != 0): // a later one may have broken off
 			return false
 		case x.lost && src.stated[x.gen] > 0:
 			missing = true

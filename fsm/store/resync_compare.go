@@ -149,6 +149,11 @@ func (v *View) Stating(name string, epoch uint64, within time.Duration) bool {
 	return st != nil && st.open && v.clock.Sub(st.began) < within || len(src.statements) == 0 && src.resyncing
 }
 
+// HasBegun reports whether the session of a source has begun a full statement.
+func (v *View) HasBegun(name string, epoch uint64) bool {
+	return slices.ContainsFunc(v.resyncs, func(x source) bool { return x.name == name && x.newest(epoch) != nil })
+}
+
 // Agents returns the names of the agents that have made full statements of a source, as far as these are known. A name may come twice.
 func (v *View) Agents(name string) (agents []string) {
 	i := slices.IndexFunc(v.resyncs, func(x source) bool { return x.name == name })

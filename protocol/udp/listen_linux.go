@@ -77,7 +77,11 @@ func listen(ctx context.Context, address netip.AddrPort, sockets int, multicast 
 // with SO_REUSEADDR or SO_REUSEPORT it could be bound beside a DHCP server, and take its clients' messages. So there is one socket, and the
 // error wraps syscall.EADDRINUSE if another program has the port at this address or at all addresses.
 func ListenIPv4(ctx context.Context, address netip.AddrPort) (*net.UDPConn, error) {
-	l := net.ListenConfig{Control: tune(true)}
+	l := net.ListenConfig{Control: func(network, address string, raw syscall.RawConn) error {
+		var err error // Go allows broadcasts, and a giaddr may be the broadcast address of a requestor's subnet
+		reached := raw.Control(func(fd uintptr) { err = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_BROADCAST, 0) })
+		return errors.Join(reached, err, tune(true)(network, address, raw))
+	}}
 	c, err := l.ListenPacket(ctx, "udp4", address.String())
 	if err != nil {
 		return nil, fmt.Errorf("listen for DHCPv4 leasequery over UDP: %w", err)

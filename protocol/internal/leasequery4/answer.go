@@ -146,9 +146,16 @@ func endWith(dst []byte, s dhcpv6.Status, text string) []byte {
 	return dhcpv4.AppendEnd(dhcpv4.AppendStatus(dst, status, text))
 }
 
+// passedAtOnce is after how many addresses without a message the time is read again: a query for a span of time may pass a whole pool.
+const passedAtOnce = 4096
+
 // appendAddress appends the message about the next address; nothing if none is left, or the answer cannot go on.
 func (a *Answer) appendAddress(dst []byte) []byte {
-	for start := len(dst); len(dst) == start && !a.ended && a.status.Reason == ""; {
+	for start, passed := len(dst), 0; len(dst) == start && !a.ended && a.status.Reason == ""; passed++ {
+		if passed%passedAtOnce == passedAtOnce-1 {
+			a.ReadClock()
+			a.releaseNewest()
+		}
 		if e := a.nextLease(); e != nil {
 			dst = a.appendLease(dst, e)
 		} else if a.nextPooled() {
