@@ -133,23 +133,46 @@ func SubOptions(info []byte) iter.Seq2[uint8, []byte] {
 
 // SubOption returns the first sub-option with this code in the value of option 82; nil if there is none.
 func SubOption(info []byte, code uint8) []byte {
-	for c, v := range SubOptions(info) {
-		if c == code {
-			return v
+	for at := 0; at+2 <= len(info); { // without the iterator: a walk by relay-id asks this of each lease
+		end := at + 2 + int(info[at+1])
+		if end <= len(info) && info[at] == code {
+			return info[at+2 : end]
 		}
+		at = end
 	}
 	return nil
 }
 
 // ID returns what a Query with ByClientID, ByRemoteID or ByRelayID compares its value with; nil if the lease has none.
 func (l *Lease4) ID(by By) []byte {
-	switch by {
-	case ByClientID:
+	if by == ByClientID {
 		return l.ClientID
+	}
+	return subOptionFor(by, l.RelayAgentInfo)
+}
+
+// ReadID4 is ReadLease4 and Lease4.ID in one, without the rest of the lease: a walk by relay-id asks it of each lease.
+func ReadID4(duid, options []byte, by By) []byte {
+	if by == ByClientID {
+		return ReadLease4(netip.Addr{}, duid, options).ClientID
+	}
+	for len(options) >= 4 {
+		header := binary.BigEndian.Uint32(options)
+		end := min(4+int(uint16(header)), len(options))
+		if header>>16 == option4RelayAgentInfo {
+			return subOptionFor(by, options[4:end])
+		}
+		options = options[end:]
+	}
+	return nil
+}
+
+func subOptionFor(by By, info []byte) []byte {
+	switch by {
 	case ByRemoteID:
-		return SubOption(l.RelayAgentInfo, SubOptionRemoteID)
+		return SubOption(info, SubOptionRemoteID)
 	case ByRelayID:
-		return SubOption(l.RelayAgentInfo, SubOptionRelayID)
+		return SubOption(info, SubOptionRelayID)
 	}
 	return nil
 }

@@ -174,8 +174,7 @@ func (c *Cursor) matches(p packed, e *binding.Entry) bool {
 	case by == binding.ByAddress:
 		return p.holds(&c.address)
 	case c.byID4:
-		l := lease4(c.duid, e.Options)
-		return len(c.query.Value) > 0 && string(l.ID(by)) == string(c.query.Value)
+		return len(c.query.Value) > 0 && string(binding.ReadID4(c.duid, e.Options, by)) == string(c.query.Value)
 	case by == binding.ByRelayID:
 		return e.Chain.HasRelayID(c.query.Value)
 	case by == binding.ByRemoteID:

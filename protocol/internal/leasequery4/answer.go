@@ -173,7 +173,8 @@ func (a *Answer) nextLease() *binding.Entry {
 		for a.entry < len(c.Entries) {
 			e := &c.Entries[a.entry]
 			a.entry++
-			if inForce(e, a.began) && a.span.has(e.Change) && a.query.matches(c.DUID, e) && a.sight.sees(c.Link, e) {
+			matches := len(c.Entries) == 1 || a.query.matches(c.DUID, e) // the cursor has compared a client's only entry
+			if matches && inForce(e, a.began) && a.span.has(e.Change) && a.sight.sees(c.Link, e) {
 				return e
 			}
 		}
@@ -205,7 +206,8 @@ func (a *Answer) appendLease(dst []byte, e *binding.Entry) []byte {
 			return dst
 		}
 	}
-	lease := activeOf(c.DUID, e, a.now)
+	var lease active
+	lease.read(c.DUID, e, a.now)
 	a.leases++
 	dst, a.server = lease.begin(dst, &a.query, a.server), netip.Addr{}
 	return lease.end(a.appendState(dst, dhcpv4.StateActive, e.LastTransaction), &a.query, math.MaxInt)

@@ -160,7 +160,7 @@ func (b *Batch) add(duid []byte, e *binding.Entry) {
 		b.octets = append(append(b.octets[:0], duid...), e.Options...)
 		copied := *e
 		copied.Options = b.octets[len(duid):]
-		b.newest = activeOf(b.octets[:len(duid)], &copied, b.now)
+		b.newest.read(b.octets[:len(duid)], &copied, b.now)
 	}
 }
 

@@ -73,8 +73,9 @@ type active struct {
 	age   uint32 // of the last transaction, in seconds
 }
 
-func activeOf(duid []byte, e *binding.Entry, now binding.Time) active {
-	return active{binding.ReadLease4(e.Prefix.Addr(), duid, e.Options), binding.Remaining(e.Valid, e.LastTransaction, now), secondsSince(e.LastTransaction, now)}
+func (a *active) read(duid []byte, e *binding.Entry, now binding.Time) {
+	a.lease = binding.ReadLease4(e.Prefix.Addr(), duid, e.Options)
+	a.left, a.age = binding.Remaining(e.Valid, e.LastTransaction, now), secondsSince(e.LastTransaction, now)
 }
 
 // begin appends the header, the times and the client-id.

@@ -197,14 +197,7 @@ func (q *query) matches(duid []byte, e *binding.Entry) bool {
 	case binding.ByMAC:
 		return string(duid) == string(s.Value)
 	}
-	l := binding.ReadLease4(e.Prefix.Addr(), duid, e.Options)
-	switch s.By {
-	case binding.ByRemoteID:
-		return string(binding.SubOption(l.RelayAgentInfo, binding.SubOptionRemoteID)) == string(s.Value)
-	case binding.ByRelayID:
-		return string(binding.SubOption(l.RelayAgentInfo, binding.SubOptionRelayID)) == string(s.Value)
-	}
-	return string(l.ClientID) == string(s.Value)
+	return string(binding.ReadID4(duid, e.Options, s.By)) == string(s.Value)
 }
 
 // TypeName returns a type of query as the policy and the metrics call it.

@@ -49,41 +49,43 @@ func (m *benchRun) with4(measure func(*benchRun) error) (err error) {
 	return measure(c)
 }
 
-// footprint4 returns the octets that the largest node needs for a lease. The cluster is filled as the parts before "memory" fill it for IPv6: half,
-// a restart, the rest.
-func (m *benchRun) footprint4() (float64, error) {
-	source, err := m.leases4(m.Bindings)
-	if err == nil {
-		_, err = m.feed(m.ctx, "ladder4", &part{source: source, to: m.Bindings / 2})
-	}
-	if err == nil {
-		err = m.stopNodes()
-	}
-	if err == nil {
-		err = m.cluster.Start(m.ctx)
-	}
-	if err == nil {
-		_, err = m.feed(m.ctx, "ladder4", &part{source: source, from: m.Bindings / 2})
-	}
+// footprint4 notes the octets that the largest node of the cluster c needs for a lease. The cluster is filled as the parts before "memory" fill it
+// for IPv6: half, a restart, the rest. A second restart shows how much of that only the fast feed has needed.
+func (m *benchRun) footprint4(c *benchRun) error {
+	source, err := c.leases4(c.Bindings)
 	if err != nil {
-		return 0, err
+		return err
 	}
-	_, most, err := m.memory()
-	return float64(most-m.before) / float64(m.Bindings), err
+	feed := func(from, to int) func() error {
+		return func() error {
+			_, err := c.feed(c.ctx, "ladder4", &part{source: source, from: from, to: to})
+			return err
+		}
+	}
+	start := func() error { return c.cluster.Start(c.ctx) }
+	note := func(key, when string) func() error {
+		return func() error {
+			_, most, err := c.memory()
+			if err == nil {
+				name := fmt.Sprintf("memory of a whole node, the largest of three, with %d IPv4 leases with option 82, %s", c.Bindings, when)
+				m.note(row(key, name, float64(most-c.before)/float64(c.Bindings), "octets a lease", 0, ""))
+			}
+			return err
+		}
+	}
+	for _, step := range []func() error{
+		feed(0, c.Bindings/2), c.stopNodes, start, feed(c.Bindings/2, 0), note("ipv4.memory", "just fed"), c.stopNodes, start, note("ipv4.restarted", "after a restart"),
+	} {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // dhcpv4 measures the memory of IPv4 leases, and answers beside those of other servers.
 func (m *benchRun) dhcpv4() error {
-	err := m.with4(func(c *benchRun) error {
-		each, err := c.footprint4()
-		if err != nil {
-			return err
-		}
-		name := fmt.Sprintf("memory of a whole node, the largest of three, with %d IPv4 leases with option 82", m.Bindings)
-		m.note(row("ipv4.memory", name, each, "octets a lease", 0, ""))
-		return nil
-	})
-	if err != nil {
+	if err := m.with4(m.footprint4); err != nil {
 		return err
 	}
 	n := min(m.Bindings, comparedLeases)
