@@ -137,7 +137,7 @@ func checkQueries(t *testing.T, servers string) {
 		{3, "nothing found", []string{"relay-id", "0102"}},
 		{4, "NotConfigured", []string{"address", "2001:db8:eeee::1"}},
 		{4, "NotConfigured", []string{"relay-id", "000200007ed9626e672d612d3031", "--link", "2001:db8:eeee::1"}},
-		{1, "not an IPv6 address", []string{"address", "192.0.2.1"}},
+		{1, "needs the server's IPv4 address", []string{"address", "192.0.2.1"}},
 		{1, "want ENTERPRISE:HEX", []string{"remote-id", "6f6c74"}},
 		{1, "query type", []string{"name", "00"}},
 		{1, "connection refused", []string{"address", "2001:db8::1", "--rounds", "1", "--server", "[::1]:1"}},

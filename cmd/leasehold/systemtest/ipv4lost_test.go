@@ -23,7 +23,8 @@ func TestLeaseFileLostWithoutAnAgent(t *testing.T) {
 	c := startConfigured(t, localcluster.Config{Binary: clitest.Binary(t), Dir: t.TempDir(), Nodes: 1, IPv4: true})
 	cluster, server, dir := "--cluster="+c.GRPC()[0], "--server="+c.DHCPv4()[0], t.TempDir()
 	leases, conf := filepath.Join(dir, "leases.csv"), filepath.Join(dir, "kea.conf")
-	clitest.Must(t, os.WriteFile(conf, []byte(`{"Dhcp4": {"subnet4": [{"id": 1, "subnet": "192.0.2.0/24", "pools": [{"pool": "192.0.2.8/29"}]}]}}`), 0o600))
+	clitest.Must(t, os.WriteFile(conf, fmt.Appendf(nil, `{"Dhcp4": {"lease-database": {"type": "memfile", "name": %q},
+		"subnet4": [{"id": 1, "subnet": "192.0.2.0/24", "pools": [{"pool": "192.0.2.8/29"}]}]}}`, leases), 0o600))
 	// feed starts an agent on a file with one client, whose transactions were so many seconds ago.
 	feed := func(ago ...int64) (stop func()) {
 		text := "address,hwaddr,client_id,valid_lifetime,expire,subnet_id,fqdn_fwd,fqdn_rev,hostname,state,user_context\n"

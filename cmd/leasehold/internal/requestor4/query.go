@@ -76,7 +76,7 @@ func (q *Query) append(dst []byte, t dhcpv4.MessageType, xid uint32, giaddr neti
 func withPorts(servers []string) (out []string, _ error) {
 	for _, s := range servers {
 		s = strings.TrimSpace(s)
-		if a, err := netip.ParseAddr(strings.Trim(s, "[]")); err == nil && a.Is6() {
+		if strings.Count(s, ":") > 1 { // an IPv6 address, with or without a port
 			return nil, fmt.Errorf("%w: server %q: DHCPv4 leasequery needs the server's IPv4 address", requestor.ErrQuery, s)
 		}
 		if s != "" && !strings.Contains(s, ":") {
