@@ -50,7 +50,7 @@ func (m *benchRun) with4(measure func(*benchRun) error) (err error) {
 }
 
 // footprint4 notes the octets that the largest node of the cluster c needs for a lease. The cluster is filled as the parts before "memory" fill it
-// for IPv6: half, a restart, the rest. A second restart shows how much of that only the fast feed has needed.
+// for IPv6: half, a restart, the rest. It is measured again after a second restart.
 func (m *benchRun) footprint4(c *benchRun) error {
 	source, err := c.leases4(c.Bindings)
 	if err != nil {
