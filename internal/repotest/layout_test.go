@@ -62,7 +62,7 @@ func parseTree(t *testing.T) []sourceFile {
 // forbidden tells why a package in dir may not import the package in other, or "".
 func forbidden(dir, other string) string {
 	in := func(d, room string) bool { return d == room || strings.HasPrefix(d, room+"/") }
-	leaf := in(dir, "proto") || dir == "internal/certificate" || dir == "protocol/dhcpv6" || dir == "protocol/dhcpv4" || dir == "fsm/binding"
+	leaf := in(dir, "proto") || dir == "internal/certificate" || dir == "protocol/dhcpv6" || dir == "internal/dhcpv4" || dir == "fsm/binding"
 	switch {
 	case leaf:
 		return "a leaf imports no package of the project"

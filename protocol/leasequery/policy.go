@@ -9,7 +9,6 @@ import (
 
 	"github.com/gaissmai/bart"
 
-	"github.com/leasehold/leasehold/protocol/dhcpv4"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -57,7 +56,7 @@ type Requestor struct {
 	Rate  float64 // queries a second, over TCP and over UDP each; 0 is the server's default
 	Burst int     // how many of them may come at once; 0 is the server's default, or two seconds' worth of Rate: see Limit
 
-	SensitiveIPv4 []dhcpv4.OptionCode // never shown to it in answers of DHCPv4
+	SensitiveIPv4 []uint8 // codes of options (RFC 2132) never shown to it in answers of DHCPv4
 }
 
 // Types of queries that only DHCPv4 has, for Requestor.QueryTypes and the log of queries. No message has these numbers.

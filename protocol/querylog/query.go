@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/leasehold/leasehold/protocol/dhcpv4"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -97,13 +96,6 @@ func IsTrial(m dhcpv6.Message) bool {
 
 // TrialVendorClass is option 60 of a DHCPv4 query that a person tries; see TrialDUID.
 const TrialVendorClass = "leasehold trial"
-
-// IsTrialIPv4 reports whether a DHCPv4 query has TrialVendorClass.
-func IsTrialIPv4(m *dhcpv4.Message) bool {
-	var class [255]byte
-	v, _ := m.Options.Value(dhcpv4.OptionVendorClass, class[:0])
-	return string(v) == TrialVendorClass
-}
 
 // Outcome is a query and how it ended. Where repeats are folded, all but First and Count is of the newest.
 type Outcome struct {

@@ -5,7 +5,7 @@ import (
 	"hash/crc32"
 	"net/netip"
 
-	"github.com/leasehold/leasehold/protocol/dhcpv4"
+	"github.com/leasehold/leasehold/internal/dhcpv4"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/internal/leasequery4"
 	"github.com/leasehold/leasehold/protocol/leasequery"
@@ -27,7 +27,7 @@ type ipv4 struct {
 func (a *ipv4) describe(octets []byte) (trial, asks bool) {
 	m := &a.checked
 	asks = m.Parse(octets) == nil && m.Op == dhcpv4.BootRequest && (m.Type == dhcpv4.MessageLeasequery || m.Type == dhcpv4.MessageLeaseActive)
-	return asks && querylog.IsTrialIPv4(m), asks
+	return asks && leasequery4.IsTrial(m), asks
 }
 
 func (a *ipv4) check(q *query, r *rules) (reason string) {
@@ -97,6 +97,6 @@ func (a *ipv4) recordResult(q *query, r *leasequery4.Result) {
 	case reason == leasequery4.ReasonInDoubt:
 		end = querylog.Unanswered
 	}
-	o := a.record.next(q.from.Addr, false, querylog.IsTrialIPv4(&a.answered), r.Type, end, dhcpv6.StatusSuccess)
+	o := a.record.next(q.from.Addr, false, leasequery4.IsTrial(&a.answered), r.Type, end, dhcpv6.StatusSuccess)
 	o.Reason, o.Leases, o.RelayData, o.Last = r.Refusal.Text, uint64(r.Leases), r.RelayData, q.arrived
 }

@@ -4,7 +4,7 @@ import (
 	"net/netip"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/protocol/dhcpv4"
+	"github.com/leasehold/leasehold/internal/dhcpv4"
 )
 
 // nextPooled makes a.free the next address of the pools that the requestor may see, and reports whether there is one.

@@ -16,7 +16,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/protocol/dhcpv4"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/querylog"
@@ -207,7 +206,7 @@ func TestRFC6148ManyAddresses(t *testing.T) {
 
 func TestRFC4388Policy(t *testing.T) {
 	n := serve(town(t), anybody)
-	n.reconfigure(leasequery.Requestor{SensitiveIPv4: []dhcpv4.OptionCode{12, 61, 82, 92, 53, 54}})
+	n.reconfigure(leasequery.Requestor{SensitiveIPv4: []uint8{12, 61, 82, 92, 53, 54}})
 	n.exactly(byMAC(1).with(opt(55, []byte{12, 61, 82, 92})), message{kind: 13, ciaddr: "203.0.113.9", htype: 1, chaddr: mac(1)}.with(serverID, opt(51, u32(3550)), opt(91, u32(50))))
 
 	n.reconfigure(leasequery.Requestor{QueryTypes: []dhcpv6.QueryType{leasequery.QueryByMAC}})

@@ -5,7 +5,7 @@ import (
 	"net/netip"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/protocol/dhcpv4"
+	"github.com/leasehold/leasehold/internal/dhcpv4"
 )
 
 // inForce reports whether a lease was not ended, and has not run out.

@@ -21,7 +21,7 @@ import (
 
 // The queries that ISC dhcpd got are sent to a node that has the leases of its answers.
 func TestRFC4388SameAnswersAsDhcpd(t *testing.T) {
-	text, err := os.ReadFile("../../dhcpv4/testdata/dhcpd.txt")
+	text, err := os.ReadFile("../../../internal/dhcpv4/testdata/dhcpd.txt")
 	must(t, err)
 	w := newWorld(t)
 	n, queries, answers := serve(w, anybody), map[byte][]byte{}, map[byte][]byte{}

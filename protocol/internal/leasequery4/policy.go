@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/dhcpv4"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
@@ -17,7 +18,7 @@ func (q *query) obey(r *leasequery.Requestor) Refusal {
 		return notAllowed("the requestor's stanza is restricted, and has neither IPv4 links nor relay_ids: it can match no IPv4 lease")
 	}
 	for _, c := range r.SensitiveIPv4 {
-		q.shown.remove(c)
+		q.shown.remove(dhcpv4.OptionCode(c))
 	}
 	return Refusal{}
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/protocol/dhcpv4"
+	"github.com/leasehold/leasehold/internal/dhcpv4"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/querylog"
@@ -205,9 +205,16 @@ func TypeName(t dhcpv6.QueryType) string {
 	return [...]string{"unknown", "address", "client-id", "relay-id", "link-address", "remote-id", "mac", "all"}[t]
 }
 
+// IsTrial reports whether a query has querylog.TrialVendorClass.
+func IsTrial(m *dhcpv4.Message) bool {
+	var class [255]byte
+	v, _ := m.Options.Value(dhcpv4.OptionVendorClass, class[:0])
+	return string(v) == querylog.TrialVendorClass
+}
+
 // Describe returns what a DHCPBULKLEASEQUERY asks for, for the log of queries.
 func Describe(m *dhcpv4.Message) querylog.Query {
-	out := querylog.Query{Kind: querylog.Bulk, IPv4: true, Trial: querylog.IsTrialIPv4(m)}
+	out := querylog.Query{Kind: querylog.Bulk, IPv4: true, Trial: IsTrial(m)}
 	var q query
 	if q.parseTCP(m); q.kind == leasequery.QueryByMAC {
 		out.Type, out.Value = q.kind, m.HardwareAddress

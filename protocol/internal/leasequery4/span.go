@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/protocol/dhcpv4"
+	"github.com/leasehold/leasehold/internal/dhcpv4"
 )
 
 // span is the times of change that a query over TCP asks for (RFC 6926 6.2.5, 6.2.6), both ends included.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/requestor4"
 	"github.com/leasehold/leasehold/feed/synthetic"
-	"github.com/leasehold/leasehold/protocol/dhcpv4"
+	"github.com/leasehold/leasehold/internal/dhcpv4"
 )
 
 // comparedLeases is with how many leases DHCPv4 is measured beside other servers, which need minutes to read millions.

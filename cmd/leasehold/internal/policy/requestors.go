@@ -11,7 +11,6 @@ import (
 	"github.com/gaissmai/bart"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
-	"github.com/leasehold/leasehold/protocol/dhcpv4"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
@@ -44,9 +43,9 @@ func optionCodes(codes []uint16) []dhcpv6.OptionCode {
 	return out
 }
 
-func optionCodesIPv4(codes []uint16) (out []dhcpv4.OptionCode) {
+func optionCodesIPv4(codes []uint16) (out []uint8) {
 	for _, c := range codes {
-		out = append(out, dhcpv4.OptionCode(c))
+		out = append(out, uint8(c))
 	}
 	return out
 }

@@ -14,7 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/protocol/dhcpv4"
+	"github.com/leasehold/leasehold/internal/dhcpv4"
 )
 
 // leaseIPv4 is an address in the answer to a DHCPv4 query, as `leasehold query --json` prints it. Programs outside the project read it.

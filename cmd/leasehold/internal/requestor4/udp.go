@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/leasehold/leasehold/protocol/dhcpv4"
+	"github.com/leasehold/leasehold/internal/dhcpv4"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
