@@ -5,6 +5,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // BenchmarkPropose proposes entries of 1,000 bindings to three nodes, each acknowledged by a majority with its disk synced.
@@ -22,9 +23,7 @@ func BenchmarkPropose(b *testing.B) {
 	b.ResetTimer()
 	for _, e := range entries {
 		p, err := n.Propose(ctx, e)
-		if err != nil {
-			b.Fatal(err)
-		}
+		errtest.Must(b, err)
 		pending = append(pending, p)
 	}
 	for _, p := range pending {
@@ -45,9 +44,7 @@ func BenchmarkView(b *testing.B) {
 	b.RunParallel(func(pb *testing.PB) {
 		for pb.Next() {
 			v, err := n.View(ctx)
-			if err != nil {
-				b.Fatal(err)
-			}
+			errtest.Must(b, err)
 			v.Release()
 		}
 	})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -34,9 +35,7 @@ func TestEmptiedFounderWaitsForTheOthers(t *testing.T) {
 	for _, m := range c.Members() {
 		m.Kill()
 	}
-	if err := os.RemoveAll(first.Dir); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.RemoveAll(first.Dir))
 	first.Start()
 	c.Until("the node says whom it waits for", func() bool {
 		return strings.Contains(strings.Join(first.Node().Reasons(), ";"), "nobody answers at 127.0.0.1:")
@@ -59,9 +58,7 @@ func TestFirstNodeStartsAlone(t *testing.T) {
 	first := c.Member(0)
 	for _, m := range c.Members() { // they knew each other for a moment
 		m.Kill()
-		if err := os.RemoveAll(m.Dir); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.RemoveAll(m.Dir))
 	}
 	first.Start()
 	c.WaitReady(first)

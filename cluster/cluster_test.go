@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -322,9 +323,7 @@ func TestLogGoneStartsNothing(t *testing.T) {
 	c := clustertest.New(t, clustertest.Options{Voters: 1})
 	m := c.Member(0)
 	m.Stop()
-	if err := os.Remove(filepath.Join(m.Dir, "raft.db")); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.Remove(filepath.Join(m.Dir, "raft.db")))
 	if err := m.TryStart(); err == nil || !strings.Contains(err.Error(), "is gone") {
 		t.Errorf("start without the log: %v", err)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/cluster/raftlog"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -29,9 +30,7 @@ func smallSnapshots(_ int, c *cluster.Config) {
 func snapshotDirs(t testing.TB, dir string) []string {
 	t.Helper()
 	all, err := filepath.Glob(filepath.Join(dir, "snapshots", "*-*-*"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	all = slices.DeleteFunc(all, func(s string) bool { return strings.HasSuffix(s, ".tmp") })
 	slices.SortFunc(all, func(a, b string) int { return -order(a).compare(order(b)) })
 	return all
@@ -89,9 +88,7 @@ func TestEveryFlippedBitOfADirectoryIsFoundOrHarmless(t *testing.T) {
 	fillUntilSnapshots(t, c, m, &seq)
 	m.Kill()
 	want, err := rebuilt(m.Dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	seed := rand.Uint64()
 	t.Logf("seed %#x: %s", seed, want)
 	rng := rand.New(rand.NewPCG(seed, 0))
@@ -108,17 +105,13 @@ func TestEveryFlippedBitOfADirectoryIsFoundOrHarmless(t *testing.T) {
 		{filepath.Join(newest, "meta.crc"), newest, 72, true},
 	} {
 		whole, err := os.ReadFile(file.path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		refused := 0
 		for range file.flips {
 			b := slices.Clone(whole)
 			at, bit := rng.IntN(len(b)), byte(1)<<rng.IntN(8)
 			b[at] ^= bit
-			if err := os.WriteFile(file.path, b, 0o600); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, os.WriteFile(file.path, b, 0o600))
 			got, err := rebuilt(m.Dir)
 			switch {
 			case err != nil && !strings.Contains(err.Error(), file.named):
@@ -132,9 +125,7 @@ func TestEveryFlippedBitOfADirectoryIsFoundOrHarmless(t *testing.T) {
 			}
 		}
 		t.Logf("%s, %d octets: %d of %d flips refused", filepath.Base(file.path), len(whole), refused, file.flips)
-		if err := os.WriteFile(file.path, whole, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.WriteFile(file.path, whole, 0o600))
 	}
 	if got, err := rebuilt(m.Dir); got != want || err != nil {
 		t.Errorf("the whole directory: %s, %v", got, err)
@@ -209,12 +200,8 @@ func TestDamagedDirectories(t *testing.T) {
 			fillUntilSnapshots(t, c, m, &seq)
 			m.Kill()
 			kept := filepath.Join(t.TempDir(), "kept")
-			if err := os.CopyFS(kept, os.DirFS(m.Dir)); err != nil {
-				t.Fatal(err)
-			}
-			if err := d.do(filepath.Join(m.Dir, "raft.db"), snapshotDirs(t, m.Dir)); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, os.CopyFS(kept, os.DirFS(m.Dir)))
+			errtest.Must(t, d.do(filepath.Join(m.Dir, "raft.db"), snapshotDirs(t, m.Dir)))
 			err := m.TryStart()
 			if err == nil && !d.starts {
 				c.Until("the node refuses", func() bool { return m.Err() != nil })
@@ -230,9 +217,7 @@ func TestDamagedDirectories(t *testing.T) {
 				}
 				m.Kill()
 				m.Wipe()
-				if err := os.CopyFS(m.Dir, os.DirFS(kept)); err != nil {
-					t.Fatal(err)
-				}
+				errtest.Must(t, os.CopyFS(m.Dir, os.DirFS(kept)))
 				m.Start()
 			}
 			c.WaitReady(m)
@@ -254,9 +239,7 @@ func TestSnapshotDamagedUnderANodeIsReplaced(t *testing.T) {
 	leader = c.Leader() // it may be another by now
 	fillUntilSnapshots(t, c, leader, &seq)
 	leader = c.Leader()
-	if err := cut(filepath.Join(snapshotDirs(t, leader.Dir)[0], "state.bin")); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, cut(filepath.Join(snapshotDirs(t, leader.Dir)[0], "state.bin")))
 	lagging.Start()
 	c.WaitReady(lagging)
 	c.RequireSameState()
@@ -276,13 +259,9 @@ func TestLogDamagedUnderALeader(t *testing.T) {
 	leader := c.Leader()
 	path := filepath.Join(leader.Dir, "raft.db")
 	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	file, err := os.OpenFile(path, os.O_WRONLY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer file.Close()
 	changed := 0
 	for at, duid := 0, []byte{0, 3, 0, 1, 0, 0, 0, 20}; ; at += len(duid) { // of the 20th lease

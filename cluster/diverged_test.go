@@ -19,6 +19,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -220,9 +221,7 @@ func requireTakenOut(t *testing.T, m *clustertest.Member) {
 func snapshots(t *testing.T, m *clustertest.Member) (names []string) {
 	t.Helper()
 	entries, err := os.ReadDir(filepath.Join(m.Dir, "snapshots"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	for _, e := range entries {
 		if !strings.HasSuffix(e.Name(), ".tmp") {
 			names = append(names, e.Name())

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/internal/storage"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // BreakDisk closes the log under the node, so that its next write fails like that of a broken disk.
@@ -24,16 +25,12 @@ func BreakOffRecovery(t testing.TB, r Recovery) {
 	t.Helper()
 	logger := slog.New(slog.DiscardHandler)
 	id, st, err := storage.OpenStopped(r.DataDir, logger)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	p, err := begin(t.Context(), r, id, st)
 	if err == nil {
 		_, err = rewrite(p, st, logger)
 	}
-	if err := errors.Join(err, st.Close()); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, errors.Join(err, st.Close()))
 }
 
 // RepeatSnapshot adds a copy of a snapshot, as the node would have taken it if its wall clock had been ahead.
@@ -45,24 +42,16 @@ func RepeatSnapshot(t testing.TB, path string, ahead time.Duration) {
 	}
 	id := fmt.Sprintf("%d-%d-%d", term, index, ms+ahead.Milliseconds())
 	to := filepath.Join(filepath.Dir(path), id)
-	if err := os.CopyFS(to, os.DirFS(path)); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.CopyFS(to, os.DirFS(path)))
 	b, err := os.ReadFile(filepath.Join(to, "meta.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	var meta map[string]json.RawMessage
-	if err := json.Unmarshal(b, &meta); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, json.Unmarshal(b, &meta))
 	meta["ID"] = json.RawMessage(`"` + id + `"`)
 	if b, err = json.Marshal(meta); err != nil {
 		t.Fatal(err)
 	}
-	if err := writeMeta(to, b); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, writeMeta(to, b))
 }
 
 // writeMeta writes the meta.json of a snapshot with its checksum, which leaves out the checksum and the size of the state.

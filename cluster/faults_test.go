@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/cluster/membership"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -29,9 +30,7 @@ func TestBrokenDiskEndsTheNode(t *testing.T) {
 			if who == "follower" {
 				broken = c.Followers()[0]
 			}
-			if err := broken.Node().BreakDisk(); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, broken.Node().BreakDisk())
 			c.Until("the node ends", func() bool { return broken.Err() != nil })
 			if err := broken.Err(); !strings.Contains(err.Error(), "write raft") {
 				t.Errorf("node ended with %v", err)

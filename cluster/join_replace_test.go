@@ -7,6 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -51,9 +52,7 @@ func TestReplacedLeaderOfAGrownCluster(t *testing.T) {
 	defer handing.Wait()
 	next := c.Leader(rest...).Node()
 	p, err := next.Propose(deadline(t), lease(t, 1, 1, 0, 1, 3600))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if _, err := p.Wait(deadline(t)); err != nil {
 		t.Fatal(err)
 	}

@@ -10,15 +10,14 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/cluster/raftlog"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // restoreReleased restores the snapshot of the released version into a data directory.
 func restoreReleased(t *testing.T, log *slog.Logger) (dir string) {
 	t.Helper()
 	saved, err := os.ReadFile("../cmd/leasehold/testdata/stored/6f0941c/snapshot")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	dir = filepath.Join(t.TempDir(), "node")
 	r := Restoration{DataDir: dir, Name: "node1", RaftAddress: "127.0.0.1:1", GRPCAddress: "127.0.0.1:2"}
 	if _, err := Restore(t.Context(), r, bytes.NewReader(saved), log); err != nil {
@@ -42,9 +41,7 @@ func TestNewerFilesAreNotDamaged(t *testing.T) {
 		if filepath.Base(file) == "meta.json" {
 			err = errors.Join(err, writeMeta(filepath.Dir(file), b))
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 	}
 	for _, tc := range []struct {
 		file, old, new string
@@ -57,9 +54,7 @@ func TestNewerFilesAreNotDamaged(t *testing.T) {
 		{filepath.Join(dir, "identity.json"), `"format": 1,`, `"format": 2, "node_id": 7,`, raftlog.ErrNewer},
 	} {
 		before, err := os.ReadFile(tc.file)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		after := strings.Replace(string(before), tc.old, tc.new, 1)
 		if after == string(before) {
 			t.Fatalf("%s has no %s:\n%s", tc.file, tc.old, before)

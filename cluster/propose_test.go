@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // address is the i-th address of a test.
@@ -31,9 +32,7 @@ func lease(t testing.TB, epoch, sequence uint64, first, n int, valid uint32) []b
 		}}
 	}
 	entry, err := fsm.AppendChanges(nil, fsm.Session{Source: "test", Epoch: epoch, Sequence: sequence}, changes)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return entry
 }
 

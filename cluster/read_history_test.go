@@ -7,6 +7,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/watch"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // fedOf is every change that a node's feed has.
@@ -35,9 +36,7 @@ func TestEveryNodeTellsTheSameChanges(t *testing.T) {
 		t.Fatal("nobody is told of changes")
 	}
 	v, err := follower.Node().History(deadline(t))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	newest := v.Change()
 	v.Release()
 	want := fedOf(t, follower)

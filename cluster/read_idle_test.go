@@ -10,6 +10,7 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/cluster/transport"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -50,9 +51,7 @@ func TestFollowerSaysWhetherItHasReaders(t *testing.T) {
 	before := busy.Load()
 	c.Until("the question of a read is not idle", func() bool {
 		v, err := follower.Node().View(deadline(t))
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		v.Release()
 		return busy.Load() > before
 	})

@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -75,9 +76,7 @@ func TestViewShowsWhatWasCommittedBefore(t *testing.T) {
 		putLease(t, c, uint64(i)+1, i, 1)
 		for _, m := range c.Members() {
 			v, err := m.Node().View(deadline(t))
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			if _, _, ok := v.FindAddress(address(i).Addr()); !ok {
 				t.Fatalf("node %d does not show binding %d, committed before the view", m.Index, i)
 			}
@@ -145,9 +144,7 @@ func TestReadsAreHeldDuringAnElection(t *testing.T) {
 	asked := c.Others(leader)[0]
 	leader.Kill()
 	v, err := asked.Node().View(deadline(t))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer v.Release()
 	if _, _, ok := v.FindAddress(address(0).Addr()); !ok {
 		t.Error("a held view misses a committed binding")
@@ -323,9 +320,7 @@ func TestReadsGoByRaftsPort(t *testing.T) {
 		c.Until("a read asks nobody by gRPC", func() bool {
 			before := asked.Load()
 			v, err := m.Node().View(deadline(t))
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			v.Release()
 			return asked.Load() == before
 		})

@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -40,9 +41,7 @@ func TestRecoveredClusterIsNotDisturbedByTheLost(t *testing.T) {
 		m.Kill()
 	}
 	r, err := recoverNode(t, survivor, "node-1", "node-2", "node-3", "node-4")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if r.OldID != oldID || r.NewID == oldID || len(r.Members) != 1 || r.Members[0].ID != r.NewID {
 		t.Errorf("recovered %+v, was %s", r, oldID)
 	}
@@ -102,9 +101,7 @@ func TestUncommittedTailIsCommittedByRecovery(t *testing.T) {
 	leader, lost := c.Leader(), c.Followers()
 	c.Partition([]int{lost[0].Index, lost[1].Index}) // what the leader writes from now on reaches nobody, and no other leader overwrites it
 	p, err := leader.Node().Propose(deadline(t), lease(t, 1, 2, 100, 7, 3600))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if _, err := p.Wait(deadline(t)); !errors.Is(err, cluster.ErrUnknown) {
 		t.Fatalf("a proposal without a quorum came to %v", err)
 	}
@@ -169,18 +166,14 @@ func TestRecoveryRefuses(t *testing.T) {
 		}
 	}
 	diverged := filepath.Join(m.Dir, "diverged.txt")
-	if err := os.WriteFile(diverged, []byte("for the test"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.WriteFile(diverged, []byte("for the test"), 0o600))
 	if _, err := recoverNode(t, m, "node-1", "node-2"); !errors.Is(err, fsm.ErrDiverged) {
 		t.Errorf("recover from a state that is wrong: %v", err)
 	}
 	if i, err := cluster.Inspect(m.Dir, slog.New(slog.DiscardHandler)); err != nil || !i.Diverged {
 		t.Errorf("inspect a state that is wrong: %+v, %v", i, err)
 	}
-	if err := os.Remove(diverged); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.Remove(diverged))
 	m.Start()
 	c.WaitReady(m) // nothing was changed
 	if got := len(c.Leader().Node().Members()); got != 3 {
@@ -222,9 +215,7 @@ func TestBrokenOffRecovery(t *testing.T) {
 		o.Kill()
 	}
 	r, err := recoverNode(t, m)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	m.Start()
 	c.WaitReady(m)
 	if m.Node().ID() != r.NewID || bindings(t, m) != 10 {
@@ -249,9 +240,7 @@ func TestRecoveryAfterAFastClock(t *testing.T) {
 				cluster.RepeatSnapshot(t, only, time.Duration(i+1)*time.Hour)
 			}
 			r, err := recoverNode(t, m)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			i, err := cluster.Inspect(m.Dir, slog.New(slog.DiscardHandler))
 			if err != nil || i.NodeID != r.NewID || !slices.Equal(i.Members, r.Members) {
 				t.Errorf("node %s has members %+v, want %+v: %v", i.NodeID, i.Members, r.Members, err)

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestRestoreOntoFullDisk: what is begun on a disk that is too small is taken away again, and with room the restoration succeeds.
@@ -23,9 +24,7 @@ func TestRestoreOntoFullDisk(t *testing.T) {
 	saved := savedSnapshot(t, m)
 	m.Kill()
 	m.Wipe()
-	if err := os.MkdirAll(m.Dir, 0o750); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.MkdirAll(m.Dir, 0o750))
 	if err := unix.Mount("tmpfs", m.Dir, "tmpfs", 0, "size=512k"); err != nil {
 		t.Skipf("mount tmpfs: %v", err)
 	}
@@ -44,9 +43,7 @@ func TestRestoreOntoFullDisk(t *testing.T) {
 		t.Errorf("restored %+v, %v; want no space", r, err)
 	}
 	requireEmpty(t, m.Dir)
-	if err := unix.Mount("tmpfs", m.Dir, "", unix.MS_REMOUNT, "size=64m"); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, unix.Mount("tmpfs", m.Dir, "", unix.MS_REMOUNT, "size=64m"))
 	if _, err := restoreNode(t, m, saved); err != nil {
 		t.Fatal(err)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -24,13 +25,9 @@ import (
 func savedSnapshot(t testing.TB, m *clustertest.Member) []byte {
 	t.Helper()
 	r, err := m.Node().Snapshot(deadline(t), true)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	b, err := io.ReadAll(r)
-	if err := errors.Join(err, r.Close()); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, errors.Join(err, r.Close()))
 	return b
 }
 
@@ -87,9 +84,7 @@ func TestRestoredClusterIsTheSavedOne(t *testing.T) {
 	}
 	first := c.Member(0)
 	r, err := restoreNode(t, first, saved)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	info, err := fsm.VerifySnapshot(bytes.NewReader(saved))
 	if err != nil || info.ClusterID != clusterID || info.Index != r.Index || info.Clock != r.Saved || info.Size != uint64(len(saved)) || r.Level != info.Level {
 		t.Errorf("saved %+v, %v; restored %+v", info, err, r)
@@ -226,9 +221,7 @@ func TestRestoreRefusesOtherwise(t *testing.T) {
 	}
 	requireEmpty(t, m.Dir)
 	file := filepath.Join(t.TempDir(), "file")
-	if err := os.WriteFile(file, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.WriteFile(file, nil, 0o600))
 	bad := r
 	bad.DataDir = filepath.Join(file, "below")
 	if _, err := cluster.Restore(deadline(t), bad, bytes.NewReader(saved), quiet); err == nil {
@@ -251,9 +244,7 @@ func TestClockOfRestoredClusterNeverGoesBack(t *testing.T) {
 	m.Kill()
 	m.Wipe()
 	r, err := restoreNode(t, m, saved)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if r.HistorySince <= r.Saved {
 		t.Errorf("history since %d, saved at %d", r.HistorySince, r.Saved)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // savedMachine is a state machine whose snapshots are written once the gate is open.
@@ -79,9 +80,7 @@ func TestSnapshotsOfCallersWhoGaveUp(t *testing.T) {
 		taken <- err
 	}()
 	gate <- struct{}{}
-	if err := <-taken; err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, <-taken)
 	if err := saved.Close(); err != nil || begun.Load() != 2 {
 		t.Errorf("%d snapshots written for one caller who gave up and one who did not: %v", begun.Load(), err)
 	}

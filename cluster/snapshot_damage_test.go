@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -26,9 +27,7 @@ func TestDamageThatLooksLikeSomethingElse(t *testing.T) {
 	m.Kill()
 	newest := snapshotDirs(t, m.Dir)[0]
 	meta, err := os.ReadFile(filepath.Join(newest, "meta.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	const checksum = `"CRC":"`
 	for _, tc := range []struct {
 		name, file string
@@ -39,9 +38,7 @@ func TestDamageThatLooksLikeSomethingElse(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			path := filepath.Join(newest, tc.file)
-			if err := flip(path, tc.at); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, flip(path, tc.at))
 			err := m.TryStart()
 			if err == nil {
 				c.Until("the node refuses", func() bool { return m.Err() != nil })
@@ -51,9 +48,7 @@ func TestDamageThatLooksLikeSomethingElse(t *testing.T) {
 				t.Errorf("%v; want that it names %s, and what to do", err, tc.file)
 			}
 			m.Kill()
-			if err := flip(path, tc.at); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, flip(path, tc.at))
 		})
 	}
 	m.Start()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -38,9 +39,7 @@ func TestSnapshotOnFullDisk(t *testing.T) {
 	m.Stop()
 	dir := filepath.Join(m.Dir, "snapshots")
 	kept := filepath.Join(t.TempDir(), "kept")
-	if err := os.CopyFS(kept, os.DirFS(dir)); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.CopyFS(kept, os.DirFS(dir)))
 	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "size=256k"); err != nil {
 		t.Skipf("mount tmpfs: %v", err)
 	}
@@ -49,9 +48,7 @@ func TestSnapshotOnFullDisk(t *testing.T) {
 			t.Errorf("take %s off: %v", dir, err)
 		}
 	})
-	if err := os.CopyFS(dir, os.DirFS(kept)); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.CopyFS(dir, os.DirFS(kept)))
 	m.Start()
 	c.WaitReady(m)
 	for seq := uint64(1); told.count("no space left on device") < 3; seq++ {
@@ -66,9 +63,7 @@ func TestSnapshotOnFullDisk(t *testing.T) {
 		return err == nil && len(left) == 0
 	})
 	before := len(snapshotDirs(t, m.Dir))
-	if err := unix.Mount("tmpfs", dir, "", unix.MS_REMOUNT, "size=64m"); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, unix.Mount("tmpfs", dir, "", unix.MS_REMOUNT, "size=64m"))
 	applied := m.FSM().Applied()
 	for seq := uint64(1); ; seq++ {
 		all := snapshotDirs(t, m.Dir)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -45,9 +46,7 @@ func TestForcedSnapshots(t *testing.T) {
 			dropped = true
 			for _, m := range c.Members() { // whoever of them leads when the follower is back
 				first, err := m.Node().FirstIndex()
-				if err != nil {
-					t.Fatal(err)
-				}
+				errtest.Must(t, err)
 				dropped = dropped && (m == away || first > away.Node().LastIndex()+1)
 			}
 		}

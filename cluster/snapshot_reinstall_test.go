@@ -7,6 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -16,9 +17,7 @@ func untilCompacted(t *testing.T, c *clustertest.Cluster, leader, away *clustert
 	t.Helper()
 	c.Until("the leader's log is compacted", func() bool {
 		first, err := leader.Node().FirstIndex()
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		return first > away.Node().LastIndex()+1
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/cluster/raftlog"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -72,9 +73,7 @@ func testStaleLog(t *testing.T, stale int) {
 func logOf(t *testing.T, m *clustertest.Member) map[uint64]raft.Log {
 	t.Helper()
 	log, err := raftlog.Open(filepath.Join(m.Dir, "raft.db"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer log.Close()
 	first, _ := log.FirstIndex()
 	last, _ := log.LastIndex()

@@ -24,6 +24,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/health"
 	"github.com/leasehold/leasehold/cluster/rpc"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -67,9 +68,7 @@ func show(t *testing.T, dir string, restore, apply chan struct{}) *shown {
 	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLease = 100*time.Millisecond, 100*time.Millisecond, 50*time.Millisecond
 	c.SnapshotThreshold, c.SnapshotInterval, c.ProofInterval = 1, 10*time.Millisecond, 20*time.Millisecond
 	node, err := cluster.Open(c, machine, cluster.Deps{Logger: quiet, Clock: clock, Listener: listen(t)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	web, calls := health.New(node.Reasons, node.ReadinessChanged, prometheus.NewRegistry(), quiet), rpc.NewServer(quiet, nil)
 	s := &shown{t: t, node: node, machine: machine}
 	httpListener, grpcListener := listen(t), listen(t)
@@ -107,9 +106,7 @@ func serving(ctx context.Context, node *cluster.Node, calls *rpc.Server) error {
 func listen(t *testing.T) net.Listener {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return l
 }
 
@@ -118,9 +115,7 @@ func listen(t *testing.T) net.Listener {
 func (s *shown) await(kind string) {
 	s.t.Helper()
 	conn, err := grpc.NewClient(s.grpc, grpc.WithTransportCredentials(insecure.NewCredentials()))
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	errtest.Must(s.t, err)
 	defer conn.Close()
 	code, text, state := http.StatusOK, "ready\n", healthv1.HealthCheckResponse_SERVING
 	if kind != "" {

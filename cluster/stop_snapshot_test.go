@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -149,9 +150,7 @@ func TestStopBreaksTheRestoreOff(t *testing.T) {
 	fillUntilSnapshots(t, c, m, &seq)
 	m.Stop()
 	want, err := rebuilt(m.Dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	begun = make(chan struct{})
 	m.Start()
 	<-begun

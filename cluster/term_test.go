@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/cluster/transport"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -253,9 +254,7 @@ func TestManyProposalsInFlightStayInOrder(t *testing.T) {
 	const batches = 300
 	for i := range batches {
 		p, err := n.Propose(deadline(t), lease(t, 1, uint64(i)+1, 20*i, 20, 3600))
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		pending = append(pending, p)
 	}
 	var last uint64

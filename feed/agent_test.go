@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -27,9 +28,7 @@ func TestFeedsEverythingOnce(t *testing.T) {
 	c := &cluster{}
 	source := &list{n: 1000}
 	a := newAgent(t, testConfig(serve(t, &node{cluster: c})), source)
-	if err := a.Run(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, a.Run(t.Context()))
 	mustEqual(t, "log", source.want(nil), c.logged())
 	got := a.Totals()
 	if got.Leases != 1000 || got.Links != 1 || got.Sessions != 1 || got.Epochs != 1 || got.Refused+got.Rewinds > 0 || got.Counts.Changed != 1001 ||
@@ -68,9 +67,7 @@ func TestExactlyOnceInSpiteOfMischief(t *testing.T) {
 			config.AnswerTimeout = 100 * time.Millisecond // a lost last batch is noticed by silence alone
 			config.MaxPending = 20_000
 			a := newAgent(t, config, source)
-			if err := a.Run(t.Context()); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, a.Run(t.Context()))
 			mustEqual(t, "log", source.want(nil), c.logged())
 			c.mu.Lock() // a node that was left because it was slow may still be at work
 			defer c.mu.Unlock()
@@ -92,9 +89,7 @@ func TestAcknowledgementCoversAllBefore(t *testing.T) {
 		return applySilent
 	}}
 	a := newAgent(t, testConfig(serve(t, n)), source)
-	if err := a.Run(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, a.Run(t.Context()))
 	mustEqual(t, "log", source.want(nil), c.logged())
 	if got := a.Totals(); got.Leases != 700 || got.Sessions != 1 {
 		t.Errorf("totals %+v", got)
@@ -115,9 +110,7 @@ func TestUnknownEpochBeginsAnew(t *testing.T) {
 		config := testConfig(serve(t, n))
 		config.Logger = j.logger()
 		a := newAgent(t, config, source)
-		if err := a.Run(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, a.Run(t.Context()))
 		mustEqual(t, "log", source.want(nil), c.logged())
 		if got := a.Totals(); got.Epochs != uint64(len(lost)+1) || source.runs != len(lost)+1 || got.Leases != 300 {
 			t.Errorf("lost at %v: totals %+v, the source ran %d times", lost, got, source.runs)
@@ -144,9 +137,7 @@ func TestClusterOfAnotherPast(t *testing.T) {
 				return apply
 			}}
 			a := newAgent(t, testConfig(serve(t, n)), source)
-			if err := a.Run(t.Context()); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, a.Run(t.Context()))
 			mustEqual(t, "log", source.want(nil), c.logged())
 			if got := a.Totals(); got.Epochs != 2 {
 				t.Errorf("totals %+v", got)
@@ -167,9 +158,7 @@ func TestRefusedChangeIsLeftOut(t *testing.T) {
 				}
 				n := &node{cluster: c, told: told, bad: func(c *ingestv1.Change) bool { return names[describe(c)] }}
 				a := newAgent(t, testConfig(serve(t, n)), source)
-				if err := a.Run(t.Context()); err != nil {
-					t.Fatal(err)
-				}
+				errtest.Must(t, a.Run(t.Context()))
 				mustEqual(t, "log", source.want(func(i int) bool { return slices.Contains(bad, i) }), c.logged())
 				if got := a.Totals(); got.Refused != uint64(len(bad)) || got.Leases != uint64(300-len(bad)) || got.Epochs != 1 {
 					t.Errorf("totals %+v", got)
@@ -201,9 +190,7 @@ func TestRefusedChangeAmidMischief(t *testing.T) {
 		return apply
 	}}
 	a := newAgent(t, testConfig(serve(t, n)), source)
-	if err := a.Run(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, a.Run(t.Context()))
 	mustEqual(t, "log", source.want(odd), c.logged())
 }
 
@@ -223,9 +210,7 @@ func TestSilentNodeIsLeft(t *testing.T) {
 	config := testConfig(serve(t, deaf), serve(t, mute), serve(t, &node{cluster: c}))
 	config.AnswerTimeout = 50 * time.Millisecond
 	a := newAgent(t, config, source)
-	if err := a.Run(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, a.Run(t.Context()))
 	mustEqual(t, "log", source.want(nil), c.logged())
 }
 
@@ -247,9 +232,7 @@ func TestBytesInFlight(t *testing.T) {
 		return applySilent // the window fills up
 	}
 	a := newAgent(t, testConfig(serve(t, n)), source)
-	if err := a.Run(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, a.Run(t.Context()))
 	if most <= window/2 || most > window {
 		t.Errorf("up to %d octets in flight, %d are allowed", most, window)
 	}
@@ -273,13 +256,9 @@ func TestGivesUp(t *testing.T) {
 func TestGivesUpAtEveryNode(t *testing.T) {
 	refusing := &node{cluster: &cluster{}, hello: func(*ingestv1.Hello) error { return status.Error(codes.Unavailable, "no leader") }}
 	gone, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	config := testConfig(serve(t, refusing), gone.Addr().String())
-	if err := gone.Close(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, gone.Close())
 	config.GiveUp = 30 * time.Millisecond
 	err = newAgent(t, config, &list{n: 1}).Run(t.Context())
 	want := fmt.Sprintf(":\nfeed %s: no leader\nfeed %s: dial tcp %[2]s: connect: connection refused", config.Cluster[0], config.Cluster[1])
@@ -370,9 +349,7 @@ func TestFollowingSource(t *testing.T) {
 		}
 	}
 	close(next)
-	if err := <-done; err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, <-done)
 	want := source.want(nil)
 	for i := range 5 {
 		want = append(want, describe(leaseOf(100+i)))
@@ -400,9 +377,7 @@ func TestAgesOfABatchSentAgain(t *testing.T) {
 	config := testConfig(serve(t, n))
 	a := newAgent(t, config, source)
 	a.now = func() time.Time { mu.Lock(); defer mu.Unlock(); return now }
-	if err := a.Run(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, a.Run(t.Context()))
 	mustEqual(t, "log", source.want(nil), c.logged())
 	if got := held[2]; len(got) != 2 || got[0] != 0 || got[1] != 5000 {
 		t.Errorf("batch 2 was held for %v ms, want 0 and then 5000", got)
@@ -433,9 +408,7 @@ func TestProgress(t *testing.T) {
 	m := &meter{}
 	config := testConfig(serve(t, &node{cluster: &cluster{}}))
 	config.Progress = m
-	if err := newAgent(t, config, &list{n: 100}).Run(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, newAgent(t, config, &list{n: 100}).Run(t.Context()))
 	if m.stage != "feed dev leases" || m.total != 100 || m.done != 100 {
 		t.Errorf("stage %q, %d of %d", m.stage, m.done, m.total)
 	}
@@ -476,9 +449,7 @@ func TestReceipts(t *testing.T) {
 		return len(c.GetUpsert().GetAddress()) == 16 && c.GetUpsert().GetAddress()[15]%3 == 0
 	}}
 	source := &receipts{held: held, n: 30}
-	if err := newAgent(t, testConfig(serve(t, n)), source).Run(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, newAgent(t, testConfig(serve(t, n)), source).Run(t.Context()))
 	if !source.waited || source.got != source.n {
 		t.Errorf("waited %v, %d of %d receipts", source.waited, source.got, source.n)
 	}

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/testing/protocmp"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -20,15 +21,11 @@ func fill(t *testing.T, config Config, now func() time.Time, state func(*sink)) 
 	t.Helper()
 	config.Source, config.Cluster = "dev", []string{"x"}
 	config, err := config.complete()
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	w := newWindow(1 << 30)
 	s := &sink{config: config, window: w, bodies: newBufferPool(config.BatchOctets), now: now, refused: func(*ingestv1.Change, error) {}, stated: func(time.Time) {}, family: new(sourceFamily)}
 	state(s)
-	if err := s.Flush(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, s.Flush(t.Context()))
 	return w.pending
 }
 
@@ -46,18 +43,12 @@ func TestWhatIsSentIsTheMessage(t *testing.T) {
 	}
 	got := fill(t, Config{}, func() time.Time { return start }, func(s *sink) {
 		for _, err := range []error{s.BeginResync(t.Context(), true), s.BeginResync(t.Context(), false)} {
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 		}
 		for _, c := range changes {
-			if err := s.Change(t.Context(), c); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, s.Change(t.Context(), c))
 		}
-		if err := s.EndResync(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, s.EndResync(t.Context()))
 	})
 	want := []*ingestv1.Batch{
 		{Content: &ingestv1.Batch_ResyncBegin{ResyncBegin: &ingestv1.ResyncBegin{Links: true}}},
@@ -75,9 +66,7 @@ func TestWhatIsSentIsTheMessage(t *testing.T) {
 			heldMS   uint32
 		}{{1, 0, 0}, {300, 1500 * time.Millisecond, 1500}, {1<<64 - 1, 1 << 62, 1<<32 - 1}, {7, -time.Hour, 0}} {
 			request := new(ingestv1.FeedRequest)
-			if err := proto.Unmarshal(encoded(b, tc.sequence, start.Add(tc.held)), request); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, proto.Unmarshal(encoded(b, tc.sequence, start.Add(tc.held)), request))
 			want[i].Sequence, want[i].HeldMs = tc.sequence, tc.heldMS
 			if diff := cmp.Diff(want[i], request.GetBatch(), protocmp.Transform()); diff != "" {
 				t.Errorf("batch %d (-want +got):\n%s", i, diff)
@@ -96,9 +85,7 @@ func TestBatchesAreBounded(t *testing.T) {
 	state := func(n int) func(*sink) {
 		return func(s *sink) {
 			for i := range n {
-				if err := s.Change(t.Context(), leaseOf(i)); err != nil {
-					t.Fatal(err)
-				}
+				errtest.Must(t, s.Change(t.Context(), leaseOf(i)))
 			}
 		}
 	}
@@ -127,18 +114,14 @@ func TestChangeThatCannotBeSent(t *testing.T) {
 	got := fill(t, Config{}, time.Now, func(s *sink) {
 		s.refused = func(_ *ingestv1.Change, err error) { refused = append(refused, err) }
 		for _, c := range []*ingestv1.Change{leaseOf(0), large, text, leaseOf(2)} {
-			if err := s.Change(t.Context(), c); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, s.Change(t.Context(), c))
 		}
 	})
 	if len(refused) != 2 || !errors.Is(refused[0], errTooLarge) || refused[1] == nil {
 		t.Errorf("refused %v", refused)
 	}
 	want, err := proto.Marshal(&ingestv1.Changes{Changes: []*ingestv1.Change{leaseOf(0), leaseOf(2)}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if len(got) != 1 || !bytes.Equal(got[0].body.ReadOnlyData(), want) {
 		t.Errorf("%d batches", len(got))
 	}
@@ -153,9 +136,7 @@ func TestAgesCountFromTheBatch(t *testing.T) {
 	one := proto.Size(&ingestv1.Changes{Changes: []*ingestv1.Change{leaseOf(0)}})
 	batches := fill(t, Config{BatchOctets: 2 * one}, clock, func(s *sink) {
 		change := func(i int) {
-			if err := s.Change(t.Context(), leaseOf(i)); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, s.Change(t.Context(), leaseOf(i)))
 		}
 		first = s.Now()
 		change(0)
@@ -163,9 +144,7 @@ func TestAgesCountFromTheBatch(t *testing.T) {
 		change(1)
 		second = s.Now() // the age of the change that overflows the batch
 		change(2)
-		if err := s.Flush(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, s.Flush(t.Context()))
 		third = s.Now()
 		change(3)
 	})
@@ -220,17 +199,13 @@ func TestSourceWaits(t *testing.T) {
 	if _, err := w.acknowledge(1); err != nil {
 		t.Fatal(err)
 	}
-	if err := <-pushed; err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, <-pushed)
 }
 
 func TestAnswersOutOfOrder(t *testing.T) {
 	w := newWindow(1000)
 	for range 3 {
-		if err := w.push(t.Context(), &batch{content: resyncEnd, body: mem.SliceBuffer(nil)}); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, w.push(t.Context(), &batch{content: resyncEnd, body: mem.SliceBuffer(nil)}))
 	}
 	if _, err := w.resume(0, 1<<20); err != nil {
 		t.Fatal(err)
@@ -266,9 +241,7 @@ func TestNumbersOfRefusedBatchesAreGivenAgain(t *testing.T) {
 		w := newWindow(1 << 20)
 		for i := range 3 {
 			s := &sink{config: DefaultConfig(), window: w, bodies: newBufferPool(1000), now: time.Now, stated: func(time.Time) {}, family: new(sourceFamily)}
-			if err := errors.Join(s.Change(t.Context(), leaseOf(i)), s.Flush(t.Context())); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, errors.Join(s.Change(t.Context(), leaseOf(i)), s.Flush(t.Context())))
 		}
 		if _, err := w.resume(0, 1<<20); err != nil {
 			t.Fatal(err)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/synthetic"
+	"github.com/leasehold/leasehold/internal/errtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -69,9 +70,7 @@ func (counter) Feed(stream ingestv1.Ingest_FeedServer) error {
 // BenchmarkAgent feeds 200,000 made-up leases over loopback to a node that only acknowledges.
 func BenchmarkAgent(b *testing.B) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		b.Fatal(err)
-	}
+	errtest.Must(b, err)
 	server := grpc.NewServer(grpc.ForceServerCodecV2(blind{encoding.GetCodecV2("proto")}))
 	ingestv1.RegisterIngestServer(server, counter{})
 	done := make(chan error, 1)
@@ -79,19 +78,13 @@ func BenchmarkAgent(b *testing.B) {
 	defer func() { server.Stop(); <-done }()
 	const leases = 200_000
 	source, err := synthetic.New(synthetic.Config{Leases: leases})
-	if err != nil {
-		b.Fatal(err)
-	}
+	errtest.Must(b, err)
 	b.ReportAllocs()
 	for b.Loop() {
 		agent, err := feed.New(feed.Config{Source: "bench", Cluster: []string{listener.Addr().String()},
 			DialOptions: []grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}}, source)
-		if err != nil {
-			b.Fatal(err)
-		}
-		if err := agent.Run(b.Context()); err != nil {
-			b.Fatal(err)
-		}
+		errtest.Must(b, err)
+		errtest.Must(b, agent.Run(b.Context()))
 		if got := agent.Totals().Leases; got != leases {
 			b.Fatalf("%d leases acknowledged", got)
 		}

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -85,9 +86,7 @@ func poll(t *testing.T, what string, so func() bool) {
 
 func TestOtherFamilyEndsNoStatement(t *testing.T) {
 	refusal, err := status.New(codes.InvalidArgument, "the source has IPv4 leases").WithDetails(&errdetails.ErrorInfo{Reason: ingestv1.RefusalOtherFamily})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	careless := runs(func(ctx context.Context, sink Sink) error {
 		_, _, _ = sink.BeginResync(ctx, false), sink.Change(ctx, leaseOf(1)), sink.Change(ctx, lease4Of(1))
 		return sink.EndResync(ctx)

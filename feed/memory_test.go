@@ -6,6 +6,8 @@ import (
 	"runtime"
 	"testing"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestPendingIsBoundedInMemory: Config.MaxPending bounds what is kept in memory too, also when every batch is a single change, as
@@ -23,9 +25,7 @@ func TestPendingIsBoundedInMemory(t *testing.T) {
 		if errors.Is(err, context.Canceled) {
 			break
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		stated++
 	}
 	used := heap() - before

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -276,9 +277,7 @@ func serve(t *testing.T, n *node) string {
 func serveAt(t *testing.T, n *node, at string) (address string, stop func()) {
 	t.Helper()
 	listener, err := net.Listen("tcp", at)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if listener.Addr().String() != at {
 		hold(t, listener)
 	}
@@ -301,9 +300,7 @@ func serveAt(t *testing.T, n *node, at string) (address string, stop func()) {
 func hold(t *testing.T, l net.Listener) {
 	t.Helper()
 	client, err := net.Dial("tcp", l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	held, err := l.Accept()
 	if err != nil {
 		t.Fatal(errors.Join(err, client.Close()))
@@ -372,9 +369,7 @@ func testConfig(addresses ...string) Config {
 func newAgent(t *testing.T, config Config, source Source) *Agent {
 	t.Helper()
 	a, err := New(config, source)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return a
 }
 

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc/mem"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // journal keeps what is logged, one line each.
@@ -53,9 +55,7 @@ func (j *journal) logger() *slog.Logger {
 // TestLongOutageIsLoggedSeldom: an hour without any node, tried every three seconds, is a line a minute.
 func TestLongOutageIsLoggedSeldom(t *testing.T) {
 	j, w, o := &journal{}, newWindow(1000), &outageLog{}
-	if err := w.push(t.Context(), &batch{content: changes, body: mem.SliceBuffer(nil), tally: tally{leases: 7}}); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, w.push(t.Context(), &batch{content: changes, body: mem.SliceBuffer(nil), tally: tally{leases: 7}}))
 	start := time.Now()
 	for i := range 1200 {
 		o.failed(j.logger(), i >= 2, w, errors.New("refused"), start.Add(time.Duration(i)*3*time.Second))

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -42,13 +43,9 @@ func TestClockPutForward(t *testing.T) {
 	s := &sink{config: DefaultConfig(), window: w, bodies: newBufferPool(1000), now: time.Now, stated: func(time.Time) {}, family: new(sourceFamily), clock: clock}
 	begin := func(st Statement) uint64 {
 		t.Helper()
-		if err := s.BeginStatement(t.Context(), st); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, s.BeginStatement(t.Context(), st))
 		begun := new(ingestv1.ResyncBegin)
-		if err := proto.Unmarshal(w.pending[len(w.pending)-1].body.ReadOnlyData(), begun); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, proto.Unmarshal(w.pending[len(w.pending)-1].body.ReadOnlyData(), begun))
 		return begun.GetMemory()
 	}
 	pass := func(by, ahead time.Duration) { wall, running = wall.Add(by+ahead), running+by }

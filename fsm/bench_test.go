@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // feed is the entries of n clients, 512 changes each; round counts how often all of them have renewed.
@@ -38,9 +39,7 @@ func BenchmarkEncode(b *testing.B) {
 	var room []byte
 	for b.Loop() {
 		entry, err := AppendChanges(room[:0], Session{Source: "kea", Epoch: 1, Sequence: 1}, changes)
-		if err != nil {
-			b.Fatal(err)
-		}
+		errtest.Must(b, err)
 		Seal(entry, start)
 		room = entry
 	}
@@ -55,9 +54,7 @@ func BenchmarkDecode(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		e, err := open(log.logs[0].Data, nil)
-		if err != nil {
-			b.Fatal(err)
-		}
+		errtest.Must(b, err)
 		c := newCursor(e.payload)
 		c.session()
 		if room, err = c.changes(room, start); err != nil {
@@ -121,21 +118,15 @@ func BenchmarkSnapshotAndRestore(b *testing.B) {
 	b.Run("persist", func(b *testing.B) {
 		for b.Loop() {
 			snap, err := f.Snapshot()
-			if err != nil {
-				b.Fatal(err)
-			}
-			if err := snap.(*snapshot).write(io.Discard); err != nil {
-				b.Fatal(err)
-			}
+			errtest.Must(b, err)
+			errtest.Must(b, snap.(*snapshot).write(io.Discard))
 			snap.Release()
 		}
 		perBinding(b, n)
 	})
 	b.Run("restore", func(b *testing.B) {
 		for b.Loop() {
-			if err := newFSM(b).Restore(io.NopCloser(bytes.NewReader(octets))); err != nil {
-				b.Fatal(err)
-			}
+			errtest.Must(b, newFSM(b).Restore(io.NopCloser(bytes.NewReader(octets))))
 		}
 		perBinding(b, n)
 		b.ReportMetric(float64(len(octets))/n, "B/binding")

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -76,18 +77,14 @@ func TestChangesComeBackAsTheyWent(t *testing.T) {
 		}
 		s := Session{Source: rapid.StringMatching(`[a-z]{1,255}`).Draw(t, "source"), Epoch: rapid.Uint64Min(1).Draw(t, "epoch"), Sequence: rapid.Uint64Min(1).Draw(t, "sequence")}
 		entry, err := AppendChanges(nil, s, changes)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		c := newCursor(entry[entryHeader:])
 		got := c.session()
 		if string(got.source) != s.Source || got.epoch != s.Epoch || got.sequence != s.Sequence {
 			t.Fatalf("session %+v, want %+v", got, s)
 		}
 		back, err := c.changes(nil, start)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		var want []binding.Change
 		for _, ch := range changes {
 			if ch.Event == binding.Upsert || ch.Event == binding.End {
@@ -120,9 +117,7 @@ func TestDecodingAllocatesNothing(t *testing.T) {
 		changes = append(changes, upsert(i))
 	}
 	entry, err := AppendChanges(nil, Session{Source: "kea", Epoch: 1, Sequence: 1}, changes)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	var room []binding.Change
 	decode := func() {
 		c := newCursor(entry[entryHeader:])
@@ -179,9 +174,7 @@ func again(t *testing.T, e opened) {
 	c := newCursor(e.payload)
 	session := c.session()
 	got, err := c.changes(nil, maxClock)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	var changes []Change
 	for _, ch := range got {
 		changes = append(changes, Change{Change: ch, AgeMS: int64(maxClock - ch.Binding.LastTransaction)})
@@ -193,9 +186,7 @@ func again(t *testing.T, e opened) {
 	c = newCursor(entry[entryHeader:])
 	c.session()
 	back, err := c.changes(nil, maxClock)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if diff := cmp.Diff(got, back, sameOctets...); diff != "" {
 		t.Fatalf("changes (-first +again):\n%s", diff)
 	}

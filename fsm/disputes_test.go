@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -135,9 +136,7 @@ func TestConflictsBeginAnewWithASnapshot(t *testing.T) {
 	if c := g.Conflicts(); len(c.Rows) != 0 || c.Since != s.clock {
 		t.Errorf("after a restore: %+v, want none, since %d", c, s.clock)
 	}
-	if err := f.Restore(io.NopCloser(bytes.NewReader(snapshotOf(t, f)))); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, f.Restore(io.NopCloser(bytes.NewReader(snapshotOf(t, f)))))
 	if c := f.Conflicts(); len(c.Rows) != 0 || c.Total[binding.ClientKind] != 1 {
 		t.Errorf("counts go on behind a restore: %+v", c)
 	}

@@ -13,14 +13,13 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestGoldenOfLevel8 goes on from the snapshot of level 7 with what came with level 8: documents.
 func TestGoldenOfLevel8(t *testing.T) {
 	old, err := os.ReadFile(filepath.Join("testdata", "v7", "snapshot"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	f := restore(t, old)
 	if f.Level() != boundedLevel || !bytes.Equal(snapshotOf(t, f), old) {
 		t.Errorf("level %d after a snapshot of level 7, want the same octets again", f.Level())

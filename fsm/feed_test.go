@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -37,9 +38,7 @@ func TestFeedIsTheSameOnEveryNode(t *testing.T) {
 		applyCut(t, other, logs)
 		early := restore(t, snapshotAfter(t, logs[:cut]))
 		from := newest(early)
-		if err := late.Restore(closer{snapshotReader(t, early)}); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, late.Restore(closer{snapshotReader(t, early)}))
 		applyCut(t, late, logs[cut:])
 		all := fed(t, one, 0)
 		if !slices.Equal(all, fed(t, other, 0)) {
@@ -192,9 +191,7 @@ func TestFollowersWhileApplying(t *testing.T) {
 	for i := 0; i < half; i += 3 {
 		f.ApplyBatch(b.logs[i:min(i+3, half)])
 	}
-	if err := f.Restore(closer{snapshotReader(t, f)}); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, f.Restore(closer{snapshotReader(t, f)}))
 	for _, l := range b.logs[half:] {
 		f.Apply(l)
 	}

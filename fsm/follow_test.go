@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -259,9 +260,7 @@ func TestFollowersEndWithTheState(t *testing.T) {
 				n := min(rapid.IntRange(0, 4).Draw(t, "ahead"), len(logs))
 				g.ApplyBatch(logs[:n])
 				logs = logs[n:]
-				if err := f.Restore(closer{snapshotReader(t, g)}); err != nil {
-					t.Fatal(err)
-				}
+				errtest.Must(t, f.Restore(closer{snapshotReader(t, g)}))
 			},
 		}
 		for name, s := range map[string]*follower{"everything": everything, "relay": relay} {

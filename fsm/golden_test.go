@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // update writes the files of testdata anew. That is right only while the version that they belong to was not released: after
@@ -51,17 +52,11 @@ func golden(t *testing.T, version, name string, now []byte) []byte {
 	t.Helper()
 	path := filepath.Join("testdata", version, name)
 	if *update {
-		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(path, now, 0o644); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.MkdirAll(filepath.Dir(path), 0o755))
+		errtest.Must(t, os.WriteFile(path, now, 0o644))
 	}
 	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return b
 }
 
@@ -112,9 +107,7 @@ func TestGoldenEntriesAndSnapshot(t *testing.T) {
 // TestGoldenOfLevel2 goes on from the snapshot of version 1 with what came with level 2.
 func TestGoldenOfLevel2(t *testing.T) {
 	old, err := os.ReadFile(filepath.Join("testdata", "v1", "snapshot"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	f := restore(t, old)
 	if f.Level() != FirstLevel || !bytes.Equal(snapshotOf(t, f), old) {
 		t.Errorf("level %d after a snapshot of version 1, want %d and the same octets again", f.Level(), FirstLevel)
@@ -147,9 +140,7 @@ func TestGoldenOfLevel2(t *testing.T) {
 // TestGoldenOfLevel3 goes on from the snapshot of level 2 with what came with level 3.
 func TestGoldenOfLevel3(t *testing.T) {
 	old, err := os.ReadFile(filepath.Join("testdata", "v2", "snapshot"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	f := restore(t, old)
 	if f.Level() != hashedLevel || !bytes.Equal(snapshotOf(t, f), old) {
 		t.Errorf("level %d after a snapshot of level 2, want the same octets again", f.Level())
@@ -177,9 +168,7 @@ func TestGoldenOfLevel3(t *testing.T) {
 // states again.
 func TestGoldenOfLevel4(t *testing.T) {
 	old, err := os.ReadFile(filepath.Join("testdata", "v3", "snapshot"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	f := restore(t, old)
 	if f.Level() != lastLevel || !bytes.Equal(snapshotOf(t, f), old) {
 		t.Errorf("level %d after a snapshot of level 3, want the same octets again", f.Level())
@@ -216,9 +205,7 @@ func TestGoldenOfLevel4(t *testing.T) {
 // TestGoldenOfLevel5 goes on from the snapshot of level 4 with what came with level 5: an expiry is no word of the client.
 func TestGoldenOfLevel5(t *testing.T) {
 	old, err := os.ReadFile(filepath.Join("testdata", "v4", "snapshot"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	f := restore(t, old)
 	if f.Level() != sweptLevel || !bytes.Equal(snapshotOf(t, f), old) {
 		t.Errorf("level %d after a snapshot of level 4, want the same octets again", f.Level())
@@ -251,9 +238,7 @@ func TestGoldenOfLevel5(t *testing.T) {
 // what a lease proves goes before what its source says.
 func TestGoldenOfLevel6(t *testing.T) {
 	old, err := os.ReadFile(filepath.Join("testdata", "v5", "snapshot"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	f := restore(t, old)
 	if f.Level() != silentLevel || !bytes.Equal(snapshotOf(t, f), old) {
 		t.Errorf("level %d after a snapshot of level 5, want the same octets again", f.Level())
@@ -300,9 +285,7 @@ func TestGoldenOfLevel6(t *testing.T) {
 // links under review.
 func TestGoldenOfLevel7(t *testing.T) {
 	old, err := os.ReadFile(filepath.Join("testdata", "v6", "snapshot"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	f := restore(t, old)
 	if f.Level() != provenLevel || !bytes.Equal(snapshotOf(t, f), old) {
 		t.Errorf("level %d after a snapshot of level 6, want the same octets again", f.Level())

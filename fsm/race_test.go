@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestLargeSnapshot has sections of several blocks.
@@ -91,9 +92,7 @@ func TestReadersDoNotDisturb(t *testing.T) {
 	for i := 0; i < half; i += 3 {
 		f.ApplyBatch(b.logs[i:min(i+3, half)])
 		snap, err := f.Snapshot()
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		writers.Go(func() {
 			defer snap.Release()
 			if err := snap.Persist(&sink{}); err != nil {
@@ -101,9 +100,7 @@ func TestReadersDoNotDisturb(t *testing.T) {
 			}
 		})
 	}
-	if err := f.Restore(io.NopCloser(bytes.NewReader(snapshotOf(t, f)))); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, f.Restore(io.NopCloser(bytes.NewReader(snapshotOf(t, f)))))
 	for _, l := range b.logs[half:] {
 		f.ApplyBatch([]*raft.Log{l})
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -44,9 +45,7 @@ func TestRestoreBringsEverythingBack(t *testing.T) {
 	apply(t, g, newLog(t).changes(Session{Source: "old", Epoch: 1, Sequence: 1}, upsert(77)))
 	before := g.View()
 	defer before.Release()
-	if err := g.Restore(io.NopCloser(iotest.OneByteReader(bytes.NewReader(snapshot)))); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, g.Restore(io.NopCloser(iotest.OneByteReader(bytes.NewReader(snapshot)))))
 	if before.Len() != 1 || before.Index() != 1 {
 		t.Errorf("the view taken before shows %d bindings at %d", before.Len(), before.Index())
 	}
@@ -222,9 +221,7 @@ func TestPersistGivesUpWhenTheDiskIsFull(t *testing.T) {
 	whole := len(snapshotOf(t, f))
 	for room := 1; room < whole; room += 7 {
 		snap, err := f.Snapshot()
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		s := sink{room: room}
 		if err := snap.Persist(&s); !errors.Is(err, errFull) || s.closed || !s.cancelled {
 			t.Fatalf("room for %d octets of %d: error %v, closed %v, cancelled %v", room, whole, err, s.closed, s.cancelled)
@@ -238,9 +235,7 @@ func TestSnapshotShowsTheMomentItWasTaken(t *testing.T) {
 	f.ApplyBatch(sample(t))
 	want := snapshotOf(t, f)
 	snap, err := f.Snapshot()
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer snap.Release()
 	b := newLog(t)
 	b.logs = sample(t)
@@ -249,9 +244,7 @@ func TestSnapshotShowsTheMomentItWasTaken(t *testing.T) {
 	other.CatchUp *= 2
 	apply(t, f, b.settings(other))
 	var s sink
-	if err := snap.Persist(&s); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, snap.Persist(&s))
 	if !bytes.Equal(s.Bytes(), want) {
 		t.Errorf("snapshot written later differs at octet %d", firstDifference(s.Bytes(), want))
 	}

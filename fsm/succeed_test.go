@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 const otherCluster = "0193b3a4-7c1d-7e55-9a3c-2f4d1b6a8e91"
@@ -130,9 +131,7 @@ func TestSuccessorStaysAtItsLevel(t *testing.T) {
 	}
 	for _, path := range paths {
 		old, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		f := restore(t, old)
 		if _, err := f.Succeed(start, otherCluster); err != nil {
 			t.Fatal(err)

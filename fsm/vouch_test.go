@@ -15,6 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 func address4(n int) netip.Addr { return netip.AddrFrom4([4]byte{192, 0, 2, byte(n)}) }
@@ -49,9 +50,7 @@ func unassigned(f *FSM, a netip.Addr, now binding.Time) bool {
 // TestGoldenOfLevel9 goes on from the snapshot of level 8 with what came with level 9: IPv4.
 func TestGoldenOfLevel9(t *testing.T) {
 	old, err := os.ReadFile(filepath.Join("testdata", "v8", "snapshot"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	f := restore(t, old)
 	if f.Level() != documentLevel || !bytes.Equal(snapshotOf(t, f), old) {
 		t.Errorf("level %d after a snapshot of level 8, want the same octets again", f.Level())

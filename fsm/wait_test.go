@@ -5,6 +5,8 @@ import (
 	"errors"
 	"testing"
 	"testing/synctest"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 func TestWaitReturnsWhenTheEntryIsApplied(t *testing.T) {
@@ -40,9 +42,7 @@ func TestWaitReturnsWhenTheEntryIsApplied(t *testing.T) {
 		for range 6 {
 			apply(t, g, c.tick(0))
 		}
-		if err := f.Restore(closer{snapshotReader(t, g)}); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, f.Restore(closer{snapshotReader(t, g)}))
 		if index := <-woken; index != 5 {
 			t.Errorf("the restore woke who waits for %d", index)
 		}

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/leasehold/leasehold/cluster/mtls"
+	"github.com/leasehold/leasehold/internal/errtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -16,9 +17,7 @@ import (
 func feed(t *testing.T, conn *grpc.ClientConn, source string) (ingestv1.Ingest_FeedClient, error) {
 	t.Helper()
 	stream, err := ingestv1.NewIngestClient(conn).Feed(within(t))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return stream, exchange(stream, &ingestv1.FeedRequest{Request: &ingestv1.FeedRequest_Hello{Hello: &ingestv1.Hello{Source: source}}})
 }
 

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/leasehold/leasehold/cluster/mtls"
+	"github.com/leasehold/leasehold/internal/errtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -127,9 +128,7 @@ func TestRolesCountOnceTLSIsRequired(t *testing.T) {
 	n.serveGRPC(administration{}.register)
 	reader := dial(t, n.addr, w.load(mtls.Reader, "grafana", mtls.Required).Transport())
 	open, err := feed(t, reader, "kea-a")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	for range 3 {
 		if _, err := adminv1.NewAdminClient(reader).Remove(within(t), &adminv1.RemoveRequest{Id: "n3"}); err != nil {
 			t.Fatal(err)
@@ -156,9 +155,7 @@ func TestClearTextOverHTTPIsAnnounced(t *testing.T) {
 	addr := n.serveHTTP()
 	for _, path := range []string{"/readyz", "/metrics", "/metrics"} {
 		request, err := http.NewRequestWithContext(within(t), http.MethodGet, "http://"+addr+path, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		answer, err := client.Do(request)
 		if err != nil || answer.StatusCode != http.StatusOK {
 			t.Fatalf("%s: %v, %v", path, answer, err)
@@ -199,9 +196,7 @@ func TestRefusedAttemptsAreBounded(t *testing.T) {
 	defer client.CloseIdleConnections()
 	for i := range 50 {
 		request, err := http.NewRequestWithContext(within(t), http.MethodGet, fmt.Sprintf("http://%s/%d", addr, i), nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		answer, err := client.Do(request)
 		if err != nil || answer.StatusCode != http.StatusForbidden {
 			t.Fatal(answer, err)

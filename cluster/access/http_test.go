@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/cluster/mtls"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 func TestWhoMayReadWhatOverHTTP(t *testing.T) {
@@ -44,9 +45,7 @@ func TestWhoMayReadWhatOverHTTP(t *testing.T) {
 		t.Cleanup(client.CloseIdleConnections)
 		for path := range mayRead {
 			request, err := http.NewRequestWithContext(within(t), http.MethodGet, scheme+"://"+addr+path, nil)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			answer, err := client.Do(request)
 			if err != nil {
 				t.Fatalf("%s reads %s: %v", who, path, err)

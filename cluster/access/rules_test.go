@@ -24,6 +24,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cluster/rpc"
+	"github.com/leasehold/leasehold/internal/errtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 	peerv1 "github.com/leasehold/leasehold/proto/peer/v1"
@@ -197,9 +198,7 @@ func requestOf(t *testing.T, method string, forwarded bool) (request proto.Messa
 		return &adminv1.LeaveRequest{}, false
 	}
 	typ, err := protoregistry.GlobalTypes.FindMessageByName(d.(protoreflect.MethodDescriptor).Input().FullName())
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	m := typ.New()
 	field := m.Descriptor().Fields().ByName("forwarded")
 	if field != nil && forwarded {

@@ -22,6 +22,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/access"
 	"github.com/leasehold/leasehold/cluster/audit"
 	"github.com/leasehold/leasehold/cluster/mtls"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
 
@@ -37,9 +38,7 @@ type world struct {
 func newWorld(t *testing.T) *world {
 	t.Helper()
 	ca, pair, err := authority.New("cluster", 1000*time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	w := &world{t: t, ca: ca, dir: t.TempDir()}
 	w.write("ca.pem", pair.Certificate)
 	return w
@@ -48,9 +47,7 @@ func newWorld(t *testing.T) *world {
 func (w *world) write(name string, b []byte) string {
 	w.t.Helper()
 	path := filepath.Join(w.dir, name)
-	if err := os.WriteFile(path, b, 0o600); err != nil {
-		w.t.Fatal(err)
-	}
+	errtest.Must(w.t, os.WriteFile(path, b, 0o600))
 	return path
 }
 
@@ -59,15 +56,11 @@ func (w *world) load(role mtls.Role, name string, mode mtls.Mode, sources ...str
 	w.t.Helper()
 	uri := mtls.Identity{Cluster: "isp", Role: role, Name: name, Sources: sources}.URI()
 	pair, err := w.ca.Issue(authority.Order{Usage: authority.Member, Names: []string{uri}, Valid: 100 * time.Hour})
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	errtest.Must(w.t, err)
 	file := string(role) + "-" + name
 	c, err := mtls.Load(mtls.Config{Certificate: w.write(file+".pem", pair.Certificate), Key: w.write(file+".key", pair.Key),
 		CA: filepath.Join(w.dir, "ca.pem"), Mode: mode})
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	errtest.Must(w.t, err)
 	return c
 }
 
@@ -104,9 +97,7 @@ func newNode(t *testing.T, name string, c *mtls.Credentials) *node {
 	t.Helper()
 	n := &node{t: t, credentials: c, log: &lines{}, auditFile: filepath.Join(t.TempDir(), "audit.log")}
 	file, err := audit.Open(n.auditFile, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	t.Cleanup(func() { file.Close() })
 	n.Guard = access.New(access.Config{Credentials: c, Audit: file, Node: name, Logger: slog.New(slog.NewTextHandler(n.log, nil))})
 	return n
@@ -165,15 +156,11 @@ func (n *node) serveHTTP() string {
 func (n *node) audited() []map[string]any {
 	n.t.Helper()
 	b, err := os.ReadFile(n.auditFile)
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	errtest.Must(n.t, err)
 	var list []map[string]any
 	for s := bufio.NewScanner(bytes.NewReader(b)); s.Scan(); {
 		line := map[string]any{}
-		if err := json.Unmarshal(s.Bytes(), &line); err != nil {
-			n.t.Fatal(err)
-		}
+		errtest.Must(n.t, json.Unmarshal(s.Bytes(), &line))
 		delete(line, "time")
 		if from, ok := line["from"].(string); ok {
 			line["from"], _, _ = net.SplitHostPort(from)
@@ -186,9 +173,7 @@ func (n *node) audited() []map[string]any {
 func listen(t *testing.T) net.Listener {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return l
 }
 
@@ -199,9 +184,7 @@ func dial(t *testing.T, addr string, c credentials.TransportCredentials, more ..
 		c = insecure.NewCredentials()
 	}
 	conn, err := grpc.NewClient("passthrough:///"+addr, append(more, grpc.WithTransportCredentials(c))...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	t.Cleanup(func() { conn.Close() })
 	return conn
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/rpc"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
@@ -236,18 +237,14 @@ func TestLongListComesInPieces(t *testing.T) {
 	const n = 5000
 	fill(g, n)
 	stream, err := g.at(0).ListBindings(patient(t), &adminv1.ListBindingsRequest{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	seen, index := 0, uint64(0)
 	for {
 		m, err := stream.Recv()
 		if errors.Is(err, io.EOF) {
 			break
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		if len(m.GetBindings()) > bindingsPerMessage || (index != 0 && m.GetIndex() != index) {
 			t.Fatalf("message of %d bindings at index %d after %d", len(m.GetBindings()), m.GetIndex(), index)
 		}
@@ -265,9 +262,7 @@ func TestStalledReaderLosesItsList(t *testing.T) {
 	fill(g, 20_000)
 	g.services[0].stall = time.Second
 	stream, err := g.at(0).ListBindings(patient(t), &adminv1.ListBindingsRequest{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if _, err := stream.Recv(); err != nil {
 		t.Fatal(err)
 	}

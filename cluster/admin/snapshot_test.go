@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
@@ -36,9 +37,7 @@ func TestSaveSnapshotAtAnyNode(t *testing.T) {
 	fill(g, n)
 	for i := range 3 {
 		stream, err := g.at(i).SaveSnapshot(patient(t), &adminv1.SaveSnapshotRequest{Consistent: true})
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		all, most, err := received(stream)
 		if !errors.Is(err, io.EOF) || most > snapshotPiece {
 			t.Fatalf("node %d: pieces of %d octets, ended with %v", i, most, err)
@@ -66,9 +65,7 @@ func requireSavedWithoutQuorum(t *testing.T, g *group) {
 		g.Member(i).Kill()
 	}
 	stream, err := g.at(0).SaveSnapshot(patient(t), &adminv1.SaveSnapshotRequest{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	all, _, err := received(stream)
 	if _, verr := fsm.VerifySnapshot(bytes.NewReader(all)); !errors.Is(err, io.EOF) || verr != nil {
 		t.Errorf("saved what the node has: %v, %v", err, verr)
@@ -82,9 +79,7 @@ func TestStalledReaderLosesItsSnapshot(t *testing.T) {
 	fill(g, 20_000)
 	g.services[0].stall = time.Second
 	stream, err := g.at(0).SaveSnapshot(patient(t), &adminv1.SaveSnapshotRequest{Consistent: true})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if _, err := stream.Recv(); err != nil {
 		t.Fatal(err)
 	}

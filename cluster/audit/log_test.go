@@ -16,6 +16,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/leasehold/leasehold/cluster/audit"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -24,9 +25,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 func read(t *testing.T, path string) []map[string]any {
 	t.Helper()
 	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	var lines []map[string]any
 	for s := bufio.NewScanner(bytes.NewReader(b)); s.Scan(); {
 		line := map[string]any{}
@@ -45,9 +44,7 @@ func read(t *testing.T, path string) []map[string]any {
 func TestLinesOfAFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "audit.log")
 	l, err := audit.Open(path, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	t.Cleanup(func() { l.Close() })
 	l.Write(audit.Record{Node: "n1", Action: audit.Remove, On: "n3",
 		Who: audit.Who{Role: "operator", Name: "alice", From: "[2001:db8::7]:50312", Through: "n2"}, Err: errors.New("no quorum")})
@@ -70,21 +67,13 @@ func TestLinesOfAFile(t *testing.T) {
 func TestFileIsReopenedAndAppendedTo(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "audit.log")
 	l, err := audit.Open(path, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	l.Write(audit.Record{Action: audit.Join})
-	if err := os.Rename(path, path+".1"); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.Rename(path, path+".1"))
 	l.Write(audit.Record{Action: audit.Leave})
-	if err := l.Reopen(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, l.Reopen())
 	l.Write(audit.Record{Action: audit.Remove})
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, l.Close())
 	if l, err = audit.Open(path, nil); err != nil {
 		t.Fatal(err)
 	}
@@ -99,9 +88,7 @@ func TestWithoutFileTheNodesOwnLogHasTheLines(t *testing.T) {
 	var b bytes.Buffer
 	own := slog.New(slog.NewTextHandler(&b, &slog.HandlerOptions{Level: slog.LevelError}))
 	l, err := audit.Open("", own)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	l.Write(audit.Record{Node: "n1", Action: audit.TransferLeadership, On: "n2"})
 	if err := errors.Join(l.Reopen(), l.Close()); err != nil {
 		t.Error(err)
@@ -135,9 +122,7 @@ func TestWhatTheFileDoesNotTakeGoesToTheNodesOwnLog(t *testing.T) {
 func TestLinesStayWholeAndShort(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "audit.log")
 	l, err := audit.Open(path, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer l.Close()
 	long := strings.Repeat("ü", 1<<20)
 	var all sync.WaitGroup

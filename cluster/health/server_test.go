@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/goleak"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -22,9 +23,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 func start(t *testing.T, reasons func() []string, metrics prometheus.Gatherer) (url string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	s := New(reasons, nil, metrics, nil)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
@@ -43,18 +42,12 @@ func start(t *testing.T, reasons func() []string, metrics prometheus.Gatherer) (
 func get(t *testing.T, method, url string) (code int, body string) {
 	t.Helper()
 	r, err := http.NewRequestWithContext(context.Background(), method, url, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	resp, err := http.DefaultClient.Do(r)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer resp.Body.Close()
 	b, err := io.ReadAll(resp.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return resp.StatusCode, string(b)
 }
 
@@ -106,9 +99,7 @@ func TestMetricsAreTheRegistrys(t *testing.T) {
 
 func TestRunTellsWhyItCannotServe(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	l.Close()
 	if err := New(func() []string { return nil }, nil, prometheus.NewRegistry(), nil).Run(context.Background(), l); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("served on a closed listener: %v", err)
@@ -119,17 +110,13 @@ func TestRunTellsWhyItCannotServe(t *testing.T) {
 func TestSilentConnectionDoesNotHoldUpTheEnd(t *testing.T) {
 	slowtest.Skip(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	s := New(func() []string { return nil }, nil, prometheus.NewRegistry(), nil)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- s.Run(ctx, l) }()
 	c, err := net.Dial("tcp", l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer c.Close()
 	if _, err := c.Write([]byte("GET /livez HTTP/1.1\r\n")); err != nil {
 		t.Fatal(err)

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // mood is a node's readiness that a test changes.
@@ -45,9 +47,7 @@ func (m *mood) set(why ...string) {
 func watched(t *testing.T, m *mood) (address string, stop func()) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	s := New(m.reasons, m.wait, prometheus.NewRegistry(), nil)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
@@ -66,17 +66,13 @@ func watched(t *testing.T, m *mood) (address string, stop func()) {
 func watchOn(t *testing.T, address string) (*bufio.Scanner, int, net.Conn) {
 	t.Helper()
 	c, err := net.Dial("tcp", address)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	t.Cleanup(func() { c.Close() })
 	if _, err := c.Write([]byte("GET /readyz/watch HTTP/1.1\r\nHost: x\r\n\r\n")); err != nil {
 		t.Fatal(err)
 	}
 	r, err := http.ReadResponse(bufio.NewReader(c), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	t.Cleanup(func() { r.Body.Close() })
 	return bufio.NewScanner(r.Body), r.StatusCode, c
 }

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/errtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -66,9 +67,7 @@ func takeWhileNoneIsProposed(t *testing.T, others int64) {
 	}
 	a := <-l.arrivals
 	entry, err := l.entry(a.batch, a.received.Add(-time.Minute))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	const clock = 10_000_000
 	got, _ := applied(t, entry, clock)
 	const age = 60_000 + 500 + 1000 // in the queue, at the feeder, in the batch

@@ -10,6 +10,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/rpc"
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // BenchmarkFeed feeds new leases over loopback to a single node, directly and through one that passes the session on, until each
@@ -26,14 +27,10 @@ func BenchmarkFeed(b *testing.B) {
 			}
 			a, err := feed.New(feed.Config{Source: "kea", Cluster: []string{addr},
 				DialOptions: []grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}}, &stated{n: b.N})
-			if err != nil {
-				b.Fatal(err)
-			}
+			errtest.Must(b, err)
 			b.ReportAllocs()
 			b.ResetTimer()
-			if err := a.Run(context.Background()); err != nil {
-				b.Fatal(err)
-			}
+			errtest.Must(b, a.Run(context.Background()))
 			b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "bindings/s")
 		})
 	}

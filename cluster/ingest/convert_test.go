@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -186,9 +187,7 @@ func TestLeaseArrivesWhole(t *testing.T) {
 	l.AgeMs = 5000
 	var c converter
 	entry, err := c.entry(session(), encoded([]*ingestv1.Change{upsert(l)}), 250)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	e, _ := applied(t, entry, clock)
 	if want := clock - 5250; e.LastTransaction != want {
 		t.Errorf("last transaction at %d, want %d: age and time held", e.LastTransaction, want)
@@ -216,9 +215,7 @@ func TestPoolsWaitForTheLevel(t *testing.T) {
 	written := func(l *ingestv1.Link, pools bool) string {
 		c := converter{pools: pools}
 		entry, err := c.entry(session(), encoded([]*ingestv1.Change{linked(l)}), 0)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		return string(entry)
 	}
 	if written(pooled, false) != written(plain, true) || written(pooled, true) == written(plain, true) {
@@ -231,9 +228,7 @@ func TestPreferredIsAtMostValid(t *testing.T) {
 	l.Preferred, l.Valid = binding.Infinity, 100
 	var c converter
 	entry, err := c.entry(session(), encoded([]*ingestv1.Change{upsert(l)}), 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if e, _ := applied(t, entry, 1e12); e.Preferred != 100 {
 		t.Errorf("preferred lifetime %d, want 100", e.Preferred)
 	}
@@ -271,9 +266,7 @@ func TestLongRelayChainIsLeftOut(t *testing.T) {
 			l.Relays = tc.relays
 			var c converter
 			entry, err := c.entry(session(), encoded([]*ingestv1.Change{upsert(l)}), 0)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			e, _ := applied(t, entry, 1e12)
 			kept := 0
 			for range e.Chain.Levels {
@@ -316,9 +309,7 @@ func TestBindingOfVirtualNetworkIsRefused(t *testing.T) {
 			l.Relays = tc.relays
 			var c converter
 			entry, err := c.entry(session(), encoded([]*ingestv1.Change{upsert(l)}), 0)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			e, r := applied(t, entry, 1e12)
 			if (c.refused == 1) != tc.refused || e.Prefix.IsValid() == tc.refused {
 				t.Errorf("refused %d, stored %v", c.refused, e.Prefix)
@@ -334,9 +325,7 @@ func TestBindingOfVirtualNetworkIsRefused(t *testing.T) {
 func TestEntriesDoNotShareMemory(t *testing.T) {
 	var c converter
 	first, err := c.entry(session(), encoded(leases(0, 10)), 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	kept := bytes.Clone(first)
 	if _, err := c.entry(session(), encoded(leases(1000, 10)), 0); err != nil {
 		t.Fatal(err)
@@ -387,9 +376,7 @@ func BenchmarkConvert(b *testing.B) {
 	octets := 0
 	for b.Loop() {
 		entry, err := c.entry(session(), in, 0)
-		if err != nil {
-			b.Fatal(err)
-		}
+		errtest.Must(b, err)
 		octets = len(entry)
 	}
 	b.ReportMetric(float64(b.N)*n/b.Elapsed().Seconds(), "bindings/s")

@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/rpc"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -94,9 +95,7 @@ func TestFollowerPassesTheSessionOn(t *testing.T) {
 	if r := f.answer().GetRewind(); r.GetNextSequence() != 21 {
 		t.Errorf("answer %v, want a rewind to batch 21", r)
 	}
-	if err := f.CloseSend(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, f.CloseSend())
 	if _, err := f.Recv(); err == nil || err.Error() != "EOF" {
 		t.Errorf("session ended with %v, want io.EOF", err)
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/errtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -25,9 +26,7 @@ func TestEntriesArePackedOnceAllNodesReadThem(t *testing.T) {
 	for _, level := range []uint32{fsm.PackedLevel - 1, fsm.PackedLevel} {
 		s := New(nil, atLevel{fsm.New(fsm.Config{}), level}, nil, nil, nil)
 		entry, err := newLocalSession(s, nil, session(), "").entry(batch, time.Now())
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		if level < fsm.PackedLevel {
 			plain = len(entry)
 		}

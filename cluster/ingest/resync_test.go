@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -251,9 +252,7 @@ func TestAgentsOfOneSource(t *testing.T) {
 		break
 	}
 	for range 3 {
-		if err := <-errs; err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, <-errs)
 	}
 	c.run(c.agent("pair", 0, &partner{pair: &pair{stays: stays, goes: goes, have: p.have, passed: p.passed}, times: 1, says: feed.Statement{All: true}}))
 	c.RequireSameState()

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/testing/protocmp"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/errtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -51,9 +52,7 @@ func TestBatchesAreAcknowledgedWhenApplied(t *testing.T) {
 	}
 	f.changes(11, leases(0, 100)...)
 	f.changes(12, ended(&ingestv1.End{Address: lease(0).Address, Duid: lease(0).Duid, Iaid: 1}), ended(&ingestv1.End{Address: lease(5000).Address}))
-	if err := f.CloseSend(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, f.CloseSend())
 	got = f.acked(12)
 	if want := (&ingestv1.Counts{Changed: 1, Unchanged: 100, Ignored: 1}); !cmp.Equal(got, want, protocmp.Transform()) {
 		t.Errorf("counts %v, want %v", got, want)
@@ -196,9 +195,7 @@ func TestBatchInPiecesIsMerged(t *testing.T) {
 		var all []byte
 		for _, b := range batches {
 			octets, err := proto.Marshal(&ingestv1.FeedRequest{Request: &ingestv1.FeedRequest_Batch{Batch: b}})
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			all = append(all, octets...)
 		}
 		r := &ingestv1.FeedRequest{}
@@ -293,9 +290,7 @@ func TestLevelIsRaisedWithinAResync(t *testing.T) {
 	if err == nil {
 		_, err = raised.Wait(t.Context())
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	f.batch(resyncEnd(4))
 	if err := f.failed(); status.Code(err) != codes.FailedPrecondition {
 		t.Errorf("session ended with %v, want FailedPrecondition", err)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -190,8 +191,6 @@ func TestBadIPv4LeasesNameTheirField(t *testing.T) {
 
 func encoded4(t *testing.T, l *ingestv1.Lease4) []byte {
 	b, err := proto.Marshal(&ingestv1.Changes{Changes: []*ingestv1.Change{upsert4(l)}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return b
 }

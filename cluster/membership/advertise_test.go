@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // A name that is a loopback address on the machine itself, as Debian's 127.0.1.1, is told once, and not told to others.
@@ -22,17 +24,11 @@ func TestOwnNameIsLoopback(t *testing.T) {
 	} {
 		var log bytes.Buffer
 		g, err := New(Config{Bind: tc.bind, Advertise: tc.advertise, Join: []string{"127.0.0.1:9"}, Logger: slog.New(slog.NewTextHandler(&log, nil))})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := g.Announce(Peer{ID: "a"}); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
+		errtest.Must(t, g.Announce(Peer{ID: "a"}))
 		for range 2 {
 			conf, err := g.listConfig(t.Context())
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			if conf.AdvertiseAddr != tc.want {
 				t.Errorf("%s: others are told %s, want %s", name, conf.AdvertiseAddr, tc.want)
 			}
@@ -57,9 +53,7 @@ func TestOwnNameInJoinIsLoopback(t *testing.T) {
 	} {
 		var log bytes.Buffer
 		g, err := New(Config{Bind: tc.bind, Join: []string{tc.join}, Logger: slog.New(slog.NewTextHandler(&log, nil))})
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		for range 2 {
 			g.checkOwnName(tc.join, tc.place)
 		}

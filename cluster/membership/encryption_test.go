@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // member is a node whose part in the gossip a test has in its hands.
@@ -21,21 +23,13 @@ func newMember(t *testing.T, id string, conf Config) member {
 	t.Helper()
 	conf.Cluster, conf.Bind = "test", "127.0.0.1:0"
 	g, err := New(conf)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := g.Announce(Peer{ID: id}); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
+	errtest.Must(t, g.Announce(Peer{ID: id}))
 	c, err := g.listConfig(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	c.ProbeInterval, c.ProbeTimeout, c.TCPTimeout = 10*time.Second, 10*time.Second, 10*time.Second // a slow machine is no reason to fail
 	list, err := g.create(c)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	t.Cleanup(func() {
 		if err := list.Shutdown(); err != nil {
 			t.Error(err)
@@ -87,9 +81,7 @@ func TestRunningClusterIsSealed(t *testing.T) {
 		{"the old one is removed", false, Encryption{Keys: keys(2), Seal: true}},
 	} {
 		for _, m := range members {
-			if err := m.SetEncryption(step.Encryption); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, m.SetEncryption(step.Encryption))
 			talk(t, members, step.what)
 		}
 		clear.Store(0)
@@ -145,9 +137,7 @@ func TestNodesWithoutTheKeyAreNotHeard(t *testing.T) {
 func speakTo(t *testing.T, to node, r *ring) {
 	t.Helper()
 	c, err := net.Dial("udp", to.Addr())
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer c.Close()
 	for range 20 {
 		before := to.Dropped()

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // harmful are the streams that end memberlist 0.6.
@@ -34,21 +36,13 @@ func timed(kind byte) []byte {
 func released(t *testing.T, id string, key []byte) *memberlist.Memberlist {
 	t.Helper()
 	g, err := New(Config{Cluster: "test", Bind: "127.0.0.1:0", ProbeInterval: 200 * time.Millisecond, Logger: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := g.Announce(Peer{ID: id}); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
+	errtest.Must(t, g.Announce(Peer{ID: id}))
 	conf, err := g.listConfig(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	conf.Alive, conf.SecretKey = nil, key
 	list, err := memberlist.Create(conf)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	t.Cleanup(func() {
 		if err := list.Shutdown(); err != nil {
 			t.Error(err)
@@ -61,9 +55,7 @@ func released(t *testing.T, id string, key []byte) *memberlist.Memberlist {
 func send(t *testing.T, addr string, b []byte) {
 	t.Helper()
 	c, err := net.Dial("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer c.Close()
 	if _, err := c.Write(labelled(b)); err != nil {
 		t.Fatal(err)
@@ -75,9 +67,7 @@ func send(t *testing.T, addr string, b []byte) {
 func answerer(t *testing.T, b []byte) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	var answering sync.WaitGroup
 	answering.Go(func() {
 		for {
@@ -156,9 +146,7 @@ func sendHarm(t *testing.T, e Encryption) {
 		dropped("a stream with an extension")
 	}
 	c, err := net.Dial("udp", a.Addr())
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer c.Close()
 	packed := compressed(t, aliveMessage(t, "x", 5))
 	for what, b := range map[string][]byte{

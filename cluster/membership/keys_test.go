@@ -9,22 +9,20 @@ import (
 	"testing"
 
 	"golang.org/x/text/encoding/unicode"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 func TestReadKeys(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "gossip.keys")
 	write := func(text string) {
 		t.Helper()
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.WriteFile(file, []byte(text), 0o600))
 	}
 	first, second := NewKey(), base64.StdEncoding.EncodeToString(make([]byte, 16))
 	plain := "# since May\n" + first + "\n\n" + second + " # old\n"
 	wide, err := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(plain)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	for name, text := range map[string]string{
 		"plain":               plain,
 		"with a mark":         "\ufeff" + plain,

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 func TestMain(m *testing.M) {
@@ -52,12 +54,8 @@ func start(t *testing.T, p Peer, conf Config) node {
 	}
 	conf.RejoinInterval, conf.ProbeInterval = 100*time.Millisecond, 200*time.Millisecond
 	g, err := New(conf)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := g.Announce(p); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
+	errtest.Must(t, g.Announce(p))
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- g.Run(ctx) }()
@@ -102,9 +100,7 @@ func TestNodesFindEachOtherAndHearNews(t *testing.T) {
 	})
 	until(t, "a knows b", func() bool { return find(a.Gossip, "b").State == Alive })
 	until(t, "b has looked for the others", b.Settled)
-	if err := a.Announce(Peer{ID: "a", Name: "first", HasState: true, ClusterID: "c"}); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, a.Announce(Peer{ID: "a", Name: "first", HasState: true, ClusterID: "c"}))
 	until(t, "b hears a's news", func() bool { p := find(b.Gossip, "a"); return p.HasState && p.ClusterID == "c" })
 	if p := find(a.Gossip, "a"); p.ID != "" {
 		t.Errorf("a is its own peer: %+v", p)
@@ -136,9 +132,7 @@ func TestPeersAreRemembered(t *testing.T) {
 	until(t, "b knows a", func() bool { return find(b.Gossip, "a").State == Alive })
 	b.stop()
 	again, err := New(Config{Bind: "127.0.0.1:0", PeersFile: file, Logger: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if p := find(again, "a"); p.State != Unknown || p.GRPCAddress != "h:2" || p.GossipAddress != a.Addr() {
 		t.Errorf("remembered of a: %+v", p)
 	}
@@ -149,12 +143,8 @@ func TestPeersAreRemembered(t *testing.T) {
 func TestAnotherClusterIsNotHeard(t *testing.T) {
 	a := start(t, Peer{ID: "a"}, Config{})
 	g, err := New(Config{Cluster: "other", Bind: "127.0.0.1:0", Join: []string{a.Addr()}, Logger: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := g.Announce(Peer{ID: "x"}); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
+	errtest.Must(t, g.Announce(Peer{ID: "x"}))
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- g.Run(ctx) }()
@@ -186,9 +176,7 @@ func TestDirectory(t *testing.T) {
 func TestPeersFileThatCannotBeReadIsIgnoredAloud(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "peers.json")
 	for _, text := range []string{"{", `{"id":1}`, strings.Repeat("x", maxPeersFile+1)} {
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.WriteFile(file, []byte(text), 0o600))
 		var out bytes.Buffer
 		g, err := New(Config{Bind: "127.0.0.1:0", PeersFile: file, Logger: slog.New(slog.NewTextHandler(&out, nil))})
 		if err != nil || len(g.Peers()) != 0 || !strings.Contains(out.String(), "peers.json") {
@@ -196,17 +184,13 @@ func TestPeersFileThatCannotBeReadIsIgnoredAloud(t *testing.T) {
 		}
 	}
 	for _, newer := range []string{`[{"format":1,"id":"a"},{"format":2,"id":["b"]}]`, `{"format":2,"peers":{}}`} {
-		if err := os.WriteFile(file, []byte(newer), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.WriteFile(file, []byte(newer), 0o600))
 		if peers, err := readPeers(file); err == nil || !strings.Contains(err.Error(), "written by a newer version") {
 			t.Errorf("peers file %s: %v, %v", newer, peers, err)
 		}
 	}
 	old := []Peer{{ID: "old", Heard: time.Now().Add(-keepFor - time.Hour).Unix()}, {ID: "new", Heard: time.Now().Unix()}}
-	if err := writePeers(file, old); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, writePeers(file, old))
 	if got := newDirectory(file, slog.New(slog.DiscardHandler)).peers(); len(got) != 1 || got[0].ID != "new" {
 		t.Errorf("remembered %+v, want new alone", got)
 	}
@@ -214,9 +198,7 @@ func TestPeersFileThatCannotBeReadIsIgnoredAloud(t *testing.T) {
 
 func TestAnnounceIsBounded(t *testing.T) {
 	g, err := New(Config{Bind: "[::1]:0", Logger: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if err := g.Announce(Peer{ID: "a", RaftAddress: strings.Repeat("x", 255), GRPCAddress: strings.Repeat("y", 255)}); err == nil {
 		t.Error("more than memberlist carries was announced")
 	}
@@ -269,9 +251,7 @@ func TestClustersPart(t *testing.T) {
 		node
 		Peer
 	}{{a, Peer{ID: "a", RaftAddress: "h:1", ClusterID: "one"}}, {b, Peer{ID: "b", RaftAddress: "h:2", ClusterID: "one"}}, {x, Peer{ID: "x", Name: "stranger", RaftAddress: "h:3", ClusterID: "two"}}} {
-		if err := n.Announce(n.Peer); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, n.Announce(n.Peer))
 	}
 	for n, other := range map[*Gossip]string{a.Gossip: "b", b.Gossip: "a"} {
 		until(t, "the stranger is known to be one", func() bool {

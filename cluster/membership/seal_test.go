@@ -5,6 +5,8 @@ import (
 	"io"
 	"net"
 	"testing"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // keys are keys for tests: each is made of one number.
@@ -23,14 +25,10 @@ func TestMemberlistReadsWhatIsSealed(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := start(t, Peer{ID: "b"}, Config{Encryption: Encryption{Keys: keys(2, 1), Seal: true}, Join: []string{old.LocalNode().Address()}})
-	if err := b.SetEncryption(Encryption{Keys: keys(1), Seal: true}); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, b.SetEncryption(Encryption{Keys: keys(1), Seal: true}))
 	until(t, "all find each other", func() bool { return len(a.Peers()) == 2 && len(b.Peers()) == 2 && old.NumMembers() == 3 })
 	to, err := net.ResolveUDPAddr("udp", a.Addr())
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if _, err := old.Ping("a", to); err != nil {
 		t.Errorf("packets are not read: %v", err)
 	}
@@ -52,9 +50,7 @@ func TestEncryptionMustMakeSense(t *testing.T) {
 // TestSealedMessagesAreWhole changes and cuts sealed messages, and seals harmful ones.
 func TestSealedMessagesAreWhole(t *testing.T) {
 	r, err := newRing("test", Encryption{Keys: keys(2, 1), Seal: true})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	sound := states(t, "a", versions)
 	stream, packet := labelled(r.sealStream(sound)), r.sealPacket(labelled(aliveMessage(t, "a", versions)))
 	read := func(b []byte) ([]byte, error) {

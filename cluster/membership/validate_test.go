@@ -16,6 +16,8 @@ import (
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/memberlist"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // encode is a message as memberlist writes it: its kind, then the values.
@@ -24,9 +26,7 @@ func encode(tb testing.TB, kind byte, values ...any) []byte {
 	b := bytes.NewBuffer([]byte{kind})
 	e := codec.NewEncoder(b, &codec.MsgpackHandle{})
 	for _, v := range values {
-		if err := e.Encode(v); err != nil {
-			tb.Fatal(err)
-		}
+		errtest.Must(tb, e.Encode(v))
 	}
 	return b.Bytes()
 }
@@ -38,9 +38,7 @@ func compressed(tb testing.TB, b []byte) []byte {
 	if _, err := w.Write(b); err != nil {
 		tb.Fatal(err)
 	}
-	if err := w.Close(); err != nil {
-		tb.Fatal(err)
-	}
+	errtest.Must(tb, w.Close())
 	return encode(tb, compressedMessage, struct {
 		Algo uint8
 		Buf  []byte
@@ -128,22 +126,14 @@ type guarded struct {
 func newGuarded(tb testing.TB, e Encryption) guarded {
 	tb.Helper()
 	g, err := New(Config{Bind: "127.0.0.1:0", Encryption: e, Logger: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		tb.Fatal(err)
-	}
-	if err := g.Announce(Peer{ID: "self"}); err != nil {
-		tb.Fatal(err)
-	}
+	errtest.Must(tb, err)
+	errtest.Must(tb, g.Announce(Peer{ID: "self"}))
 	conf, err := g.listConfig(tb.Context())
-	if err != nil {
-		tb.Fatal(err)
-	}
+	errtest.Must(tb, err)
 	s := &still{packets: make(chan *memberlist.Packet), streams: make(chan net.Conn)}
 	conf.Transport = newGuard(s, g)
 	list, err := memberlist.Create(conf)
-	if err != nil {
-		tb.Fatal(err)
-	}
+	errtest.Must(tb, err)
 	tb.Cleanup(func() {
 		if err := list.Shutdown(); err != nil {
 			tb.Error(err)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/keyfile"
 )
 
@@ -80,9 +81,7 @@ func TestWhoIsRefused(t *testing.T) {
 	}
 	expired := w.issue("old", -time.Hour, Identity{Cluster: "isp", Role: Node, Name: "n5"}.URI())
 	old, err := Load(expired)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	foreign := stranger.load(Node, "n6", func(c *Config) { c.CA = filepath.Join(w.dir, "ca.pem") })
 	for name, tc := range map[string]struct {
 		client *Credentials
@@ -134,9 +133,7 @@ func TestConnectionsEndWhenTheAuthorityGoes(t *testing.T) {
 	if _, err := at.Read(make([]byte, 1)); err == nil {
 		t.Error("the connection goes on")
 	}
-	if err := os.Remove(filepath.Join(w.dir, "ca.pem")); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.Remove(filepath.Join(w.dir, "ca.pem")))
 	if err := server.Reload(); err == nil {
 		t.Error("a missing file is taken")
 	}
@@ -163,9 +160,7 @@ func TestNodesWhoseCertificatesHaveExpiredAcceptEachOther(t *testing.T) {
 	expired := func(role Role, name string) *Credentials {
 		cfg := w.issue("old-"+name, -time.Minute, Identity{Cluster: "isp", Role: role, Name: name}.URI())
 		c, err := Load(cfg)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		return c
 	}
 	n1, n2, valid := expired(Node, "n1"), expired(Node, "n2"), w.load(Node, "n3", nil)

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/leasehold/leasehold/internal/certificate"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 func TestIdentityIsWhatACertificateSays(t *testing.T) {
@@ -40,9 +41,7 @@ func TestIdentityThereAndBack(t *testing.T) {
 			i.Sources = rapid.SliceOfN(some, 1, 3).Draw(t, "sources")
 		}
 		u, err := url.Parse(i.URI())
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		if certificate.KindOf(i.URI()) != certificate.URIName {
 			t.Fatalf("%s is not known as a URI", i.URI())
 		}

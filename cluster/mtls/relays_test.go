@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/starttls"
 )
 
@@ -46,9 +47,7 @@ func (w *world) sign(by *signed, name string, role Role, key *ecdsa.PrivateKey) 
 	if err == nil {
 		s.Certificate, err = x509.ParseCertificate(der)
 	}
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	errtest.Must(w.t, err)
 	s.chain = append(s.pem(), by.chain...)
 	return s
 }
@@ -89,14 +88,10 @@ func TestRelaysAuthorityMustNotLeadToTheClusters(t *testing.T) {
 	// Neither file may change to such a pair while the node runs.
 	files := w.files(node, own)
 	relays, err := starttls.Load(starttls.Files{Certificate: files.Certificate, Key: files.Key, RequestorCA: w.write("relays.pem", access.pem())}, nil, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	files.Cluster, files.RelayAuthorities = "isp", relays.RequestorAuthorities
 	c, err := Load(files)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	relays.CheckChangedAuthorities(c.CheckRelayAuthorities)
 	w.write("relays.pem", own.pem())
 	w.write("node-ca.pem", root.pem())
@@ -111,14 +106,10 @@ func TestChainThroughRelaysAuthorityIsRefused(t *testing.T) {
 	between := w.sign(root, "in no file", "", nil)
 	access := w.sign(between, "access", "", nil)
 	node, err := Load(w.files(w.sign(root, "node", Node, nil), root, access.Certificate))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	for by, want := range map[*signed]error{between: nil, access: ErrRole} {
 		operator, err := Load(w.files(w.sign(by, "alice", Operator, nil), root))
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		for _, port := range []Port{GRPC, HTTP} {
 			if _, err, _ := meet(t, node, operator, port); !errors.Is(err, want) {
 				t.Errorf("%s, signed by %s: %v, want %v", port, by.Subject, err, want)

@@ -13,6 +13,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
 
@@ -30,9 +31,7 @@ func newWorld(t *testing.T) *world {
 	t.Helper()
 	w := &world{t: t, dir: t.TempDir()}
 	ca, pair, err := authority.New("cluster", 1000*time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	w.ca, w.pem = ca, pair.Certificate
 	w.write("ca.pem", w.pem)
 	return w
@@ -41,9 +40,7 @@ func newWorld(t *testing.T) *world {
 func (w *world) write(name string, b []byte) string {
 	w.t.Helper()
 	path := filepath.Join(w.dir, name)
-	if err := os.WriteFile(path, b, 0o600); err != nil {
-		w.t.Fatal(err)
-	}
+	errtest.Must(w.t, os.WriteFile(path, b, 0o600))
 	return path
 }
 
@@ -51,9 +48,7 @@ func (w *world) write(name string, b []byte) string {
 func (w *world) issue(file string, valid time.Duration, names ...string) Config {
 	w.t.Helper()
 	pair, err := w.ca.Issue(authority.Order{Usage: authority.Member, Names: names, Valid: valid})
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	errtest.Must(w.t, err)
 	return Config{Certificate: w.write(file+".pem", pair.Certificate), Key: w.write(file+".key", pair.Key),
 		CA: filepath.Join(w.dir, "ca.pem"), Mode: Required}
 }
@@ -66,9 +61,7 @@ func (w *world) load(role Role, name string, change func(*Config)) *Credentials 
 		change(&cfg)
 	}
 	c, err := Load(cfg)
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	errtest.Must(w.t, err)
 	return c
 }
 
@@ -96,9 +89,7 @@ func (l *lines) logger() *slog.Logger { return slog.New(slog.NewTextHandler(l, n
 func meet(t *testing.T, server, client *Credentials, port Port) (at *Conn, serverErr, clientErr error) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer ln.Close()
 	accepted := make(chan error, 1)
 	var there *Conn
@@ -122,9 +113,7 @@ func meet(t *testing.T, server, client *Credentials, port Port) (at *Conn, serve
 	defer cancel()
 	var d net.Dialer
 	socket, err := d.DialContext(ctx, "tcp", ln.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	here := net.Conn(socket)
 	if client != nil {
 		here = client.Client(socket, port, "node.example:5470")

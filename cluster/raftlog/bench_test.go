@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // BenchmarkOpen opens logs of 256 MiB, of entries of two sizes: what a start costs before anything is read of the log, and how
@@ -35,9 +37,7 @@ func BenchmarkOpen(b *testing.B) {
 				b.Fatal(err)
 			}
 			info, err := os.Stat(path)
-			if err != nil {
-				b.Fatal(err)
-			}
+			errtest.Must(b, err)
 			b.Run("inspect", func(b *testing.B) {
 				for b.Loop() {
 					if _, err := inspectFile(path); err != nil {
@@ -49,9 +49,7 @@ func BenchmarkOpen(b *testing.B) {
 			b.Run("whole", func(b *testing.B) {
 				for b.Loop() {
 					l, err := Open(path)
-					if err := errors.Join(err, l.Close()); err != nil {
-						b.Fatal(err)
-					}
+					errtest.Must(b, errors.Join(err, l.Close()))
 				}
 			})
 		})

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestDeletionReadsWhileOthersWrite: the pages of old entries come into memory while another writer has the log. So no writer waits for that.
@@ -22,9 +24,7 @@ func TestDeletionReadsWhileOthersWrite(t *testing.T) {
 	for i := range uint64(entries) {
 		all = append(all, entry(i+1, 1, 128<<10))
 	}
-	if err := l.StoreLogs(all); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, l.StoreLogs(all))
 	before, reads := mappedKiB(t, name), l.db.Stats().TxN
 
 	l.mu.Lock()

@@ -10,6 +10,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestKilledWhileTheFileWasMade opens files as a process leaves them that is killed while it opens its log for the first time.
@@ -22,13 +24,9 @@ func TestKilledWhileTheFileWasMade(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "raft.db")
-			if err := leave(path); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, leave(path))
 			l := openTest(t, path)
-			if err := l.StoreLog(&raft.Log{Index: 1}); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, l.StoreLog(&raft.Log{Index: 1}))
 		})
 	}
 }
@@ -43,9 +41,7 @@ func TestReopenWantsALog(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "raft.db")
-			if err := leave(path); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, leave(path))
 			for range 2 { // the first time must not make what the second believes
 				if l, err := Reopen(path); !errors.Is(err, ErrDamaged) {
 					t.Fatalf("%v, %v; want that it is damaged", l, err)
@@ -54,16 +50,12 @@ func TestReopenWantsALog(t *testing.T) {
 		})
 	}
 	path := filepath.Join(t.TempDir(), "raft.db")
-	if err := openTest(t, path).Close(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, openTest(t, path).Close())
 	l, err := Reopen(path)
 	if err != nil {
 		t.Fatalf("a log without entries: %v", err)
 	}
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, l.Close())
 }
 
 // makeEmptyBolt leaves the file as bbolt makes it.

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"go.etcd.io/bbolt"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestNewerVersionWasHere opens files to which a newer version has written: what it has added is left as it is, and a newer format is
@@ -16,9 +18,7 @@ func TestNewerVersionWasHere(t *testing.T) {
 	key, value := []byte("Learned"), []byte("something")
 	l := openTest(t, path)
 	fill(t, l, 20)
-	if err := errors.Join(l.Set(key, value), l.Close()); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, errors.Join(l.Set(key, value), l.Close()))
 	l = openTest(t, path)
 	err := l.SetUint64([]byte("CurrentTerm"), 9)
 	if got, gerr := l.Get(key); err != nil || gerr != nil || string(got) != string(value) {
@@ -28,17 +28,11 @@ func TestNewerVersionWasHere(t *testing.T) {
 		t.Helper()
 		l := openTest(t, path)
 		err := l.update("mark", func(tx *bbolt.Tx, _ *extent) error { return tx.Bucket(bucketConf).SetSequence(n) })
-		if err := errors.Join(err, l.Close()); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, errors.Join(err, l.Close()))
 	}
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, l.Close())
 	whole, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	for _, tc := range []struct {
 		mark uint64
 		want error
@@ -49,12 +43,8 @@ func TestNewerVersionWasHere(t *testing.T) {
 			t.Errorf("format %#x: %v, want %v", tc.mark, err, tc.want)
 		}
 		if l != nil {
-			if err := l.Close(); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, l.Close())
 		}
-		if err := os.WriteFile(path, whole, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.WriteFile(path, whole, 0o600))
 	}
 }

@@ -15,15 +15,14 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 func openTest(t testing.TB, path string) *Log {
 	t.Helper()
 	l, err := Open(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	t.Cleanup(func() { l.Close() })
 	return l
 }
@@ -80,18 +79,14 @@ func fill(t testing.TB, s interface {
 	}
 	n := uint64(entries)
 	err = errors.Join(err, s.DeleteRange(1, n/10), s.DeleteRange(n-2, n), s.StoreLogs([]*raft.Log{entry(n-2, 3, 5), entry(n-1, 3, 5)}))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 }
 
 func boltStore(t *testing.T, path string) *raftboltdb.BoltStore {
 	t.Helper()
 	s, err := raftboltdb.New(raftboltdb.Options{Path: path, MsgpackUseNewTimeFormat: true,
 		BoltOptions: &bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType, Timeout: lockTimeout}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return s
 }
 
@@ -111,42 +106,30 @@ func TestUpAndDown(t *testing.T) {
 	if err := errors.Join(l.Require(0)); err == nil {
 		t.Error("a log that begins behind its first entry was good enough without a snapshot")
 	}
-	if err := errors.Join(l.Require(20), l.StoreLog(entry(200, 4, 100)), l.SetUint64([]byte("CurrentTerm"), 4)); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, errors.Join(l.Require(20), l.StoreLog(entry(200, 4, 100)), l.SetUint64([]byte("CurrentTerm"), 4)))
 	if want, err = contents(l); err != nil {
 		t.Fatal(err)
 	}
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, l.Close())
 	old = boltStore(t, path)
 	got, err := contents(old)
 	if got != want || err != nil {
 		t.Fatalf("raft-boltdb's read of what was written: %v, %s", err, cmp.Diff(want, got))
 	}
 	// Were the old program's log shorter, the record of its extent, which it does not write, would be wrong.
-	if err := errors.Join(old.DeleteRange(150, 200), old.Set([]byte("Vote"), []byte("\x00\x00\x00\x00\x00\x00\x00\x04x")), old.Close()); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, errors.Join(old.DeleteRange(150, 200), old.Set([]byte("Vote"), []byte("\x00\x00\x00\x00\x00\x00\x00\x04x")), old.Close()))
 	l = openTest(t, path)
 	if last, err := l.LastIndex(); last != 149 || err != nil {
 		t.Errorf("last index %d, %v, want 149", last, err)
 	}
-	if err := errors.Join(l.StoreLog(entry(150, 4, 100)), l.Set([]byte("Vote"), []byte("x")), l.SetUint64([]byte("CurrentTerm"), 5), l.Close()); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, errors.Join(l.StoreLog(entry(150, 4, 100)), l.Set([]byte("Vote"), []byte("x")), l.SetUint64([]byte("CurrentTerm"), 5), l.Close()))
 	for range 3 { // the old program is started and does not get far: it leaves nothing but transactions without contents
-		if err := boltStore(t, path).Close(); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, boltStore(t, path).Close())
 		l = openTest(t, path)
 		if last, err := l.LastIndex(); last != 150 || err != nil {
 			t.Errorf("last index %d, %v, want 150", last, err)
 		}
-		if err := l.Close(); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, l.Close())
 	}
 }
 
@@ -155,9 +138,7 @@ func TestVoteOfASealedFileIsSafeInRaftBoltDB(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "raft.db")
 	l := openTest(t, path)
 	vote := []byte("\x00\x00\x00\x00\x00\x00\x00\x03candidate")
-	if err := errors.Join(l.Set([]byte("Vote"), vote), l.Close()); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, errors.Join(l.Set([]byte("Vote"), vote), l.Close()))
 	old := boltStore(t, path)
 	defer old.Close()
 	got, err := old.Get([]byte("Vote"))
@@ -178,16 +159,12 @@ func TestEveryFlippedBitIsFoundOrHarmless(t *testing.T) {
 		t.Fatal(err)
 	}
 	whole, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	seed := rand.Uint64()
 	t.Logf("seed %#x, file of %d octets", seed, len(whole))
 	rng := rand.New(rand.NewPCG(seed, 0))
 	file, err := os.OpenFile(path, os.O_RDWR, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer file.Close()
 	used := positions(whole, rng)
 	var refused, harmless int
@@ -228,9 +205,7 @@ func TestEveryFlippedBitBeforeTheVoteIsFoundOrHarmless(t *testing.T) {
 		t.Fatal(err)
 	}
 	whole, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	pages := 0
 	for start := 0; start < len(whole); start += 4096 {
 		keys := bytes.Index(whole[start:start+4096], []byte("CurrentTerm"))
@@ -241,9 +216,7 @@ func TestEveryFlippedBitBeforeTheVoteIsFoundOrHarmless(t *testing.T) {
 		for bit := range 8 * keys {
 			b := bytes.Clone(whole)
 			b[start+bit/8] ^= 1 << (bit % 8)
-			if err := os.WriteFile(path, b, 0o600); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, os.WriteFile(path, b, 0o600))
 			l, err := Open(path)
 			if errors.Is(err, ErrDamaged) {
 				continue
@@ -251,9 +224,7 @@ func TestEveryFlippedBitBeforeTheVoteIsFoundOrHarmless(t *testing.T) {
 				t.Fatal(err)
 			}
 			got, err := contents(l)
-			if err := l.Close(); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, l.Close())
 			if err == nil && got != want || err != nil && !errors.Is(err, ErrDamaged) {
 				t.Errorf("page at %d, octet %d, bit %d: %v, damage was read: %s", start, bit/8, bit%8, err, cmp.Diff(want, got))
 			}
@@ -306,14 +277,10 @@ func TestFileCutOff(t *testing.T) {
 		t.Fatal(err)
 	}
 	whole, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	cut := filepath.Join(t.TempDir(), "cut.db")
 	for n := len(whole); n > 0; n -= 3000 {
-		if err := os.WriteFile(cut, whole[:n], 0o600); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.WriteFile(cut, whole[:n], 0o600))
 		got, err := readAll(cut)
 		if (err != nil && !errors.Is(err, ErrDamaged)) || (err == nil && got != want) {
 			t.Fatalf("cut after %d of %d octets: %v, %s", n, len(whole), err, cmp.Diff(want, got))
@@ -332,26 +299,20 @@ func TestPageThatWasNotWritten(t *testing.T) {
 	refused, tried := 0, 0
 	for index := uint64(120); index < 150; index++ {
 		before, err := os.ReadFile(path)
-		if err := errors.Join(err, l.StoreLog(entry(index, 3, 200))); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, errors.Join(err, l.StoreLog(entry(index, 3, 200))))
 		want, err := contents(l)
 		if err = errors.Join(err, l.Close()); err != nil {
 			t.Fatal(err)
 		}
 		after, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		for at := 2 * 4096; at < min(len(before), len(after)); at += 4096 {
 			if bytes.Equal(before[at:at+4096], after[at:at+4096]) {
 				continue
 			}
 			lost := bytes.Clone(after)
 			copy(lost[at:at+4096], before[at:])
-			if err := os.WriteFile(path, lost, 0o600); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, os.WriteFile(path, lost, 0o600))
 			tried++
 			if got, err := readAll(path); errors.Is(err, ErrDamaged) {
 				refused++
@@ -359,9 +320,7 @@ func TestPageThatWasNotWritten(t *testing.T) {
 				t.Errorf("entry %d, page %d not written: %v, %s", index, at/4096, err, cmp.Diff(want, got))
 			}
 		}
-		if err := os.WriteFile(path, after, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.WriteFile(path, after, 0o600))
 		l = openTest(t, path)
 	}
 	if t.Logf("%d pages taken back, %d refused", tried, refused); refused < tried/2 {

@@ -14,6 +14,7 @@ import (
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestBothEndsNoticeASilentDeath: a client that only waits for a stream, and a server that only has one open, notice that the other
@@ -22,9 +23,7 @@ func TestBothEndsNoticeASilentDeath(t *testing.T) {
 	lab := netlab.New(t)
 	server, client := lab.Host("server"), lab.Host("client")
 	l, err := server.Listen("tcp", server.AddrPort(5470))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	s := NewServer(nil, nil)
 	closed := make(chan struct{})
 	ctx, cancel := context.WithCancel(timeout(t))
@@ -34,16 +33,12 @@ func TestBothEndsNoticeASilentDeath(t *testing.T) {
 		grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
 			return client.Dial(ctx, Dialer(), "tcp", addr)
 		}))...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	stream, err := healthv1.NewHealthClient(conn).Watch(ctx, &healthv1.HealthCheckRequest{})
 	if err == nil {
 		_, err = stream.Recv()
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	lab.CutBoth(server, client)
 	start := time.Now()
 	if r, err := stream.Recv(); err == nil || ctx.Err() != nil {

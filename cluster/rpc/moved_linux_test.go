@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	peerv1 "github.com/leasehold/leasehold/proto/peer/v1"
 )
 
@@ -20,9 +21,7 @@ func TestNodeIsFoundAtItsNewAddress(t *testing.T) {
 	at.Store(&[4]byte{127, 0, 0, 1})
 	first, stop := start(t, "127.0.0.1:0", &node{}, nil, nil)
 	_, port, err := net.SplitHostPort(first)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	p, ctx, name := newPeers(t), timeout(t), "node.leasehold.test:"+port
 	if _, err := p.Describe(ctx, name, false); err != nil {
 		t.Fatal(err)
@@ -34,9 +33,7 @@ func TestNodeIsFoundAtItsNewAddress(t *testing.T) {
 	at.Store(&[4]byte{127, 0, 0, 2})
 	start(t, "127.0.0.2:"+port, &node{}, nil, nil)
 	conn, err := p.pool.Conn(name)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	soon, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	if _, err := peerv1.NewPeerClient(conn).Describe(soon, &peerv1.DescribeRequest{}, grpc.WaitForReady(true)); err != nil {
@@ -48,9 +45,7 @@ func TestNodeIsFoundAtItsNewAddress(t *testing.T) {
 func nameServer(t *testing.T) *atomic.Pointer[[4]byte] {
 	t.Helper()
 	conn, err := net.ListenPacket("udp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	at, ended, before := new(atomic.Pointer[[4]byte]), make(chan struct{}), net.DefaultResolver
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "udp", conn.LocalAddr().String())

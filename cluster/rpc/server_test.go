@@ -23,6 +23,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/errtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	peerv1 "github.com/leasehold/leasehold/proto/peer/v1"
 )
@@ -247,9 +248,7 @@ func TestPeerThatComesBackIsFound(t *testing.T) {
 func TestPoolIsBoundedAndCloses(t *testing.T) {
 	p := NewPool()
 	first, err := p.Conn("127.0.0.1:1")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if again, _ := p.Conn("127.0.0.1:1"); again != first {
 		t.Error("two connections to one address")
 	}
@@ -264,9 +263,7 @@ func TestPoolIsBoundedAndCloses(t *testing.T) {
 	if another, _ := p.Conn("127.0.0.1:1"); another == first {
 		t.Error("the connection that was used longest ago is still there")
 	}
-	if err := p.Close(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, p.Close())
 	if _, err := p.Conn("127.0.0.1:1"); !errors.Is(err, ErrPoolClosed) {
 		t.Errorf("closed pool: %v, want ErrPoolClosed", err)
 	}
@@ -274,17 +271,13 @@ func TestPoolIsBoundedAndCloses(t *testing.T) {
 
 func TestHealthAndReflection(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	s := NewServer(nil, nil)
 	ctx, cancel := context.WithCancel(timeout(t))
 	ended := make(chan error, 1)
 	go func() { ended <- s.Run(ctx, l) }()
 	conn, err := grpc.NewClient(l.Addr().String(), DialOptions()...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	health := healthv1.NewHealthClient(conn)
 	for _, serving := range []bool{false, true, false} {
 		s.SetServing(serving)
@@ -297,12 +290,8 @@ func TestHealthAndReflection(t *testing.T) {
 		}
 	}
 	stream, err := reflectionv1.NewServerReflectionClient(conn).ServerReflectionInfo(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := stream.Send(&reflectionv1.ServerReflectionRequest{MessageRequest: &reflectionv1.ServerReflectionRequest_ListServices{}}); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
+	errtest.Must(t, stream.Send(&reflectionv1.ServerReflectionRequest{MessageRequest: &reflectionv1.ServerReflectionRequest_ListServices{}}))
 	if r, err := stream.Recv(); err != nil || len(r.GetListServicesResponse().GetService()) != 2 {
 		t.Errorf("reflection: %v, %v", r, err)
 	}
@@ -332,9 +321,7 @@ func TestServerCountsAndLogsOnce(t *testing.T) {
 		t.Errorf("log has the failure %d times: %s", got, log.String())
 	}
 	families, err := r.Gather()
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	got := map[string]float64{}
 	for _, f := range families {
 		for _, m := range f.GetMetric() {
@@ -381,9 +368,7 @@ func TestStopWaitsForCalls(t *testing.T) {
 
 func TestRunTellsWhyItCannotServe(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	l.Close()
 	if err := NewServer(nil, nil).Run(timeout(t), l); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("served on a closed listener: %v", err)

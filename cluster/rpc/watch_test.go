@@ -6,6 +6,8 @@ import (
 	"google.golang.org/grpc/codes"
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestStopEndsHealthWatchers sees that a server that stops ends the watchers of its health itself, and does not wait for them.
@@ -14,13 +16,9 @@ func TestStopEndsHealthWatchers(t *testing.T) {
 	pool := NewPool()
 	defer pool.Close()
 	conn, err := pool.Conn(addr)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	w, err := healthv1.NewHealthClient(conn).Watch(timeout(t), &healthv1.HealthCheckRequest{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if _, err := w.Recv(); err != nil {
 		t.Fatal(err)
 	}

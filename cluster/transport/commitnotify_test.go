@@ -9,6 +9,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestCommitNotifierSendsCommits notifies a follower of one commit after the other, until it refuses one, or is idle.
@@ -17,9 +19,7 @@ func TestCommitNotifierSendsCommits(t *testing.T) {
 	var committed atomic.Uint64
 	committed.Store(10)
 	h, err := NewCommitNotifier(Leader{Cluster: "c", ID: "a", Address: "a:1/a:2/name", Term: 7}, committed.Load, nil, slog.New(slog.DiscardHandler), hclog.NewNullLogger())
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- h.Run(ctx) }()

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestNothingIsSentForATermThatIsOver tries each way by which a leader sends its log.
@@ -14,9 +16,7 @@ func TestNothingIsSentForATermThatIsOver(t *testing.T) {
 	answer(t, to)
 	from.KnowTerm(func() uint64 { return 7 })
 	p, err := from.AppendEntriesPipeline("b", to.LocalAddr())
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer p.Close()
 	for term, want := range map[uint64]error{6: ErrDeposed, 7: nil} {
 		if err := from.AppendEntries("b", to.LocalAddr(), &raft.AppendEntriesRequest{Term: term}, &raft.AppendEntriesResponse{}); !errors.Is(err, want) {

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestPace has a node hear of a commit only as far as its state machine can take it, and neither ask for votes nor take leadership before it can lead.
@@ -29,9 +31,7 @@ func TestPace(t *testing.T) {
 			rpc.Respond(&raft.AppendEntriesResponse{Term: 7, Success: true}, nil)
 		}()
 		var resp raft.AppendEntriesResponse
-		if err := from.AppendEntries("b", to.LocalAddr(), req, &resp); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, from.AppendEntries("b", to.LocalAddr(), req, &resp))
 		if got := <-heard; got != tc.want {
 			t.Errorf("%+v: Raft hears of a commit up to %d", tc, got)
 		}

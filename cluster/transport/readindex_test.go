@@ -14,6 +14,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 var errNoLeader = errors.New("does not lead")
@@ -151,16 +153,12 @@ func TestIdleIndexConnection(t *testing.T) {
 	to.AnswerIndexes(leads)
 	answer(t, to)
 	c, err := net.Dial("tcp", string(to.LocalAddr()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer c.Close()
 	if _, err := c.Write([]byte("LHRAFT\x00\x02\x01c\x01b\x01x\x02id")); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.SetReadDeadline(time.Now().Add(200 * time.Millisecond)); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, c.SetReadDeadline(time.Now().Add(200*time.Millisecond)))
 	if n, err := c.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("read %d octets, %v, want none and an open connection", n, err)
 	}
@@ -175,15 +173,11 @@ func TestIndexOctets(t *testing.T) {
 	want := []byte{1, 0, 0, 0, 0, 0, 0, 1, 1, 0, 0, 0, 0, 0, 0, 0, 7}
 	for n := range len(ask) + 1 {
 		c, err := net.Dial("tcp", string(to.LocalAddr()))
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		if _, err := c.Write(ask[:n]); err != nil {
 			t.Fatal(err)
 		}
-		if err := c.(*net.TCPConn).CloseWrite(); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, c.(*net.TCPConn).CloseWrite())
 		got, err := io.ReadAll(c)
 		if n < len(ask) {
 			want := []byte{}

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // A leader repeats its commit index until the follower has taken all of it, and then sends nothing before its log grows.
@@ -16,9 +18,7 @@ func TestLeaderRests(t *testing.T) {
 	var most atomic.Uint64
 	follower := to.Pace(to, Pacing{Commits: most.Load})
 	p, err := from.AppendEntriesPipeline("b", to.LocalAddr())
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer p.Close()
 	repeat := func() (sent bool) {
 		f, err := p.AppendEntries(&raft.AppendEntriesRequest{Term: 7, PrevLogEntry: 9, LeaderCommitIndex: 9}, &raft.AppendEntriesResponse{})

@@ -11,6 +11,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // halted sends its first octets, says so, and then nothing until it is let go.
@@ -134,15 +136,11 @@ func TestSnapshotLoopIsToldOnce(t *testing.T) {
 	}()
 	snapshot := func() {
 		var resp raft.InstallSnapshotResponse
-		if err := from.InstallSnapshot("b", to.LocalAddr(), &raft.InstallSnapshotRequest{Size: 4}, &resp, strings.NewReader("data")); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, from.InstallSnapshot("b", to.LocalAddr(), &raft.InstallSnapshotRequest{Size: 4}, &resp, strings.NewReader("data")))
 	}
 	catchUp := func(entries []*raft.Log) {
 		var resp raft.AppendEntriesResponse
-		if err := from.AppendEntries("b", to.LocalAddr(), &raft.AppendEntriesRequest{Entries: entries}, &resp); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, from.AppendEntries("b", to.LocalAddr(), &raft.AppendEntriesRequest{Entries: entries}, &resp))
 	}
 	alarms := func() int { return strings.Count(lines.String(), "keeps receiving snapshots and does not") }
 	for i := range loopAlarm - 1 {

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/cluster/mtls"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
 
@@ -20,26 +21,18 @@ import (
 func nodeCredentials(t *testing.T, names ...string) (out []*mtls.Credentials) {
 	t.Helper()
 	ca, own, err := authority.New("cluster", time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	dir := t.TempDir()
 	write := func(name string, b []byte) string {
 		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, b, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.WriteFile(path, b, 0o600))
 		return path
 	}
 	for _, name := range names {
 		pair, err := ca.Issue(authority.Order{Usage: authority.Member, Valid: time.Hour, Names: []string{mtls.Identity{Cluster: "c", Role: mtls.Node, Name: name}.URI()}})
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		c, err := mtls.Load(mtls.Config{Certificate: write(name+".pem", pair.Certificate), Key: write(name+".key", pair.Key), CA: write("ca.pem", own.Certificate), Mode: mtls.Required})
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		out = append(out, c)
 	}
 	return out
@@ -97,9 +90,7 @@ func TestSilentConnectionsKeepNoNodeOut(t *testing.T) {
 	answer(t, to)
 	for i := range 2 * MaxConns {
 		s, err := net.Dial("tcp", string(to.LocalAddr()))
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		defer s.Close()
 		if i%2 == 0 {
 			if _, err := s.Write([]byte{0x16, 3, 1, 2, 0}); err != nil { // the head of a handshake record

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.uber.org/goleak"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -23,13 +24,9 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 func newTestLayer(t *testing.T, cluster, id string) *Layer {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	l, err := NewLayer(ln, "", cluster, id, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return l
 }
 
@@ -172,9 +169,7 @@ func TestConnectionsAreBounded(t *testing.T) {
 	}()
 	dial := func() net.Conn {
 		c, err := net.Dial("tcp", l.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		conns = append(conns, c)
 		return c
 	}
@@ -214,9 +209,7 @@ func errTimeout(err error) error {
 func TestSilentConnectionIsNotAccepted(t *testing.T) {
 	l := newTestLayer(t, "c", "b")
 	c, err := net.Dial("tcp", l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer c.Close()
 	accepted := make(chan net.Conn, 1)
 	go func() {
@@ -226,9 +219,7 @@ func TestSilentConnectionIsNotAccepted(t *testing.T) {
 		close(accepted)
 	}()
 	to, err := l.Dial(target("b", raft.ServerAddress(l.Addr().String())), time.Second)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer to.Close()
 	got := <-accepted
 	if got == nil || got.RemoteAddr().String() != to.LocalAddr().String() {
@@ -253,15 +244,11 @@ func TestPipelineKeepsAnswersThatNobodyTakes(t *testing.T) {
 	from, to := newTestTransport(t, "c", "a"), newTestTransport(t, "c", "b")
 	answer(t, to)
 	p, err := from.AppendEntriesPipeline("b", to.LocalAddr())
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	var futures []raft.AppendFuture
 	for range unread {
 		f, err := p.AppendEntries(&raft.AppendEntriesRequest{Term: 7}, new(raft.AppendEntriesResponse))
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		futures = append(futures, f)
 	}
 	for i, f := range futures {

@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/certfolder"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // nodeTLS makes a node of a server: the certificates are those of a folder.
@@ -22,7 +23,7 @@ func nodeTLS(t *testing.T, dir string, mode mtls.Mode) grpc.ServerOption {
 	t.Helper()
 	c, err := mtls.Load(mtls.Config{Certificate: filepath.Join(dir, "node1.pem"), Key: filepath.Join(dir, "node1.key"),
 		CA: filepath.Join(dir, "cluster-ca.pem"), Cluster: "isp", Mode: mode})
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	return grpc.Creds(c.Transport())
 }
 
@@ -67,10 +68,10 @@ func TestWhoNodesAreShown(t *testing.T) {
 	ask(secure, "--cluster-cert: ", "--cluster-cert=none", "--cluster-ca=none", "--cluster-key=none")
 
 	folder := filepath.Join(os.Getenv("XDG_CONFIG_HOME"), "leasehold")
-	clitest.Must(t, os.Mkdir(folder, 0o700))
+	errtest.Must(t, os.Mkdir(folder, 0o700))
 	write := func(text string) {
 		t.Helper()
-		clitest.Must(t, os.WriteFile(filepath.Join(folder, "client.yaml"), []byte(text), 0o600))
+		errtest.Must(t, os.WriteFile(filepath.Join(folder, "client.yaml"), []byte(text), 0o600))
 	}
 	write("cluster: []\n")
 	ask(plain, "") // nobody needs it
@@ -96,7 +97,7 @@ func TestCommandBesideNodeWithTLS(t *testing.T) {
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	const hint = "leasehold tls operator NAME"
 	for mode, want := range map[string]bool{"required": true, "prefer": false, "off": false} {
-		clitest.Must(t, os.WriteFile(file, fmt.Appendf(nil, "grpc: {listen: %q}\ncluster: {tls: {mode: %s}}\n", secure, mode), 0o600))
+		errtest.Must(t, os.WriteFile(file, fmt.Appendf(nil, "grpc: {listen: %q}\ncluster: {tls: {mode: %s}}\n", secure, mode), 0o600))
 		if _, _, err := inProcess(t, "members"); err == nil || strings.Contains(err.Error(), hint) != want {
 			t.Errorf("mode %s: error %v", mode, err)
 		}
@@ -107,7 +108,7 @@ func TestCommandBesideNodeWithTLS(t *testing.T) {
 func TestStoppedNodeIsToBeStarted(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "leasehold.yaml")
 	t.Setenv(cli.NodeFileVariable, file)
-	clitest.Must(t, os.WriteFile(file, []byte("cluster: {tls: {mode: required}}\n"), 0o600))
+	errtest.Must(t, os.WriteFile(file, []byte("cluster: {tls: {mode: required}}\n"), 0o600))
 	f := cli.NodesFlag{Nodes: new([]string)}
 	f.FromNode()
 	err := f.Unanswered(cli.CallError{Err: status.Error(codes.Unavailable, `transport: Error while dialing: dial tcp 127.0.0.1:5470: connect: connection refused"`)})
@@ -124,9 +125,9 @@ func TestRootOfANodeSeesItsCluster(t *testing.T) {
 	t.Setenv(cli.NodeFileVariable, file)
 	t.Setenv(cli.ClusterVariable, "")
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
-	clitest.Must(t, os.WriteFile(file, fmt.Appendf(nil, "grpc: {listen: %q}\ncluster: {tls: {mode: required, certificate: node1.pem, key: node1.key, ca: cluster-ca.pem}}\n", secure), 0o600))
+	errtest.Must(t, os.WriteFile(file, fmt.Appendf(nil, "grpc: {listen: %q}\ncluster: {tls: {mode: required, certificate: node1.pem, key: node1.key, ca: cluster-ca.pem}}\n", secure), 0o600))
 	t.Setenv(cli.CertificateVariable, "") // to have it back after the test
-	clitest.Must(t, os.Unsetenv(cli.CertificateVariable))
+	errtest.Must(t, os.Unsetenv(cli.CertificateVariable))
 	if _, _, err := inProcess(t, "status"); err != nil {
 		t.Error(err)
 	}
@@ -144,14 +145,14 @@ func TestStatusBesideAnAgent(t *testing.T) {
 	secure := (&clitest.StatusServer{Leader: "node1", Fed: []string{"kea-a"}}).Start(t, nodeTLS(t, ours, mtls.Required))
 	t.Setenv(cli.NodeFileVariable, filepath.Join(ours, "leasehold.yaml"))
 	t.Setenv(cli.ClusterVariable, "")
-	clitest.Must(t, os.WriteFile(filepath.Join(ours, "feed.yaml"), fmt.Appendf(nil, "cluster: [%q]\ntls: {certificate: kea-a.pem, key: kea-a.key, ca: cluster-ca.pem}\n"+
+	errtest.Must(t, os.WriteFile(filepath.Join(ours, "feed.yaml"), fmt.Appendf(nil, "cluster: [%q]\ntls: {certificate: kea-a.pem, key: kea-a.key, ca: cluster-ca.pem}\n"+
 		"sources: [{name: kea-a, isc_dhcp: {leases: none}}]\n", secure), 0o600))
 	if out, _, err := inProcess(t, "status"); err != nil || !strings.Contains(out, "node1") {
 		t.Errorf("%v: %s", err, out)
 	}
 	c, _, err := newRoot("test").Find([]string{"sources"})
-	clitest.Must(t, err)
-	clitest.Must(t, cli.FindNodes(c, nil)) // it is not run: nobody knows who listens there
+	errtest.Must(t, err)
+	errtest.Must(t, cli.FindNodes(c, nil)) // it is not run: nobody knows who listens there
 	if asked := c.Flags().Lookup("cluster").Value.String(); !strings.HasPrefix(asked, "127.0.0.1:5470,") {
 		t.Errorf("`leasehold sources` asks %s", asked)
 	}

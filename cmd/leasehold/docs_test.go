@@ -23,6 +23,7 @@ import (
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/kea"
 	"github.com/leasehold/leasehold/internal/connlimit"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/bulk"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/starttls"
@@ -36,14 +37,12 @@ func TestPolicyPage(t *testing.T) {
 		t.Fatalf("docs/policy.md has %d pieces of configuration, want 1", len(blocks))
 	}
 	file := filepath.Join(t.TempDir(), "policy.yaml")
-	clitest.Must(t, os.WriteFile(file, []byte(blocks[0]), 0o644))
+	errtest.Must(t, os.WriteFile(file, []byte(blocks[0]), 0o644))
 	if p, err := config.LoadPolicy(file); err != nil || len(p.Requestors) < 3 {
 		t.Errorf("%d stanzas, %v", len(p.Requestors), err)
 	}
 	text, err := os.ReadFile("../../docs/policy.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	typ := reflect.TypeFor[config.Requestor]()
 	for i := range typ.NumField() {
 		if key := typ.Field(i).Tag.Get("yaml"); !strings.Contains(string(text), "`"+key+"`") {
@@ -138,9 +137,7 @@ func TestPagesNameRealMetrics(t *testing.T) {
 	named := map[string]int{}
 	for _, page := range append(pages, "../../README.md", "../../CHANGELOG.md") {
 		text, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		for _, name := range regexp.MustCompile(`leasehold_[a-z0-9_]+[a-z]`).FindAllString(string(text), -1) {
 			if name == "leasehold_node" { // Compose's name of a volume
 				continue

@@ -21,6 +21,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 var updateReference = flag.Bool("update-reference", false, "write the pages of docs/reference again")
@@ -37,10 +38,10 @@ func TestReferenceIsCurrent(t *testing.T) {
 	for name, want := range files {
 		file := filepath.Join(clitest.Repository(t), name)
 		if *updateReference {
-			clitest.Must(t, os.WriteFile(file, []byte(want), 0o644))
+			errtest.Must(t, os.WriteFile(file, []byte(want), 0o644))
 		}
 		got, err := os.ReadFile(file)
-		clitest.Must(t, err)
+		errtest.Must(t, err)
 		if string(got) != want {
 			t.Errorf("%s is stale. Run: %s", name, howToUpdate)
 		}
@@ -60,7 +61,7 @@ func commandsPage(t *testing.T) string {
 		var help strings.Builder
 		c.InitDefaultHelpFlag()
 		c.SetOut(&help)
-		clitest.Must(t, c.Help())
+		errtest.Must(t, c.Help())
 		fmt.Fprintf(&sections, "\n## %s\n\n```text\n%s\n```\n", c.CommandPath(), strings.TrimSpace(help.String()))
 		c.Flags().VisitAll(func(f *pflag.Flag) {
 			if f.Hidden {
@@ -126,7 +127,7 @@ func metricsPage(t *testing.T) string {
 	node, agent := allMetrics()
 	mtls.NewMetrics(agent) // only an agent with a certificate has them
 	library, err := os.ReadFile("systemtest/testdata/librarymetrics.txt")
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	return "# Metrics\n\nNodes and agents serve their metrics for Prometheus at `/metrics`, on the address of `http.listen`. " +
 		"Those of TLS and UDP are there only if these are configured, and one with labels may be absent until it has a value. " +
 		"Both also serve the usual `go_*` and `process_*`.\n\n## Node\n\n" + metricsTable(t, node) + "\n## Agent\n\n" + metricsTable(t, agent) +
@@ -143,7 +144,7 @@ func metricsTable(t *testing.T, of *describedMetrics) string {
 	for _, desc := range of.descs {
 		m := pattern.FindStringSubmatch(desc)
 		text, err := strconv.Unquote(m[2])
-		clitest.Must(t, err)
+		errtest.Must(t, err)
 		name := m[1]
 		help[name] = strings.ReplaceAll(text, "|", `\|`)
 		for label := range strings.SplitSeq(m[3]+","+m[4], ",") {

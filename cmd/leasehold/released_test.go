@@ -22,6 +22,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/agent"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/query"
+	"github.com/leasehold/leasehold/internal/errtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 	peerv1 "github.com/leasehold/leasehold/proto/peer/v1"
@@ -51,9 +52,7 @@ func TestReleasedIsStillThere(t *testing.T) {
 		}
 	}
 	if *updateReleased && !t.Failed() {
-		if err := os.WriteFile(file, []byte(strings.Join(slices.Compact(now), "\n")+"\n"), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.WriteFile(file, []byte(strings.Join(slices.Compact(now), "\n")+"\n"), 0o644))
 	}
 }
 
@@ -90,9 +89,7 @@ func exitLinesOf(t *testing.T, root *cobra.Command) (out []string) {
 		{"ready", "it is not", 1},
 	} {
 		c, _, err := root.Find(strings.Fields(e.command))
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		if _, told, _ := strings.Cut(c.Long, "Exit status: "); !strings.Contains(told, fmt.Sprintf("%d %s", e.status, e.when)) {
 			t.Errorf("the help of %s does not say: %d %s", e.command, e.status, e.when)
 		}
@@ -136,9 +133,7 @@ func metricLines() (out []string) {
 // routeLines lists the routes that a node serves: a POST to one that is there is refused with 405.
 func routeLines(t *testing.T) (out []string) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	s := health.New(func() []string { return nil }, nil, prometheus.NewRegistry(), nil)
 	s.ServeProfiles()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -152,9 +147,7 @@ func routeLines(t *testing.T) (out []string) {
 	}()
 	for _, path := range []string{"/livez", "/readyz", "/readyz/watch", "/metrics", "/debug/pprof/", "/debug/pprof/profile", "/debug/pprof/trace"} {
 		r, err := http.Post("http://"+l.Addr().String()+path, "text/plain", nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		r.Body.Close()
 		if r.StatusCode == http.StatusMethodNotAllowed {
 			out = append(out, "route GET "+path)

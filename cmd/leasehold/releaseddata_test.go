@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // storedData are the folders that testdata/stored/write.sh has written, one for each release with a format of its own.
@@ -37,31 +38,31 @@ func storedData(t *testing.T) []string {
 func TestReleasedLogIsReplayed(t *testing.T) {
 	for _, dir := range storedData(t) {
 		data := filepath.Join(t.TempDir(), "data")
-		clitest.Must(t, os.CopyFS(data, os.DirFS(filepath.Join(dir, "data"))))
+		errtest.Must(t, os.CopyFS(data, os.DirFS(filepath.Join(dir, "data"))))
 		log, err := raftlog.Reopen(filepath.Join(data, "raft.db"))
-		clitest.Must(t, err)
+		errtest.Must(t, err)
 		defer log.Close()
 		snapshots, err := filepath.Glob(filepath.Join(data, "snapshots", "*", "state.bin"))
 		if err != nil || len(snapshots) != 2 {
 			t.Fatalf("snapshots %q, %v: want 2", snapshots, err)
 		}
 		older, err := os.Open(snapshots[0])
-		clitest.Must(t, err)
+		errtest.Must(t, err)
 		f := fsm.New(fsm.Config{Halt: func(err error) { t.Fatal(err) }, Diverged: func(err error) { t.Fatal(err) }})
-		clitest.Must(t, f.Restore(older))
+		errtest.Must(t, f.Restore(older))
 		saved, err := os.ReadFile(filepath.Join(dir, "snapshot"))
-		clitest.Must(t, err)
+		errtest.Must(t, err)
 		info, err := fsm.VerifySnapshot(bytes.NewReader(saved))
-		clitest.Must(t, err)
+		errtest.Must(t, err)
 		for f.Applied() < info.Index {
 			var entry raft.Log
-			clitest.Must(t, log.GetLog(f.Applied()+1, &entry))
+			errtest.Must(t, log.GetLog(f.Applied()+1, &entry))
 			f.Apply(&entry)
 		}
 		state, err := f.Snapshot()
-		clitest.Must(t, err)
+		errtest.Must(t, err)
 		var now sink
-		clitest.Must(t, state.Persist(&now))
+		errtest.Must(t, state.Persist(&now))
 		if !bytes.Equal(now.Bytes(), saved) {
 			t.Errorf("%s: the state at entry %d is %d octets, and was %d when it was saved", dir, info.Index, now.Len(), len(saved))
 		}
@@ -84,15 +85,15 @@ func TestReleasedDataOpens(t *testing.T) {
 			t.Run(filepath.Base(dir)+" "+from, func(t *testing.T) {
 				t.Parallel()
 				c, err := localcluster.New(localcluster.Config{Binary: clitest.Binary(t), Dir: t.TempDir(), Nodes: 1, Set: []string{"cluster.await_agents=1s"}})
-				clitest.Must(t, err)
-				t.Cleanup(func() { clitest.Must(t, c.Close()) })
+				errtest.Must(t, err)
+				t.Cleanup(func() { errtest.Must(t, c.Close()) })
 				n := c.Nodes[0]
 				if from == "data" {
-					clitest.Must(t, os.CopyFS(n.DataDir(), os.DirFS(filepath.Join(dir, "data"))))
+					errtest.Must(t, os.CopyFS(n.DataDir(), os.DirFS(filepath.Join(dir, "data"))))
 				} else if status, _, errs := clitest.Run(t, "snapshot", "restore", filepath.Join(dir, "snapshot"), "--config", n.Config); status != 0 {
 					t.Fatal(errs)
 				}
-				clitest.Must(t, c.Start(clitest.Deadline(t, time.Minute)))
+				errtest.Must(t, c.Start(clitest.Deadline(t, time.Minute)))
 				clitest.Until(t, clitest.Deadline(t, time.Minute), "the node uses the newest format level", func() bool {
 					_, out, _ := clitest.Run(t, "status", "--json", "--cluster", n.GRPC)
 					return strings.Contains(out, fmt.Sprintf(`"format_level":%d`, fsm.MaxLevel))
@@ -104,7 +105,7 @@ func TestReleasedDataOpens(t *testing.T) {
 				requireMembers(t, filepath.Join(dir, "bindings.json"), bindings...)
 				if from == "data" { // a restored cluster has forgotten them, so that feeders begin anew
 					var now struct{ Sources []json.RawMessage }
-					clitest.Must(t, json.Unmarshal([]byte(clitest.JSONLines(t, n, "sources")[0]), &now))
+					errtest.Must(t, json.Unmarshal([]byte(clitest.JSONLines(t, n, "sources")[0]), &now))
 					requireMembers(t, filepath.Join(dir, "sources.json"), now.Sources...)
 				}
 			})
@@ -116,14 +117,14 @@ func TestReleasedDataOpens(t *testing.T) {
 func requireMembers(t *testing.T, file string, now ...json.RawMessage) {
 	t.Helper()
 	want, err := os.ReadFile(file)
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	objects := make([]map[string]any, len(now))
 	for i := range now {
-		clitest.Must(t, json.Unmarshal(now[i], &objects[i]))
+		errtest.Must(t, json.Unmarshal(now[i], &objects[i]))
 	}
 	for line := range strings.Lines(string(want)) {
 		var object map[string]any
-		clitest.Must(t, json.Unmarshal([]byte(line), &object))
+		errtest.Must(t, json.Unmarshal([]byte(line), &object))
 		if !slices.ContainsFunc(objects, func(o map[string]any) bool {
 			for key, value := range object {
 				if o[key] != value {

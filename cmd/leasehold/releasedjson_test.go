@@ -31,6 +31,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/routes"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/search"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/revocation"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/requestor"
@@ -99,9 +100,7 @@ func jsonLines(t *testing.T, root *cobra.Command) []string {
 func relayLines(t *testing.T) (out []string) {
 	client, event := filled[requestor.Client](), filled[requestor.Event]()
 	b, err := client.AppendJSON(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	out = fieldLines(t, "leasehold query", b)
 	event.Client, event.Err = &client, errors.New("why")
 	for event.Kind = requestor.EventSubscribed; event.Kind <= requestor.EventTerminated; event.Kind++ {
@@ -117,9 +116,7 @@ func relayLines(t *testing.T) (out []string) {
 func serveFilled(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	services := adminv1.File_admin_v1_admin_proto.Services()
 	s := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
 		name, _ := grpc.MethodFromServerStream(stream)
@@ -187,9 +184,7 @@ func populate(v reflect.Value) {
 func fieldsOf(t *testing.T, from string, v any) []string {
 	t.Helper()
 	b, err := json.Marshal(v)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return fieldLines(t, from, b)
 }
 

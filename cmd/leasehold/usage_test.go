@@ -15,6 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -95,7 +96,7 @@ func TestFileWithoutFlagIsExplained(t *testing.T) {
 // TestFeedOnceGivesUpByDefault: a command that a timer runs ends before its next turn, without a flag.
 func TestFeedOnceGivesUpByDefault(t *testing.T) {
 	c, _, err := newRoot("test").Find([]string{"feed", "kea"})
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	if patience, err := c.Flags().GetDuration("give-up"); err != nil || patience <= 0 || patience > 5*time.Minute {
 		t.Errorf("without --give-up it tries for %v, %v", patience, err)
 	}
@@ -105,7 +106,7 @@ func TestFeedOnceGivesUpByDefault(t *testing.T) {
 func TestSlowNodes(t *testing.T) {
 	slowtest.Skip(t)
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	defer silent.Close()
 	hanging := (&clitest.StatusServer{Hang: true}).Start(t)
 	member := (&clitest.StatusServer{Leader: "node2"}).Start(t)
@@ -126,7 +127,7 @@ func TestWrongAddressOfANode(t *testing.T) {
 	other := httptest.NewServer(http.NotFoundHandler()) // as a node's own http.listen
 	defer other.Close()
 	silent, err := net.Dial("tcp", other.Listener.Addr().String()) // at its own end nobody listens, and nobody else can
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	defer silent.Close()
 	for address, want := range map[string]string{"node1:grpc!": "is not a number", other.Listener.Addr().String(): "is it a node's grpc.listen, normally port 5470?",
 		silent.LocalAddr().String(): "connection refused: is it a node's grpc.listen, normally port 5470?"} {
@@ -140,7 +141,7 @@ func TestWrongAddressOfANode(t *testing.T) {
 // TestHelpListsCommandsInGroups: what is used most stands first, nothing stands apart, and which nodes are asked is said once, for all.
 func TestHelpListsCommandsInGroups(t *testing.T) {
 	help, _, err := inProcess(t, "--help")
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	at := 0
 	for _, want := range []string{
 		"Look at a cluster:\n  status ", "Run nodes, and feed them:\n  server ", "\n  feed ", "Try it on this machine:\n  demo ", "Change a cluster, save it, rescue it:\n", "More:\n", "\n" + cli.WhichNodes, "\nBut query and watch ask as relays do: the node of this machine, or the servers that --server names.",

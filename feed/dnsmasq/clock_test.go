@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // fastSink is a sink on a machine whose clock is ahead.
@@ -24,15 +25,15 @@ func (s *fastSink) Now() time.Time { return s.Sink.Now().Add(s.ahead) }
 func believing(t *testing.T, path string, sink feed.Sink) (*follower, func()) {
 	t.Helper()
 	source, err := New(Config{Leases: path})
-	must(t, err)
+	errtest.Must(t, err)
 	f := &follower{source: source, sink: sink, due: true}
 	t.Cleanup(f.release)
 	return f, func() {
 		t.Helper()
-		must(t, f.checkFile(t.Context()))
+		errtest.Must(t, f.checkFile(t.Context()))
 		f.asked = f.asked.Add(-settleTime)
-		must(t, f.checkFile(t.Context()))
-		must(t, f.statement(t.Context()))
+		errtest.Must(t, f.checkFile(t.Context()))
+		errtest.Must(t, f.statement(t.Context()))
 	}
 }
 
@@ -41,7 +42,7 @@ func believing(t *testing.T, path string, sink feed.Sink) (*follower, func()) {
 func TestFastClockEndsNothing(t *testing.T) {
 	path, sink := filepath.Join(t.TempDir(), "leases"), &fastSink{Sink: leasetest.NewSink(time.Time{})}
 	_, state := believing(t, path, sink)
-	must(t, os.WriteFile(path, []byte("duid 00:01\n"+line(1)+line(2)), 0o600))
+	errtest.Must(t, os.WriteFile(path, []byte("duid 00:01\n"+line(1)+line(2)), 0o600))
 	state()
 	first := sink.Seen().Begun
 	sink.ahead = 3 * time.Hour
@@ -52,7 +53,7 @@ func TestFastClockEndsNothing(t *testing.T) {
 		t.Errorf("%d leases, ends %v; begun with %+v, %+v, %+v", len(seen.Leases), seen.Ends, first, doubted, seen.Begun)
 	}
 	renewed := fmt.Sprintf("%d 1 2001:db8::1 * 00:02:00:01\n", time.Now().Unix()+3700)
-	must(t, os.WriteFile(path, []byte("duid 00:01\n"+renewed+line(2)), 0o600))
+	errtest.Must(t, os.WriteFile(path, []byte("duid 00:01\n"+renewed+line(2)), 0o600))
 	state()
 	if seen := sink.Seen(); len(seen.Leases) != 2 || len(seen.Ends) > 0 {
 		t.Errorf("%d leases, ends %v", len(seen.Leases), seen.Ends)
@@ -65,16 +66,16 @@ func TestOneClientIsMissingInABackup(t *testing.T) {
 	path, sink := filepath.Join(t.TempDir(), "leases"), leasetest.NewSink(time.Time{})
 	f, state := believing(t, path, sink)
 	one, two, three := line(1), line(2), line(3)
-	must(t, os.WriteFile(path, []byte("duid 00:01\n"+one+two+three), 0o600))
+	errtest.Must(t, os.WriteFile(path, []byte("duid 00:01\n"+one+two+three), 0o600))
 	state()
 	tell := func(gone bool, text string) {
 		t.Helper()
 		l, _, err := parseLine(strings.TrimSpace(text))
-		must(t, err)
-		must(t, f.handleEvent(t.Context(), delivery{event{lease: l, gone: gone}, time.Now(), make(chan error, 1)}))
+		errtest.Must(t, err)
+		errtest.Must(t, f.handleEvent(t.Context(), delivery{event{lease: l, gone: gone}, time.Now(), make(chan error, 1)}))
 	}
 	tell(false, one)
-	must(t, os.WriteFile(path, []byte("duid 00:01\n"+one+three), 0o600))
+	errtest.Must(t, os.WriteFile(path, []byte("duid 00:01\n"+one+three), 0o600))
 	state()
 	state()
 	if seen := sink.Seen(); len(seen.Leases) != 3 || len(seen.Ends) > 0 {

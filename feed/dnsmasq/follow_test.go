@@ -17,6 +17,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/internal/loglimit"
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // line is a lease of an hour.
@@ -37,23 +38,23 @@ func has(numbers ...int) func(leasetest.Seen) bool {
 
 func TestFileIsBelievedWhenItIsWhole(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "leases")
-	write := func(text string) { t.Helper(); must(t, os.WriteFile(path, []byte(text), 0o600)) }
+	write := func(text string) { t.Helper(); errtest.Must(t, os.WriteFile(path, []byte(text), 0o600)) }
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
 	one, two := line(1), line(2)
 	write("duid 00:01\n" + one + two)
 	_, sink, stop := follow(t, Config{Leases: path})
 	defer stop()
-	must(t, sink.Await(ctx, "statement", has(1, 2)))
+	errtest.Must(t, sink.Await(ctx, "statement", has(1, 2)))
 
 	write("duid 00:01\n" + one + two[:20]) // a write that is not finished ends nothing
 	write("duid 00:01\n" + one + two + line(3))
-	must(t, sink.Await(ctx, "third lease", has(1, 2, 3)))
+	errtest.Must(t, sink.Await(ctx, "third lease", has(1, 2, 3)))
 	for _, step := range sink.Seen().Ends {
 		t.Errorf("ended: %v", step)
 	}
 	write("duid 00:01\n" + two + "0 4 192.0.2.1 * *\n")
-	must(t, sink.Await(ctx, "two ends", has(2)))
+	errtest.Must(t, sink.Await(ctx, "two ends", has(2)))
 }
 
 func TestEvents(t *testing.T) {
@@ -65,16 +66,16 @@ func TestEvents(t *testing.T) {
 	environment := []string{"DNSMASQ_IAID=1", "DNSMASQ_LEASE_EXPIRES=0", "DNSMASQ_RELAY_ADDRESS=2001:db8::ffff", "PATH=/"}
 	sent := make(chan error, 1)
 	go func() { sent <- SendEvent(ctx, socket, args, environment) }() // nobody listens yet: it tries again
-	must(t, os.WriteFile(path, []byte("duid 00:01\n0 1 2001:db8::1 * 00:02:00:01\n"), 0o600))
+	errtest.Must(t, os.WriteFile(path, []byte("duid 00:01\n0 1 2001:db8::1 * 00:02:00:01\n"), 0o600))
 	source, sink, stop := follow(t, Config{Leases: path, Socket: socket})
-	must(t, <-sent)
-	must(t, sink.Await(ctx, "relay", func(s leasetest.Seen) bool {
+	errtest.Must(t, <-sent)
+	errtest.Must(t, sink.Await(ctx, "relay", func(s leasetest.Seen) bool {
 		return linkOf(s.Leases[netip.MustParsePrefix("2001:db8::1/128")]) == "2001:db8::ffff"
 	}))
 	if err := SendEvent(ctx, socket, []string{"add", "xx", "2001:db8::1"}, environment); !errors.Is(err, ErrEvent) {
 		t.Errorf("a bad event: %v", err)
 	}
-	must(t, SendEvent(ctx, filepath.Join(dir, "nobody"), []string{"add", "02:00:5e:00:53:01", "192.0.2.1"}, nil)) // IPv4: nobody need listen
+	errtest.Must(t, SendEvent(ctx, filepath.Join(dir, "nobody"), []string{"add", "02:00:5e:00:53:01", "192.0.2.1"}, nil)) // IPv4: nobody need listen
 	if totals := source.Totals(); totals.Events != 1 || totals.BadEvents != 1 || source.Condition().Refused != 1 {
 		t.Errorf("%+v", totals)
 	}
@@ -89,19 +90,19 @@ func TestEvents(t *testing.T) {
 func TestAFileThatChangesAllTheTime(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "leases")
 	source, err := New(Config{Leases: path})
-	must(t, err)
+	errtest.Must(t, err)
 	sink := leasetest.NewSink(time.Time{})
 	f := &follower{source: source, sink: sink}
 	look := func(text string, waited, since time.Duration, want ...string) {
 		t.Helper()
 		if text != "" {
-			must(t, os.WriteFile(path, []byte(text), 0o600))
+			errtest.Must(t, os.WriteFile(path, []byte(text), 0o600))
 		}
 		now := time.Now()
 		f.waiting = now.Add(-waited)
 		f.asked = now.Add(-since)
 		before := len(sink.Seen().Steps)
-		must(t, f.checkFile(t.Context()))
+		errtest.Must(t, f.checkFile(t.Context()))
 		if got := sink.Seen().Steps[before:]; fmt.Sprint(got) != fmt.Sprint(want) {
 			t.Errorf("%q, want %q", got, want)
 		}
@@ -124,16 +125,16 @@ func TestAFileThatChangesAllTheTime(t *testing.T) {
 func TestNoDUIDNoLeases(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "leases")
 	source, err := New(Config{Leases: path})
-	must(t, err)
+	errtest.Must(t, err)
 	sink := leasetest.NewSink(time.Time{})
 	f := &follower{source: source, sink: sink}
 	look := func(text string, want ...string) {
 		t.Helper()
-		must(t, os.WriteFile(path, []byte(text), 0o600))
+		errtest.Must(t, os.WriteFile(path, []byte(text), 0o600))
 		before := len(sink.Seen().Steps)
-		must(t, f.checkFile(t.Context()))
+		errtest.Must(t, f.checkFile(t.Context()))
 		f.asked, f.waiting = f.asked.Add(-time.Hour), f.waiting.Add(-time.Hour)
-		must(t, f.checkFile(t.Context()))
+		errtest.Must(t, f.checkFile(t.Context()))
 		if got := sink.Seen().Steps[before:]; fmt.Sprint(got) != fmt.Sprint(want) {
 			t.Errorf("%q, want %q", got, want)
 		}
@@ -156,7 +157,7 @@ func TestEachBadLineIsReported(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "leases")
 	var got []string
 	source, err := New(Config{Leases: path, Report: func(e LineError) { got = append(got, fmt.Sprint(e.Line)) }})
-	must(t, err)
+	errtest.Must(t, err)
 	report := func(text string, want ...string) {
 		t.Helper()
 		got = nil
@@ -186,27 +187,27 @@ func (b *brokenSocket) Close() error            { b.closed = true; return b.List
 func TestASocketThatFailsIsClosed(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "socket")
 	l, err := listen(path, func(err error) { t.Error(err) })
-	must(t, err)
+	errtest.Must(t, err)
 	broken := &brokenSocket{Listener: l.socket}
 	l.socket = broken
 	if err := l.serve(t.Context()); !errors.Is(err, syscall.EMFILE) || !broken.closed {
 		t.Errorf("%v, closed: %v", err, broken.closed)
 	}
 	l, err = listen(path, func(err error) { t.Error(err) })
-	must(t, err)
-	must(t, l.socket.Close())
+	errtest.Must(t, err)
+	errtest.Must(t, l.socket.Close())
 }
 
 // TestAHastyLookIsNoStatement: what was read once while it was written may lack leases, and a statement of it would end them.
 func TestAHastyLookIsNoStatement(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "leases")
 	source, err := New(Config{Leases: path})
-	must(t, err)
+	errtest.Must(t, err)
 	f := &follower{source: source, sink: leasetest.NewSink(time.Time{}), due: true}
 	for i, want := range []bool{false, true} {
-		must(t, os.WriteFile(path, []byte("duid 00:01\n"+line(i+1)), 0o600))
+		errtest.Must(t, os.WriteFile(path, []byte("duid 00:01\n"+line(i+1)), 0o600))
 		f.waiting = time.Now().Add(-busyFileTimeout - 1)
-		must(t, f.checkFile(t.Context()))
+		errtest.Must(t, f.checkFile(t.Context()))
 		if f.believed == nil || f.canResync() != want {
 			t.Errorf("look %d: sure %v", i, f.canResync())
 		}
@@ -218,18 +219,18 @@ func TestAHastyLookIsNoStatement(t *testing.T) {
 func TestAFileWrittenTwiceWithinASecond(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "leases")
 	source, err := New(Config{Leases: path})
-	must(t, err)
+	errtest.Must(t, err)
 	sink := leasetest.NewSink(time.Time{})
 	f := &follower{source: source, sink: sink}
 	second := time.Now().Add(-time.Minute).Truncate(time.Second)
 	write := func(expires int64) {
 		t.Helper()
-		must(t, os.WriteFile(path, fmt.Appendf(nil, "duid 00:01\n%d 1 2001:db8::1 * 00:02:00:01\n", expires), 0o600))
-		must(t, os.Chtimes(path, second, second))
+		errtest.Must(t, os.WriteFile(path, fmt.Appendf(nil, "duid 00:01\n%d 1 2001:db8::1 * 00:02:00:01\n", expires), 0o600))
+		errtest.Must(t, os.Chtimes(path, second, second))
 	}
 	look := func() {
 		t.Helper()
-		must(t, f.checkFile(t.Context()))
+		errtest.Must(t, f.checkFile(t.Context()))
 	}
 	write(second.Unix() + 3600)
 	look()
@@ -255,7 +256,7 @@ func TestAHastyLookIsFollowedWithRest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &follower{believed: &content{}, hurried: true, again: settleTime}
 		began := time.Now()
-		must(t, f.wait(t.Context(), nil, nil))
+		errtest.Must(t, f.wait(t.Context(), nil, nil))
 		if d := time.Since(began); d != settleTime {
 			t.Errorf("it looks again after %v", d)
 		}
@@ -266,7 +267,7 @@ func TestAHastyLookIsFollowedWithRest(t *testing.T) {
 func TestManyBadLinesDoNotFillTheLog(t *testing.T) {
 	var log strings.Builder
 	source, err := New(Config{Leases: "leases", Logger: slog.New(slog.NewTextHandler(&log, nil))})
-	must(t, err)
+	errtest.Must(t, err)
 	var text strings.Builder
 	for i := range 10 * loglimit.Burst {
 		fmt.Fprintf(&text, "7200 %d 2001:db8::%x * 00:02\n", i, i+1) // of a dnsmasq without a clock

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/errtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -20,16 +21,16 @@ func TestIPv4Recording(t *testing.T) {
 	shift := strings.NewReplacer("179830", fmt.Sprint(time.Now().Unix()/10000+2)) // the first digits of every expiry
 	dir := t.TempDir()
 	config := Config{IPv4: true, Leases: filepath.Join(dir, "leases"), Socket: filepath.Join(dir, "socket"), State: filepath.Join(dir, "state")}
-	must(t, os.WriteFile(config.Leases, []byte(shift.Replace(sample(t, "dnsmasq4.leases"))+"duid 00:01\n0 1 2001:db8::1 * 00:02:00:01\n"), 0o600))
+	errtest.Must(t, os.WriteFile(config.Leases, []byte(shift.Replace(sample(t, "dnsmasq4.leases"))+"duid 00:01\n0 1 2001:db8::1 * 00:02:00:01\n"), 0o600))
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
 	source, sink, stop := follow(t, config)
-	must(t, sink.Await(ctx, "the statement", func(s leasetest.Seen) bool { return s.Resyncs > 0 }))
+	errtest.Must(t, sink.Await(ctx, "the statement", func(s leasetest.Seen) bool { return s.Resyncs > 0 }))
 	for _, text := range strings.Split(shift.Replace(sample(t, "dhcp-script4.env.txt")), "== ")[1:] {
 		lines := strings.Split(text, "\n")
-		must(t, SendEvent4(ctx, config.Socket, strings.Fields(lines[0]), lines[1:]))
+		errtest.Must(t, SendEvent4(ctx, config.Socket, strings.Fields(lines[0]), lines[1:]))
 	}
-	must(t, SendEvent(ctx, config.Socket, []string{"add", "00:02:00:01", "2001:db8::1"}, []string{"DNSMASQ_IAID=1", "DNSMASQ_LEASE_EXPIRES=0"}))
+	errtest.Must(t, SendEvent(ctx, config.Socket, []string{"add", "00:02:00:01", "2001:db8::1"}, []string{"DNSMASQ_IAID=1", "DNSMASQ_LEASE_EXPIRES=0"}))
 	check := func(sink *leasetest.Sink) {
 		t.Helper()
 		seen := sink.Seen()
@@ -53,7 +54,7 @@ func TestIPv4Recording(t *testing.T) {
 	check(sink)
 	source, sink, stop = follow(t, config)
 	defer stop()
-	must(t, sink.Await(ctx, "the next agent's statement", func(s leasetest.Seen) bool { return s.Resyncs > 0 }))
+	errtest.Must(t, sink.Await(ctx, "the next agent's statement", func(s leasetest.Seen) bool { return s.Resyncs > 0 }))
 	check(sink)
 }
 
@@ -81,7 +82,7 @@ func TestIPv4LostFile(t *testing.T) {
 func TestIPv4EmptiedFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "leases")
 	put := func(text string) {
-		must(t, errors.Join(os.WriteFile(path+".new", []byte(text), 0o600), os.Rename(path+".new", path)))
+		errtest.Must(t, errors.Join(os.WriteFile(path+".new", []byte(text), 0o600), os.Rename(path+".new", path)))
 	}
 	put("")
 	source, sink, stop := follow(t, Config{IPv4: true, Leases: path})
@@ -122,14 +123,14 @@ func TestIPv4Lines(t *testing.T) {
 
 func TestRanges(t *testing.T) {
 	dir := t.TempDir()
-	must(t, os.Mkdir(filepath.Join(dir, "d"), 0o700))
+	errtest.Must(t, os.Mkdir(filepath.Join(dir, "d"), 0o700))
 	for name, text := range map[string]string{
 		"main": "dhcp-range=set:a, 198.51.100.16, 198.51.100.31,255.255.255.128,2h # the office\r\n#dhcp-range=10.0.0.1,10.0.0.9\n" +
 			"dhcp-range=2001:db8::1,2001:db8::9\ndhcp-range=10.1.0.0,proxy\nconf-dir=" + dir + "/d,*.conf\nconf-file=" + dir + "/main\n",
 		"d/a.conf": "dhcp-range=tag:b,203.0.113.0,static,255.255.255.192\ndhcp-range=198.51.100.32,198.51.100.39,255.255.255.128\ndhcp-range=127.9.0.2,127.9.0.3,12h\n",
 		"d/a.old":  "dhcp-range=10.2.0.1,10.2.0.9\n",
 	} {
-		must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+		errtest.Must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
 	links, err := ReadConfig(filepath.Join(dir, "main"))
 	got := ""

@@ -19,6 +19,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/feed/leasetest"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // limit ends what hangs.
@@ -38,9 +39,9 @@ func newServer(t *testing.T, lab *netlab.Lab) *server {
 	s := &server{t: t, host: lab.Host("server"), leases: filepath.Join(lab.Dir(), "dnsmasq.leases"), socket: filepath.Join(lab.Dir(), "events"),
 		state: filepath.Join(lab.Dir(), "state")}
 	self, err := os.Executable()
-	must(t, err)
+	errtest.Must(t, err)
 	script := filepath.Join(lab.Dir(), "script")
-	must(t, os.WriteFile(script, fmt.Appendf(nil, "#!/bin/sh\nDNSMASQ_TEST_SOCKET=%s exec %s \"$@\"\n", s.socket, self), 0o755))
+	errtest.Must(t, os.WriteFile(script, fmt.Appendf(nil, "#!/bin/sh\nDNSMASQ_TEST_SOCKET=%s exec %s \"$@\"\n", s.socket, self), 0o755))
 	s.arguments = []string{"--conf-file=/dev/null", "--port=0", "--no-daemon", "--no-resolv", "--no-hosts", "--user=root", "--interface=" + netlab.Interface,
 		"--except-interface=lo", "--bind-dynamic", "--dhcp-authoritative", "--script-on-renewal", "--pid-file=" + filepath.Join(lab.Dir(), "pid"),
 		"--dhcp-leasefile=" + s.leases, "--dhcp-script=" + script,
@@ -55,7 +56,7 @@ func (s *server) start() { s.process = s.host.Start("dnsmasq", s.arguments...) }
 func socket(t *testing.T, h *netlab.Host, address string) net.PacketConn {
 	t.Helper()
 	c, err := h.ListenPacket("udp6", address)
-	must(t, err)
+	errtest.Must(t, err)
 	t.Cleanup(func() { _ = c.Close() })
 	return c
 }
@@ -72,7 +73,7 @@ func follow(t *testing.T, config Config) (source *Source, sink *leasetest.Sink, 
 	t.Helper()
 	config.Report = func(e LineError) { t.Errorf("bad line: %v", &e) }
 	s, err := New(config)
-	must(t, err)
+	errtest.Must(t, err)
 	sink = leasetest.NewSink(time.Time{})
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
@@ -84,13 +85,6 @@ func follow(t *testing.T, config Config) (source *Source, sink *leasetest.Sink, 
 		}
 	}
 	return s, sink, stop
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // requireSame waits until the sink has what the simple reader reads in the lease file.
@@ -168,7 +162,7 @@ func TestDnsmasqLive(t *testing.T) {
 			t.Fatalf("client %d: %v\n%s", n, err, s.process.Output())
 		}
 		clients, replies = append(clients, c), append(replies, m)
-		must(t, sink.Await(ctx, fmt.Sprintf("lease of client %d with its relay", n), func(seen leasetest.Seen) bool { return linkOf(seen.Leases[at(m)]) == link }))
+		errtest.Must(t, sink.Await(ctx, fmt.Sprintf("lease of client %d with its relay", n), func(seen leasetest.Seen) bool { return linkOf(seen.Leases[at(m)]) == link }))
 		l := sink.Seen().Leases[at(m)]
 		if want := uint32(7200); link == linkA && l.GetValid() != want || link == linkB && l.GetValid() != binding.Infinity {
 			t.Errorf("client %d has valid lifetime %d", n, l.GetValid())
@@ -177,15 +171,15 @@ func TestDnsmasqLive(t *testing.T) {
 	requireSame(ctx, t, s.leases, sink)
 
 	_, err := clients[0].Tell(ctx, dhcpv6.MessageTypeRelease, replies[0])
-	must(t, err)
-	must(t, sink.Await(ctx, "release", func(seen leasetest.Seen) bool { _, ok := seen.Leases[at(replies[0])]; return !ok }))
+	errtest.Must(t, err)
+	errtest.Must(t, sink.Await(ctx, "release", func(seen leasetest.Seen) bool { _, ok := seen.Leases[at(replies[0])]; return !ok }))
 	requireSame(ctx, t, s.leases, sink)
 
 	before := sink.Seen().Leases[at(replies[2])].Transaction
-	must(t, untilSecond(ctx, before.Add(2*time.Second)))
+	errtest.Must(t, untilSecond(ctx, before.Add(2*time.Second)))
 	_, err = clients[2].Tell(ctx, dhcpv6.MessageTypeRenew, replies[2])
-	must(t, err)
-	must(t, sink.Await(ctx, "renewal", func(seen leasetest.Seen) bool {
+	errtest.Must(t, err)
+	errtest.Must(t, sink.Await(ctx, "renewal", func(seen leasetest.Seen) bool {
 		l := seen.Leases[at(replies[2])]
 		return l.Transaction.After(before.Add(time.Second/2)) && l.GetValid() == 7200 && linkOf(l) == linkA
 	}))
@@ -194,12 +188,12 @@ func TestDnsmasqLive(t *testing.T) {
 
 	stop() // the relays outlive the agent; a lease and a release while it is away are found in the file
 	_, err = clients[3].Tell(ctx, dhcpv6.MessageTypeRelease, replies[3])
-	must(t, err)
+	errtest.Must(t, err)
 	replies[0], err = clients[0].Lease(ctx)
-	must(t, err)
+	errtest.Must(t, err)
 	source, sink, stop = follow(t, config)
 	defer stop()
-	must(t, sink.Await(ctx, "statement", func(seen leasetest.Seen) bool {
+	errtest.Must(t, sink.Await(ctx, "statement", func(seen leasetest.Seen) bool {
 		_, old := seen.Leases[at(replies[3])]
 		return seen.Resyncs > 0 && !old && linkOf(seen.Leases[at(replies[0])]) == linkA && linkOf(seen.Leases[at(replies[2])]) == linkA && linkOf(seen.Leases[at(replies[5])]) == linkB
 	}))
@@ -212,8 +206,8 @@ func TestDnsmasqLive(t *testing.T) {
 	s.start() // tells its script of every lease, as old
 	seen := source.Totals().Events
 	replies[3], err = clients[3].Lease(ctx)
-	must(t, err)
-	must(t, sink.Await(ctx, "lease after the restart", func(seen leasetest.Seen) bool { return linkOf(seen.Leases[at(replies[3])]) == linkB }))
+	errtest.Must(t, err)
+	errtest.Must(t, sink.Await(ctx, "lease after the restart", func(seen leasetest.Seen) bool { return linkOf(seen.Leases[at(replies[3])]) == linkB }))
 	requireSame(ctx, t, s.leases, sink)
 	if l := sink.Seen().Leases[at(replies[2])]; l.GetValid() != 7200 || linkOf(l) != linkA {
 		t.Errorf("after the restart: %v", l)
@@ -225,9 +219,9 @@ func TestDnsmasqLive(t *testing.T) {
 
 	s.process.Stop(limit) // and its lease file is lost: what its clients have they have still
 	had := sink.Seen()
-	must(t, os.Remove(s.leases))
+	errtest.Must(t, os.Remove(s.leases))
 	s.start()
-	must(t, sink.Await(ctx, "statement of a dnsmasq without leases", func(seen leasetest.Seen) bool {
+	errtest.Must(t, sink.Await(ctx, "statement of a dnsmasq without leases", func(seen leasetest.Seen) bool {
 		return seen.Begun.Memory != had.Begun.Memory && seen.Resyncs > had.Resyncs
 	}))
 	if now := sink.Seen(); len(now.Leases) != len(had.Leases) || len(now.Ends) != len(had.Ends) {

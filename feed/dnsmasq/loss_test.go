@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestWhatDnsmasqForgot: a lease that the file lacks has ended if dnsmasq went on writing it, and is kept if it may have forgotten it.
@@ -72,26 +73,26 @@ func TestWhatDnsmasqForgot(t *testing.T) {
 			t.Parallel()
 			path := filepath.Join(t.TempDir(), "leases")
 			source, err := New(Config{Leases: path})
-			must(t, err)
+			errtest.Must(t, err)
 			sink := leasetest.NewSink(time.Time{})
 			f := &follower{source: source, sink: sink, due: true}
 			defer f.release()
 			believe := func() leasetest.Seen {
 				t.Helper()
-				must(t, f.checkFile(t.Context()))
+				errtest.Must(t, f.checkFile(t.Context()))
 				f.asked = f.asked.Add(-settleTime)
-				must(t, f.checkFile(t.Context()))
+				errtest.Must(t, f.checkFile(t.Context()))
 				if f.due {
-					must(t, f.statement(t.Context()))
+					errtest.Must(t, f.statement(t.Context()))
 				}
 				return sink.Seen()
 			}
-			must(t, inPlace(path, server(1)+tc.before))
+			errtest.Must(t, inPlace(path, server(1)+tc.before))
 			before := believe()
 			if rest, another := strings.CutPrefix(tc.after, "another server"); another {
-				must(t, tc.write(path, server(2)+rest))
+				errtest.Must(t, tc.write(path, server(2)+rest))
 			} else {
-				must(t, tc.write(path, server(1)+tc.after))
+				errtest.Must(t, tc.write(path, server(1)+tc.after))
 			}
 			after := believe()
 			if changed := after.Begun.Memory != before.Begun.Memory; changed != tc.forgot || len(after.Leases) != tc.leases || tc.forgot && len(after.Ends) > 0 {
@@ -116,15 +117,15 @@ func TestAgentAndDnsmasqBeginAgain(t *testing.T) {
 			server = "00:02"
 		}
 		m, held, err := openJournal(path)
-		must(t, err)
-		k := newLeaseTable(func(err error) { must(t, err) })
+		errtest.Must(t, err)
+		k := newLeaseTable(func(err error) { errtest.Must(t, err) })
 		k.memory, k.held, k.server = m, held, m.server.duid
 		s := parseLeases(fmt.Appendf(nil, "duid %s\n0 7 %v * 00:02\n", server, knownAddress))
 		k.applyFile(&s, true, at(int64(i)), at(int64(i)))
 		if got, want := k.held[knownAddress].transaction, int64(knownStart); (got == want) != same {
 			t.Errorf("run %d: transaction %d", i, got)
 		}
-		must(t, m.close())
+		errtest.Must(t, m.close())
 	}
 }
 
@@ -137,7 +138,7 @@ func TestYesterdaysFile(t *testing.T) {
 		text += fmt.Sprintf("%d %d 2001:db8::%x * 00:02:00:0%x\n", knownStart+7200+n, n, n+1, n)
 	}
 	for back, forgot := range map[int]bool{3: false, 2: true, 0: true} {
-		k := newLeaseTable(func(err error) { must(t, err) })
+		k := newLeaseTable(func(err error) { errtest.Must(t, err) })
 		for n := range files {
 			k.applyFile(&files[n], true, at(int64(n)), at(int64(n)))
 		}
@@ -174,7 +175,7 @@ func TestLeaseEndsEarlier(t *testing.T) {
 		"renewed, and no longer without end":   {[]*survey{&none, file(0, ends(25)), file(0, ends(26))}, file(ends(4), ends(26)), false, false},
 		"renewed, the other one before it too": {[]*survey{&none, file(ends(25), ends(25)), file(ends(25), ends(26)), file(ends(4), ends(26))}, file(ends(4), ends(5)), false, false},
 	} {
-		k, known := newLeaseTable(func(err error) { must(t, err) }), map[netip.Addr]lease{}
+		k, known := newLeaseTable(func(err error) { errtest.Must(t, err) }), map[netip.Addr]lease{}
 		for n, s := range tc.before {
 			k.applyFile(s, true, at(int64(n)*hour), at(int64(n)*hour))
 			maps.Copy(known, k.held)
@@ -204,7 +205,7 @@ func TestWhatIsGuessedProvesNothing(t *testing.T) {
 		s := parseLeases([]byte(text))
 		return &s
 	}
-	k := newLeaseTable(func(err error) { must(t, err) })
+	k := newLeaseTable(func(err error) { errtest.Must(t, err) })
 	stamp := func(n int) uint32 {
 		l := k.held[netip.MustParseAddr(fmt.Sprintf("2001:db8::%x", n))]
 		return k.upsert(&l, 0).GetUpsert().GetStamp()
@@ -227,13 +228,13 @@ func TestScriptSaysWhatEnded(t *testing.T) {
 		line := fmt.Sprintf("%d %d 2001:db8::%x * 00:02:00:0%x\n", knownStart+7200, n, n, n)
 		if text += line; n > 1 {
 			l, _, err := parseLine(strings.TrimSpace(line))
-			must(t, err)
+			errtest.Must(t, err)
 			gone = append(gone, event{lease: l, gone: true})
 		}
 	}
 	full := parseLeases([]byte(text))
 	for _, before := range []int{2, 1, 0} {
-		k := newLeaseTable(func(err error) { must(t, err) })
+		k := newLeaseTable(func(err error) { errtest.Must(t, err) })
 		k.applyFile(&full, true, at(0), at(0))
 		for _, e := range gone[:before] {
 			if _, ended := k.applyEvent(e, at(10)); ended != nil {
@@ -265,17 +266,17 @@ func TestEndWhileTheAgentWasAway(t *testing.T) {
 			text += fmt.Sprintf("%d %d 2001:db8::%x * 00:02:00:0%x\n", expires, n, n, n)
 		}
 		written := time.Now().Add(-age)
-		must(t, errors.Join(os.WriteFile(config.Leases, []byte(text), 0o600), os.Chtimes(config.Leases, written, written)))
+		errtest.Must(t, errors.Join(os.WriteFile(config.Leases, []byte(text), 0o600), os.Chtimes(config.Leases, written, written)))
 	}
 	run := func(leases int) leasetest.Seen {
 		t.Helper()
 		source, err := New(config)
-		must(t, err)
+		errtest.Must(t, err)
 		sink, done := leasetest.NewSink(time.Time{}), make(chan struct{})
 		ctx, cancel := context.WithCancel(t.Context())
 		go func() { defer close(done); _ = source.Run(ctx, sink) }() // its error is the end of ctx
 		defer func() { cancel(); <-done }()
-		must(t, sink.Await(t.Context(), "a full statement", func(s leasetest.Seen) bool { return s.Resyncs > 0 && len(s.Leases) == leases }))
+		errtest.Must(t, sink.Await(t.Context(), "a full statement", func(s leasetest.Seen) bool { return s.Resyncs > 0 && len(s.Leases) == leases }))
 		return sink.Seen()
 	}
 	put(10*time.Minute, 1, 2, 3, 4)
@@ -293,12 +294,12 @@ func TestEndWhileTheAgentWasAway(t *testing.T) {
 // TestEndReportedAfterTheFileLackedTheLease: dnsmasq's script tells late that a lease ended which was missing before. Another server may have given it by then.
 func TestEndReportedAfterTheFileLackedTheLease(t *testing.T) {
 	source, err := New(Config{Leases: "leases"})
-	must(t, err)
+	errtest.Must(t, err)
 	f := &follower{source: source, sink: leasetest.NewSink(at(600))}
 	e := eventOf(true, knownStart+7200, 7200)
 	l := e.granted(at(0))
 	source.known.over[l.address] = missingLease{lease: l, noticed: at(590), kept: true}
-	must(t, f.handleEvent(t.Context(), delivery{event{lease: l, gone: true}, at(600), make(chan error, 1)}))
+	errtest.Must(t, f.handleEvent(t.Context(), delivery{event{lease: l, gone: true}, at(600), make(chan error, 1)}))
 	if ends := f.sink.(*leasetest.Sink).Seen().Ends; len(ends) != 1 || ends[0].GetAgeMs() != 595_000 {
 		t.Errorf("ends %v, want one of 595 s ago", ends)
 	}
@@ -336,7 +337,7 @@ func TestScriptReportsAnEndLate(t *testing.T) {
 		}, false},
 		"the file has one for ever again": {0, func(k *leaseTable) { k.applyEvent(del(0), at(10)); k.applyFile(file(first, 0), true, at(11), at(10)) }, false},
 	} {
-		k := newLeaseTable(func(err error) { must(t, err) })
+		k := newLeaseTable(func(err error) { errtest.Must(t, err) })
 		k.applyFile(file(first, tc.before), true, at(9), at(9))
 		tc.happens(k)
 		d := k.applyFile(&short, true, at(12), at(12))

@@ -14,14 +14,13 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 func sample(t testing.TB, name string) string {
 	t.Helper()
 	text, err := os.ReadFile("testdata/" + name)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return string(text)
 }
 
@@ -61,7 +60,7 @@ func TestSampleEvents(t *testing.T) {
 	relays, held := map[netip.Addr]netip.Addr{}, map[netip.Addr]bool{}
 	for _, m := range sampleEvents(t) {
 		line, err := json.Marshal(m)
-		must(t, err)
+		errtest.Must(t, err)
 		e, err := parseEvent(line)
 		if err != nil {
 			t.Fatalf("%v: %v", m, err)
@@ -124,7 +123,7 @@ func TestBadLines(t *testing.T) {
 		"own duid": {"duid xx", ErrDUID, false},
 	} {
 		s := parseLeases([]byte("duid 00:01\n" + tc.line + "\n" + strings.Replace(good, "::1", "::2", 1) + "\n"))
-		newLeaseTable(func(err error) { must(t, err) }).identify(&s)
+		newLeaseTable(func(err error) { errtest.Must(t, err) }).identify(&s)
 		if len(s.problems) != 1 || s.problems[0].Line != 2 || !errors.Is(s.problems[0].Err, tc.err) || len(s.leases) != 1 || s.refused[netip.MustParseAddr("2001:db8::1")] != tc.kept {
 			t.Errorf("%s: %v, %d leases, refused %v", name, s.problems, len(s.leases), s.refused)
 		}
@@ -185,9 +184,7 @@ func FuzzLeases(f *testing.F) {
 func FuzzEvent(f *testing.F) {
 	for _, m := range sampleEvents(f) {
 		line, err := json.Marshal(m)
-		if err != nil {
-			f.Fatal(err)
-		}
+		errtest.Must(f, err)
 		f.Add(line)
 	}
 	f.Fuzz(func(t *testing.T, line []byte) {

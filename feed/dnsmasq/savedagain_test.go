@@ -12,28 +12,23 @@ import (
 
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestLeaseFileSavedAgain: however people and Windows save a lease file, it says the same. One whose last line has no end may have been cut in
 // the middle of a DUID, so it is refused.
 func TestLeaseFileSavedAgain(t *testing.T) {
 	text, err := os.ReadFile("testdata/dnsmasq.leases")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	want := parseLeases(text)
 	if len(want.leases) < 4 || len(want.problems) > 0 || want.server == "" {
 		t.Fatalf("%+v", want)
 	}
 	path := filepath.Join(t.TempDir(), "dnsmasq.leases")
 	for how, saved := range leasetest.SavedAgain(string(text)) {
-		if err := os.WriteFile(path, []byte(saved), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.WriteFile(path, []byte(saved), 0o600))
 		c, err := readFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		if strings.Contains(how, leasetest.NoLastEnd) {
 			if err := c.missingPart(); !errors.Is(err, ErrTorn) {
 				t.Errorf("%s: %v", how, err)
@@ -49,20 +44,14 @@ func TestLeaseFileSavedAgain(t *testing.T) {
 // TestNoTextInAFile: people are told at once what to do with a compressed file, and with a pipe, which can be read only once.
 func TestNoTextInAFile(t *testing.T) {
 	in, out, err := os.Pipe()
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer in.Close()
 	defer out.Close()
 	compressed := filepath.Join(t.TempDir(), "dnsmasq.leases.gz")
-	if err := os.WriteFile(compressed, []byte("\x1f\x8b\x08\x08more\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.WriteFile(compressed, []byte("\x1f\x8b\x08\x08more\n"), 0o600))
 	for path, want := range map[string]string{compressed: "compressed by gzip", fmt.Sprintf("/dev/fd/%d", in.Fd()): "from a pipe", filepath.Join(t.TempDir(), "-"): "from standard input"} {
 		source, err := New(Config{Leases: path})
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		if err := feed.Once(source).Run(t.Context(), leasetest.NewSink(time.Time{})); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", path, err, want)
 		}

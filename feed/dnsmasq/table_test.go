@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 var (
@@ -94,7 +96,7 @@ func TestTimesAreDerived(t *testing.T) {
 			k.applyFile(file(knownStart+1+length, "00:02"), true, at(2), at(2))
 		}, 1, length, false},
 	} {
-		k := newLeaseTable(func(err error) { must(t, err) })
+		k := newLeaseTable(func(err error) { errtest.Must(t, err) })
 		tc.steps(k)
 		l := k.held[knownAddress]
 		if l.transaction != knownStart+tc.transaction || l.valid != tc.valid || l.relay.IsValid() != tc.relay {
@@ -104,7 +106,7 @@ func TestTimesAreDerived(t *testing.T) {
 }
 
 func TestWhatIsNotSurelyWholeEndsNothingAtOnce(t *testing.T) {
-	k := newLeaseTable(func(err error) { must(t, err) })
+	k := newLeaseTable(func(err error) { errtest.Must(t, err) })
 	full, empty := file(knownStart+100, "00:02"), parseLeases([]byte("duid 00:01\n"))
 	k.applyFile(full, true, at(0), at(0))
 	if d := k.applyFile(&empty, false, at(1), at(1)); len(d.ended) != 0 {
@@ -130,11 +132,11 @@ func TestWhatIsNotSurelyWholeEndsNothingAtOnce(t *testing.T) {
 func TestMemory(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "state")
 	m, held, err := openJournal(path)
-	must(t, err)
+	errtest.Must(t, err)
 	if len(held) != 0 {
 		t.Fatalf("%v", held)
 	}
-	k := newLeaseTable(func(err error) { must(t, err) })
+	k := newLeaseTable(func(err error) { errtest.Must(t, err) })
 	k.memory = m
 	for i := range int64(1500) { // more than are kept before the journal is written anew
 		k.applyEvent(eventOf(true, knownStart+i+100, 100), at(i))
@@ -144,19 +146,19 @@ func TestMemory(t *testing.T) {
 	if m.lines > 1200 {
 		t.Errorf("%d lines for one lease", m.lines)
 	}
-	must(t, m.close())
+	errtest.Must(t, m.close())
 	m, held, err = openJournal(path)
-	must(t, err)
+	errtest.Must(t, err)
 	if held[knownAddress] != want || len(held) != 1 {
 		t.Errorf("%+v, want %+v", held, want)
 	}
 	k.memory, k.held = m, held
 	empty := parseLeases([]byte("duid 00:01\n"))
 	k.applyFile(&empty, true, at(1), at(1))
-	must(t, m.close())
+	errtest.Must(t, m.close())
 	m, held, err = openJournal(path)
-	must(t, err)
-	must(t, m.close())
+	errtest.Must(t, err)
+	errtest.Must(t, m.close())
 	if len(held) != 0 {
 		t.Errorf("forgotten, and there: %v", held)
 	}
@@ -166,25 +168,25 @@ func TestMemory(t *testing.T) {
 func TestMemoryOutlivesDamage(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "state")
 	m, _, err := openJournal(path)
-	must(t, err)
+	errtest.Must(t, err)
 	e := eventOf(true, knownStart+100, 100)
 	l := e.granted(at(0))
-	must(t, m.note(entryOf(&l), nil))
-	must(t, m.close())
+	errtest.Must(t, m.note(entryOf(&l), nil))
+	errtest.Must(t, m.close())
 	text, err := os.ReadFile(path)
-	must(t, err)
+	errtest.Must(t, err)
 	for name, damage := range map[string]string{"torn": string(text[:20]) + "\n", "zeroes": strings.Repeat("\x00", 3*maxEvent) + "\n", "zeroes without end": strings.Repeat("\x00", 3*maxEvent)} {
 		damaged := damage + string(text)
 		if !strings.HasSuffix(damage, "\n") {
 			damaged = string(text) + damage
 		}
-		must(t, os.WriteFile(path, []byte(damaged), 0o600))
+		errtest.Must(t, os.WriteFile(path, []byte(damaged), 0o600))
 		m, held, err := openJournal(path)
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 			continue
 		}
-		must(t, m.close())
+		errtest.Must(t, m.close())
 		if len(held) != 1 || held[knownAddress] != l {
 			t.Errorf("%s: %+v", name, held)
 		}
@@ -195,11 +197,11 @@ func TestMemoryOutlivesDamage(t *testing.T) {
 func TestMemoryHeals(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "state")
 	source, err := New(Config{Leases: "leases", State: path})
-	must(t, err)
+	errtest.Must(t, err)
 	k := source.known
 	k.memory, _, err = openJournal(path)
-	must(t, err)
-	must(t, k.memory.file.Close()) // as if the disk were full
+	errtest.Must(t, err)
+	errtest.Must(t, k.memory.file.Close()) // as if the disk were full
 	k.applyFile(file(knownStart+100, "00:02"), true, at(0), at(0))
 	if source.Condition().Trouble == "" {
 		t.Error("no trouble")
@@ -208,9 +210,9 @@ func TestMemoryHeals(t *testing.T) {
 	if trouble := source.Condition().Trouble; trouble != "" {
 		t.Errorf("trouble that is over: %s", trouble)
 	}
-	must(t, k.memory.close())
+	errtest.Must(t, k.memory.close())
 	_, held, err := openJournal(path)
-	must(t, err)
+	errtest.Must(t, err)
 	if held[knownAddress] != k.held[knownAddress] || len(held) != 1 {
 		t.Errorf("%+v, want %+v", held, k.held)
 	}
@@ -218,7 +220,7 @@ func TestMemoryHeals(t *testing.T) {
 
 // TestALeaseThatIsBackHasItsRelay: a lease that was missed for a moment, and is there as it was, is what it was.
 func TestALeaseThatIsBackHasItsRelay(t *testing.T) {
-	k := newLeaseTable(func(err error) { must(t, err) })
+	k := newLeaseTable(func(err error) { errtest.Must(t, err) })
 	full, empty := file(knownStart+7200, "00:02"), parseLeases([]byte("duid 00:01\n"))
 	k.applyEvent(eventOf(true, knownStart+7200, 7200), at(0))
 	k.applyFile(full, true, at(0), at(0))
@@ -239,7 +241,7 @@ func TestALeaseThatIsBackHasItsRelay(t *testing.T) {
 
 // TestHintsDoNotPileUp: an event that the file does not confirm is forgotten.
 func TestHintsDoNotPileUp(t *testing.T) {
-	k := newLeaseTable(func(err error) { must(t, err) })
+	k := newLeaseTable(func(err error) { errtest.Must(t, err) })
 	empty := parseLeases([]byte("duid 00:01\n"))
 	k.applyEvent(eventOf(true, 0, 0), at(0)) // for ever
 	k.applyFile(&empty, true, at(1), at(1))
@@ -255,7 +257,7 @@ func TestHintsDoNotPileUp(t *testing.T) {
 // TestScriptFallsSilent: once the script reports no new leases any more, it may not report ends either.
 func TestScriptFallsSilent(t *testing.T) {
 	for _, silent := range []bool{false, true} {
-		k := newLeaseTable(func(err error) { must(t, err) })
+		k := newLeaseTable(func(err error) { errtest.Must(t, err) })
 		empty := parseLeases([]byte("duid 00:01\n"))
 		k.applyFile(&empty, true, at(0), at(0))
 		k.heard = true
@@ -272,7 +274,7 @@ func TestScriptFallsSilent(t *testing.T) {
 
 // TestLeaseWithoutDUID: dnsmasq has lost its file, and writes a lease without DUID when the client comes back. The client is the one from before.
 func TestLeaseWithoutDUID(t *testing.T) {
-	k := newLeaseTable(func(err error) { must(t, err) })
+	k := newLeaseTable(func(err error) { errtest.Must(t, err) })
 	unnamed := func(iaid int) *survey {
 		s := parseLeases(fmt.Appendf(nil, "duid 00:09\n%d %d %v * *\n", knownStart+9000, iaid, knownAddress))
 		return &s

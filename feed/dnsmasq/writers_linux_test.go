@@ -14,6 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestBackupLacksOneClient: dnsmasq has no script, and gets a backup that lacks only its newest client. That has the same text as the file
@@ -49,27 +50,27 @@ func TestBackupLacksOneClient(t *testing.T) {
 			lease := func(n int) (*leasetest.Client, *dhcpv6.Message) {
 				c := s.relayed(relay, n, "2001:db8:1000::1")
 				reply, err := c.Lease(ctx)
-				must(t, err)
-				must(t, sink.Await(ctx, "the lease", func(seen leasetest.Seen) bool { return len(seen.Leases) == n }))
+				errtest.Must(t, err)
+				errtest.Must(t, sink.Await(ctx, "the lease", func(seen leasetest.Seen) bool { return len(seen.Leases) == n }))
 				return c, reply
 			}
 			restored, statements := false, 0
 			awaitStatement := func() {
-				must(t, sink.Await(ctx, "a statement", func(seen leasetest.Seen) bool { return seen.Resyncs > 0 }))
+				errtest.Must(t, sink.Await(ctx, "a statement", func(seen leasetest.Seen) bool { return seen.Resyncs > 0 }))
 				statements = sink.Seen().Resyncs
 			}
 			awaitStatement()
 			lease(1)
 			backup, err := os.ReadFile(s.leases)
-			must(t, err)
-			must(t, untilSecond(ctx, time.Now().Add(time.Second)))
+			errtest.Must(t, err)
+			errtest.Must(t, untilSecond(ctx, time.Now().Add(time.Second)))
 			newest, reply := lease(2)
 			for step := range strings.SplitSeq(steps, ", ") {
 				switch step {
 				case "agent stops":
 					stop()
 				case "state is lost":
-					must(t, os.Remove(s.state))
+					errtest.Must(t, os.Remove(s.state))
 				case "agent starts":
 					_, sink, stop = follow(t, config)
 					if statements = 0; !restored {
@@ -80,16 +81,16 @@ func TestBackupLacksOneClient(t *testing.T) {
 				case "start":
 					s.start()
 				case "restore":
-					must(t, os.WriteFile(s.leases, backup, 0o644))
+					errtest.Must(t, os.WriteFile(s.leases, backup, 0o644))
 					restored = true
 				case "release":
 					_, err = newest.Tell(ctx, dhcpv6.MessageTypeRelease, reply)
-					must(t, err)
+					errtest.Must(t, err)
 				default:
 					t.Fatalf("no step %q", step)
 				}
 			}
-			must(t, sink.Await(ctx, "an end or a statement", func(seen leasetest.Seen) bool { return len(seen.Ends) > 0 || seen.Resyncs > statements }))
+			errtest.Must(t, sink.Await(ctx, "an end or a statement", func(seen leasetest.Seen) bool { return len(seen.Ends) > 0 || seen.Resyncs > statements }))
 			if seen := sink.Seen(); (len(seen.Ends) == 0) != restored {
 				t.Errorf("ends %v; %v", seen.Ends, seen.Steps)
 			}
@@ -104,27 +105,27 @@ func TestCopyIsClosedLate(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "leases")
 	write := func(text string) *os.File {
 		file, err := os.Create(path)
-		must(t, err)
+		errtest.Must(t, err)
 		_, err = file.WriteString(text)
-		must(t, err)
+		errtest.Must(t, err)
 		return file
 	}
 	source, err := New(Config{Leases: path})
-	must(t, err)
+	errtest.Must(t, err)
 	sink := leasetest.NewSink(time.Time{})
 	f := &follower{source: source, sink: sink}
 	defer f.release()
 	settle := func() {
-		must(t, f.checkFile(t.Context()))
+		errtest.Must(t, f.checkFile(t.Context()))
 		f.asked, f.waiting = f.asked.Add(-settleTime), time.Now().Add(time.Hour) // however slow this machine is
-		must(t, f.checkFile(t.Context()))
+		errtest.Must(t, f.checkFile(t.Context()))
 	}
 	dnsmasq := write(backup + "0 2 2001:db8::2 * 00:02:00:02\n")
 	settle()
-	must(t, dnsmasq.Close())
+	errtest.Must(t, dnsmasq.Close())
 	copying := write(backup)
 	settle()
-	must(t, copying.Close())
+	errtest.Must(t, copying.Close())
 	settle()
 	if seen := sink.Seen(); len(seen.Leases) != 2 || source.Totals().Files != 2 {
 		t.Errorf("%d files were believed; %v", source.Totals().Files, seen.Steps)

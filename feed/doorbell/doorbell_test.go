@@ -12,6 +12,8 @@ import (
 
 	"github.com/fsnotify/fsnotify"
 	"go.uber.org/goleak"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -44,8 +46,8 @@ func (b *Bell) mustRing(t *testing.T, what string) {
 func (b *Bell) heard(t *testing.T) (n int) {
 	t.Helper()
 	f, err := os.CreateTemp(b.folder, "mark")
-	must(t, err)
-	must(t, f.Close())
+	errtest.Must(t, err)
+	errtest.Must(t, f.Close())
 	end := time.NewTimer(limit)
 	defer end.Stop()
 	for {
@@ -74,19 +76,12 @@ func (b *Bell) settle(t *testing.T) {
 	}
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func write(t *testing.T, path string) {
 	t.Helper()
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	must(t, err)
+	errtest.Must(t, err)
 	_, err = f.WriteString("x\n")
-	must(t, errors.Join(err, f.Close()))
+	errtest.Must(t, errors.Join(err, f.Close()))
 }
 
 func TestWhatHappensToAFile(t *testing.T) {
@@ -108,7 +103,7 @@ func TestWhatHappensToAFile(t *testing.T) {
 		{"remove", func() error { return os.Remove(path) }},
 	} {
 		b.heard(t)
-		must(t, deed.do())
+		errtest.Must(t, deed.do())
 		b.mustRing(t, deed.what)
 	}
 	if logged.Len() > 0 {
@@ -159,17 +154,17 @@ func TestFolderThatComesAndGoes(t *testing.T) {
 		b.mustRing(t, what)
 		b.settle(t)
 	}
-	must(t, os.MkdirAll(folder, 0o700))
+	errtest.Must(t, os.MkdirAll(folder, 0o700))
 	rings("made after the bell")
 
-	must(t, os.RemoveAll(folder))
+	errtest.Must(t, os.RemoveAll(folder))
 	b.mustRing(t, "removed")
-	must(t, os.Mkdir(folder, 0o700))
+	errtest.Must(t, os.Mkdir(folder, 0o700))
 	rings("made anew")
 
-	must(t, os.Rename(folder, folder+".old"))
+	errtest.Must(t, os.Rename(folder, folder+".old"))
 	b.mustRing(t, "renamed")
-	must(t, os.Mkdir(folder, 0o700))
+	errtest.Must(t, os.Mkdir(folder, 0o700))
 	rings("another in its place")
 	b.heard(t)
 	write(t, filepath.Join(folder+".old", "leases"))
@@ -177,8 +172,8 @@ func TestFolderThatComesAndGoes(t *testing.T) {
 		t.Errorf("%d things in what was renamed would wake it", n)
 	}
 
-	must(t, os.Rename(filepath.Dir(folder), filepath.Join(root, "old"))) // of which the kernel does not tell
-	must(t, os.MkdirAll(folder, 0o700))
+	errtest.Must(t, os.Rename(filepath.Dir(folder), filepath.Join(root, "old"))) // of which the kernel does not tell
+	errtest.Must(t, os.MkdirAll(folder, 0o700))
 	rings("another in its parent's place")
 	if logged.Len() > 0 {
 		t.Errorf("logged: %s", logged)

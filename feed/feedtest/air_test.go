@@ -17,6 +17,7 @@ import (
 	other "github.com/insomniacslk/dhcp/dhcpv6"
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // Air is what the messages of any number of clients go through: the link itself for clients on the server's link, a relay for
@@ -54,9 +55,7 @@ func NewAir(tb testing.TB, host *netlab.Host, servers ...netip.Addr) *Air {
 		}
 		return err
 	})
-	if err != nil {
-		tb.Fatal(err)
-	}
+	errtest.Must(tb, err)
 	a.all = &net.UDPAddr{IP: net.ParseIP("ff02::1:2"), Port: 547, Zone: fmt.Sprint(index)}
 	if a.relay, err = host.ListenPacket("udp6", host.AddrPort(547)); err != nil {
 		tb.Fatal(err)
@@ -65,9 +64,7 @@ func NewAir(tb testing.TB, host *netlab.Host, servers ...netip.Addr) *Air {
 		tb.Fatal(err)
 	}
 	for _, c := range []net.PacketConn{a.relay, a.link} {
-		if err := c.(*net.UDPConn).SetReadBuffer(4 << 20); err != nil {
-			tb.Fatal(err)
-		}
+		errtest.Must(tb, c.(*net.UDPConn).SetReadBuffer(4<<20))
 		a.ended.Go(func() { a.listen(c) })
 	}
 	tb.Cleanup(func() {

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // Crowd has clients do something, so many a second, and waits until all have done it. The errors come joined, at most five of them.
@@ -54,7 +56,5 @@ func Do(tb testing.TB, clients []*Client, do func(*Client, context.Context) erro
 	tb.Helper()
 	ctx, cancel := context.WithTimeout(tb.Context(), Patience)
 	defer cancel()
-	if err := Crowd(ctx, clients, 0, do); err != nil {
-		tb.Fatal(err)
-	}
+	errtest.Must(tb, Crowd(ctx, clients, 0, do))
 }

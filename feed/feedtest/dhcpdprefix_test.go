@@ -16,6 +16,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestDHCPDPrefixAlone: a client that has a prefix and no address is on the link whose prefix6 has the prefix, though dhcpd, without the recipe,
@@ -40,9 +41,7 @@ shared-network access { subnet6 2001:db8:1001::/64 { } subnet6 2001:db8:1002::/6
 	agent := &Agent{Host: host, tb: t, binary: program, args: []string{"feed", "isc-dhcp", "--leases", leases, "--dhcpd-config", config, "--source", "isc-a", "--cluster", c.GRPC()}}
 	agent.Start()
 	relay, err := lab.Host("relay").ListenPacket("udp6", "[::]:547")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer relay.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), Patience)
 	defer cancel()
@@ -51,9 +50,7 @@ shared-network access { subnet6 2001:db8:1001::/64 { } subnet6 2001:db8:1002::/6
 			DUID:   &dhcpv6.DUIDEN{EnterpriseNumber: 32473, EnterpriseIdentifier: []byte{byte(i)}},
 			Relays: []leasetest.Relay{{Link: netip.MustParseAddr(link).Next(), Peer: netip.MustParseAddr("fe80::1")}}}
 		reply, err := client.Lease(ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		prefix := reply.Options.OneIAPD().Options.Prefixes()[0].Prefix.String()
 		Until(t, prefix+" is on the link of its subnet", func(ctx context.Context) error {
 			out, err := c.command(ctx, c.Nodes[0], "query", "link-address", link+"1", "--json", "--server", c.Nodes[0].Leasequery)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 const pushPort = ":5478"
@@ -80,9 +81,7 @@ func durable(t *testing.T, kill func(s *scene, leader *Node)) {
 		}
 	})
 	have, err := s.cluster.Bindings(t.Context(), s.cluster.Follower(), source)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	for i, c := range clients {
 		if err := c.in(have); got[i] && err != nil {
 			t.Error(err)

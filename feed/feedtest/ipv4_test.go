@@ -21,6 +21,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest/hosted"
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // network4 is a cluster with sites that are served by Kea (read from its file, and from its pushes), by a pair of ISC dhcpd, and by dnsmasq.
@@ -65,9 +66,7 @@ func newNetwork4(t *testing.T) *network4 {
 			err = os.WriteFile(node.Config, []byte(strings.NewReplacer(`leasequery: {`, fmt.Sprintf(`leasequery: {listen_ipv4: "%v:67", `, node.Host.Addr4),
 				`"::1/128"`, `"::1/128", "192.0.2.0/24"`).Replace(string(text))), 0o600)
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		node.Start()
 	}
 	n := &network4{T: t, cluster: c, asker: &asker4{host: lab.Host("asker")}}

@@ -18,6 +18,7 @@ import (
 	"github.com/insomniacslk/dhcp/dhcpv4"
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // asker4 asks by RFC 4388 as a relay does, from port 67, with an encoder that is not ours.
@@ -106,9 +107,7 @@ func (a *asker4) decode(t *testing.T) {
 		file = append(file, answer...)
 	}
 	path := filepath.Join(t.TempDir(), "answers.pcap")
-	if err := os.WriteFile(path, file, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.WriteFile(path, file, 0o600))
 	out, err := exec.Command("tshark", "-n", "-r", path, "-T", "fields", "-e", "dhcp.option.dhcp", "-e", "_ws.expert.message", "-e", "_ws.malformed").Output()
 	types := map[string]int{}
 	for line := range strings.Lines(string(out)) {

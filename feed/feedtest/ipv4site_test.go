@@ -17,6 +17,7 @@ import (
 	"github.com/insomniacslk/dhcp/dhcpv4"
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // site4 is a subnet with real DHCPv4 clients (dhclient) behind a real relay (dhcrelay -a), its servers, and their agents. In its /26 the
@@ -42,9 +43,7 @@ const port4 = "port7"
 
 func newSite4(t *testing.T, c *Cluster, name, subnet string, servers int) *site4 {
 	s := &site4{T: t, cluster: c, name: name, subnet: netip.MustParsePrefix(subnet), dir: filepath.Join(c.Lab.Dir(), name), router: c.Lab.Host(name + "r")}
-	if err := os.Mkdir(s.dir, 0o750); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.Mkdir(s.dir, 0o750))
 	s.router.Sysctl("net/ipv4/ip_forward", "1")
 	s.router.Run("sh", "-ec", fmt.Sprintf("ip link add %[1]s type bridge; ip address add %[2]v/26 dev %[1]s; ip link set %[1]s up", port4, s.address(1)))
 	for i := range servers {

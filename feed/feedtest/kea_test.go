@@ -17,6 +17,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // Kea is an ISC Kea DHCPv6 server on a host. Its process, once started, is embedded: Kill, Stop, Output, …
@@ -42,9 +43,7 @@ func NewKea(tb testing.TB, host *netlab.Host, c KeaConfig) *Kea {
 	if err == nil {
 		err = os.Chmod(dir, 0o750) // as Kea wants it from 2.6.3 on
 	}
-	if err != nil {
-		tb.Fatal(err)
-	}
+	errtest.Must(tb, err)
 	k := &Kea{Kea: release, Host: host, Leases: filepath.Join(dir, "leases.csv"), Socket: filepath.Join(dir, "socket"),
 		Config: filepath.Join(dir, "kea-dhcp6.conf"), tb: tb, dir: dir}
 	tb.Cleanup(func() {
@@ -85,9 +84,7 @@ func (k *Kea) Configure(c KeaConfig) {
 	if err == nil {
 		err = os.WriteFile(k.Config, text, 0o600)
 	}
-	if err != nil {
-		k.tb.Fatal(err)
-	}
+	errtest.Must(k.tb, err)
 }
 
 // Start starts the server and waits until it serves. Kea does not start while its lease files are compacted, nor while a child of
@@ -161,7 +158,5 @@ func (k *Kea) Try(command string, arguments, into any) error {
 // Command is Try that fails the test.
 func (k *Kea) Command(command string, arguments, into any) {
 	k.tb.Helper()
-	if err := k.Try(command, arguments, into); err != nil {
-		k.tb.Fatal(err)
-	}
+	errtest.Must(k.tb, k.Try(command, arguments, into))
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // postgres is PostgreSQL's programs, and the folder of a server.
@@ -30,9 +31,7 @@ func Postgres(tb testing.TB, host *netlab.Host, locale string) map[string]any {
 		tb.Skip("needs PostgreSQL (Debian package postgresql)")
 	}
 	dir, err := os.MkdirTemp("", "postgres") // short: a socket's path has at most 107 octets
-	if err != nil {
-		tb.Fatal(err)
-	}
+	errtest.Must(tb, err)
 	tb.Cleanup(func() {
 		if err := os.RemoveAll(dir); err != nil {
 			tb.Errorf("remove PostgreSQL's folder: %v", err)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestRate measures how many clients a second a Kea serves that sends each change to the cluster, against two beside it, in turns: one
@@ -94,9 +95,7 @@ func (r *rated) climb(t *testing.T, generator *netlab.Host, rate int, each time.
 // idlePeer is a backup peer on a host that says to everything that it is done.
 func idlePeer(t *testing.T, host *netlab.Host) {
 	l, err := host.Listen("tcp", host.Addr4.String()+pushPort)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body) // whoever sends only a part of it gets his answer all the same
 		w.Header().Set("Content-Type", "application/json")
@@ -111,16 +110,12 @@ func idlePeer(t *testing.T, host *netlab.Host) {
 func processorTime(t *testing.T, k *Kea) time.Duration {
 	t.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", k.PID()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	fields := strings.Fields(string(text[strings.LastIndexByte(string(text), ')')+1:]))
 	var sum time.Duration
 	for _, f := range fields[11:13] {
 		n, err := strconv.Atoi(f)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		sum += time.Duration(n) * 10 * time.Millisecond
 	}
 	return sum

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // site is a DHCP server that is not Kea, as deploy/examples has it, with the agent beside it and clients behind relays.
@@ -38,17 +39,13 @@ func example(t *testing.T, name, dir string, paths ...string) {
 	r := strings.NewReplacer(paths...)
 	from := filepath.Join("..", "..", "deploy", "examples", name)
 	files, err := os.ReadDir(from)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	for _, f := range files {
 		text, err := os.ReadFile(filepath.Join(from, f.Name()))
 		if err == nil {
 			err = os.WriteFile(filepath.Join(dir, f.Name()), []byte(r.Replace(string(text))), 0o755)
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 	}
 }
 
@@ -221,7 +218,5 @@ func lay(t *testing.T, file, text string) {
 		_, err = f.WriteString(text)
 		err = errors.Join(err, f.Close())
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestReplacedWhileDHCPDRuns: somebody edits the lease file, and dhcpd goes on writing to the one that it has open. What it writes there counts, also
@@ -16,13 +17,13 @@ import (
 func TestReplacedWhileDHCPDRuns(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "dhcpd6.leases")
 	source, err := New(Config{Leases: file})
-	must(t, err)
+	errtest.Must(t, err)
 	sink := leasetest.NewSink(followNow)
 	f := &follower{source: source, sink: sink}
 	steps := 0
 	look := func(what string, astray bool, want ...string) {
 		t.Helper()
-		must(t, f.look(t.Context()))
+		errtest.Must(t, f.look(t.Context()))
 		seen := sink.Seen()
 		var got []string
 		for key := range seen.Leases {
@@ -38,16 +39,16 @@ func TestReplacedWhileDHCPDRuns(t *testing.T) {
 	}
 	replace := func(text string) {
 		t.Helper()
-		must(t, errors.Join(os.WriteFile(file+".new", []byte(text), 0o600), os.Rename(file+".new", file)))
+		errtest.Must(t, errors.Join(os.WriteFile(file+".new", []byte(text), 0o600), os.Rename(file+".new", file)))
 	}
 	edited := head + na('a', "a", "active", 1) + na('b', "b", "active", 1)
 	replace(edited + na('c', "c", "active", 1))
 	dhcpd, err := os.OpenFile(file, os.O_APPEND|os.O_WRONLY, 0)
-	must(t, err)
+	errtest.Must(t, err)
 	writes := func(text string) {
 		t.Helper()
 		_, err := dhcpd.WriteString(text)
-		must(t, err)
+		errtest.Must(t, err)
 	}
 	look("dhcpd's own", false, "a", "b", "c")
 	replace(edited)
@@ -63,7 +64,7 @@ func TestReplacedWhileDHCPDRuns(t *testing.T) {
 	writes(na('e', "e", "active", 3))
 	look("dhcpd writes again", true, "b", "c", "d", "e")
 
-	must(t, f.close())
+	errtest.Must(t, f.close())
 	f = &follower{source: source, sink: sink}
 	look("the next Run", true, "b", "c", "d", "e")
 	writes(na('b', "b", "released", 4))
@@ -77,5 +78,5 @@ func TestReplacedWhileDHCPDRuns(t *testing.T) {
 	if look("the next hour", false, "1", "c", "d"); len(source.aside) != 1 {
 		t.Errorf("%d replaced files are open, want one", len(source.aside))
 	}
-	must(t, errors.Join(f.close(), dhcpd.Close()))
+	errtest.Must(t, errors.Join(f.close(), dhcpd.Close()))
 }

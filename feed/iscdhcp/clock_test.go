@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // fastSink is a sink on a machine whose clock is ahead.
@@ -22,14 +23,14 @@ func TestFastClockEndsNothing(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "dhcpd6.leases")
 	appendTo(t, file, head+na('a', "a", "active", 1)+na('b', "b", "active", 2))
 	source, err := New(Config{Leases: file})
-	must(t, err)
+	errtest.Must(t, err)
 	sink := &fastSink{Sink: leasetest.NewSink(followNow)}
 	f := &follower{source: source, sink: sink}
-	t.Cleanup(func() { must(t, f.close()) })
+	t.Cleanup(func() { errtest.Must(t, f.close()) })
 	look := func(want int) leasetest.Seen {
 		t.Helper()
 		f.due = true
-		must(t, f.look(t.Context()))
+		errtest.Must(t, f.look(t.Context()))
 		seen := sink.Seen()
 		if len(seen.Leases) != want || len(seen.Ends) > 0 {
 			t.Errorf("%d leases, want %d; ends %v", len(seen.Leases), want, seen.Ends)
@@ -46,6 +47,6 @@ func TestFastClockEndsNothing(t *testing.T) {
 		t.Errorf("begun with %+v, then %+v", doubted.Begun, again.Begun)
 	}
 	appendTo(t, file, na('a', "a", "active", 20)) // renewed, and run out as well
-	must(t, f.look(t.Context()))
+	errtest.Must(t, f.look(t.Context()))
 	look(2)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestFixedHosts: dhcpd writes no leases of hosts that always get the same, and the source says how many there are.
@@ -17,9 +18,7 @@ func TestFixedHosts(t *testing.T) {
 	write := func(name, text string) string {
 		t.Helper()
 		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.WriteFile(path, []byte(text), 0o600))
 		return path
 	}
 	write("more.conf", "host d { hardware ethernet 02:00:00:00:00:01; fixed-prefix6 2001:db8:100::/56; }")
@@ -35,13 +34,9 @@ include "more.conf";
 		t.Errorf("error %v, want 4 hosts", err)
 	}
 	source, err := New(Config{Leases: write("dhcpd6.leases", "authoring-byte-order little-endian;\n"), Config: conf})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	f := &follower{source: source, sink: leasetest.NewSink(time.Now())}
-	if err := f.look(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, f.look(t.Context()))
 	if c := source.Condition(); !strings.HasPrefix(c.Notice, "4 hosts") || c.Trouble != "" { // the agent is ready all the same
 		t.Errorf("condition %+v", c)
 	}

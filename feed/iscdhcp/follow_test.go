@@ -16,6 +16,7 @@ import (
 	"github.com/leasehold/leasehold/feed/internal/loglimit"
 	"github.com/leasehold/leasehold/feed/leasetest"
 	"github.com/leasehold/leasehold/feed/text"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 var followNow = time.Date(2026, 11, 23, 9, 30, 0, 0, time.UTC)
@@ -39,15 +40,11 @@ const head = "# comment { \" ;\nauthoring-byte-order little-endian;\nserver-duid
 func appendTo(t *testing.T, file, text string) {
 	t.Helper()
 	f, err := os.OpenFile(file, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if _, err := f.WriteString(text); err != nil {
 		t.Fatal(err)
 	}
-	if err := f.Close(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, f.Close())
 }
 
 func requireSteps(t *testing.T, got []string, from int, want ...string) int {
@@ -88,9 +85,7 @@ func TestFollow(t *testing.T) {
 	appendTo(t, file, na('a', "a", "released", 4)+na('d', "d", "abandoned", 4))
 	next := file + ".new"
 	appendTo(t, next, head+na('c', "c", "active", 3)+na('e', "e", "active", 5))
-	if err := os.Rename(next, file); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.Rename(next, file))
 	n = requireSteps(t, r.look(doorbell.Changed).Steps, n, "REASON_RELEASED 2001:db8::a/128", "REASON_DECLINED 2001:db8::d/128",
 		"begin links=false", "upsert 2001:db8::c/128", "upsert 2001:db8::e/128", "end")
 
@@ -103,16 +98,12 @@ func TestFollow(t *testing.T) {
 	}
 
 	// The file is cut and begun anew, which dhcpd does not do.
-	if err := os.WriteFile(file, []byte(head+na('h', "2", "active", 7)), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.WriteFile(file, []byte(head+na('h', "2", "active", 7)), 0o644))
 	n = requireSteps(t, r.look(doorbell.Changed).Steps, n, "begin links=false", "upsert 2001:db8::2/128", "end")
 
 	// It is removed, with a torn block at its end; and there is a new one.
 	appendTo(t, file, na('i', "3", "active", 8)[:100])
-	if err := os.Remove(file); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.Remove(file))
 	n = requireSteps(t, r.look(doorbell.Changed).Steps, n)
 	if c := r.source.Condition(); c.Trouble == "" {
 		t.Error("no trouble when the file was removed")
@@ -129,7 +120,7 @@ func TestStoppingTheAgentIsNoTrouble(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "dhcpd6.leases")
 	appendTo(t, file, head+na('a', "a", "active", 1))
 	source, err := New(Config{Leases: file})
-	must(t, err)
+	errtest.Must(t, err)
 	ctx, stop := context.WithCancel(t.Context())
 	stop()
 	_ = source.Run(ctx, leasetest.NewSink(followNow)) // the end of ctx
@@ -143,18 +134,14 @@ func TestAFileThatCannotBeReadIsNoHurry(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "dhcpd6.leases")
 	appendTo(t, file, head+na('a', "a", "active", 1))
 	r := run(t, Config{Leases: file, Resync: time.Nanosecond}, followNow) // so that a statement is due at once
-	if err := errors.Join(os.Remove(file), os.Mkdir(file, 0o700)); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, errors.Join(os.Remove(file), os.Mkdir(file, 0o700)))
 	for range 3 {
 		r.look(doorbell.Late)
 		if c := r.source.Condition(); r.bell.most != poll || c.Trouble == "" {
 			t.Errorf("it looks again after %v, want %v; trouble %q", r.bell.most, poll, c.Trouble)
 		}
 	}
-	if err := os.Remove(file); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.Remove(file))
 	appendTo(t, file, head+na('b', "b", "active", 1))
 	seen := r.look(doorbell.Changed)
 	requireSteps(t, seen.Steps, len(seen.Steps)-3, "begin links=false", "upsert 2001:db8::b/128", "end")
@@ -166,22 +153,16 @@ func TestAReplacedFileThatCannotBeRead(t *testing.T) {
 	file := filepath.Join(folder, "dhcpd6.leases")
 	appendTo(t, file, head+na('a', "a", "active", 1))
 	source, err := New(Config{Leases: file})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	sink := leasetest.NewSink(followNow)
 	f := &follower{source: source, sink: sink}
-	if err := f.look(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, f.look(t.Context()))
 	old := f.file
 	if f.file, err = text.Open(folder); err != nil { // which is no file to read
 		t.Fatal(err)
 	}
 	appendTo(t, file+".new", head+na('b', "b", "active", 1))
-	if err := errors.Join(old.Close(), os.Rename(file+".new", file)); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, errors.Join(old.Close(), os.Rename(file+".new", file)))
 	if err := f.look(t.Context()); err != nil {
 		t.Error(err)
 	}
@@ -195,9 +176,7 @@ func TestAReplacedFileThatCannotBeRead(t *testing.T) {
 func TestManyBadRecordsDoNotFillTheLog(t *testing.T) {
 	var log strings.Builder
 	source, err := New(Config{Leases: "leases", Logger: slog.New(slog.NewTextHandler(&log, nil))})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	for i := range 10 * loglimit.Burst {
 		source.bad(&RecordError{File: "leases", Line: i + 1, Err: ErrRelays, Kept: i%2 == 0})
 	}
@@ -213,10 +192,10 @@ func TestEndsWhileTheAgentWasStopped(t *testing.T) {
 	look := func() *follower {
 		t.Helper()
 		source, err := New(Config{Leases: file})
-		must(t, err)
+		errtest.Must(t, err)
 		f := &follower{source: source, sink: sink}
-		must(t, f.look(t.Context()))
-		t.Cleanup(func() { must(t, f.close()) })
+		errtest.Must(t, f.look(t.Context()))
+		t.Cleanup(func() { errtest.Must(t, f.close()) })
 		return f
 	}
 	appendTo(t, file, head+na('a', "a", "active", 1)+na('b', "b", "active", 1)+na('c', "c", "active", 1)+na('d', "d", "active", 1))
@@ -235,6 +214,6 @@ func TestEndsWhileTheAgentWasStopped(t *testing.T) {
 		}
 	}
 	f.due = true
-	must(t, f.look(t.Context()))
+	errtest.Must(t, f.look(t.Context()))
 	requireSteps(t, sink.Seen().Steps, n, "begin links=false", "upsert 2001:db8::a/128", "upsert 2001:db8::d/128", "end")
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // at4 is a time of the day of the recordings of dhcpd -4.
@@ -32,19 +33,19 @@ type follower4 struct {
 func follow4(t *testing.T, text, config string, now time.Time) follower4 {
 	t.Helper()
 	source, err := New(Config{Leases: filepath.Join(t.TempDir(), "dhcpd.leases"), Config: config, Report: func(e *RecordError) { t.Log(e) }})
-	must(t, err)
+	errtest.Must(t, err)
 	sink := leasetest.NewSink(now)
 	f := follower4{&follower{source: source, sink: sink}, t, sink}
-	t.Cleanup(func() { must(t, f.close()) })
-	must(t, f.write(text, 0))
+	t.Cleanup(func() { errtest.Must(t, f.close()) })
+	errtest.Must(t, f.write(text, 0))
 	return f
 }
 
 func (f follower4) write(text string, flag int) error {
 	file, err := os.OpenFile(f.source.config.Leases, os.O_CREATE|os.O_WRONLY|flag, 0o600)
-	must(f.t, err)
+	errtest.Must(f.t, err)
 	_, err = file.WriteString(text)
-	must(f.t, errors.Join(err, file.Close()))
+	errtest.Must(f.t, errors.Join(err, file.Close()))
 	err = f.look(f.t.Context())
 	f.tell(err)
 	return err
@@ -67,7 +68,7 @@ func (f follower4) ends() []string {
 func recorded4(t *testing.T, name string) string {
 	t.Helper()
 	text, err := os.ReadFile("testdata/" + name)
-	must(t, err)
+	errtest.Must(t, err)
 	return string(text)
 }
 
@@ -113,7 +114,7 @@ func TestIPv4Pair(t *testing.T) {
 	if c := secondary.source.Condition(); !c.Away || !strings.Contains(c.Notice, "communications-interrupted") {
 		t.Errorf("without its partner: %+v", c)
 	}
-	must(t, secondary.write("failover peer \"pair\" state {\n  my state partner-down at 6 2026/12/26 14:22:39;\n}\n", os.O_APPEND))
+	errtest.Must(t, secondary.write("failover peer \"pair\" state {\n  my state partner-down at 6 2026/12/26 14:22:39;\n}\n", os.O_APPEND))
 	if c := secondary.source.Condition(); c.Away || c.Notice != "" {
 		t.Errorf("after the partner was declared down: %+v", c)
 	}
@@ -140,7 +141,7 @@ func TestIPv4WhatEndsALease(t *testing.T) {
 		"reset":                     {leaseBlock("12:00:00", "12:29:59", "reset", client4), "REASON_RELEASED"},
 	} {
 		f := follow4(t, head+leaseBlock("12:00:00", "13:00:00", "active", client4), "", now)
-		must(t, f.write(tc.next, os.O_APPEND))
+		errtest.Must(t, f.write(tc.next, os.O_APPEND))
 		if got := strings.TrimSuffix(strings.Join(f.ends(), ""), " 192.0.2.7/32"); got != tc.want || (len(f.leases()) == 0) != (got != "") {
 			t.Errorf("%s: %q, want %q; leases %v", name, got, tc.want, f.leases())
 		}
@@ -173,8 +174,8 @@ func TestIPv4OddBlocks(t *testing.T) {
 func TestIPv4KeepsItsFamily(t *testing.T) {
 	f := follow4(t, head, "", at4("12:30:00"))
 	whole := head + leaseBlock("12:00:00", "13:00:00", "active", client4)
-	must(t, f.write(whole[len(head):], os.O_APPEND))
-	must(t, f.look(t.Context()))
+	errtest.Must(t, f.write(whole[len(head):], os.O_APPEND))
+	errtest.Must(t, f.look(t.Context()))
 	if seen := f.sink.Seen(); seen.Begun.Family != ipv4 || seen.Resyncs != 2 {
 		t.Errorf("%+v", seen)
 	}
@@ -182,7 +183,7 @@ func TestIPv4KeepsItsFamily(t *testing.T) {
 		if err := f.write(text, os.O_TRUNC); !errors.Is(err, want) || len(f.leases()) != 1 || !f.source.Condition().Away {
 			t.Errorf("%q: %v, leases %v", text, err, f.leases())
 		}
-		if must(t, f.write(whole, os.O_TRUNC)); f.source.Condition().Away {
+		if errtest.Must(t, f.write(whole, os.O_TRUNC)); f.source.Condition().Away {
 			t.Error("still away")
 		}
 	}
@@ -190,7 +191,7 @@ func TestIPv4KeepsItsFamily(t *testing.T) {
 
 func TestIPv4Links(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "dhcpd.conf")
-	must(t, os.WriteFile(path, []byte(`shared-network a {
+	errtest.Must(t, os.WriteFile(path, []byte(`shared-network a {
   pool { range 192.0.2.16 192.0.2.31; range dynamic-bootp 198.51.100.7; }
   subnet 192.0.2.0 netmask 255.255.255.0 { range 192.0.2.35 192.0.2.32; }
   group { subnet 198.51.100.0 netmask 255.255.255.128 { } }
@@ -198,10 +199,10 @@ func TestIPv4Links(t *testing.T) {
 subnet 203.0.113.0 netmask 255.255.255.0 { range first last; }
 host h { fixed-address 192.0.2.16, 192.0.2.35, name; }`), 0o600))
 	c, err := readConfig(path)
-	must(t, err)
+	errtest.Must(t, err)
 	got := map[netip.Prefix]string{}
 	for _, l := range c.links {
-		must(t, l.Validate())
+		errtest.Must(t, l.Validate())
 		got[l.Prefixes[0]] = fmt.Sprint(l.Pools)
 	}
 	want := map[netip.Prefix]string{netip.MustParsePrefix("198.51.100.0/25"): "[198.51.100.7/32]", netip.MustParsePrefix("203.0.113.0/24"): "[]",

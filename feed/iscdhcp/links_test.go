@@ -7,15 +7,15 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 func TestReadConfig(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, text string) string {
 		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.WriteFile(path, []byte(text), 0o600))
 		return path
 	}
 	write("more.conf", "subnet6 2001:db8:3::/64 { pool6 { range6 2001:db8:3::1 2001:db8:3::2; } }\n")
@@ -65,9 +65,7 @@ group { subnet6 2001:db8:2::/48 { prefix6 2001:db8:8000:100:: 2001:db8:8000:5ff:
 // TestOnePlaceCostsOnlyItself: dhcpd -t takes each of these, started in the folder above the file.
 func TestOnePlaceCostsOnlyItself(t *testing.T) {
 	dir := t.TempDir()
-	if err := errors.Join(os.Mkdir(filepath.Join(dir, "etc"), 0o700), os.WriteFile(filepath.Join(dir, "site.conf"), []byte("subnet6 fd02::/64 { }"), 0o600)); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, errors.Join(os.Mkdir(filepath.Join(dir, "etc"), 0o700), os.WriteFile(filepath.Join(dir, "site.conf"), []byte("subnet6 fd02::/64 { }"), 0o600)))
 	for _, tc := range []struct {
 		text, want string
 		skipped    int
@@ -80,9 +78,7 @@ func TestOnePlaceCostsOnlyItself(t *testing.T) {
 		{`include "site.conf";`, "subnet fd02::/64 [fd02::/64] []", 0},
 	} {
 		path := filepath.Join(dir, "etc", "dhcpd6.conf")
-		if err := os.WriteFile(path, []byte(tc.text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.WriteFile(path, []byte(tc.text), 0o600))
 		c, err := readConfig(path)
 		if err != nil {
 			t.Errorf("%s: %v", tc.text, err)
@@ -101,9 +97,7 @@ func TestOnePlaceCostsOnlyItself(t *testing.T) {
 // TestNoticeOfTheCache: the example needs none. Without its threshold, a pool that dhcpd caches gets one if relays are recorded.
 func TestNoticeOfTheCache(t *testing.T) {
 	example, err := os.ReadFile("../../deploy/examples/iscdhcp/dhcpd6.conf")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	const off, commit = "\ndhcp-cache-threshold 0;", "on commit { set a = v6relay(1, option dhcp6.remote-id); }"
 	subnet := func(more string) string { return "subnet6 fd01::/64 { range6 fd01::/96; " + more + " }" }
 	for text, want := range map[string]bool{
@@ -117,13 +111,9 @@ func TestNoticeOfTheCache(t *testing.T) {
 	} {
 		dir := t.TempDir()
 		config, leases := filepath.Join(dir, "dhcpd6.conf"), filepath.Join(dir, "dhcpd6.leases")
-		if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.WriteFile(config, []byte(text), 0o600))
 		s, err := New(Config{Leases: leases, Config: config})
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		(&follower{source: s}).links()
 		if c := s.Condition(); c.Trouble != "" || strings.Contains(c.Notice, "dhcp-cache-threshold 0;") != want {
 			t.Errorf("%.200s: %+v", text, c)

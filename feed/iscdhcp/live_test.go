@@ -20,6 +20,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/feed/leasetest"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // patience ends what hangs.
@@ -45,14 +46,10 @@ func newDHCPD(t *testing.T, more string) *dhcpd {
 	d := &dhcpd{t: t, server: lab.Host("server"), relay: lab.Host("relay"), client: lab.Host("client")}
 	// dhcpd gives up its rights to a folder that is not its own: it must find its files there all the same.
 	recipe, err := os.ReadFile(filepath.FromSlash("../../deploy/examples/iscdhcp/dhcpd6.conf"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	d.config, d.leases = filepath.Join(lab.Dir(), "dhcpd6.conf"), filepath.Join(lab.Dir(), "dhcpd6.leases")
 	for name, text := range map[string]string{d.config: string(recipe) + more, d.leases: ""} {
-		if err := os.WriteFile(name, []byte(text), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.WriteFile(name, []byte(text), 0o644))
 	}
 	d.start()
 	return d
@@ -71,9 +68,7 @@ func (d *dhcpd) restart() {
 func (d *dhcpd) socket(h *netlab.Host, address string) net.PacketConn {
 	d.t.Helper()
 	c, err := h.ListenPacket("udp6", address)
-	if err != nil {
-		d.t.Fatal(err)
-	}
+	errtest.Must(d.t, err)
 	d.t.Cleanup(func() { _ = c.Close() })
 	return c
 }
@@ -119,9 +114,7 @@ func follow(t *testing.T, config Config) (*Source, *leasetest.Sink) {
 	t.Helper()
 	config.Report = func(e *RecordError) { t.Errorf("bad record: %v", e) }
 	s, err := New(config)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	sink := leasetest.NewSink(time.Time{})
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error)
@@ -179,13 +172,6 @@ func differences(want map[netip.Prefix]leasetest.DHCPDLease, seen leasetest.Seen
 	return errors.Join(all...)
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func TestDHCPDLive(t *testing.T) {
 	for _, format := range []string{"dhcp-cache-threshold 0;\n", "dhcp-cache-threshold 0; lease-id-format hex;\n"} {
 		t.Run("format "+format, func(t *testing.T) { testDHCPDLive(t, format) })
@@ -215,7 +201,7 @@ func testDHCPDLive(t *testing.T, more string) {
 			t.Fatalf("client %d: %v\n%s", i, err, d.process.Output())
 		}
 		replies[i] = m
-		must(t, sink.Await(ctx, fmt.Sprintf("lease of client %d", i), has(leasetest.Address(m))))
+		errtest.Must(t, sink.Await(ctx, fmt.Sprintf("lease of client %d", i), has(leasetest.Address(m))))
 	}
 	requireSame(ctx, t, d.leases, sink)
 	for i, c := range clients[1:] {
@@ -226,25 +212,25 @@ func testDHCPDLive(t *testing.T, more string) {
 	}
 
 	_, err := clients[2].Tell(ctx, dhcpv6.MessageTypeRelease, replies[2])
-	must(t, err)
-	must(t, sink.Await(ctx, "release", lacks(leasetest.Address(replies[2]))))
+	errtest.Must(t, err)
+	errtest.Must(t, sink.Await(ctx, "release", lacks(leasetest.Address(replies[2]))))
 	_, err = clients[3].Tell(ctx, dhcpv6.MessageTypeDecline, replies[3])
-	must(t, err)
-	must(t, sink.Await(ctx, "decline", lacks(leasetest.Address(replies[3]))))
+	errtest.Must(t, err)
+	errtest.Must(t, sink.Await(ctx, "decline", lacks(leasetest.Address(replies[3]))))
 	before := source.Totals().Records
 	_, err = clients[4].Tell(ctx, dhcpv6.MessageTypeRenew, replies[4])
-	must(t, err)
-	must(t, sink.Await(ctx, "renewal", func(leasetest.Seen) bool { return source.Totals().Records > before+1 }))
+	errtest.Must(t, err)
+	errtest.Must(t, sink.Await(ctx, "renewal", func(leasetest.Seen) bool { return source.Totals().Records > before+1 }))
 	requireSame(ctx, t, d.leases, sink)
 
 	d.restart() // rewrites the file
-	must(t, sink.Await(ctx, "statement of the new file", func(s leasetest.Seen) bool { return s.Resyncs >= 2 && source.Totals().Rewrites > 0 }))
+	errtest.Must(t, sink.Await(ctx, "statement of the new file", func(s leasetest.Seen) bool { return s.Resyncs >= 2 && source.Totals().Rewrites > 0 }))
 	m, err := clients[5].Tell(ctx, dhcpv6.MessageTypeRebind, replies[5])
-	must(t, err)
+	errtest.Must(t, err)
 	replies[2], err = clients[2].Lease(ctx)
-	must(t, err)
-	must(t, sink.Await(ctx, "lease after the restart", has(leasetest.Address(replies[2]))))
-	must(t, sink.Await(ctx, "rebound", has(leasetest.Address(m))))
+	errtest.Must(t, err)
+	errtest.Must(t, sink.Await(ctx, "lease after the restart", has(leasetest.Address(replies[2]))))
+	errtest.Must(t, sink.Await(ctx, "rebound", has(leasetest.Address(m))))
 	requireSame(ctx, t, d.leases, sink)
 	requireRelays(t, clients[5], sink.Seen().Leases[netip.PrefixFrom(leasetest.Address(m), 128)])
 	var labels []string
@@ -258,9 +244,9 @@ func testDHCPDLive(t *testing.T, more string) {
 
 	d.process.Stop(patience) // and its lease file is lost: what its clients have they have still
 	had := sink.Seen()
-	must(t, os.WriteFile(d.leases, nil, 0o644)) // without a file dhcpd does not start
+	errtest.Must(t, os.WriteFile(d.leases, nil, 0o644)) // without a file dhcpd does not start
 	d.start()
-	must(t, sink.Await(ctx, "statement of a dhcpd without leases", func(s leasetest.Seen) bool { return s.Begun.Memory != had.Begun.Memory && s.Resyncs > had.Resyncs }))
+	errtest.Must(t, sink.Await(ctx, "statement of a dhcpd without leases", func(s leasetest.Seen) bool { return s.Begun.Memory != had.Begun.Memory && s.Resyncs > had.Resyncs }))
 	if now := sink.Seen(); len(now.Leases) != len(had.Leases) || len(now.Ends) != len(had.Ends) {
 		t.Errorf("%d leases, there were %d; ends %v", len(now.Leases), len(had.Leases), now.Ends[len(had.Ends):])
 	}
@@ -276,8 +262,8 @@ func TestReplacedLeaseFileLive(t *testing.T) {
 	lease := func(client int) {
 		t.Helper()
 		m, err := d.relayed(socket, client, false).Lease(ctx)
-		must(t, err)
-		must(t, sink.Await(ctx, fmt.Sprintf("lease of client %d", client), func(s leasetest.Seen) bool {
+		errtest.Must(t, err)
+		errtest.Must(t, sink.Await(ctx, fmt.Sprintf("lease of client %d", client), func(s leasetest.Seen) bool {
 			_, ok := s.Leases[netip.PrefixFrom(leasetest.Address(m), 128)]
 			return ok
 		}))
@@ -285,19 +271,19 @@ func TestReplacedLeaseFileLive(t *testing.T) {
 	lease(1)
 	before := source.Totals().Rewrites
 	text, err := os.ReadFile(d.leases)
-	must(t, err)
-	must(t, errors.Join(os.WriteFile(d.leases+"-edited", text, 0o644), os.Rename(d.leases+"-edited", d.leases)))
-	must(t, sink.Await(ctx, "statement of the edited file", func(leasetest.Seen) bool { return source.Totals().Rewrites > before }))
+	errtest.Must(t, err)
+	errtest.Must(t, errors.Join(os.WriteFile(d.leases+"-edited", text, 0o644), os.Rename(d.leases+"-edited", d.leases)))
+	errtest.Must(t, sink.Await(ctx, "statement of the edited file", func(leasetest.Seen) bool { return source.Totals().Rewrites > before }))
 	lease(2)
 	if source.Condition().Notice == "" {
 		t.Error("nobody is told that dhcpd writes elsewhere")
 	}
 	before = source.Totals().Rewrites
 	d.restart()
-	must(t, sink.Await(ctx, "statement of dhcpd's new file", func(leasetest.Seen) bool { return source.Totals().Rewrites > before }))
+	errtest.Must(t, sink.Await(ctx, "statement of dhcpd's new file", func(leasetest.Seen) bool { return source.Totals().Rewrites > before }))
 	lease(3)
 	// dhcpd has read the edited file, and gives the second client's prefix to the third one. The cluster knows the second client's address still.
-	must(t, sink.Await(ctx, "three addresses and two prefixes", func(s leasetest.Seen) bool { return len(s.Leases) == 5 }))
+	errtest.Must(t, sink.Await(ctx, "three addresses and two prefixes", func(s leasetest.Seen) bool { return len(s.Leases) == 5 }))
 	if ends, notice := sink.Seen().Ends, source.Condition().Notice; len(ends) > 0 || notice != "" {
 		t.Errorf("ends %v; notice %q", ends, notice)
 	}

@@ -13,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -49,9 +50,7 @@ func readAll(whole bool, pieces ...string) (leases []lease, problems []string) {
 
 func sample(t testing.TB, name string) string {
 	text, err := os.ReadFile("testdata/" + name)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return string(text)
 }
 
@@ -235,9 +234,7 @@ func FuzzConfig(f *testing.F) {
 			t.Skip()
 		}
 		path := t.TempDir() + "/dhcpd6.conf"
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.WriteFile(path, []byte(text), 0o600))
 		links, err := ReadConfig(path)
 		if err != nil {
 			var e *RecordError

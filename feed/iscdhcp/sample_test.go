@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/feed/doorbell"
 	"github.com/leasehold/leasehold/feed/leasetest"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // sampleVariables are those of testdata/dhcpd6.conf.
@@ -61,9 +62,7 @@ func run(t *testing.T, config Config, now time.Time) *runner {
 	r := &runner{t: t, sink: leasetest.NewSink(now), bell: newQuiet()}
 	config.Report = func(e *RecordError) { r.bad = append(r.bad, e.Error()) }
 	s, err := New(config)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	s.newBell = func() bell { return r.bell }
 	r.source = s
 	ctx, cancel := context.WithCancel(context.Background())
@@ -86,16 +85,12 @@ func TestSamples(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			file := filepath.Join("testdata", name)
 			text, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			now := time.Date(2026, 11, 23, 9, 21, 25, 0, time.UTC) // when some had ended
 			r := run(t, Config{Leases: file, Config: "testdata/dhcpd6.conf", Variables: sampleVariables}, now)
 			seen := r.sink.Seen()
 			want, err := leasetest.ReadDHCPD(string(text), now)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			if len(seen.Leases) != len(want) || len(want) < 10 || len(r.bad) > 0 || len(seen.Links) != 5 {
 				t.Errorf("%d leases, want %d; %d links; bad: %v", len(seen.Leases), len(want), len(seen.Links), r.bad)
 			}
@@ -133,9 +128,7 @@ func requireSampleRelays(t *testing.T, g leasetest.Lease, w leasetest.DHCPDLease
 		var octets strings.Builder
 		for part := range strings.SplitSeq(w.Set[name], ":") {
 			b, err := hex.DecodeString(strings.Repeat("0", len(part)%2) + part)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			octets.Write(b)
 		}
 		if options[code] != octets.String() {

@@ -12,18 +12,19 @@ import (
 	"google.golang.org/protobuf/testing/protocmp"
 
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // savedAgain runs a test for each way in which a sample of testdata may be saved.
 func savedAgain(t *testing.T, sample string, test func(t *testing.T, path string)) {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("testdata", sample))
-	must(t, err)
+	errtest.Must(t, err)
 	for name, saved := range leasetest.SavedAgain(string(text)) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			path := filepath.Join(t.TempDir(), sample)
-			must(t, os.WriteFile(path, []byte(saved), 0o600))
+			errtest.Must(t, os.WriteFile(path, []byte(saved), 0o600))
 			test(t, path)
 		})
 	}
@@ -35,12 +36,12 @@ func TestLeaseFileSavedAgain(t *testing.T) {
 	state := func(t *testing.T, path string) map[string]leasetest.Lease {
 		t.Helper()
 		source, err := New(Config{Leases: path, Variables: sampleVariables, Report: func(e *RecordError) { t.Error(e) }})
-		must(t, err)
+		errtest.Must(t, err)
 		sink := leasetest.NewSink(now)
 		f := &follower{source: source, sink: sink}
-		must(t, f.look(t.Context()))
-		must(t, f.look(t.Context()))
-		must(t, f.close())
+		errtest.Must(t, f.look(t.Context()))
+		errtest.Must(t, f.look(t.Context()))
+		errtest.Must(t, f.close())
 		if resyncs := sink.Seen().Resyncs; resyncs != 1 {
 			t.Errorf("%d full statements of a file that did not change", resyncs)
 		}
@@ -71,7 +72,7 @@ func TestLeaseFilesOfAllReleases(t *testing.T) {
 		"any, without the last line end": head + strings.TrimSpace(lease),
 	} {
 		path := filepath.Join(t.TempDir(), "dhcpd6.leases")
-		must(t, os.WriteFile(path, []byte(text), 0o600))
+		errtest.Must(t, os.WriteFile(path, []byte(text), 0o600))
 		r := run(t, Config{Leases: path}, followNow)
 		seen := r.sink.Seen()
 		if len(seen.Leases) != 1 || len(r.bad) > 0 {
@@ -88,7 +89,7 @@ func TestLeaseFilesOfAllReleases(t *testing.T) {
 // TestConfigurationSavedAgain: the same is true of dhcpd's configuration.
 func TestConfigurationSavedAgain(t *testing.T) {
 	want, err := ReadConfig("testdata/dhcpd6.conf")
-	if must(t, err); len(want) != 5 {
+	if errtest.Must(t, err); len(want) != 5 {
 		t.Fatalf("%d links", len(want))
 	}
 	savedAgain(t, "dhcpd6.conf", func(t *testing.T, path string) {

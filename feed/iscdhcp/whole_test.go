@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/doorbell"
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 const ofIPv4 = "lease 192.0.2.10 {\n  ends never;\n  binding state active;\n}\n"
@@ -40,13 +41,13 @@ func TestAFileThatIsNotWholeRemovesNothing(t *testing.T) {
 			t.Parallel()
 			file := filepath.Join(t.TempDir(), "dhcpd6.leases")
 			source, err := New(Config{Leases: file, Report: func(*RecordError) {}})
-			must(t, err)
+			errtest.Must(t, err)
 			source.claim(ipv6)
 			sink := leasetest.NewSink(followNow)
 			f := &follower{source: source, sink: sink}
 			put := func(text string, leases int) {
 				t.Helper()
-				must(t, os.WriteFile(file, []byte(text), 0o600))
+				errtest.Must(t, os.WriteFile(file, []byte(text), 0o600))
 				f.tell(f.look(t.Context()))
 				if got := sink.Seen(); len(got.Leases) != leases || len(got.Ends) != 0 {
 					t.Errorf("%d leases, want %d; ends %v", len(got.Leases), leases, got.Ends)
@@ -68,13 +69,13 @@ func TestAFileThatIsNotWholeRemovesNothing(t *testing.T) {
 			put(whole, 2)
 			refused(2)
 			put(whole, 2)
-			must(t, os.Remove(file))
+			errtest.Must(t, os.Remove(file))
 			refused(2)
 			put(whole+na('c', "c", "active", 2), 3)
 			if c := source.Condition(); c.Trouble != "" {
 				t.Errorf("trouble that is over: %s", c.Trouble)
 			}
-			must(t, f.close())
+			errtest.Must(t, f.close())
 		})
 	}
 }
@@ -100,23 +101,23 @@ func TestMemory(t *testing.T) {
 	expect("stated again", doorbell.Rung, true, 3)
 	appendTo(t, file, na('c', "c", "released", 3))
 	expect("released", doorbell.Changed, true, 2)
-	must(t, os.WriteFile(file, []byte(head+two+three+one+na('d', "d", "active", 3)), 0o600))
+	errtest.Must(t, os.WriteFile(file, []byte(head+two+three+one+na('d', "d", "active", 3)), 0o600))
 	expect("a longer copy in place", doorbell.Changed, false, 4)
-	must(t, os.WriteFile(file, []byte(head+two+one+na('d', "d", "active", 3)), 0o600))
+	errtest.Must(t, os.WriteFile(file, []byte(head+two+one+na('d', "d", "active", 3)), 0o600))
 	expect("a lease taken out", doorbell.Changed, true, 3)
-	must(t, os.WriteFile(file, []byte(head+na('d', "d", "active", 3)+one), 0o600))
+	errtest.Must(t, os.WriteFile(file, []byte(head+na('d', "d", "active", 3)+one), 0o600))
 	expect("another taken out, and the rest written in another order", doorbell.Changed, true, 2)
 	appendTo(t, file, two+three)
 	expect("appended", doorbell.Changed, true, 4)
-	must(t, os.WriteFile(file, []byte(head+na('d', "d", "active", 3)+one), 0o600))
+	errtest.Must(t, os.WriteFile(file, []byte(head+na('d', "d", "active", 3)+one), 0o600))
 	expect("cut short between two leases", doorbell.Changed, false, 4)
-	must(t, os.WriteFile(file, []byte(head+three+one), 0o600))
+	errtest.Must(t, os.WriteFile(file, []byte(head+three+one), 0o600))
 	expect("without the newest lease", doorbell.Changed, false, 4)
-	must(t, os.WriteFile(file, []byte(head+strings.Replace(two, "7200", "often", 1)+three+one), 0o600))
+	errtest.Must(t, os.WriteFile(file, []byte(head+strings.Replace(two, "7200", "often", 1)+three+one), 0o600))
 	expect("with a damaged lease", doorbell.Changed, false, 4)
 	for what, text := range map[string]string{"dhcpd forgot the leases of a pool": head + one, "begun without leases": strings.Replace(head, "{", "|", 1)} {
 		appendTo(t, file+".new", text)
-		must(t, os.Rename(file+".new", file))
+		errtest.Must(t, os.Rename(file+".new", file))
 		expect(what, doorbell.Changed, false, 4)
 	}
 }
@@ -126,7 +127,7 @@ func TestALongCopyInPlace(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "dhcpd6.leases")
 	synctest.Test(t, func(t *testing.T) {
 		source, err := New(Config{Leases: file})
-		must(t, err)
+		errtest.Must(t, err)
 		f := &follower{source: source, sink: leasetest.NewSink(followNow)}
 		appendTo(t, file, head+na('a', "a", "active", 1))
 		looked := make(chan error)
@@ -137,7 +138,7 @@ func TestALongCopyInPlace(t *testing.T) {
 			t.Errorf("half a copy: %v", err)
 		}
 		appendTo(t, file, na('b', "b", "active", 1)[50:])
-		must(t, errors.Join(f.look(t.Context()), f.close()))
+		errtest.Must(t, errors.Join(f.look(t.Context()), f.close()))
 		if seen := f.sink.(*leasetest.Sink).Seen(); seen.Resyncs != 1 || len(seen.Leases) != 2 {
 			t.Errorf("%v", seen.Steps)
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/errtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -61,9 +62,7 @@ func TestOneFamilyInOneInput(t *testing.T) {
 {"change":"end","address":"192.0.2.11","mac":"02005e005302","reason":"released"}`)})
 	defer s.Close()
 	sink := leasetest.NewSink(time.Time{})
-	if err := s.Run(t.Context(), sink); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, s.Run(t.Context(), sink))
 	seen := sink.Seen()
 	if l := seen.Leases[netip.MustParsePrefix("192.0.2.10/32")]; len(seen.Leases) != 1 || l.V4.GetAgeMs() < 30_000 || l.V4.GetStamp() == 0 || seen.Resyncs != 0 {
 		t.Errorf("%+v", seen)

@@ -12,15 +12,14 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"google.golang.org/protobuf/testing/protocmp"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
 func octets(t testing.TB, s string) []byte {
 	t.Helper()
 	b, err := hex.DecodeString(strings.ReplaceAll(s, " ", ""))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return b
 }
 
@@ -86,9 +85,7 @@ func TestParse(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			got, err := parse([]byte(tc.line))
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			got.prefix = tc.want.prefix // see TestPrefixesOfOneNetwork
 			if diff := cmp.Diff(tc.want, got, cmp.AllowUnexported(line{}, timestamp{}), cmpopts.EquateComparable(netip.Prefix{}), protocmp.Transform()); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestLeaseOfANetwork: the cluster gets the lease that was renewed last, in whatever order the lines come, and when that ends, the one before.
@@ -51,9 +53,7 @@ func TestNewerLeaseRunsOut(t *testing.T) {
 			<-time.After(time.Minute)
 			fmt.Fprint(script, leaseLine(1, ""))
 		}()
-		if err := s.Run(t.Context(), b); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, s.Run(t.Context(), b))
 		wantSaid(t, b.said, "lease 2001:db8:1:: age 9000 stamp 946684791", "lease 2001:db8:1:: age 0 stamp 946684800", "lease 2001:db8:1:: age 69000 stamp 946684791",
 			"lease 2001:db8::1 age 0 stamp 946684860")
 	})
@@ -88,9 +88,7 @@ func TestSessionLostWhileALeaseTakesAnothersPlace(t *testing.T) {
 			if err := s.Run(t.Context(), first); !errors.Is(err, errSessionLost) {
 				t.Fatal(err)
 			}
-			if err := s.Run(t.Context(), second); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, s.Run(t.Context(), second))
 			if !slices.Equal(second.said, tc.want) || acked < 3 {
 				t.Errorf("%s: stated in the next session\n%s\nwant\n%s\nacknowledged %d", name, strings.Join(second.said, "\n"), strings.Join(tc.want, "\n"), acked)
 			}

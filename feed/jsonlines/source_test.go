@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/leasehold/leasehold/feed/internal/loglimit"
+	"github.com/leasehold/leasehold/internal/errtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -246,9 +247,7 @@ func TestUnacknowledgedLinesAreStatedAgain(t *testing.T) {
 		synctest.Wait()
 		write(leaseLine(3, ""))
 		out.Close()
-		if err := <-ended; err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, <-ended)
 		wantSaid(t, second.said, fmt.Sprintf("lease 2001:db8::2 age 3000 stamp %d", stamp), fmt.Sprintf("lease 2001:db8::3 age 0 stamp %d", stamp+3))
 		s.Close()
 	})
@@ -352,9 +351,7 @@ func FuzzInput(f *testing.F) {
 // TestChangesAreNotShared wants what was parsed to be of no other line.
 func TestChangesAreNotShared(t *testing.T) {
 	a, err := parse([]byte(full))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	b, err := parse([]byte(full))
 	if err != nil || !proto.Equal(a.change, b.change) || a.change == b.change {
 		t.Errorf("two parses of one line: %v", err)

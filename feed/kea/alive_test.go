@@ -22,6 +22,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -29,9 +30,7 @@ import (
 func running(t *testing.T, config ServerConfig) (*Server, *leasetest.Sink) {
 	t.Helper()
 	s, err := NewServer(config)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	sink, done := leasetest.NewSink(time.Time{}), make(chan struct{})
 	go func() { defer close(done); _ = s.Run(t.Context(), sink) }() // its error is the end of the context
 	t.Cleanup(func() { <-done })
@@ -56,9 +55,7 @@ func TestEvidenceFindsKeasFile(t *testing.T) {
 		t.Errorf("the right file: %s", trouble)
 	}
 	f, err := os.OpenFile(copied, os.O_APPEND|os.O_WRONLY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if _, err := f.WriteString(strings.TrimPrefix(leaseLines(now, 2), leaseHeader)); err != nil || f.Close() != nil {
 		t.Fatal(err)
 	}
@@ -76,9 +73,7 @@ func TestDefaultFileIsEvidence(t *testing.T) {
 	}
 	putFile(t, usual, leaseHeader)
 	for age, orphan := range map[time.Duration]bool{time.Hour: false, -time.Hour: true} {
-		if err := os.Chtimes(usual, time.Time{}, time.Now().Add(-age)); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.Chtimes(usual, time.Time{}, time.Now().Add(-age)))
 		if err := d.Follows(moved); errors.Is(err, ErrOrphan) != orphan {
 			t.Errorf("the default file is %v old: %v", age, err)
 		}
@@ -140,9 +135,7 @@ func TestLeaseOfANewSubnet(t *testing.T) {
 	until(t, "the first comparison", func() bool { return sink.Seen().Resyncs > 0 })
 	k.subnets.Store(2)
 	f, err := os.OpenFile(path, os.O_APPEND|os.O_WRONLY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer f.Close()
 	give := func(subnet, host int) {
 		t.Helper()
@@ -181,14 +174,10 @@ func TestPushesThatDoNotCome(t *testing.T) {
 	for _, hooks := range []string{off, strings.Replace(off, "false", "true", 1)} {
 		k, asked := newChangingKea(t, false, hooks)
 		listener, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		defer listener.Close()
 		s, err := NewServer(ServerConfig{Control: asked, Push: listener, Resync: time.Hour})
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		s.readers = s.newReaders()
 		reader := s.readers[0].way.(*pages.PageReader)
 		for i, step := range []struct {
@@ -201,9 +190,7 @@ func TestPushesThatDoNotCome(t *testing.T) {
 			{func() { k.granted.Add(1); s.counter.add(func(t *ServerTotals) { t.Pushed++ }) }, false},
 		} {
 			step.happens()
-			if err := reader.Statement(t.Context(), "a test", func(context.Context, record.Chunk) error { return nil }); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, reader.Statement(t.Context(), "a test", func(context.Context, record.Chunk) error { return nil }))
 			c := s.Condition()
 			if strings.Contains(c.Trouble, `"send-lease-updates": false`) != (hooks == off) || strings.Contains(c.Notice, "no push has come") != (step.silent && hooks != off) ||
 				(reader.Interval() == time.Minute) != (step.silent || hooks == off) {

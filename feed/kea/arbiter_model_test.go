@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -125,9 +126,7 @@ func newModelRun(t *rapid.T, conns int, followed, asking bool) *modelRun {
 }
 
 func (m *modelRun) must(err error) {
-	if err != nil {
-		m.t.Fatal(err)
-	}
+	errtest.Must(m.t, err)
 }
 
 // step does one thing.

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
@@ -15,9 +16,7 @@ import (
 // BenchmarkParse parses the lines of the sample of Kea 3.3, all its relay data included.
 func BenchmarkParse(b *testing.B) {
 	text, err := os.ReadFile("testdata/kea-3.3/kea-leases6.csv")
-	if err != nil {
-		b.Fatal(err)
-	}
+	errtest.Must(b, err)
 	rows := bytes.Split(bytes.TrimSpace(text), []byte{'\n'})
 	var p record.Parser
 	if p.Columns, err = record.ParseHeader(rows[0]); err != nil {
@@ -27,9 +26,7 @@ func BenchmarkParse(b *testing.B) {
 	b.SetBytes(int64(len(text) / len(rows)))
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
-		if err := p.Parse(rows[i%len(rows)]); err != nil {
-			b.Fatal(err)
-		}
+		errtest.Must(b, p.Parse(rows[i%len(rows)]))
 	}
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "rows/s")
 }
@@ -59,12 +56,8 @@ func BenchmarkMemfile(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		m, err := NewMemfile(Config{Files: []string{path}})
-		if err != nil {
-			b.Fatal(err)
-		}
-		if err := m.Run(b.Context(), nowhere{time.Unix(0, 0)}); err != nil {
-			b.Fatal(err)
-		}
+		errtest.Must(b, err)
+		errtest.Must(b, m.Run(b.Context(), nowhere{time.Unix(0, 0)}))
 		if got := m.Totals().Leases; got != leases {
 			b.Fatalf("%d leases, want %d", got, leases)
 		}
@@ -76,17 +69,13 @@ func BenchmarkMemfile(b *testing.B) {
 func writeLarge(b *testing.B, leases, writes int) string {
 	b.Helper()
 	file, err := os.Create(b.TempDir() + "/kea-leases6.csv")
-	if err != nil {
-		b.Fatal(err)
-	}
+	errtest.Must(b, err)
 	out := newRowWriter(file)
 	for range writes {
 		for i := range leases {
 			out.write(i)
 		}
 	}
-	if err := out.close(); err != nil {
-		b.Fatal(err)
-	}
+	errtest.Must(b, out.close())
 	return file.Name()
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/keaconfig"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -82,14 +83,10 @@ func TestConfigAsPeopleWriteIt(t *testing.T) {
 		"more.json": `<?include"none.json"?> { "id": 30, "subnet": "2001:db8:3::/64", "relay": { "ip-addresses": [ "2001:db8:3::1", "2001:db8:3::1" ] } }, // and a comma` + "\n",
 		"none.json": "// nothing\n",
 	} {
-		if err := os.WriteFile(filepath.Join(folder, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.WriteFile(filepath.Join(folder, name), []byte(text), 0o600))
 	}
 	links, warnings, err := keaconfig.ReadConfig(filepath.Join(folder, "kea.conf"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	want := []string{
 		`shared-network net "one" [20 10] 2001:db8:1::/64 2001:db8:2::/64 @2001:db8:2::1 @2001:db8:9::1 >2001:db8:f000::/40`,
 		"subnet 30 [30] 2001:db8:3::/64 @2001:db8:3::1",
@@ -194,9 +191,7 @@ func TestPlaceInAnIncludedFile(t *testing.T) {
 		"b.conf":   "{ \"Dhcp6\": { \"subnet6\": [\n<?include \"b.json\"?> ] } }",
 		"b.json":   "\n\n  { \"id\": 1, \"subnet\": \"x\" }",
 	} {
-		if err := os.WriteFile(filepath.Join(folder, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.WriteFile(filepath.Join(folder, name), []byte(text), 0o600))
 	}
 	for config, want := range map[string]keaconfig.Place{
 		"kea.conf": {File: filepath.Join(folder, "kea.conf"), Line: 2, Column: 44},

@@ -7,15 +7,15 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestWhatKeaTakesIsRead: kea-dhcp6 -t takes each of these, started in the folder above the file. A part that cannot be a link costs only itself.
 func TestWhatKeaTakesIsRead(t *testing.T) {
 	t.Parallel()
 	kea, dir := keaBinary(t, "kea-dhcp6"), t.TempDir()
-	if err := os.Mkdir(filepath.Join(dir, "etc"), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.Mkdir(filepath.Join(dir, "etc"), 0o700))
 	const one, two = `{"id": 1, "subnet": "fd01::/64"}`, `{"id": 2, "subnet": "fd02::/64"}`
 	putFile(t, filepath.Join(dir, "empty.json"), "// no subnets\n")
 	putFile(t, filepath.Join(dir, "two.json"), two)

@@ -24,6 +24,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/feed/leasetest"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // recordedCommand is a command as it comes over HTTP.
@@ -37,18 +38,14 @@ type recordedCommand struct {
 func recordedKea(t *testing.T, folder string) http.Handler {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(folder, "lease6-get-page.jsonl"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	pages := map[string]json.RawMessage{}
 	for line := range bytes.Lines(text) {
 		var p struct {
 			Request  recordedCommand
 			Response json.RawMessage
 		}
-		if err := json.Unmarshal(line, &p); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, json.Unmarshal(line, &p))
 		pages[fmt.Sprint(p.Request.Arguments["from"])] = p.Response
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -80,9 +77,7 @@ func TestWalkOfRecordedPages(t *testing.T) {
 		want := map[string]string{}
 		for _, text := range pageObjects(t, filepath.Join(s.folder, "lease6-get-page.jsonl")) {
 			var l pageLease
-			if err := json.Unmarshal(text, &l); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, json.Unmarshal(text, &l))
 			want[l.Address] = l.summary()
 		}
 		got := b.complete(t, 1)
@@ -186,9 +181,7 @@ func FuzzReply(f *testing.F) {
 func TestPageWithBadLeases(t *testing.T) {
 	var p control.Page
 	text := `{"count":3,"leases":[` + leaseText + `,{"ip-address":"2001:db8::7","iaid":-1},` + strings.Replace(leaseText, "a100", "a101", 1) + `]}`
-	if err := p.Read([]byte(text), "lease6-get-page from start"); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, p.Read([]byte(text), "lease6-get-page from start"))
 	if len(p.Rows) != 2 || len(p.Bad) != 1 || p.Cursor != "2001:db8:a101::" {
 		t.Fatalf("%d rows, bad %v, cursor %q", len(p.Rows), p.Bad, p.Cursor)
 	}
@@ -243,17 +236,13 @@ func TestControlOverHTTPEnds(t *testing.T) {
 func TestControlOverUnixEnds(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "s")
 	hung, err := net.Listen("unix", path+"h") // nobody accepts, and nobody answers
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer hung.Close()
 	if _, err := newTestControl(t, control.ControlConfig{URL: "unix:" + path + "h", Timeout: 50 * time.Millisecond}).Version(t.Context()); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("hung: %v", err)
 	}
 	listener, err := net.Listen("unix", path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer listener.Close()
 	answers := make(chan string, 1)
 	go func() {
@@ -288,9 +277,7 @@ func TestControlOverUnixEnds(t *testing.T) {
 // TestControlMeetsAClosingConnection: Kea closes a connection that was idle at the moment at which the next command is sent on it.
 func TestControlMeetsAClosingConnection(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	var connections, requests atomic.Int32
 	done := make(chan struct{})
 	go func() {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
@@ -63,9 +64,7 @@ func (k *keaProcess) pem(name string, p authority.Pair) (certificate, key string
 	k.t.Helper()
 	certificate, key = filepath.Join(k.dir, name+".crt"), filepath.Join(k.dir, name+".key")
 	for path, text := range map[string][]byte{certificate: p.Certificate, key: p.Key} {
-		if err := os.WriteFile(path, text, 0o600); err != nil {
-			k.t.Fatal(err)
-		}
+		errtest.Must(k.t, os.WriteFile(path, text, 0o600))
 	}
 	return certificate, key
 }
@@ -73,18 +72,14 @@ func (k *keaProcess) pem(name string, p authority.Pair) (certificate, key string
 func newAuthority(t *testing.T, name string) (*authority.Authority, authority.Pair) {
 	t.Helper()
 	a, p, err := authority.New(name, time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return a, p
 }
 
 func issue(t *testing.T, a *authority.Authority, o authority.Order) authority.Pair {
 	t.Helper()
 	p, err := a.Issue(o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return p
 }
 
@@ -98,9 +93,7 @@ func TestControlAgent(t *testing.T) {
 		"type": "basic", "realm": "kea", "clients": []any{map[string]any{"user": "leasehold", "password": "correct horse"}},
 	}})
 	password := filepath.Join(k.dir, "password")
-	if err := os.WriteFile(password, []byte("correct horse\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.WriteFile(password, []byte("correct horse\n"), 0o600))
 	asked := newTestControl(t, control.ControlConfig{URL: "http://" + at, User: "leasehold", PasswordFile: password})
 	b := &book{}
 	_, _ = follow(t, pages.PageReaderConfig{Control: asked, Page: 100}, b)
@@ -117,15 +110,11 @@ func TestControlAgent(t *testing.T) {
 		t.Errorf("no password: %v", err)
 	}
 	// The password is read for each command.
-	if err := os.WriteFile(password, []byte("old"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.WriteFile(password, []byte("old"), 0o600))
 	if _, err := asked.Version(t.Context()); !errors.Is(err, control.ErrUnauthorized) {
 		t.Errorf("changed password: %v", err)
 	}
-	if err := os.Remove(password); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.Remove(password))
 	if _, err := asked.Version(t.Context()); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("no password file: %v", err)
 	}
@@ -193,9 +182,7 @@ func TestTLSFilesAreReadAgain(t *testing.T) {
 	i := &control.TLSFiles{Config: newTestControl(t, control.ControlConfig{URL: "https://192.0.2.1/", CA: ca, Certificate: certificate, Key: key}).Config}
 	load := func() *tls.Config {
 		c, err := i.Load("192.0.2.1")
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		return c
 	}
 	first := load()
@@ -207,9 +194,7 @@ func TestTLSFilesAreReadAgain(t *testing.T) {
 	if string(first.Certificates[0].Certificate[0]) == string(second.Certificates[0].Certificate[0]) {
 		t.Error("the renewed certificate is not used")
 	}
-	if err := os.Truncate(certificate, 10); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.Truncate(certificate, 10))
 	if third := load(); string(third.Certificates[0].Certificate[0]) != string(second.Certificates[0].Certificate[0]) {
 		t.Error("half a file is not passed over")
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/keaconfig"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestLinksOfConfigGetEqualThoseOfTheFile: a real Kea tells the configuration that it has read.
@@ -40,9 +41,7 @@ func TestLinksOfConfigGetEqualThoseOfTheFile(t *testing.T) {
 "server-id": { "type": "EN", "enterprise-id": 32473, "identifier": "0A0B0C", "persist": false },`
 	path := filepath.Join(k.dir, "kea-dhcp6.conf")
 	for name, content := range map[string]string{filepath.Join(k.dir, "global.json"): global, path: text} {
-		if err := os.WriteFile(name, []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.WriteFile(name, []byte(content), 0o600))
 	}
 	k.start()
 	want, warnings, err := keaconfig.ReadConfig(path)
@@ -61,9 +60,7 @@ func TestLinksOfConfigGetEqualThoseOfTheFile(t *testing.T) {
 func linksOf(t *testing.T, c *control.Control) ([]binding.Link, []keaconfig.Warning, error) {
 	t.Helper()
 	text, err := c.Configuration(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return keaconfig.ReadLinks(text)
 }
 

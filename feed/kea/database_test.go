@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/keaconfig"
 	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 func TestDatabase(t *testing.T) {
@@ -44,9 +45,7 @@ func TestOrphanedFile(t *testing.T) {
 			"2001:db8::1,00:01,4294967295,6090391629,1,4294967295,0,1,128,0,0,,,0,,,\n",
 		config: `{"Dhcp6": {"lease-database": {"type": "postgresql"}}}`,
 	} {
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.WriteFile(path, []byte(text), 0o600))
 	}
 	for _, path := range []string{leases, filepath.Join(dir, "none")} { // where there is none, too, people are told what Kea does
 		w := &fileReader{follower: leasefile.NewFollower(leasefile.FollowConfig{Path: path, Logger: slog.New(slog.DiscardHandler)}),

@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestStatementMemoryWithADatabase: a statement of a Kea with a database has no memory, so that a missing lease ends only if one is there that is as new. It
@@ -47,9 +48,7 @@ func TestStatementMemoryWithADatabase(t *testing.T) {
 	for range 2 { // sessions
 		pid, counted = 1, 1
 		s, err := NewServer(ServerConfig{Control: newTestControl(t, control.ControlConfig{URL: kea.URL})})
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		s.arbiter = newArbiter(false, true)
 		w, p := s.newReaders()[0], newPump(s, sink)
 		s.readers = append(s.readers, w)
@@ -69,9 +68,7 @@ func TestStatementMemoryWithADatabase(t *testing.T) {
 			{func() {}, true},
 		} {
 			step.happens()
-			if err := w.way.(*pages.PageReader).Statement(t.Context(), "a test", func(ctx context.Context, c record.Chunk) error { return p.chunk(ctx, w, c) }); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, w.way.(*pages.PageReader).Statement(t.Context(), "a test", func(ctx context.Context, c record.Chunk) error { return p.chunk(ctx, w, c) }))
 			memory := sink.Seen().Begun.Memory
 			if (memory == 0) != step.none || memory != 0 && seen[memory] {
 				t.Errorf("statement %d: memory %d, want none: %v", i+1, memory, step.none)
@@ -106,9 +103,7 @@ func TestLeasesLostInAFailover(t *testing.T) {
 	if len(h.pump.lookup.waiting) != 1 {
 		t.Fatal("Kea is not asked for a lease that came late")
 	}
-	if err := h.pump.answered(t.Context(), lookupResult{lookupRequest: h.pump.lookup.waiting[0], asked: h.tick()}); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, h.pump.answered(t.Context(), lookupResult{lookupRequest: h.pump.lookup.waiting[0], asked: h.tick()}))
 	if ends := sink.Seen().Ends; len(ends) != 0 {
 		t.Errorf("ends %v", ends)
 	}
@@ -162,9 +157,7 @@ func TestFailoverWhileLeasesAreListed(t *testing.T) {
 	}))
 	defer kea.Close()
 	s, err := NewServer(ServerConfig{Control: newTestControl(t, control.ControlConfig{URL: kea.URL}), Page: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	var got []string
 	err = s.newReaders()[0].way.(*pages.PageReader).Statement(t.Context(), "a test", func(_ context.Context, c record.Chunk) error {
 		switch {

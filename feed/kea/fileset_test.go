@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -23,9 +24,7 @@ func setContents(t *testing.T, files []leasefile.LeaseFile) map[netip.Addr]entry
 	leases := map[netip.Addr]entry{}
 	for _, f := range files {
 		text, err := io.ReadAll(io.NewSectionReader(f, 0, math.MaxInt64))
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		for i, line := range strings.SplitAfter(string(text), "\n") {
 			if i == 0 || line == "" {
 				continue
@@ -79,9 +78,7 @@ func openBetweenSteps(t *testing.T, root string) {
 						return 0
 					})
 					for _, suffix := range []string{"", ".1", ".2", ".completed"} {
-						if err := removeIfThere(k.path + suffix); err != nil {
-							t.Fatal(err)
-						}
+						errtest.Must(t, removeIfThere(k.path+suffix))
 					}
 					if t.Failed() {
 						t.Fatalf("%d steps at call %d, %d at call %d", jump, first, next, second)
@@ -98,9 +95,7 @@ func openOnce(t *testing.T, k *server, script []func() error, due func(call int)
 	t.Helper()
 	must := func(err error) {
 		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 	}
 	must(k.open())
 	for _, s := range append(append(k.writes(0, 1), k.rotate(99)...), k.writes(2, 0)...) {

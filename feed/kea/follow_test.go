@@ -14,6 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -85,14 +86,10 @@ func (k *server) between(steps []func() error) (out []func() error) {
 func begin(t testing.TB) *server {
 	t.Helper()
 	k := newServer(filepath.Join(t.TempDir(), "kea-leases6.csv"))
-	if err := k.open(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, k.open())
 	steps := append(append(k.writes(0, 1, 2), k.rotate(99)...), k.writes(3, 0, 1)...)
 	for _, s := range steps {
-		if err := s(); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, s())
 	}
 	return k
 }
@@ -212,13 +209,9 @@ func TestWhatTheTimesOfFilesProve(t *testing.T) {
 	for compacted, direct := range map[time.Duration]bool{-time.Hour: true, -time.Nanosecond: true, 0: false, time.Nanosecond: false} {
 		path := writeFile(t, "kea-leases6.csv", sampleHeader+sampleRow(nil))
 		file, err := leasefile.RealDisk{}.Open(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		last, err := leasefile.NewFileCursor(file)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		c := &leasefile.FileChain{Disk: leasefile.RealDisk{}, Clock: time.Now, Path: path, Files: []*leasefile.FileCursor{last}}
 		err = errors.Join(os.Rename(path, path+".bak77"), os.Chtimes(path+".bak77", at, at),
 			os.WriteFile(path+".2", nil, 0o600), os.Chtimes(path+".2", at.Add(compacted), at.Add(compacted)),

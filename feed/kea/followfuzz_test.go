@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // FuzzFollow appends octets in pieces, whatever they are, to a lease file while it is followed. Each line that cannot be used is
@@ -29,13 +30,9 @@ func FuzzFollow(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text, pieces []byte) {
 		path := filepath.Join(t.TempDir(), "kea-leases6.csv")
-		if err := os.WriteFile(path, []byte(sampleHeader), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.WriteFile(path, []byte(sampleHeader), 0o600))
 		file, err := os.OpenFile(path, os.O_APPEND|os.O_WRONLY, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		defer file.Close()
 		var script []func() error
 		for rest, i := text, 0; len(rest) > 0; i++ {
@@ -105,9 +102,7 @@ func TestFollowerOfAFilePieceByPiece(t *testing.T) {
 	text := slices.Concat([]byte(sampleRow(nil)), long, []byte("\n"), []byte(sampleRow(map[string]string{"address": "2001:db8::2"})), long)
 	path := writeFile(t, "kea-leases6.csv", sampleHeader)
 	file, err := os.OpenFile(path, os.O_APPEND|os.O_WRONLY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer file.Close()
 	var script []func() error
 	for piece := range slices.Chunk(text, 10_007) {
@@ -135,13 +130,9 @@ func BenchmarkFollow(b *testing.B) {
 	path := writeLarge(b, rows, 1)
 	ahead := func(b *testing.B) *leasefile.FollowRun {
 		file, err := leasefile.RealDisk{}.Open(path)
-		if err != nil {
-			b.Fatal(err)
-		}
+		errtest.Must(b, err)
 		r, err := leasefile.NewFileCursor(file)
-		if err != nil {
-			b.Fatal(err)
-		}
+		errtest.Must(b, err)
 		s := &leasefile.FollowRun{Follower: leasefile.NewFollower(leasefile.FollowConfig{Path: path}), Ctx: b.Context(), Lines: scan.NewLines()}
 		s.Tail = &leasefile.FileChain{Disk: leasefile.RealDisk{}, Clock: time.Now, Path: path, Files: []*leasefile.FileCursor{r}}
 		return s
@@ -154,9 +145,7 @@ func BenchmarkFollow(b *testing.B) {
 		s.Out = func(c record.Chunk) error { told += len(c.Rows); return nil }
 		for b.Loop() {
 			s.Tail.Files[0].Next, s.Tail.Files[0].Columns = scan.Position{}, record.Columns{}
-			if err := s.Advance(); err != nil {
-				b.Fatal(err)
-			}
+			errtest.Must(b, s.Advance())
 		}
 		if told != rows*b.N {
 			b.Fatalf("%d rows", told)
@@ -167,9 +156,7 @@ func BenchmarkFollow(b *testing.B) {
 		l, found := scan.NewLines(), 0
 		for b.Loop() {
 			file, err := os.Open(path)
-			if err != nil {
-				b.Fatal(err)
-			}
+			errtest.Must(b, err)
 			l.In.Reset(file)
 			for {
 				if _, err := l.In.ReadSlice('\n'); err != nil {
@@ -177,9 +164,7 @@ func BenchmarkFollow(b *testing.B) {
 				}
 				found++
 			}
-			if err := file.Close(); err != nil {
-				b.Fatal(err)
-			}
+			errtest.Must(b, file.Close())
 		}
 		b.ReportMetric(float64(found)/b.Elapsed().Seconds(), "rows/s")
 	})
@@ -188,9 +173,7 @@ func BenchmarkFollow(b *testing.B) {
 // BenchmarkFollowDelay writes a row at a time, and waits until it was told.
 func BenchmarkFollowDelay(b *testing.B) {
 	path := filepath.Join(b.TempDir(), "kea-leases6.csv")
-	if err := os.WriteFile(path, []byte(sampleHeader), 0o600); err != nil {
-		b.Fatal(err)
-	}
+	errtest.Must(b, os.WriteFile(path, []byte(sampleHeader), 0o600))
 	told := make(chan struct{}, 1)
 	ctx, cancel := context.WithCancel(b.Context())
 	done := make(chan error, 1)
@@ -205,9 +188,7 @@ func BenchmarkFollowDelay(b *testing.B) {
 	defer func() { cancel(); <-done }()
 	<-told
 	file, err := os.OpenFile(path, os.O_APPEND|os.O_WRONLY, 0)
-	if err != nil {
-		b.Fatal(err)
-	}
+	errtest.Must(b, err)
 	defer file.Close()
 	var delays []time.Duration
 	for b.Loop() {

@@ -20,6 +20,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // witness keeps what a follower says, for tests that wait for it.
@@ -127,9 +128,7 @@ func lastRows(t testing.TB, paths ...string) map[string]string {
 		if os.IsNotExist(err) {
 			continue
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		var p record.Parser
 		for i, line := range strings.Split(strings.TrimSuffix(string(text), "\n"), "\n") {
 			if i == 0 {
@@ -138,9 +137,7 @@ func lastRows(t testing.TB, paths ...string) map[string]string {
 				}
 				continue
 			}
-			if err := p.Parse([]byte(line)); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, p.Parse([]byte(line)))
 			a := p.Row.Prefix.Addr().String()
 			if delete(leases, a); p.Row.Leased() {
 				leases[a] = rowText(p.Row.Clone())
@@ -154,15 +151,11 @@ func lastRows(t testing.TB, paths ...string) map[string]string {
 func appendText(t testing.TB, path, text string) {
 	t.Helper()
 	file, err := os.OpenFile(path, os.O_APPEND|os.O_WRONLY|os.O_CREATE, 0o600)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if _, err := file.WriteString(text); err != nil {
 		t.Fatal(err)
 	}
-	if err := file.Close(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, file.Close())
 }
 
 // TestFollowerBesideKeaLFC rotates with Kea's own cleanup while rows are written, and plays the samples of 2.2 and 3.3.
@@ -172,9 +165,7 @@ func TestFollowerBesideKeaLFC(t *testing.T) {
 		t.Skip("kea-lfc is not installed (Debian package kea-dhcp6-server)")
 	}
 	text, err := os.ReadFile("testdata/kea-2.2/kea-leases6.csv")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	lines := strings.SplitAfter(string(text), "\n")
 	path := filepath.Join(t.TempDir(), "kea-leases6.csv")
 	f, w := watch(t, path, nil)
@@ -187,9 +178,7 @@ func TestFollowerBesideKeaLFC(t *testing.T) {
 		if i%200 != 100 {
 			continue
 		}
-		if err := os.Rename(path, path+".1"); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.Rename(path, path+".1"))
 		appendText(t, path, lines[0])
 		command := exec.CommandContext(t.Context(), lfc, "-6", "-x", path+".2", "-i", path+".1", "-o", path+".output", "-f", path+".completed",
 			"-c", path, "-p", path+".pid")
@@ -212,9 +201,7 @@ func TestFollowerReadsTheSamples(t *testing.T) {
 		t.Run(filepath.Base(folder), func(t *testing.T) {
 			source := filepath.Join(folder, "kea-leases6.csv")
 			text, err := os.ReadFile(source)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			want := lastRows(t, source+".2", source+".1", source)
 			for part := range 4 {
 				path := filepath.Join(t.TempDir(), "kea-leases6.csv")
@@ -243,9 +230,7 @@ func TestFollowerWaitsForKea(t *testing.T) {
 	folder := filepath.Join(t.TempDir(), "lib", "kea")
 	path := filepath.Join(folder, "kea-leases6.csv")
 	f, w := watch(t, path, nil)
-	if err := os.MkdirAll(folder, 0o700); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.MkdirAll(folder, 0o700))
 	appendText(t, path, sampleHeader[:20])
 	until(t, "that there is no header", func() bool { return strings.Contains(f.Trouble(), "has no first line yet") })
 	appendText(t, path, sampleHeader[20:]+sampleRow(nil)[:30])
@@ -281,9 +266,7 @@ func TestFollowerAfterAnOperator(t *testing.T) {
 	move := func(t *testing.T, path, text string) {
 		t.Helper()
 		appendText(t, path+".new", text)
-		if err := os.Rename(path+".new", path); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.Rename(path+".new", path))
 	}
 	for name, tc := range map[string]struct {
 		deed   func(t *testing.T, path string)
@@ -291,28 +274,20 @@ func TestFollowerAfterAnOperator(t *testing.T) {
 		doubt  string
 	}{
 		"truncated": {func(t *testing.T, path string) {
-			if err := os.WriteFile(path, []byte(sampleHeader+row(9)), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, os.WriteFile(path, []byte(sampleHeader+row(9)), 0o600))
 		}, 1, "truncated"},
 		"restored in its place": {func(t *testing.T, path string) {
 			file, err := os.OpenFile(path, os.O_WRONLY, 0)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			if _, err := file.WriteString(sampleHeader + row(5) + row(6) + row(7) + row(8) + row(9) + row(10)); err != nil {
 				t.Fatal(err)
 			}
-			if err := file.Close(); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, file.Close())
 		}, 6, "rewritten in place"},
 		"replaced":                            {func(t *testing.T, path string) { move(t, path, sampleHeader+row(8)+row(9)) }, 2, "not by Kea"},
 		"replaced by one of the older schema": {func(t *testing.T, path string) { move(t, path, old+oldRow(9)) }, 1, "not by Kea"},
 		"rotated into the older schema": {func(t *testing.T, path string) {
-			if err := os.Rename(path, path+".1"); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, os.Rename(path, path+".1"))
 			appendText(t, path, old+oldRow(9))
 		}, 5, ""},
 		"a glued row":    {func(t *testing.T, path string) { appendText(t, path, row(8)[:40]+row(9)+row(10)) }, 5, "wrong number of columns"},
@@ -371,9 +346,7 @@ func TestFollowerOfABackupThatIsBeingCopied(t *testing.T) {
 	_, w := watchOn(t, disk, path, nil)
 	w.await(t, "the first statement", func() bool { return w.ends == 1 })
 	disk.rest.Store(&rest)
-	if err := os.WriteFile(path, []byte(half), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.WriteFile(path, []byte(half), 0o600))
 	w.await(t, "what is in the backup", func() bool { return w.ends == 2 && len(w.leases) == 3 })
 	if w.early != 0 || len(w.doubts) == 0 {
 		t.Errorf("%d lines came before the doubt; doubts %q", w.early, w.doubts)
@@ -386,13 +359,9 @@ func TestFollowerOfARemovedFile(t *testing.T) {
 	_, w := watch(t, path, nil)
 	w.await(t, "the first statement", func() bool { return w.ends == 1 })
 	kea, err := os.OpenFile(path, os.O_APPEND|os.O_WRONLY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer kea.Close()
-	if err := os.Remove(path); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.Remove(path))
 	if _, err := kea.WriteString(sampleRow(map[string]string{"address": "2001:db8::2"})); err != nil {
 		t.Fatal(err)
 	}
@@ -407,18 +376,14 @@ func TestFollowerOfAFileThatIsEmptied(t *testing.T) {
 	path := writeFile(t, "kea-leases6.csv", sampleHeader+sampleRow(nil))
 	appendText(t, path+".2", sampleHeader+sampleRow(map[string]string{"address": "2001:db8::ff"})) // which lacks what is newer
 	kea, err := os.OpenFile(path, os.O_WRONLY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer kea.Close()
 	if _, err := kea.Seek(0, io.SeekEnd); err != nil {
 		t.Fatal(err)
 	}
 	f, w := watch(t, path, nil)
 	w.await(t, "the first statement", func() bool { return w.ends == 1 })
-	if err := os.Truncate(path, 0); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.Truncate(path, 0))
 	w.await(t, "the doubt", func() bool { return len(w.doubts) == 1 })
 	until(t, "that there is no header", func() bool { return strings.Contains(f.Trouble(), "has no first line yet") })
 	for i := range 3 {

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // randomJourney is what a server does, at random: it writes rows at once and in two pieces, crashes in a row or beside one, rotates,
@@ -49,13 +51,9 @@ func TestFollowerAgainstAnIndependentReader(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		runs++
 		folder := filepath.Join(root, fmt.Sprint(runs))
-		if err := os.Mkdir(folder, 0o700); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.Mkdir(folder, 0o700))
 		k := newServer(filepath.Join(folder, "kea-leases6.csv"))
-		if err := k.open(); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, k.open())
 		pace := rapid.SliceOfN(rapid.SampledFrom([]int{0, 0, 0, 1, 1, 2, 5, 12}), 1, 60).Draw(t, "pace")
 		stop := rapid.SampledFrom([]int{1e9, 1e9, 3, 10, 30, 60, 100, 150}).Draw(t, "stop")
 		g := newStage(randomJourney(t, k), func(g *stage, idle bool) int {
@@ -75,14 +73,10 @@ func TestFollowerAgainstAnIndependentReader(t *testing.T) {
 				g.calls++
 				continue
 			}
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			break
 		}
-		if err := errors.Join(k.close(), os.RemoveAll(folder)); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, errors.Join(k.close(), os.RemoveAll(folder)))
 	})
 	t.Logf("%d runs, %d rotations followed, %d gaps, %d stops", runs, chained, gaps, stops)
 }

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
@@ -49,9 +50,7 @@ func csvLeases(t *testing.T, now time.Time, paths ...string) map[string]*ingestv
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		lines := strings.Split(strings.TrimSuffix(string(text), "\n"), "\n")
 		names := strings.Split(lines[0], ",")
 		for _, line := range lines[1:] {
@@ -129,9 +128,7 @@ func TestEverySampleIsWhatAnIndependentReaderFinds(t *testing.T) {
 				}
 			}
 			text, err := os.ReadFile(s.path)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			for n := 1; n <= strings.Count(string(text), "\n"); n += 113 {
 				path := firstLines(t, s.path, n)
 				got, _ := read(t, Config{Files: []string{path}}, time.Unix(0, 0))
@@ -152,9 +149,7 @@ func TestFollowedSampleIsWhatAnIndependentReaderFinds(t *testing.T) {
 				}
 			}
 			text, err := os.ReadFile(s.path)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			var script []func() error
 			for line := range strings.Lines(string(text)) {
 				script = append(script, func() error { appendText(t, path, line); return nil })

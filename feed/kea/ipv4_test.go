@@ -20,6 +20,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/errtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -31,9 +32,7 @@ const header4 = "address,hwaddr,client_id,valid_lifetime,expire,subnet_id,fqdn_f
 func lines4(t *testing.T, path string) []string {
 	t.Helper()
 	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return strings.Split(strings.TrimSpace(string(text)), "\n")
 }
 
@@ -45,13 +44,9 @@ func describe4(l *ingestv1.Lease4) string {
 func TestIPv4FileAgreesWithKeasList(t *testing.T) {
 	for dir, now := range recorded4 {
 		m, err := NewMemfile(Config{Files: []string{dir + "/kea-leases4.csv"}, KeaConfig: dir + "/kea-dhcp4.conf", Report: func(e *LineError) { t.Error(e) }})
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		sink := leasetest.NewSink(now)
-		if err := m.Run(t.Context(), sink); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, m.Run(t.Context(), sink))
 		seen, got, want := sink.Seen(), map[string]string{}, map[string]string{}
 		for p, l := range seen.Leases {
 			got[p.String()] = describe4(l.V4)
@@ -86,9 +81,7 @@ func TestIPv4FileAgreesWithKeasList(t *testing.T) {
 
 func TestIPv4LeaseOutlivesItsBadParts(t *testing.T) {
 	columns, err := record.ParseHeader([]byte(strings.TrimSpace(header4)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	const good = `192.0.2.7,02:00:5e:00:53:01,01:02,60,1798294990,1,0,0,cpe,0,{ "ISC": { "relay-agent-info": "0x010161" } },0`
 	for name, tc := range map[string]struct {
 		old, new string
@@ -117,9 +110,7 @@ func TestIPv4LeaseOutlivesItsBadParts(t *testing.T) {
 func follow4(t *testing.T, config ServerConfig, sink *leasetest.Sink) *Server {
 	t.Helper()
 	s, err := NewServer(config)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- s.Run(ctx, sink) }()
@@ -131,9 +122,7 @@ func await4(t *testing.T, sink *leasetest.Sink, what string, so func(leasetest.S
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	if err := sink.Await(ctx, what, so); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, sink.Await(ctx, what, so))
 }
 
 // TestIPv4FileOfTheOtherServer: the agent reports the ends that it has not seen happen, but no expiry. A file of the other server ends nothing.
@@ -144,9 +133,7 @@ func TestIPv4FileOfTheOtherServer(t *testing.T) {
 	}
 	whole := header4 + line(1, 3600, 0) + line(2, 3600, 0) + line(2, 0, 3) + line(2, 0, 2) + line(3, 3600, 0) + line(3, 3600, 2) + line(3, 0, 2)
 	put := func(text string) {
-		if err := errors.Join(os.WriteFile(path+".new", []byte(text), 0o644), os.Rename(path+".new", path)); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, errors.Join(os.WriteFile(path+".new", []byte(text), 0o644), os.Rename(path+".new", path)))
 	}
 	put(whole)
 	sink := leasetest.NewSink(time.Time{})
@@ -192,9 +179,7 @@ func TestIPv4Pushes(t *testing.T) {
 		}
 		for _, text := range lines4(t, dir+"/leases.jsonl") {
 			var r record.Row
-			if err := record.ParseLease(scan.IPv4, []byte(text), &r); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, record.ParseLease(scan.IPv4, []byte(text), &r))
 			l, has := seen.Leases[r.Prefix]
 			if added := r.Prefix.Addr().String() == "198.51.100.125"; !added && r.State != record.StateReclaimed &&
 				(has != r.Leased() || has && !bytes.Equal(l.V4.RelayAgentInfo, r.AgentInfo)) {
@@ -211,9 +196,7 @@ func TestIPv4Pushes(t *testing.T) {
 func TestIPv4PushWhileKeaIsDown(t *testing.T) {
 	kea := newTestControl(t, control.ControlConfig{URL: "unix:" + filepath.Join(t.TempDir(), "none")})
 	s, err := NewServer(ServerConfig{Push: idleListener{}, Control: kea})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	r := request{Command: "lease4-update"}
 	s.isForeign(t.Context(), &r)
 	if answer := (&pushHandler{server: s}).command(r, time.Now(), 1); s.IPv4() || answer.Result != control.ResultUnsupported {

@@ -20,6 +20,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // keaProcess is a real Kea: its own DHCPv6 server, or its control agent, in a folder of its own. It opens no DHCP socket.
@@ -49,9 +50,7 @@ func newKea(t *testing.T, members map[string]any) *keaProcess {
 	if err == nil {
 		err = os.Chmod(dir, 0o750) // as Kea wants it from 2.6.3 on
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	k := &keaProcess{t: t, dir: dir, path: path, socket: filepath.Join(dir, "socket")}
 	k.configure(members)
@@ -83,9 +82,7 @@ func (k *keaProcess) write(name string, content any) {
 	if err == nil {
 		err = os.WriteFile(filepath.Join(k.dir, name), text, 0o600)
 	}
-	if err != nil {
-		k.t.Fatal(err)
-	}
+	errtest.Must(k.t, err)
 }
 
 // start starts it and waits until it answers. arguments are the program's.
@@ -101,25 +98,19 @@ func (k *keaProcess) start() {
 func (k *keaProcess) run(arguments ...string) {
 	k.t.Helper()
 	out, err := os.OpenFile(filepath.Join(k.dir, "output"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		k.t.Fatal(err)
-	}
+	errtest.Must(k.t, err)
 	defer out.Close()
 	k.cmd = exec.Command(k.path, arguments...)
 	k.cmd.Dir = k.dir
 	k.cmd.Env = append(os.Environ(), leasetest.Kea{}.Environment(k.dir)...)
 	k.cmd.Stdout, k.cmd.Stderr = out, out
-	if err := k.cmd.Start(); err != nil {
-		k.t.Fatal(err)
-	}
+	errtest.Must(k.t, k.cmd.Start())
 }
 
 // stop ends it, as an operator does.
 func (k *keaProcess) stop() {
 	k.t.Helper()
-	if err := k.cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		k.t.Fatal(err)
-	}
+	errtest.Must(k.t, k.cmd.Process.Signal(syscall.SIGTERM))
 	k.cmd.Wait()
 	k.cmd = nil
 }
@@ -306,9 +297,7 @@ func (k *keaProcess) asks() *control.Control {
 func newTestControl(t testing.TB, config control.ControlConfig) *control.Control {
 	t.Helper()
 	c, err := control.NewControl(config)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	t.Cleanup(c.Close)
 	return c
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/keaconfig"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -24,14 +25,10 @@ import (
 func TestLeaseFileThatKeaDoesNotWrite(t *testing.T) {
 	dir := t.TempDir()
 	for _, folder := range []string{"a", "b", "backup/var/lib/kea"} {
-		if err := os.MkdirAll(filepath.Join(dir, folder), 0o755); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.MkdirAll(filepath.Join(dir, folder), 0o755))
 	}
 	for link, target := range map[string]string{"run": "a", "link.csv": "run/../a/kea-leases6.csv"} {
-		if err := os.Symlink(target, filepath.Join(dir, link)); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.Symlink(target, filepath.Join(dir, link)))
 	}
 	for _, tc := range []struct{ leases, database, other string }{
 		{"a/kea-leases6.csv", `"name": "DIR/a/kea-leases6.csv"`, ""},
@@ -53,9 +50,7 @@ func TestLeaseFileThatKeaDoesNotWrite(t *testing.T) {
 	} {
 		here := func(s string) string { return strings.ReplaceAll(s, "DIR", dir) }
 		config := filepath.Join(dir, "kea.conf")
-		if err := os.WriteFile(config, []byte(here(`{"Dhcp6": {"lease-database": {`+tc.database+`}}}`)), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.WriteFile(config, []byte(here(`{"Dhcp6": {"lease-database": {`+tc.database+`}}}`)), 0o600))
 		leases := tc.leases
 		if !filepath.IsAbs(leases) {
 			leases = filepath.Join(dir, leases)
@@ -105,9 +100,7 @@ func TestKeaMovesItsLeaseFile(t *testing.T) {
 	before, after, config := filepath.Join(dir, "before.csv"), filepath.Join(dir, "after.csv"), filepath.Join(dir, "kea.conf")
 	write := func(path, text string) {
 		t.Helper()
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.WriteFile(path, []byte(text), 0o600))
 	}
 	write(before, "")
 	w := newFileReader(script{{Begin: &record.ResyncStart{}}}, nil, control.LinkReader{Leases: before, File: config, Logger: slog.New(slog.DiscardHandler)}, nil)
@@ -158,9 +151,7 @@ func TestKeaConfigurationIsReadAgain(t *testing.T) {
 			{`{"Dhcp6": /* half`, 0, true, false},
 			{`{"Dhcp6": {"subnet6": [], "store-extended-info": true}}`, 0, false, false},
 		} {
-			if err := os.WriteFile(config, []byte(step.text), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, os.WriteFile(config, []byte(step.text), 0o600))
 			if again, _ := w.look(t.Context()); !again && i > 0 {
 				t.Errorf("%s, step %d: no statement is due", name, i)
 			}
@@ -190,9 +181,7 @@ func TestRefusedFileBesideKea(t *testing.T) {
 	k.addMany(0, 2)
 	var log bytes.Buffer
 	s, err := NewServer(ServerConfig{Leases: writeFile(t, "old.csv", sampleHeader), Control: k.asks(), Logger: slog.New(slog.NewTextHandler(&log, nil))})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	sink, done := leasetest.NewSink(time.Time{}), make(chan struct{})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // only to end a test that hangs
 	go func() { defer close(done); _ = s.Run(ctx, sink) }()      // its error is the end of ctx

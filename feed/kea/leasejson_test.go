@@ -20,15 +20,14 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // pageObjects are the leases of a recording of lease6-get-page, each as its JSON text.
 func pageObjects(t testing.TB, path string) []json.RawMessage {
 	t.Helper()
 	file, err := os.Open(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer file.Close()
 	var out []json.RawMessage
 	lines := bufio.NewScanner(file)
@@ -39,14 +38,10 @@ func pageObjects(t testing.TB, path string) []json.RawMessage {
 				Arguments struct{ Leases []json.RawMessage }
 			}
 		}
-		if err := json.Unmarshal(lines.Bytes(), &page); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, json.Unmarshal(lines.Bytes(), &page))
 		out = append(out, page.Response.Arguments.Leases...)
 	}
-	if err := lines.Err(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, lines.Err())
 	return out
 }
 
@@ -54,9 +49,7 @@ func pageObjects(t testing.TB, path string) []json.RawMessage {
 func fileRows(t *testing.T, path string) map[netip.Addr]record.Row {
 	t.Helper()
 	file, err := os.Open(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer file.Close()
 	in := bufio.NewScanner(file)
 	in.Buffer(nil, 1<<20)
@@ -67,9 +60,7 @@ func fileRows(t *testing.T, path string) map[netip.Addr]record.Row {
 	}
 	out := map[netip.Addr]record.Row{}
 	for in.Scan() {
-		if err := p.Parse(in.Bytes()); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, p.Parse(in.Bytes()))
 		out[p.Row.Prefix.Addr()] = p.Row.Clone()
 	}
 	return out
@@ -164,9 +155,7 @@ func TestLeaseInJSON(t *testing.T) {
 			want := want.Clone()
 			tc.want(&want)
 			var got record.Row
-			if err := record.ParseLease(scan.IPv6, []byte(tc.text), &got); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, record.ParseLease(scan.IPv6, []byte(tc.text), &got))
 			if !errors.Is(got.RelaysFail, want.RelaysFail) {
 				t.Errorf("relays: %v, want %v", got.RelaysFail, want.RelaysFail)
 			}

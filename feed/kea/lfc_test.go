@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -26,9 +27,7 @@ func TestKeaCompactsToTheSame(t *testing.T) {
 		t.Skip("kea-lfc is not installed (Debian package kea-dhcp6-server)")
 	}
 	text, err := os.ReadFile("testdata/kea-2.2/kea-leases6.csv")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if leasetest.FindKea(t).Release >= 204 { // it writes, and reads, three octets as the DUID of a declined address
 		text = regexp.MustCompile(`(?m)^([^,]*),00,`).ReplaceAll(text, []byte("$1,00:00:00,"))
 	}
@@ -54,9 +53,7 @@ func TestKeaCompactsToTheSame(t *testing.T) {
 				rand.New(rand.NewPCG(seed, 0)).Shuffle(len(shuffled), func(i, j int) { shuffled[i], shuffled[j] = shuffled[j], shuffled[i] })
 			}
 			path := filepath.Join(t.TempDir(), "kea-leases6.csv")
-			if err := os.WriteFile(path+".1", []byte(header+strings.Join(shuffled, "")), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, os.WriteFile(path+".1", []byte(header+strings.Join(shuffled, "")), 0o600))
 			before, _ := read(t, Config{Files: []string{path + ".1"}, Report: func(*scan.LineError) {}}, time.Unix(0, 0))
 			command := exec.CommandContext(t.Context(), lfc, "-6", "-x", path+".2", "-i", path+".1", "-o", path+".output", "-f", path+".completed",
 				"-c", path, "-p", path+".pid")

@@ -19,6 +19,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -35,9 +36,7 @@ func leaseLines(now time.Time, numbers ...int) string {
 
 func putFile(t *testing.T, path, text string) {
 	t.Helper()
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.WriteFile(path, []byte(text), 0o600))
 }
 
 // TestHalfFailedReloadEndsNothing: Kea has opened another lease file when its reload fails. Whatever that file lacks stays, and a lease
@@ -111,17 +110,13 @@ func TestHalfFailedReloadEndsNothing(t *testing.T) {
 func comparer(t *testing.T, kea *control.Control, sink *leasetest.Sink) func() string {
 	t.Helper()
 	s, err := NewServer(ServerConfig{Control: kea})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	w, p := s.newReaders()[0], newPump(s, sink)
 	w.way.(*pages.PageReader).Config.Lag = time.Millisecond
 	s.readers = append(s.readers, w)
 	return func() string {
 		t.Helper()
-		if err := w.way.(*pages.PageReader).Statement(t.Context(), "a test", func(ctx context.Context, c record.Chunk) error { return p.chunk(ctx, w, c) }); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, w.way.(*pages.PageReader).Statement(t.Context(), "a test", func(ctx context.Context, c record.Chunk) error { return p.chunk(ctx, w, c) }))
 		var numbers []string
 		for key := range sink.Seen().Leases {
 			numbers = append(numbers, strings.TrimSuffix(strings.TrimPrefix(fmt.Sprint(key), "2001:db8:1::"), "/128"))

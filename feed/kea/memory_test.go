@@ -18,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -25,9 +26,7 @@ import (
 func runServer(t *testing.T, config ServerConfig) *leasetest.Sink {
 	t.Helper()
 	s, err := NewServer(config)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	sink, ctx, done := leasetest.NewSink(time.Time{}), t.Context(), make(chan struct{})
 	go func() { defer close(done); _ = s.Run(ctx, sink) }() // its error is the end of ctx
 	t.Cleanup(func() { <-done })
@@ -57,15 +56,11 @@ func TestWhatALeaseFileForgot(t *testing.T) {
 	}
 	put := func(t *testing.T, path, text string) {
 		t.Helper()
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.WriteFile(path, []byte(text), 0o600))
 	}
 	move := func(t *testing.T, from, to string) {
 		t.Helper()
-		if err := os.Rename(from, to); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.Rename(from, to))
 	}
 	for name, tc := range map[string]struct {
 		happens func(t *testing.T, path string)
@@ -79,18 +74,14 @@ func TestWhatALeaseFileForgot(t *testing.T) {
 			move(t, path+".new", path)
 		}, 6, false},
 		"the compacted file is lost, and then Kea rotates its file": {func(t *testing.T, path string) {
-			if err := os.Remove(path + ".2"); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, os.Remove(path+".2"))
 			put(t, path+".new", header+line(5))
 			move(t, path, path+".1")
 			move(t, path+".new", path)
 		}, 6, false},
 		"Kea begins without leases": {func(t *testing.T, path string) {
 			for _, name := range []string{path, path + ".2"} {
-				if err := os.Remove(name); err != nil {
-					t.Fatal(err)
-				}
+				errtest.Must(t, os.Remove(name))
 			}
 			put(t, path, header+line(5))
 		}, 6, false},
@@ -102,9 +93,7 @@ func TestWhatALeaseFileForgot(t *testing.T) {
 		"a line is written over in place": {func(t *testing.T, path string) {
 			// By one write of the same length: a file that is cut may be seen in between, and counts as lost.
 			f, err := os.OpenFile(path, os.O_WRONLY, 0)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			defer func() { _ = f.Close() }()
 			if _, err := f.WriteAt([]byte(line(3)), int64(len(header+line(3)))); err != nil {
 				t.Fatal(err)
@@ -116,9 +105,7 @@ func TestWhatALeaseFileForgot(t *testing.T) {
 		}, 5, false},
 		"a backup in its place": {func(t *testing.T, path string) { put(t, path, header+line(3)) }, 5, false},
 		"the compacted file is lost": {func(t *testing.T, path string) {
-			if err := os.Remove(path + ".2"); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, os.Remove(path+".2"))
 		}, 5, false},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -152,9 +139,7 @@ func TestBackupWithLongRows(t *testing.T) {
 	}
 	put := func(text string) {
 		t.Helper()
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.WriteFile(path, []byte(text), 0o600))
 	}
 	put(header + row(1, 0) + row(2, 0) + row(1, 100))
 	sink := runServer(t, ServerConfig{Leases: path, Resync: 100 * time.Millisecond})
@@ -176,22 +161,16 @@ func TestLostFileStaysLostInTheNextRun(t *testing.T) {
 		for _, i := range leases {
 			text += fmt.Sprintf("2001:db8::%x,00:03:00:01:02:0%x,7200,%d,1,3600,0,%d,128,0,0,,,0,,,\n", i, i, time.Now().Unix()+7000, i)
 		}
-		if err := os.RemoveAll(path); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.RemoveAll(path))
 		f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		t.Cleanup(func() { _ = f.Close() }) // this process is the server: it writes, and runs on
 		if _, err := f.WriteString(text); err != nil {
 			t.Fatal(err)
 		}
 	}
 	s, err := NewServer(ServerConfig{Leases: path, Resync: 100 * time.Millisecond})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	run := func(during func(*leasetest.Sink)) uint64 {
 		t.Helper()
 		sink, done := leasetest.NewSink(time.Time{}), make(chan struct{})
@@ -232,9 +211,7 @@ func TestEndsWhileNobodyFollowed(t *testing.T) {
 	row := func(i int, valid int64) string {
 		return fmt.Sprintf("2001:db8::%x,00:03:00:01:02:01,%d,%d,1,0,0,1,128,0,0,,,0,,,\n", i, valid, granted+valid)
 	}
-	if err := os.WriteFile(path, []byte(header+row(1, 7200)+row(2, 7200)+row(1, 0)), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.WriteFile(path, []byte(header+row(1, 7200)+row(2, 7200)+row(1, 0)), 0o600))
 	sink := runServer(t, ServerConfig{Leases: path, Resync: 100 * time.Millisecond})
 	seen := await(t, sink, leasetest.Seen{}, 1, false)
 	seen = await(t, sink, seen, 1, true)
@@ -252,15 +229,11 @@ func TestEndIsAsOldAsTheLastTransaction(t *testing.T) {
 	row := func(valid int64) string {
 		return fmt.Sprintf("2001:db8::1,00:03:00:01:02:01,%d,%d,1,0,0,1,128,0,0,,,0,,,\n", valid, transaction+valid)
 	}
-	if err := os.WriteFile(path, []byte(header+row(7200)), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.WriteFile(path, []byte(header+row(7200)), 0o600))
 	sink := runServer(t, ServerConfig{Leases: path, Resync: 100 * time.Millisecond})
 	await(t, sink, leasetest.Seen{}, 1, false)
 	f, err := os.OpenFile(path, os.O_APPEND|os.O_WRONLY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if _, err := f.WriteString(row(0)); err != nil || f.Close() != nil {
 		t.Fatal(err)
 	}
@@ -315,9 +288,7 @@ func TestWhatKeaForgot(t *testing.T) {
 	k.start()
 	seen = await(t, sink, seen, 4, false)
 	k.stop()
-	if err := os.Remove(filepath.Join(k.dir, "leases.csv")); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.Remove(filepath.Join(k.dir, "leases.csv")))
 	k.start()
 	k.add(lease(7))
 	if seen = await(t, sink, seen, 5, false); len(seen.Ends) > 0 {
@@ -426,9 +397,7 @@ func TestStatisticsOfKea(t *testing.T) {
 	w := pages.NewPageReader(pages.PageReaderConfig{Control: asked, Page: 7})
 	count := w.Counter(t.Context())
 	tally, err := w.Pages(t.Context(), func(context.Context, record.Chunk) error { return nil })
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if lacks := count(t.Context(), tally.Listed); tally.Listed != 20 || lacks != "" {
 		t.Errorf("%d leases: %s", tally.Listed, lacks)
 	}
@@ -436,9 +405,7 @@ func TestStatisticsOfKea(t *testing.T) {
 		t.Errorf("one is missing: %q", lacks)
 	}
 	links, _, err := w.Subnets.Read(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	first, second := asked.LoadMemory(t.Context(), links), asked.LoadMemory(t.Context(), links)
 	k.must("config-reload", nil, nil)
 	if third := asked.LoadMemory(t.Context(), links); first == 0 || first != second || third == 0 || third == first {
@@ -497,9 +464,7 @@ func TestReloadThatFailedLate(t *testing.T) {
 	k.start()
 	k.addMany(10, 4)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer listener.Close()
 	go func() { // no database: it hangs up
 		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {

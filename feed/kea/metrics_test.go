@@ -6,6 +6,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestMetricsShowWhatServersHaveDone: each number under its own name, each source's apart.
@@ -15,9 +17,7 @@ func TestMetricsShowWhatServersHaveDone(t *testing.T) {
 	want := map[string]float64{}
 	for i, source := range []string{"kea-a", "kea-b"} {
 		s, err := NewServer(ServerConfig{Leases: "leases.csv"})
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		n := uint64(100 * i)
 		s.counter.add(func(t *ServerTotals) {
 			*t = ServerTotals{Requests: n + 1, Unread: n + 2, Turned: n + 3, Pushed: n + 4, Degraded: n + 5, Late: n + 6, LeftOut: n + 7, Asked: n + 8, Gaps: n + 9}
@@ -29,9 +29,7 @@ func TestMetricsShowWhatServersHaveDone(t *testing.T) {
 		}
 	}
 	families, err := registry.Gather()
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	got := map[string]float64{}
 	for _, f := range families {
 		for _, one := range f.GetMetric() {

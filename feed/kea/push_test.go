@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 func TestWhatElseAPeerMayAsk(t *testing.T) {
@@ -78,13 +79,9 @@ func TestOnlyPostIsAnswered(t *testing.T) {
 	r := start(t, ServerConfig{now: recordedNow})
 	for _, method := range []string{http.MethodGet, http.MethodHead, http.MethodPut, http.MethodOptions, "BREW"} {
 		q, err := http.NewRequestWithContext(t.Context(), method, r.url, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		response, err := r.client.Do(q)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		response.Body.Close()
 		if response.StatusCode != http.StatusMethodNotAllowed || response.Header.Get("Allow") != http.MethodPost {
 			t.Errorf("%s: %s", method, response.Status)
@@ -165,9 +162,7 @@ func (c *countingConn) Write(b []byte) (int, error) {
 func TestBreaker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, err := NewServer(ServerConfig{Leases: "x"})
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		s.arbiter = newArbiter(false, false)
 		sink := newClusterSink(time.Now)
 		sink.comesBack(false)
@@ -213,9 +208,7 @@ func TestBreaker(t *testing.T) {
 func TestWhatThereIsNoRoomForIsMadeGood(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, err := NewServer(ServerConfig{Leases: "x"})
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		s.arbiter = newArbiter(false, true)
 		w := &readerRun{way: quiet{}, ring: make(chan struct{}, 1), chunks: make(chan record.Chunk)}
 		s.readers = []*readerRun{w}

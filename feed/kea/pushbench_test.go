@@ -6,6 +6,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // BenchmarkPush is requests a second with one lease each on one connection, as Kea sends them, down to a sink that acknowledges at
@@ -16,9 +18,7 @@ func BenchmarkPush(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
 			response, err := client.Post(url, "application/json", strings.NewReader(body))
-			if err != nil {
-				b.Fatal(err)
-			}
+			errtest.Must(b, err)
 			if _, err := io.Copy(io.Discard, response.Body); err != nil {
 				b.Fatal(err)
 			}

@@ -13,15 +13,14 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // instantHandler answers without a cluster: everything that is put is acknowledged. The rows are kept.
 func instantHandler(t testing.TB) (h *pushHandler, taken func() []record.Row) {
 	t.Helper()
 	s, err := NewServer(ServerConfig{Leases: "x", now: recordedNow})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	var rows []record.Row
 	ending, done := make(chan struct{}), make(chan struct{})
 	receipt := make(chan struct{})
@@ -69,9 +68,7 @@ func FuzzPushBody(f *testing.F) {
 		h.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/", bytes.NewReader(body)))
 		rows, after := taken(), h.server.Totals()
 		reply, err := readReply(w.Code, w.Body.Bytes())
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		var q struct {
 			Command   string
 			Arguments struct {
@@ -111,13 +108,9 @@ func FuzzPushOctets(f *testing.F) {
 	address := strings.TrimSuffix(strings.TrimPrefix(r.url, "http://"), "/")
 	f.Fuzz(func(t *testing.T, octets []byte) {
 		c, err := net.Dial("tcp", address)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		defer c.Close()
-		if err := c.SetDeadline(time.Now().Add(time.Minute)); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, c.SetDeadline(time.Now().Add(time.Minute)))
 		_, _ = c.Write(octets) // it may have been closed by then
 		_ = c.(*net.TCPConn).CloseWrite()
 		if _, err := io.Copy(io.Discard, c); err != nil && !strings.Contains(err.Error(), "reset") {

@@ -12,19 +12,17 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // dial is a connection to a rig's listener, that is closed at the end.
 func (r *rig) dial() net.Conn {
 	r.t.Helper()
 	c, err := (&net.Dialer{}).DialContext(r.ctx, "tcp", strings.TrimSuffix(strings.TrimPrefix(r.url, "http://"), "/"))
-	if err != nil {
-		r.t.Fatal(err)
-	}
+	errtest.Must(r.t, err)
 	r.t.Cleanup(func() { c.Close() })
-	if err := c.SetDeadline(time.Now().Add(time.Minute)); err != nil {
-		r.t.Fatal(err)
-	}
+	errtest.Must(r.t, c.SetDeadline(time.Now().Add(time.Minute)))
 	return c
 }
 
@@ -49,9 +47,7 @@ func TestConnectionsAreBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 		response, err := http.ReadResponse(answers, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		response.Body.Close()
 	}
 	say(0)
@@ -208,9 +204,7 @@ func TestSlowPeersAreEnded(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := pipes{conns: make(chan net.Conn), done: make(chan struct{})}
 				s, err := NewServer(ServerConfig{Push: l})
-				if err != nil {
-					t.Fatal(err)
-				}
+				errtest.Must(t, err)
 				ctx, cancel := context.WithCancel(t.Context())
 				served := make(chan error)
 				go func() { served <- s.Serve(ctx) }()
@@ -248,9 +242,7 @@ func TestSlowPeersAreEnded(t *testing.T) {
 func TestTornRequestIsMadeGoodAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, err := NewServer(ServerConfig{Leases: "x"})
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		s.arbiter = newArbiter(false, true)
 		w := newReaderRun(false, false)
 		w.way = quiet{}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -15,9 +16,7 @@ func TestKeaServesAlthoughTheRoleIsWrong(t *testing.T) {
 	t.Parallel()
 	keas, urls := newPair(t, -1)
 	l, err := net.Listen("tcp", strings.TrimSuffix(strings.TrimPrefix(urls[1], "http://"), "/"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	r := start(t, ServerConfig{Push: l})
 	kea := keas[0]
 	kea.start()

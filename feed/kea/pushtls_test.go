@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
 
@@ -25,9 +26,7 @@ type lab struct {
 func (l lab) authority(name string) *authority.Authority {
 	l.t.Helper()
 	a, p, err := authority.New(name, time.Hour)
-	if err != nil {
-		l.t.Fatal(err)
-	}
+	errtest.Must(l.t, err)
 	l.write(name, p)
 	return a
 }
@@ -36,18 +35,14 @@ func (l lab) authority(name string) *authority.Authority {
 func (l lab) issue(a *authority.Authority, name string, usage authority.Usage) {
 	l.t.Helper()
 	p, err := a.Issue(authority.Order{Usage: usage, Names: []string{"127.0.0.1"}, Valid: time.Hour})
-	if err != nil {
-		l.t.Fatal(err)
-	}
+	errtest.Must(l.t, err)
 	l.write(name, p)
 }
 
 func (l lab) write(name string, p authority.Pair) {
 	l.t.Helper()
 	for path, text := range map[string][]byte{l.path(name + ".pem"): p.Certificate, l.path(name + ".key"): p.Key} {
-		if err := os.WriteFile(path, text, 0o600); err != nil {
-			l.t.Fatal(err)
-		}
+		errtest.Must(l.t, os.WriteFile(path, text, 0o600))
 	}
 }
 
@@ -57,16 +52,12 @@ func (l lab) path(name string) string { return filepath.Join(l.folder, name) }
 func (l lab) client(ca, name string) *http.Client {
 	l.t.Helper()
 	text, err := os.ReadFile(l.path(ca + ".pem"))
-	if err != nil {
-		l.t.Fatal(err)
-	}
+	errtest.Must(l.t, err)
 	c := &tls.Config{RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}
 	c.RootCAs.AppendCertsFromPEM(text)
 	if name != "" {
 		pair, err := tls.LoadX509KeyPair(l.path(name+".pem"), l.path(name+".key"))
-		if err != nil {
-			l.t.Fatal(err)
-		}
+		errtest.Must(l.t, err)
 		c.Certificates = []tls.Certificate{pair}
 	}
 	transport := &http.Transport{TLSClientConfig: c, DisableKeepAlives: true}
@@ -90,9 +81,7 @@ func TestMutualTLSAndRenewal(t *testing.T) {
 	l.issue(ours, "kea", authority.Requestor)
 	l.issue(others, "stranger", authority.Requestor)
 	config, err := l.files("server", "ours").TLS(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	r := start(t, ServerConfig{now: recordedNow, PushTLS: config})
 	r.url = strings.Replace(r.url, "http:", "https:", 1)
 	body := bulk([]map[string]any{someLease(0, nil)}, nil)
@@ -111,9 +100,7 @@ func TestMutualTLSAndRenewal(t *testing.T) {
 	if got := r.server.Totals().Requests; got != 1 {
 		t.Errorf("%d requests", got)
 	}
-	if err := os.WriteFile(l.path("server.key"), []byte("half"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.WriteFile(l.path("server.key"), []byte("half"), 0o600))
 	if !works(l.client("ours", "kea")) {
 		t.Error("Kea is not let in while a file is being written")
 	}
@@ -127,9 +114,7 @@ func TestTLSWithoutClientCertificates(t *testing.T) {
 	l := lab{t, t.TempDir()}
 	l.issue(l.authority("ours"), "server", authority.Server)
 	config, err := l.files("server", "").TLS(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	r := start(t, ServerConfig{now: recordedNow, PushTLS: config, PushUser: "kea", PushPassword: "x"})
 	r.url = strings.Replace(r.url, "http:", "https:", 1)
 	reply, err := post(t.Context(), l.client("ours", ""), r.url, bulk(nil, nil), func(q *http.Request) { q.SetBasicAuth("kea", "x") })
@@ -141,9 +126,7 @@ func TestTLSWithoutClientCertificates(t *testing.T) {
 func TestTLSFilesThatCannotBeUsed(t *testing.T) {
 	l := lab{t, t.TempDir()}
 	l.issue(l.authority("ours"), "server", authority.Server)
-	if err := os.WriteFile(l.path("empty.pem"), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.WriteFile(l.path("empty.pem"), nil, 0o600))
 	for name, f := range map[string]PushFiles{
 		"no certificate": l.files("absent", ""), "no authority": l.files("server", "absent"), "an empty authority": l.files("server", "empty"),
 	} {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 func TestEscapes(t *testing.T) {
@@ -118,9 +119,7 @@ func TestRelayDataOfTheLineBefore(t *testing.T) {
 func FuzzLine(f *testing.F) {
 	for _, folder := range []string{"testdata/kea-2.2", "testdata/kea-3.3"} {
 		text, err := os.ReadFile(folder + "/kea-leases6.csv")
-		if err != nil {
-			f.Fatal(err)
-		}
+		errtest.Must(f, err)
 		lines := strings.Split(string(text), "\n")
 		for i := 1; i < len(lines)-1; i += 97 {
 			f.Add(lines[0], lines[i])

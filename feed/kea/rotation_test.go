@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // journal writes and rotates a lease file as Kea does.
@@ -67,13 +69,9 @@ func (j *journal) rotate() error {
 // TestReadingWhileKeaRotates: each reading has every lease, at least as new as it was when the reading began.
 func TestReadingWhileKeaRotates(t *testing.T) {
 	j := &journal{path: filepath.Join(t.TempDir(), "kea-leases6.csv")}
-	if err := j.create(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, j.create())
 	for i := range j.last {
-		if err := j.write(i); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, j.write(i))
 	}
 	var written atomic.Uint64 // turns that are on disk: in each, every address was written once
 	written.Store(1)
@@ -113,7 +111,5 @@ func TestReadingWhileKeaRotates(t *testing.T) {
 		}
 	}
 	close(stop)
-	if err := <-stopped; err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, <-stopped)
 }

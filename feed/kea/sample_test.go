@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/testing/protocmp"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -67,9 +68,7 @@ type pageRelay struct {
 func pageLeases(t *testing.T, path string, now time.Time) map[string]*ingestv1.Lease {
 	t.Helper()
 	file, err := os.Open(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer file.Close()
 	out := map[string]*ingestv1.Lease{}
 	lines := bufio.NewScanner(file)
@@ -80,18 +79,14 @@ func pageLeases(t *testing.T, path string, now time.Time) map[string]*ingestv1.L
 				Arguments struct{ Leases []pageLease }
 			}
 		}
-		if err := json.Unmarshal(lines.Bytes(), &page); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, json.Unmarshal(lines.Bytes(), &page))
 		for _, l := range page.Response.Arguments.Leases {
 			if l.State == 0 && l.Valid > 0 {
 				out[l.Address] = l.lease(t, now)
 			}
 		}
 	}
-	if err := lines.Err(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, lines.Err())
 	return out
 }
 
@@ -126,18 +121,14 @@ func (l *pageLease) lease(t *testing.T, now time.Time) *ingestv1.Lease {
 func addressOctets(t *testing.T, text string) []byte {
 	t.Helper()
 	a, err := netip.ParseAddr(text)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return a.AsSlice()
 }
 
 func hexOctets(t *testing.T, text string) []byte {
 	t.Helper()
 	b, err := hex.DecodeString(text)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return b
 }
 
@@ -145,9 +136,7 @@ func hexOctets(t *testing.T, text string) []byte {
 func firstLines(t *testing.T, path string, n int) string {
 	t.Helper()
 	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	lines := bytes.SplitAfter(text, []byte{'\n'})
 	return writeFile(t, filepath.Base(path), string(bytes.Join(lines[:n], nil)))
 }
@@ -155,9 +144,7 @@ func firstLines(t *testing.T, path string, n int) string {
 func writeFile(t *testing.T, name, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.WriteFile(path, []byte(text), 0o600))
 	return path
 }
 
@@ -218,9 +205,7 @@ func TestColumnsInAnyOrder(t *testing.T) {
 		plain := firstLines(t, filepath.Join(s.folder, "kea-leases6.csv"), s.lines)
 		want, _ := read(t, Config{Files: []string{plain}}, now)
 		text, err := os.ReadFile(plain)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		for turn := range 18 {
 			var out strings.Builder
 			for line := range strings.Lines(string(text)) {
@@ -252,9 +237,7 @@ func TestRotatedFileSet(t *testing.T) {
 	var all strings.Builder
 	for i, suffix := range []string{".2", ".1", ""} {
 		text, err := os.ReadFile(filepath.Join(folder, "kea-leases6.csv"+suffix))
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		header, rows, _ := strings.Cut(string(text), "\n")
 		if i == 0 {
 			fmt.Fprintln(&all, header)
@@ -275,9 +258,7 @@ func TestCompletedSupersedesWhatItWasMadeFrom(t *testing.T) {
 		"l.csv.completed": sampleHeader + row(1), "l.csv.2": sampleHeader + row(2), "l.csv.1": sampleHeader + row(3), "l.csv": sampleHeader + row(4),
 		"l.csv.output": sampleHeader + row(5),
 	} {
-		if err := os.WriteFile(filepath.Join(folder, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.WriteFile(filepath.Join(folder, name), []byte(text), 0o600))
 	}
 	got, totals := read(t, Config{Files: []string{filepath.Join(folder, "l.csv")}}, time.Unix(0, 0))
 	leases := byAddress(t, got.leases)

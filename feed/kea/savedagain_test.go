@@ -23,6 +23,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -34,9 +35,7 @@ func spreadsheet(t *testing.T, text string, comma rune) string {
 	w := csv.NewWriter(&out)
 	w.Comma = comma
 	for line := range strings.Lines(text) {
-		if err := w.Write(strings.Split(strings.TrimSpace(line), ",")); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, w.Write(strings.Split(strings.TrimSpace(line), ",")))
 	}
 	w.Flush()
 	return out.String()
@@ -84,9 +83,7 @@ func TestLeaseFileSavedAgain(t *testing.T) {
 func savedSample(t *testing.T) string {
 	t.Helper()
 	sample, err := os.ReadFile("testdata/kea-3.3/kea-leases6.csv")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return strings.Join(strings.SplitAfter(string(sample), "\n")[:120], "")
 }
 
@@ -99,9 +96,7 @@ func TestFollowedFileSavedAgain(t *testing.T) {
 		t.Helper()
 		path := writeFile(t, "kea-leases6.csv", saved)
 		old := time.Now().Add(-2 * leasefile.Rest)
-		if err := os.Chtimes(path, old, old); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.Chtimes(path, old, old))
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
 		got, doubts := map[string]uint32{}, []string{}
@@ -136,9 +131,7 @@ func TestFollowedFileSavedAgain(t *testing.T) {
 // TestConfigurationSavedAgain: the same is true of Kea's configuration.
 func TestConfigurationSavedAgain(t *testing.T) {
 	text, err := os.ReadFile("testdata/kea-3.3/kea.conf")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	want, _, err := keaconfig.ReadConfig("testdata/kea-3.3/kea.conf")
 	if err != nil || len(want) < 3 {
 		t.Fatalf("%d links, %v", len(want), err)
@@ -161,9 +154,7 @@ func TestADeclinedLeaseInASpreadsheet(t *testing.T) {
 // TestLeaseFileThroughAPipe: people read a compressed lease file with `zcat FILE |` and /dev/stdin. Without zcat they are told what to do.
 func TestLeaseFileThroughAPipe(t *testing.T) {
 	in, out, err := os.Pipe()
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer in.Close()
 	go func() {
 		_, _ = out.WriteString(sampleHeader + sampleRow(nil)) // what is missing is missed below
@@ -194,9 +185,7 @@ func TestDumpOfAnOlderKea(t *testing.T) {
 func TestNoLineThatCanBeUsed(t *testing.T) {
 	path := writeFile(t, "kea-leases6.csv", sampleHeader+strings.Repeat(sampleRow(map[string]string{"expire": "1,795,432,156"}), 3))
 	m, err := NewMemfile(Config{Files: []string{path}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	sink := leasetest.NewSink(time.Unix(0, 0))
 	if err := m.Run(t.Context(), sink); !errors.Is(err, scan.ErrColumns) || !strings.Contains(err.Error(), "none of 3 lines") || len(sink.Seen().Steps) > 0 {
 		t.Errorf("%v, told %v", err, sink.Seen().Steps)
@@ -207,9 +196,7 @@ func TestNoLineThatCanBeUsed(t *testing.T) {
 func TestRoundedBySpreadsheet(t *testing.T) {
 	var p record.Parser
 	columns, err := record.ParseHeader([]byte("address,duid,valid_lifetime,expire,subnet_id,pref_lifetime,lease_type,iaid,prefix_len,fqdn_fwd,fqdn_rev,hostname,hwaddr,state"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	p.Columns, p.Width = columns, columns.Count
 	err = p.Parse([]byte("2001:db8::1,00:03:00:01:02:01,4.29497E+09,1797000000,1,0,0,1,128,0,0,,,0"))
 	if err == nil || !strings.Contains(err.Error(), "a spreadsheet has rounded") {
@@ -242,9 +229,7 @@ func TestLeaseGivenWhileTheFileIsReadOnce(t *testing.T) {
 	} {
 		path := writeFile(t, "kea-leases6.csv", sampleHeader+row("2001:db8::1"))
 		m, err := NewMemfile(Config{Files: []string{path}})
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		sink, want := leasetest.NewSink(time.Time{}), 2
 		if name == "nothing" {
 			want = 1

@@ -22,6 +22,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // rig is a Server that runs: its listener, and its runs into one cluster.
@@ -40,9 +41,7 @@ type rig struct {
 func listen(t testing.TB) net.Listener {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return l
 }
 
@@ -53,9 +52,7 @@ func start(t testing.TB, config ServerConfig) *rig {
 		config.Push = listen(t)
 	}
 	s, err := NewServer(config)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	now := config.now
 	if now == nil {
 		now = time.Now
@@ -106,9 +103,7 @@ type pushReply struct {
 func (r *rig) post(body string) pushReply {
 	r.t.Helper()
 	reply, err := post(r.ctx, r.client, r.url, body, nil)
-	if err != nil {
-		r.t.Fatal(err)
-	}
+	errtest.Must(r.t, err)
 	return reply
 }
 
@@ -165,9 +160,7 @@ func recordings(t testing.TB) []string {
 func recorded(t testing.TB, path string) (bodies []string, conns []int) {
 	t.Helper()
 	file, err := os.Open(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer file.Close()
 	lines := bufio.NewScanner(file)
 	lines.Buffer(nil, 1<<20)
@@ -177,9 +170,7 @@ func recorded(t testing.TB, path string) (bodies []string, conns []int) {
 			Conn  int
 			Body  json.RawMessage
 		}
-		if err := json.Unmarshal(lines.Bytes(), &e); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, json.Unmarshal(lines.Bytes(), &e))
 		if e.Event == "request" && len(e.Body) > 0 && e.Body[0] == '{' {
 			bodies, conns = append(bodies, string(e.Body)), append(conns, e.Conn)
 		}
@@ -202,9 +193,7 @@ func naive(t testing.TB, bodies []string) map[string]string {
 		}
 		d := json.NewDecoder(strings.NewReader(b))
 		d.UseNumber()
-		if err := d.Decode(&q); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, d.Decode(&q))
 		for _, l := range q.Arguments.Deleted {
 			delete(set, l["ip-address"].(string))
 		}
@@ -373,9 +362,7 @@ func TestPushesAreHeldWhileTheClusterIsAway(t *testing.T) {
 			replies <- reply
 		})
 	}
-	if err := r.sink.has(r.ctx, func() bool { return len(r.sink.leases) == n }); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, r.sink.has(r.ctx, func() bool { return len(r.sink.leases) == n }))
 	select {
 	case reply := <-replies:
 		t.Fatalf("answered before the cluster had it: %+v", reply)
@@ -401,18 +388,14 @@ func TestRequestsThatWaitOutliveTheEpoch(t *testing.T) {
 		}
 		replies <- reply
 	})
-	if err := r.sink.has(r.ctx, func() bool { return len(r.sink.leases) == 2 }); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, r.sink.has(r.ctx, func() bool { return len(r.sink.leases) == 2 }))
 	r.stop()
 	r.sink.loses()
 	r.sink.mu.Lock()
 	clear(r.sink.leases)
 	r.sink.mu.Unlock()
 	r.run()
-	if err := r.sink.has(r.ctx, func() bool { return len(r.sink.leases) == 2 }); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, r.sink.has(r.ctx, func() bool { return len(r.sink.leases) == 2 }))
 	r.sink.comesBack(true)
 	if reply := <-replies; reply.result != 0 {
 		t.Errorf("%+v", reply)
@@ -428,9 +411,7 @@ func TestEarlyAnswers(t *testing.T) {
 			t.Fatal(reply)
 		}
 	}
-	if err := r.sink.has(r.ctx, func() bool { return len(r.sink.leases) == 20 }); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, r.sink.has(r.ctx, func() bool { return len(r.sink.leases) == 20 }))
 	var many []map[string]any
 	for i := range 4000 {
 		many = append(many, someLease(i, nil))
@@ -441,9 +422,7 @@ func TestEarlyAnswers(t *testing.T) {
 		}
 	}
 	// The next one has its time for itself.
-	if err := r.sink.has(r.ctx, func() bool { return r.sink.changes == 20+heldEarly/len(many)*len(many) }); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, r.sink.has(r.ctx, func() bool { return r.sink.changes == 20+heldEarly/len(many)*len(many) }))
 	replied := make(chan pushReply)
 	r.group.Go(func() {
 		reply, err := post(r.ctx, r.client, r.url, bulk(many, nil), nil)
@@ -452,9 +431,7 @@ func TestEarlyAnswers(t *testing.T) {
 		}
 		replied <- reply
 	})
-	if err := r.sink.has(r.ctx, func() bool { return r.server.queue.overloaded() }); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, r.sink.has(r.ctx, func() bool { return r.server.queue.overloaded() }))
 	select {
 	case reply := <-replied:
 		t.Errorf("answered: %+v", reply)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // script is a way that says what a test wants, once.
@@ -73,9 +74,7 @@ func TestStoppedKeaIsOneWarning(t *testing.T) {
 	var log bytes.Buffer
 	s, err := NewServer(ServerConfig{Leases: "leases.csv", Control: newTestControl(t, control.ControlConfig{URL: server.URL}),
 		Logger: slog.New(slog.NewTextHandler(&log, nil))})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	w := s.newReaders()[0].way.(*fileReader)
 	for _, status := range []string{`{"pid":1,"uptime":1000,"reload":500}`, `[]`, `[]`, `{"pid":1,"uptime":1000,"reload":500}`, `{"pid":1,"uptime":1000,"reload":500}`} {
 		kea.status.Store(status)

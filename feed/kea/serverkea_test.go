@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -117,15 +118,11 @@ func TestTornLineIsMadeGoodByKea(t *testing.T) {
 	r := start(t, ServerConfig{Leases: path, Control: newTestControl(t, control.ControlConfig{URL: k.socket})})
 	until(t, "the beginning", func() bool { return maps.Equal(k.inForce(), r.sink.set()) })
 	f, err := os.OpenFile(path, os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if _, err := f.WriteString("2001:db8:1::77,00:01:00"); err != nil {
 		t.Fatal(err)
 	}
-	if err := f.Close(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, f.Close())
 	k.add(madeLease(100))
 	k.add(madeLease(102))
 	until(t, "Kea's memory", func() bool { return maps.Equal(k.inForce(), r.sink.set()) })

@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestPace: Kea is left alone as long as nothing happens, looked at at once when something does, and never often.
@@ -83,9 +84,7 @@ func TestGlanceLooksAtKea(t *testing.T) {
 func TestConnectionsOfKeaTell(t *testing.T) {
 	l := listen(t)
 	s, err := NewServer(ServerConfig{Push: l})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	w := newReaderRun(false, false)
 	s.readers = []*readerRun{w}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

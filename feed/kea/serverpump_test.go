@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestPushesShareBatches: those that Kea does not wait for are sent together, while earlier ones are on their way; one that it waits for
@@ -16,9 +17,7 @@ func TestPushesShareBatches(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s, err := NewServer(ServerConfig{Leases: "x", PushEarly: early})
-				if err != nil {
-					t.Fatal(err)
-				}
+				errtest.Must(t, err)
 				sink := newClusterSink(time.Now)
 				sink.comesBack(false)
 				ctx, cancel := context.WithCancel(t.Context())

@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestQuestionOutlivesARun: an address that was to be asked for when a run ended is asked for in the next.
@@ -118,9 +119,7 @@ func TestPartnersLeaseIsNotEnded(t *testing.T) {
 			cancel()
 			<-done
 			a.asked = h.tick()
-			if err := h.pump.answered(t.Context(), a); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, h.pump.answered(t.Context(), a))
 			if tc.ends {
 				h.holds()
 			} else {
@@ -136,9 +135,7 @@ func TestOlderLeaseOfAKeaThatMayLackNewerOnes(t *testing.T) {
 		h := newHand(t, false)
 		h.push(numbered(1, someCLTT))
 		old, q := numbered(1, someCLTT-60), lookupRequest{prefix: numbered(1, 0).Prefix, at: someCLTT}
-		if err := h.pump.answered(t.Context(), lookupResult{lookupRequest: q, row: &old, asked: h.tick(), alone: alone}); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, h.pump.answered(t.Context(), lookupResult{lookupRequest: q, row: &old, asked: h.tick(), alone: alone}))
 		if stamp := h.sink.leases[old.Prefix].GetStamp(); (stamp == someCLTT) != alone {
 			t.Errorf("alone %v: a lease of %d", alone, stamp)
 		}

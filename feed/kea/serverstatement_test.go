@@ -18,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -37,9 +38,7 @@ func newHand(t *testing.T, followed bool) *hand {
 	now := func() time.Time { return h.now }
 	h.sink = newClusterSink(now)
 	s, err := NewServer(ServerConfig{Leases: "x", now: now})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	s.arbiter = newArbiter(followed, true)
 	h.pump = newPump(s, h.sink)
 	h.file, h.pages = newReaderRun(true, false), newReaderRun(false, followed)
@@ -59,17 +58,13 @@ func (h *hand) tick() time.Time {
 func (h *hand) say(w *readerRun, c record.Chunk) {
 	h.t.Helper()
 	h.tick()
-	if err := h.pump.chunk(h.t.Context(), w, c); err != nil {
-		h.t.Fatal(err)
-	}
+	errtest.Must(h.t, h.pump.chunk(h.t.Context(), w, c))
 }
 
 func (h *hand) push(r ...record.Row) {
 	h.t.Helper()
 	h.pump.queue.put(&pendingPush{rows: r, count: len(r), arrived: h.tick(), conn: 1, stated: make(chan (<-chan struct{}), 1)})
-	if err := h.pump.pushes(h.t.Context()); err != nil {
-		h.t.Fatal(err)
-	}
+	errtest.Must(h.t, h.pump.pushes(h.t.Context()))
 	h.pump.acknowledged()
 }
 
@@ -131,9 +126,7 @@ func TestWhatWasJustPushedIsNotSwept(t *testing.T) {
 	if !ok || q.prefix != numbered(1, 0).Prefix || q.due.Sub(h.now) != pages.LagAsk {
 		t.Errorf("asked for: %+v, %v", q, ok)
 	}
-	if err := h.pump.answered(t.Context(), lookupResult{lookupRequest: q, asked: h.tick()}); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, h.pump.answered(t.Context(), lookupResult{lookupRequest: q, asked: h.tick()}))
 	h.holds(2)
 }
 
@@ -400,15 +393,11 @@ func TestFileAndPushesTogether(t *testing.T) {
 	}
 	write := func(text string) {
 		f, err := os.OpenFile(path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		if _, err := f.WriteString(text); err != nil {
 			t.Fatal(err)
 		}
-		if err := f.Close(); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, f.Close())
 	}
 	write(header + line(0, 7200) + line(1, 7200))
 	r := start(t, ServerConfig{Leases: path})

@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -141,9 +142,7 @@ func TestOlderLeaseIsAskedFor(t *testing.T) {
 		t.Fatalf("Kea is asked for %v, %v", q.prefix, ok)
 	}
 	row := delegated(0, someCLTT-9)
-	if err := h.pump.answered(t.Context(), lookupResult{lookupRequest: q, row: &row, asked: h.tick()}); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, h.pump.answered(t.Context(), lookupResult{lookupRequest: q, row: &row, asked: h.tick()}))
 	if got := h.client(); got != 0 {
 		t.Errorf("the cluster has the lease of client %d", got)
 	}

@@ -8,6 +8,7 @@ import (
 	"go.uber.org/goleak"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
@@ -65,18 +66,14 @@ func (r *recorder) Change(_ context.Context, c *ingestv1.Change) error {
 func read(t *testing.T, config Config, now time.Time) (*recorder, leasefile.Totals) {
 	t.Helper()
 	r, totals, err := tryRead(t, config, now)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return r, totals
 }
 
 func tryRead(t *testing.T, config Config, now time.Time) (*recorder, leasefile.Totals, error) {
 	t.Helper()
 	m, err := NewMemfile(config)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	r := &recorder{now: now}
 	err = m.Run(t.Context(), r)
 	return r, m.Totals(), err

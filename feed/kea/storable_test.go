@@ -8,6 +8,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // mustBeStorable holds the lease of a row against the rules that the cluster applies.
@@ -39,17 +40,11 @@ func TestEveryLeaseOfTheSamplesIsStorable(t *testing.T) {
 	n := 0
 	for _, path := range []string{"testdata/kea-2.2/kea-leases6.csv", "testdata/kea-3.3/kea-leases6.csv", "testdata/kea-2.2/rotated/kea-leases6.csv"} {
 		m, err := NewMemfile(Config{Files: []string{filepath.FromSlash(path)}})
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		files, err := m.open(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		p, err := newMemfileRun(t.Context(), m, files)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		for _, r := range p.Files {
 			err := r.Each(p.Lines, &p.Parser, leasefile.WholeFile, p.checkContext, func(line []byte, err error) error {
 				if err != nil {

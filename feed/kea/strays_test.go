@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestLeasesOfSubnetsNumberedAgain has the same leases beside configurations that number their subnets in other ways. What a lease of a
@@ -40,13 +42,9 @@ func TestLeasesOfSubnetsNumberedAgain(t *testing.T) {
 			var log bytes.Buffer
 			m, err := NewMemfile(Config{Files: []string{leases}, KeaConfig: writeFile(t, "kea.conf", `{ "Dhcp6": { `+tc.subnets+` } }`),
 				Logger: slog.New(slog.NewTextHandler(&log, nil))})
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			for range 2 {
-				if err := m.Run(t.Context(), &recorder{now: time.Unix(0, 0)}); err != nil {
-					t.Fatal(err)
-				}
+				errtest.Must(t, m.Run(t.Context(), &recorder{now: time.Unix(0, 0)}))
 			}
 			if c := m.Condition(); c.Trouble != "" || (c.Notice == "") != (tc.want == "") || !strings.HasSuffix(c.Notice, tc.want) {
 				t.Errorf("trouble %q and notice %q, want only a notice that ends in %q", c.Trouble, c.Notice, tc.want)

@@ -21,6 +21,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -334,9 +335,7 @@ func TestStatementsComeSoonerWhereTheyCostLittle(t *testing.T) {
 	} {
 		tc.config.Control = asked
 		s, err := NewServer(tc.config)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		w := s.newReaders()[0].way.(*pages.PageReader)
 		if w.Cost = tc.cost; w.Interval() != tc.want {
 			t.Errorf("%s: every %v, want %v", tc.name, w.Interval(), tc.want)

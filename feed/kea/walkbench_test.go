@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -28,9 +29,7 @@ func TestHowLongAPageStallsKea(t *testing.T) {
 		for more := true; more; {
 			// What Kea takes is measured by itself: connected before, and until the answer's last octet.
 			conn, err := net.Dial("unix", k.socket)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			began := time.Now()
 			if _, err := conn.Write([]byte(`{"command":"lease6-get-page","arguments":{"from":"` + cursor + `","limit":` + strconv.Itoa(size) + `}}`)); err != nil {
 				t.Fatal(err)
@@ -38,18 +37,12 @@ func TestHowLongAPageStallsKea(t *testing.T) {
 			text, err := control.ReadAll(conn, control.MaxReply)
 			took := time.Since(began)
 			conn.Close()
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			r, err := control.ParseReply("lease6-get-page", control.Answer{Body: text})
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			p := control.Page{Cursor: cursor}
 			if len(r.Arguments) > 0 {
-				if err := p.Read(r.Arguments, "page"); err != nil {
-					t.Fatal(err)
-				}
+				errtest.Must(t, p.Read(r.Arguments, "page"))
 			}
 			pages, listed, sum, longest, octets = pages+1, listed+p.Listed, sum+took, max(longest, took), octets+len(text)
 			cursor, more = p.Cursor, p.Listed == size

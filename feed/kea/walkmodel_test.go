@@ -19,6 +19,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // pagesModel answers lease6-get-page as Kea does, over leases that change, with failures and restarts between pages.
@@ -136,9 +137,7 @@ func TestWalkAgainstAModel(t *testing.T) {
 		defer asked.Close()
 		b := &book{}
 		w := pages.NewPageReader(pages.PageReaderConfig{Control: asked, Page: rapid.IntRange(1, 12).Draw(rt, "size"), Pause: func(time.Duration) time.Duration { return 0 }, Retry: time.Microsecond})
-		if err := w.Statement(t.Context(), "a test", b.take); err != nil {
-			rt.Fatal(err)
-		}
+		errtest.Must(rt, w.Statement(t.Context(), "a test", b.take))
 		if b.ends != 1 || b.open || b.disorder != "" {
 			rt.Fatalf("%d ends, open %v, %s", b.ends, b.open, b.disorder)
 		}

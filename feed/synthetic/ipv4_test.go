@@ -9,18 +9,15 @@ import (
 
 	"github.com/leasehold/leasehold/feed/leasetest"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 func TestIPv4(t *testing.T) {
 	for _, leases := range []int{3 * 243, 3 * 244, 3*244 + 1} { // around a full /24
 		s, err := New(Config{Leases: leases, Relays: 3, Links: true, IPv4: true})
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		sink := leasetest.NewSink(time.Time{})
-		if err := s.Run(t.Context(), sink); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, s.Run(t.Context(), sink))
 		seen := sink.Seen()
 		if len(seen.Leases) != leases || len(seen.Links) != 3 || len(seen.Links[0].GetPools()) == 0 || seen.Resyncs != 1 {
 			t.Fatalf("%d of %d leases, links %v", len(seen.Leases), leases, seen.Links)

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -57,13 +58,9 @@ func (r *recorder) Change(_ context.Context, c *ingestv1.Change) error {
 func run(t *testing.T, config Config) (*Source, *recorder) {
 	t.Helper()
 	s, err := New(config)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	r := &recorder{now: time.Now()}
-	if err := s.Run(t.Context(), r); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, s.Run(t.Context(), r))
 	return s, r
 }
 
@@ -114,17 +111,11 @@ func TestLeasesAreStorableAndDistinct(t *testing.T) {
 
 func TestSameEachTime(t *testing.T) {
 	first, err := New(Config{Leases: 100, Seed: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	second, err := New(Config{Leases: 50, Seed: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	other, err := New(Config{Leases: 100, Seed: 2})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	differ := 0
 	for i := range first.Clients() {
 		a, b := first.Client(i), second.Client(i)

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"golang.org/x/text/encoding/unicode"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestFileThatGrows: whatever a file was saved as, what is appended comes at the offset where its text ended.
@@ -15,9 +17,7 @@ func TestFileThatGrows(t *testing.T) {
 	utf16 := func(order unicode.Endianness, mark unicode.BOMPolicy) func(string) string {
 		return func(text string) string {
 			out, err := unicode.UTF16(order, mark).NewEncoder().String(text)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			return out
 		}
 	}
@@ -37,20 +37,14 @@ func TestFileThatGrows(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "text")
 			out, err := os.Create(path)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			defer out.Close()
 			f, err := Open(path) // before anything is in it
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			defer f.Close()
 			read := func(offset int64) string {
 				text, err := io.ReadAll(io.NewSectionReader(f, offset, math.MaxInt64-offset))
-				if err != nil {
-					t.Fatal(err)
-				}
+				errtest.Must(t, err)
 				return string(text)
 			}
 			if got := read(0); got != "" {

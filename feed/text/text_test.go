@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 func TestMarks(t *testing.T) {
@@ -36,9 +38,7 @@ func TestLiveInput(t *testing.T) {
 func TestReadFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "text")
 	for in, want := range map[string]string{"a\r\né\n": "", "a\r\n# \xe9\r\n": path + ": line 2: " + ErrEncoding.Error()} {
-		if err := os.WriteFile(path, []byte(in), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.WriteFile(path, []byte(in), 0o600))
 		got, err := ReadFile(path)
 		if want == "" && (err != nil || string(got) != "a\né\n") || want != "" && (err == nil || err.Error() != want) {
 			t.Errorf("%q: %q, %v", in, got, err)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
 	"github.com/leasehold/leasehold/protocol/requestor"
@@ -38,14 +39,10 @@ func FuzzClientData(f *testing.F) {
 func stateOctets(t *testing.T, active bool, first, second []byte) {
 	config := Config{Servers: []string{"a"}, RelayIDs: [][]byte{{1}}, Active: active, Every: time.Hour}
 	s, err := New(config)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	m := newModel(t)
 	teller, err := s.begin(t.Context(), m)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	r := s.requestor(nil)
 	r.ClientID = ownID
 	r.Dial = func(context.Context, string) (net.Conn, error) { return &answering{first: first, second: second}, nil }

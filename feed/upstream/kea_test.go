@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	iana "github.com/insomniacslk/dhcp/dhcpv6"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -27,9 +28,7 @@ type recorded struct {
 func recordings(t *testing.T) (out []recorded) {
 	t.Helper()
 	b, err := os.ReadFile("../../protocol/dhcpv6/testdata/kea-3.3/bulk-leasequery.pcap")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	streams := map[[36]byte][]byte{} // by addresses and ports
 	var order [][36]byte
 	for b = b[24:]; len(b) > 0; {
@@ -52,13 +51,9 @@ func recordings(t *testing.T) (out []recorded) {
 			if err == io.EOF {
 				return all
 			}
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			m, err := dhcpv6.ParseMessage(bytes.Clone(frame))
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			all = append(all, m)
 		}
 	}
@@ -95,9 +90,7 @@ func (r *recorded) read(t *testing.T, into map[string]seen) {
 			continue
 		}
 		var options iana.Options
-		if err := options.FromBytes(data); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, options.FromBytes(data))
 		get := func(code iana.OptionCode) []byte { return options.GetOne(code).ToBytes() }
 		clt := binary.BigEndian.Uint32(get(iana.OptionCLTTime))
 		s := seen{DUID: string(get(iana.OptionClientID))}
@@ -136,9 +129,7 @@ func readRelays(t *testing.T, b []byte) (out string) {
 	t.Helper()
 	for b != nil {
 		m, err := iana.RelayMessageFromBytes(b)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		link, _ := netip.AddrFromSlice(m.LinkAddr.To16())
 		peer, _ := netip.AddrFromSlice(m.PeerAddr.To16())
 		var options []byte
@@ -180,9 +171,7 @@ func TestRecordedAnswersOfKea(t *testing.T) {
 		}
 		config.Servers, config.Requestor.ClientID, config.Requestor.Dial = []string{"kea"}, own, stage.dial
 		s, err := New(config)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		m := newModel(t)
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
@@ -209,9 +198,7 @@ func subject(t *testing.T, m dhcpv6.Message) (dhcpv6.LQQuery, string) {
 	t.Helper()
 	value, _ := m.Options.First(dhcpv6.OptionLQQuery)
 	q, err := dhcpv6.ParseLQQuery(value)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	about := fmt.Sprintf("%v %v", q.Type, q.LinkAddress)
 	for code, v := range q.Options.All() {
 		if code != dhcpv6.OptionORO {
@@ -240,9 +227,7 @@ func (c *Config) add(t *testing.T, m dhcpv6.Message) {
 	case dhcpv6.QueryByRemoteID:
 		v, _ := q.Options.First(dhcpv6.OptionRemoteID)
 		id, err := dhcpv6.ParseRemoteID(v)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		c.RemoteIDs = append(c.RemoteIDs, id)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -161,13 +162,9 @@ func TestAClientThatChangesItsRelayDuringAPoll(t *testing.T) {
 // While a poll looks for missing leases, ends that have waited may be stated. The race detector sees if both use the table at once.
 func TestLeasesMayEndDuringAPoll(t *testing.T) {
 	s, err := New(twoRelays)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	teller, err := s.begin(t.Context(), newModel(t))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	var looking sync.WaitGroup
 	looking.Go(func() { teller.lacks() })
 	c := with(of("c", 0), na, 5000, 9000)

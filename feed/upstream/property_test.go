@@ -11,6 +11,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
@@ -62,14 +63,10 @@ func TestOrderBetweenSubscriptionsDoesNotMatter(t *testing.T) {
 
 func checkOrder(t *testing.T, rt *rapid.T) {
 	s, err := New(twoRelays)
-	if err != nil {
-		rt.Fatal(err)
-	}
+	errtest.Must(rt, err)
 	m := newModel(t)
 	teller, err := s.begin(context.Background(), m)
-	if err != nil {
-		rt.Fatal(err)
-	}
+	errtest.Must(rt, err)
 	defer func() {
 		if err := teller.close(); err != nil {
 			rt.Error(err)
@@ -77,9 +74,7 @@ func checkOrder(t *testing.T, rt *rapid.T) {
 	}()
 	take := func(x said) {
 		x.c.HasBaseTime, x.c.BaseTime = true, noon+x.at
-		if err := teller.take(&x.c, answerSource{query: x.q, link: noLink, live: x.live}); err != nil {
-			rt.Fatal(err)
-		}
+		errtest.Must(rt, teller.take(&x.c, answerSource{query: x.q, link: noLink, live: x.live}))
 	}
 	w := &world{lent: map[netip.Addr]lent{}}
 	var heard [2]uint32

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -51,18 +52,14 @@ func TestTheFirstSubscriptionIsRefusedAtEachAddress(t *testing.T) {
 		}
 	})
 	_, port, err := net.SplitHostPort(address)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	config := Config{Servers: []string{"server.example:" + port}, RelayIDs: [][]byte{[]byte("x"), []byte("y")}, Active: true}
 	config.Requestor.ClientID = ownID
 	config.Requestor.Lookup = func(context.Context, string) ([]netip.Addr, error) {
 		return []netip.Addr{netip.IPv6Loopback(), netip.IPv6Loopback()}, nil
 	}
 	s, err := New(config)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	m := newModel(t)
 	ctx := run(t, s, m)
 	m.until(ctx, "everything was told", func() bool { return m.has(na, nb) })

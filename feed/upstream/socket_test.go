@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
 	"github.com/leasehold/leasehold/protocol/requestor"
@@ -19,9 +20,7 @@ import (
 func listen(t *testing.T, serve func(p *peer)) (address string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "[::1]:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	var serving sync.WaitGroup
 	serving.Go(func() {
 		for {
@@ -50,9 +49,7 @@ func socketed(t *testing.T, config Config, m *model) (s *Source, ctx context.Con
 	t.Helper()
 	config.Requestor = requestor.Config{ClientID: ownID, MinBackoff: time.Millisecond, MaxBackoff: 5 * time.Millisecond}
 	s, err := New(config)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	ended := make(chan error, 1)
 	go func() { ended <- s.Run(ctx, m) }()

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
 	"github.com/leasehold/leasehold/protocol/requestor"
@@ -95,9 +96,7 @@ func (s *stage) source(config Config, servers ...string) *Source {
 	config.Servers = servers
 	config.Requestor.ClientID, config.Requestor.Dial = ownID, s.dial
 	out, err := New(config)
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	errtest.Must(s.t, err)
 	return out
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -251,9 +252,7 @@ func TestConfigurationsThatCannotWork(t *testing.T) {
 	asked := Link{Name: "m", Ask: []netip.Addr{na}}
 	s, err := New(Config{Servers: []string{"a"}, Links: []Link{shared, asked}, ClientIDs: id, Addresses: []netip.Addr{nb},
 		RemoteIDs: []dhcpv6.RemoteID{{Enterprise: 9, ID: []byte{1}}}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	var names []string
 	for _, q := range s.queries {
 		if !q.RelayData || !q.BaseTime || len(q.Options) != 1 {

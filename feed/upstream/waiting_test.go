@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
@@ -209,14 +210,10 @@ func newTold(t *testing.T) *told { return newToldOf(t, twoRelays) }
 
 func newToldOf(t *testing.T, config Config) *told {
 	s, err := New(config)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	m := newModel(t)
 	teller, err := s.begin(t.Context(), m)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	t.Cleanup(func() {
 		_ = teller.close() // its error is the end of the test's context
 	})
@@ -226,24 +223,18 @@ func newToldOf(t *testing.T, config Config) *told {
 // live has the subscription to a query tell of clients.
 func (x *told) live(query int, clients ...requestor.Client) {
 	for _, c := range clients {
-		if err := x.take(&c, answerSource{query: query, link: noLink, live: true}); err != nil {
-			x.t.Fatal(err)
-		}
+		errtest.Must(x.t, x.take(&c, answerSource{query: query, link: noLink, live: true}))
 	}
 }
 
 // asked has a query answered that was asked at a time.
 func (x *told) asked(query int, at time.Time, clients ...requestor.Client) {
 	for _, c := range clients {
-		if err := x.take(&c, answerSource{query: query, link: noLink, asked: at}); err != nil {
-			x.t.Fatal(err)
-		}
+		errtest.Must(x.t, x.take(&c, answerSource{query: query, link: noLink, asked: at}))
 	}
 	x.answered(query, at, nil)
 }
 
 func (x *told) answered(query int, at time.Time, err error) {
-	if err := x.changeWriter.answered(query, at, err); err != nil {
-		x.t.Fatal(err)
-	}
+	errtest.Must(x.t, x.changeWriter.answered(query, at, err))
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
@@ -183,14 +184,10 @@ func TestWhatMessagesComeTo(t *testing.T) {
 func stateAll(t *testing.T, config Config, all []said, want []string) {
 	synctest.Test(t, func(t *testing.T) {
 		s, err := New(config)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		m := newModel(t)
 		teller, err := s.begin(t.Context(), m)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		for i, x := range all {
 			if i > 0 { // so that what is to be stated is
 				pause := time.Duration(x.at-all[i-1].at) * 2 * settling
@@ -227,18 +224,12 @@ func (t *changeWriter) caughtUp(at uint32) {
 func TestTimesAreOfTheServersClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, err := New(twoRelays)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		m := newModel(t)
 		teller, err := s.begin(t.Context(), m)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		c := with(of("c", 30), na, 70, 170)
-		if err := teller.take(&c, answerSource{link: noLink}); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, teller.take(&c, answerSource{link: noLink}))
 		if got := m.held[placeOf(netip.PrefixFrom(na, 128), false)].last; got != time.Now().Add(-30*time.Second).UnixMilli() {
 			t.Errorf("without base time: %v", time.UnixMilli(got))
 		}
@@ -252,9 +243,7 @@ func TestTimesAreOfTheServersClock(t *testing.T) {
 		s.clock.sample(base-5, time.Now(), 0)
 		c = with(of("d", 30), nb, 70, 170)
 		c.HasBaseTime, c.BaseTime = true, base-4 // of an answer that took 4 s to come
-		if err := teller.take(&c, answerSource{link: noLink}); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, teller.take(&c, answerSource{link: noLink}))
 		if got, want := m.held[placeOf(netip.PrefixFrom(nb, 128), false)].last, time.Now().Add(-34*time.Second-baseLag*time.Millisecond).UnixMilli(); got != want {
 			t.Errorf("with base time: %v, want %v", time.UnixMilli(got), time.UnixMilli(want))
 		}
@@ -280,14 +269,10 @@ func TestOptionsAndRelayData(t *testing.T) {
 		config := twoRelays
 		config.Options = []dhcpv6.OptionCode{39, 17}
 		s, err := New(config)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		m := newModel(t)
 		teller, err := s.begin(t.Context(), m)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		c := with(of("c", 0), na, 5, 9)
 		c.Options = []requestor.Option{{Code: 39, Data: []byte{1}}, {Code: 16, Data: []byte{2}}, {Code: 17, Data: []byte{3, 4}}}
 		c.HasRelay, c.Relay.Peer = true, netip.MustParseAddr("2001:db8::7")
@@ -302,9 +287,7 @@ func TestOptionsAndRelayData(t *testing.T) {
 		e := with(of("e", 0), far, 5, 9)
 		e.Flaw = errors.New("its relay data")
 		for _, c := range []*requestor.Client{&c, &d, &e} {
-			if err := teller.take(c, answerSource{link: noLink}); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, teller.take(c, answerSource{link: noLink}))
 		}
 		chain := ", 1 2001:db8::1 fe80::1 001200016900120000, 0 :: fe80::2 "
 		for a, want := range map[netip.Addr][2]string{
@@ -328,14 +311,10 @@ func TestOptionsAndRelayData(t *testing.T) {
 // one and its end has stayed where it was.
 func TestEachLeaseHasItsOwnRelayChain(t *testing.T) {
 	s, err := New(twoRelays)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	m := newModel(t)
 	teller, err := s.begin(t.Context(), m)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	at := func(port string, ago uint32, bindings ...any) *requestor.Client {
 		c := with(of("c", ago), bindings...)
 		c.HasRelay, c.HasBaseTime, c.BaseTime = true, true, noon
@@ -352,18 +331,14 @@ func TestEachLeaseHasItsOwnRelayChain(t *testing.T) {
 		c     *requestor.Client
 		query int
 	}{{at("port1", 50, na, never, never, pd, never, never), 0}, {at("port2", 40, far, 5000, 9000), 0}, {at("port3", 30, nb, 5000, 9000), 1}} {
-		if err := teller.take(x.c, answerSource{query: x.query, link: noLink, live: true}); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, teller.take(x.c, answerSource{query: x.query, link: noLink, live: true}))
 	}
 	one := func(a netip.Addr) netip.Prefix { return netip.PrefixFrom(a, 128) }
 	want(one(na), "port1")
 	want(pd, "port1")
 	want(one(far), "port2")
 	want(one(nb), "port3")
-	if err := teller.take(at("port3", 0, nb, 5500, 9500, pd, never, never), answerSource{query: 1, link: noLink, live: true}); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, teller.take(at("port3", 0, nb, 5500, 9500, pd, never, never), answerSource{query: 1, link: noLink, live: true}))
 	want(pd, "port3")
 	want(one(na), "port1")
 	if err := teller.close(); err != nil {
@@ -375,13 +350,9 @@ func TestTableIsBounded(t *testing.T) {
 	config := twoRelays
 	config.MaxBindings = 1
 	s, err := New(config)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	teller, err := s.begin(t.Context(), newModel(t))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	c := with(of("c", 0), na, 5, 9, nb, 5, 9)
 	if err := teller.take(&c, answerSource{link: noLink}); !errors.Is(err, errFull) {
 		t.Errorf("error %v, want errFull", err)
@@ -397,15 +368,11 @@ func TestWhatHasRunOutIsForgotten(t *testing.T) {
 		config := twoRelays
 		config.MaxBindings = 1
 		s, err := New(config)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		m := newModel(t)
 		for i, c := range []requestor.Client{with(of("c", 0), na, 5, 9), with(of("d", 0), nb, 5, 9), with(of("e", 0), na, 5, never), with(of("d", 0), nb, 5, 9)} {
 			teller, err := s.begin(t.Context(), m)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			err = teller.take(&c, answerSource{link: noLink})
 			if full := i == 3; errors.Is(err, errFull) != full { // only what never ends is in the way
 				t.Errorf("%s: error %v", c.DUID, err)

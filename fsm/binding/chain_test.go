@@ -11,6 +11,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"pgregory.net/rapid"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 var (
@@ -65,9 +67,7 @@ func TestChainComesBackAsItWent(t *testing.T) {
 				Options: options(18, rapid.StringN(0, 20, 300).Draw(t, "interface-id"), 37, rapid.StringN(0, 20, 40).Draw(t, "remote-id"))}
 		}), 1, MaxHops).Draw(t, "levels")
 		c := AppendChain(nil, sender, levels)
-		if err := c.Validate(); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, c.Validate())
 		if diff := cmp.Diff(levels, levelsOf(c), compareAddrs); diff != "" || c.Sender() != sender {
 			t.Fatalf("sender %v, want %v; levels (-want +got):\n%s", c.Sender(), sender, diff)
 		}

@@ -5,14 +5,14 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 func TestBaseTime(t *testing.T) {
 	wall := func(s string) Time {
 		w, err := time.Parse(time.RFC3339Nano, s)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		return FromWall(w)
 	}
 	for _, tc := range []struct {

@@ -13,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // A small world, in which prefixes nest and collide.
@@ -292,9 +293,7 @@ func (m *machine) actions() map[string]func(*rapid.T) {
 		"write and read": func(t *rapid.T) {
 			b := m.table.AppendBinary(nil)
 			table, err := ParseTable(b)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			if again := table.AppendBinary(nil); !bytes.Equal(again, b) {
 				t.Fatalf("read and written again:\n%x\nwant\n%x", again, b)
 			}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // benchBindings is how many bindings the benchmarks' store has.
@@ -124,9 +125,7 @@ func rss(tb testing.TB) int64 {
 		tb.Skip(err)
 	}
 	pages, err := strconv.ParseInt(strings.Fields(string(b))[1], 10, 64)
-	if err != nil {
-		tb.Fatal(err)
-	}
+	errtest.Must(tb, err)
 	return pages * int64(os.Getpagesize())
 }
 
@@ -325,9 +324,7 @@ func benchSnapshot(b *testing.B, s *Store) {
 		begin := cpu(b)
 		n, err := v.WriteTo(io.Writer(&buf))
 		written += cpu(b) - begin
-		if err != nil {
-			b.Fatal(err)
-		}
+		errtest.Must(b, err)
 		size = n
 		begin = cpu(b)
 		r, err := Restore(&buf)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // delegated is the n-th prefix of a client that has very many.
@@ -63,9 +64,7 @@ func TestClientWithThousandsOfPrefixes(t *testing.T) {
 	}
 	first := bytes.Clone(buf.Bytes())
 	r, err := Restore(&buf)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	restored := r.Snapshot()
 	defer restored.Release()
 	wholeClient(t, restored, duid, prefixes/2, prefixes/2)

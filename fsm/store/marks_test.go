@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // batch applies the two bindings of some clients, as they are at a time.
@@ -142,9 +143,7 @@ func TestHistoryAfterIsTheNewestForgotten(t *testing.T) {
 		}
 		snapshot.Release()
 		r, err := Restore(&buf)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		w := r.View()
 		if got := w.HistoryAfter(); got < want || got > w.Change() {
 			t.Errorf("%d pruned, restored: behind %d, want %d to %d", pruned, got, want, w.Change())
@@ -196,9 +195,7 @@ func TestLinksChangedWhenOthersAreSelected(t *testing.T) {
 			t.Fatal(err)
 		}
 		r, err := Restore(&buf)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		r.Continue(s)
 		s = r
 	})

@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // allMarks is the marks of all entries, in order, by a walk over everything. Oldest may show any, and must show those that are due: of every
@@ -222,9 +223,7 @@ func (x *machine) checkHistory(t *rapid.T) {
 	v := x.store.View()
 	defer v.Release()
 	for _, err := range []error{checkOldest(v, rapid.IntRange(1, 5).Draw(t, "room")), checkOldest(v, 1000), checkAt(v), checkSince(v), checkEnded(v)} {
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -32,9 +33,7 @@ func TestOnlyReadsNoOtherLeases(t *testing.T) {
 	defer v.Release()
 	for i := range all.Entries {
 		k := binding.Key{Prefix: all.Entries[i].Prefix, Delegated: all.Entries[i].Kind == binding.PD}
-		if err := checkOnly(v, k); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, checkOnly(v, k))
 		cursor := v.Select(binding.Query{By: binding.ByAddress, Key: k, Ended: true, Only: true})
 		if !cursor.Next(&c) || len(c.Entries) != 1 || cursor.Next(&c) {
 			t.Fatalf("%v: %d entries", k, len(c.Entries))

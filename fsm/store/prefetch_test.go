@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -73,9 +74,7 @@ func octetsOf(t *testing.T, s *Store) []byte {
 // sameIndexes compares a store's indexes with those that a restored one gets from the records.
 func sameIndexes(t *testing.T, s *Store) {
 	again, err := Restore(bytes.NewReader(octetsOf(t, s)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	for name, trees := range map[string][2]*pairTree{"addresses": {s.addresses, again.addresses}, "duids": {s.duids, again.duids},
 		"relays": {s.relays, again.relays}, "remotes": {s.remotes, again.remotes}} {
 		var p, q pairPath

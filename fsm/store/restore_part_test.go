@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // manyParts is a snapshot that is restored in several parts, and the store that it is of.
@@ -32,9 +34,7 @@ func manyParts(t *testing.T) (*Store, []byte) {
 func TestRestoreInParts(t *testing.T) {
 	old, snapshot := manyParts(t)
 	s, err := Restore(iotest.HalfReader(bytes.NewReader(snapshot)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if err := checkMemory(s); err != nil {
 		t.Error(err)
 	}

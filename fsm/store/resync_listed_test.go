@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // states makes a full statement of prefixes of client 1, each in a batch of its own.
@@ -31,9 +32,7 @@ func (s *told) restart() {
 		s.t.Fatal(err)
 	}
 	restored, err := Restore(&buf)
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	errtest.Must(s.t, err)
 	restored.KeepLastTransaction()
 	restored.ReviveSwept()
 	restored.TakeExpiryForSilence()

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // fataler is a *testing.T or a *rapid.T.
@@ -297,9 +298,7 @@ func TestSecondReportersAgainstAModel(t *testing.T) {
 					t.Fatalf("client %d: in force %v, of %q; the sources have %v", n, is, e.Source, has)
 				}
 			}
-			if err := checkMemory(s.Store); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, checkMemory(s.Store))
 		}
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // heldView is a view that is still held, and what it showed when it was taken.
@@ -121,9 +122,7 @@ func (x *machine) release(t *rapid.T) {
 		return
 	}
 	i := rapid.IntRange(0, len(x.views)-1).Draw(t, "view")
-	if err := x.views[i].same(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, x.views[i].same())
 	x.views[i].view.Release()
 	x.views = slices.Delete(x.views, i, i+1)
 }
@@ -146,9 +145,7 @@ func (x *machine) restore(t *rapid.T) {
 		t.Fatal(err)
 	}
 	s, err := restore(bytes.NewReader(first.Bytes()), x.store.hash)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	w := s.View()
 	defer w.Release()
 	if _, err := w.WriteTo(&second); err != nil {
@@ -161,9 +158,7 @@ func (x *machine) restore(t *rapid.T) {
 	s.proven = x.store.proven
 	s.Continue(x.store)
 	for _, h := range x.views {
-		if err := h.same(); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, h.same())
 	}
 	x.views = nil
 	x.store = s
@@ -219,9 +214,7 @@ func (x *machine) compare(t *rapid.T, everything bool) {
 	if everything {
 		compare = check
 	}
-	if err := cmp.Or(compare(v, x.model), checkMemory(x.store)); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, cmp.Or(compare(v, x.model), checkMemory(x.store)))
 }
 
 func testMachine(t *testing.T, h hasher) {
@@ -238,9 +231,7 @@ func testMachine(t *testing.T, h hasher) {
 		})
 		x.compare(t, true)
 		for i := range x.views {
-			if err := x.views[i].same(); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, x.views[i].same())
 		}
 	})
 }

@@ -8,13 +8,13 @@ import (
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 func TestWhichConnectionMakesRoom(t *testing.T) {
 	inner, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer inner.Close()
 	var log strings.Builder
 	l := New("http", Limit{Total: 4, PerPeer: 3}, slog.New(slog.NewTextHandler(&log, nil)), NewMetrics(prometheus.NewRegistry()))
@@ -22,13 +22,9 @@ func TestWhichConnectionMakesRoom(t *testing.T) {
 	connect := func(host byte, wantOpen ...int) {
 		t.Helper()
 		client, err := (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, host)}}).Dial("tcp", inner.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		c, err := l.Listener(inner).Accept()
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		t.Cleanup(func() { client.Close(); c.Close() })
 		conns = append(conns, c)
 		var open []int

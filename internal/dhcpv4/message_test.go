@@ -14,6 +14,8 @@ import (
 	"unicode/utf8"
 
 	other "github.com/insomniacslk/dhcp/dhcpv4"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 func unhex(s string) []byte {
@@ -163,9 +165,7 @@ func TestStatus(t *testing.T) {
 func recorded(t testing.TB) (all [][]byte) {
 	for _, name := range []string{"testdata/dhcpd.txt", "testdata/kea.txt"} {
 		text, err := os.ReadFile(name)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		for line := range strings.Lines(string(text)) {
 			if f := strings.Fields(line); f[0] != "#" {
 				all = append(all, slices.Concat(unhex(f[1]), make([]byte, 192), unhex(f[2])))

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 
 	"github.com/leasehold/leasehold/feed/text"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/keyfile"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
@@ -20,18 +21,14 @@ import (
 func saved(t *testing.T, content string) string {
 	t.Helper()
 	name := filepath.Join(t.TempDir(), "saved.pem")
-	if err := os.WriteFile(name, []byte(content), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.WriteFile(name, []byte(content), 0o600))
 	return name
 }
 
 func newPair(t *testing.T, name string) (certificate, key string) {
 	t.Helper()
 	_, pair, err := authority.New(name, time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return string(pair.Certificate), string(pair.Key)
 }
 

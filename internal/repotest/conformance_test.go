@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // requirement is one row of docs/conformance.md.
@@ -197,18 +199,14 @@ func opensSocket(pkg, name string) bool {
 func conformanceRows(t *testing.T) []string {
 	t.Helper()
 	b, err := os.ReadFile("internal/repotest/testdata/conformance.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return strings.Split(strings.TrimSpace(string(b)), "\n")
 }
 
 // TestEveryRequirementHasItsTest: each row of the conformance table is there, says what is done, and names tests that exist.
 func TestEveryRequirementHasItsTest(t *testing.T) {
 	b, err := os.ReadFile("docs/conformance.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	rows, errs := parseConformance(string(b))
 	errs = append(errs, checkConformance(rows, conformanceRows(t), reachesSockets(parseTree(t)))...)
 	for _, err := range errs {

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestDocumentsNameTestsThatExist: a document that points to a test points to one that is there.
@@ -60,9 +62,7 @@ func TestDocumentsNameFilesThatExist(t *testing.T) {
 	named := regexp.MustCompile("`(?:\\.\\./)*([\\w/]+\\.go)`")
 	for _, path := range documents {
 		b, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		for _, m := range named.FindAllStringSubmatch(string(b), -1) {
 			if !slices.ContainsFunc(files, func(f string) bool { return strings.HasSuffix(f, "/"+m[1]) }) {
 				t.Errorf("%s names %s, which is not there", path, m[1])

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/certificate"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/revocation"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
@@ -34,9 +35,7 @@ func issue(names ...string) *x509.Certificate {
 func storeOf(t *testing.T, list ...revocation.Entry) *revocation.Store {
 	t.Helper()
 	s := must(revocation.Open(t.TempDir(), func() {}))
-	if err := s.Take(revocation.Copy{Version: 1, Entries: must(revocation.Decode(must(revocation.List(list).Encode())))}); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, s.Take(revocation.Copy{Version: 1, Entries: must(revocation.Decode(must(revocation.List(list).Encode())))}))
 	return s
 }
 
@@ -146,9 +145,7 @@ func TestStoreKeepsTheNewestCopy(t *testing.T) {
 		t.Errorf("%d changes were reported, want 2", changes)
 	}
 	path := filepath.Join(dir, revocation.File)
-	if err := os.Truncate(path, 9); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.Truncate(path, 9))
 	if _, err := revocation.Open(dir, nil); err == nil || !strings.Contains(err.Error(), path) {
 		t.Errorf("a damaged file: %v", err)
 	}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/goleak"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -137,9 +139,7 @@ func TestNobodyIsWokenBehindItsLeave(t *testing.T) {
 func subscriptions(t *testing.T, registry *prometheus.Registry) float64 {
 	t.Helper()
 	families, err := registry.Gather()
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	for _, f := range families {
 		if f.GetName() == MetricSubscriptions {
 			return f.GetMetric()[0].GetGauge().GetValue()

@@ -6,15 +6,15 @@ import (
 	"io"
 	"net"
 	"testing"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // listen is a loopback listener that the server under test closes.
 func listen(t testing.TB) net.Listener {
 	t.Helper()
 	l, err := net.Listen("tcp", "[::1]:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return l
 }
 
@@ -22,9 +22,7 @@ func listen(t testing.TB) net.Listener {
 func dialRaw(b *testing.B, s *served) net.Conn {
 	b.Helper()
 	c, err := net.Dial("tcp", s.addr.String())
-	if err != nil {
-		b.Fatal(err)
-	}
+	errtest.Must(b, err)
 	b.Cleanup(func() { _ = c.Close() }) // the benchmark is over
 	return c
 }
@@ -35,9 +33,7 @@ func readWhole(b *testing.B, c net.Conn, buf []byte) (octets int) {
 	send(b, c, lqMsg(1, lq(qLink, "2001:db8:ffff::1")))
 	for last := []byte(nil); !bytes.HasSuffix(last, done(1)); {
 		n, err := c.Read(buf)
-		if err != nil {
-			b.Fatal(err)
-		}
+		errtest.Must(b, err)
 		octets += n
 		last = append(last[max(0, len(last)-len(done(1))):], buf[max(0, n-len(done(1))):n]...)
 	}
@@ -78,9 +74,7 @@ func BenchmarkStream(b *testing.B) {
 	go func() { f.ran <- f.Run(ctx, l) }()
 	f.cancel = cancel
 	c, err := net.Dial("tcp", l.Addr().String())
-	if err != nil {
-		b.Fatal(err)
-	}
+	errtest.Must(b, err)
 	b.ReportAllocs()
 	b.SetBytes(172)
 	send(b, c, ask(1, b.N))

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/starttls"
 )
 
@@ -50,9 +51,7 @@ func BenchmarkHandshake(b *testing.B) {
 	want := make([]byte, len(answerOK(1, clientAOn2))+len(done(1)))
 	for b.Loop() {
 		raw, err := net.Dial("tcp", s.addr.String())
-		if err != nil {
-			b.Fatal(err)
-		}
+		errtest.Must(b, err)
 		c := sealedRaw(b, raw, config)
 		send(b, c, lqMsg(1, lq(qLink, "2001:db8:2::")))
 		if _, err := io.ReadFull(c, want); err != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/active"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/starttls"
@@ -113,9 +114,7 @@ func TestRule12SubscriptionExcludesQueries(t *testing.T) {
 		w.expect(subscribed(1, base(0)))
 		w.expectText(answerOK(2), stMalformed)
 		w.expectText(answerOK(3), stMalformed)
-		if err := w.CloseWrite(); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, w.CloseWrite())
 		w.expectEnd()
 	})
 }
@@ -141,9 +140,7 @@ func TestRule13HalfCloseEndsASubscription(t *testing.T) {
 			if how == "whole" {
 				half = w.Close
 			}
-			if err := half(); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, half())
 			switch how {
 			case "half, with the query":
 				w.expect(subscribed(1, base(0)))
@@ -165,12 +162,8 @@ func TestRFC7653ResetEndsASubscription(t *testing.T) {
 	w := dialWire(t, s.addr)
 	w.send(subscribe(1))
 	w.expect(subscribed(1, base(0)))
-	if err := w.SetLinger(0); err != nil {
-		t.Fatal(err)
-	}
-	if err := w.Close(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, w.SetLinger(0))
+	errtest.Must(t, w.Close())
 	await(t, "the subscription is over", func() bool {
 		return s.metric(t, active.MetricEnded, string(endReset)) == 1 && s.metric(t, active.MetricSubscriptions, "") == 0
 	})

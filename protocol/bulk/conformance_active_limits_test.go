@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/active"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
@@ -49,9 +50,7 @@ func TestRFC7653SubscriptionsAreLimited(t *testing.T) {
 			if n := s.metric(t, active.MetricRefused, tc.why); n != 1 {
 				t.Errorf("%s{%s} = %v, want 1", active.MetricRefused, tc.why, n)
 			}
-			if err := open[0].Close(); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, open[0].Close())
 			await(t, "a place is free", func() bool { return s.metric(t, active.MetricSubscriptions, "") == 1 })
 			w = dialWire(t, s.addr)
 			w.send(subscribe(3))
@@ -107,9 +106,7 @@ func readFrame(t *testing.T, c net.Conn, frames *dhcpv6.Reader) ([]byte, time.Du
 	t.Helper()
 	begun := time.Now()
 	b, err := frames.Next()
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return frame(b), time.Since(begun)
 }
 
@@ -145,9 +142,7 @@ func TestRFC7653IdleMessages(t *testing.T) {
 		pass(30 * time.Second)
 		m.put(t, 30_000, at(lease(binding.NA, "2001:db8:5::1", "client-e", nil), "elsewhere")) // not on the link
 		expect(update(1, base(650_000)), 30*time.Second)
-		if err := c.Close(); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, c.Close())
 		synctest.Wait()
 		if n := f.metric(t, active.MetricIdle, ""); n != 3 {
 			t.Errorf("%v idle messages counted, want 3", n)

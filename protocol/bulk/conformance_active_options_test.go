@@ -3,6 +3,7 @@ package bulk
 import (
 	"testing"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
@@ -18,9 +19,7 @@ func TestRFC8415OptionsOfASubscription(t *testing.T) {
 		w := dialWire(t, s.addr)
 		w.send(msg(msgActive, 1, order...))
 		w.expect(subscribed(1, base(0), house), catchUpComplete(1, base(0)))
-		if err := w.Close(); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, w.Close())
 	}
 }
 

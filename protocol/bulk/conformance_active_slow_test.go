@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 	"github.com/leasehold/leasehold/protocol/active"
 	"github.com/leasehold/leasehold/protocol/leasequery"
@@ -119,12 +120,8 @@ func TestRule14StalledSubscribersAreBounded(t *testing.T) {
 		}
 		with := heap()
 		for i, w := range kept {
-			if err := w.SetLinger(0); err != nil {
-				t.Fatal(err)
-			}
-			if err := w.Close(); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, w.SetLinger(0))
+			errtest.Must(t, w.Close())
 			kept[i] = &wire{t: t, in: w.in, out: w.out} // the requestors' side is in this process as well, and stays
 		}
 		await(t, "all are gone", func() bool { return s.metric(t, MetricConnections, "") == 0 })

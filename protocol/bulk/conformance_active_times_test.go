@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
@@ -55,9 +56,7 @@ func TestRule23GoingOnElsewhere(t *testing.T) {
 	w.expect(subscribed(1, base(0)))
 	m.put(t, 1200, leaseB)
 	w.expect(update(1, base(1200), updateB))
-	if err := w.Close(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, w.Close())
 	m.put(t, 200, lease(binding.NA, "2001:db8:1::c", "client-c", nil)) // in the same second
 	m.put(t, 5000, lease(binding.NA, "2001:db8:1::d", "client-d", nil))
 	w = dialWire(t, other.addr)

@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/fsm/watch"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/active"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
@@ -100,9 +101,7 @@ func (m *moving) tick(ms int) binding.Time {
 func (m *moving) put(t testing.TB, ms int, changes ...binding.Change) *moving {
 	t.Helper()
 	for i := range changes {
-		if err := changes[i].Validate(); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, changes[i].Validate())
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -191,9 +190,7 @@ func leaseOf(n int) binding.Change {
 // stallSubscriber makes changes until nothing more of them goes to a subscriber that reads nothing, and tells how many it made.
 func stallSubscriber(t *testing.T, s *served, m *moving, w *wire) (changes int) {
 	t.Helper()
-	if err := w.SetReadBuffer(64 << 10); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, w.SetReadBuffer(64<<10))
 	for still := 0; still < 3; still++ {
 		batch := make([]binding.Change, 0, 5000)
 		for range cap(batch) {

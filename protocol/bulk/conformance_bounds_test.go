@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -81,9 +82,7 @@ func TestRule12NothingIsReadPastTheLimit(t *testing.T) {
 	for id := range behind {
 		w.expect(answerOK(1000 + id))
 	}
-	if err := <-wrote; err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, <-wrote)
 }
 
 // RFC 5460 7.3: the queries of one requestor at once are limited over all of its connections.
@@ -96,15 +95,11 @@ func TestRule16QueriesOfARequestor(t *testing.T) {
 		first.next()
 		second.send(few)
 		if waits {
-			if err := second.SetReadDeadline(time.Now().Add(200 * time.Millisecond)); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, second.SetReadDeadline(time.Now().Add(200*time.Millisecond)))
 			if _, err := second.in.Peek(1); !errors.Is(err, os.ErrDeadlineExceeded) {
 				t.Fatalf("limit %d: the second query does not wait for the first: %v", limit, err)
 			}
-			if err := second.SetReadDeadline(time.Now().Add(4 * time.Minute)); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, second.SetReadDeadline(time.Now().Add(4*time.Minute)))
 			for n := 2; n <= 100_000; n++ {
 				first.next()
 			}

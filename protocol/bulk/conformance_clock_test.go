@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
@@ -111,13 +112,9 @@ func TestLifetimesOfAnswersThatTakeTurns(t *testing.T) {
 		frames, oldest := dhcpv6.NewReader(c, nil), time.Duration(0)
 		for done := 0; done < answers; pass(pause) {
 			frame, err := frames.Next()
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			m, err := dhcpv6.ParseMessage(frame)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			data, _ := m.Options.First(dhcpv6.OptionClientData)
 			value, _ := dhcpv6.Options(data).First(dhcpv6.OptionIAAddr)
 			a, err := dhcpv6.ParseIAAddress(value)

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"io"
 	"testing"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 func TestRule11DiscardedMessages(t *testing.T) {
@@ -50,9 +52,7 @@ func frame(b []byte) []byte { return cat(u16(len(b)), b) }
 func (s *served) total(t *testing.T, name string) float64 {
 	t.Helper()
 	families, err := s.registry.Gather()
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	sum := 0.0
 	for _, f := range families {
 		if f.GetName() == name {
@@ -190,18 +190,14 @@ func TestRule13HalfCloseGetsEveryAnswer(t *testing.T) {
 	w := dialWire(t, s.addr)
 	all, few := lq(qRelayID, "::", opt(optRelayID, []byte("relay-all"))), lq(qRelayID, "::", opt(optRelayID, []byte("relay-few")))
 	w.send(lqMsg(1, all), lqMsg(2, few), lqMsg(3, all), []byte{0, 50, 14}) // and half a message
-	if err := w.CloseWrite(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, w.CloseWrite())
 	messages, dones := map[byte]int{}, map[byte]int{}
 	for {
 		b, err := w.frame()
 		if errors.Is(err, io.EOF) {
 			break
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		messages[b[5]]++
 		if b[2] == msgDone {
 			dones[b[5]]++
@@ -217,8 +213,6 @@ func TestRule13HalfCloseGetsEveryAnswer(t *testing.T) {
 func TestRule13HalfCloseWithoutQuery(t *testing.T) {
 	s := serve(t, house(t), Config{})
 	w := dialWire(t, s.addr)
-	if err := w.CloseWrite(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, w.CloseWrite())
 	w.expectEnd()
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
@@ -76,9 +77,7 @@ func TestRFC8415OptionsInAnyOrder(t *testing.T) {
 			w := dialWire(t, s.addr)
 			w.send(msg(msgQuery, 1, out...))
 			w.expect(answerOK(1, clientAOn2), done(1))
-			if err := w.Close(); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, w.Close())
 		}
 	}
 }

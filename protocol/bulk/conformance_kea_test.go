@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // What Kea 3.3 was seen to get wrong, and what its relays' operators would notice first if we did too. Its one lease a message,
@@ -109,9 +110,7 @@ func TestKeaNagle(t *testing.T) {
 	}
 	s.admission.each(func(c *conn) {
 		raw, err := c.socket.(*net.TCPConn).SyscallConn()
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		err = raw.Control(func(fd uintptr) {
 			for name, o := range want {
 				if got, err := unix.GetsockoptInt(int(fd), o[0], o[1]); err != nil || got != o[2] {
@@ -119,8 +118,6 @@ func TestKeaNagle(t *testing.T) {
 				}
 			}
 		})
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 	})
 }

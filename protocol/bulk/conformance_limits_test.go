@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -79,9 +80,7 @@ func TestRule14OldViewEndsWithQueryTerminated(t *testing.T) {
 	for {
 		b := w.next()
 		m, err := dhcpv6.ParseMessage(b[2:])
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		status, ended := m.Options.First(optStatus) // in the reply, if on a busy machine not even that was sent in time
 		if !ended && b[2] != msgDone {
 			continue

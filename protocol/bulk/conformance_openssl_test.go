@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
 
@@ -57,20 +58,14 @@ func TestRFC9325OpenSSLAgrees(t *testing.T) {
 			c := exec.CommandContext(t.Context(), openssl, "s_client", version, "-connect", startTLSFor(t, s).String(), "-cert", cert, "-key", key, "-CAfile", ca,
 				"-verify_ip", "::1", "-verify_return_error")
 			in, err := c.StdinPipe()
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			out, its, err := os.Pipe()
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			defer out.Close()
 			c.Stdout, c.Stderr = its, its
 			err = c.Start()
 			_ = its.Close() // the program has its own
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			t.Cleanup(func() {
 				_ = c.Process.Kill() // which is how it ends when the test is over
 				_ = c.Wait()

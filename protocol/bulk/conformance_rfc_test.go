@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
@@ -191,12 +192,8 @@ func TestRFC5460PeerThatIsGone(t *testing.T) {
 	w := dialWire(t, s.addr)
 	w.send(lqMsg(1, lq(qLink, "2001:db8:ffff::1")))
 	w.next()
-	if err := w.SetLinger(0); err != nil {
-		t.Fatal(err)
-	}
-	if err := w.Close(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, w.SetLinger(0))
+	errtest.Must(t, w.Close())
 	await(t, "the connection is closed and its query forgotten", func() bool {
 		return s.metric(t, MetricConnections, "") == 0 && s.metric(t, MetricRunning, "") == 0
 	})
@@ -231,9 +228,7 @@ func TestRFC7653ActiveLeasequeryIsNotSupported(t *testing.T) {
 		if errors.Is(err, io.EOF) {
 			break
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		messages[b[5]]++
 	}
 	if messages[1] != 2001 || messages[2] != 1 || messages[3] != 0 {

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/starttls"
 )
 
@@ -42,18 +43,14 @@ func TestRule13HalfCloseInTLS(t *testing.T) {
 		config.MinVersion, config.MaxVersion = version, version
 		w, c := dialTLS(t, s, config)
 		w.send(lqMsg(1, lq(qLink, "2001:db8:ffff::1")), lqMsg(2, lq(qRelayID, "::", opt(optRelayID, []byte("relay-few")))))
-		if err := c.CloseWrite(); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, c.CloseWrite())
 		count := map[byte]int{}
 		for {
 			b, err := w.frame()
 			if errors.Is(err, io.EOF) {
 				break // close_notify: crypto/tls tells the end of TCP alone apart, below
 			}
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			count[b[5]]++
 		}
 		if count[1] != 5001 || count[2] != 11 {
@@ -74,9 +71,7 @@ func TestRule13ServerSaysCloseNotify(t *testing.T) {
 	config := p.requestor(t, "x.example")
 	config.MaxVersion = tls.VersionTLS12 // whose alerts can be told apart from outside
 	c := tls.Client(tap, config)
-	if err := c.Handshake(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, c.Handshake())
 	tap.seen.Reset()
 	if _, err := c.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 		t.Fatal(err)
@@ -103,9 +98,7 @@ func TestRule13TruncatedTLS(t *testing.T) {
 	s, p := tlsServer(t, house(t), Config{})
 	w, _ := dialTLS(t, s, p.requestor(t, "x.example"))
 	w.expectOpen()
-	if err := w.CloseWrite(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, w.CloseWrite())
 	w.expectEnd()
 	await(t, "counted", func() bool { return s.metric(t, MetricClosed, string(endTruncated)) == 1 })
 }
@@ -119,9 +112,7 @@ func TestRFC7653NonsenseAroundTLS(t *testing.T) {
 			w := dialWire(t, s.addr)
 			w.startTLS()
 			w.send(nonsense)
-			if err := w.CloseWrite(); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, w.CloseWrite())
 			if rest, _ := io.ReadAll(w.in); len(rest) > 0 && rest[0] != 21 {
 				t.Errorf("%x was answered by %x", nonsense[:1], rest)
 			}
@@ -178,9 +169,7 @@ func TestRule19CertificatesAreReadAnew(t *testing.T) {
 	old.send(lqMsg(1, lq(qLink, "2001:db8:ffff::1"))) // more than the sockets hold: it runs on
 	old.next()
 	p.renew(t)
-	if err := p.creds.Reload(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, p.creds.Reload())
 	w, c := dialTLS(t, s, p.requestor(t, "x.example"))
 	w.expectOpen()
 	if c.ConnectionState().PeerCertificates[0].SerialNumber.Cmp(first) == 0 {
@@ -198,9 +187,7 @@ func TestRule19CertificatesAreReadAnew(t *testing.T) {
 		q := newPKI(t)
 		p.renew(t)
 		p.write(t, p.files.RequestorCA, q.pem.Certificate)
-		if err := p.creds.Reload(); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, p.creds.Reload())
 		w := dialWire(t, s.addr)
 		w.startTLS()
 		w.expectRefusedHandshake(p.requestor(t, "x.example"))
@@ -278,13 +265,9 @@ func TestBulkInTLSEqualsClear(t *testing.T) {
 	query := cat(lqMsg(1, lq(qRelayID, "::", opt(optRelayID, []byte("relay-all")), opt(optORO, u16(optRelayData)))), lqMsg(2, lq(qLink, "2001:db8:9999::")))
 	read := func(in *wire, end func() error) []byte {
 		in.send(query)
-		if err := end(); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, end())
 		b, err := io.ReadAll(in.in)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		return b
 	}
 	clear := dialWire(t, s.addr)

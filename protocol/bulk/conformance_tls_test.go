@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/starttls"
@@ -98,9 +99,7 @@ func TestRule19StrangersMayOnlyStartTLS(t *testing.T) {
 func TestRule19UnacceptableCertificates(t *testing.T) {
 	p := newPKI(t)
 	other, err := nobodys()
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	for name, tc := range map[string]struct {
 		config *tls.Config
 		result string
@@ -124,9 +123,7 @@ func TestRule19UnacceptableCertificates(t *testing.T) {
 				w := dialWire(t, s.addr)
 				w.startTLS()
 				w.expectRefusedHandshake(config)
-				if err := w.Close(); err != nil {
-					t.Fatal(err)
-				}
+				errtest.Must(t, w.Close())
 				if n := p.handshakes(t, tc.result) - before; n != 1 {
 					t.Errorf("TLS %x: %v handshakes counted as %q, want 1", version, n, tc.result)
 				}
@@ -307,9 +304,7 @@ func clientHello(t testing.TB, p *pki) []byte {
 	}()
 	b := make([]byte, 16<<10)
 	n, err := r.Read(b)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	_ = r.Close()
 	return b[:n]
 }

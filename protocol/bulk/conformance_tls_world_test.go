@@ -16,6 +16,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/starttls"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
@@ -65,17 +66,13 @@ func (p *pki) renew(t testing.TB) authority.Pair {
 
 func (p *pki) write(t testing.TB, path string, b []byte) {
 	t.Helper()
-	if err := os.WriteFile(path, b, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.WriteFile(path, b, 0o600))
 }
 
 func (p *pki) pair(t testing.TB, ca *authority.Authority, o authority.Order) authority.Pair {
 	t.Helper()
 	pair, err := ca.Issue(o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return pair
 }
 
@@ -94,9 +91,7 @@ func (p *pki) showing(t testing.TB, ca *authority.Authority, o authority.Order) 
 	}
 	pair := p.pair(t, ca, o)
 	certificate, err := tls.X509KeyPair(pair.Certificate, pair.Key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	config := p.trusting()
 	// Whatever the server says it wants: a certificate of another authority must be refused, not held back.
 	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &certificate, nil }
@@ -107,19 +102,13 @@ func (p *pki) showing(t testing.TB, ca *authority.Authority, o authority.Order) 
 func (p *pki) weak(t testing.TB, name string) *tls.Config {
 	t.Helper()
 	ca, err := tls.X509KeyPair(p.pem.Certificate, p.pem.Key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	key, err := rsa.GenerateKey(rand.Reader, 1024)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	template := &x509.Certificate{SerialNumber: big.NewInt(7), NotAfter: time.Now().Add(time.Hour), DNSNames: []string{name},
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
 	der, err := x509.CreateCertificate(rand.Reader, template, ca.Leaf, key.Public(), ca.PrivateKey)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	config := p.trusting()
 	config.Certificates = []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}
 	return config
@@ -171,9 +160,7 @@ func dialTLS(t *testing.T, s *served, config *tls.Config) (*wire, *tls.Conn) {
 	w := dialWire(t, s.addr)
 	w.startTLS()
 	c, err := w.secure(config)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return w, c
 }
 

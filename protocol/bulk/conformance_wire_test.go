@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
 )
 
@@ -93,13 +94,9 @@ func dialWire(t *testing.T, l net.Addr) *wire {
 func dialDeadline(t testing.TB, server net.Addr) *net.TCPConn {
 	t.Helper()
 	c, err := net.Dial("tcp", server.String())
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	t.Cleanup(func() { _ = c.Close() }) // closed before by many tests
-	if err := c.SetDeadline(time.Now().Add(4 * time.Minute)); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, c.SetDeadline(time.Now().Add(4*time.Minute)))
 	return c.(*net.TCPConn)
 }
 

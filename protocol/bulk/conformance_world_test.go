@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
 )
@@ -54,9 +55,7 @@ func newWorld() *world { return &world{Store: store.New()} }
 // put applies changes of the source "kea", in one entry.
 func (w *world) put(t testing.TB, changes ...binding.Change) *world {
 	t.Helper()
-	if err := w.apply(changes...); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, w.apply(changes...))
 	return w
 }
 
@@ -168,9 +167,7 @@ var hundredThousand = sync.OnceValues(func() (*world, error) { return crowd(100_
 func large(t testing.TB) *world {
 	t.Helper()
 	w, err := hundredThousand()
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return &world{Store: w.Store}
 }
 
@@ -178,9 +175,7 @@ func large(t testing.TB) *world {
 func many(t testing.TB, clients, few int) *world {
 	t.Helper()
 	w, err := crowd(clients, few)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return w
 }
 

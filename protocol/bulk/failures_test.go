@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -261,9 +262,7 @@ func TestAcceptErrorsAreWaitedOut(t *testing.T) {
 func TestListenerClosedByOthersIsAnError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, Config{}, &script{}).start(t)
-		if err := f.pipes.Close(); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, f.pipes.Close())
 		if err := <-f.ran; !errors.Is(err, net.ErrClosed) {
 			t.Errorf("Run: %v, want net.ErrClosed", err)
 		}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -120,9 +121,7 @@ func TestConnectionLimitHolds(t *testing.T) {
 	for _, w := range busy[:3] { // the busy ones were not disturbed
 		for {
 			b, err := w.frame()
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			if b[2] == msgDone {
 				if len(b) != len(done(1)) {
 					t.Errorf("ended with %x", b)

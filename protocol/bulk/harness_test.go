@@ -14,6 +14,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
@@ -207,9 +208,7 @@ func (f *fixture) dial() net.Conn { return f.pipes.dial(netip.IPv6Loopback()) }
 func (f *fixture) metric(t testing.TB, name, why string) float64 {
 	t.Helper()
 	families, err := f.registry.Gather()
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	for _, family := range families {
 		if family.GetName() != name {
 			continue

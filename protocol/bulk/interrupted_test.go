@@ -16,6 +16,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/starttls"
 )
@@ -56,9 +57,7 @@ func (i *interrupted) dial() *wire {
 		return err
 	}}
 	c, err := i.relay.Dial(i.t.Context(), d, "tcp", i.server.AddrPort(547))
-	if err != nil {
-		i.t.Fatal(err)
-	}
+	errtest.Must(i.t, err)
 	i.t.Cleanup(func() { _ = c.Close() }) // the test is over
 	return &wire{t: i.t, TCPConn: c.(*net.TCPConn), in: bufio.NewReaderSize(c, 32<<10), out: c}
 }
@@ -66,9 +65,7 @@ func (i *interrupted) dial() *wire {
 // hears wants a subscriber to be told of a client within so long. Before it may come what tells only that the connection is alive.
 func (i *interrupted) hears(w *wire, duid string, within time.Duration) {
 	i.t.Helper()
-	if err := w.SetReadDeadline(time.Now().Add(within)); err != nil {
-		i.t.Fatal(err)
-	}
+	errtest.Must(i.t, w.SetReadDeadline(time.Now().Add(within)))
 	for !bytes.Contains(w.next(), opt(optClientID, []byte(duid))) {
 	}
 }
@@ -82,9 +79,7 @@ func TestInterruptedPath(t *testing.T) {
 	i := &interrupted{t: t, lab: netlab.New(t)}
 	i.server, i.relay = i.lab.Host("server"), i.lab.Host("relay")
 	l, err := i.server.Listen("tcp", i.server.AddrPort(547))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	m, p := newMoving().put(t, 0, link("one", []string{"2001:db8:1::/48"}, "2001:db8:1::1"), link("two", []string{"2001:db8:2::/48"}, "2001:db8:2::1")), newPKI(t)
 	all := make([]binding.Change, clients)
 	for n := range all {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -37,9 +38,7 @@ func TestQueriesPastTheLimitAreNotRead(t *testing.T) {
 		done := 0
 		for done < 3 {
 			g, err := readOne(frames)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			if g.Type == dhcpv6.MessageLeasequeryDone {
 				done++
 			}
@@ -64,9 +63,7 @@ func TestQueriesOfARequestorAreLimitedOverConnections(t *testing.T) {
 		frames := dhcpv6.NewReader(first, nil)
 		for done := 0; done < 2; {
 			g, err := readOne(frames)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			if g.Type == dhcpv6.MessageLeasequeryDone {
 				done++
 			}
@@ -96,9 +93,7 @@ func TestLimitsSmallerThanWhatOneReadBrings(t *testing.T) {
 			seen := map[byte]int{}
 			for range 1 + 20*21/2 - 1 { // one message for none, n+1 for n clients
 				g, err := readOne(frames)
-				if err != nil {
-					t.Fatal(err)
-				}
+				errtest.Must(t, err)
 				seen[g.ID]++
 			}
 			for id := range byte(20) {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
@@ -19,14 +20,10 @@ import (
 func serveOn(t *testing.T, h *netlab.Host, f *fixture) string {
 	t.Helper()
 	policy, err := leasequery.NewPolicy([]leasequery.Requestor{{Name: "lab", Prefixes: []netip.Prefix{netip.MustParsePrefix("2001:db8:547::/64")}}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	f.rules.Store(&rules{*f.config(), policy})
 	l, err := h.Listen("tcp", h.AddrPort(547))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() { f.ran <- f.Run(ctx, l) }()
 	t.Cleanup(func() {
@@ -42,9 +39,7 @@ func serveOn(t *testing.T, h *netlab.Host, f *fixture) string {
 func dialFrom(t *testing.T, h *netlab.Host, addr string) net.Conn {
 	t.Helper()
 	c, err := h.Dial(t.Context(), net.Dialer{Timeout: 10 * time.Second}, "tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	t.Cleanup(func() { c.Close() })
 	return c
 }

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"testing"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
@@ -19,8 +20,6 @@ func policyOf(t testing.TB, requestors ...leasequery.Requestor) *leasequery.Poli
 		}}}
 	}
 	p, err := leasequery.NewPolicy(requestors)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return p
 }

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
@@ -225,9 +226,7 @@ func TestRule16WaitingRequestorLeaves(t *testing.T) {
 	s.awaitWaiting(t, 3)
 	reset(broken.TCPConn)
 	for _, err := range []error{half.CloseWrite(), closed.Close(), broken.Close()} {
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 	}
 	s.awaitWaiting(t, 1)
 	_ = running.Close() // this frees the place

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
@@ -101,9 +102,7 @@ func TestRule17RateIsOfTheRequestor(t *testing.T) {
 				if d := askTimes(t, c, 10); d != time.Duration(n)*10*time.Second {
 					t.Errorf("round %d, connection %d: %v for 10 queries", round, n, d)
 				}
-				if err := c.Close(); err != nil {
-					t.Fatal(err)
-				}
+				errtest.Must(t, c.Close())
 			}
 			pass(5 * time.Second)
 			if n := f.requestors(); n != 1 {

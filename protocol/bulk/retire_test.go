@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -99,18 +100,14 @@ func TestRetire(t *testing.T) {
 			frames := dhcpv6.NewReader(c, nil)
 			for range answered(1, 3) {
 				g, err := readOne(frames)
-				if err != nil {
-					t.Fatal(err)
-				}
+				errtest.Must(t, err)
 				all = append(all, g)
 			}
 			synctest.Wait()
 			send(t, c, second[7:])
 			for range answered(2, 3) {
 				g, err := readOne(frames)
-				if err != nil {
-					t.Fatal(err)
-				}
+				errtest.Must(t, err)
 				all = append(all, g)
 			}
 			if diff := cmp.Diff(append(answered(1, 3), answered(2, 3)...), all); diff != "" {

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/active"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
@@ -52,9 +53,7 @@ func TestIdleMessagesWhileLookingThroughChanges(t *testing.T) {
 				t.Fatalf("message %d after %v:\n%s", n, took, dump(got))
 			}
 		}
-		if err := c.Close(); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, c.Close())
 		f.stop(t)
 	})
 }
@@ -118,9 +117,7 @@ func TestNoViewInTheQueue(t *testing.T) {
 		if got, _ := readFrame(t, c, dhcpv6.NewReader(c, nil)); !bytes.Equal(got, subscribed(1, base(0))) {
 			t.Errorf("it got\n%s", dump(got))
 		}
-		if err := c.Close(); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, c.Close())
 		f.stop(t)
 	})
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/starttls"
 )
@@ -45,9 +46,7 @@ func secured(t testing.TB, c net.Conn, config *tls.Config) *tls.Conn {
 		t.Fatalf("STARTTLS was answered by %x, %v", reply, err)
 	}
 	inside := tls.Client(c, config)
-	if err := inside.Handshake(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, inside.Handshake())
 	return inside
 }
 
@@ -147,9 +146,7 @@ func TestRule19StrangersHaveTheirOwnPlaces(t *testing.T) {
 			t.Fatal(err)
 		}
 		late := tls.Client(third, p.requestor(t, "x.example"))
-		if err := late.Handshake(); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, late.Handshake())
 		if n, err := late.Read(make([]byte, 1)); n > 0 || !isEnd(err) {
 			t.Errorf("past MaxConnections: %d octets, %v", n, err)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
@@ -33,9 +34,7 @@ func crowded(t *testing.T, r *rand.Rand, clients int) stored {
 		c := binding.Change{Event: binding.Upsert, Binding: binding.Binding{Kind: binding.PD, Prefix: netip.PrefixFrom(netip.AddrFrom16(prefix), 8+n%121).Masked(),
 			DUID: duid, IAID: 1, Preferred: 3600, Valid: 7200, LastTransaction: now - binding.Time(r.IntN(100_000)),
 			Chain: chain(at, level(0, at, "fe80::c", opt(optRelayID, []byte(id))))}}
-		if err := c.Validate(); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, c.Validate())
 		s.Apply(store.Batch{Index: uint64(n + 1), Clock: now, Source: "kea", Changes: []binding.Change{c}})
 	}
 	return s
@@ -54,9 +53,7 @@ func TestRunGoesFarWithoutTheIndex(t *testing.T) {
 		"a link of both":    linkQuery("2001:db8:4::1"),
 	} {
 		m, err := dhcpv6.ParseMessage(query)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		request := leasequery.Request{Message: m, Peer: relayAddr, Over: leasequery.TCP}
 		want, _ := stream(t, e, request, 64<<10, false)
 		for _, full := range []int{1, 700, 20_000, 1 << 20} {

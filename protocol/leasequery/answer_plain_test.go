@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
@@ -22,9 +23,7 @@ import (
 func stream(t fataler, e *leasequery.Engine, r leasequery.Request, full int, runs bool) (all []byte, ran int) {
 	t.Helper()
 	a, err := e.Begin(context.Background(), r)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer a.Close()
 	buffer := make([]byte, 0, full+2+dhcpv6.MaxFrame)
 	for more := true; more; {
@@ -89,9 +88,7 @@ func motley(t *testing.T, r *rand.Rand, clients int) stored {
 			}
 		}
 		for i := range changes {
-			if err := changes[i].Validate(); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, changes[i].Validate())
 		}
 		s.Apply(store.Batch{Index: uint64(n + 1), Clock: now, Source: "kea", Changes: changes})
 	}
@@ -124,9 +121,7 @@ func TestRunSaysWhatNextSays(t *testing.T) {
 			"client-id":        {clientQuery("::", "client\x00\x00\x00\x07"), nil, false},
 		} {
 			m, err := dhcpv6.ParseMessage(tc.query)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			request := leasequery.Request{Message: m, Peer: relayAddr, Requestor: tc.who, Over: leasequery.TCP}
 			want, _ := stream(t, e, request, 64<<10, false)
 			for range 5 {
@@ -144,9 +139,7 @@ func TestRunSaysWhatNextSays(t *testing.T) {
 func TestRunEndsAnywhere(t *testing.T) {
 	e := leasequery.New(leasequery.Config{}, motley(t, rand.New(rand.NewPCG(9, 9)), 40))
 	m, err := dhcpv6.ParseMessage(relayQuery("::", "relay-1"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	request := leasequery.Request{Message: m, Peer: relayAddr, Over: leasequery.TCP}
 	want, _ := stream(t, e, request, 64<<10, false)
 	for full := 1; full <= len(want)+1; full++ {
@@ -164,9 +157,7 @@ func TestRunAnswersAnyQuestion(t *testing.T) {
 		for range questions {
 			s.drawQuestion(t)
 			m, err := dhcpv6.ParseMessage(s.message())
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			e := leasequery.New(s.config, state)
 			request := leasequery.Request{Message: m, Peer: relayAddr, Requestor: s.requestor, Over: leasequery.TCP}
 			want, _ := stream(t, e, request, 64<<10, false)

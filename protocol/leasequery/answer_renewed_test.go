@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
@@ -37,9 +38,7 @@ func TestSlowlyReadPartsHaveWhatWasRenewed(t *testing.T) {
 	p.at(0, has(one, port1, 150), has(two, port2, 150), has(three, otherPort, 150), has(four, otherPort, 1000))
 	a := p.bulk(linkQuery("2001:db8:1::", oro(optRelayData)))
 	first, _, err := a.Next(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	compare(t, [][]byte{first}, [][]byte{reply(clientData("c", 0, iaPrefix(one, 100, 150), through1))})
 	p.at(100_000, has(two, port1, 150), has(three, otherPort, 150)).pass(100_000)
 	compare(t, read(t, a), [][]byte{data(clientData("c", 100, iaPrefix(two, 0, 50), through1)),

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
@@ -33,18 +34,12 @@ func TestRefusalsHaveTheBaseTime(t *testing.T) {
 			request.Over = leasequery.TCP
 			e := leasequery.New(leasequery.Config{}, p.node)
 			refused, err := e.Refuse(nil, request.Message, dhcpv6.StatusNotAllowed, "no")
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			a, err := e.Begin(t.Context(), request)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			defer a.Close()
 			begun, _, err := a.Next(nil)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			compare(t, [][]byte{refused, begun}, [][]byte{tc.refused, tc.begun})
 		})
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
@@ -19,9 +20,7 @@ import (
 // parsed is a request over UDP.
 func parsed(t testing.TB, message []byte, r *leasequery.Requestor) leasequery.Request {
 	m, err := dhcpv6.ParseMessage(message)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return leasequery.Request{Message: m, Peer: relayAddr, Requestor: r, Over: leasequery.UDP}
 }
 
@@ -35,22 +34,16 @@ func TestBatchAnswersAsOneByOne(t *testing.T) {
 		s.drawQuestion(rt)
 		engine := leasequery.New(s.config, s.store(rt))
 		batch := engine.NewBatch()
-		if err := batch.Open(context.Background()); err != nil {
-			rt.Fatal(err)
-		}
+		errtest.Must(rt, batch.Open(context.Background()))
 		dst := []byte("before")
 		for n := range questions {
 			s.drawQuestion(rt)
 			r := parsed(t, s.message(), s.requestor)
 			a, err := engine.Begin(context.Background(), r)
-			if err != nil {
-				rt.Fatal(err)
-			}
+			errtest.Must(rt, err)
 			want, _, err := a.Next(nil)
 			a.Close()
-			if err != nil {
-				rt.Fatal(err)
-			}
+			errtest.Must(rt, err)
 			begin := len(dst)
 			for range n % 3 {
 				batch.Expect(r.Message)
@@ -61,9 +54,7 @@ func TestBatchAnswersAsOneByOne(t *testing.T) {
 			found[want[len(want)-1]]++
 			if n%7 == 6 {
 				batch.Close()
-				if err := batch.Open(context.Background()); err != nil {
-					rt.Fatal(err)
-				}
+				errtest.Must(rt, batch.Open(context.Background()))
 			}
 		}
 		batch.Close()
@@ -96,9 +87,7 @@ func TestBatchWithoutView(t *testing.T) {
 func TestBatchRefuses(t *testing.T) {
 	registry := prometheus.NewRegistry()
 	batch := leasequery.New(leasequery.Config{Metrics: leasequery.NewMetrics(registry)}, newWorld(nil)).NewBatch()
-	if err := batch.Open(context.Background()); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, batch.Open(context.Background()))
 	out, err := batch.Refuse(nil, parsed(t, addressQuery("::", "2001:db8::1"), nil), dhcpv6.StatusNotConfigured, "no")
 	if want := failure(notConfigured, "no"); err != nil || !bytes.Equal(out, want) {
 		t.Errorf("refusal %x, %v, want %x", out, err, want)
@@ -109,9 +98,7 @@ func TestBatchRefuses(t *testing.T) {
 	batch.Close()
 	batch.Close()
 	families, err := registry.Gather()
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	counted := 0.0
 	for _, f := range families {
 		if f.GetName() == leasequery.MetricQueries {
@@ -136,9 +123,7 @@ func TestBatchAllocatesNothing(t *testing.T) {
 		requests = append(requests, parsed(t, q, nil), parsed(t, q, r))
 	}
 	batch := leasequery.New(leasequery.Config{Sensitive: []dhcpv6.OptionCode{optRemoteID}}, s).NewBatch()
-	if err := batch.Open(context.Background()); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, batch.Open(context.Background()))
 	defer batch.Close()
 	buf := make([]byte, 0, 64<<10)
 	for i, r := range requests {
@@ -158,9 +143,7 @@ func TestBatchAllocatesNothing(t *testing.T) {
 func benchStore(t testing.TB) stored {
 	t.Helper()
 	v, err := crowd(1000).State.View(context.Background())
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer v.Release()
 	changes := []binding.Change{{Event: binding.DefineLink, Link: &binding.Link{Label: "net", Names: []string{"net"},
 		Prefixes: prefixes("2001:db8::/32"), Relays: addrs("2001:db8:ffff::1")}}}
@@ -173,9 +156,7 @@ func benchStore(t testing.TB) stored {
 		}
 	}
 	for i := range changes {
-		if err := changes[i].Validate(); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, changes[i].Validate())
 	}
 	s := stored{store.New(), now}
 	s.Apply(store.Batch{Index: 1, Clock: now, Source: "kea", Changes: changes})
@@ -186,9 +167,7 @@ func benchStore(t testing.TB) stored {
 func BenchmarkBatch(b *testing.B) {
 	s := benchStore(b)
 	batch := leasequery.New(leasequery.Config{}, s).NewBatch()
-	if err := batch.Open(context.Background()); err != nil {
-		b.Fatal(err)
-	}
+	errtest.Must(b, batch.Open(context.Background()))
 	defer batch.Close()
 	buf := make([]byte, 0, 64<<10)
 	for name, q := range map[string][]byte{"address": addressQuery("::", "2001:db8:1::5"), "client-id": clientQuery("::", "client00000003")} {

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
@@ -106,9 +107,7 @@ func BenchmarkNext(b *testing.B) {
 	} {
 		b.Run(bc.name, func(b *testing.B) {
 			m, err := dhcpv6.ParseMessage(linkQuery("2001:db8:ffff::1", bc.options))
-			if err != nil {
-				b.Fatal(err)
-			}
+			errtest.Must(b, err)
 			request := leasequery.Request{Message: m, Peer: relayAddr, Requestor: bc.requestor}
 			buf := make([]byte, 0, 64<<10)
 			var a *leasequery.Answer
@@ -123,9 +122,7 @@ func BenchmarkNext(b *testing.B) {
 					buf = buf[:0]
 				}
 				out, more, err := a.Next(buf)
-				if err != nil {
-					b.Fatal(err)
-				}
+				errtest.Must(b, err)
 				if buf = out; !more {
 					a.Close()
 					a = nil
@@ -139,16 +136,12 @@ func BenchmarkNext(b *testing.B) {
 func BenchmarkQuery(b *testing.B) {
 	engine := leasequery.New(leasequery.Config{}, replay(crowd(1)))
 	m, err := dhcpv6.ParseMessage(addressQuery("::", "2001:db8:1::1"))
-	if err != nil {
-		b.Fatal(err)
-	}
+	errtest.Must(b, err)
 	buf := make([]byte, 0, 4096)
 	b.ReportAllocs()
 	for b.Loop() {
 		a, err := engine.Begin(context.Background(), leasequery.Request{Message: m, Peer: relayAddr})
-		if err != nil {
-			b.Fatal(err)
-		}
+		errtest.Must(b, err)
 		for more := true; more; {
 			if _, more, err = a.Next(buf); err != nil {
 				b.Fatal(err)
@@ -167,13 +160,9 @@ func TestNextAllocatesNothing(t *testing.T) {
 		for what, r := range map[string]*leasequery.Requestor{"everything": nil, "restricted": {Restricted: &leasequery.Restriction{}}} {
 			t.Run(name+", "+what, func(t *testing.T) {
 				m, err := dhcpv6.ParseMessage(linkQuery("2001:db8:ffff::1", oro(optRelayData, optFQDN, optBaseTime)))
-				if err != nil {
-					t.Fatal(err)
-				}
+				errtest.Must(t, err)
 				a, err := engine.Begin(context.Background(), leasequery.Request{Message: m, Peer: relayAddr, Requestor: r})
-				if err != nil {
-					t.Fatal(err)
-				}
+				errtest.Must(t, err)
 				defer a.Close()
 				buf := make([]byte, 0, 4096)
 				if _, _, err := a.Next(buf); err != nil {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
@@ -172,9 +173,7 @@ func TestBulkOfASpanFollowsRelayChains(t *testing.T) {
 		r := parsed(t, query(start(from), lq(byRelayID, "::", opt(optRelayID, []byte(relay)), everything)), nil)
 		r.Over = leasequery.TCP
 		a, err := leasequery.New(leasequery.Config{}, p.node).Begin(t.Context(), r)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		defer a.Close()
 		var got [][]byte
 		for more := true; more; {
@@ -204,13 +203,9 @@ func TestRelayChainsAllocateNothing(t *testing.T) {
 	}
 	w := newWorld([]leasequerytest.Link{netLink(1, []string{"2001:db8::/32"})}, bindings...)
 	m, err := dhcpv6.ParseMessage(linkQuery("2001:db8::", oro(optRelayData)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	a, err := leasequery.New(leasequery.Config{}, w).Begin(context.Background(), leasequery.Request{Message: m, Peer: relayAddr})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer a.Close()
 	buf := make([]byte, 0, 4096)
 	next := func() {

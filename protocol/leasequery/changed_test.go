@@ -13,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
@@ -227,13 +228,9 @@ func TestBulkOfASpanTellsWhatALinearScanFinds(t *testing.T) {
 // checkSpan asks and compares.
 func (w *watched) checkSpan(t *rapid.T, n *node, p period, counts map[string]int) {
 	m, err := dhcpv6.ParseMessage(w.bulk(p))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	a, err := leasequery.New(w.config, n).Begin(t.Context(), leasequery.Request{Message: m, Peer: relayAddr, Requestor: w.requestor})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	s := &scene{base: true, over: leasequery.TCP}
 	answer := s.read(t, a)
 	var got []string

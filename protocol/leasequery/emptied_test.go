@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
@@ -111,9 +112,7 @@ func TestBulkReadsAClientWithManyLeasesAFewTimes(t *testing.T) {
 				request := parsed(t, q, nil)
 				request.Over = leasequery.TCP
 				a, err := leasequery.New(leasequery.Config{}, n).Begin(t.Context(), request)
-				if err != nil {
-					t.Fatal(err)
-				}
+				errtest.Must(t, err)
 				defer a.Close()
 				for more := true; more; {
 					if _, more, err = a.Next(nil); err != nil {

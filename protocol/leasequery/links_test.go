@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
@@ -202,13 +203,9 @@ func TestBulkDoesNotEndWhatMovesToAnotherLink(t *testing.T) {
 			c.happens(p)
 			p.at(1000)
 			m, err := dhcpv6.ParseMessage(query(c.times, lq(byClientID, c.link, opt(optClientID, []byte("client-a")), oro(optBaseTime))))
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			a, err := leasequery.New(leasequery.Config{}, p.node).Begin(t.Context(), leasequery.Request{Message: m, Peer: relayAddr})
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			defer a.Close()
 			var got [][]byte
 			for more := true; more; {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
@@ -27,9 +28,7 @@ func TestPolicyLookup(t *testing.T) {
 		{Name: "net", Prefixes: prefixes("2001:db8:1::ffff/64", "192.0.2.128/25")},
 		{Name: "link", Prefixes: prefixes("fe80::/64")},
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	for address, want := range map[string]string{
 		"2001:db8:9::": "wide", "2001:db8:1::1": "one", "2001:db8:1::2": "net", "2001:db9::": "", "::": "", "192.0.2.1": "wide",
 		"192.0.2.200": "net", "::ffff:192.0.2.200": "net", "198.51.100.1": "", "fe80::1%eth0": "link",

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
@@ -16,9 +17,7 @@ func TestPolicyLookupNames(t *testing.T) {
 		{Name: "second", Prefixes: prefixes("2001:db8::/32"), Names: []string{"spiffe://isp/Relay", "noc@example.net", "bng-2.example.net."}},
 		{Name: "third", Prefixes: prefixes("2001:db9::/32")},
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	for _, tc := range []struct {
 		names []string
 		want  string // "": nobody
@@ -74,9 +73,7 @@ func TestAcceptStartTLS(t *testing.T) {
 		{msg(msgStartTLS, opt(optClientID, make([]byte, 200))), msg(7, opt(optServerID, serverID))},
 	} {
 		m, err := dhcpv6.ParseMessage(tc.message)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		if got := e.AcceptStartTLS(nil, m); !bytes.Equal(got, tc.want) {
 			t.Errorf("%x: got %x, want %x", tc.message, got, tc.want)
 		}

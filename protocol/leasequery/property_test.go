@@ -12,6 +12,7 @@ import (
 	other "github.com/insomniacslk/dhcp/dhcpv6"
 	"pgregory.net/rapid"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
@@ -229,9 +230,7 @@ func (s *scene) checkOwn(t *rapid.T, c client) (told, kept int) {
 func (s *scene) ask(t *rapid.T) outcome {
 	w := s.world()
 	a, err := w.begin(s.over, s.requestor, s.message())
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return s.read(t, a)
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
@@ -210,9 +211,7 @@ func TestBeginEndsWithItsContext(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	cancel(gone)
 	m, err := dhcpv6.ParseMessage(clientQuery("::", "client-a"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	w := house()
 	a, err := leasequery.New(leasequery.Config{}, w).Begin(ctx, leasequery.Request{Message: m, Peer: relayAddr})
 	if a != nil || !errors.Is(err, gone) || errors.Is(err, leasequery.ErrDiscard) {
@@ -240,9 +239,7 @@ func TestAbort(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			w := house()
 			a, err := w.begin(leasequery.TCP, nil, clientQuery("::", "client-a", tc.options))
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			for range tc.sent {
 				if _, more, err := a.Next(nil); !more || err != nil {
 					t.Fatalf("more %v, %v", more, err)
@@ -270,9 +267,7 @@ func TestAbort(t *testing.T) {
 	}
 	t.Run("behind the end, or closed", func(t *testing.T) {
 		a, err := house().begin(leasequery.TCP, nil, clientQuery("::", "client-a"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		a.Close()
 		if _, err := a.Abort(nil, dhcpv6.StatusQueryTerminated, "late"); !errors.Is(err, leasequery.ErrClosed) {
 			t.Errorf("Abort: %v", err)
@@ -301,9 +296,7 @@ func TestRefuse(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			m, err := dhcpv6.ParseMessage(tc.message)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			got, err := e.Refuse(nil, m, dhcpv6.StatusNotSupported, "no")
 			var d *leasequery.DiscardError
 			if tc.reason != "" && (!errors.As(err, &d) || d.Reason != tc.reason) || tc.reason == "" && err != nil || !bytes.Equal(got, tc.want) {

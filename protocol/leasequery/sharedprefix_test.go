@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
@@ -39,9 +40,7 @@ func TestLinkAddressSelectsEveryLinkWithItsPrefix(t *testing.T) {
 		request := parsed(t, c.ask, nil)
 		request.Over = leasequery.UDP
 		answer, err := leasequery.New(leasequery.Config{}, p.node).Begin(t.Context(), request)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		compare(t, read(t, answer), [][]byte{c.want})
 		answer.Close()
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
@@ -46,9 +47,7 @@ func (s *scene) store(t *rapid.T) stored {
 		}
 	}
 	for i := range changes {
-		if err := changes[i].Validate(); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, changes[i].Validate())
 	}
 	out := stored{store.New(), s.now}
 	out.Apply(store.Batch{Index: 1, Clock: s.clock, Source: "kea", Changes: changes})
@@ -66,13 +65,9 @@ func TestAnswersFromTheRealStore(t *testing.T) {
 		for range questions {
 			s.drawQuestion(t)
 			m, err := dhcpv6.ParseMessage(s.message())
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			a, err := leasequery.New(s.config, state).Begin(context.Background(), leasequery.Request{Message: m, Peer: relayAddr, Requestor: s.requestor, Over: s.over})
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			got, want := s.read(t, a), s.expected()
 			byWords := func(a, b client) int {
 				return cmp.Or(strings.Compare(a.DUID, b.DUID), slices.Compare(a.Bindings, b.Bindings))

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
@@ -26,18 +27,14 @@ func row(clients int) *world {
 func validOf(t *testing.T, message []byte) uint32 {
 	t.Helper()
 	m, err := dhcpv6.ParseMessage(message)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	d, _ := m.Options.First(dhcpv6.OptionClientData)
 	v, ok := dhcpv6.Options(d).First(dhcpv6.OptionIAAddr)
 	if !ok {
 		t.Fatalf("no address in %x", message)
 	}
 	a, err := dhcpv6.ParseIAAddress(v)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return a.Valid
 }
 
@@ -46,15 +43,11 @@ func validOf(t *testing.T, message []byte) uint32 {
 func TestLifetimesAreOfTheTimeOfWriting(t *testing.T) {
 	w := row(64)
 	a, err := w.begin(leasequery.TCP, nil, linkQuery("2001:db8::"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer a.Close()
 	next := func(dst []byte) ([]byte, uint32) {
 		out, _, err := a.Next(dst)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		return out, validOf(t, out[len(dst):])
 	}
 	buf, valid := next(nil)
@@ -85,9 +78,7 @@ func TestLifetimesAreOfTheTimeOfWriting(t *testing.T) {
 func TestWhatRunsOutWhileWritingIsLeftOut(t *testing.T) {
 	w := row(3)
 	a, err := w.begin(leasequery.TCP, nil, linkQuery("2001:db8::"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer a.Close()
 	if _, more, err := a.Next(nil); !more || err != nil {
 		t.Fatalf("more %v, %v", more, err)
@@ -104,21 +95,15 @@ func TestWhatRunsOutWhileWritingIsLeftOut(t *testing.T) {
 func TestAnswerIsOfOneView(t *testing.T) {
 	w := house()
 	a, err := w.begin(leasequery.TCP, nil, clientQuery("::", "client-a", oro(optBaseTime)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer a.Close()
 	first, _, err := a.Next(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	w.SetBindings()
 	w.SetLinks()
 	w.SetTime(now+500_000, now+600_000)
 	second, _, err := a.Next(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	base := opt(optBaseTime, u32(nowBase))
 	compare(t, [][]byte{first, second}, [][]byte{reply(base, clientAOn1), data(base, clientAOn2)})
 }
@@ -137,14 +122,10 @@ func (s pinningState) View(ctx context.Context) (binding.View, error) {
 
 func TestPinnedIsWhatTheViewSays(t *testing.T) {
 	m, err := dhcpv6.ParseMessage(clientQuery("::", "client-a"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	for want, state := range map[int64]leasequery.State{0: house(), 4711: pinningState{house()}} {
 		a, err := leasequery.New(leasequery.Config{}, state).Begin(context.Background(), leasequery.Request{Message: m, Peer: relayAddr})
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		if got := a.Pinned(); got != want {
 			t.Errorf("pinned %d, want %d", got, want)
 		}
@@ -159,9 +140,7 @@ func TestPinnedIsWhatTheViewSays(t *testing.T) {
 func counters(t *testing.T, registry *prometheus.Registry) map[string]float64 {
 	t.Helper()
 	families, err := registry.Gather()
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	got := map[string]float64{}
 	for _, f := range families {
 		for _, m := range f.GetMetric() {

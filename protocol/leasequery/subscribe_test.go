@@ -8,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
@@ -60,13 +61,9 @@ func TestSubscribeRefused(t *testing.T) {
 	}
 	t.Run("no history", func(t *testing.T) {
 		m, err := dhcpv6.ParseMessage(active())
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		s, err := leasequery.New(leasequery.Config{}, house()).Subscribe(t.Context(), leasequery.Request{Message: m})
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		defer s.Close()
 		out, more, err := s.Next(nil)
 		if more || err != nil {
@@ -93,9 +90,7 @@ func TestSubscribeDiscarded(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			n := playing(t).node
 			m, err := dhcpv6.ParseMessage(tc.message)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			s, err := leasequery.New(leasequery.Config{}, n).Subscribe(t.Context(), leasequery.Request{Message: m})
 			var d *leasequery.DiscardError
 			if s != nil || !errors.Is(err, leasequery.ErrDiscard) || !errors.As(err, &d) || d.Reason != tc.reason {
@@ -121,13 +116,9 @@ func TestSubscribeTakesOptionsInAnyOrder(t *testing.T) {
 func TestRefuseOfSubscriptions(t *testing.T) {
 	e := leasequery.New(leasequery.Config{}, playing(t).node)
 	m, err := dhcpv6.ParseMessage(active())
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	got, err := e.Refuse(nil, m, dhcpv6.StatusNotSupported, "no")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	compare(t, [][]byte{got}, [][]byte{subReply(0, status(notSupported, "no"))})
 }
 
@@ -160,9 +151,7 @@ func FuzzSubscribe(f *testing.F) {
 		want, failed := dhcpv6.MessageLeasequeryReply, s.Failed()
 		for n := 0; !s.Waiting(); {
 			b, more, err := s.Next(nil)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			if len(b) == 0 {
 				continue
 			}

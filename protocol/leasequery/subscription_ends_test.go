@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
@@ -160,9 +161,7 @@ func TestSubscriptionHidesOptions(t *testing.T) {
 			request := parsed(t, clientQuery("::", "client-a", oro(optFQDN)), tc.r)
 			request.Over = leasequery.TCP
 			a, err := leasequery.New(tc.config, p.node).Begin(t.Context(), request)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			defer a.Close()
 			if out, _, _ := a.Next(nil); strings.Contains(string(out), string(fqdn)) == (len(tc.config.Sensitive) > 0) {
 				t.Errorf("bulk leasequery hides it as well: %x", out)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
@@ -93,9 +94,7 @@ func TestEndsOfALargeClientThatChangesMidway(t *testing.T) {
 	told := false
 	for n := 0; n == 0 || !p.sub.Waiting(); {
 		out, _, err := p.sub.Next(nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		told = told || bytes.Contains(out, iaAddr("2001:db8:1::2:2", 0, 0))
 		if len(out) == 0 {
 			continue
@@ -126,9 +125,7 @@ func TestBindingsThatNoLongerBelongTogether(t *testing.T) {
 			var told []byte
 			for n := 0; n == 0 || !p.sub.Waiting(); n++ {
 				out, _, err := p.sub.Next(nil)
-				if err != nil {
-					t.Fatal(err)
-				}
+				errtest.Must(t, err)
 				if told = append(told, out...); n == 0 {
 					p.at(1000, p.leased(binding.PD, "2001:db8:1:b00::/56", "client-a", behind(relayB), on("one")))
 				}
@@ -162,9 +159,7 @@ func TestEndThatJoinsAnotherChain(t *testing.T) {
 	p.subscribe(leasequery.Config{}, nil, active(everything)).expect(subReply(0))
 	p.at(1000, p.leased(binding.PD, leased, "client", on("one")), p.leased(binding.NA, a, "client", behind(relayA), on("one")), p.gone(binding.Released, binding.PD, ended, "client"))
 	out, _, err := p.sub.Next(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	p.at(0, p.gone(binding.Released, binding.PD, b, "client"))
 	out = append(out, p.drain()...)
 	if !bytes.Contains(out, iaPrefix(ended, 0, 0)) {

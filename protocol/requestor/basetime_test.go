@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"testing"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -13,13 +14,9 @@ import (
 func TestBaseTimeIsAskedForByTheMessage(t *testing.T) {
 	q := ActiveQuery{Query: Query{Type: dhcpv6.QueryByLinkAddress, LinkAddress: netip.MustParseAddr("2001:db8:13::1"), RelayData: true}}
 	active, err := q.message(dhcpv6.TransactionID{1, 2, 3}, []byte{0, 3, 9}, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	bulk, err := q.recovery()[0].message(dhcpv6.TransactionID{1, 2, 3}, []byte{0, 3, 9})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	const options = "010203" + "00010003000309" + // OPTION_CLIENTID
 		"002c0019" + "0420010db8001300000000000000000001" + "00060004002f0064" + // OPTION_LQ_QUERY: by link-address, with OPTION_ORO 47, 100
 		"000600020064" // OPTION_ORO: 100

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/bulk"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
@@ -49,14 +50,10 @@ func newNodeOf(t testing.TB, clients int, config bulk.Config, requestors ...leas
 	}
 	n.store.Apply(store.Batch{Index: 1, Clock: 2_000_000, Source: "kea", Changes: changes})
 	policy, err := leasequery.NewPolicy(requestors)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	n.bulk = bulk.New(config, leasequery.New(leasequery.Config{}, n), policy, nil, nil)
 	l, err := net.Listen("tcp", "[::1]:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	n.addr = l.Addr().String()
 	ctx, cancel := context.WithCancel(context.Background())
 	ran := make(chan error, 1)
@@ -101,9 +98,7 @@ func TestQueryAnyOverRealServers(t *testing.T) {
 		}
 		return nil
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if len(seen) != clients {
 		t.Errorf("%d clients, want %d", len(seen), clients)
 	}
@@ -130,9 +125,7 @@ func (d dying) Read(p []byte) (int, error) {
 func TestReadingAllocatesNothing(t *testing.T) {
 	n := newNode(t, 1000)
 	c, err := Dial(t.Context(), n.addr, Config{ClientID: ownID})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer func() { _ = c.Close() }() // the test is over
 	q := Query{Type: dhcpv6.QueryByLinkAddress, LinkAddress: netip.MustParseAddr("2001:db8::"), RelayData: true}
 	allocs := testing.AllocsPerRun(10, func() {
@@ -151,16 +144,12 @@ func BenchmarkQuery(b *testing.B) {
 	const clients = 100_000
 	n := newNode(b, clients)
 	c, err := Dial(b.Context(), n.addr, Config{ClientID: ownID})
-	if err != nil {
-		b.Fatal(err)
-	}
+	errtest.Must(b, err)
 	defer func() { _ = c.Close() }() // the benchmark is over
 	q := Query{Type: dhcpv6.QueryByLinkAddress, LinkAddress: netip.MustParseAddr("2001:db8::"), RelayData: true}
 	b.ReportAllocs()
 	for b.Loop() {
-		if err := c.Query(b.Context(), q, func(*Client) error { return nil }); err != nil {
-			b.Fatal(err)
-		}
+		errtest.Must(b, c.Query(b.Context(), q, func(*Client) error { return nil }))
 	}
 	b.ReportMetric(clients*float64(b.N)/b.Elapsed().Seconds(), "clients/s")
 }

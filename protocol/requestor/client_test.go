@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
 )
@@ -54,9 +55,7 @@ func TestClientJSON(t *testing.T) {
 				}
 			}
 			got, err := c.AppendJSON(nil)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			if diff := cmp.Diff(tc.want, string(got)); diff != "" {
 				t.Errorf("JSON (-want +got):\n%s", diff)
 			}
@@ -109,13 +108,9 @@ func TestQueryMessages(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			m, err := tc.query.message(dhcpv6.TransactionID{1, 2, 3}, ownID)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			b, err := m.AppendBinary(nil)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			if diff := cmp.Diff(head+tc.want, hex.EncodeToString(b)); diff != "" {
 				t.Errorf("message (-want +got):\n%s", diff)
 			}

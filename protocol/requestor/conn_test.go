@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
 )
@@ -16,9 +17,7 @@ import (
 func TestQuerySeveralOnOneConnection(t *testing.T) {
 	s := newScripted(t, map[string][]act{"a": {once(whole(0, 3), whole(0, 0), status(dhcpv6.StatusNotConfigured), whole(0, 1))}})
 	c, err := Dial(t.Context(), "a", s.config())
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	var all [][]int
 	var failure error
 	for range 4 {
@@ -71,9 +70,7 @@ func TestAnswersThatAreWrong(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newScripted(t, map[string][]act{"a": {{replies: []func(dhcpv6.TransactionID) []dhcpv6.Message{reply}, silent: true}}})
 			c, err := Dial(t.Context(), "a", s.config())
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			var got []int
 			if err := c.Query(t.Context(), everything, collect(&got)); !errors.Is(err, ErrProtocol) {
 				t.Errorf("got %v, want ErrProtocol", err)
@@ -97,9 +94,7 @@ func TestDataWithoutClientIsDiscarded(t *testing.T) {
 			message(dhcpv6.MessageLeasequeryDone, id, nil))
 	})}})
 	c, err := Dial(t.Context(), "a", s.config())
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	var got []int
 	if err := c.Query(t.Context(), everything, collect(&got)); err != nil {
 		t.Error(err)
@@ -115,9 +110,7 @@ func TestDataWithoutClientIsDiscarded(t *testing.T) {
 func TestAnswerThatBreaksOff(t *testing.T) {
 	s := newScripted(t, map[string][]act{"a": {once(part(0, 3))}})
 	c, err := Dial(t.Context(), "a", s.config())
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	var got []int
 	if err := c.Query(t.Context(), everything, collect(&got)); !errors.Is(err, ErrIncomplete) {
 		t.Errorf("got %v, want ErrIncomplete", err)
@@ -131,9 +124,7 @@ func TestServerThatSaysNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScripted(t, map[string][]act{"a": {{replies: []func(dhcpv6.TransactionID) []dhcpv6.Message{part(0, 3)}, silent: true}}})
 		c, err := Dial(t.Context(), "a", s.config())
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		start := time.Now()
 		var got []int
 		if err := c.Query(t.Context(), everything, collect(&got)); !errors.Is(err, ErrStalled) {
@@ -152,9 +143,7 @@ func TestContextEndsAQuery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScripted(t, map[string][]act{"a": {{replies: []func(dhcpv6.TransactionID) []dhcpv6.Message{part(0, 3)}, silent: true}}})
 		c, err := Dial(t.Context(), "a", s.config())
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		var got []int
@@ -170,9 +159,7 @@ func TestContextEndsAQuery(t *testing.T) {
 func TestSinkErrorEndsAQuery(t *testing.T) {
 	s := newScripted(t, map[string][]act{"a": {once(whole(0, 3))}})
 	c, err := Dial(t.Context(), "a", s.config())
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	full := errors.New("disk full")
 	if err := c.Query(t.Context(), everything, func(*Client) error { return full }); !errors.Is(err, full) {
 		t.Errorf("got %v, want the sink's error", err)

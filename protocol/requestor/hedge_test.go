@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -191,13 +192,9 @@ func TestRefusedInTheEnd(t *testing.T) {
 func TestNameWithSeveralAddresses(t *testing.T) {
 	good := newNode(t, 5)
 	_, port, err := net.SplitHostPort(good.addr)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	closing, err := net.Listen("tcp4", net.JoinHostPort("127.0.0.2", port))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	gone := make(chan struct{})
 	go func() {
 		defer close(gone)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -28,9 +29,7 @@ func TestConnectionsAreKept(t *testing.T) {
 				s := newScripted(t, map[string][]act{"a": tc.acts})
 				config := s.config()
 				config.Tolerant, config.Rounds, config.Keep = true, 1, new(Connections)
-				if err := config.Keep.Reach(t.Context(), "a", config); err != nil {
-					t.Fatal(err)
-				}
+				errtest.Must(t, config.Keep.Reach(t.Context(), "a", config))
 				var got []int
 				for range 3 {
 					err := QueryAny(t.Context(), []string{"a"}, config, everything, collect(&got))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -16,9 +17,7 @@ import (
 func aPort(t *testing.T) (socket *net.UDPConn, number int) {
 	t.Helper()
 	c, err := net.ListenUDP("udp6", &net.UDPAddr{IP: net.IPv6loopback})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	t.Cleanup(func() { _ = c.Close() }) // the test may have been first
 	return c, c.LocalAddr().(*net.UDPAddr).Port
 }
@@ -39,9 +38,7 @@ func answersAt(t *testing.T, number int) *udpServer {
 // Servers that answer at the port of clients are heard beside those that answer where the query came from.
 func TestUDPAnswersAtThePortOfClients(t *testing.T) {
 	free, number := aPort(t)
-	if err := free.Close(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, free.Close())
 	silent, dhcpd, ours := newUDPServer(t, silence), answersAt(t, number), newUDPServer(t, always)
 	for name, servers := range map[string][]string{
 		"at that port": {dhcpd.addr()}, "behind a silent one": {silent.addr(), dhcpd.addr()}, "where it came from": {silent.addr(), ours.addr()},
@@ -85,9 +82,7 @@ func TestUDPWithoutThePortOfClients(t *testing.T) {
 // Where nobody listens the error says so, rather than that the server is silent for reasons unknown.
 func TestUDPSaysThatNobodyListens(t *testing.T) {
 	closed, _ := aPort(t)
-	if err := closed.Close(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, closed.Close())
 	config := quick
 	config.Tries, config.MinBackoff = 1, 200*time.Millisecond
 	err := QueryUDP(t.Context(), []string{closed.LocalAddr().String()}, config, anAddress(), collect(new([]int)))

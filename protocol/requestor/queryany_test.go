@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -27,9 +28,7 @@ func TestQueryAnyAsksUntilAnAnswerIsComplete(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { // whose time does not pass while a server is slow
 				s := newScripted(t, map[string][]act{"a": {first}, "b": {once(whole(0, 5))}})
 				var got []int
-				if err := QueryAny(t.Context(), []string{"a", "b"}, s.config(), everything, collect(&got)); err != nil {
-					t.Fatal(err)
-				}
+				errtest.Must(t, QueryAny(t.Context(), []string{"a", "b"}, s.config(), everything, collect(&got)))
 				if diff := cmp.Diff(upTo(5), got); diff != "" {
 					t.Errorf("clients (-want +got):\n%s", diff)
 				}
@@ -49,9 +48,7 @@ func TestQueryAnyRounds(t *testing.T) {
 		})
 		start := time.Now()
 		var got []int
-		if err := QueryAny(t.Context(), []string{"a", "b", "c"}, s.config(), everything, collect(&got)); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, QueryAny(t.Context(), []string{"a", "b", "c"}, s.config(), everything, collect(&got)))
 		// b refused the query itself: it is not asked again.
 		if diff := cmp.Diff([]string{"a", "b", "c", "a", "c", "a"}, s.log); diff != "" {
 			t.Errorf("servers asked (-want +got):\n%s", diff)
@@ -111,9 +108,7 @@ func TestQueryAnyStream(t *testing.T) {
 		config := s.config()
 		config.Stream = true
 		var got []int
-		if err := QueryAny(t.Context(), []string{"a", "b"}, config, everything, collect(&got)); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, QueryAny(t.Context(), []string{"a", "b"}, config, everything, collect(&got)))
 		if diff := cmp.Diff(upTo(3), got); diff != "" {
 			t.Errorf("clients (-want +got):\n%s", diff)
 		}
@@ -139,9 +134,7 @@ func TestSpoolGoesToAFile(t *testing.T) {
 	config := s.config()
 	config.SpoolMemory, config.SpoolDir = 2000, dir
 	var got []int
-	if err := QueryAny(t.Context(), []string{"a", "a"}, config, everything, collect(&got)); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, QueryAny(t.Context(), []string{"a", "a"}, config, everything, collect(&got)))
 	if diff := cmp.Diff(upTo(1000), got); diff != "" {
 		t.Errorf("clients (-want +got):\n%s", diff)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
 )
@@ -33,9 +34,7 @@ var mark = []byte("mark")
 func newUDPServer(t *testing.T, answer func(n int, m dhcpv6.Message) [][]byte) *udpServer {
 	t.Helper()
 	conn, err := net.ListenUDP("udp6", &net.UDPAddr{IP: net.IPv6loopback})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	s := &udpServer{t: t, conn: conn, marks: make(chan struct{}, 1)}
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -81,13 +80,9 @@ func (s *udpServer) addr() string { return s.conn.LocalAddr().String() }
 func (s *udpServer) queries() []dhcpv6.Message {
 	s.t.Helper()
 	c, err := net.Dial("udp6", s.addr())
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	errtest.Must(s.t, err)
 	_, err = c.Write(mark)
-	if err := errors.Join(err, c.Close()); err != nil {
-		s.t.Fatal(err)
-	}
+	errtest.Must(s.t, errors.Join(err, c.Close()))
 	<-s.marks
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -125,9 +120,7 @@ func TestUDPAsksAgain(t *testing.T) {
 		return always(n, m)
 	})
 	var got []int
-	if err := QueryUDP(t.Context(), []string{s.addr()}, quick, anAddress(), collect(&got)); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, QueryUDP(t.Context(), []string{s.addr()}, quick, anAddress(), collect(&got)))
 	if diff := cmp.Diff([]int{1}, got); diff != "" {
 		t.Errorf("clients (-want +got):\n%s", diff)
 	}
@@ -171,9 +164,7 @@ func TestUDPDiscards(t *testing.T) {
 		}
 	})
 	var got []int
-	if err := QueryUDP(t.Context(), []string{s.addr()}, quick, anAddress(), collect(&got)); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, QueryUDP(t.Context(), []string{s.addr()}, quick, anAddress(), collect(&got)))
 	if diff := cmp.Diff([]int{1}, got); diff != "" {
 		t.Errorf("clients (-want +got):\n%s", diff)
 	}
@@ -184,9 +175,7 @@ func TestUDPAsksTheNextServer(t *testing.T) {
 	gone := newUDPServer(t, silence)
 	// A socket that is connected to another holds its port, and gets nothing from anybody else: the kernel says that nobody listens.
 	closed, err := net.DialUDP("udp6", nil, gone.conn.LocalAddr().(*net.UDPAddr))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer closed.Close()
 	refuses := newUDPServer(t, func(_ int, m dhcpv6.Message) [][]byte {
 		return [][]byte{encode(lqReply, m.TransactionID, head(), says(dhcpv6.StatusNotConfigured))}
@@ -234,9 +223,7 @@ func TestUDPFollowsClientLink(t *testing.T) {
 	})
 	var got []int
 	q := Query{Type: dhcpv6.QueryByClientID, ClientID: []byte("\x00\x01a")}
-	if err := QueryUDP(t.Context(), []string{other.addr(), s.addr()}, quick, q, collect(&got)); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, QueryUDP(t.Context(), []string{other.addr(), s.addr()}, quick, q, collect(&got)))
 	if diff := cmp.Diff([]int{1, 2}, got); diff != "" {
 		t.Errorf("clients (-want +got):\n%s", diff)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
 )
@@ -23,9 +24,7 @@ func parsed(t *testing.T, at uint32, data dhcpv6.Options) *Client {
 
 func heard(t *testing.T, r *Replica, at uint32, data dhcpv6.Options) {
 	t.Helper()
-	if err := r.Apply(&Event{Kind: EventChange, Client: parsed(t, at, data), HasBaseTime: true, BaseTime: at}); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, r.Apply(&Event{Kind: EventChange, Client: parsed(t, at, data), HasBaseTime: true, BaseTime: at}))
 }
 
 // table is what a table holds, a line each.
@@ -175,9 +174,7 @@ func TestEventJSON(t *testing.T) {
 		{Event{Kind: EventTerminated, Server: "a", Err: ErrStalled}, `{"event":"terminated","server":"a","reason":"server sent nothing"}`},
 	} {
 		got, err := tc.event.AppendJSON([]byte("x"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		if diff := cmp.Diff("x"+tc.want, string(got)); diff != "" {
 			t.Errorf("JSON (-want +got):\n%s", diff)
 		}
@@ -189,9 +186,7 @@ func TestHearingAllocatesLittle(t *testing.T) {
 	r := NewReplica(0)
 	e := &Event{Kind: EventChange, Client: parsed(t, 100, named('a', 1, 900, 0, "host")), HasBaseTime: true, BaseTime: 100}
 	if n := testing.AllocsPerRun(100, func() {
-		if err := r.Apply(e); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, r.Apply(e))
 	}); n > 1 { // the DUID, to compare
 		t.Errorf("%v allocations a change", n)
 	}

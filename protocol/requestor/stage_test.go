@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
 )
@@ -70,9 +71,7 @@ func (s *stage) config() Config {
 // listen puts a server of the stage on loopback; a connection without script is closed at once.
 func (s *stage) listen(name string) string {
 	l, err := net.Listen("tcp", "[::1]:0")
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	errtest.Must(s.t, err)
 	s.t.Cleanup(func() { _ = l.Close() }) // before the wait for wg
 	s.wg.Go(func() {
 		for c, err := l.Accept(); err == nil; c, err = l.Accept() {

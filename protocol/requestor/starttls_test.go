@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/bulk"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
@@ -29,9 +30,7 @@ type tlsWorld struct {
 func newTLSWorld(t testing.TB) *tlsWorld {
 	t.Helper()
 	ca, pair, err := authority.New("test", time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	w := &tlsWorld{t: t, dir: t.TempDir(), ca: ca}
 	w.write("ca.pem", pair.Certificate)
 	return w
@@ -41,17 +40,13 @@ func (w *tlsWorld) path(name string) string { return filepath.Join(w.dir, name) 
 
 func (w *tlsWorld) write(name string, b []byte) {
 	w.t.Helper()
-	if err := os.WriteFile(w.path(name), b, 0o600); err != nil {
-		w.t.Fatal(err)
-	}
+	errtest.Must(w.t, os.WriteFile(w.path(name), b, 0o600))
 }
 
 func (w *tlsWorld) issue(name string, usage authority.Usage, names ...string) {
 	w.t.Helper()
 	pair, err := w.ca.Issue(authority.Order{Usage: usage, Names: names, Valid: time.Hour})
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	errtest.Must(w.t, err)
 	w.write(name+".pem", pair.Certificate)
 	w.write(name+".key", pair.Key)
 }
@@ -61,9 +56,7 @@ func (w *tlsWorld) node(clients int, names ...string) *node {
 	w.t.Helper()
 	w.issue("node", authority.Server, names...)
 	creds, err := starttls.Load(starttls.Files{Certificate: w.path("node.pem"), Key: w.path("node.key"), RequestorCA: w.path("ca.pem")}, nil, nil)
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	errtest.Must(w.t, err)
 	return newNodeOf(w.t, clients, bulk.Config{TLS: bulk.TLS{Mode: starttls.Required, Credentials: creds}},
 		leasequery.Requestor{Name: "bng", Names: []string{"bng.example"}})
 }
@@ -73,9 +66,7 @@ func (w *tlsWorld) client(name string) *starttls.Client {
 	w.t.Helper()
 	w.issue("client", authority.Requestor, name)
 	c, err := starttls.NewClient(starttls.ClientFiles{Certificate: w.path("client.pem"), Key: w.path("client.key"), CA: w.path("ca.pem")})
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	errtest.Must(w.t, err)
 	return c
 }
 
@@ -89,9 +80,7 @@ func TestRule19RequestorAsksInTLS(t *testing.T) {
 	n := w.node(clients, "::1", "dhcp.example")
 	config := Config{ClientID: ownID, TLS: w.client("bng.example")}
 	c, err := Dial(t.Context(), n.addr, config)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	for range 2 {
 		count := 0
 		if err := c.Query(t.Context(), everyone(), func(*Client) error { count++; return nil }); err != nil || count != clients {
@@ -102,9 +91,7 @@ func TestRule19RequestorAsksInTLS(t *testing.T) {
 		t.Error(err)
 	}
 	_, port, err := net.SplitHostPort(n.addr)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	config.Lookup = func(context.Context, string) ([]netip.Addr, error) { return []netip.Addr{netip.IPv6Loopback()}, nil }
 	config.Rounds = 1
 	for name, good := range map[string]bool{"dhcp.example": true, "other.example": false} { // the address is in the certificate: it does not count
@@ -209,9 +196,7 @@ func TestRFC7653AnswersToStartTLS(t *testing.T) {
 func listenLoopback(t *testing.T) net.Listener {
 	t.Helper()
 	l, err := net.Listen("tcp", "[::1]:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	t.Cleanup(func() { _ = l.Close() })
 	return l
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -34,9 +35,7 @@ func TestVanishedServer(t *testing.T) {
 			lab := netlab.New(t)
 			server, relay, other := lab.Host("server"), lab.Host("relay"), lab.Host("other")
 			l, err := server.Listen("tcp", server.AddrPort(547))
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			s := newScripted(t, nil)
 			t.Cleanup(func() { l.Close() })
 			accepted := make(chan net.Conn, 1)
@@ -54,9 +53,7 @@ func TestVanishedServer(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			c, err := Dial(ctx, l.Addr().String(), config)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			var start time.Time
 			clients := 0
 			err = c.Query(ctx, everything, func(*Client) error {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -36,9 +37,7 @@ func FuzzWatch(f *testing.F) {
 	id := dhcpv6.TransactionID{} // set below
 	frame := func(kind dhcpv6.MessageType, options ...dhcpv6.Options) []byte {
 		b, err := dhcpv6.AppendFrame(nil, message(kind, id, slices.Concat(options...)))
-		if err != nil {
-			f.Fatal(err)
-		}
+		errtest.Must(f, err)
 		return b
 	}
 	const reply, data, done = dhcpv6.MessageLeasequeryReply, dhcpv6.MessageLeasequeryData, dhcpv6.MessageLeasequeryDone

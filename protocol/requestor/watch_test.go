@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -39,9 +40,7 @@ func TestSubscriptionMessages(t *testing.T) {
 			continue
 		}
 		b, err := m.AppendBinary(nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		if diff := cmp.Diff(head+tc.want, hex.EncodeToString(b)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", tc.name, diff)
 		}

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/starttls"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
@@ -84,9 +85,7 @@ func TestClientVerifiesTheServer(t *testing.T) {
 func serverOf(t *testing.T, f *folder) *tls.Config {
 	t.Helper()
 	pair, err := tls.LoadX509KeyPair(f.path("node.pem"), f.path("node.key"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return &tls.Config{Certificates: []tls.Certificate{pair}}
 }
 
@@ -162,9 +161,7 @@ func TestClientReadsRenewedFiles(t *testing.T) {
 	}
 	for _, name := range []string{"ca.pem", "bng.pem", "bng.key"} {
 		b, err := os.ReadFile(renewed.path(name))
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		f.write(name, b)
 	}
 	if err := handshake(renewed); err != nil {

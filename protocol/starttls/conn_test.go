@@ -12,6 +12,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/starttls"
 )
 
@@ -164,9 +165,7 @@ func TestRead(t *testing.T) {
 			if _, err := other.Write([]byte("before")); err != nil {
 				t.Fatal(err)
 			}
-			if err := tc.end(other); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, tc.end(other))
 			b := make([]byte, 6)
 			if _, err := io.ReadFull(conn, b); err != nil || string(b) != "before" {
 				t.Fatalf("%q, %v", b, err)
@@ -216,9 +215,7 @@ func BenchmarkConn(b *testing.B) {
 			for b.Loop() {
 				for n := 0; n < len(p); {
 					m, err := w.Write(p[n:])
-					if err != nil {
-						b.Fatal(err)
-					}
+					errtest.Must(b, err)
 					n += m
 				}
 			}

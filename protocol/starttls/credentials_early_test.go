@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/starttls"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
@@ -21,9 +22,7 @@ func (f *folder) early(name string, begins time.Time) (ends time.Time) {
 	ends = begins.Add(1000 * time.Hour)
 	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: begins, NotAfter: ends, DNSNames: []string{"node.example"}}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		f.t.Fatal(err)
-	}
+	errtest.Must(f.t, err)
 	f.sign(name, template, key, key)
 	return ends
 }

@@ -23,6 +23,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/starttls"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
@@ -37,9 +38,7 @@ func shown(t *testing.T, f *folder, c *starttls.Credentials) *big.Int {
 		made <- err
 	}()
 	conn, err := f.client(nil).Handshake(t.Context(), client, "node.example")
-	if err := errors.Join(err, <-made); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, errors.Join(err, <-made))
 	return conn.ConnectionState().PeerCertificates[0].SerialNumber
 }
 
@@ -47,9 +46,7 @@ func serial(t *testing.T, p authority.Pair) *big.Int {
 	t.Helper()
 	block, _ := pem.Decode(p.Certificate)
 	c, err := x509.ParseCertificate(block.Bytes)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return c.SerialNumber
 }
 
@@ -95,9 +92,7 @@ func TestReloadKeepsWhatIsGood(t *testing.T) {
 				t.Error("the former certificate is not shown any more")
 			}
 			good = f.issue("node", authority.Order{Usage: authority.Server, Names: []string{"node.example"}, Valid: time.Hour})
-			if err := c.Reload(); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, c.Reload())
 			if got := shown(t, f, c); got.Cmp(serial(t, good)) != 0 {
 				t.Error("the new certificate is not shown")
 			}
@@ -110,17 +105,13 @@ func TestReloadKeepsWhatIsGood(t *testing.T) {
 
 func remove(t *testing.T, path string) {
 	t.Helper()
-	if err := os.Remove(path); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.Remove(path))
 }
 
 func read(t *testing.T, path string) []byte {
 	t.Helper()
 	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return b
 }
 
@@ -129,13 +120,9 @@ func (f *folder) weak(name string) {
 	f.t.Helper()
 	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour), DNSNames: []string{"node.example"}}
 	key, err := rsa.GenerateKey(rand.Reader, 1024)
-	if err != nil {
-		f.t.Fatal(err)
-	}
+	errtest.Must(f.t, err)
 	by, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		f.t.Fatal(err)
-	}
+	errtest.Must(f.t, err)
 	f.sign(name, template, key, by)
 }
 
@@ -143,13 +130,9 @@ func (f *folder) weak(name string) {
 func (f *folder) sign(name string, template *x509.Certificate, key, by crypto.Signer) {
 	f.t.Helper()
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), by)
-	if err != nil {
-		f.t.Fatal(err)
-	}
+	errtest.Must(f.t, err)
 	private, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		f.t.Fatal(err)
-	}
+	errtest.Must(f.t, err)
 	f.write(name+".pem", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
 	f.write(name+".key", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}))
 }
@@ -161,9 +144,7 @@ func TestRunNoticesChangedFiles(t *testing.T) {
 		var log bytes.Buffer
 		f.registry = prometheus.NewRegistry()
 		c, err := starttls.Load(f.files(), slog.New(slog.NewTextHandler(&log, nil)), starttls.NewMetrics(f.registry))
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		log.Reset() // Load has warned that the certificate ends soon
 		ctx, cancel := context.WithCancel(t.Context())
 		ran := make(chan error, 1)

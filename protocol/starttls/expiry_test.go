@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/starttls"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
@@ -25,18 +26,14 @@ func TestRunWarnsBeforeTheEnd(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFolder(t)
 			ca, pair, err := authority.New("test", year)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			f.ca = ca
 			f.write("ca.pem", pair.Certificate)
 			f.issue("node", authority.Order{Usage: authority.Server, Names: []string{"node.example"}, Valid: year})
 			<-time.After(year - before - time.Minute)
 			var log bytes.Buffer
 			c, err := starttls.Load(f.files(), slog.New(slog.NewTextHandler(&log, nil)), nil)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			for _, text := range want {
 				if strings.Contains(log.String(), text) {
 					t.Errorf("%q is said too early:\n%s", text, &log)

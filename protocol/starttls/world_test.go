@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/starttls"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
@@ -25,9 +26,7 @@ func newFolder(t testing.TB) *folder {
 	t.Helper()
 	f := &folder{t: t, dir: t.TempDir()}
 	ca, pair, err := authority.New("test", 24*time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	f.ca = ca
 	f.write("ca.pem", pair.Certificate)
 	f.issue("node", authority.Order{Usage: authority.Server, Names: []string{"node.example", "::1", "127.0.0.1"}, Valid: time.Hour})
@@ -39,18 +38,14 @@ func (f *folder) path(name string) string { return filepath.Join(f.dir, name) }
 
 func (f *folder) write(name string, b []byte) {
 	f.t.Helper()
-	if err := os.WriteFile(f.path(name), b, 0o600); err != nil {
-		f.t.Fatal(err)
-	}
+	errtest.Must(f.t, os.WriteFile(f.path(name), b, 0o600))
 }
 
 // issue writes NAME.pem and NAME.key.
 func (f *folder) issue(name string, o authority.Order) authority.Pair {
 	f.t.Helper()
 	pair, err := f.ca.Issue(o)
-	if err != nil {
-		f.t.Fatal(err)
-	}
+	errtest.Must(f.t, err)
 	f.write(name+".pem", pair.Certificate)
 	f.write(name+".key", pair.Key)
 	return pair
@@ -68,9 +63,7 @@ func (f *folder) load() *starttls.Credentials {
 	f.t.Helper()
 	f.registry = prometheus.NewRegistry()
 	c, err := starttls.Load(f.files(), nil, starttls.NewMetrics(f.registry))
-	if err != nil {
-		f.t.Fatal(err)
-	}
+	errtest.Must(f.t, err)
 	return c
 }
 
@@ -81,9 +74,7 @@ func (f *folder) client(change func(*starttls.ClientFiles)) *starttls.Client {
 		change(&files)
 	}
 	c, err := starttls.NewClient(files)
-	if err != nil {
-		f.t.Fatal(err)
-	}
+	errtest.Must(f.t, err)
 	return c
 }
 
@@ -91,9 +82,7 @@ func (f *folder) client(change func(*starttls.ClientFiles)) *starttls.Client {
 func (f *folder) metric(name, result string) float64 {
 	f.t.Helper()
 	families, err := f.registry.Gather()
-	if err != nil {
-		f.t.Fatal(err)
-	}
+	errtest.Must(f.t, err)
 	for _, family := range families {
 		for _, m := range family.GetMetric() {
 			if family.GetName() == name && (result == "" || m.GetLabel()[0].GetValue() == result) {
@@ -108,9 +97,7 @@ func (f *folder) metric(name, result string) float64 {
 func sockets(t testing.TB) (server, client net.Conn) {
 	t.Helper()
 	l, err := net.Listen("tcp", "[::1]:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer l.Close()
 	if client, err = net.Dial("tcp", l.Addr().String()); err != nil {
 		t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
@@ -45,9 +46,7 @@ func TestRule18StrangersGetSilence(t *testing.T) {
 	if err := s.stop(); err != nil {
 		t.Error(err)
 	}
-	if err := w.c.SetReadDeadline(time.Now()); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, w.c.SetReadDeadline(time.Now()))
 	if n, from, err := w.c.ReadFromUDPAddrPort(make([]byte, 100)); err == nil {
 		t.Errorf("%d octets from %v", n, from)
 	}

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
@@ -39,9 +40,7 @@ func serveRaw(t testing.TB, h *netlab.Host, w *world, config Config, raw bool, m
 		}
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return serveOn(t, conns, w, config, leasequery.Config{}, anybody())
 }
 
@@ -49,9 +48,7 @@ func serveRaw(t testing.TB, h *netlab.Host, w *world, config Config, raw bool, m
 func wireOn(t testing.TB, h *netlab.Host, at, to string) *wire {
 	t.Helper()
 	c, err := h.ListenPacket("udp6", at)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return asWire(t, c.(*net.UDPConn), netip.MustParseAddrPort(to))
 }
 
@@ -281,9 +278,7 @@ func TestRule18MulticastIsAnsweredByTheLeader(t *testing.T) {
 		until(t, "the follower has counted them", func() bool { return two.metric(MetricDiscarded, discardNotLeader) == float64(2*(n+1)) })
 		wire.to = netip.MustParseAddrPort(leader.AddrPort(547))
 		wire.silent() // nothing else came
-		if err := wire.c.Close(); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, wire.c.Close())
 	}
 	if n := three.metric(MetricReceived, ""); n != 0 {
 		t.Errorf("a server without multicast got %v datagrams", n)
@@ -299,9 +294,7 @@ func TestRule18MulticastIsOffByDefault(t *testing.T) {
 	server, relay := lab.Host("server"), lab.Host("relay")
 	s := serveAt(t, server, house(t), Config{})
 	other, err := server.ListenPacket("udp6", "[::]:5470")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer other.Close()
 	var index int
 	if err := server.Do(func() error {
@@ -329,9 +322,7 @@ func TestRule18MulticastIsOffByDefault(t *testing.T) {
 	if n := s.metric(MetricReceived, ""); n != 1 {
 		t.Errorf("%v datagrams came on interface %d, want the last one only", n, index)
 	}
-	if err := w.c.SetDeadline(time.Now()); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, w.c.SetDeadline(time.Now()))
 }
 
 // On loopback, as `leasehold dev` is asked.
@@ -340,9 +331,7 @@ func TestRule18FragmentedOnLoopback(t *testing.T) {
 	if errors.Is(err, os.ErrPermission) {
 		t.Skip("a raw socket needs root")
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	w := newWorld().put(t, link("net1", []string{"2001:db8:1::/64"}))
 	large := manyLeases(t, w, clientA, 0x1000, 300)
 	s := serve(t, w, Config{Raw: raw})

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/udp/datagram"
@@ -22,9 +23,7 @@ func newIdle(t testing.TB, w *world, config Config, r leasequery.Requestor) *idl
 	t.Helper()
 	open := func() *net.UDPConn {
 		conn, err := net.ListenUDP("udp6", &net.UDPAddr{IP: net.IPv6loopback})
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		t.Cleanup(func() {
 			if err := conn.Close(); err != nil {
 				t.Error(err)
@@ -33,15 +32,11 @@ func newIdle(t testing.TB, w *world, config Config, r leasequery.Requestor) *idl
 		return conn
 	}
 	policy, err := leasequery.NewPolicy([]leasequery.Requestor{r})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	at := open().LocalAddr().(*net.UDPAddr).AddrPort()
 	config.RelayPort = at.Port()
 	worker, err := newWorker(New(config, leasequery.New(leasequery.Config{}, w), policy, nil, nil), open())
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return &idle{worker, datagram.Endpoint{Addr: at.Addr(), Port: at.Port()}}
 }
 
@@ -74,9 +69,7 @@ func FuzzDatagram(f *testing.F) {
 			return
 		}
 		a := x.family.(*ipv6)
-		if err := a.batch.Open(context.Background()); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, a.batch.Open(context.Background()))
 		a.answerQuery(&x.vetted[0])
 		if len(a.octets) > 0 {
 			checkAnswer(t, b, a.octets)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
@@ -79,17 +80,13 @@ func TestMulticastTakesNoOtherAddress(t *testing.T) {
 		conns, err = Listen(context.Background(), at, 1, []string{netlab.Interface})
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	serveOn(t, conns, house(t), Config{Leader: func() bool { return true }, Source: at.Addr()}, leasequery.Config{}, anybody())
 	dhcp, err := server.ListenPacket("udp6", server.AddrPort(547))
 	if err != nil {
 		t.Fatalf("a DHCP server at another address of the machine: %v", err)
 	}
-	if err := dhcp.Close(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, dhcp.Close())
 	w := wireOn(t, relay, relay.AddrPort(0), server.AddrPort(547))
 	query, want := ask(1, byAddress("::", "2001:db8:1::c")), answer(1, clientBOn1)
 	w.send(query)
@@ -118,9 +115,7 @@ func TestMulticastOnAnInterfaceMadeAnew(t *testing.T) {
 				w := wireOn(t, relay, "[2001:db8:66::2]:0", group)
 				defer w.c.Close()
 				w.send(query)
-				if err := w.c.SetReadDeadline(time.Now().Add(100 * time.Millisecond)); err != nil {
-					t.Fatal(err)
-				}
+				errtest.Must(t, w.c.SetReadDeadline(time.Now().Add(100*time.Millisecond)))
 				b := make([]byte, 1500)
 				got, err := w.c.Read(b)
 				return err == nil && string(b[:got]) == string(want)

@@ -8,6 +8,8 @@ import (
 
 	other "github.com/insomniacslk/dhcp/dhcpv6"
 	"github.com/insomniacslk/dhcp/iana"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestOtherDecoderAgrees reads what comes over the socket with another project's decoder, field by field, and writes it again.
@@ -70,9 +72,7 @@ func agree(t *testing.T, name string, m *other.Message) {
 		t.Fatalf("%s: %v", name, m.Summary())
 	}
 	var inside other.Options
-	if err := inside.FromBytes(data.ToBytes()); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, inside.FromBytes(data.ToBytes()))
 	a, ok := inside.GetOne(optIAAddr).(*other.OptIAAddress)
 	if !ok || !a.IPv6Addr.Equal(net.ParseIP("2001:db8:1::a")) || a.PreferredLifetime != 3500*time.Second || a.ValidLifetime != 7100*time.Second {
 		t.Errorf("address %v", a)

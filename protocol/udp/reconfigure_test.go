@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"testing"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
@@ -17,9 +18,7 @@ func TestReconfigure(t *testing.T) {
 	w.send(query)
 	until(t, "the stranger is counted", func() bool { return s.metric(MetricDiscarded, discardStranger) == 1 })
 	policy, err := leasequery.NewPolicy([]leasequery.Requestor{loopback()})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	s.Reconfigure(Config{Rate: 0.001, Burst: 1}, policy)
 	w.send(query)
 	w.expect(want)

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // sniffer reads the IPv6 packets that pass an interface of a lab's host.
@@ -48,9 +49,7 @@ func sniff(t testing.TB, h *netlab.Host, iface string) *sniffer {
 // packet reads on until a packet has passed that want accepts, and returns it.
 func (s *sniffer) packet(want func(packet []byte) bool) []byte {
 	s.t.Helper()
-	if err := s.file.SetReadDeadline(time.Now().Add(30 * time.Second)); err != nil {
-		s.t.Fatal(err)
-	}
+	errtest.Must(s.t, s.file.SetReadDeadline(time.Now().Add(30*time.Second)))
 	for {
 		b := make([]byte, 70_000)
 		n, err := s.file.Read(b)
@@ -83,16 +82,12 @@ func (s *sniffer) drain() {
 	s.t.Helper()
 	b := make([]byte, 70_000)
 	for {
-		if err := s.file.SetReadDeadline(time.Now().Add(50 * time.Millisecond)); err != nil {
-			s.t.Fatal(err)
-		}
+		errtest.Must(s.t, s.file.SetReadDeadline(time.Now().Add(50*time.Millisecond)))
 		n, err := s.file.Read(b)
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			return
 		}
-		if err != nil {
-			s.t.Fatal(err)
-		}
+		errtest.Must(s.t, err)
 		if n >= 40+8 && b[0]>>4 == 6 && (b[6] == unix.IPPROTO_UDP || b[6] == unix.IPPROTO_FRAGMENT) {
 			s.seen = append(s.seen, slices.Clone(b[:n]))
 		}
@@ -113,7 +108,5 @@ func (s *sniffer) write(path string) {
 		b = le.AppendUint32(le.AppendUint32(b, uint32(len(p))), uint32(len(p)))
 		b = append(b, p...)
 	}
-	if err := os.WriteFile(path, b, 0o600); err != nil {
-		s.t.Fatal(err)
-	}
+	errtest.Must(s.t, os.WriteFile(path, b, 0o600))
 }

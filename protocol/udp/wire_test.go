@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
 )
 
@@ -97,9 +98,7 @@ type wire struct {
 func newWire(t testing.TB, at string, to netip.AddrPort) *wire {
 	t.Helper()
 	c, err := net.ListenUDP("udp6", net.UDPAddrFromAddrPort(netip.MustParseAddrPort(at)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return asWire(t, c, to)
 }
 
@@ -107,9 +106,7 @@ func asWire(t testing.TB, c *net.UDPConn, to netip.AddrPort) *wire {
 	t.Helper()
 	t.Cleanup(func() { _ = c.Close() }) // closed before by some tests
 	// A test that waits for what never comes fails before the whole run times out.
-	if err := c.SetDeadline(time.Now().Add(5 * time.Minute)); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, c.SetDeadline(time.Now().Add(5*time.Minute)))
 	return &wire{t: t, c: c, to: to}
 }
 

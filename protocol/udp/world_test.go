@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
 )
@@ -65,9 +66,7 @@ func (w *world) ServerDUID() []byte { return clusterID }
 func (w *world) put(t testing.TB, changes ...binding.Change) *world {
 	t.Helper()
 	for i := range changes {
-		if err := changes[i].Validate(); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, changes[i].Validate())
 	}
 	w.index++
 	w.Apply(store.Batch{Index: w.index, Clock: now, Source: "kea", Changes: changes})
@@ -129,9 +128,7 @@ func serve(t testing.TB, w leasequery.State, config Config, requestors ...leaseq
 func serveEngine(t testing.TB, w leasequery.State, config Config, engine leasequery.Config, requestors ...leasequery.Requestor) *served {
 	t.Helper()
 	conns, err := Listen(context.Background(), netip.MustParseAddrPort("[::1]:0"), 2, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return serveOn(t, conns, w, config, engine, requestors...)
 }
 
@@ -141,9 +138,7 @@ func serveOn(t testing.TB, conns []*net.UDPConn, w leasequery.State, config Conf
 		requestors = []leasequery.Requestor{loopback()}
 	}
 	policy, err := leasequery.NewPolicy(requestors)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	registry := prometheus.NewRegistry()
 	s := New(config, leasequery.New(engine, w), policy, nil, NewMetrics(registry))
 	ctx, cancel := context.WithCancel(context.Background())
@@ -172,9 +167,7 @@ func (s *served) dial(t testing.TB) *wire {
 func (s *served) metric(name, label string) float64 {
 	s.t.Helper()
 	families, err := s.registry.Gather()
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	errtest.Must(s.t, err)
 	sum := 0.0
 	for _, family := range families {
 		if family.GetName() != name {

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 func TestMain(m *testing.M) {
@@ -28,9 +30,7 @@ func TestMain(m *testing.M) {
 func echo(t *testing.T, h *Host) (address string) {
 	t.Helper()
 	c, err := h.ListenPacket("udp", h.AddrPort(7))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -51,17 +51,13 @@ func echo(t *testing.T, h *Host) (address string) {
 func answered(t *testing.T, from *Host, address string) bool {
 	t.Helper()
 	c, err := from.Dial(t.Context(), net.Dialer{}, "udp", address)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer c.Close()
 	for range 20 {
 		if _, err := c.Write([]byte("x")); err != nil {
 			continue // the neighbour did not answer
 		}
-		if err := c.SetReadDeadline(time.Now().Add(100 * time.Millisecond)); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, c.SetReadDeadline(time.Now().Add(100*time.Millisecond)))
 		if _, err := c.Read(make([]byte, 9)); err == nil {
 			return true
 		}
@@ -77,26 +73,20 @@ func TestHostsReachEachOtherAndCutsAreOneWay(t *testing.T) {
 		t.Fatal("hosts do not reach each other")
 	}
 	heard, err := b.ListenPacket("udp", b.AddrPort(8))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer heard.Close()
 	l.Cut(b, a)
 	if answered(t, a, atB) {
 		t.Error("an answer came through a cut wire")
 	}
 	c, err := a.Dial(t.Context(), net.Dialer{}, "udp", b.AddrPort(8))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer c.Close()
 	if _, err := c.Write([]byte("one way")); err != nil {
 		t.Fatal(err)
 	}
 	got := make([]byte, 99)
-	if err := heard.SetReadDeadline(time.Now().Add(patience)); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, heard.SetReadDeadline(time.Now().Add(patience)))
 	if n, _, err := heard.ReadFrom(got); err != nil || string(got[:n]) != "one way" {
 		t.Errorf("the direction that is not cut: %q, %v", got[:n], err)
 	}
@@ -137,19 +127,13 @@ func TestConnectionsAreOfTheHost(t *testing.T) {
 	l := New(t)
 	a, b := l.Host("a"), l.Host("b")
 	ln, err := b.Listen("tcp", b.AddrPort(547))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer ln.Close()
 	c, err := a.Dial(t.Context(), net.Dialer{}, "tcp", b.AddrPort(547))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer c.Close()
 	s, err := ln.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer s.Close()
 	if host, _, _ := net.SplitHostPort(s.RemoteAddr().String()); host != a.Addr.String() {
 		t.Errorf("connection from %s, want %v", host, a.Addr)
@@ -212,12 +196,8 @@ func TestNothingIsLeft(t *testing.T) {
 	cmd := exec.Command(os.Args[0], "-test.run=^TestAbandoned$")
 	cmd.Env = append(os.Environ(), abandonVariable+"=yes")
 	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
+	errtest.Must(t, cmd.Start())
 	if _, err := fmt.Fscan(out, &namespace, &child); err != nil {
 		t.Fatal(err)
 	}
@@ -228,9 +208,7 @@ func TestNothingIsLeft(t *testing.T) {
 	if gone(child) {
 		t.Error("a process of another lab was ended")
 	}
-	if err := cmd.Process.Kill(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, cmd.Process.Kill())
 	io.Copy(io.Discard, out) // until it is gone
 	_ = cmd.Wait()           // killed
 	New(t)

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // failing is a log store whose disk fails while err is set.
@@ -27,9 +29,7 @@ func TestDiskErrorEndsEveryWrite(t *testing.T) {
 	inner := &failing{LogStore: raft.NewInmemStore()}
 	s := &logStore{LogStore: inner, disk: d}
 	stable := &stableStore{StableStore: raft.NewInmemStore(), disk: d}
-	if err := s.StoreLog(&raft.Log{Index: 1, Data: []byte("0123456789")}); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, s.StoreLog(&raft.Log{Index: 1, Data: []byte("0123456789")}))
 	inner.err = full
 	if err := s.StoreLog(&raft.Log{Index: 2, Data: []byte("01234")}); !errors.Is(err, full) {
 		t.Errorf("write to a full disk: %v", err)

@@ -7,14 +7,14 @@ import (
 	"testing"
 
 	"github.com/google/uuid"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 func TestIdentityIsMadeOnceAndKept(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "new")
 	first, err := LoadIdentity(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if !ValidID(first.NodeID) {
 		t.Errorf("node id %q is not a UUID", first.NodeID)
 	}
@@ -43,9 +43,7 @@ func TestIdentityRefuses(t *testing.T) {
 	} {
 		dir := t.TempDir()
 		for name, text := range tc.files {
-			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 		}
 		_, err := LoadIdentity(dir)
 		if err == nil {
@@ -63,12 +61,8 @@ func TestIdentityRefuses(t *testing.T) {
 func TestIdentityWithLogIsLoaded(t *testing.T) {
 	dir := t.TempDir()
 	want := Identity{NodeID: uuid.NewString(), ClusterID: uuid.NewString(), HasLog: true}
-	if err := SaveIdentity(dir, want); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(dir, logFile), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, SaveIdentity(dir, want))
+	errtest.Must(t, os.WriteFile(filepath.Join(dir, logFile), nil, 0o600))
 	if got, err := LoadIdentity(dir); err != nil || got != want {
 		t.Errorf("identity = %v, %v; want %v", got, err, want)
 	}

@@ -12,6 +12,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"golang.org/x/sys/unix"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // BenchmarkWriteWhileDeleting writes an entry every 5 ms, as the leader of a busy cluster does: first while old entries are deleted that
@@ -40,9 +42,7 @@ func BenchmarkWriteWhileDeleting(b *testing.B) {
 			alone = append(alone, write())
 		}
 		tick.Stop()
-		if err := errors.Join(<-done, st.bolt.Close()); err != nil {
-			b.Fatal(err)
-		}
+		errtest.Must(b, errors.Join(<-done, st.bolt.Close()))
 	}
 	p90 := func(took []time.Duration) float64 {
 		slices.Sort(took)
@@ -56,9 +56,7 @@ func BenchmarkWriteWhileDeleting(b *testing.B) {
 // uncachedLog is a log of old entries, which a snapshot has replaced, and one more. Its file must be read from the disk.
 func uncachedLog(b *testing.B, old uint64) *Storage {
 	st, err := Open(b.TempDir(), Options{Logger: slog.New(slog.DiscardHandler), Failed: func(err error) { b.Error(err) }})
-	if err != nil {
-		b.Fatal(err)
-	}
+	errtest.Must(b, err)
 	var logs []*raft.Log
 	data := make([]byte, 3000)
 	for i := range old + 1 {
@@ -66,9 +64,7 @@ func uncachedLog(b *testing.B, old uint64) *Storage {
 			err, logs = errors.Join(err, st.log.StoreLogs(logs)), nil
 		}
 	}
-	if err := errors.Join(err, uncache(st.bolt.Path())); err != nil {
-		b.Fatal(err)
-	}
+	errtest.Must(b, errors.Join(err, uncache(st.bolt.Path())))
 	st.log.noteSnapshot(old, 1)
 	return st
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/cluster/raftlog"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestBrokenOffDeletionLeavesNoGap breaks the deletion of many entries off after one transaction, as kill -9 does, and starts
@@ -30,21 +31,15 @@ func TestBrokenOffDeletionLeavesNoGap(t *testing.T) {
 			for i := range uint64(entries) {
 				logs = append(logs, &raft.Log{Index: r.oldest + i, Term: 1})
 			}
-			if err := errors.Join(st.stable.SetUint64([]byte(keyCurrentTerm), 1), st.log.StoreLogs(logs)); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, errors.Join(st.stable.SetUint64([]byte(keyCurrentTerm), 1), st.log.StoreLogs(logs)))
 			broken := &logStore{LogStore: &onceDeleting{LogStore: st.bolt}, disk: &disk{broken: func(error) {}}}
 			broken.noteSnapshot(r.snapshot, 1)
 			if err := broken.DeleteRange(r.first, r.last); !errors.Is(err, errKilled) {
 				t.Fatalf("deletion: %v, want that it was broken off", err)
 			}
-			if err := st.bolt.Close(); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, st.bolt.Close())
 			log, err := raftlog.Reopen(filepath.Join(dir, logFile))
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			defer log.Close()
 			if err := log.Require(r.snapshot); err != nil {
 				t.Error(err)
@@ -84,9 +79,7 @@ func TestDeletionRestsForWrites(t *testing.T) {
 		return st.log.StoreLogs(logs)
 	}
 	const old = 4 * deleteChunk
-	if err := write(old + 1); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, write(old+1))
 	came := []int{0, 1, deleteChunk / 2, 0} // during each step
 	steps, rested := 0, []int{}
 	st.log.rest = func(time.Duration) { rested = append(rested, steps) }
@@ -117,12 +110,8 @@ func TestDeleteRangeInChunks(t *testing.T) {
 	for i := uint64(1); i <= 2*deleteChunk+7; i++ {
 		logs = append(logs, &raft.Log{Index: i, Data: []byte("x")})
 	}
-	if err := st.log.StoreLogs(logs); err != nil {
-		t.Fatal(err)
-	}
-	if err := st.log.DeleteRange(1, 2*deleteChunk+5); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, st.log.StoreLogs(logs))
+	errtest.Must(t, st.log.DeleteRange(1, 2*deleteChunk+5))
 	first, err := st.log.FirstIndex()
 	last, lerr := st.log.LastIndex()
 	if first != 2*deleteChunk+6 || last != 2*deleteChunk+7 || err != nil || lerr != nil {
@@ -137,15 +126,11 @@ func TestLogIsNotKeptForEver(t *testing.T) {
 	next := uint64(1)
 	for i, want := range []uint64{3, 3, 12, 12} { // the first entry that is left after each compaction
 		for range 4 {
-			if err := st.log.StoreLog(&raft.Log{Index: next, Data: make([]byte, 100)}); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, st.log.StoreLog(&raft.Log{Index: next, Data: make([]byte, 100)}))
 			next++
 		}
 		st.log.noteSnapshot(next-1, 1)
-		if err := st.log.DeleteRange(1, next-2); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, st.log.DeleteRange(1, next-2))
 		if first, err := st.log.FirstIndex(); first != want || err != nil {
 			t.Errorf("compaction %d: the log begins with entry %d, want %d; %v", i+1, first, want, err)
 		}

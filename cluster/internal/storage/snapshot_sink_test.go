@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestFailedSnapshotDoesNotCount begins snapshots that are never finished. The log's growth still counts from the last finished one, so that the next
@@ -25,9 +27,7 @@ func TestFailedSnapshotDoesNotCount(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			st := openTestStorage(t, t.TempDir())
 			write := func(index uint64, octets int) {
-				if err := st.log.StoreLog(&raft.Log{Index: index, Term: 1, Data: make([]byte, octets)}); err != nil {
-					t.Fatal(err)
-				}
+				errtest.Must(t, st.log.StoreLog(&raft.Log{Index: index, Term: 1, Data: make([]byte, octets)}))
 			}
 			_, tr := raft.NewInmemTransport("")
 			defer tr.Close()
@@ -39,9 +39,7 @@ func TestFailedSnapshotDoesNotCount(t *testing.T) {
 				t.Errorf("%d octets of log count after a snapshot that could not be begun, want %d", got, before)
 			}
 			sink, err := st.snapshots.Create(raft.SnapshotVersionMax, 1, 1, raft.Configuration{}, 1, tr)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			write(2, meanwhile)
 			if err := tc.end(t, sink); err != nil {
 				t.Error(err)
@@ -70,18 +68,14 @@ func failToClose(t *testing.T, s raft.SnapshotSink) error {
 // TestSnapshotRestsBetweenSteps writes a large snapshot: the node rests after each step, unless it is about to stop.
 func TestSnapshotRestsBetweenSteps(t *testing.T) {
 	s, err := Open(t.TempDir(), Options{Logger: slog.New(slog.DiscardHandler), Failed: func(err error) { t.Error(err) }})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer s.bolt.Close()
 	rests := 0
 	s.snapshots.rest = func(time.Duration) { rests++ }
 	for _, hurry := range []bool{false, true} {
 		s.snapshots.hurry.Store(hurry)
 		sink, err := s.snapshots.Create(raft.SnapshotVersionMax, 7, 1, raft.Configuration{}, 1, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		for range 3*snapshotStep/(1<<20) + 1 {
 			if _, err := sink.Write(make([]byte, 1<<20)); err != nil {
 				t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/cluster/raftlog"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestSnapshotThatNobodyMayOpenIsNotDamaged looks at a whole snapshot when the process has no file descriptor left: nobody must be
@@ -18,15 +19,11 @@ func TestSnapshotThatNobodyMayOpenIsNotDamaged(t *testing.T) {
 	st := openTestStorage(t, t.TempDir())
 	_, tr := raft.NewInmemTransport("")
 	sink, err := st.snapshots.Create(raft.SnapshotVersionMax, 5, 1, raft.Configuration{}, 1, tr)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if _, err := io.WriteString(sink, "state"); err != nil {
 		t.Fatal(err)
 	}
-	if err := sink.Close(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, sink.Close())
 	names, err := st.snapshots.names()
 	if err != nil || len(names) != 1 {
 		t.Fatal(names, err)
@@ -52,14 +49,10 @@ func TestSnapshotThatNobodyMayOpenIsNotDamaged(t *testing.T) {
 func exhaust(t *testing.T) (restore func()) {
 	t.Helper()
 	var before syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &before); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &before))
 	few := before
 	few.Cur = 128
-	if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &few); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &few))
 	var taken []*os.File
 	for {
 		f, err := os.Open(os.DevNull)
@@ -72,8 +65,6 @@ func exhaust(t *testing.T) (restore func()) {
 		for _, f := range taken {
 			_ = f.Close() // nothing was written
 		}
-		if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &before); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &before))
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/leasehold/leasehold/cluster/raftlog"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // voterDir, in the environment, makes the test binary cast votes in a directory until it is killed.
@@ -51,12 +52,8 @@ func TestVoteSurvivesKillWhole(t *testing.T) {
 		cmd := exec.Command(os.Args[0], "-test.run=^$")
 		cmd.Env = append(os.Environ(), voterDir+"="+dir)
 		out, err := cmd.StdoutPipe()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := cmd.Start(); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
+		errtest.Must(t, cmd.Start())
 		lines := bufio.NewScanner(out)
 		var acked uint64
 		for range 3*votes + 1 {
@@ -67,15 +64,11 @@ func TestVoteSurvivesKillWhole(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := cmd.Process.Kill(); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, cmd.Process.Kill())
 		_ = cmd.Wait() // its error is that it was killed
 		st := openTestStorage(t, dir)
 		term, err := st.stable.GetUint64([]byte(keyLastVoteTerm))
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		candidate, err := st.stable.Get([]byte(keyLastVoteCand))
 		if want := fmt.Sprintf("candidate-%d", term); err != nil || string(candidate) != want || term < acked {
 			t.Errorf("vote after kill: term %d, candidate %q, %v; want %q, term at least %d", term, candidate, err, want, acked)
@@ -95,21 +88,15 @@ func TestVoteIsOneWrite(t *testing.T) {
 	vote := func(s raft.StableStore, term uint64, candidate string) error {
 		return errors.Join(s.SetUint64([]byte(keyLastVoteTerm), term), s.Set([]byte(keyLastVoteCand), []byte(candidate)))
 	}
-	if err := vote(st.stable, 7, "a"); err != nil {
-		t.Fatal(err)
-	}
-	if err := st.stable.SetUint64([]byte(keyLastVoteTerm), 8); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, vote(st.stable, 7, "a"))
+	errtest.Must(t, st.stable.SetUint64([]byte(keyLastVoteTerm), 8))
 	again := &voteStore{StableStore: st.bolt} // as after a crash
 	term, err := again.GetUint64([]byte(keyLastVoteTerm))
 	candidate, cerr := again.Get([]byte(keyLastVoteCand))
 	if term != 7 || string(candidate) != "a" || err != nil || cerr != nil {
 		t.Errorf("vote after half a vote: %d %q (%v, %v), want 7 \"a\"", term, candidate, err, cerr)
 	}
-	if err := vote(st.stable, 8, "b"); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, vote(st.stable, 8, "b"))
 	term, err = again.GetUint64([]byte(keyLastVoteTerm))
 	if term != 8 || err != nil {
 		t.Errorf("term after the whole vote: %d, %v, want 8", term, err)

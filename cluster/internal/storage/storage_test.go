@@ -8,14 +8,14 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 func openTestStorage(t *testing.T, dir string) *Storage {
 	t.Helper()
 	st, err := Open(dir, Options{Logger: slog.New(slog.DiscardHandler), Failed: func(err error) { t.Errorf("disk: %v", err) }})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	t.Cleanup(func() {
 		if err := st.bolt.Close(); err != nil {
 			t.Error(err)
@@ -28,23 +28,17 @@ func TestReplayCountsAsLogSinceSnapshot(t *testing.T) {
 	dir := t.TempDir()
 	st := openTestStorage(t, dir)
 	for i := range uint64(10) {
-		if err := st.log.StoreLog(&raft.Log{Index: i + 1, Data: make([]byte, 100)}); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, st.log.StoreLog(&raft.Log{Index: i + 1, Data: make([]byte, 100)}))
 	}
 	if got := st.log.bytes.Load(); got != 1000 {
 		t.Errorf("octets written: %d, want 1000", got)
 	}
 	again := &Storage{bolt: st.bolt}
-	if err := again.open(dir, slog.New(slog.DiscardHandler), func(error) {}); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, again.open(dir, slog.New(slog.DiscardHandler), func(error) {}))
 	var l raft.Log
 	for range 3 { // replayed, then read again for a follower
 		for i := range uint64(10) {
-			if err := again.cached.GetLog(i+1, &l); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, again.cached.GetLog(i+1, &l))
 		}
 	}
 	if got := again.log.bytes.Load(); got != 1000 {
@@ -68,9 +62,7 @@ func TestUnfinishedSnapshotsAreRemovedAtBoot(t *testing.T) {
 	dir := t.TempDir()
 	torn, whole := filepath.Join(dir, snapshotsDir, "2-9-1.tmp"), filepath.Join(dir, snapshotsDir, "keep")
 	for _, d := range []string{torn, whole} {
-		if err := os.MkdirAll(d, 0o750); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.MkdirAll(d, 0o750))
 	}
 	openTestStorage(t, dir)
 	if _, err := os.Stat(torn); !errors.Is(err, os.ErrNotExist) {

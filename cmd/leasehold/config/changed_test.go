@@ -3,15 +3,15 @@ package config
 import (
 	"fmt"
 	"testing"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 func TestChanges(t *testing.T) {
 	load := func(text string) *Config {
 		t.Helper()
 		c, _, err := Parse("node.yaml", []byte("name: a\ndata_dir: /d\n"+text), nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		return &c
 	}
 	before := load("requestors: [{name: r, prefixes: [\"::1/128\"]}]")

@@ -11,6 +11,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"go.yaml.in/yaml/v4"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 var equateAddrs = cmp.Options{
@@ -23,9 +25,7 @@ const minimal = "name: n\ndata_dir: /d\n"
 
 func TestReferenceHoldsEveryKeyWithItsDefault(t *testing.T) {
 	got, warnings, err := Parse("reference.yaml", Reference(), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if len(warnings) > 0 {
 		t.Errorf("warnings: %v", warnings)
 	}
@@ -39,9 +39,7 @@ func TestReferenceHoldsEveryKeyWithItsDefault(t *testing.T) {
 		t.Errorf("the reference differs from the defaults (-default +reference):\n%s", d)
 	}
 	var doc map[string]any
-	if err := yaml.Load(Reference(), &doc); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, yaml.Load(Reference(), &doc))
 	requireKeys(t, "", reflect.TypeFor[Config](), doc)
 }
 
@@ -182,9 +180,7 @@ func TestSetsLieOverTheFile(t *testing.T) {
 		"bulk.max_connections=2000", "bulk.idle_timeout=400s", "read.hold=1s", "relay_data=always",
 		`requestors=[{prefixes: ["::1/128"]}]`, `leasequery.listen="[::1]:1547"`,
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if c.Bulk.MaxConnections != 2000 || c.Bulk.IdleTimeout != 400*time.Second || c.Read.Hold != time.Second || c.RelayData != (RelayData{Always, InClientData}) ||
 		len(c.Requestors) != 1 || c.Leasequery.Listen.Port() != 1547 {
 		t.Errorf("got %+v", c)
@@ -198,9 +194,7 @@ func TestSetsLieOverTheFile(t *testing.T) {
 
 func TestTimeoutsUnderTheRFCWarn(t *testing.T) {
 	_, warnings, err := Parse("f.yaml", []byte(minimal+"requestors: [{prefixes: [\"::1/128\"]}]\nbulk: {data_timeout: 10s}\n"), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if len(warnings) != 1 || warnings[0].Key != "bulk.data_timeout" || warnings[0].Line != 4 {
 		t.Errorf("warnings %v, want one about bulk.data_timeout on line 4", warnings)
 	}

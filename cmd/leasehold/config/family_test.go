@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
 
@@ -48,9 +49,7 @@ func TestWarnings(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, warnings, err := Parse(filepath.Join(dir, "f.yaml"), []byte(minimal+tc.file), nil)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			if len(warnings) != len(tc.want) {
 				t.Fatalf("warnings %v, want %v", warnings, tc.want)
 			}
@@ -67,18 +66,12 @@ func TestWarnings(t *testing.T) {
 func tlsFiles(t *testing.T) string {
 	t.Helper()
 	ca, own, err := authority.New("test", time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	node, err := ca.Issue(authority.Order{Usage: authority.Server, Names: []string{"node1.example"}, Valid: time.Hour})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	dir := t.TempDir()
 	for name, b := range map[string][]byte{"ca.pem": own.Certificate, "cert.pem": node.Certificate, "key.pem": node.Key} {
-		if err := os.WriteFile(filepath.Join(dir, name), b, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.WriteFile(filepath.Join(dir, name), b, 0o600))
 	}
 	return dir
 }
@@ -96,14 +89,10 @@ func TestTLSFilesAreRead(t *testing.T) {
 
 func TestKeyForEverybodyWarns(t *testing.T) {
 	dir := tlsFiles(t)
-	if err := os.Chmod(filepath.Join(dir, "key.pem"), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.Chmod(filepath.Join(dir, "key.pem"), 0o644))
 	file := minimal + someone + "tls: {mode: required, certificate: cert.pem, key: key.pem, requestor_ca: ca.pem}\n"
 	c, warnings, err := Parse(filepath.Join(dir, "f.yaml"), []byte(file), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if len(warnings) != 1 || warnings[0].Key != "tls.key" {
 		t.Errorf("warnings %v, want one about tls.key", warnings)
 	}
@@ -153,9 +142,7 @@ func TestEverySwitchCanBeSet(t *testing.T) {
 	c, _, err := Parse("f.yaml", []byte(minimal+someone), []string{
 		"active.enabled=true", "active.insecure=true", "active.max_subscriptions=7", "tls.mode=off", "udp.rate=2.5", "active.catch_up=5m", "udp.enabled=false",
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if !c.Active.Enabled || !c.Active.Insecure || c.Active.MaxSubscriptions != 7 || c.TLS.Mode != TLSOff || c.UDP.Rate != 2.5 || c.UDP.Enabled {
 		t.Errorf("got %+v, %+v, %+v", c.Active, c.TLS, c.UDP)
 	}

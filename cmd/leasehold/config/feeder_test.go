@@ -11,6 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -18,9 +19,7 @@ const oneSource = "sources:\n- name: a\n"
 
 func TestFeederReferenceHoldsEveryKey(t *testing.T) {
 	got, warnings, err := ParseFeeder("/etc/leasehold/feed.yaml", FeederReference(), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if len(warnings) > 0 {
 		t.Errorf("warnings: %v", warnings)
 	}
@@ -33,9 +32,7 @@ func TestFeederReferenceHoldsEveryKey(t *testing.T) {
 	}
 	var whole map[string]any
 	for _, into := range []any{&doc, &whole} {
-		if err := yaml.Load(FeederReference(), into); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, yaml.Load(FeederReference(), into))
 	}
 	requireKeys(t, "", reflect.TypeFor[Feeder](), whole)
 	kinds := reflect.TypeFor[Source]()
@@ -121,9 +118,7 @@ func TestFeederRefused(t *testing.T) {
 func TestIdentifiersAsTheyAreWritten(t *testing.T) {
 	const file = oneSource + "  upstream: {servers: [a], relay_ids: [\"0002:0000:7ed9\", \"0:2:0:0:7e:d9:1\"], client_ids: [\"00:02\"], remote_ids: [\"9:0102:03\"]}\n"
 	f, _, err := ParseFeeder("f.yaml", []byte(file), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	got, err := f.Sources[0].Upstream.Source()
 	if err != nil || !reflect.DeepEqual(got.RelayIDs, [][]byte{{0, 2, 0, 0, 0x7e, 0xd9}, {0, 2, 0, 0, 0x7e, 0xd9, 1}}) || !reflect.DeepEqual(got.ClientIDs, [][]byte{{0, 2}}) ||
 		!reflect.DeepEqual(got.RemoteIDs, []dhcpv6.RemoteID{{Enterprise: 9, ID: []byte{1, 2, 3}}}) {
@@ -148,9 +143,7 @@ func TestFeederWarnings(t *testing.T) {
 
 func TestFeederPathsAndSets(t *testing.T) {
 	f, _, err := ParseFeeder("/etc/leasehold/feed.yaml", []byte(oneSource+"  kea: {leases: leases.csv, resync: 30m, control: {url: \"unix:run/kea\"}}\n"), []string{"instance=x", `cluster=["a:1"]`})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	k := f.Sources[0].Kea
 	if k.Leases != "/etc/leasehold/leases.csv" || k.Control.URL != "unix:/etc/leasehold/run/kea" || k.Resync != 30*time.Minute || f.Instance != "x" || f.Cluster[0] != "a:1" {
 		t.Errorf("got %+v, %+v", f, k)
@@ -170,14 +163,10 @@ func FuzzParseFeeder(f *testing.F) {
 
 func TestFeederAbsentFiles(t *testing.T) {
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "leases"), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.WriteFile(filepath.Join(dir, "leases"), nil, 0o600))
 	const file = oneSource + "  kea: {leases: leases, config: kea.conf, control: {url: \"unix:/absent/socket\"}}\n- name: b\n  dnsmasq: {leases: /absent/l, socket: /absent/s}\n"
 	f, _, err := ParseFeeder(filepath.Join(dir, "feed.yaml"), []byte(file), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	var got []string
 	for _, p := range f.Absent() {
 		got = append(got, p.Key)

@@ -11,6 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -33,9 +34,7 @@ func TestWrongForms(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var doc yaml.Node
-			if err := yaml.Load(tc.reference, &doc); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, yaml.Load(tc.reference, &doc))
 			tried := 0
 			each("", doc.Content[0], func(key string, at *yaml.Node) {
 				was := *at
@@ -47,14 +46,10 @@ func TestWrongForms(t *testing.T) {
 						continue
 					}
 					var value yaml.Node
-					if err := yaml.Load([]byte(wrong), &value); err != nil {
-						t.Fatal(err)
-					}
+					errtest.Must(t, yaml.Load([]byte(wrong), &value))
 					*at = *value.Content[0]
 					text, err := yaml.Dump(&doc)
-					if err != nil {
-						t.Fatal(err)
-					}
+					errtest.Must(t, err)
 					tried++
 					requireTold(t, key, wrong, text, tc.parse(text))
 				}
@@ -91,9 +86,7 @@ func requireTold(t *testing.T, key, wrong string, text []byte, err error) {
 		return
 	}
 	var root yaml.Node
-	if err := yaml.Load(text, &root); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, yaml.Load(text, &root))
 	c := checker{lines: map[string]int{}}
 	c.index("", root.Content[0])
 	if !slices.ContainsFunc(told.Problems, func(p Problem) bool { return strings.Contains(p.String(), key) && p.Line == c.line(key) }) {

@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestLocalNode: commands find the node of their machine by its configuration, even if only grpc.listen in it is right.
@@ -15,9 +17,7 @@ func TestLocalNode(t *testing.T) {
 		"http: {listen: \"\"}":             {GRPC: "127.0.0.1:5470", Leasequery: "[::1]:547"},
 	} {
 		file := filepath.Join(t.TempDir(), "leasehold.yaml")
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.WriteFile(file, []byte(text), 0o600))
 		if got, err := LocalNode(file); got != want || (err == nil) != (want.GRPC != "") {
 			t.Errorf("%q: %+v, %v, want %+v", text, got, err, want)
 		}

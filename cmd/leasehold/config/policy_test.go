@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 func TestMistakesInAPolicyAreNamedWithTheirLine(t *testing.T) {
@@ -31,9 +33,7 @@ func TestMistakesInAPolicyAreNamedWithTheirLine(t *testing.T) {
 		large.String():                                                                    "line 10001: relays[9999]: the policy has ",
 	} {
 		file := filepath.Join(t.TempDir(), "policy.yaml")
-		if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.WriteFile(file, []byte(text), 0o644))
 		if _, err := LoadPolicy(file); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.200s\n%.300v, want %q", text, err, want)
 		}

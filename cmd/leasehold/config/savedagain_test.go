@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/leasetest"
 	"github.com/leasehold/leasehold/feed/text"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestSavedAgain: however people and Windows save a configuration, it says the same.
@@ -19,14 +20,10 @@ func TestSavedAgain(t *testing.T) {
 		"feederreference.yaml": func() (any, []Problem, error) { c, w, err := LoadFeeder(path, nil); return c, w, err },
 	} {
 		original, err := os.ReadFile(reference)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		loaded := func(saved string) any {
 			t.Helper()
-			if err := os.WriteFile(path, []byte(saved), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, os.WriteFile(path, []byte(saved), 0o600))
 			c, warnings, err := load()
 			if err != nil || len(warnings) > 0 {
 				t.Errorf("%v, warnings %v", err, warnings)
@@ -39,9 +36,7 @@ func TestSavedAgain(t *testing.T) {
 				t.Errorf("%s, %s: %+v, want %+v", reference, how, got, want)
 			}
 		}
-		if err := os.WriteFile(path, append([]byte("# caf\xe9\n"), original...), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.WriteFile(path, append([]byte("# caf\xe9\n"), original...), 0o600))
 		if _, _, err := load(); err == nil || !strings.Contains(err.Error(), "line 1: "+text.ErrEncoding.Error()) {
 			t.Errorf("%s in ISO 8859-1: %v", reference, err)
 		}

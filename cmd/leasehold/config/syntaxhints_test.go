@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestMistakesInYAML: the line that has the mistake is named, with what is wrong in it.
@@ -67,9 +69,7 @@ func TestMistakesInYAML(t *testing.T) {
 // TestMistakesInOtherFiles: every reader of YAML speaks the same words.
 func TestMistakesInOtherFiles(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "f.yaml")
-	if err := os.WriteFile(file, []byte("cluster: [a]\ntls:\n\tkey: k\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.WriteFile(file, []byte("cluster: [a]\ntls:\n\tkey: k\n"), 0o600))
 	want := file + ": line 3: begins with a tab: use spaces"
 	_, client := LoadClient(file)
 	_, local := LocalNode(file)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
@@ -41,8 +42,8 @@ func TestBackupsAndTheirAge(t *testing.T) {
 	}
 	finding("not a directory")
 	clitest.Until(t, ctx, "a backup", func() bool { return backup(folder, "1s") })
-	clitest.Must(t, n.Kill())
-	clitest.Must(t, n.Start())
+	errtest.Must(t, n.Kill())
+	errtest.Must(t, n.Start())
 	finding("the newest backup of node1 is ")
 	clitest.Until(t, ctx, "a backup", func() bool { return backup(folder, "1h") })
 	finding("")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/bench"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestBenchTellsWhatNodesDid runs a small benchmark. Its notes name the nodes' work, so the metrics that it reads are there.
@@ -24,7 +25,7 @@ func TestBenchTellsWhatNodesDid(t *testing.T) {
 		t.Fatalf("%v: %s", err, out)
 	}
 	rows, err := bench.Read(file)
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	for _, key := range []string{"addresses", "links.subnets", "against.ingest", "against.renewals"} {
 		if !slices.ContainsFunc(rows, func(r bench.Row) bool { return r.Key == key && r.Ratio > 0 }) {
 			t.Errorf("no figure %s with a reference: %+v", key, rows)

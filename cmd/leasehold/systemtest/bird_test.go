@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // anycast is the address that all nodes have in these tests.
@@ -39,9 +40,7 @@ func startBird(t testing.TB, set ...string) *failoverRig {
 	router := routerConf
 	for _, n := range r.Nodes {
 		dir := filepath.Join(r.Lab.Dir(), "run-"+n.Name)
-		if err := os.Mkdir(dir, 0o755); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.Mkdir(dir, 0o755))
 		socket := filepath.Join(dir, "ctl")
 		args := []string{"bird", "--address", anycast, "--peer", r.Relay.Addr.String() + "=64500", "--interface", netlab.Interface,
 			"--binary", binary, "--birdc", birdc, "--bird-socket", socket}
@@ -57,9 +56,7 @@ func startBird(t testing.TB, set ...string) *failoverRig {
 		router += fmt.Sprintf("protocol bgp %s {\n    local as 64500;\n    neighbor %v as 64512;\n    bfd on;\n    connect delay time 1;\n    connect retry time 2;\n    error wait time 1, 2;\n    ipv6 { import all; export none; };\n}\n", n.Name, n.Host.Addr)
 	}
 	conf := filepath.Join(r.Lab.Dir(), "router.conf")
-	if err := os.WriteFile(conf, []byte(router), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.WriteFile(conf, []byte(router), 0o644))
 	r.Relay.Start(bird, "-f", "-c", conf, "-s", filepath.Join(r.Lab.Dir(), "ctl"), "-P", filepath.Join(r.Lab.Dir(), "pid"))
 	r.Told = func(t testing.TB, n *nsNode, is string) bool {
 		out, err := r.Relay.TryRun(birdc, "-s", filepath.Join(r.Lab.Dir(), "ctl"), "show", "route", "count", "protocol", n.Name)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/internal/errtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
@@ -128,9 +129,7 @@ func (c *churn) restate(t *testing.T) uint64 {
 	t.Helper()
 	done := make(chan error)
 	c.now <- done
-	if err := <-done; err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, <-done)
 	return c.long.Load()
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/feed/synthetic"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
@@ -19,13 +20,9 @@ func TestClusterOnHosts(t *testing.T) {
 	c := startNSCluster(t, 3)
 	relay := c.Lab.Host("relay")
 	source, err := synthetic.New(synthetic.Config{Leases: 2000, Relays: 2, Seed: 1, Valid: 86400})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	ctx := clitest.Deadline(t, time.Minute)
-	if err := c.newAgent(t, relay, "kea", source).Run(ctx); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, c.newAgent(t, relay, "kea", source).Run(ctx))
 	query := requestor.Query{Type: dhcpv6.QueryByRelayID, RelayID: source.Relay(0).ID, RelayData: true}
 	want := 0
 	for i := range source.Clients() {
@@ -35,9 +32,7 @@ func TestClusterOnHosts(t *testing.T) {
 	}
 	for _, n := range c.Nodes {
 		got := 0
-		if err := requestor.QueryAny(ctx, []string{n.Leasequery}, nsRequestor(relay), query, func(*requestor.Client) error { got++; return nil }); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, requestor.QueryAny(ctx, []string{n.Leasequery}, nsRequestor(relay), query, func(*requestor.Client) error { got++; return nil }))
 		if got != want || want == 0 {
 			t.Errorf("%s tells of %d clients, want %d", n.Name, got, want)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest/hosted"
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // service is what deploy/container/compose.yaml says of a node.
@@ -44,14 +45,14 @@ func TestCompose(t *testing.T) {
 	t.Parallel()
 	dir, folder := t.TempDir(), filepath.Join(clitest.Repository(t), "deploy/container")
 	text, err := os.ReadFile(filepath.Join(folder, "compose.yaml"))
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	var compose struct {
 		Name     string              `yaml:"name"`
 		Node     service             `yaml:"x-node"`
 		Services map[string]service  `yaml:"services"`
 		Volumes  map[string]struct{} `yaml:"volumes"`
 	}
-	clitest.Must(t, yaml.Load(text, &compose, yaml.WithKnownFields()))
+	errtest.Must(t, yaml.Load(text, &compose, yaml.WithKnownFields()))
 	lab := netlab.New(t)
 	c := container{image: buildImage(t), configuration: folder, hosts: filepath.Join(dir, "hosts")}
 	var nodes []*hosted.Node
@@ -61,7 +62,7 @@ func TestCompose(t *testing.T) {
 		names += fmt.Sprintf("%s %s\n", h.Addr4, name)
 		nodes = append(nodes, &hosted.Node{Name: name, Host: h, GRPC: h.Addr4.String() + ":5470", HTTP: "127.0.0.1:5473"})
 	}
-	clitest.Must(t, os.WriteFile(c.hosts, []byte(names), 0o644))
+	errtest.Must(t, os.WriteFile(c.hosts, []byte(names), 0o644))
 	for _, n := range nodes {
 		s := compose.Services[n.Name]
 		n.Host.Sysctl("net/ipv6/conf/all/disable_ipv6", "1")

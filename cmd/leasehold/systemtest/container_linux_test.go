@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // image is what buildah made of deploy/container/Containerfile.
@@ -30,7 +31,7 @@ func buildImage(t *testing.T) image {
 		t.Skip("images need buildah (Debian package buildah)")
 	}
 	program, dir := clitest.Binary(t), t.TempDir()
-	clitest.Must(t, os.Mkdir(filepath.Join(dir, "bin"), 0o755))
+	errtest.Must(t, os.Mkdir(filepath.Join(dir, "bin"), 0o755))
 	copyProgram(t, program, filepath.Join(dir, "bin/leasehold"))
 	store := t.TempDir()
 	buildah := func(args ...string) []byte {
@@ -45,11 +46,11 @@ func buildImage(t *testing.T) image {
 		return out
 	}
 	i := image{root: filepath.Join(store, "root")}
-	clitest.Must(t, os.Mkdir(i.root, 0o755)) // buildah would keep it to root
+	errtest.Must(t, os.Mkdir(i.root, 0o755)) // buildah would keep it to root
 	buildah("build", "--tag", "leasehold", "--output", i.root, "--file", filepath.Join(clitest.Repository(t), "deploy/container/Containerfile"), dir)
 	var inspected struct{ OCIv1 *image }
 	inspected.OCIv1 = &i
-	clitest.Must(t, json.Unmarshal(buildah("inspect", "--type", "image", "leasehold"), &inspected))
+	errtest.Must(t, json.Unmarshal(buildah("inspect", "--type", "image", "leasehold"), &inspected))
 	return i
 }
 
@@ -102,9 +103,9 @@ func (c *container) start(t *testing.T, h *netlab.Host) *netlab.Process {
 func requireConfined(t *testing.T, p *netlab.Process, user string) {
 	t.Helper()
 	status, err := os.ReadFile("/proc/" + strconv.Itoa(p.PID()) + "/status")
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	mounts, err := os.ReadFile("/proc/" + strconv.Itoa(p.PID()) + "/mountinfo")
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	for _, want := range []string{"Uid:\t" + user + "\t", "CapEff:\t0000000000000000\n", "CapPrm:\t0000000000000000\n", "NoNewPrivs:\t1\n"} {
 		if !strings.Contains(string(status), want) {
 			t.Errorf("the process has no %q in its status:\n%s", want, status)

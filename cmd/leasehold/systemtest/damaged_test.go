@@ -12,15 +12,14 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/feed/synthetic"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // damage changes one octet of a file, counted from its beginning or, below 0, from its end. Octet 0 halves the file.
 func damage(t *testing.T, path string, at int) {
 	t.Helper()
 	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	switch {
 	case at == 0:
 		b = b[:len(b)/2]
@@ -29,9 +28,7 @@ func damage(t *testing.T, path string, at int) {
 	default:
 		b[len(b)+at] ^= 0x10
 	}
-	if err := os.WriteFile(path, b, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.WriteFile(path, b, 0o600))
 }
 
 // newestSnapshot waits until a node has a snapshot and returns its directory.
@@ -56,9 +53,7 @@ func snapshotNumbers(path string) []uint64 {
 func wholeLog(t *testing.T, n *localcluster.Node) string {
 	t.Helper()
 	told, err := n.Log()
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return told
 }
 
@@ -69,21 +64,15 @@ func TestDamagedNodeRefuses(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, "raft.snapshot_bytes=262144") // the leases take three times as much of the log
 	source, err := synthetic.New(synthetic.Config{Leases: 20_000, Relays: 20, Seed: 1, Valid: 86400})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := newAgent(t, c, "damaged", source).Run(clitest.Deadline(t, 2*time.Minute)); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
+	errtest.Must(t, newAgent(t, c, "damaged", source).Run(clitest.Deadline(t, 2*time.Minute)))
 	n := c.Nodes[2]
 	for _, d := range []struct {
 		file string
 		at   int
 	}{{"raft.db", 56}, {"raft.db", 0}, {"state.bin", -1000}, {"state.bin", 0}, {"meta.json", 60}} {
 		newestSnapshot(t, n)
-		if err := n.Kill(); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, n.Kill())
 		path := filepath.Join(n.DataDir(), d.file)
 		if d.file != "raft.db" {
 			path = filepath.Join(newestSnapshot(t, n), d.file)
@@ -99,9 +88,7 @@ func TestDamagedNodeRefuses(t *testing.T) {
 func requireRefused(t *testing.T, n *localcluster.Node, path string) {
 	t.Helper()
 	before := len(wholeLog(t, n))
-	if err := n.Start(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, n.Start())
 	if err := n.AwaitReady(clitest.Deadline(t, time.Minute)); err == nil || !strings.Contains(err.Error(), "exit status 1") {
 		t.Fatalf("start with %s damaged: %v, want exit status 1", path, err)
 	}

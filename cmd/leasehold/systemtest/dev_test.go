@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // devCluster is what cluster.json holds.
@@ -44,9 +45,7 @@ func startDev(t *testing.T, args ...string) (dev devCluster, process *exec.Cmd) 
 	var out bytes.Buffer
 	cmd := exec.Command(clitest.Binary(t), append([]string{"dev", "--data-dir", dir}, args...)...)
 	cmd.Stdout, cmd.Stderr = &out, &out
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, cmd.Start())
 	t.Cleanup(func() {
 		cmd.Process.Signal(syscall.SIGTERM) // ends the nodes, too; if it has ended, nothing
 		if err := cmd.Wait(); err != nil && !strings.Contains(err.Error(), "Wait was already called") {
@@ -59,9 +58,7 @@ func startDev(t *testing.T, args ...string) (dev devCluster, process *exec.Cmd) 
 		return err == nil
 	})
 	b, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if err := json.Unmarshal(b, &dev); err != nil {
 		t.Fatalf("cluster.json: %v\n%s", err, b)
 	}
@@ -94,9 +91,7 @@ func TestDevServesWhatItWasFed(t *testing.T) {
 	if status, out, errs := clitest.Run(t, "query", "address", "2001:db8:1000::1001", "--server", servers); status != 0 || !strings.Contains(out, "2001:db8:1000::1001") {
 		t.Errorf("after a node was killed: status %d, %s%s", status, out, errs)
 	}
-	if err := process.Process.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, process.Process.Signal(syscall.SIGTERM))
 	clitest.Until(t, clitest.Deadline(t, time.Minute), "the nodes are gone", func() bool {
 		for _, n := range dev.Nodes {
 			if syscall.Kill(n.PID, 0) == nil {
@@ -211,9 +206,7 @@ func TestConfigCheckTellsEverythingAtOnce(t *testing.T) {
 	dir := t.TempDir()
 	good, bad := filepath.Join(dir, "good.yaml"), filepath.Join(dir, "bad.yaml")
 	_, reference, _ := clitest.Run(t, "config", "reference")
-	if err := errors.Join(os.WriteFile(good, []byte(reference), 0o644), os.WriteFile(bad, []byte("nmae: x\nbulk:\n  max_connections: many\n"), 0o644)); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, errors.Join(os.WriteFile(good, []byte(reference), 0o644), os.WriteFile(bad, []byte("nmae: x\nbulk:\n  max_connections: many\n"), 0o644)))
 	if status, out, errs := clitest.Run(t, "config", "check", good); status != 0 {
 		t.Errorf("the reference is refused: %s%s", out, errs)
 	}

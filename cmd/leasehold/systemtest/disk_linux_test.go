@@ -20,6 +20,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/synthetic"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // needMounts skips a test that cannot make file systems of its own.
@@ -41,14 +42,10 @@ func onDisks(t *testing.T, nodes int, mount func(t *testing.T, dir string)) *loc
 	t.Helper()
 	dir := t.TempDir()
 	c, err := localcluster.New(localcluster.Config{Binary: clitest.Binary(t), Dir: dir, Nodes: nodes})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	for _, n := range c.Nodes {
 		data := filepath.Join(dir, n.Name)
-		if err := os.Mkdir(data, 0o750); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.Mkdir(data, 0o750))
 		t.Cleanup(func() {
 			if err := unix.Unmount(data, unix.MNT_DETACH); err != nil && !errors.Is(err, unix.EINVAL) {
 				t.Errorf("take %s off: %v", data, err)
@@ -61,9 +58,7 @@ func onDisks(t *testing.T, nodes int, mount func(t *testing.T, dir string)) *loc
 			t.Errorf("stop the cluster: %v", err)
 		}
 	})
-	if err := c.Start(clitest.Deadline(t, time.Minute)); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, c.Start(clitest.Deadline(t, time.Minute)))
 	return c
 }
 
@@ -93,9 +88,7 @@ func pick(t *testing.T, c *localcluster.Cluster, leader bool) *localcluster.Node
 func generated(t *testing.T, leases int, seed uint64) *synthetic.Source {
 	t.Helper()
 	s, err := synthetic.New(synthetic.Config{Leases: leases, Relays: 20, Seed: seed, Valid: 86400})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return s
 }
 
@@ -103,9 +96,7 @@ func generated(t *testing.T, leases int, seed uint64) *synthetic.Source {
 func fill(t *testing.T, path string) {
 	t.Helper()
 	f, err := os.Create(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer f.Close()
 	for _, size := range []int{1 << 20, 1 << 12, 1} {
 		for b := make([]byte, size); err == nil; {
@@ -145,15 +136,9 @@ func TestFullDisk(t *testing.T) {
 		if told := logOf(t, victim); !strings.Contains(told, "raft.db: no space left on device") || strings.Contains(told, "panic:") {
 			t.Errorf("%s with a full disk did not say so, or panicked: %s", role, told)
 		}
-		if err := os.Remove(filler); err != nil {
-			t.Fatal(err)
-		}
-		if err := victim.Start(); err != nil {
-			t.Fatal(err)
-		}
-		if err := victim.AwaitReady(clitest.Deadline(t, time.Minute)); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.Remove(filler))
+		errtest.Must(t, victim.Start())
+		errtest.Must(t, victim.AwaitReady(clitest.Deadline(t, time.Minute)))
 		if n := requireSameState(t, c); n != leases {
 			t.Errorf("%d bindings, want %d", n, leases)
 		}
@@ -165,9 +150,7 @@ func TestFullDisk(t *testing.T) {
 func logOf(t *testing.T, n *localcluster.Node) string {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join(filepath.Dir(n.Config), n.Name+".log"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return string(b)
 }
 
@@ -278,12 +261,8 @@ func TestStalledDisk(t *testing.T) {
 func mountImage(t *testing.T, image, dir string, octets int64) {
 	t.Helper()
 	f, err := os.Create(image)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(f.Truncate(octets), f.Close()); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
+	errtest.Must(t, errors.Join(f.Truncate(octets), f.Close()))
 	command(t, "mkfs.ext4", "-q", image)
 	if out, err := exec.Command("mount", "-o", "loop", image, dir).CombinedOutput(); err != nil {
 		t.Skipf("mount a file: %v: %s", err, out)

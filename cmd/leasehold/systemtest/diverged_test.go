@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/feed/synthetic"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -38,22 +39,14 @@ func TestDivergedNodeTakesItselfOut(t *testing.T) {
 		return true
 	})
 	source, err := synthetic.New(synthetic.Config{Leases: 2_000, Relays: 20, Seed: 1, Valid: 86400})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := newAgent(t, c, "diverged", source).Run(clitest.Deadline(t, time.Minute)); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
+	errtest.Must(t, newAgent(t, c, "diverged", source).Run(clitest.Deadline(t, time.Minute)))
 	requireSameState(t, c)
 	n := c.Nodes[2]
-	if err := n.Kill(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, n.Kill())
 	changeEntry(t, filepath.Join(n.DataDir(), "raft.db"))
 	before := len(wholeLog(t, n))
-	if err := n.Start(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, n.Start())
 	select {
 	case <-n.Exited():
 	case <-clitest.Deadline(t, 2*time.Minute).Done():
@@ -77,9 +70,7 @@ func requireStaysOut(t *testing.T, n *localcluster.Node) {
 	if err != nil || !strings.Contains(string(why), "diverged from the cluster") {
 		t.Errorf("the data directory says %q, %v", why, err)
 	}
-	if err := n.Start(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, n.Start())
 	if err := n.AwaitReady(clitest.Deadline(t, time.Minute)); err == nil || !strings.Contains(err.Error(), "exit status 1") || !strings.Contains(err.Error(), "joins again") {
 		t.Errorf("started again: %v", err)
 	}
@@ -89,23 +80,17 @@ func requireStaysOut(t *testing.T, n *localcluster.Node) {
 func changeEntry(t *testing.T, path string) {
 	t.Helper()
 	log, err := raftlog.Open(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer func() {
 		if err := log.Close(); err != nil {
 			t.Error(err)
 		}
 	}()
 	last, err := log.LastIndex()
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	for ; last > 0; last-- {
 		var l raft.Log
-		if err := log.GetLog(last, &l); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, log.GetLog(last, &l))
 		if l.Type != raft.LogCommand || fsm.Type(l.Data[3]) != fsm.TypeChanges {
 			continue
 		}
@@ -115,9 +100,7 @@ func changeEntry(t *testing.T, path string) {
 		}
 		l.Data[at+16] ^= 0x40
 		fsm.Seal(l.Data, binding.Time(binary.BigEndian.Uint64(l.Data[8:])))
-		if err := log.StoreLogs([]*raft.Log{&l}); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, log.StoreLogs([]*raft.Log{&l}))
 		return
 	}
 	t.Fatal("no binding is in the log")

@@ -18,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/feed/synthetic"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/errtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
@@ -51,7 +52,7 @@ func awaitAnswer(ctx context.Context, server string, config requestor.Config, so
 func feedFew(t *testing.T, c *localcluster.Cluster) *synthetic.Source {
 	t.Helper()
 	source := generated(t, 2000, 1)
-	clitest.Must(t, newAgent(t, c, "few", source).Run(clitest.Deadline(t, time.Minute)))
+	errtest.Must(t, newAgent(t, c, "few", source).Run(clitest.Deadline(t, time.Minute)))
 	return source
 }
 
@@ -81,7 +82,7 @@ func replaceByProbes(t *testing.T, lose func(*localcluster.Node) error) error {
 	c := startCluster(t, 3, provenOnly, "raft.probe_interval=200ms")
 	defer func() { // nobody needs an orderly stop, and a frozen node makes none
 		for _, n := range c.Nodes {
-			clitest.Must(t, n.Kill())
+			errtest.Must(t, n.Kill())
 		}
 	}()
 	source := feedFew(t, c)
@@ -89,8 +90,8 @@ func replaceByProbes(t *testing.T, lose func(*localcluster.Node) error) error {
 	leader := leaderOf(t, c)
 	for _, n := range without(c.Nodes, leader) {
 		layOver(t, n.Config, []string{"raft.heartbeat_timeout=1h", "raft.election_timeout=1h"})
-		clitest.Must(t, n.Kill())
-		clitest.Must(t, n.Start())
+		errtest.Must(t, n.Kill())
+		errtest.Must(t, n.Start())
 		if err := n.AwaitReady(clitest.Deadline(t, 30*time.Second)); err != nil {
 			return err
 		}
@@ -98,7 +99,7 @@ func replaceByProbes(t *testing.T, lose func(*localcluster.Node) error) error {
 	if leads(t, c, nil) != leader {
 		return fmt.Errorf("%s has not stayed the leader", leader.Name)
 	}
-	clitest.Must(t, lose(leader))
+	errtest.Must(t, lose(leader))
 	followers := without(c.Nodes, leader)
 	for _, n := range followers {
 		if err := awaitAnswer(clitest.Deadline(t, 30*time.Second), n.LeasequeryTCP, requestor.Config{ClientID: cli.NewDUID()}, source); err != nil {
@@ -124,7 +125,7 @@ func TestUDPWhileTheLeaderIsKilled(t *testing.T) {
 		tick := time.NewTicker(5 * time.Millisecond)
 		for i := range failed {
 			if i == 50 {
-				clitest.Must(t, leader.Signal(os.Kill))
+				errtest.Must(t, leader.Signal(os.Kill))
 			}
 			asking.Go(func() {
 				q, begin, found := requestor.Query{Type: dhcpv6.QueryByAddress, Address: source.Client(i).Address}, time.Now(), 0
@@ -140,9 +141,9 @@ func TestUDPWhileTheLeaderIsKilled(t *testing.T) {
 			t.Fatalf("%d of %d queries got no answer, first %v; the followers' logs:\n%s\n%s", len(failed), len(took), failed[0], logOf(t, followers[0]), logOf(t, followers[1]))
 		}
 		t.Logf("%s killed: %d queries answered, the slowest after %v", leader.Name, len(took), slices.Max(took).Round(time.Millisecond))
-		clitest.Must(t, leader.Kill()) // waits for its end
-		clitest.Must(t, leader.Start())
-		clitest.Must(t, c.AwaitReady(clitest.Deadline(t, time.Minute)))
+		errtest.Must(t, leader.Kill()) // waits for its end
+		errtest.Must(t, leader.Start())
+		errtest.Must(t, c.AwaitReady(clitest.Deadline(t, time.Minute)))
 	}
 }
 
@@ -172,15 +173,15 @@ func linkDownRounds(t *testing.T, binary string) func() time.Duration {
 	}
 	c.AwaitReady(t)
 	relay, source := c.Lab.Host("relay"), generated(t, 2000, 1)
-	clitest.Must(t, c.newAgent(t, relay, "few", source).Run(clitest.Deadline(t, time.Minute)))
+	errtest.Must(t, c.newAgent(t, relay, "few", source).Run(clitest.Deadline(t, time.Minute)))
 	return func() time.Duration {
 		c.settle(t)
 		leader := c.Leader(t)
 		asked, ctx := without(c.Nodes, leader)[0], clitest.Deadline(t, time.Minute)
-		clitest.Must(t, awaitAnswer(ctx, asked.Leasequery, nsRequestor(relay), source))
+		errtest.Must(t, awaitAnswer(ctx, asked.Leasequery, nsRequestor(relay), source))
 		begin := time.Now()
 		leader.Host.LinkDown()
-		clitest.Must(t, awaitAnswer(ctx, asked.Leasequery, nsRequestor(relay), source))
+		errtest.Must(t, awaitAnswer(ctx, asked.Leasequery, nsRequestor(relay), source))
 		took := time.Since(begin)
 		leader.Host.LinkUp()
 		return took
@@ -207,12 +208,12 @@ func TestLeaderOfMixedClusterIsReplaced(t *testing.T) {
 			return leaderOf(t, c) == leader
 		})
 		<-time.After(time.Second) // in which followers would probe it
-		clitest.Must(t, leader.Kill())
+		errtest.Must(t, leader.Kill())
 		for _, n := range without(c.Nodes, leader) {
-			clitest.Must(t, awaitAnswer(ctx, n.LeasequeryTCP, requestor.Config{ClientID: cli.NewDUID()}, source))
+			errtest.Must(t, awaitAnswer(ctx, n.LeasequeryTCP, requestor.Config{ClientID: cli.NewDUID()}, source))
 		}
-		clitest.Must(t, leader.Start())
-		clitest.Must(t, c.AwaitReady(ctx))
+		errtest.Must(t, leader.Start())
+		errtest.Must(t, c.AwaitReady(ctx))
 	}
 	for _, n := range old {
 		requireNoUnknownConnection(t, n)
@@ -234,7 +235,7 @@ func requireNoUnknownConnection(t *testing.T, n *localcluster.Node) {
 	}
 	ctx := clitest.Deadline(t, time.Minute)
 	r, err := adminOf(t, n).Members(ctx, &adminv1.MembersRequest{})
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	self := r.GetMembers()[slices.IndexFunc(r.GetMembers(), func(m *adminv1.Member) bool { return m.GetName() == n.Name })]
 	clitest.Until(t, ctx, n.Name+" logs an unknown connection", func() bool {
 		if conn, err := net.Dial("tcp", self.GetRaftAddress()); err == nil {

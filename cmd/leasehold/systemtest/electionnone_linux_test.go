@@ -25,6 +25,7 @@ import (
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/synthetic"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/errtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -41,7 +42,7 @@ func TestNoElectionUnderLoad(t *testing.T) {
 	leader, term := leaderOf(t, c), termOf(t, c.Nodes[0])
 	for range runtime.NumCPU() {
 		busy := exec.Command("sh", "-c", "while kill -0 $PPID; do :; done") // ends with the test's process, however that ends
-		clitest.Must(t, busy.Start())
+		errtest.Must(t, busy.Start())
 		t.Cleanup(func() { _, _ = busy.Process.Kill(), busy.Wait() })
 	}
 	stopFeeding := feedAlways(t, c)
@@ -105,7 +106,7 @@ func stall(t *testing.T, nodes []*localcluster.Node, d time.Duration) time.Durat
 	errs, took := make([]error, len(nodes)), make([]time.Duration, len(nodes))
 	for i, n := range nodes {
 		dir, err := os.Open(dataOf(n))
-		clitest.Must(t, err)
+		errtest.Must(t, err)
 		defer dir.Close()
 		all.Go(func() {
 			begin := time.Now() // writes wait from now on, also while the file system is synced
@@ -117,7 +118,7 @@ func stall(t *testing.T, nodes []*localcluster.Node, d time.Duration) time.Durat
 		})
 	}
 	all.Wait()
-	clitest.Must(t, errors.Join(errs...))
+	errtest.Must(t, errors.Join(errs...))
 	return slices.Max(took).Round(time.Millisecond)
 }
 
@@ -130,7 +131,7 @@ func slowWrites(t *testing.T, n *localcluster.Node, role string) int {
 		_, rest, _ := strings.Cut(metrics, name+`_bucket{le="`+bound+`"} `)
 		value, _, _ := strings.Cut(rest, "\n")
 		count, err := strconv.ParseFloat(value, 64)
-		clitest.Must(t, err)
+		errtest.Must(t, err)
 		return count
 	}
 	return int(upTo("+Inf") - upTo("0.256"))
@@ -156,7 +157,7 @@ func (c *nsCluster) requireNoElection(t *testing.T, fault func(leader *nsNode)) 
 		c.settle(t)
 		for _, n := range c.Nodes {
 			r, err := n.Admin(t).Status(clitest.Deadline(t, time.Minute), &adminv1.StatusRequest{})
-			clitest.Must(t, err)
+			errtest.Must(t, err)
 			all = append(all, r.GetTerm())
 		}
 		return all
@@ -212,7 +213,7 @@ func TestNoElectionWithDelay(t *testing.T) {
 	c.AwaitReady(t)
 	begin := time.Now()
 	conn, err := c.Nodes[0].Host.Dial(t.Context(), net.Dialer{}, "tcp", c.Nodes[1].GRPC)
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	conn.Close()
 	if took := time.Since(begin); took < 2*delay {
 		t.Fatalf("a connection between nodes is made in %v: there is no delay", took)
@@ -220,7 +221,7 @@ func TestNoElectionWithDelay(t *testing.T) {
 	feeder := c.Lab.Host("feeder")
 	c.requireNoElection(t, func(*nsNode) {
 		<-time.After(clustertest.SoakFor(t, 10*time.Second))
-		clitest.Must(t, c.newAgent(t, feeder, "far", generated(t, 200_000, 1)).Run(clitest.Deadline(t, 2*time.Minute)))
+		errtest.Must(t, c.newAgent(t, feeder, "far", generated(t, 200_000, 1)).Run(clitest.Deadline(t, 2*time.Minute)))
 	})
 	c.Lead(t, without(c.Nodes, c.Leader(t))[0])
 	c.settle(t)

@@ -8,6 +8,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestEmptiedFirstNodeJoinsAgain grows a cluster from one node, whose cluster.join names only itself. Then the node's data directory is emptied as
@@ -15,21 +16,21 @@ import (
 func TestEmptiedFirstNodeJoinsAgain(t *testing.T) {
 	t.Parallel()
 	c, err := localcluster.New(localcluster.Config{Binary: clitest.Binary(t), Dir: t.TempDir(), Nodes: 1, Set: quick})
-	clitest.Must(t, err)
-	t.Cleanup(func() { clitest.Must(t, c.Close()) })
+	errtest.Must(t, err)
+	t.Cleanup(func() { errtest.Must(t, c.Close()) })
 	first := c.Nodes[0]
 	cfg, _, err := config.Load(first.Config, nil)
-	clitest.Must(t, err)
-	clitest.Must(t, first.Configure(fmt.Sprintf("cluster.join=[%q]", cfg.Gossip.Listen)))
-	clitest.Must(t, c.Start(clitest.Deadline(t, time.Minute)))
+	errtest.Must(t, err)
+	errtest.Must(t, first.Configure(fmt.Sprintf("cluster.join=[%q]", cfg.Gossip.Listen)))
+	errtest.Must(t, c.Start(clitest.Deadline(t, time.Minute)))
 	for range 2 {
 		requirePromotion(t, c, addNode(t, c).ID)
 	}
 	feedAll(t, c.GRPC(), 500)
-	clitest.Must(t, first.Stop(time.Minute))
-	clitest.Must(t, first.Wipe())
-	clitest.Must(t, first.Configure("cluster.bootstrap_expect=0"))
-	clitest.Must(t, first.Start())
-	clitest.Must(t, first.AwaitReady(clitest.Deadline(t, time.Minute)))
+	errtest.Must(t, first.Stop(time.Minute))
+	errtest.Must(t, first.Wipe())
+	errtest.Must(t, first.Configure("cluster.bootstrap_expect=0"))
+	errtest.Must(t, first.Start())
+	errtest.Must(t, first.AwaitReady(clitest.Deadline(t, time.Minute)))
 	requireSame(t, c, 500)
 }

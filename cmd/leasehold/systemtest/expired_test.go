@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
@@ -22,18 +23,18 @@ import (
 func TestExpiredCertificates(t *testing.T) {
 	t.Parallel()
 	ca, own, err := authority.New("cluster", time.Hour)
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	dir := t.TempDir()
 	write := func(name string, b []byte) string {
 		path := filepath.Join(dir, name)
-		clitest.Must(t, os.WriteFile(path+".new", b, 0o600))
-		clitest.Must(t, os.Rename(path+".new", path))
+		errtest.Must(t, os.WriteFile(path+".new", b, 0o600))
+		errtest.Must(t, os.Rename(path+".new", path))
 		return path
 	}
 	issue := func(role mtls.Role, name string, valid time.Duration) (certificate, key string) {
 		uri := mtls.Identity{Cluster: "laptop", Role: role, Name: name}.URI()
 		pair, err := ca.Issue(authority.Order{Usage: authority.Member, Names: []string{uri}, Valid: valid})
-		clitest.Must(t, err)
+		errtest.Must(t, err)
 		return write(name+".pem", pair.Certificate), write(name+".key", pair.Key)
 	}
 	const lasting = 25 * time.Second
@@ -44,8 +45,8 @@ func TestExpiredCertificates(t *testing.T) {
 		Set: []string{fmt.Sprintf("cluster.tls={mode: required, certificate: %q, key: %q, ca: %q}", certificate, key, authorities)}})
 	ctx := clitest.Deadline(t, 2*time.Minute)
 	clitest.Until(t, ctx, "the certificates have expired", func() bool { return time.Now().After(end.Add(time.Second)) })
-	clitest.Must(t, c.Nodes[0].Stop(time.Minute))
-	clitest.Must(t, c.Nodes[0].Start())
+	errtest.Must(t, c.Nodes[0].Stop(time.Minute))
+	errtest.Must(t, c.Nodes[0].Start())
 
 	answers := func(n *localcluster.Node) error {
 		q := requestor.Query{Type: dhcpv6.QueryByRelayID, RelayID: cli.NewDUID()}
@@ -66,12 +67,12 @@ func TestExpiredCertificates(t *testing.T) {
 	}
 	clitest.Until(t, ctx, "the node's log says what to do", func() bool {
 		log, err := c.Nodes[0].Log()
-		clitest.Must(t, err)
+		errtest.Must(t, err)
 		return strings.Contains(log, "has expired") && strings.Contains(log, "leasehold tls")
 	})
 
 	issue(mtls.Node, "node", time.Hour)
-	clitest.Must(t, c.AwaitReady(ctx))
+	errtest.Must(t, c.AwaitReady(ctx))
 	clitest.Until(t, ctx, "all nodes show new certificates", func() bool {
 		status, told := ask(c.Nodes[0])
 		return status == 0 && strings.Count(told, "required") == 3

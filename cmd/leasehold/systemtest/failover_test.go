@@ -18,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/feed/synthetic"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
@@ -38,12 +39,8 @@ type failoverRig struct {
 func (r *failoverRig) feedRelay(t testing.TB, leases int) {
 	t.Helper()
 	source, err := synthetic.New(synthetic.Config{Leases: leases, Relays: 2, Seed: 1, Valid: 86400})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := r.newAgent(t, r.Relay, "kea", source).Run(clitest.Deadline(t, time.Minute)); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
+	errtest.Must(t, r.newAgent(t, r.Relay, "kea", source).Run(clitest.Deadline(t, time.Minute)))
 	r.Query = requestor.Query{Type: dhcpv6.QueryByRelayID, RelayID: source.Relay(0).ID, RelayData: true}
 	for i := range source.Clients() {
 		if source.Client(i).Relay == 0 {
@@ -254,24 +251,16 @@ func safeBinary(t testing.TB) string {
 			t.Error(err)
 		}
 	})
-	if err := os.Chmod(dir, 0o755); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.Chmod(dir, 0o755))
 	from, err := os.Open(clitest.Binary(t))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer from.Close()
 	path := filepath.Join(dir, "leasehold")
 	to, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY, 0o755)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if _, err := io.Copy(to, from); err != nil {
 		t.Fatal(err)
 	}
-	if err := to.Close(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, to.Close())
 	return path
 }

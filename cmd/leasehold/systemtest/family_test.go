@@ -17,6 +17,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/agent"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // familyTalk has a cluster say all that leasequery knows: over UDP, directly and through relays, bulk with times, subscriptions, and
@@ -38,9 +39,7 @@ func newFamilyTalk(t *testing.T) *familyTalk {
 	for i := range f.leases {
 		l := &f.leases[i]
 		duid, err := hex.DecodeString(strings.ReplaceAll(l.duid, ":", ""))
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		if !l.delegated && len(l.relayIDs) > 0 && linkOf(l.subnet) != "5" && string(duid) != string(k.ordinary) {
 			k.ordinary, k.wanderer, k.address = duid, k.ordinary, l.prefix.Addr()
 		}
@@ -56,14 +55,10 @@ func newFamilyTalk(t *testing.T) *familyTalk {
 func (k *familyTalk) feed(change func(lines []string) []string) {
 	k.t.Helper()
 	b, err := os.ReadFile(sampleLeases)
-	if err != nil {
-		k.t.Fatal(err)
-	}
+	errtest.Must(k.t, err)
 	file := filepath.Join(k.t.TempDir(), "leases.csv")
 	lines := change(strings.SplitAfter(strings.TrimSuffix(string(b), "\n")+"\n", "\n"))
-	if err := os.WriteFile(file, []byte(strings.Join(lines, "")), 0o600); err != nil {
-		k.t.Fatal(err)
-	}
+	errtest.Must(k.t, os.WriteFile(file, []byte(strings.Join(lines, "")), 0o600))
 	job := agent.KeaImport{Files: []string{file}, KeaConfig: sampleConfig, Once: true, Shift: true, Source: "kea", Cluster: k.sample.cluster.GRPC(), Quiet: true, Out: io.Discard}
 	if _, err := job.Run(clitest.Deadline(k.t, time.Minute)); err != nil {
 		k.t.Fatal(err)
@@ -227,9 +222,7 @@ func (k *familyTalk) shutdown() {
 	c.say(asking(22, 40, familyID, lqFor(4, "2001:db8:1000::1")))
 	c.hear(15)
 	node := k.sample.cluster.Nodes[1]
-	if err := node.Stop(time.Minute); err != nil {
-		k.t.Fatal(err)
-	}
+	errtest.Must(k.t, node.Stop(time.Minute))
 	for b := c.next(); ; b = c.next() { // idle messages first
 		if kindOf(b) == 1611 && len(firstOption(b, 100)) == 4 {
 			break
@@ -241,12 +234,8 @@ func (k *familyTalk) shutdown() {
 	if _, err := c.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 		k.t.Errorf("behind the last message: %v", err)
 	}
-	if err := node.Start(); err != nil {
-		k.t.Fatal(err)
-	}
-	if err := node.AwaitReady(clitest.Deadline(k.t, time.Minute)); err != nil {
-		k.t.Fatal(err)
-	}
+	errtest.Must(k.t, node.Start())
+	errtest.Must(k.t, node.AwaitReady(clitest.Deadline(k.t, time.Minute)))
 }
 
 // requireEverything checks that everything that the family says was said.

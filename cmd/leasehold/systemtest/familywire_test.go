@@ -8,6 +8,8 @@ import (
 	"net/netip"
 	"testing"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // said is a message that a server sent, without its frame.
@@ -32,9 +34,7 @@ type line struct {
 func (k *talk) dial(network string) *line {
 	k.t.Helper()
 	c, err := net.Dial(network, k.server)
-	if err != nil {
-		k.t.Fatal(err)
-	}
+	errtest.Must(k.t, err)
 	k.t.Cleanup(func() { c.Close() })
 	if err := c.SetDeadline(time.Now().Add(time.Minute)); err != nil { // whoever waits for what never comes fails
 		k.t.Fatal(err)

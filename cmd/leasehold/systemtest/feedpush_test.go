@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // linesRefused is the exit status of feed push when everything was taken but some lines.
@@ -118,16 +119,10 @@ func TestFeedPushKeepsRunning(t *testing.T) {
 	c := startCluster(t, 3)
 	cmd := exec.CommandContext(clitest.Deadline(t, time.Minute), clitest.Binary(t), "feed", "push", "--source", "script", "--ack", "-q", "--cluster", strings.Join(c.GRPC(), ","))
 	in, err := cmd.StdinPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
+	errtest.Must(t, cmd.Start())
 	answers := bufio.NewScanner(out)
 	for i := 1; i <= 5; i++ {
 		if _, err := io.WriteString(in, pushLine(i, "")); err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/search"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
@@ -49,7 +50,7 @@ func TestFind(t *testing.T) {
 	}
 
 	var found, asked map[string]any
-	clitest.Must(t, json.Unmarshal([]byte(says(0, `"matched":"interface-id"`, "find", "=1+", "--json")), &found))
+	errtest.Must(t, json.Unmarshal([]byte(says(0, `"matched":"interface-id"`, "find", "=1+", "--json")), &found))
 	clitest.Until(t, clitest.Deadline(t, time.Minute), "a relay's query is answered", func() bool {
 		_, out, _ := clitest.Run(t, "query", "address", "2001:db8:1000::1", "--relay-data", "--json", "--server", strings.Join(c.Leasequery(), ","))
 		return json.Unmarshal([]byte(out), &asked) == nil
@@ -62,16 +63,16 @@ func TestFind(t *testing.T) {
 	}
 
 	_, err := search.Find(t.Context(), &cli.AdminCall{Cluster: c.GRPC()}, &adminv1.FindRequest{Text: "02:00:00:00:00:01", Person: "carol"})
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	log, err := os.ReadFile(audit)
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	if !strings.Contains(string(log), `"action":"search","on":"a MAC address","for":"carol"`) || strings.Contains(string(log), "00:00:00:01") || strings.Contains(string(log), "=1+") {
 		t.Errorf("the audit log:\n%s", log)
 	}
 
 	requireSameState(t, c)
-	clitest.Must(t, c.Nodes[0].Kill())
-	clitest.Must(t, c.Nodes[1].Kill())
+	errtest.Must(t, c.Nodes[0].Kill())
+	errtest.Must(t, c.Nodes[1].Kill())
 	says(0, "it is from the copy of node3, which is ", "find", "0200.0000.0001")
 	says(0, `"stale_seconds":`, "find", "0200.0000.0001", "--json")
 }

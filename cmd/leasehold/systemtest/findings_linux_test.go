@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 func TestFullDiskIsFound(t *testing.T) {
@@ -20,7 +21,7 @@ func TestFullDiskIsFound(t *testing.T) {
 	})
 	desk := patient{t: t, cluster: c.GRPC()}
 	desk.await(true, "warning disk node1", "nearly full")
-	clitest.Must(t, unix.Mount("tmpfs", dataOf(c.Nodes[0]), "tmpfs", unix.MS_REMOUNT, "size=512m"))
+	errtest.Must(t, unix.Mount("tmpfs", dataOf(c.Nodes[0]), "tmpfs", unix.MS_REMOUNT, "size=512m"))
 	desk.await(false, " disk ")
 }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/monitor"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
 
@@ -83,17 +84,17 @@ func long(t *testing.T, why string) {
 func TestFindingsAboutNodes(t *testing.T) {
 	t.Parallel()
 	c, err := localcluster.New(localcluster.Config{Binary: clitest.Binary(t), Dir: t.TempDir(), Nodes: 3})
-	clitest.Must(t, err)
-	defer func() { clitest.Must(t, c.Close()) }()
+	errtest.Must(t, err)
+	defer func() { errtest.Must(t, c.Close()) }()
 	one, two, three := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	desk := patient{t: t, cluster: c.GRPC()}
 	if status, lines := desk.examine(); status != 2 || len(lines) != 1 || !strings.Contains(lines[0], "cluster-unreachable") {
 		t.Errorf("where nothing runs: status %d, %q", status, lines)
 	}
-	clitest.Must(t, one.Start())
+	errtest.Must(t, one.Start())
 	desk.await(true, "critical not-founded")
-	clitest.Must(t, two.Start())
-	clitest.Must(t, three.Start())
+	errtest.Must(t, two.Start())
+	errtest.Must(t, three.Start())
 	if status, lines := desk.examine("--strict", "--wait", "2m"); status != 0 {
 		t.Fatalf("a new cluster: status %d, %q", status, lines)
 	}
@@ -108,21 +109,21 @@ func TestFindingsAboutNodes(t *testing.T) {
 	reconfigure(t, two, "", "bulk.max_connections=10", everybody)
 	desk.await(false, "nodes-differ")
 
-	clitest.Must(t, three.Kill())
+	errtest.Must(t, three.Kill())
 	desk.await(true, "warning node-down node3", "connection refused")
 	clitest.Until(t, clitest.Deadline(t, time.Minute), "the gauge has it", func() bool {
 		r, err := http.Get("http://" + one.HTTP + "/metrics")
-		clitest.Must(t, err)
+		errtest.Must(t, err)
 		defer r.Body.Close()
 		text, _ := io.ReadAll(r.Body)
 		return strings.Contains(string(text), `leasehold_finding{id="node-down",severity="warning",subject="node3"} 1`)
 	})
-	clitest.Must(t, two.Kill())
+	errtest.Must(t, two.Kill())
 	if status := desk.await(true, "critical no-quorum", "no answer from node2, node3"); status != 1 {
 		t.Errorf("status %d without a quorum", status)
 	}
-	clitest.Must(t, two.Start())
-	clitest.Must(t, three.Start())
+	errtest.Must(t, two.Start())
+	errtest.Must(t, three.Start())
 	desk.await(false, "no-quorum")
 	desk.await(false, "node-down")
 }
@@ -133,7 +134,7 @@ func TestNoFindingInARollingRestart(t *testing.T) {
 	c := startCluster(t, 3, "drain.delay=1s", "active={enabled: true, insecure: true}")
 	steer(t, c, "kea", "k").state(1, 1, time.Minute, "2001:db8::1")
 	relay := exec.CommandContext(t.Context(), clitest.Binary(t), "watch", "--requestor-id", "0003000102005e005307", "--server", strings.Join(c.Leasequery(), ","))
-	clitest.Must(t, relay.Start())
+	errtest.Must(t, relay.Start())
 	t.Cleanup(func() { _ = relay.Wait() }) // it is killed
 	untilSaid(t, c, 0, ", delay ", "relays")
 	ctx, stop := context.WithCancel(t.Context())
@@ -171,39 +172,39 @@ func TestDoctorOnAMachine(t *testing.T) {
 	c := startCluster(t, 1)
 	n := c.Nodes[0]
 	machine := patient{t, c.GRPC(), n.Config}
-	clitest.Must(t, n.Stop(stopTime))
+	errtest.Must(t, n.Stop(stopTime))
 	if status := machine.await(true, "critical not-running leasehold"); status != 1 {
 		t.Errorf("status %d", status)
 	}
 	other, err := net.ListenPacket("udp", "[::1]:0")
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	defer other.Close()
 	good, err := os.ReadFile(n.Config)
-	clitest.Must(t, err)
-	clitest.Must(t, os.WriteFile(n.Config, []byte(strings.Replace(string(good), n.LeasequeryUDP, other.LocalAddr().String(), 1)), 0o600))
+	errtest.Must(t, err)
+	errtest.Must(t, os.WriteFile(n.Config, []byte(strings.Replace(string(good), n.LeasequeryUDP, other.LocalAddr().String(), 1)), 0o600))
 	machine.await(true, "critical port-taken leasequery.listen", "udp", "in use")
-	clitest.Must(t, os.WriteFile(n.Config, append(slices.Clone(good), "bulk: wrong\n"...), 0o600))
+	errtest.Must(t, os.WriteFile(n.Config, append(slices.Clone(good), "bulk: wrong\n"...), 0o600))
 	machine.await(true, "critical config-error", "line ")
-	clitest.Must(t, os.WriteFile(n.Config, append(slices.Clone(good), "udp: {rate: 0, burst: 5}\n"...), 0o600))
+	errtest.Must(t, os.WriteFile(n.Config, append(slices.Clone(good), "udp: {rate: 0, burst: 5}\n"...), 0o600))
 	machine.await(true, "note config-warning", "udp.burst")
-	clitest.Must(t, os.WriteFile(n.Config, good, 0o600))
+	errtest.Must(t, os.WriteFile(n.Config, good, 0o600))
 
 	dir := t.TempDir()
 	ca, root, err := authority.New("test", 24*time.Hour)
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	issue := func(valid time.Duration) {
 		pair, err := ca.Issue(authority.Order{Usage: authority.Server, Names: []string{"::1"}, Valid: valid})
-		clitest.Must(t, err)
+		errtest.Must(t, err)
 		for name, data := range map[string][]byte{"ca": root.Certificate, "cert": pair.Certificate, "key": pair.Key} {
-			clitest.Must(t, os.WriteFile(filepath.Join(dir, name), data, 0o600))
+			errtest.Must(t, os.WriteFile(filepath.Join(dir, name), data, 0o600))
 		}
 	}
 	issue(15 * time.Minute) // it began an hour ago
-	clitest.Must(t, n.Configure(fmt.Sprintf(`tls={mode: optional, certificate: "%[1]s/cert", key: "%[1]s/key", requestor_ca: "%[1]s/ca"}`, dir)))
-	clitest.Must(t, n.Start())
+	errtest.Must(t, n.Configure(fmt.Sprintf(`tls={mode: optional, certificate: "%[1]s/cert", key: "%[1]s/key", requestor_ca: "%[1]s/ca"}`, dir)))
+	errtest.Must(t, n.Start())
 	machine.await(true, "critical certificate node1", "tls.certificate")
 	issue(20 * time.Hour)
-	clitest.Must(t, n.Signal(syscall.SIGHUP))
+	errtest.Must(t, n.Signal(syscall.SIGHUP))
 	if status, lines := machine.examine("--strict", "--wait", "2m"); status != 0 {
 		t.Errorf("when all is mended: status %d, %q", status, lines)
 	}
@@ -215,9 +216,9 @@ func TestUnstableLeaderIsFoundAndLogged(t *testing.T) {
 	desk := patient{t: t, cluster: c.GRPC()}
 	clitest.Until(t, clitest.Deadline(t, 5*time.Minute), "the log has the finding", func() bool {
 		leader := leads(t, c, nil)
-		clitest.Must(t, leader.Signal(syscall.SIGSTOP))
+		errtest.Must(t, leader.Signal(syscall.SIGSTOP))
 		leads(t, c, leader)
-		clitest.Must(t, leader.Signal(syscall.SIGCONT))
+		errtest.Must(t, leader.Signal(syscall.SIGCONT))
 		return strings.Contains(nodeLog(t, c.Nodes[0]), "id=leader-unstable")
 	})
 	desk.await(true, "warning leader-unstable")

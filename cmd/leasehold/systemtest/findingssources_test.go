@@ -18,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/internal/errtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -25,7 +26,7 @@ import (
 func TestFindingsAboutAKeaFile(t *testing.T) {
 	t.Parallel()
 	c, dir := startCluster(t, 1), t.TempDir()
-	write := func(name, text string) { clitest.Must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600)) }
+	write := func(name, text string) { errtest.Must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600)) }
 	const kea = `{"Dhcp6": {"store-extended-info": %t, "lease-database": {"type": "memfile", "name": %q}, "subnet6": [{"id": 1, "subnet": "2001:db8:1000::/64"}]}}`
 	leases := "address,duid,valid_lifetime,expire,subnet_id,pref_lifetime,lease_type,iaid,prefix_len,fqdn_fwd,fqdn_rev,hostname,hwaddr,state,user_context,hwtype,hwaddr_source,pool_id\n" +
 		fmt.Sprintf("2001:db8:1000::1,%s,7200,%d,1,3600,0,1,128,0,0,,,0,,,,0\n", clientDUID(1), time.Now().Unix()+7200)
@@ -34,7 +35,7 @@ func TestFindingsAboutAKeaFile(t *testing.T) {
 	run := func(more string) (stop func()) {
 		write("feed.yaml", fmt.Sprintf("cluster: [%q]\nhttp: {listen: ''}\nsources: [{name: kea, kea: {leases: leases.csv, config: kea.conf%s}}]\n", c.Nodes[0].GRPC, more))
 		cmd := exec.Command(clitest.Binary(t), "feed", "--config", filepath.Join(dir, "feed.yaml"))
-		clitest.Must(t, cmd.Start())
+		errtest.Must(t, cmd.Start())
 		stop = sync.OnceFunc(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
 		t.Cleanup(stop)
 		return stop
@@ -94,7 +95,7 @@ func steer(t *testing.T, c *localcluster.Cluster, source, instance string) *stee
 	cfg := agent.FeedConfig(source, c.GRPC(), 0, slog.New(slog.DiscardHandler), nil)
 	cfg.Instance, cfg.ReportEvery = instance, 200*time.Millisecond
 	a, err := feed.New(cfg, s)
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	var running sync.WaitGroup
 	running.Go(func() { _ = a.Run(t.Context()) }) // it ends with the test
 	t.Cleanup(running.Wait)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // startedProgram is a program that a test has started, and what it prints.
@@ -30,12 +31,12 @@ func (m *machine) start(args ...string) *startedProgram {
 	m.t.Helper()
 	p := &startedProgram{t: m.t, cmd: m.command(args...)}
 	out, err := p.cmd.StdoutPipe()
-	clitest.Must(m.t, err)
+	errtest.Must(m.t, err)
 	p.cmd.Stderr = p.cmd.Stdout
 	p.lines = bufio.NewScanner(io.TeeReader(out, &p.said))
 	p.cmd.Cancel = func() error { return p.cmd.Process.Signal(syscall.SIGINT) } // with what it has started
 	p.cmd.WaitDelay = time.Minute
-	clitest.Must(m.t, p.cmd.Start())
+	errtest.Must(m.t, p.cmd.Start())
 	m.t.Cleanup(func() { _ = p.cmd.Wait() }) // after a failure; else it has ended
 	return p
 }
@@ -55,7 +56,7 @@ func (p *startedProgram) await(text string) string {
 // interrupt ends the program as a terminal does, and gives its exit status.
 func (p *startedProgram) interrupt() int {
 	p.t.Helper()
-	clitest.Must(p.t, p.cmd.Process.Signal(syscall.SIGINT))
+	errtest.Must(p.t, p.cmd.Process.Signal(syscall.SIGINT))
 	for p.lines.Scan() {
 	}
 	if err := p.cmd.Wait(); err != nil && !errors.As(err, new(*exec.ExitError)) {
@@ -74,9 +75,9 @@ func TestServerFindsItsConfiguration(t *testing.T) {
 		t.Errorf("without a configuration: status %d, %s", status, said)
 	}
 	c, err := localcluster.New(localcluster.Config{Dir: m.dir, Nodes: 1}) // for a configuration with ports that nobody else takes
-	clitest.Must(t, err)
-	defer func() { clitest.Must(t, c.Close()) }()
-	clitest.Must(t, os.Rename(c.Nodes[0].Config, m.path("leasehold.yaml")))
+	errtest.Must(t, err)
+	defer func() { errtest.Must(t, c.Close()) }()
+	errtest.Must(t, os.Rename(c.Nodes[0].Config, m.path("leasehold.yaml")))
 	node := m.start("server")
 	node.await("node is ready")
 	if status, out, said := m.run("status"); status != 0 || !strings.Contains(out, "node1") {
@@ -127,9 +128,9 @@ func TestDevTellsWhichNodeEnded(t *testing.T) {
 	m := newMachine(t)
 	dev := m.start("dev", "--nodes", "1")
 	pid, err := strconv.Atoi(strings.Fields(dev.await("  node1  pid "))[2])
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	dev.await("Ctrl-C stops")
-	clitest.Must(t, syscall.Kill(pid, syscall.SIGTERM)) // a process of dev's, which this test began
+	errtest.Must(t, syscall.Kill(pid, syscall.SIGTERM)) // a process of dev's, which this test began
 	_, command, _ := strings.Cut(dev.await("node1 ended"), "in another terminal: ")
 	again := m.start(strings.Fields(command)[1:]...)
 	again.await("node is ready")
@@ -168,7 +169,7 @@ func TestDevKeepsFilesThatAreNotItsOwn(t *testing.T) {
 func TestDemoNeedsNothing(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
-	clitest.Must(t, os.Chmod(m.here, 0o500))
+	errtest.Must(t, os.Chmod(m.here, 0o500))
 	demo := m.start("demo")
 	demo.await(" of a real Kea are committed")
 	if status := demo.interrupt(); status != 1 || !strings.Contains(demo.said.String(), "interrupted; the nodes are stopped") {

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // startFormerAgent has the agent of a former version feed a cluster until the test ends. The function that it returns states a lease, waits
@@ -17,10 +17,10 @@ func startFormerAgent(t *testing.T, binary string, c *localcluster.Cluster) func
 	t.Helper()
 	agent := exec.Command(binary, "feed", "push", "--ack", "--quiet", "--give-up", "1m", "--source", "former", "--cluster", strings.Join(c.GRPC(), ","))
 	in, err := agent.StdinPipe()
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	out, err := agent.StdoutPipe()
-	clitest.Must(t, err)
-	clitest.Must(t, agent.Start())
+	errtest.Must(t, err)
+	errtest.Must(t, agent.Start())
 	t.Cleanup(func() {
 		if err := in.Close(); err != nil {
 			t.Error(err)
@@ -34,7 +34,7 @@ func startFormerAgent(t *testing.T, binary string, c *localcluster.Cluster) func
 		t.Helper()
 		line++
 		_, err := fmt.Fprintf(in, format+"\n", address)
-		clitest.Must(t, err)
+		errtest.Must(t, err)
 		if want := fmt.Sprintf(`{"acknowledged":%d}`, line); !told.Scan() || told.Text() != want {
 			t.Fatalf("the agent says %q, want %s", told.Text(), want)
 		}

@@ -8,16 +8,17 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestStatusBeforeThereIsACluster: who starts the first nodes sees how many are missing, and then every node with its version.
 func TestStatusBeforeThereIsACluster(t *testing.T) {
 	t.Parallel()
 	c, err := localcluster.New(localcluster.Config{Binary: clitest.Binary(t), Dir: t.TempDir(), Nodes: 3})
-	clitest.Must(t, err)
-	defer func() { clitest.Must(t, c.Close()) }()
-	clitest.Must(t, c.Nodes[0].Start())
-	clitest.Must(t, c.Nodes[1].Start())
+	errtest.Must(t, err)
+	defer func() { errtest.Must(t, c.Close()) }()
+	errtest.Must(t, c.Nodes[0].Start())
+	errtest.Must(t, c.Nodes[1].Start())
 	_, version, _ := clitest.Run(t, "version")
 	version = strings.TrimPrefix(strings.TrimSpace(version), "leasehold ")
 	var out string
@@ -46,8 +47,8 @@ func TestStatusBeforeThereIsACluster(t *testing.T) {
 	if err := json.Unmarshal([]byte(status("--json")), &told); err != nil || told.Founding == nil || told.Founding.Expected != 3 || len(told.Founding.Nodes) != 2 || len(told.Nodes) != 0 {
 		t.Errorf("%v: %s", err, out)
 	}
-	clitest.Must(t, c.Nodes[2].Start())
-	clitest.Must(t, c.AwaitReady(clitest.Deadline(t, time.Minute)))
+	errtest.Must(t, c.Nodes[2].Start())
+	errtest.Must(t, c.AwaitReady(clitest.Deadline(t, time.Minute)))
 	if versions(3, " "+version+" "); strings.Contains(out, "no cluster yet") || !strings.Contains(out, " VERSION ") {
 		t.Errorf("status says\n%s", out)
 	}

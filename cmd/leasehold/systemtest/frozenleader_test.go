@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
@@ -53,17 +54,11 @@ func freezeLeaders(t *testing.T, seed uint64, rounds int) {
 		clients := s.start(seed + uint64(round))
 		s.requireProgress()
 		leader := leaderOf(t, c)
-		if err := leader.Signal(syscall.SIGSTOP); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, leader.Signal(syscall.SIGSTOP))
 		<-time.After(3 * time.Second)
-		if err := leader.Signal(syscall.SIGCONT); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, leader.Signal(syscall.SIGCONT))
 		s.requireProgress()
-		if err := c.AwaitReady(clitest.Deadline(t, time.Minute)); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, c.AwaitReady(clitest.Deadline(t, time.Minute)))
 		clients.finish(func() uint64 { return requireSameState(t, c) })
 		if t.Failed() {
 			t.Logf("in round %d", round)

@@ -18,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/internal/errtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -31,17 +32,13 @@ func startCluster(t testing.TB, nodes int, set ...string) *localcluster.Cluster 
 func startConfigured(t testing.TB, cfg localcluster.Config) *localcluster.Cluster {
 	t.Helper()
 	c, err := localcluster.New(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	t.Cleanup(func() {
 		if err := c.Close(); err != nil {
 			t.Errorf("stop the cluster: %v", err)
 		}
 	})
-	if err := c.Start(clitest.Deadline(t, time.Minute)); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, c.Start(clitest.Deadline(t, time.Minute)))
 	return c
 }
 
@@ -49,9 +46,7 @@ func startConfigured(t testing.TB, cfg localcluster.Config) *localcluster.Cluste
 func newAgent(t testing.TB, c *localcluster.Cluster, name string, s feed.Source) *feed.Agent {
 	t.Helper()
 	a, err := feed.New(agent.FeedConfig(name, c.GRPC(), 0, slog.New(slog.DiscardHandler), nil), s)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return a
 }
 
@@ -65,9 +60,7 @@ func adminOf(t testing.TB, n *localcluster.Node) adminv1.AdminClient {
 func connOf(t testing.TB, n *localcluster.Node) *grpc.ClientConn {
 	t.Helper()
 	conn, err := grpc.NewClient(n.GRPC, grpc.WithTransportCredentials(insecure.NewCredentials()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	t.Cleanup(func() { conn.Close() })
 	return conn
 }
@@ -168,15 +161,9 @@ func requireRejoins(t *testing.T, c *localcluster.Cluster, n *localcluster.Node,
 			t.Errorf("%s lists %d bindings while %s is out, want %d", other.Name, got, n.Name, bindings)
 		}
 	}
-	if err := n.Wipe(); err != nil {
-		t.Fatal(err)
-	}
-	if err := n.Start(); err != nil {
-		t.Fatal(err)
-	}
-	if err := n.AwaitReady(clitest.Deadline(t, time.Minute)); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, n.Wipe())
+	errtest.Must(t, n.Start())
+	errtest.Must(t, n.AwaitReady(clitest.Deadline(t, time.Minute)))
 	requireSameState(t, c)
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/feed/synthetic"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
@@ -21,16 +22,10 @@ func TestSignalsHastenTheStop(t *testing.T) {
 	c := startCluster(t, 1, "drain={delay: 10m, timeout: 10m}")
 	n, ctx := c.Nodes[0], clitest.Deadline(t, 2*time.Minute)
 	source, err := synthetic.New(synthetic.Config{Leases: 150_000}) // more than all buffers on the way hold
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := newAgent(t, c, "kea", source).Run(ctx); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
+	errtest.Must(t, newAgent(t, c, "kea", source).Run(ctx))
 	conn, err := requestor.Dial(ctx, n.LeasequeryTCP, requestor.Config{ClientID: cli.NewDUID(), ReceiveBuffer: 64 << 10})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer conn.Close()
 	clients := 0
 	q := requestor.Query{Type: dhcpv6.QueryByRelayID, RelayID: source.Relay(0).ID}

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
 	"github.com/leasehold/leasehold/protocol/starttls"
@@ -144,9 +145,7 @@ const udpTimeout = time.Second
 func (l *hostileLab) overUDP(seed uint64) *probe {
 	p := &probe{name: "by address, UDP", lab: l, rng: rand.New(rand.NewPCG(seed, 99)), drop: func() {}}
 	conn, err := l.good.Dial(l.t.Context(), net.Dialer{}, "udp6", l.node.Leasequery)
-	if err != nil {
-		l.t.Fatal(err)
-	}
+	errtest.Must(l.t, err)
 	l.t.Cleanup(func() { conn.Close() })
 	buffer := make([]byte, 1<<16)
 	id := 0

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
 	"github.com/leasehold/leasehold/protocol/starttls"
@@ -73,9 +74,7 @@ func (l *hostileLab) path(name string) string { return filepath.Join(l.dir, name
 func (l *hostileLab) client(as string) *starttls.Client {
 	l.t.Helper()
 	c, err := starttls.NewClient(starttls.ClientFiles{CA: l.path("ca.pem"), Certificate: l.path(as + ".pem"), Key: l.path(as + ".key")})
-	if err != nil {
-		l.t.Fatal(err)
-	}
+	errtest.Must(l.t, err)
 	return c
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
@@ -110,27 +111,17 @@ const feedWindow = 64
 func newRenewer(t testing.TB, ctx context.Context, n *nsNode, w *hostileWorld) *renewer {
 	t.Helper()
 	conn, err := grpc.NewClient("passthrough:///"+n.GRPC, grpcFrom(n.Host)...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	t.Cleanup(func() { conn.Close() })
 	stream, err := ingestv1.NewIngestClient(conn).Feed(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	hello := &ingestv1.Hello{Source: hostileSource, Epoch: uint64(time.Now().UnixNano())}
-	if err := stream.Send(&ingestv1.FeedRequest{Request: &ingestv1.FeedRequest_Hello{Hello: hello}}); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, stream.Send(&ingestv1.FeedRequest{Request: &ingestv1.FeedRequest_Hello{Hello: hello}}))
 	f := &renewer{world: w, stream: stream}
 	for f.at < w.links*w.clients {
-		if err := f.send(min(1000, w.links*w.clients-f.at)); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, f.send(min(1000, w.links*w.clients-f.at)))
 		for f.acked.Load() < f.sent { // one by one: it is the load of the test, not its subject
-			if err := f.receive(); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, f.receive())
 		}
 	}
 	return f

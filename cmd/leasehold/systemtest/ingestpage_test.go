@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // unreachable tells whether the go command failed because no module proxy could be reached.
@@ -44,9 +45,7 @@ func goCommand(t *testing.T, dir string, env []string, args ...string) string {
 func TestIngestPageWorks(t *testing.T) {
 	t.Parallel()
 	bin := t.TempDir()
-	if err := os.Symlink(clitest.Binary(t), filepath.Join(bin, "leasehold")); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.Symlink(clitest.Binary(t), filepath.Join(bin, "leasehold")))
 	if _, err := exec.LookPath("grpcurl"); err != nil {
 		t.Skip("grpcurl is not installed; make faults builds it")
 	}
@@ -87,9 +86,7 @@ func TestIngestPageWorks(t *testing.T) {
 func TestFeederExample(t *testing.T) {
 	t.Parallel()
 	source, err := os.ReadFile("../../../deploy/examples/feeder/main.go")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if blocks := clitest.CodeBlocks(t, "ingest.md", "go"); len(blocks) != 1 || !strings.Contains(string(source), blocks[0]) {
 		t.Error("what docs/ingest.md shows is not in deploy/examples/feeder/main.go")
 	}
@@ -114,13 +111,9 @@ func TestCoredhcpExample(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	root, err := filepath.Abs("../../..")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	dir := t.TempDir()
-	if err := os.CopyFS(dir, os.DirFS(filepath.Join(root, "deploy/examples/coredhcp"))); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.CopyFS(dir, os.DirFS(filepath.Join(root, "deploy/examples/coredhcp"))))
 	env := []string{"LEASEHOLD_CLUSTER=" + strings.Join(c.GRPC(), ","), "GOFLAGS=-mod=mod -trimpath"}
 	goCommand(t, dir, env, "mod", "edit", "-replace", "github.com/leasehold/leasehold="+root)
 	goCommand(t, dir, env, "vet", "./...")

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // windowsLeases is what the command of docs/ingest.md exports, by Microsoft's documentation of the classes DhcpServerv6Lease and
@@ -51,14 +52,10 @@ func TestIngestRecipes(t *testing.T) {
 		t.Fatalf("%d scripts, %d commands", len(scripts), len(commands))
 	}
 	dir, c := t.TempDir(), startCluster(t, 1)
-	if err := os.Symlink(clitest.Binary(t), filepath.Join(dir, "leasehold")); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.Symlink(clitest.Binary(t), filepath.Join(dir, "leasehold")))
 	write := func(name, text string) {
 		t.Helper()
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o700); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o700))
 	}
 	run := func(command string) (string, error) {
 		cmd := exec.CommandContext(clitest.Deadline(t, time.Minute), "sh", "-e", "-c", strings.ReplaceAll(command, "192.0.2.1:5470", c.Nodes[0].GRPC))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestInitByNames: nodes that `leasehold init` knows by DNS names, and reaches by IPv4, become a cluster.
@@ -28,10 +29,10 @@ func TestInitByNames(t *testing.T) {
 	var nodes []*netlab.Machine
 	for i, name := range names {
 		files := filepath.Join(dir, name)
-		clitest.Must(t, os.MkdirAll(filepath.Join(files, "usr/bin"), 0o755))
+		errtest.Must(t, os.MkdirAll(filepath.Join(files, "usr/bin"), 0o755))
 		copyProgram(t, binary, filepath.Join(files, "usr/bin/leasehold"))
-		clitest.Must(t, os.WriteFile(filepath.Join(files, "etc/hosts"), []byte(hosts), 0o644))
-		clitest.Must(t, os.CopyFS(filepath.Join(files, "root"), os.DirFS(filepath.Join(dir, "operator"))))
+		errtest.Must(t, os.WriteFile(filepath.Join(files, "etc/hosts"), []byte(hosts), 0o644))
+		errtest.Must(t, os.CopyFS(filepath.Join(files, "root"), os.DirFS(filepath.Join(dir, "operator"))))
 		nodes = append(nodes, lab.Machines(files, fmt.Sprintf("node%d", i+1))...)
 	}
 	run := func(m *netlab.Machine, script string) string {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // installPage is docs/install.md, and what somebody has who follows it: a desk, three bare machines, a running Kea, and a relay.
@@ -52,9 +53,9 @@ func newInstallPage(t *testing.T, onDesk ...string) *installPage {
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build the package: %v\n%s", err, out)
 	}
-	clitest.Must(t, os.Mkdir(filepath.Join(p.dir, "bin"), 0o755))
-	clitest.Must(t, os.Symlink(binary, filepath.Join(p.dir, "bin/leasehold")))
-	clitest.Must(t, os.WriteFile(filepath.Join(p.dir, "bin/scp"), fmt.Appendf(nil, installPageSCP, p.sent), 0o755))
+	errtest.Must(t, os.Mkdir(filepath.Join(p.dir, "bin"), 0o755))
+	errtest.Must(t, os.Symlink(binary, filepath.Join(p.dir, "bin/leasehold")))
+	errtest.Must(t, os.WriteFile(filepath.Join(p.dir, "bin/scp"), fmt.Appendf(nil, installPageSCP, p.sent), 0o755))
 	for _, script := range onDesk {
 		if out, err := p.onDesk(script); err != nil {
 			t.Fatalf("%s\n%v: %s", script, err, out)
@@ -133,7 +134,7 @@ func TestInstallPage(t *testing.T) {
 systemctl is-active leasehold; cp -r /root/files/* /etc/leasehold`)
 	}
 	page, err := os.ReadFile("../../../docs/install.md")
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	p.run(p.nodes["node2"], `sudo() { "$@"; }; cd /; `+regexp.MustCompile("`(dpkg-deb [^`]*)`").FindStringSubmatch(string(page))[1]+
 		` && /usr/local/bin/leasehold --version && rm -r x /usr/local/bin/leasehold`)
 	for _, m := range p.nodes {
@@ -145,7 +146,7 @@ systemctl is-active leasehold; cp -r /root/files/* /etc/leasehold`)
 		return strings.Count(out, "required") == 3 && strings.Contains(out, before)
 	})
 	monitoring, err := os.ReadFile("../../../docs/monitoring.md")
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	p.run(p.nodes["node1"], "set -o pipefail; cd /.config/leasehold; "+regexp.MustCompile(`(?m)^curl .*/metrics$`).FindString(string(monitoring))+" | grep -c ^leasehold_")
 	live := client.lease(2)
 	query := strings.Fields(strings.Replace(regexp.MustCompile(`(?m)^leasehold (query address ADDRESS .*)$`).FindStringSubmatch(string(page))[1], "ADDRESS", live, 1))

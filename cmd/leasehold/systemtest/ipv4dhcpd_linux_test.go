@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -21,7 +22,7 @@ func TestPort67AndDHCPD(t *testing.T) {
 	program, lab, dir := clitest.Binary(t), netlab.New(t), t.TempDir()
 	relay, server := lab.Host("relay"), lab.Host("server")
 	file := func(name, text string) string {
-		clitest.Must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+		errtest.Must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 		return filepath.Join(dir, name)
 	}
 	p := server.Start("dhcpd", "-4", "-f", "-d", "--no-pid",

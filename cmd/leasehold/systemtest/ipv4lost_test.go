@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -23,7 +24,7 @@ func TestLeaseFileLostWithoutAnAgent(t *testing.T) {
 	c := startConfigured(t, localcluster.Config{Binary: clitest.Binary(t), Dir: t.TempDir(), Nodes: 1, IPv4: true})
 	cluster, server, dir := "--cluster="+c.GRPC()[0], "--server="+c.DHCPv4()[0], t.TempDir()
 	leases, conf := filepath.Join(dir, "leases.csv"), filepath.Join(dir, "kea.conf")
-	clitest.Must(t, os.WriteFile(conf, fmt.Appendf(nil, `{"Dhcp4": {"lease-database": {"type": "memfile", "name": %q},
+	errtest.Must(t, os.WriteFile(conf, fmt.Appendf(nil, `{"Dhcp4": {"lease-database": {"type": "memfile", "name": %q},
 		"subnet4": [{"id": 1, "subnet": "192.0.2.0/24", "pools": [{"pool": "192.0.2.8/29"}]}]}}`, leases), 0o600))
 	// feed starts an agent on a file with one client, whose transactions were so many seconds ago.
 	feed := func(ago ...int64) (stop func()) {
@@ -31,9 +32,9 @@ func TestLeaseFileLostWithoutAnAgent(t *testing.T) {
 		for _, seconds := range ago {
 			text += fmt.Sprintf("192.0.2.9,02:00:5e:00:53:01,,3600,%d,1,0,0,,0,\n", time.Now().Unix()+3600-seconds)
 		}
-		clitest.Must(t, os.WriteFile(leases, []byte(text), 0o600))
+		errtest.Must(t, os.WriteFile(leases, []byte(text), 0o600))
 		agent := exec.Command(clitest.Binary(t), "feed", "kea", "--leases", leases, "--kea-config", conf, "--source", "kea4", cluster)
-		clitest.Must(t, agent.Start())
+		errtest.Must(t, agent.Start())
 		stop = sync.OnceFunc(func() { _, _ = agent.Process.Kill(), agent.Wait() }) // it is killed
 		t.Cleanup(stop)
 		return stop

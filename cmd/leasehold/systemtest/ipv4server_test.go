@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/requestor4"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -69,12 +70,12 @@ func TestNodesAnswerIPv4(t *testing.T) {
 
 	// An ARRIS that was left at its default.
 	arris, err := net.Dial("udp4", strings.TrimPrefix(servers[2], "--server="))
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	defer arris.Close()
 	draft := (&requestor4.Query{Address: netip.MustParseAddr("198.51.100.9")}).AppendUDP(nil, 1, netip.MustParseAddr("127.0.0.1"))
 	draft[242] = 13
 	_, err = arris.Write(draft)
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	printsInTime(t, 0, "cable source-verify leasequery version rfc-4388", "relays", "cmts", cluster)
 
 	first := c.Nodes[0]
@@ -86,11 +87,11 @@ func TestNodesAnswerIPv4(t *testing.T) {
 	printsInTime(t, 0, `"valid":4294967295,"relay_agent_info"`, "query", "198.51.100.9", "--json", servers[0])
 
 	// While it drains it answers; afterwards the next server is asked.
-	clitest.Must(t, first.Signal(syscall.SIGTERM))
+	errtest.Must(t, first.Signal(syscall.SIGTERM))
 	clitest.Until(t, clitest.Deadline(t, time.Minute), "the node drains", func() bool { return strings.Contains(nodeLog(t, first), "drain begins") })
 	printsInTime(t, 0, "198.51.100.9", "query", "198.51.100.9", servers[0])
 	printsInTime(t, 0, "198.51.100.9", "query", "mac", "02:00:5e:00:53:01", "--tcp", servers[0])
-	clitest.Must(t, first.Stop(time.Minute))
+	errtest.Must(t, first.Stop(time.Minute))
 	printsInTime(t, 0, "198.51.100.9", "query", "198.51.100.9", servers[0], servers[1])
 	printsInTime(t, 0, "198.51.100.8", "query", "all", servers[0], servers[1])
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/errtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -20,7 +21,7 @@ func TestJoinCommandWithoutGossip(t *testing.T) {
 	c := newNSCluster(t, 4)
 	old, added := c.Nodes[:3], c.Nodes[3]
 	join, err := json.Marshal([]string{old[0].Host.AddrPort(5472), old[1].Host.AddrPort(5472), old[2].Host.AddrPort(5472)})
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	for _, n := range old {
 		n.configure(t, []string{"cluster.bootstrap_expect=3", "cluster.join=" + string(join)})
 		n.Start()

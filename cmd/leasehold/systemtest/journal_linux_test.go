@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestJournalPriorities: where systemd's journal reads standard error each line says its priority; elsewhere, as in a file, none does.
@@ -20,17 +21,13 @@ func TestJournalPriorities(t *testing.T) {
 	binary, dir := clitest.Binary(t), t.TempDir()
 	running := startCluster(t, 1).Nodes[0]
 	c, err := localcluster.New(localcluster.Config{Binary: binary, Dir: dir, Nodes: 1, Set: []string{"bulk.data_timeout=10s"}}) // short enough for a warning
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	feeder, broken := filepath.Join(dir, "feed.yaml"), filepath.Join(dir, "broken.yaml")
 	for file, text := range map[string]string{
 		feeder: fmt.Sprintf("cluster: [%q]\nhttp: {listen: \"\"}\nsources: [{name: a, kea: {leases: %q}}]\n", running.GRPC, filepath.Join(dir, "none.csv")),
 		broken: "name: a\n",
 	} {
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.WriteFile(file, []byte(text), 0o600))
 	}
 	for name, tc := range map[string]struct {
 		args []string
@@ -42,28 +39,20 @@ func TestJournalPriorities(t *testing.T) {
 	} {
 		for _, journal := range []bool{true, false} {
 			log, err := os.Create(filepath.Join(dir, fmt.Sprint(name, journal)))
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			defer log.Close()
 			var st syscall.Stat_t
-			if err := syscall.Fstat(int(log.Fd()), &st); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, syscall.Fstat(int(log.Fd()), &st))
 			stream := fmt.Sprintf("JOURNAL_STREAM=%d:%d", st.Dev, st.Ino)
 			if !journal {
 				stream += "0" // the journal reads what its parent wrote to, and not this
 			}
 			cmd := exec.Command(binary, tc.args...)
 			cmd.Stderr, cmd.Env = log, append(os.Environ(), stream)
-			if err := cmd.Start(); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, cmd.Start())
 			said := func() string {
 				b, err := os.ReadFile(log.Name())
-				if err != nil {
-					t.Fatal(err)
-				}
+				errtest.Must(t, err)
 				return string(b)
 			}
 			pattern := regexp.MustCompile(tc.want)

@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
@@ -187,9 +188,7 @@ func TestEveryRelayAndClientIsFound(t *testing.T) {
 	for i := range f.leases {
 		l := &f.leases[i]
 		duid, err := binding.ParseHex(l.duid)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		add("client "+l.duid, requestor.Query{Type: dhcpv6.QueryByClientID, ClientID: duid}, l)
 		add("address "+l.key(), requestor.Query{Type: dhcpv6.QueryByAddress, Address: l.prefix.Addr()}, l)
 		for _, id := range l.relayIDs {
@@ -199,9 +198,7 @@ func TestEveryRelayAndClientIsFound(t *testing.T) {
 		for _, id := range l.remoteIDs {
 			b, _ := hex.DecodeString(id)
 			remote, err := dhcpv6.ParseRemoteID(b)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			add("remote "+id, requestor.Query{Type: dhcpv6.QueryByRemoteID, RemoteID: remote}, l)
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest/hosted"
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // keaPage is a machine on which somebody has a running Kea and follows docs/kea.md: /etc, /run and /var/lib/kea are its own.
@@ -70,9 +71,7 @@ func newKeaPage(t *testing.T, ctx context.Context, h *netlab.Host) *keaPage {
 		t.Skip("needs Kea (Debian package kea-dhcp6-server)")
 	}
 	text, err := os.ReadFile("../../../docs/kea.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	p := &keaPage{t: t, ctx: ctx, host: h, dir: t.TempDir(), blocks: map[string][]string{}}
 	for _, m := range regexp.MustCompile("(?ms)^```(json|yaml|sh)\n(.*?)^```$").FindAllStringSubmatch(string(text), -1) {
 		p.blocks[m[1]] = append(p.blocks[m[1]], m[2])
@@ -86,13 +85,9 @@ func newKeaPage(t *testing.T, ctx context.Context, h *netlab.Host) *keaPage {
 	}
 	p.blocks["json"][0] = string(line[1]) + "\n" + p.blocks["json"][0]
 	unit, err := filepath.Abs("../../../deploy/systemd/leasehold-feed.service")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	p.write("bin/systemctl", fmt.Sprintf(keaPageSystemctl, p.dir, unit))
-	if err := os.Symlink(clitest.Binary(t), filepath.Join(p.dir, "bin/leasehold")); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.Symlink(clitest.Binary(t), filepath.Join(p.dir, "bin/leasehold")))
 	p.inside = ownFileSystems(t, ctx, h, p.dir)
 	t.Cleanup(p.end)
 	p.run("mkdir -p /etc/leasehold /etc/kea /run/kea /var/lib/kea; rm -f /var/lib/kea/*")
@@ -146,12 +141,8 @@ func (p *keaPage) end() {
 func (p *keaPage) write(name, content string) {
 	p.t.Helper()
 	path := filepath.Join(p.dir, name)
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		p.t.Fatal(err)
-	}
-	if err := os.WriteFile(path, []byte(content), 0o755); err != nil {
-		p.t.Fatal(err)
-	}
+	errtest.Must(p.t, os.MkdirAll(filepath.Dir(path), 0o755))
+	errtest.Must(p.t, os.WriteFile(path, []byte(content), 0o755))
 }
 
 // try runs a script on the machine.
@@ -250,14 +241,10 @@ func (p *keaPage) add(address string) {
 	}}}
 	body := fmt.Sprintf(`{"command": "lease6-add", "arguments": {"ip-address": %q, "duid": "00:03:00:01:0a:00:00:00:00:01", "iaid": 7}}`, address)
 	request, err := http.NewRequestWithContext(p.ctx, http.MethodPost, "http://192.0.2.10:8001/", strings.NewReader(body))
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	errtest.Must(p.t, err)
 	request.Header.Set("Content-Type", "application/json")
 	answer, err := client.Do(request)
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	errtest.Must(p.t, err)
 	defer answer.Body.Close()
 	text, err := io.ReadAll(answer.Body)
 	if err != nil || !strings.Contains(string(text), `"result": 0`) {

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // virtual is the address that the nodes share in these tests.
@@ -27,9 +28,7 @@ func startKeepalived(t testing.TB, set ...string) *failoverRig {
 	var daemons []*netlab.Process
 	for _, n := range r.Nodes {
 		dir := filepath.Join(r.Lab.Dir(), "run-"+n.Name)
-		if err := os.Mkdir(dir, 0o755); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.Mkdir(dir, 0o755))
 		tracks[n] = filepath.Join(dir, "keepalived")
 		n.Host.Run(binary, "deploy", "keepalived", "--cluster", n.GRPC, "--address", virtual+"/64", "--interface", netlab.Interface,
 			"--binary", binary, "--track-file", tracks[n], "--out", dir)
@@ -56,9 +55,7 @@ func startKeepalived(t testing.TB, set ...string) *failoverRig {
 func unitCommands(t testing.TB, unit string) (commands [][]string) {
 	t.Helper()
 	b, err := os.ReadFile(unit)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	for line := range strings.Lines(string(b)) {
 		command, ok := strings.CutPrefix(line, "ExecStart=")
 		if !ok {
@@ -93,9 +90,7 @@ func hasAddress(t testing.TB, h *netlab.Host, address string) bool {
 		}
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return found
 }
 
@@ -119,17 +114,13 @@ func TestKeepalivedTakesWhatIsWritten(t *testing.T) {
 		args := append(append([]string{}, examples["keepalived"]...), "--binary", binary, "--interface", netlab.Interface)
 		file := filepath.Join(deployWith(t, t.TempDir(), append(args, more...)...), "node1", "keepalived.conf")
 		b, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		text := strings.Replace(string(b), "script_user nobody nogroup", "script_user root", 1)
 		for _, tc := range []struct {
 			text string
 			good bool
 		}{{text, true}, {strings.Replace(text, "virtual_router_id", "virtual_ruter_id", 1), false}} {
-			if err := os.WriteFile(file, []byte(tc.text), 0o644); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, os.WriteFile(file, []byte(tc.text), 0o644))
 			out, err := h.TryRun(keepalived, "--config-test", "--use-file", file)
 			if (err == nil && strings.TrimSpace(out) == "") != tc.good {
 				t.Errorf("keepalived --config-test with %q: %v: %s (want it good: %t)", more, err, out, tc.good)

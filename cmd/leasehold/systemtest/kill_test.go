@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/synthetic"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // roundsOf is how often a test of random moments is repeated: LEASEHOLD_ROUNDS, or a few times.
@@ -65,13 +66,9 @@ func TestKillAnyNodeDuringIngest(t *testing.T) {
 	}
 	requireListed(t, c, source)
 	for _, n := range c.Nodes {
-		if err := n.Kill(); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, n.Kill())
 	}
-	if err := c.Start(clitest.Deadline(t, time.Minute)); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, c.Start(clitest.Deadline(t, time.Minute)))
 	requireSameState(t, c)
 	requireListed(t, c, source)
 }
@@ -98,15 +95,9 @@ func feedWhileKilling(t *testing.T, c *localcluster.Cluster, source *synthetic.S
 		n := c.Nodes[rng.IntN(len(c.Nodes))]
 		awaitAcknowledged(t, ctx, agent, moment, fed)
 		t.Logf("kill -9 %s with %d of %d leases acknowledged", n.Name, agent.Totals().Leases, leases)
-		if err := n.Kill(); err != nil {
-			t.Fatal(err)
-		}
-		if err := n.Start(); err != nil {
-			t.Fatal(err)
-		}
-		if err := n.AwaitReady(ctx); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, n.Kill())
+		errtest.Must(t, n.Start())
+		errtest.Must(t, n.AwaitReady(ctx))
 	}
 	if err := <-fed; err != nil {
 		t.Fatalf("feed: %v", err)

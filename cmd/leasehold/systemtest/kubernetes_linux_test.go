@@ -18,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // object is as much of what Kubernetes is sent as it takes to run the pods of a StatefulSet.
@@ -129,11 +130,11 @@ func (k *kubernetes) apply() {
 	t := k.t
 	t.Helper()
 	root, bin := clitest.Repository(t), filepath.Join(k.dir, "bin")
-	clitest.Must(t, os.CopyFS(filepath.Join(k.dir, "deploy/kubernetes"), os.DirFS(filepath.Join(root, "deploy/kubernetes"))))
-	clitest.Must(t, os.Mkdir(bin, 0o755))
-	clitest.Must(t, os.Symlink(clitest.Binary(t), filepath.Join(bin, "leasehold")))
+	errtest.Must(t, os.CopyFS(filepath.Join(k.dir, "deploy/kubernetes"), os.DirFS(filepath.Join(root, "deploy/kubernetes"))))
+	errtest.Must(t, os.Mkdir(bin, 0o755))
+	errtest.Must(t, os.Symlink(clitest.Binary(t), filepath.Join(bin, "leasehold")))
 	kubectl := "#!/bin/sh\n[ \"$1 $2\" = 'apply -k' ] && exec cp \"$3/kustomization.yaml\" applied.yaml\n"
-	clitest.Must(t, os.WriteFile(filepath.Join(bin, "kubectl"), []byte(kubectl), 0o755))
+	errtest.Must(t, os.WriteFile(filepath.Join(bin, "kubectl"), []byte(kubectl), 0o755))
 	blocks := clitest.CodeBlocks(t, "containers.md", "sh")
 	if len(blocks) != 2 {
 		t.Fatalf("docs/containers.md has %d blocks of commands, want 2", len(blocks))
@@ -145,15 +146,15 @@ func (k *kubernetes) apply() {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	text, err := os.ReadFile(filepath.Join(k.dir, "applied.yaml"))
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	var what kustomization
-	clitest.Must(t, yaml.Load(text, &what, yaml.WithKnownFields()))
+	errtest.Must(t, yaml.Load(text, &what, yaml.WithKnownFields()))
 	args := []string{"run", "-gcflags=k8s.io/...=-N -l", "."} // it runs once: compiling it quickly counts for more
 	for _, file := range what.Resources {
 		args = append(args, filepath.Join(k.dir, "deploy/kubernetes", file))
 	}
 	var objects []object
-	clitest.Must(t, json.Unmarshal([]byte(goCommand(t, filepath.Join(root, "internal/tools/manifests"), nil, args...)), &objects))
+	errtest.Must(t, json.Unmarshal([]byte(goCommand(t, filepath.Join(root, "internal/tools/manifests"), nil, args...)), &objects))
 	k.take(what, objects)
 }
 
@@ -161,10 +162,10 @@ func (k *kubernetes) apply() {
 func (k *kubernetes) allow() {
 	file := filepath.Join(k.dir, "deploy/kubernetes/leasehold.yaml")
 	text, err := os.ReadFile(file)
-	clitest.Must(k.t, err)
+	errtest.Must(k.t, err)
 	text, err = config.Overlay(text, []string{`requestors=[{name: lab, prefixes: ["2001:db8:547::/64"]}]`})
-	clitest.Must(k.t, err)
-	clitest.Must(k.t, os.WriteFile(file, text, 0o644))
+	errtest.Must(k.t, err)
+	errtest.Must(k.t, os.WriteFile(file, text, 0o644))
 }
 
 // take finds the StatefulSet, and lays the files of its volume out as its pods see them.
@@ -193,8 +194,8 @@ func (k *kubernetes) take(what kustomization, objects []object) {
 	for _, source := range pod.Volumes[0].Projected.Sources {
 		for _, file := range slices.Concat(files["ConfigMap/"+source.ConfigMap.Name], files["Secret/"+source.Secret.Name]) {
 			b, err := os.ReadFile(filepath.Join(k.dir, "deploy/kubernetes", file))
-			clitest.Must(k.t, err)
-			clitest.Must(k.t, os.WriteFile(filepath.Join(k.files, filepath.Base(file)), b, 0o440))
+			errtest.Must(k.t, err)
+			errtest.Must(k.t, os.WriteFile(filepath.Join(k.files, filepath.Base(file)), b, 0o440))
 		}
 	}
 }
@@ -203,7 +204,7 @@ func (k *kubernetes) take(what kustomization, objects []object) {
 func (k *kubernetes) checkConfiguration() {
 	file := filepath.Join(k.files, "leasehold.yaml")
 	text, err := os.ReadFile(file)
-	clitest.Must(k.t, err)
+	errtest.Must(k.t, err)
 	for i := range k.set.Spec.Replicas {
 		var sets []string
 		for _, arg := range k.arguments(i, "192.0.2.1") {
@@ -260,7 +261,7 @@ func (k *kubernetes) tellNames() {
 	for _, p := range k.pods {
 		text += fmt.Sprintf("%s %s.%s.default.svc %[3]s\n", p.Host.Addr, p.Name, k.set.Spec.ServiceName)
 	}
-	clitest.Must(k.t, os.WriteFile(k.hosts, []byte(text), 0o644))
+	errtest.Must(k.t, os.WriteFile(k.hosts, []byte(text), 0o644))
 }
 
 // start starts a pod as its security context says, with the volume that it had before.
@@ -271,11 +272,11 @@ func (k *kubernetes) start(i int) {
 	}
 	data := filepath.Join(k.dir, p.Name)
 	if err := os.Mkdir(data, 0o755); err == nil { // a new volume, as a file system begins
-		clitest.Must(k.t, os.Mkdir(filepath.Join(data, "lost+found"), 0o700))
+		errtest.Must(k.t, os.Mkdir(filepath.Join(data, "lost+found"), 0o700))
 		k.own(data, as.FSGroup, os.ModeSetgid|0o775)
 	}
 	files, err := filepath.Glob(k.files + "/*")
-	clitest.Must(k.t, err)
+	errtest.Must(k.t, err)
 	for _, file := range files {
 		k.own(file, as.FSGroup, 0o440)
 	}
@@ -285,8 +286,8 @@ func (k *kubernetes) start(i int) {
 }
 
 func (k *kubernetes) own(path string, group int, mode os.FileMode) {
-	clitest.Must(k.t, os.Chown(path, 0, group))
-	clitest.Must(k.t, os.Chmod(path, mode))
+	errtest.Must(k.t, os.Chown(path, 0, group))
+	errtest.Must(k.t, os.Chmod(path, mode))
 }
 
 // requireAnswers has a relay ask each pod for the lease, over TCP and UDP.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestLibraryMetrics: what Raft and gossip measure themselves reaches the nodes' metrics, under the names that dashboards have. They go to a
@@ -17,7 +18,7 @@ func TestLibraryMetrics(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	list, err := os.ReadFile("testdata/librarymetrics.txt")
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	missing := strings.Fields(string(list))
 	ctx := clitest.Deadline(t, time.Minute)
 	defer func() {

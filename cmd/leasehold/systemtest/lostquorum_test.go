@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestLostQuorumIsRecovered loses a majority of a cluster for good. The survivor with the newest log goes on by the operator's word;
@@ -23,20 +24,20 @@ func TestLostQuorumIsRecovered(t *testing.T) {
 			source := feedAll(t, c.GRPC(), 2000)
 			requireSame(t, c, 2000)
 			for _, n := range c.Nodes[tc.survivors:] {
-				clitest.Must(t, n.Kill())
+				errtest.Must(t, n.Kill())
 			}
 			requireRefusedWhileItRuns(t, c.Nodes[0])
 			newest := newestOf(t, c.Nodes[:tc.survivors])
 			others := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *localcluster.Node) bool { return n == newest })
 			for _, n := range others {
-				clitest.Must(t, os.Rename(n.DataDir(), n.DataDir()+".lost"))
+				errtest.Must(t, os.Rename(n.DataDir(), n.DataDir()+".lost"))
 			}
 			requireOwner := asSystemd(t, newest.DataDir())
 			begun := time.Now().UnixMilli()
 			since := recoverNode(t, newest, others)
 			requireOwner()
-			clitest.Must(t, newest.Start())
-			clitest.Must(t, newest.AwaitReady(clitest.Deadline(t, time.Minute)))
+			errtest.Must(t, newest.Start())
+			errtest.Must(t, newest.AwaitReady(clitest.Deadline(t, time.Minute)))
 			if now := clusterStatus(t, newest); now.SinceMS != since || since <= begun || now.ClockMS < since {
 				t.Errorf("history since %d, told %d, recovered at %d; the clock is at %d", now.SinceMS, since, begun, now.ClockMS)
 			}
@@ -48,10 +49,10 @@ func TestLostQuorumIsRecovered(t *testing.T) {
 			requireLeftBehind(t, newest, others)
 			feedAll(t, []string{newest.GRPC}, 4000)
 			for _, n := range others {
-				clitest.Must(t, n.Wipe())
-				clitest.Must(t, n.Start())
+				errtest.Must(t, n.Wipe())
+				errtest.Must(t, n.Start())
 			}
-			clitest.Must(t, c.AwaitReady(clitest.Deadline(t, time.Minute)))
+			errtest.Must(t, c.AwaitReady(clitest.Deadline(t, time.Minute)))
 			if tc.survivors > 1 { // once is enough: it takes 10 s
 				clitest.Until(t, clitest.Deadline(t, 10*time.Minute), "all have a vote", func() bool { return len(voterIDs(membersOf(t, newest))) == tc.nodes })
 			}
@@ -72,7 +73,7 @@ func newestOf(t *testing.T, survivors []*localcluster.Node) (newest *localcluste
 	t.Helper()
 	var best inspectionReport
 	for _, n := range survivors {
-		clitest.Must(t, n.Stop(time.Minute))
+		errtest.Must(t, n.Stop(time.Minute))
 		var i inspectionReport
 		requireJSON(t, &i, "recover", "inspect", "--config", n.Config, "--json")
 		t.Logf("%s has entry %d of term %d", n.Name, i.LastIndex, i.LastTerm)
@@ -114,8 +115,8 @@ func requireLeftBehind(t *testing.T, survivor *localcluster.Node, lost []*localc
 	var before, after statusReport
 	requireJSON(t, &before, "status", "--json", "--cluster="+survivor.GRPC)
 	for _, n := range lost {
-		clitest.Must(t, os.Rename(n.DataDir()+".lost", n.DataDir()))
-		clitest.Must(t, n.Start())
+		errtest.Must(t, os.Rename(n.DataDir()+".lost", n.DataDir()))
+		errtest.Must(t, n.Start())
 	}
 	for _, n := range lost {
 		select {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // singleNode is a host of its own with the configuration of a single node.
@@ -28,7 +29,7 @@ func newSingleNode(t *testing.T, more string) singleNode {
 	t.Helper()
 	t.Parallel()
 	m := singleNode{netlab.New(t).Host("node"), t, clitest.Binary(t), t.TempDir()}
-	clitest.Must(t, os.WriteFile(filepath.Join(m.dir, "node.yaml"), []byte("name: node1\ndata_dir: "+m.dir+"/data\ninsecure: true\ndrain: {delay: 0s}\n"+
+	errtest.Must(t, os.WriteFile(filepath.Join(m.dir, "node.yaml"), []byte("name: node1\ndata_dir: "+m.dir+"/data\ninsecure: true\ndrain: {delay: 0s}\n"+
 		"requestors: [{name: all, prefixes: [\"::/0\"]}]\n"+more), 0o600))
 	return m
 }
@@ -69,7 +70,7 @@ func TestLeakedConnectionsShutNobodyOut(t *testing.T) {
 	} {
 		for range files {
 			c, err := m.Dial(t.Context(), net.Dialer{Timeout: time.Minute}, "tcp", address)
-			clitest.Must(t, err)
+			errtest.Must(t, err)
 			defer c.Close()
 			_, _ = c.Write([]byte(hello)) // the node may have closed it already
 		}
@@ -87,7 +88,7 @@ func TestNodeOutlivesTheReaderOfItsLog(t *testing.T) {
 	for _, how := range []string{"ends", "stalls"} {
 		t.Run(how, func(t *testing.T) {
 			m := newSingleNode(t, "audit: {file: log}\n")
-			clitest.Must(t, unix.Mkfifo(filepath.Join(m.dir, "log"), 0o600))
+			errtest.Must(t, unix.Mkfifo(filepath.Join(m.dir, "log"), 0o600))
 			reader, node := m.shell("exec cat log"), m.shell(`exec "$0" server --config node.yaml 2>log`)
 			m.await(reader, "node is ready")
 			if how == "ends" {
@@ -99,7 +100,7 @@ func TestNodeOutlivesTheReaderOfItsLog(t *testing.T) {
 			m.serves("::1")
 			node.Signal(syscall.SIGTERM)
 			clitest.Until(t, clitest.Deadline(t, time.Minute), "the node has stopped", func() bool { return !node.Running() })
-			clitest.Must(t, node.Err())
+			errtest.Must(t, node.Err())
 			reader.Kill()
 		})
 	}

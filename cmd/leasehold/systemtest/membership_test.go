@@ -21,6 +21,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/query"
 	"github.com/leasehold/leasehold/feed/synthetic"
+	"github.com/leasehold/leasehold/internal/errtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -40,12 +41,12 @@ func TestNodeIsAddedReplacedAndWiped(t *testing.T) {
 
 	three := c.Nodes[2]
 	old := three.ID
-	clitest.Must(t, three.Kill())
-	clitest.Must(t, three.Wipe())
+	errtest.Must(t, three.Kill())
+	errtest.Must(t, three.Wipe())
 	feedAll(t, c.GRPC(), 3000)
 	stays := watchVoters(t, c, "node1", "node2", "node4")
-	clitest.Must(t, three.Start())
-	clitest.Must(t, three.AwaitReady(clitest.Deadline(t, time.Minute)))
+	errtest.Must(t, three.Start())
+	errtest.Must(t, three.AwaitReady(clitest.Deadline(t, time.Minute)))
 	if three.ID == old {
 		t.Errorf("node3 lost its disk and kept its id %s", old)
 	}
@@ -60,8 +61,8 @@ func TestNodeIsAddedReplacedAndWiped(t *testing.T) {
 	requireSame(t, c, 4000)
 
 	two := c.Nodes[1]
-	clitest.Must(t, two.Kill())
-	clitest.Must(t, two.Wipe())
+	errtest.Must(t, two.Kill())
+	errtest.Must(t, two.Wipe())
 	five := addNode(t, c, "name=node2")
 	requireNoVote(t, c, five.ID)
 	requirePromotion(t, c, five.ID)
@@ -79,21 +80,21 @@ func TestNodeIsAddedReplacedAndWiped(t *testing.T) {
 // testWipedInPart takes away parts of what a node has on disk: it refuses to start, and says what to do.
 func testWipedInPart(t *testing.T, c *localcluster.Cluster, n *localcluster.Node) {
 	t.Helper()
-	clitest.Must(t, n.Stop(time.Minute))
+	errtest.Must(t, n.Stop(time.Minute))
 	for _, lost := range []struct{ file, says string }{{"raft.db", "could vote twice"}, {"identity.json", "the id of the node is unknown"}} {
 		path := n.DataDir() + "/" + lost.file
-		clitest.Must(t, os.Rename(path, path+".lost"))
-		clitest.Must(t, n.Start())
+		errtest.Must(t, os.Rename(path, path+".lost"))
+		errtest.Must(t, n.Start())
 		<-n.Exited()
 		log, err := n.Log()
-		clitest.Must(t, err)
+		errtest.Must(t, err)
 		if end := log[max(0, len(log)-1000):]; !strings.Contains(end, lost.says) || !strings.Contains(end, "empty") || !strings.Contains(end, n.DataDir()) {
 			t.Errorf("without %s: %s", lost.file, end)
 		}
-		clitest.Must(t, os.Rename(path+".lost", path))
+		errtest.Must(t, os.Rename(path+".lost", path))
 	}
-	clitest.Must(t, n.Start())
-	clitest.Must(t, n.AwaitReady(clitest.Deadline(t, time.Minute)))
+	errtest.Must(t, n.Start())
+	errtest.Must(t, n.AwaitReady(clitest.Deadline(t, time.Minute)))
 	requireSame(t, c, 4000)
 }
 
@@ -105,10 +106,10 @@ func TestEveryAddressChanges(t *testing.T) {
 	feedAll(t, c.GRPC(), 2000)
 	for _, n := range c.Nodes {
 		id := n.ID
-		clitest.Must(t, n.Stop(time.Minute))
-		clitest.Must(t, n.Move())
-		clitest.Must(t, n.Start())
-		clitest.Must(t, n.AwaitReady(clitest.Deadline(t, time.Minute)))
+		errtest.Must(t, n.Stop(time.Minute))
+		errtest.Must(t, n.Move())
+		errtest.Must(t, n.Start())
+		errtest.Must(t, n.AwaitReady(clitest.Deadline(t, time.Minute)))
 		clitest.Until(t, clitest.Deadline(t, time.Minute), "every node knows the new address", func() bool {
 			for _, other := range c.Nodes {
 				i := slices.IndexFunc(membersOf(t, other), func(m *adminv1.Member) bool { return m.GetId() == id && m.GetGrpcAddress() == n.GRPC })
@@ -122,22 +123,22 @@ func TestEveryAddressChanges(t *testing.T) {
 	feedAll(t, c.GRPC(), 3000)
 	requireSame(t, c, 3000)
 	for _, n := range c.Nodes {
-		clitest.Must(t, n.Stop(time.Minute))
-		clitest.Must(t, n.Move())
+		errtest.Must(t, n.Stop(time.Minute))
+		errtest.Must(t, n.Move())
 	}
 	newest := newestOf(t, c.Nodes)
 	others := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *localcluster.Node) bool { return n == newest })
 	recoverNode(t, newest, others)
-	clitest.Must(t, newest.Start())
-	clitest.Must(t, newest.AwaitReady(clitest.Deadline(t, time.Minute)))
+	errtest.Must(t, newest.Start())
+	errtest.Must(t, newest.AwaitReady(clitest.Deadline(t, time.Minute)))
 	cfg, _, err := config.Load(newest.Config, nil)
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	for _, n := range others {
-		clitest.Must(t, n.Wipe())
-		clitest.Must(t, n.Configure(fmt.Sprintf("cluster.join=[%q]", cfg.Gossip.Listen)))
-		clitest.Must(t, n.Start())
+		errtest.Must(t, n.Wipe())
+		errtest.Must(t, n.Configure(fmt.Sprintf("cluster.join=[%q]", cfg.Gossip.Listen)))
+		errtest.Must(t, n.Start())
 	}
-	clitest.Must(t, c.AwaitReady(clitest.Deadline(t, time.Minute)))
+	errtest.Must(t, c.AwaitReady(clitest.Deadline(t, time.Minute)))
 	feedAll(t, c.GRPC(), 3500)
 	requireSame(t, c, 3500)
 }
@@ -148,41 +149,41 @@ func TestLeaveIsForGoodAndStopIsNot(t *testing.T) {
 	c := startCluster(t, 3, quick...)
 	feedAll(t, c.GRPC(), 500)
 	all := "--cluster=" + strings.Join(c.GRPC(), ",")
-	clitest.Must(t, c.Nodes[2].Stop(time.Minute))
+	errtest.Must(t, c.Nodes[2].Stop(time.Minute))
 	if n := len(voterIDs(membersOf(t, c.Nodes[0]))); n != 3 {
 		t.Fatalf("%d voters after a stop, want 3: a stop is no leave", n)
 	}
 	if status, _, stderr := clitest.Run(t, "remove", "node2", "--cluster="+c.Nodes[0].GRPC); status == 0 || !strings.Contains(stderr, "node3") {
 		t.Errorf("remove one of the two that run: status %d, %s", status, stderr)
 	}
-	clitest.Must(t, c.Nodes[2].Start())
-	clitest.Must(t, c.Nodes[2].AwaitReady(clitest.Deadline(t, time.Minute)))
+	errtest.Must(t, c.Nodes[2].Start())
+	errtest.Must(t, c.Nodes[2].AwaitReady(clitest.Deadline(t, time.Minute)))
 
 	leader := leaderOf(t, c)
 	requireOut(t, "remove", leader.Name, all)
 	clitest.Until(t, clitest.Deadline(t, time.Minute), "the removed leader says so", func() bool { return strings.Contains(readyz(t, leader), "removed") })
-	clitest.Must(t, leader.Stop(time.Minute))
+	errtest.Must(t, leader.Stop(time.Minute))
 	before, err := leader.Log()
-	clitest.Must(t, err)
-	clitest.Must(t, leader.Start())
+	errtest.Must(t, err)
+	errtest.Must(t, leader.Start())
 	clitest.Until(t, clitest.Deadline(t, time.Minute), "the removed node says what to do", func() bool {
 		log, err := leader.Log()
-		clitest.Must(t, err)
+		errtest.Must(t, err)
 		return strings.Contains(log[len(before):], "was removed from its cluster") && strings.Contains(log[len(before):], leader.DataDir())
 	})
 	rest := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *localcluster.Node) bool { return n == leader })
-	clitest.Must(t, leader.Stop(time.Minute))
-	clitest.Must(t, leader.Wipe())
-	clitest.Must(t, leader.Start())
-	clitest.Must(t, leader.AwaitReady(clitest.Deadline(t, time.Minute)))
+	errtest.Must(t, leader.Stop(time.Minute))
+	errtest.Must(t, leader.Wipe())
+	errtest.Must(t, leader.Start())
+	errtest.Must(t, leader.AwaitReady(clitest.Deadline(t, time.Minute)))
 	requireNoVote(t, c, leader.ID)
 	requirePromotion(t, c, leader.ID)
 	requireSame(t, c, 500)
 
 	requireOut(t, "leave", "--cluster="+leader.GRPC)
-	clitest.Must(t, leader.Stop(time.Minute))
+	errtest.Must(t, leader.Stop(time.Minute))
 	requireOut(t, "leave", "--cluster="+rest[0].GRPC)
-	clitest.Must(t, rest[0].Stop(time.Minute))
+	errtest.Must(t, rest[0].Stop(time.Minute))
 	if status, _, stderr := clitest.Run(t, "leave", "--cluster="+rest[1].GRPC); status == 0 || !strings.Contains(stderr, "last voter") {
 		t.Errorf("the last voter leaves: %d, %s", status, stderr)
 	}
@@ -204,22 +205,22 @@ func TestRegion(t *testing.T) {
 	}
 	for _, n := range far {
 		clitest.Until(t, clitest.Deadline(t, time.Minute), n.Name+", a non-voter, answers", func() bool { status, _ := ask(n); return status == 0 })
-		clitest.Must(t, n.Signal(syscall.SIGSTOP))
+		errtest.Must(t, n.Signal(syscall.SIGSTOP))
 	}
 	feedAll(t, c.GRPC(), 2000) // with both non-voters frozen
 	for _, n := range far {
-		clitest.Must(t, n.Signal(syscall.SIGCONT))
+		errtest.Must(t, n.Signal(syscall.SIGCONT))
 	}
-	clitest.Must(t, far[0].Kill())
+	errtest.Must(t, far[0].Kill())
 	clitest.Until(t, clitest.Deadline(t, time.Minute), "the other non-voter answers", func() bool { status, _ := ask(far[1]); return status == 0 })
-	clitest.Must(t, far[0].Start())
-	clitest.Must(t, c.AwaitReady(clitest.Deadline(t, time.Minute)))
+	errtest.Must(t, far[0].Start())
+	errtest.Must(t, c.AwaitReady(clitest.Deadline(t, time.Minute)))
 	requireSame(t, c, 2000)
 	if now := voterIDs(membersOf(t, c.Nodes[0])); !slices.Equal(now, voters) {
 		t.Errorf("voters %v came to be %v", voters, now)
 	}
 	for _, n := range c.Nodes[:2] {
-		clitest.Must(t, n.Kill())
+		errtest.Must(t, n.Kill())
 	}
 	for _, n := range far { // one of three voters and both non-voters are no quorum, and elect nobody
 		clitest.Until(t, clitest.Deadline(t, time.Minute), "a non-voter says that it is stale and knows no leader", func() bool {
@@ -230,9 +231,9 @@ func TestRegion(t *testing.T) {
 			t.Errorf("%s answers %d without a quorum: %s", n.Name, status, stderr)
 		}
 	}
-	clitest.Must(t, c.Nodes[0].Start())
-	clitest.Must(t, c.Nodes[1].Start())
-	clitest.Must(t, c.AwaitReady(clitest.Deadline(t, time.Minute)))
+	errtest.Must(t, c.Nodes[0].Start())
+	errtest.Must(t, c.Nodes[1].Start())
+	errtest.Must(t, c.AwaitReady(clitest.Deadline(t, time.Minute)))
 	testVoteByConfiguration(t, c, far[0])
 	requireSame(t, c, 2000)
 }
@@ -241,10 +242,10 @@ func TestRegion(t *testing.T) {
 func testVoteByConfiguration(t *testing.T, c *localcluster.Cluster, n *localcluster.Node) {
 	t.Helper()
 	for _, nonVoter := range []bool{false, true} {
-		clitest.Must(t, n.Stop(time.Minute))
-		clitest.Must(t, n.Configure(fmt.Sprintf("cluster.non_voter=%v", nonVoter), "cluster.bootstrap_expect=1")) // which counts only when a cluster is created
-		clitest.Must(t, n.Start())
-		clitest.Must(t, n.AwaitReady(clitest.Deadline(t, time.Minute)))
+		errtest.Must(t, n.Stop(time.Minute))
+		errtest.Must(t, n.Configure(fmt.Sprintf("cluster.non_voter=%v", nonVoter), "cluster.bootstrap_expect=1")) // which counts only when a cluster is created
+		errtest.Must(t, n.Start())
+		errtest.Must(t, n.AwaitReady(clitest.Deadline(t, time.Minute)))
 		clitest.Until(t, clitest.Deadline(t, 10*time.Minute), fmt.Sprintf("cluster.non_voter: %v is so", nonVoter), func() bool {
 			return slices.Contains(voterIDs(membersOf(t, c.Nodes[0])), n.ID) != nonVoter
 		})
@@ -255,9 +256,9 @@ func testVoteByConfiguration(t *testing.T, c *localcluster.Cluster, n *localclus
 func addNode(t *testing.T, c *localcluster.Cluster, set ...string) *localcluster.Node {
 	t.Helper()
 	n, err := c.Add(append(slices.Clone(quick), set...)...)
-	clitest.Must(t, err)
-	clitest.Must(t, n.Start())
-	clitest.Must(t, n.AwaitReady(clitest.Deadline(t, time.Minute)))
+	errtest.Must(t, err)
+	errtest.Must(t, n.Start())
+	errtest.Must(t, n.AwaitReady(clitest.Deadline(t, time.Minute)))
 	return n
 }
 
@@ -343,7 +344,7 @@ func voterIDs(members []*adminv1.Member) (out []string) {
 func feedAll(t *testing.T, grpc []string, leases int) *synthetic.Source {
 	t.Helper()
 	source, err := synthetic.New(synthetic.Config{Leases: leases, Relays: 5, Seed: 1, Valid: 86400})
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	if _, err := agent.RunAgent(clitest.Deadline(t, time.Minute), agent.FeedConfig("year", grpc, 0, slog.New(slog.DiscardHandler), nil), source); err != nil {
 		t.Fatalf("feed: %v", err)
 	}
@@ -361,7 +362,7 @@ func requireSame(t *testing.T, c *localcluster.Cluster, leases uint64) {
 func membersOf(t *testing.T, n *localcluster.Node) []*adminv1.Member {
 	t.Helper()
 	r, err := adminOf(t, n).Members(clitest.Deadline(t, time.Minute), &adminv1.MembersRequest{})
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	return r.GetMembers()
 }
 
@@ -405,6 +406,6 @@ func readyz(t *testing.T, n *localcluster.Node) string {
 	}
 	defer r.Body.Close()
 	b, err := io.ReadAll(r.Body)
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	return string(b)
 }

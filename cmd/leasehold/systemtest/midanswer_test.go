@@ -18,6 +18,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
@@ -54,9 +55,7 @@ func (r *failoverRig) bareConn(t testing.TB, tick *time.Ticker) *requestor.Conn 
 		}
 		return c, err
 	}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	t.Cleanup(func() { _ = c.Close() }) // it has failed, or the test is over
 	return c
 }
@@ -119,9 +118,7 @@ func (r *failoverRig) watchers(t *testing.T, limit time.Duration) map[string]<-c
 		t.Fatal("no answer has begun")
 	}
 	idle, err := r.bare(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	t.Cleanup(func() { idle.Close() })
 	watch("waits", func() error {
 		if err := idle.SetReadDeadline(time.Now().Add(limit)); err != nil {

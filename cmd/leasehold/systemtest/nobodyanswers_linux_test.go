@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestNobodyAnswersHere: whoever asks on a machine without a node is told at once what to do, and so is who leaves out the brackets.
@@ -60,8 +61,8 @@ func TestCommandsFindTheOtherNodesOfDev(t *testing.T) {
 	says("Ctrl-C stops")
 	_, first, _ := strings.Cut(dev.Output(), "node1  pid ")
 	pid, err := strconv.Atoi(strings.Fields(first)[0])
-	clitest.Must(t, err)
-	clitest.Must(t, syscall.Kill(pid, syscall.SIGTERM)) // a process of dev's, which this test began
+	errtest.Must(t, err)
+	errtest.Must(t, syscall.Kill(pid, syscall.SIGTERM)) // a process of dev's, which this test began
 	says("node1 ended")
 	for args, want := range map[string]string{
 		"status":                                "\nnode3 ",

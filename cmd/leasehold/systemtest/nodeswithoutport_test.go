@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // loopbackOfItsOwn is an address of this machine at which nobody else has a node, on the usual port or another.
@@ -40,14 +41,14 @@ func requireFeederFeeds(t *testing.T, node string) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "feed.yaml")
 	leases, err := filepath.Abs(sampleLeases)
-	clitest.Must(t, err)
-	clitest.Must(t, os.WriteFile(file, fmt.Appendf(nil, "cluster: [%q]\nhttp: {listen: \"\"}\nsources: [{name: followed, kea: {leases: %q}}]\n", node, leases), 0o644))
+	errtest.Must(t, err)
+	errtest.Must(t, os.WriteFile(file, fmt.Appendf(nil, "cluster: [%q]\nhttp: {listen: \"\"}\nsources: [{name: followed, kea: {leases: %q}}]\n", node, leases), 0o644))
 	agent := exec.Command(clitest.Binary(t), "feed", "--config", file)
 	var said strings.Builder
 	agent.Stderr = &said
-	clitest.Must(t, agent.Start())
+	errtest.Must(t, agent.Start())
 	defer func() {
-		clitest.Must(t, agent.Process.Signal(syscall.SIGTERM))
+		errtest.Must(t, agent.Process.Signal(syscall.SIGTERM))
 		if err := agent.Wait(); err != nil {
 			t.Errorf("the agent: %v\n%s", err, said.String())
 		}

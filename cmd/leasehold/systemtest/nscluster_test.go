@@ -21,6 +21,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/internal/errtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
@@ -85,9 +86,7 @@ func layOver(t testing.TB, file string, set []string) {
 	if err == nil {
 		err = os.WriteFile(file, data, 0o644)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 }
 
 // AwaitReady waits until every node whose process runs is ready.
@@ -117,9 +116,7 @@ func (n *nsNode) Admin(t testing.TB) adminv1.AdminClient {
 		soon := grpc.WithConnectParams(grpc.ConnectParams{MinConnectTimeout: 2 * time.Second, // a restarted node is found soon
 			Backoff: backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.5, Jitter: 0.2, MaxDelay: 500 * time.Millisecond}})
 		conn, err := grpc.NewClient("passthrough:///"+n.GRPC, append(grpcFrom(n.Host), soon)...)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		n.tb.Cleanup(func() { conn.Close() })
 		n.admin = adminv1.NewAdminClient(conn)
 	})
@@ -174,9 +171,7 @@ func (c *nsCluster) newAgent(t testing.TB, from *netlab.Host, name string, s fee
 		f.Cluster = append(f.Cluster, "passthrough:///"+n.GRPC)
 	}
 	a, err := feed.New(f, s)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return a
 }
 

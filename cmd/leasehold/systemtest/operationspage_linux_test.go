@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // operationsPage is docs/operations.md with docs/recovery.md, and three machines on which the shipped unit runs a cluster.
@@ -33,15 +34,15 @@ requestors: [ { name: lab, prefixes: ["2001:db8::/32"] } ]
 
 func newOperationsPage(t *testing.T) *operationsPage {
 	operations, err := os.ReadFile("../../../docs/operations.md")
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	recovery, err := os.ReadFile("../../../docs/recovery.md")
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	files := t.TempDir()
-	clitest.Must(t, os.CopyFS(filepath.Join(files, "etc/systemd/system"), os.DirFS("../../../deploy/systemd")))
-	clitest.Must(t, os.MkdirAll(filepath.Join(files, "usr/bin"), 0o755))
+	errtest.Must(t, os.CopyFS(filepath.Join(files, "etc/systemd/system"), os.DirFS("../../../deploy/systemd")))
+	errtest.Must(t, os.MkdirAll(filepath.Join(files, "usr/bin"), 0o755))
 	binary, err := os.ReadFile(clitest.Binary(t))
-	clitest.Must(t, err)
-	clitest.Must(t, os.WriteFile(filepath.Join(files, "usr/bin/leasehold"), binary, 0o755))
+	errtest.Must(t, err)
+	errtest.Must(t, os.WriteFile(filepath.Join(files, "usr/bin/leasehold"), binary, 0o755))
 	p := &operationsPage{t: t, operations: string(operations), recovery: string(recovery),
 		nodes: netlab.New(t).Machines(files, "node1", "node2", "node3")}
 	for _, m := range p.nodes {

@@ -9,6 +9,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestNewNodeJoinsTheClusterThatIsMeant: a line of join was copied from production's configuration to staging's, so each hears the
@@ -18,10 +19,10 @@ func TestNewNodeJoinsTheClusterThatIsMeant(t *testing.T) {
 	production, staging := startCluster(t, 1, quick...), startCluster(t, 1, quick...)
 	copied := "cluster.join=[" + gossipOf(t, production) + "]"
 	for _, c := range []*localcluster.Cluster{production, staging} {
-		clitest.Must(t, c.Nodes[0].Stop(time.Minute))
-		clitest.Must(t, c.Nodes[0].Configure(copied))
-		clitest.Must(t, c.Nodes[0].Start())
-		clitest.Must(t, c.Nodes[0].AwaitReady(clitest.Deadline(t, time.Minute)))
+		errtest.Must(t, c.Nodes[0].Stop(time.Minute))
+		errtest.Must(t, c.Nodes[0].Configure(copied))
+		errtest.Must(t, c.Nodes[0].Start())
+		errtest.Must(t, c.Nodes[0].AwaitReady(clitest.Deadline(t, time.Minute)))
 	}
 	ids := map[string]bool{}
 	for _, c := range []*localcluster.Cluster{production, staging} {
@@ -35,14 +36,14 @@ func TestNewNodeJoinsTheClusterThatIsMeant(t *testing.T) {
 			t.Errorf("the new node joined cluster %s with %d nodes, want 2 and not the cluster %s", s.ClusterID, len(s.Nodes), id)
 		}
 		log, err := c.Nodes[0].Log()
-		clitest.Must(t, err)
+		errtest.Must(t, err)
 		if got := strings.Count(log, "nodes of another cluster are in this cluster's gossip"); got != 1 {
 			t.Errorf("the log tells %d times of the other cluster, want once:\n%s", got, log)
 		}
 	}
 	torn, err := production.Add(append([]string{fmt.Sprintf("cluster.join=[%s, %s]", gossipOf(t, production), gossipOf(t, staging))}, quick...)...)
-	clitest.Must(t, err)
-	clitest.Must(t, torn.Start())
+	errtest.Must(t, err)
+	errtest.Must(t, torn.Start())
 	var says string
 	defer func() {
 		if t.Failed() {
@@ -64,7 +65,7 @@ func TestNewNodeJoinsTheClusterThatIsMeant(t *testing.T) {
 func gossipOf(t *testing.T, c *localcluster.Cluster) string {
 	t.Helper()
 	cfg, _, err := config.Load(c.Nodes[0].Config, nil)
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	return fmt.Sprintf("%q", cfg.Gossip.Listen)
 }
 
@@ -73,7 +74,7 @@ func otherClusterOf(t *testing.T, c *localcluster.Cluster) string {
 	t.Helper()
 	clitest.Until(t, clitest.Deadline(t, time.Minute), "the log tells of the other cluster", func() bool {
 		log, err := c.Nodes[0].Log()
-		clitest.Must(t, err)
+		errtest.Must(t, err)
 		return strings.Contains(log, "another cluster")
 	})
 	var s statusReport

@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // packaged are machines on which administrators install, upgrade and remove the Debian package of Leasehold: /root/former.deb has the program
@@ -37,11 +38,11 @@ func newPackaged(t *testing.T) *packaged {
 			t.Fatalf("build a package: %v\n%s", err, out)
 		}
 	}
-	clitest.Must(t, os.MkdirAll(filepath.Join(root, "byhand"), 0o755))
+	errtest.Must(t, os.MkdirAll(filepath.Join(root, "byhand"), 0o755))
 	copyProgram(t, former, filepath.Join(root, "byhand/leasehold"))
 	unit, err := exec.Command("git", "show", firstRelease+":deploy/systemd/leasehold.service").Output()
-	clitest.Must(t, err)
-	clitest.Must(t, os.WriteFile(filepath.Join(root, "byhand/leasehold.service"), unit, 0o644))
+	errtest.Must(t, err)
+	errtest.Must(t, os.WriteFile(filepath.Join(root, "byhand/leasehold.service"), unit, 0o644))
 	machines := netlab.New(t).Machines(files, "fresh", "byhand", "later", "another", "router")
 	return &packaged{t: t, fresh: machines[0], byHand: machines[1], later: machines[2], another: machines[3], router: machines[4]}
 }
@@ -102,7 +103,7 @@ func (p *packaged) onBareMachine() {
 	m := p.fresh
 	p.install(m, "former")
 	example, err := os.ReadFile("../../../deploy/package/leasehold.yaml")
-	clitest.Must(p.t, err)
+	errtest.Must(p.t, err)
 	for _, line := range regexp.MustCompile(`(?m)^#   (.*)$`).FindAllStringSubmatch(string(example), -1) {
 		p.require(m, line[1], "1 |2001:db8::1")
 	}
@@ -110,7 +111,7 @@ func (p *packaged) onBareMachine() {
 	if err != nil {
 		p.t.Fatalf("a DHCP server cannot start beside the example: %v", err)
 	}
-	clitest.Must(p.t, dhcp.Close())
+	errtest.Must(p.t, dhcp.Close())
 	p.run(m, `echo "drain: { delay: 0s }" >>/etc/leasehold/leasehold.yaml; sha256sum /etc/leasehold/leasehold.yaml >/root/sum`)
 	p.install(m, "new")
 	p.run(m, "sha256sum --check /root/sum")

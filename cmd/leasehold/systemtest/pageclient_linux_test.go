@@ -9,6 +9,7 @@ import (
 	other "github.com/insomniacslk/dhcp/dhcpv6"
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // pageRelayID is the relay-id of pageClient's relay, hex.
@@ -25,15 +26,11 @@ type pageClient struct {
 func (p *pageClient) lease(number byte) string {
 	p.t.Helper()
 	c, err := p.relay.ListenPacket("udp6", p.relay.AddrPort(547))
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	errtest.Must(p.t, err)
 	defer c.Close()
 	duid := &other.DUIDLL{HWType: 1, LinkLayerAddr: net.HardwareAddr{2, 0, 0, 0, 0, number}}
 	solicit, err := other.NewMessage(other.WithClientID(duid), other.WithIAID([4]byte{number}))
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	errtest.Must(p.t, err)
 	solicit.MessageType = other.MessageTypeSolicit
 	advertise := p.ask(c, solicit, number)
 	request, err := other.NewRequestFromAdvertise(advertise)
@@ -56,34 +53,24 @@ func (p *pageClient) lease(number byte) string {
 func (p *pageClient) ask(c net.PacketConn, m *other.Message, number byte) *other.Message {
 	p.t.Helper()
 	forward, err := other.EncapsulateRelay(m, other.MessageTypeRelayForward, net.ParseIP("2001:db8:1::1"), net.IP{0xfe, 0x80, 15: number})
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	errtest.Must(p.t, err)
 	forward.AddOption(&other.OptionGeneric{OptionCode: other.OptionRelayID, OptionData: []byte{0, 3, 0, 1, 2, 0, 0, 0, 0xff, 0xff}})
 	to, err := netip.ParseAddrPort(p.server)
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	errtest.Must(p.t, err)
 	b := make([]byte, 1<<16)
 	for range 100 {
 		if _, err := c.WriteTo(forward.ToBytes(), net.UDPAddrFromAddrPort(to)); err != nil {
 			p.t.Fatal(err)
 		}
-		if err := c.SetReadDeadline(time.Now().Add(300 * time.Millisecond)); err != nil {
-			p.t.Fatal(err)
-		}
+		errtest.Must(p.t, c.SetReadDeadline(time.Now().Add(300*time.Millisecond)))
 		n, _, err := c.ReadFrom(b)
 		if err != nil {
 			continue // the server does not run yet
 		}
 		answer, err := other.FromBytes(b[:n])
-		if err != nil {
-			p.t.Fatal(err)
-		}
+		errtest.Must(p.t, err)
 		inner, err := answer.GetInnerMessage()
-		if err != nil {
-			p.t.Fatal(err)
-		}
+		errtest.Must(p.t, err)
 		if inner.TransactionID == m.TransactionID {
 			return inner
 		}

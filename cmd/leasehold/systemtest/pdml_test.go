@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"testing"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // Defects of the dissector (tshark 4.0) on correct messages. Each has a proof: a packet made from the RFC's text that it
@@ -59,12 +61,8 @@ func dissect(t *testing.T, capture string, port uint16) (messages []dissected, c
 	cmd := exec.Command("tshark", "-r", capture, "-d", "tcp.port=="+strconv.Itoa(int(port))+",dhcpv6.bulk_leasequery",
 		"-d", "udp.port=="+strconv.Itoa(int(port))+",dhcpv6", "-T", "pdml")
 	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
+	errtest.Must(t, cmd.Start())
 	d := xml.NewDecoder(out)
 	depth := 0 // of elements: a packet's protocols are at the third
 	var here *dissected
@@ -189,8 +187,6 @@ func writePackets(t *testing.T, protocol byte, payloads ...[]byte) string {
 		file = append(file, packet...)
 	}
 	name := filepath.Join(t.TempDir(), "proof.pcap")
-	if err := os.WriteFile(name, file, 0o644); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.WriteFile(name, file, 0o644))
 	return name
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
@@ -72,7 +73,7 @@ func requireAllowed(t *testing.T, allowed bool, nodes ...*localcluster.Node) {
 func policyFile(t *testing.T, text string) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "policy.yaml")
-	clitest.Must(t, os.WriteFile(file, []byte(text), 0o644))
+	errtest.Must(t, os.WriteFile(file, []byte(text), 0o644))
 	return file
 }
 
@@ -85,13 +86,13 @@ func TestPolicyReachesEveryNode(t *testing.T) {
 	requireAllowed(t, false, c.Nodes...)
 
 	away := c.Nodes[2]
-	clitest.Must(t, away.Kill())
+	errtest.Must(t, away.Kill())
 	untilSaid(t, c, 0, "has version 2", "relays", "add", "here", "::1")
 	for _, n := range c.Nodes[:2] { // only a ready node must obey, and a node has died
-		clitest.Must(t, n.AwaitReady(clitest.Deadline(t, time.Minute)))
+		errtest.Must(t, n.AwaitReady(clitest.Deadline(t, time.Minute)))
 		requireAllowed(t, true, n)
 	}
-	clitest.Must(t, away.Start())
+	errtest.Must(t, away.Start())
 	requireAllowed(t, true, away) // from its start on: it never says NotAllowed
 
 	untilSaid(t, c, 1, `no relay called "there"`, "relays", "remove", "there")
@@ -99,12 +100,12 @@ func TestPolicyReachesEveryNode(t *testing.T) {
 	untilSaid(t, c, 0, "only in the file of node1: requestor loopback", "status")
 	without := policyFile(t, "version: 2\nrelays: [{name: bng-1, addresses: ['2001:db8::1']}]\n")
 	untilSaid(t, c, 0, "- relay here: ::1\nnote: the file of node1 still lets ::1 ask, by its stanza loopback", "policy", "apply", without, "--dry-run")
-	clitest.Must(t, c.AwaitReady(clitest.Deadline(t, time.Minute)))
+	errtest.Must(t, c.AwaitReady(clitest.Deadline(t, time.Minute)))
 	untilSaid(t, c, 0, "has version 3", "policy", "apply", without, "--force")
 	requireAllowed(t, true, c.Nodes[0])
 	ctx := clitest.Deadline(t, time.Minute)
 	for _, n := range c.Nodes[1:] {
-		clitest.Must(t, n.AwaitReady(ctx))
+		errtest.Must(t, n.AwaitReady(ctx))
 		requireAllowed(t, false, n)
 	}
 }
@@ -150,7 +151,7 @@ func TestApplyLosesNothing(t *testing.T) {
 
 	ctx := clitest.Deadline(t, 5*time.Minute)
 	conn, err := requestor.Dial(ctx, c.Nodes[0].LeasequeryTCP, requestor.Config{ClientID: cli.NewDUID()})
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	defer conn.Close()
 	empty := policyFile(t, "version: 6\n")
 	untilSaid(t, c, 1, "shuts out ::1 (relay here) at node1", "policy", "apply", empty, "--dry-run")

@@ -17,6 +17,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -30,7 +31,7 @@ func needPrometheus(t *testing.T) {
 func textOf(t *testing.T, path ...string) string {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join(path...))
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	return string(b)
 }
 
@@ -40,7 +41,7 @@ func dashboardQueries(t *testing.T) (queries []string) {
 	var dashboard struct {
 		Panels []struct{ Targets []struct{ Expr string } }
 	}
-	clitest.Must(t, json.Unmarshal([]byte(textOf(t, clitest.Repository(t), "deploy/grafana/leasehold.json")), &dashboard))
+	errtest.Must(t, json.Unmarshal([]byte(textOf(t, clitest.Repository(t), "deploy/grafana/leasehold.json")), &dashboard))
 	for _, p := range dashboard.Panels {
 		for _, target := range p.Targets {
 			queries = append(queries, target.Expr)
@@ -96,7 +97,7 @@ type scraped struct {
 // unusedAddress returns a free port of a host. On a loopback address other than 127.0.0.1, other tests do not take it meanwhile.
 func unusedAddress(t *testing.T, host string) string {
 	l, err := net.Listen("tcp", host+":0")
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	defer l.Close()
 	return l.Addr().String()
 }
@@ -106,7 +107,7 @@ func (s *scraped) background(program string, args ...string) {
 	var out strings.Builder
 	cmd := exec.CommandContext(s.t.Context(), program, args...)
 	cmd.Stdout, cmd.Stderr = &out, &out
-	clitest.Must(s.t, cmd.Start())
+	errtest.Must(s.t, cmd.Start())
 	s.t.Cleanup(func() {
 		if err := cmd.Wait(); s.t.Failed() {
 			s.t.Logf("%s: %v\n%s", program, err, out.String())
@@ -128,24 +129,24 @@ func newScraped(t *testing.T) *scraped {
 	var err error
 	s.Cluster, err = localcluster.New(localcluster.Config{Binary: clitest.Binary(t), Dir: t.TempDir(), Nodes: 3,
 		Set: []string{"cluster.name=leasehold", "requestors=[{name: few, prefixes: ['::1/128'], query_types: [address]}]"}})
-	clitest.Must(t, err)
-	t.Cleanup(func() { clitest.Must(t, s.Close()) })
+	errtest.Must(t, err)
+	t.Cleanup(func() { errtest.Must(t, s.Close()) })
 	agent, folder := unusedAddress(t, "127.0.9.4"), filepath.Join(s.dir, "prometheus")
 	moved := []string{"/etc/prometheus/leasehold", folder, "127.0.9.4:5474", agent}
 	for i, n := range s.Nodes {
 		host, file := fmt.Sprint("127.0.9.", i+1), filepath.Join(s.dir, "cluster-tls", n.Name)
-		clitest.Must(t, n.Configure("http.listen="+unusedAddress(t, host), fmt.Sprintf("cluster.tls={mode: required, certificate: %q, key: %q, ca: %q}",
+		errtest.Must(t, n.Configure("http.listen="+unusedAddress(t, host), fmt.Sprintf("cluster.tls={mode: required, certificate: %q, key: %q, ca: %q}",
 			file+".pem", file+".key", filepath.Join(folder, "cluster-ca.pem"))))
 		moved = append(moved, host+":5473", n.HTTP)
 	}
-	clitest.Must(t, s.Start(s.ctx))
+	errtest.Must(t, s.Start(s.ctx))
 	s.background(clitest.Binary(t), append([]string{"feed", "kea", "--leases", filepath.Join(root, "feed/kea/testdata/kea-2.2/kea-leases6.csv"),
 		"--source", "kea1", "--http", agent}, s.as("kea1")...)...)
 
 	rules := regexp.MustCompile(`for: \d+s`).ReplaceAllString(textOf(t, root, "deploy/prometheus/alerts.yml"), "for: 1s")
 	config := "global: {scrape_interval: 3s, evaluation_interval: 1s}\n" + clitest.CodeBlocks(t, "monitoring.md", "yaml")[0] + "\n" + textOf(t, folder, "scrape.yaml")
-	clitest.Must(t, os.WriteFile(filepath.Join(folder, "alerts.yml"), []byte(rules), 0o600))
-	clitest.Must(t, os.WriteFile(filepath.Join(folder, "prometheus.yml"), []byte(strings.NewReplacer(moved...).Replace(config)), 0o600))
+	errtest.Must(t, os.WriteFile(filepath.Join(folder, "alerts.yml"), []byte(rules), 0o600))
+	errtest.Must(t, os.WriteFile(filepath.Join(folder, "prometheus.yml"), []byte(strings.NewReplacer(moved...).Replace(config)), 0o600))
 	s.background("prometheus", "--config.file", filepath.Join(folder, "prometheus.yml"), "--storage.tsdb.path", t.TempDir(), "--web.listen-address", s.web)
 	return s
 }
@@ -153,7 +154,7 @@ func newScraped(t *testing.T) *scraped {
 // series returns how many series a query has, or an error if Prometheus does not answer or refuses it.
 func (s *scraped) series(query string) (int, error) {
 	request, err := http.NewRequestWithContext(s.ctx, http.MethodGet, "http://"+s.web+"/api/v1/query?query="+url.QueryEscape(query), nil)
-	clitest.Must(s.t, err)
+	errtest.Must(s.t, err)
 	request.Close = true
 	answer, err := http.DefaultClient.Do(request)
 	if err != nil {
@@ -210,7 +211,7 @@ func TestPrometheusScrapesAndAlerts(t *testing.T) {
 	s.await(1, `ALERTS{alertname="LeaseholdRelayRefused", alertstate="firing", cluster="leasehold", subject="bng-7", severity="critical"}`, func() {
 		_ = relayScene{t, s.Cluster}.ask(0, sceneQuery) // it is refused; `leasehold query` would count only as a trial
 	})
-	clitest.Must(t, s.Nodes[2].Kill())
+	errtest.Must(t, s.Nodes[2].Kill())
 	s.await(1, `ALERTS{alertname="LeaseholdNodeUnscraped", alertstate="firing", instance="node3"}`)
 	s.await(1, `ALERTS{alertname="LeaseholdNodeDown", alertstate="firing", subject="node3"}`)
 }

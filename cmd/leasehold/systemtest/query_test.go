@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -13,9 +14,7 @@ import (
 func fakeServer(t *testing.T, reply func(m dhcpv6.Message) []dhcpv6.Message) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "[::1]:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	gone := make(chan struct{})
 	t.Cleanup(func() {
 		if err := l.Close(); err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 const dhcpdLease = `server-duid "\000\003\000\001\002\000\000\000\000\376";
@@ -28,8 +29,8 @@ func startDHCPD(t *testing.T, h *netlab.Host, pool, leases string) {
 	config, file := filepath.Join(dir, "dhcpd6.conf"), filepath.Join(dir, "dhcpd6.leases")
 	own := netip.PrefixFrom(h.Addr, 64).Masked()
 	text := fmt.Sprintf("allow leasequery;\nshared-network here { subnet6 %v {} subnet6 %s::/64 { range6 %[2]s::1 %[2]s::ffff; } }\n", own, pool)
-	clitest.Must(t, os.WriteFile(config, []byte(text), 0o600))
-	clitest.Must(t, os.WriteFile(file, []byte(leases), 0o600))
+	errtest.Must(t, os.WriteFile(config, []byte(text), 0o600))
+	errtest.Must(t, os.WriteFile(file, []byte(leases), 0o600))
 	p := h.Start("dhcpd", "-6", "-f", "-d", "--no-pid", "-cf", config, "-lf", file, netlab.Interface)
 	clitest.Until(t, clitest.Deadline(t, time.Minute), "dhcpd runs", func() bool {
 		if !p.Running() {
@@ -60,9 +61,7 @@ func TestQueryDHCPD(t *testing.T) {
 		return local != ""
 	})
 	client, err := relay.ListenPacket("udp6", fmt.Sprintf("[%s%%%s]:546", local, netlab.Interface))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer client.Close()
 	for name, servers := range map[string]string{
 		"it":                      server.AddrPort(547),

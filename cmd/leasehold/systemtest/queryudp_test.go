@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/query"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
@@ -35,9 +36,7 @@ func toldOf(t *testing.T, ask func(each func(*requestor.Client) error) error) (t
 		told = append(told, fmt.Sprintf("%s %v %v", s, c.Options, c.Relay))
 		return nil
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	slices.Sort(told)
 	return told
 }
@@ -60,9 +59,7 @@ func (f *fedSample) udpEqualsTCP(t *testing.T) {
 		if !asked[l.duid] {
 			asked[l.duid] = true
 			duid, err := binding.ParseHex(l.duid)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			queries = append(queries, requestor.Query{Type: dhcpv6.QueryByClientID, ClientID: duid, RelayData: true})
 		}
 		for _, q := range queries {
@@ -93,9 +90,7 @@ func (f *fedSample) queryCommandUDP(t *testing.T) {
 		for line := range strings.Lines(out) {
 			var c map[string]any
 			d := json.NewDecoder(bytes.NewReader([]byte(line)))
-			if err := d.Decode(&c); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, d.Decode(&c))
 			delete(c, "last_transaction_seconds")
 			for _, list := range []string{"addresses", "prefixes"} {
 				for _, b := range c[list].([]any) {
@@ -143,9 +138,7 @@ func (f *fedSample) stopUDP(t *testing.T) {
 	ask := func(servers ...string) error {
 		return requestor.QueryUDP(clitest.Deadline(t, time.Minute), servers, config, q, func(*requestor.Client) error { return nil })
 	}
-	if err := node.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, node.Signal(syscall.SIGTERM))
 	answers := 0
 	for running := true; running; {
 		select {

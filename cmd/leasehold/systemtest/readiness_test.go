@@ -21,6 +21,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/server"
+	"github.com/leasehold/leasehold/internal/errtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
@@ -31,9 +32,7 @@ import (
 func awaitHealth(t *testing.T, n *localcluster.Node, kind string) {
 	t.Helper()
 	conn, err := grpc.NewClient(n.GRPC, grpc.WithTransportCredentials(insecure.NewCredentials()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer conn.Close()
 	code, text, state := http.StatusOK, "ready\n", healthv1.HealthCheckResponse_SERVING
 	if kind != "" {
@@ -105,13 +104,9 @@ func TestReadinessOfNodes(t *testing.T) {
 	}
 	signalNode(t, first, syscall.SIGTERM) // ten minutes are not waited for
 	awaitEnd(t, ctx, first)
-	if err := second.Kill(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, second.Kill())
 	awaitHealth(t, third, "stale")
-	if err := third.Kill(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, third.Kill())
 	startNode(t, third)
 	awaitHealth(t, third, "replaying")
 	startNode(t, first)
@@ -134,16 +129,12 @@ func TestReadinessOfNodes(t *testing.T) {
 
 func startNode(t *testing.T, n *localcluster.Node) {
 	t.Helper()
-	if err := n.Start(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, n.Start())
 }
 
 func signalNode(t *testing.T, n *localcluster.Node, s syscall.Signal) {
 	t.Helper()
-	if err := n.Signal(s); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, n.Signal(s))
 }
 
 func awaitEnd(t *testing.T, ctx context.Context, n *localcluster.Node) {
@@ -155,10 +146,8 @@ func awaitEnd(t *testing.T, ctx context.Context, n *localcluster.Node) {
 func TestStopBeforeReady(t *testing.T) {
 	t.Parallel()
 	c, err := localcluster.New(localcluster.Config{Binary: clitest.Binary(t), Dir: t.TempDir(), Nodes: 3, Set: []string{"drain={delay: 10m, timeout: 10m}"}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { clitest.Must(t, c.Close()) })
+	errtest.Must(t, err)
+	t.Cleanup(func() { errtest.Must(t, c.Close()) })
 	n := c.Nodes[0]
 	startNode(t, n)
 	defer n.Kill()
@@ -175,13 +164,9 @@ func TestStopTellsSystemd(t *testing.T) {
 	program := clitest.Binary(t) // before the time begins: on a busy machine the build takes long
 	socket := filepath.Join(t.TempDir(), "notify")
 	l, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer l.Close()
-	if err := l.SetReadDeadline(time.Now().Add(time.Minute)); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, l.SetReadDeadline(time.Now().Add(time.Minute)))
 	t.Setenv("NOTIFY_SOCKET", socket)
 	await := func(want string) {
 		t.Helper()
@@ -196,10 +181,8 @@ func TestStopTellsSystemd(t *testing.T) {
 		}
 	}
 	c, err := localcluster.New(localcluster.Config{Binary: program, Dir: t.TempDir(), Nodes: 1, Set: []string{"drain={delay: 10m, timeout: 2s}"}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { clitest.Must(t, c.Close()) })
+	errtest.Must(t, err)
+	t.Cleanup(func() { errtest.Must(t, c.Close()) })
 	startNode(t, c.Nodes[0])
 	defer c.Nodes[0].Kill()
 	await("READY=1")

@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/query"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestReadmeBegins does what the README begins with, word for word, on a machine where nothing else listens, and then what the help of query
@@ -24,7 +25,7 @@ func TestReadmeBegins(t *testing.T) {
 		t.Fatalf("the README begins with %q", lines)
 	}
 	run, err := exec.Command("make", "-C", "../../..", "--no-print-directory", "--dry-run", "--assume-old=build", "run").Output()
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	typed := func(line string) []string {
 		line = "cd " + filepath.Dir(filepath.Dir(program)) + "\n" + strings.Replace(line, "bin/leasehold", "exec "+program, 1)
 		return []string{"-i", "HOME=/nowhere", "TMPDIR=" + t.TempDir(), "PATH=/bin:/usr/bin", cli.NodeFileVariable + "=" + os.DevNull, "sh", "-c", line}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestRecoverSeesNodesThatWantTLS: of three nodes that take TLS alone one is dead and one runs. A recovery on the third would begin a second
@@ -15,8 +16,8 @@ func TestRecoverSeesNodesThatWantTLS(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, clusterTLS(t, mtls.Required))
 	stopped, dead, runs := c.Nodes[0], c.Nodes[1], c.Nodes[2]
-	clitest.Must(t, stopped.Stop(time.Minute))
-	clitest.Must(t, dead.Kill())
+	errtest.Must(t, stopped.Stop(time.Minute))
+	errtest.Must(t, dead.Kill())
 	args := []string{"recover", "--config", stopped.Config, "--lost", dead.Name, "--lost", runs.Name}
 	refused := func(want string) {
 		t.Helper()
@@ -25,9 +26,9 @@ func TestRecoverSeesNodesThatWantTLS(t *testing.T) {
 		}
 	}
 	refused(" at " + runs.GRPC)                                      // also if a busy machine makes it late
-	clitest.Must(t, stopped.Configure(clusterTLS(t, mtls.Required))) // of another authority
+	errtest.Must(t, stopped.Configure(clusterTLS(t, mtls.Required))) // of another authority
 	refused("something listens at " + runs.GRPC)
-	clitest.Must(t, runs.Kill())
+	errtest.Must(t, runs.Kill())
 	if status, out, said := clitest.Run(t, args...); status != 0 {
 		t.Errorf("recover when the others have ended: status %d\n%s%s", status, out, said)
 	}

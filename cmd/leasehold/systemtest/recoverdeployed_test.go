@@ -13,6 +13,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // deployed is a node of a deployment that is shipped.
@@ -38,12 +39,12 @@ func TestShippedDeploymentsAreRecovered(t *testing.T) {
 	saved := filepath.Join(t.TempDir(), "state")
 	requireRun(t, "snapshot", "save", saved, "--cluster", c.Nodes[0].GRPC)
 	for _, n := range c.Nodes {
-		clitest.Must(t, n.Stop(time.Minute))
+		errtest.Must(t, n.Stop(time.Minute))
 	}
 	for _, d := range []deployed{composeNode(t), kubernetesNode(t)} {
 		t.Run(d.name, func(t *testing.T) {
 			survivor, empty := filepath.Join(t.TempDir(), "survivor"), filepath.Join(t.TempDir(), "empty")
-			clitest.Must(t, os.CopyFS(survivor, os.DirFS(c.Nodes[0].DataDir())))
+			errtest.Must(t, os.CopyFS(survivor, os.DirFS(c.Nodes[0].DataDir())))
 			in := func(dir string, args ...string) []string {
 				return slices.Concat(args, []string{"--json", "--config", d.config}, d.sets, []string{"--set=data_dir=" + dir})
 			}
@@ -91,14 +92,14 @@ func TestOfflinePod(t *testing.T) {
 	var whole any
 	readYAML(t, filepath.Join(folder, "statefulset.yaml"), &whole)
 	text, err := json.Marshal(whole)
-	clitest.Must(t, err)
-	clitest.Must(t, os.WriteFile(filepath.Join(dir, "set.json"), text, 0o644))
+	errtest.Must(t, err)
+	errtest.Must(t, os.WriteFile(filepath.Join(dir, "set.json"), text, 0o644))
 	kubectl := "#!/bin/sh\ncase \"$1 $2\" in\n'get statefulset') cat \"${0%/*}/set.json\" ;;\n'get pvc') echo it is there ;;\nrun*) for last; do :; done; echo \"${last#--overrides=}\" ;;\nesac\n"
-	clitest.Must(t, os.WriteFile(filepath.Join(dir, "kubectl"), []byte(kubectl), 0o755))
+	errtest.Must(t, os.WriteFile(filepath.Join(dir, "kubectl"), []byte(kubectl), 0o755))
 	cmd := exec.Command(filepath.Join(folder, "offline"), "leasehold-1", "recover", "--lost=leasehold-0", "--lost=leasehold-2")
 	cmd.Env = append(os.Environ(), "PATH="+dir+":"+os.Getenv("PATH"))
 	out, err := cmd.Output()
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	var pod struct {
 		Spec struct {
 			podSpec
@@ -106,9 +107,9 @@ func TestOfflinePod(t *testing.T) {
 			Volumes       []struct{ PersistentVolumeClaim struct{ ClaimName string } }
 		}
 	}
-	clitest.Must(t, json.Unmarshal(out, &pod))
+	errtest.Must(t, json.Unmarshal(out, &pod))
 	var set podTemplate
-	clitest.Must(t, json.Unmarshal(text, &set))
+	errtest.Must(t, json.Unmarshal(text, &set))
 	want := append([]string{"recover", "--lost=leasehold-0", "--lost=leasehold-2"}, set.Spec.Template.Spec.Containers[0].Args[1:]...)
 	if got := pod.Spec; !slices.Equal(got.Containers[0].Args, want) || got.RestartPolicy != "Never" || got.Volumes[1].PersistentVolumeClaim.ClaimName != "data-leasehold-1" {
 		t.Errorf("the pod is %s", out)
@@ -124,7 +125,7 @@ func composeNode(t *testing.T) deployed {
 	readYAML(t, filepath.Join(folder, "compose.yaml"), &compose)
 	sets := compose.Services["node1"].Command[1:]
 	page, err := os.ReadFile(filepath.Join(clitest.Repository(t), "docs/containers.md"))
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	if command := " node1 recover --lost=node2 --lost=node3 " + strings.Join(sets, " ") + "\n"; !strings.Contains(string(page), command) {
 		t.Errorf("docs/containers.md does not have%s", command)
 	}
@@ -138,9 +139,9 @@ func kubernetesNode(t *testing.T) deployed {
 		requireRun(t, append(append([]string{"tls"}, strings.Fields(args)...), "--dir", dir)...)
 	}
 	text, err := os.ReadFile(filepath.Join(folder, "leasehold.yaml"))
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	config := filepath.Join(dir, "leasehold.yaml")
-	clitest.Must(t, os.WriteFile(config, text, 0o644))
+	errtest.Must(t, os.WriteFile(config, text, 0o644))
 	var set podTemplate
 	readYAML(t, filepath.Join(folder, "statefulset.yaml"), &set)
 	values := strings.NewReplacer("$(POD_NAME)", "leasehold-0", "$(POD_NAMESPACE)", "default", "$(POD_IP)", "2001:db8::1")
@@ -155,7 +156,7 @@ func kubernetesNode(t *testing.T) deployed {
 func readYAML(t *testing.T, file string, into any) {
 	t.Helper()
 	text, err := os.ReadFile(file)
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	first, _, _ := strings.Cut(string(text), "\n---\n")
-	clitest.Must(t, yaml.Load([]byte(first), into))
+	errtest.Must(t, yaml.Load([]byte(first), into))
 }

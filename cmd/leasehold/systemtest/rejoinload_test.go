@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/synthetic"
+	"github.com/leasehold/leasehold/internal/errtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
@@ -29,14 +30,10 @@ func TestRejoinUnderLoad(t *testing.T) {
 	bindings := amount(t, "LEASEHOLD_BINDINGS", 1_000_000)
 	c := startCluster(t, 3, "udp.rate=0")
 	source, err := synthetic.New(synthetic.Config{Leases: bindings, Relays: 20, Seed: 1, Valid: 86400})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	limit := time.Minute + time.Duration(bindings)*50*time.Microsecond
 	begin := time.Now()
-	if err := newAgent(t, c, "many", source).Run(clitest.Deadline(t, limit)); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, newAgent(t, c, "many", source).Run(clitest.Deadline(t, limit)))
 	t.Logf("%d bindings are there after %v", bindings, time.Since(begin).Round(time.Millisecond))
 	leader, term := leaderOf(t, c), termOf(t, c.Nodes[0])
 	others := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *localcluster.Node) bool { return n == leader })
@@ -44,19 +41,11 @@ func TestRejoinUnderLoad(t *testing.T) {
 
 	stopRenewals := renewAlways(t, c, source)
 	stopAsking := timeAnswers(t, asked, source)
-	if err := out.Kill(); err != nil {
-		t.Fatal(err)
-	}
-	if err := out.Wipe(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, out.Kill())
+	errtest.Must(t, out.Wipe())
 	begin = time.Now()
-	if err := out.Start(); err != nil {
-		t.Fatal(err)
-	}
-	if err := out.AwaitReady(clitest.Deadline(t, limit)); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, out.Start())
+	errtest.Must(t, out.AwaitReady(clitest.Deadline(t, limit)))
 	t.Logf("%s is ready again after %v", out.Name, time.Since(begin).Round(time.Millisecond))
 	stopAsking()
 	stopRenewals()

@@ -18,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/monitor"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
@@ -270,7 +271,7 @@ func TestRelayThatIsSlowOrGone(t *testing.T) {
 	enough := errors.New("the relay restarts")
 	clitest.Until(t, clitest.Deadline(t, time.Minute), "the relay stops reading", func() bool {
 		conn, err := requestor.Dial(t.Context(), s.c.Nodes[0].LeasequeryTCP, sceneConfig())
-		clitest.Must(t, err)
+		errtest.Must(t, err)
 		defer conn.Close()
 		return errors.Is(conn.Query(t.Context(), sceneQuery, func(*requestor.Client) error { return errors.Join(enough, conn.Close()) }), enough)
 	})
@@ -292,14 +293,14 @@ func TestRelaysAreJoinedOverNodesThatRestart(t *testing.T) {
 	s.says(", delay", "relays")
 	s.healthy()
 	for _, n := range s.c.Nodes[:2] { // node3 keeps the failure, and node2 forgets what made it good
-		clitest.Must(t, n.Stop(time.Minute))
+		errtest.Must(t, n.Stop(time.Minute))
 		s.healthy()
-		clitest.Must(t, n.Start())
-		clitest.Must(t, n.AwaitReady(clitest.Deadline(t, time.Minute)))
+		errtest.Must(t, n.Start())
+		errtest.Must(t, n.AwaitReady(clitest.Deadline(t, time.Minute)))
 		s.healthy()
 	}
-	clitest.Must(t, s.c.Nodes[0].Kill())
-	clitest.Must(t, s.c.Nodes[1].Kill())
+	errtest.Must(t, s.c.Nodes[0].Kill())
+	errtest.Must(t, s.c.Nodes[1].Kill())
 	if said := s.says("node2 does not answer", "relays", "bng-7"); !strings.Contains(said, "00:03:00:01:09") {
 		t.Errorf("without a quorum, what node3 was asked is missing:\n%s", said)
 	}
@@ -317,13 +318,13 @@ func TestRelaysWithTLS(t *testing.T) {
 	r.run("alice", at, "version", "relays", "add", "bng-7", "::1")
 	ask := func(files starttls.ClientFiles) error {
 		client, err := starttls.NewClient(files)
-		clitest.Must(t, err)
+		errtest.Must(t, err)
 		config := sceneConfig()
 		config.TLS = client
 		q := requestor.Query{Type: dhcpv6.QueryByAddress, Address: netip.MustParseAddr(customer)}
 		return requestor.QueryAny(clitest.Deadline(t, time.Minute), []string{r.Nodes[0].LeasequeryTCP}, config, q, nil)
 	}
-	clitest.Must(t, r.AwaitReady(clitest.Deadline(t, time.Minute)))
+	errtest.Must(t, r.AwaitReady(clitest.Deadline(t, time.Minute)))
 	clitest.Until(t, clitest.Deadline(t, time.Minute), "a handshake with a certificate of the wrong authority fails", func() bool {
 		err := ask(starttls.ClientFiles{CA: r.path("ca.pem"), Certificate: r.path("alice.pem"), Key: r.path("alice.key")})
 		_, out, _ := clitest.Run(t, "doctor", "--cluster", at[0], "--cluster-cert", r.path("alice.pem"), "--cluster-key", r.path("alice.key"), "--cluster-ca", r.path("cluster-ca.pem"))

@@ -19,6 +19,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
@@ -48,9 +49,7 @@ func racingNode(t *testing.T, set ...string) *localcluster.Node {
 func nodeLog(t *testing.T, n *localcluster.Node) string {
 	t.Helper()
 	log, err := n.Log()
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return log
 }
 
@@ -59,29 +58,19 @@ func nodeLog(t *testing.T, n *localcluster.Node) string {
 func reconfigure(t *testing.T, n *localcluster.Node, text string, sets ...string) string {
 	t.Helper()
 	data, err := os.ReadFile(n.Config)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	changed, err := config.Overlay(data, sets)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(n.Config, append(changed, text...), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
+	errtest.Must(t, os.WriteFile(n.Config, append(changed, text...), 0o600))
 	before := len(nodeLog(t, n))
-	if err := n.Signal(syscall.SIGHUP); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, n.Signal(syscall.SIGHUP))
 	const taken, refused = "reloaded the configuration", "the configuration has an error"
 	clitest.Until(t, clitest.Deadline(t, time.Minute), "the node has read its configuration", func() bool {
 		log := nodeLog(t, n)[before:]
 		return strings.Contains(log, taken) || strings.Contains(log, refused)
 	})
 	if text != "" { // the next one begins with a file that is good
-		if err := os.WriteFile(n.Config, changed, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.WriteFile(n.Config, changed, 0o600))
 	}
 	return nodeLog(t, n)[before:]
 }
@@ -176,9 +165,7 @@ func askAlways(t *testing.T, n *localcluster.Node) (stop func()) {
 	}
 	loop("on new connections", func() error { return askSample(ctx, n.LeasequeryTCP, nil) })
 	open, err := requestor.Dial(ctx, n.LeasequeryTCP, requestor.Config{ClientID: cli.NewDUID()})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	byLink := requestor.Query{Type: dhcpv6.QueryByLinkAddress, LinkAddress: netip.MustParseAddr(watchedLink)}
 	loop("on one connection", func() error { return open.Query(ctx, byLink, func(*requestor.Client) error { return nil }) })
 	byAddress := requestor.Query{Type: dhcpv6.QueryByAddress, Address: netip.MustParseAddr("2001:db8:1000::1001")}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
@@ -53,12 +54,12 @@ func TestRecoveryIsToldToSubscribers(t *testing.T) {
 	heard := onlooker.newest()
 	r.awaitSecond(t)
 	for _, n := range r.c.Nodes {
-		clitest.Must(t, n.Kill())
+		errtest.Must(t, n.Kill())
 	}
 	survivor := r.c.Nodes[0]
 	requireRun(t, "recover", "--config", survivor.Config, "--lost", "node2", "--lost", "node3")
-	clitest.Must(t, survivor.Start())
-	clitest.Must(t, survivor.AwaitReady(clitest.Deadline(t, time.Minute)))
+	errtest.Must(t, survivor.Start())
+	errtest.Must(t, survivor.AwaitReady(clitest.Deadline(t, time.Minute)))
 	clitest.Until(t, clitest.Deadline(t, time.Minute), "the feeder begins anew", func() bool { return epochOf(t, survivor, "scripted") != epoch })
 	r.requireMissing(t, survivor, heard)
 	onlooker.requireMissed(t)
@@ -82,17 +83,17 @@ func (r *resumption) requireRestored(t *testing.T, base uint32) {
 	}
 	r.stopFeeding(t) // the DHCP server is not there when the cluster comes back
 	for _, n := range r.c.Nodes {
-		clitest.Must(t, n.Kill())
-		clitest.Must(t, n.Wipe())
+		errtest.Must(t, n.Kill())
+		errtest.Must(t, n.Wipe())
 	}
 	first := r.c.Nodes[2]
 	requireRun(t, "snapshot", "restore", file, "--config", first.Config)
-	clitest.Must(t, first.Start())
-	clitest.Must(t, first.AwaitReady(clitest.Deadline(t, time.Minute)))
+	errtest.Must(t, first.Start())
+	errtest.Must(t, first.AwaitReady(clitest.Deadline(t, time.Minute)))
 	for _, n := range r.c.Nodes[:2] {
-		clitest.Must(t, n.Start())
+		errtest.Must(t, n.Start())
 	}
-	clitest.Must(t, r.c.AwaitReady(clitest.Deadline(t, time.Minute)))
+	errtest.Must(t, r.c.AwaitReady(clitest.Deadline(t, time.Minute)))
 	onlooker.requireMissed(t)
 	onlooker.requireHas(t, first)
 	for i, from := range []uint32{base, saved, saved + 1, heard} {
@@ -278,7 +279,7 @@ func (r *resumption) ask(t *testing.T, n *localcluster.Node, q requestor.Query, 
 	t.Helper()
 	ctx := clitest.Deadline(t, time.Minute)
 	conn, err := requestor.Dial(ctx, n.LeasequeryTCP, r.config)
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	defer conn.Close()
 	if err := conn.Query(ctx, q, each); err != nil {
 		t.Fatalf("query %s: %v", n.Name, err)

@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/internal/errtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
@@ -62,7 +63,7 @@ func (r *resumption) serve(t *testing.T, change func()) (last string) {
 	r.server.change(change)
 	done := make(chan error)
 	r.server.steps <- done
-	clitest.Must(t, <-done)
+	errtest.Must(t, <-done)
 	r.await(t)
 	r.awaitSecond(t)
 	return r.server.last
@@ -89,7 +90,7 @@ func (r *resumption) clock(t *testing.T) uint32 {
 func clockOf(t *testing.T, admin adminv1.AdminClient) uint32 {
 	t.Helper()
 	s, err := admin.Status(clitest.Deadline(t, time.Minute), &adminv1.StatusRequest{})
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	return uint32(s.GetClockMs()/1000 - time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC).Unix())
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 	"github.com/leasehold/leasehold/protocol/requestor"
 	"github.com/leasehold/leasehold/protocol/starttls"
@@ -35,13 +36,13 @@ func newRevoking(t *testing.T) *revoking {
 	r.Cluster, err = localcluster.New(localcluster.Config{Binary: clitest.Binary(t), Dir: t.TempDir(), Nodes: 3, Set: []string{
 		fmt.Sprintf("tls={mode: required, certificate: %q, key: %q, requestor_ca: %q, max_strangers: 16, handshake_timeout: 1m}", r.path("server.pem"), r.path("server.key"), r.path("ca.pem")),
 	}})
-	clitest.Must(t, err)
-	t.Cleanup(func() { clitest.Must(t, r.Close()) })
+	errtest.Must(t, err)
+	t.Cleanup(func() { errtest.Must(t, r.Close()) })
 	for _, n := range r.Nodes {
-		clitest.Must(t, n.Configure(fmt.Sprintf("cluster.tls={mode: required, certificate: %q, key: %q, ca: %q}",
+		errtest.Must(t, n.Configure(fmt.Sprintf("cluster.tls={mode: required, certificate: %q, key: %q, ca: %q}",
 			r.path(n.Name+".pem"), r.path(n.Name+".key"), r.path("cluster-ca.pem"))))
 	}
-	clitest.Must(t, r.Start(clitest.Deadline(t, 2*time.Minute)))
+	errtest.Must(t, r.Start(clitest.Deadline(t, 2*time.Minute)))
 	return r
 }
 
@@ -81,7 +82,7 @@ func (d door) String() string { return d.as + " at " + d.port + " of " + d.node.
 func (r *revoking) doors(nodes []*localcluster.Node, holders ...string) (all []door) {
 	for _, n := range nodes {
 		cfg, _, err := config.Load(n.Config, nil)
-		clitest.Must(r.t, err)
+		errtest.Must(r.t, err)
 		for _, as := range holders {
 			if strings.HasPrefix(as, "relay") {
 				all = append(all, door{n, "leasequery", n.LeasequeryTCP, as})
@@ -106,11 +107,11 @@ func (r *revoking) open(d door) (net.Conn, error) {
 	ctx := clitest.Deadline(r.t, time.Minute)
 	if d.port == "leasequery" {
 		client, err := starttls.NewClient(starttls.ClientFiles{CA: r.path("ca.pem"), Certificate: r.path(d.as + ".pem"), Key: r.path(d.as + ".key")})
-		clitest.Must(r.t, err)
+		errtest.Must(r.t, err)
 		return requestor.StartTLS(ctx, socket, d.addr, client)
 	}
 	pair, err := tls.LoadX509KeyPair(r.path(d.as+".pem"), r.path(d.as+".key"))
-	clitest.Must(r.t, err)
+	errtest.Must(r.t, err)
 	conn := tls.Client(socket, &tls.Config{Certificates: []tls.Certificate{pair}, InsecureSkipVerify: true, NextProtos: []string{"h2"}})
 	if err := conn.HandshakeContext(ctx); err != nil {
 		return nil, err
@@ -160,7 +161,7 @@ func TestRevokedCertificatesAreRefused(t *testing.T) {
 		connect := func(doors []door) (conns []net.Conn) {
 			for _, d := range doors {
 				conn, err := r.open(d)
-				clitest.Must(t, err)
+				errtest.Must(t, err)
 				conns = append(conns, conn)
 			}
 			return conns
@@ -187,21 +188,21 @@ func TestRevokedCertificatesAreRefused(t *testing.T) {
 		revoked = append(revoked, as)
 	}
 	for _, n := range r.Nodes {
-		clitest.Must(t, n.Kill())
+		errtest.Must(t, n.Kill())
 	}
 	for _, n := range r.Nodes { // each alone
-		clitest.Must(t, n.Start())
+		errtest.Must(t, n.Start())
 		r.requireRefused(r.doors([]*localcluster.Node{n}, "node9", "feeder1", "operator1", "reader1")) // it admits no relay before it has been ready
 		r.run("alice", []string{n.GRPC}, "relay1", "tls", "revoked")
-		clitest.Must(t, n.Kill())
+		errtest.Must(t, n.Kill())
 	}
-	clitest.Must(t, r.Start(clitest.Deadline(t, 2*time.Minute)))
+	errtest.Must(t, r.Start(clitest.Deadline(t, 2*time.Minute)))
 	r.requireRefused(r.doors(r.Nodes, revoked...))
 	r.requireRenewalsWork()
 	var logs string
 	for _, n := range r.Nodes {
 		log, err := n.Log()
-		clitest.Must(t, err)
+		errtest.Must(t, err)
 		logs += log
 	}
 	if !slices.ContainsFunc(strings.Split(logs, "\n"), func(line string) bool {
@@ -252,22 +253,22 @@ func TestRevokedNode(t *testing.T) {
 	// With a new certificate node1 returns, so that the others have a quorum without node3.
 	install := func(from string) {
 		for _, ending := range []string{".pem", ".key"} {
-			clitest.Must(t, os.Rename(r.path(from+ending), r.path("node1"+ending)))
+			errtest.Must(t, os.Rename(r.path(from+ending), r.path("node1"+ending)))
 		}
-		clitest.Must(t, first.Kill())
-		clitest.Must(t, first.Start())
+		errtest.Must(t, first.Kill())
+		errtest.Must(t, first.Start())
 	}
 	r.copyFiles("node1", "old")
 	r.issue("node", "node1", "--out", "new")
 	install("new")
-	clitest.Must(t, r.AwaitReady(ctx))
-	clitest.Must(t, third.Kill())
+	errtest.Must(t, r.AwaitReady(ctx))
+	errtest.Must(t, third.Kill())
 	r.unrevoke(r.GRPC()[:2], r.path("old.pem"))
 	install("old")
-	clitest.Must(t, first.AwaitReady(ctx))
+	errtest.Must(t, first.AwaitReady(ctx))
 	r.run("alice", r.GRPC()[:2], "leader is node1", "transfer-leadership", "node1")
-	clitest.Must(t, third.Start())
-	clitest.Must(t, r.AwaitReady(ctx))
+	errtest.Must(t, third.Start())
+	errtest.Must(t, r.AwaitReady(ctx))
 	r.run("alice", []string{third.GRPC}, "no certificate is revoked", "tls", "revoked")
 }
 
@@ -275,6 +276,6 @@ func TestRevokedNode(t *testing.T) {
 func (r *revoking) copyFiles(from, to string) {
 	for _, ending := range []string{".pem", ".key"} {
 		b, err := os.ReadFile(r.path(from + ending))
-		clitest.Must(r.t, errors.Join(err, os.WriteFile(r.path(to+ending), b, 0o600)))
+		errtest.Must(r.t, errors.Join(err, os.WriteFile(r.path(to+ending), b, 0o600)))
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/keyfile"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
@@ -24,15 +25,15 @@ import (
 // crl returns, in DER, a revocation list of an authority with the certificates of the holders.
 func (r *revoking) crl(authority string, holders ...string) []byte {
 	ca, err := tls.LoadX509KeyPair(r.path(authority+".pem"), r.path(authority+".key"))
-	clitest.Must(r.t, err)
+	errtest.Must(r.t, err)
 	list := &x509.RevocationList{Number: big.NewInt(1), ThisUpdate: time.Now().Add(-2 * time.Hour), NextUpdate: time.Now().Add(-time.Hour)}
 	for _, h := range holders {
 		chain, err := keyfile.ReadCertificates(r.path(h + ".pem"))
-		clitest.Must(r.t, err)
+		errtest.Must(r.t, err)
 		list.RevokedCertificateEntries = append(list.RevokedCertificateEntries, x509.RevocationListEntry{SerialNumber: chain[0].SerialNumber, RevocationTime: time.Now()})
 	}
 	der, err := x509.CreateRevocationList(rand.Reader, list, ca.Leaf, ca.PrivateKey.(crypto.Signer))
-	clitest.Must(r.t, err)
+	errtest.Must(r.t, err)
 	return der
 }
 
@@ -47,7 +48,7 @@ func TestCRLFiles(t *testing.T) {
 	write := func(cluster, relays []byte) {
 		text := strings.ReplaceAll(string(pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: cluster})), "\n", "\r\n")
 		for name, b := range map[string][]byte{"cluster.crl": []byte("\ufeff" + text), "relays.crl": relays} {
-			clitest.Must(t, errors.Join(os.WriteFile(r.path("new"), b, 0o600), os.Rename(r.path("new"), r.path(name))))
+			errtest.Must(t, errors.Join(os.WriteFile(r.path("new"), b, 0o600), os.Rename(r.path("new"), r.path(name))))
 		}
 	}
 	write(r.crl("cluster-ca"), r.crl("ca"))
@@ -59,12 +60,12 @@ func TestCRLFiles(t *testing.T) {
 	var open []net.Conn
 	for _, d := range doors {
 		conn, err := r.open(d)
-		clitest.Must(t, err)
+		errtest.Must(t, err)
 		open = append(open, conn)
 	}
 
 	write(r.crl("cluster-ca", "bob"), r.crl("ca", "relay1"))
-	clitest.Must(t, node.Signal(syscall.SIGHUP))
+	errtest.Must(t, node.Signal(syscall.SIGHUP))
 	for i, conn := range open {
 		if err := readToEnd(conn, 30*time.Second); errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("the connection of %s is still open", doors[i])
@@ -77,10 +78,10 @@ func TestCRLFiles(t *testing.T) {
 	}
 
 	write(r.crl("ca"), r.crl("cluster-ca")) // mixed up
-	clitest.Must(t, node.Signal(syscall.SIGHUP))
+	errtest.Must(t, node.Signal(syscall.SIGHUP))
 	clitest.Until(t, clitest.Deadline(t, time.Minute), "the log names both files", func() bool {
 		log, err := node.Log()
-		clitest.Must(t, err)
+		errtest.Must(t, err)
 		return strings.Contains(log, "cluster.crl: the CRL of") && strings.Contains(log, "relays.crl: the CRL of")
 	})
 	r.requireRefused(doors)

@@ -20,6 +20,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
@@ -250,9 +251,7 @@ func (l *load) feed(ctx context.Context, s *stream, y *toll) *feed.Agent {
 	}})
 	config := agent.FeedConfig(s.name(), l.cluster.GRPC(), 0, log, nil)
 	fed, err := feed.New(config, s)
-	if err != nil {
-		l.t.Fatal(err)
-	}
+	errtest.Must(l.t, err)
 	l.feeding.Go(func() {
 		if err := fed.Run(ctx); err != nil {
 			l.t.Errorf("feeder %s: %v", s.name(), err)

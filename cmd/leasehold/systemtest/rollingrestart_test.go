@@ -6,6 +6,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
+	"github.com/leasehold/leasehold/internal/errtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -16,16 +17,10 @@ const stopTime = 30 * time.Second
 func restart(t *testing.T, n *localcluster.Node, leads bool) {
 	t.Helper()
 	began := time.Now()
-	if err := n.Stop(stopTime); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, n.Stop(stopTime))
 	stopped := time.Now()
-	if err := n.Start(); err != nil {
-		t.Fatal(err)
-	}
-	if err := n.AwaitReady(clitest.Deadline(t, time.Minute)); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, n.Start())
+	errtest.Must(t, n.AwaitReady(clitest.Deadline(t, time.Minute)))
 	t.Logf("%s restarted (leader: %v): stopped in %v, ready %v later", n.Name, leads, stopped.Sub(began).Round(time.Millisecond), time.Since(stopped).Round(time.Millisecond))
 }
 

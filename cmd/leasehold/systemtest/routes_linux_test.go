@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -161,7 +162,7 @@ func (f queryTap) Write(b []byte) (int, error) {
 // proxy listens on the router's loopback and passes connections on to the node. It ends each after limit octets of answers, and counts it.
 func (r *routesRig) proxy(tap io.Writer, limit, cuts *atomic.Int64) (address string) {
 	ln, err := r.router.Listen("tcp", "[::1]:0")
-	clitest.Must(r.t, err)
+	errtest.Must(r.t, err)
 	var all sync.WaitGroup
 	r.t.Cleanup(func() {
 		ln.Close()

@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -190,7 +191,7 @@ func (p *routesPage) restartWithStateFile() {
 // killLeader it starts when the network is there, just after the leader has died: else it could have its answer before.
 func (p *routesPage) restartWithoutStateFile(killLeader bool) {
 	p.boot()
-	clitest.Must(p.t, os.RemoveAll(p.stateFile()))
+	errtest.Must(p.t, os.RemoveAll(p.stateFile()))
 	p.router.Sysctl("net/ipv6/conf/eth0/accept_dad", "1")
 	if !killLeader {
 		p.startRoutes()

@@ -17,6 +17,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // routesRig is a node, and a router with these interfaces. The server does not know the link of cust0; cust3 and cust4 share an address.
@@ -41,7 +42,7 @@ func newRoutesRig(t *testing.T, config string) *routesRig {
 	r := &routesRig{nsCluster: startNSCluster(t, 1, "cluster.join=[]"), t: t}
 	r.node, r.router, r.ports = r.Nodes[0], r.Lab.Host("router"), r.Lab.Host("ports")
 	file := filepath.Join(r.Lab.Dir(), "routes.yaml")
-	clitest.Must(t, os.WriteFile(file, fmt.Appendf(nil, "servers: [%q]\ninterfaces: [\"cust*\"]\n%s", r.node.Leasequery, config), 0o644))
+	errtest.Must(t, os.WriteFile(file, fmt.Appendf(nil, "servers: [%q]\ninterfaces: [\"cust*\"]\n%s", r.node.Leasequery, config), 0o644))
 	r.flags = []string{"routes", "--config", file, "--state-file", filepath.Join(r.Lab.Dir(), "routes.json")}
 	for name := range routesGateways {
 		r.plug(name)
@@ -148,7 +149,7 @@ func (r *routesRig) wanted() routeTable {
 func (r *routesRig) table() routeTable {
 	r.t.Helper()
 	var routes []struct{ Type, Dst, Gateway, Dev string }
-	clitest.Must(r.t, json.Unmarshal([]byte(r.router.Run("ip", "-6", "-json", "route", "show", "proto", "139")), &routes))
+	errtest.Must(r.t, json.Unmarshal([]byte(r.router.Run("ip", "-6", "-json", "route", "show", "proto", "139")), &routes))
 	got := routeTable{}
 	for _, route := range routes {
 		if route.Type == "" {

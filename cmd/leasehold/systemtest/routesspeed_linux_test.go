@@ -18,6 +18,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // BenchmarkRoutes measures `leasehold routes` with 100,000 prefixes from a node on the same machine: its memory as a service, and the time
@@ -78,7 +79,7 @@ func newRoutesBench(b *testing.B) *routesBench {
 }
 
 func (r *routesBench) write(name, text string) string {
-	clitest.Must(r, os.WriteFile(filepath.Join(r.dir, name), []byte(text), 0o600))
+	errtest.Must(r, os.WriteFile(filepath.Join(r.dir, name), []byte(text), 0o600))
 	return filepath.Join(r.dir, name)
 }
 
@@ -106,13 +107,13 @@ func (r *routesBench) flush() {
 func (r *routesBench) memory() float64 {
 	dir := r.TempDir()
 	systemd, err := net.ListenPacket("unixgram", filepath.Join(dir, "notify"))
-	clitest.Must(r, err)
+	errtest.Must(r, err)
 	defer systemd.Close()
 	state := filepath.Join(dir, "routes.json")
 	cmd := exec.Command(r.binary, "routes", "--server", "::1", "--set", "interfaces=[cust1]", "--state-file", state)
 	cmd.Env = append(os.Environ(), "NOTIFY_SOCKET="+systemd.LocalAddr().String())
 	service := r.host.StartCmd(cmd)
-	clitest.Must(r, systemd.SetReadDeadline(time.Now().Add(time.Minute)))
+	errtest.Must(r, systemd.SetReadDeadline(time.Now().Add(time.Minute)))
 	for message := make([]byte, 4096); !bytes.Contains(message, []byte("READY=1")); {
 		if _, _, err := systemd.ReadFrom(message); err != nil {
 			r.Fatalf("the service is not ready: %v\n%s", err, service.Output())
@@ -123,9 +124,9 @@ func (r *routesBench) memory() float64 {
 		return r.leases == 0 || err == nil && info.Size() > int64(10*r.leases)
 	})
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", service.PID()))
-	clitest.Must(r, err)
+	errtest.Must(r, err)
 	kB, err := strconv.ParseFloat(string(regexp.MustCompile(`VmHWM:\s*(\d+)`).FindSubmatch(status)[1]), 64)
-	clitest.Must(r, err)
+	errtest.Must(r, err)
 	service.Stop(time.Minute)
 	r.flush()
 	return kB * 1024 / 1e6
@@ -134,9 +135,9 @@ func (r *routesBench) memory() float64 {
 // once returns the time from the answer's first octet, which a proxy sees, to the end of the command.
 func (r *routesBench) once() time.Duration {
 	listener, err := r.host.Listen("tcp", "[::1]:0")
-	clitest.Must(r, err)
+	errtest.Must(r, err)
 	node, err := r.host.Dial(r.Context(), net.Dialer{}, "tcp", "[::1]:547")
-	clitest.Must(r, err)
+	errtest.Must(r, err)
 	var proxy sync.WaitGroup
 	var first time.Time
 	proxy.Go(func() { // if it fails, so does the command

@@ -16,6 +16,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/monitor"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -28,17 +29,17 @@ func TestSampleLives(t *testing.T) {
 	address := strings.TrimSpace(dev.await("  http://"))
 	var cluster localcluster.Cluster
 	file, err := os.ReadFile(m.path("sample/cluster.json"))
-	clitest.Must(t, err)
-	clitest.Must(t, json.Unmarshal(file, &cluster))
+	errtest.Must(t, err)
+	errtest.Must(t, json.Unmarshal(file, &cluster))
 	jar, err := cookiejar.New(nil)
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	browser := &http.Client{Jar: jar, Transport: &http.Transport{DisableKeepAlives: true}}
 	shows := func(text string) {
 		t.Helper()
 		clitest.Until(t, clitest.Deadline(t, time.Minute), "all relays are subscribed, and the overview has "+text, func() bool {
 			o, _ := monitor.Ask(t.Context(), &cli.AdminCall{Cluster: cluster.GRPC(), Timeout: 10 * time.Second}, 0)
 			response, err := browser.Get(address + "?format=json")
-			clitest.Must(t, err)
+			errtest.Must(t, err)
 			defer response.Body.Close()
 			page, err := io.ReadAll(response.Body)
 			return err == nil && strings.Contains(string(page), text) && o.GetRelays().GetSubscriptions() == 5
@@ -57,7 +58,7 @@ func TestSampleLives(t *testing.T) {
 		}
 		return len(seen) > 1
 	})
-	clitest.Must(t, syscall.Kill(cluster.Nodes[0].PID, syscall.SIGKILL)) // a process of dev's, which this test began
+	errtest.Must(t, syscall.Kill(cluster.Nodes[0].PID, syscall.SIGKILL)) // a process of dev's, which this test began
 	shows(`"node-down"`)
 	if status := dev.interrupt(); status != 0 {
 		t.Errorf("status %d\n%s", status, dev.said.String())

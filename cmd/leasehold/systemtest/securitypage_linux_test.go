@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // securityPage is docs/security.md, three machines with the shipped unit, and a desk where certificates are made.
@@ -78,10 +79,10 @@ func TestSecurityPage(t *testing.T) {
 func TestSecurityPageFromNothing(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("../../../docs/security.md")
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	files := t.TempDir()
-	clitest.Must(t, os.CopyFS(filepath.Join(files, "etc/systemd/system"), os.DirFS("../../../deploy/systemd")))
-	clitest.Must(t, os.MkdirAll(filepath.Join(files, "usr/bin"), 0o755))
+	errtest.Must(t, os.CopyFS(filepath.Join(files, "etc/systemd/system"), os.DirFS("../../../deploy/systemd")))
+	errtest.Must(t, os.MkdirAll(filepath.Join(files, "usr/bin"), 0o755))
 	copyProgram(t, clitest.Binary(t), filepath.Join(files, "usr/bin/leasehold-new"))
 	p := &securityPage{t: t, text: string(text), desk: t.TempDir(), nodes: netlab.New(t).Machines(files, "node1", "node2", "node3")}
 	p.onDesk(p.block("A new cluster", "sh", 0))
@@ -98,10 +99,10 @@ func TestSecurityPageFromNothing(t *testing.T) {
 
 func newSecurityPage(t *testing.T) *securityPage {
 	text, err := os.ReadFile("../../../docs/security.md")
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	files := t.TempDir()
-	clitest.Must(t, os.CopyFS(filepath.Join(files, "etc/systemd/system"), os.DirFS("../../../deploy/systemd")))
-	clitest.Must(t, os.MkdirAll(filepath.Join(files, "usr/bin"), 0o755))
+	errtest.Must(t, os.CopyFS(filepath.Join(files, "etc/systemd/system"), os.DirFS("../../../deploy/systemd")))
+	errtest.Must(t, os.MkdirAll(filepath.Join(files, "usr/bin"), 0o755))
 	copyProgram(t, clitest.Binary(t), filepath.Join(files, "usr/bin/leasehold-new"))
 	copyProgram(t, formerBinary(t, firstRelease), filepath.Join(files, "usr/bin/leasehold"))
 	lab := netlab.New(t)
@@ -126,8 +127,8 @@ func newSecurityPage(t *testing.T) *securityPage {
 func copyProgram(t *testing.T, from, to string) {
 	t.Helper()
 	b, err := os.ReadFile(from)
-	clitest.Must(t, err)
-	clitest.Must(t, os.WriteFile(to, b, 0o755))
+	errtest.Must(t, err)
+	errtest.Must(t, os.WriteFile(to, b, 0o755))
 }
 
 // block is a fenced block of the page in a section.
@@ -155,7 +156,7 @@ func (p *securityPage) onDesk(commands string) {
 func (p *securityPage) read(name string) string {
 	p.t.Helper()
 	b, err := os.ReadFile(filepath.Join(p.desk, name))
-	clitest.Must(p.t, err)
+	errtest.Must(p.t, err)
 	return string(b)
 }
 
@@ -214,7 +215,7 @@ func (p *securityPage) configure(m *netlab.Machine, section string, more ...stri
 	}
 	was := p.run(m, "cat /etc/leasehold/leasehold.yaml")
 	now, err := config.Overlay([]byte(was), append(more, "cluster.tls="+tls[1], "gossip.keys="+keys[1]))
-	clitest.Must(p.t, err)
+	errtest.Must(p.t, err)
 	p.run(m, "cat >/etc/leasehold/leasehold.yaml <<'END'\n"+string(now)+"END")
 }
 
@@ -238,7 +239,7 @@ func (p *securityPage) feedWith(name string) {
 	p.t.Helper()
 	base := filepath.Join(p.desk, "cluster-tls", name)
 	c, err := mtls.Load(mtls.Config{Certificate: base + ".pem", Key: base + ".key", CA: filepath.Join(p.desk, "cluster-tls/cluster-ca.pem"), Mode: mtls.Required})
-	clitest.Must(p.t, err)
+	errtest.Must(p.t, err)
 	p.stopWrite()
 	p.writer.dial = append(p.writer.dial, grpc.WithTransportCredentials(c.Transport()))
 	p.stopWrite = startAll(p.t, p.t.Context(), p.writer.run)

@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/feed/synthetic"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
@@ -38,12 +39,8 @@ func TestSilentDeaths(t *testing.T) {
 	c := startNSCluster(t, 3)
 	relay := c.Lab.Host("relay")
 	source, err := synthetic.New(synthetic.Config{Leases: 60_000, Relays: 1, Seed: 1, Valid: 86400})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := c.newAgent(t, relay, "kea", source).Run(clitest.Deadline(t, time.Minute)); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
+	errtest.Must(t, c.newAgent(t, relay, "kea", source).Run(clitest.Deadline(t, time.Minute)))
 	for _, death := range silentDeaths {
 		for _, octets := range []int{0, 200_000} { // read before it dies
 			leader := c.Leader(t)
@@ -101,9 +98,7 @@ func (a *ailing) query(t *testing.T, relayID []byte, servers ...string) (took ti
 	err := requestor.QueryAny(clitest.Deadline(t, 10*time.Minute), servers, config, requestor.Query{
 		Type: dhcpv6.QueryByRelayID, RelayID: relayID, RelayData: true,
 	}, func(c *requestor.Client) error { clients[string(c.DUID)]++; return nil })
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return time.Since(a.died), clients
 }
 

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestTimerSlack starts a node with Linux's default, and with a timer slack that an operator has chosen, and looks at each of its threads.
@@ -16,9 +18,7 @@ func TestTimerSlack(t *testing.T) {
 	for inherited, want := range map[uintptr]string{50_000: "1000000\n", 70_000: "70000\n"} {
 		t.Run(fmt.Sprint(inherited), func(t *testing.T) {
 			runtime.LockOSThread() // for good: the thread ends with this test, and its slack too
-			if err := unix.Prctl(unix.PR_SET_TIMERSLACK, inherited, 0, 0, 0); err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, unix.Prctl(unix.PR_SET_TIMERSLACK, inherited, 0, 0, 0))
 			dev, _ := startDev(t, "--nodes", "1")
 			threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", dev.Nodes[0].PID))
 			if err != nil || len(threads) < 2 {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestClusterIsRestoredFromASnapshot: a cluster is saved, goes on, and is lost as a whole. One node is restored from the file, the others
@@ -33,12 +34,12 @@ func TestClusterIsRestoredFromASnapshot(t *testing.T) {
 	before := clusterStatus(t, c.Nodes[0])
 	epoch := epochOf(t, c.Nodes[0], feeder.name())
 	for _, n := range c.Nodes {
-		clitest.Must(t, n.Kill())
-		clitest.Must(t, n.Wipe())
+		errtest.Must(t, n.Kill())
+		errtest.Must(t, n.Wipe())
 	}
 	first := c.Nodes[1]
 	requireDamagedAreRefused(t, first, file)
-	clitest.Must(t, os.MkdirAll(first.DataDir(), 0o750))
+	errtest.Must(t, os.MkdirAll(first.DataDir(), 0o750))
 	requireOwner := asSystemd(t, first.DataDir())
 	var r restoredReport
 	requireJSON(t, &r, "snapshot", "restore", file, "--config", first.Config, "--json")
@@ -46,16 +47,16 @@ func TestClusterIsRestoredFromASnapshot(t *testing.T) {
 	if r.Bindings != 2000 || r.SavedCluster != before.ClusterID || r.ClusterID == before.ClusterID || r.Index != s.Index || r.SavedMS != s.ClockMS || len(r.Members) != 1 {
 		t.Errorf("saved %+v of cluster %s, restored %+v", s, before.ClusterID, r)
 	}
-	clitest.Must(t, first.Start())
-	clitest.Must(t, first.AwaitReady(clitest.Deadline(t, time.Minute)))
+	errtest.Must(t, first.Start())
+	errtest.Must(t, first.AwaitReady(clitest.Deadline(t, time.Minute)))
 	now := clusterStatus(t, first)
 	if now.SinceMS != r.HistorySinceMS || now.SinceMS <= before.ClockMS || now.ClockMS < now.SinceMS || now.ServerDUID != before.ServerDUID || now.ClusterID != r.ClusterID {
 		t.Errorf("status %+v after the restoration, %+v before", now, before)
 	}
 	for _, n := range []*localcluster.Node{c.Nodes[0], c.Nodes[2]} {
-		clitest.Must(t, n.Start())
+		errtest.Must(t, n.Start())
 	}
-	clitest.Must(t, c.AwaitReady(clitest.Deadline(t, time.Minute)))
+	errtest.Must(t, c.AwaitReady(clitest.Deadline(t, time.Minute)))
 	want := feeder.end(t)
 	maps.Copy(want, saved)
 	if diff := cmp.Diff(want, listed(t, c.Nodes[2])); diff != "" {
@@ -134,7 +135,7 @@ func epochOf(t *testing.T, n *localcluster.Node, source string) (epoch string) {
 func requireDamagedAreRefused(t *testing.T, n *localcluster.Node, file string) {
 	t.Helper()
 	whole, err := os.ReadFile(file)
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	flipped := append([]byte(nil), whole...)
 	flipped[len(flipped)/2] ^= 1
 	dir := t.TempDir()
@@ -147,7 +148,7 @@ func requireDamagedAreRefused(t *testing.T, n *localcluster.Node, file string) {
 		"other":   {[]byte(strings.Repeat("address,duid\n", 50)), "magic"},
 	} {
 		bad := filepath.Join(dir, name)
-		clitest.Must(t, os.WriteFile(bad, tc.content, 0o600))
+		errtest.Must(t, os.WriteFile(bad, tc.content, 0o600))
 		for _, args := range [][]string{{"snapshot", "restore", bad, "--config", n.Config}, {"snapshot", "inspect", bad}} {
 			if status, _, stderr := clitest.Run(t, args...); status != 1 || !strings.Contains(stderr, bad) || !strings.Contains(stderr, tc.says) {
 				t.Errorf("leasehold %v: status %d, %s; want %q", args, status, stderr, tc.says)
@@ -174,7 +175,7 @@ func TestSnapshotFile(t *testing.T) {
 	var i snapshotReport
 	requireJSON(t, &i, "snapshot", "inspect", file, "--json")
 	info, err := os.Stat(file)
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	if i.ClusterID != clusterStatus(t, n).ClusterID || int64(i.Size) != info.Size() || info.Mode().Perm() != 0o600 {
 		t.Errorf("inspected %+v, %v", i, info.Mode())
 	}
@@ -186,17 +187,17 @@ func TestSnapshotFile(t *testing.T) {
 	if status != 0 || !strings.Contains(stderr, "saved: ") {
 		t.Errorf("saved to standard output: %d, %s", status, stderr)
 	}
-	clitest.Must(t, os.WriteFile(filepath.Join(dir, "piped"), []byte(out), 0o600))
+	errtest.Must(t, os.WriteFile(filepath.Join(dir, "piped"), []byte(out), 0o600))
 	requireRun(t, "snapshot", "inspect", filepath.Join(dir, "piped"))
 	if status, _, stderr := clitest.Run(t, "snapshot", "restore", file, "--config", n.Config); status == 0 || !strings.Contains(stderr, "not empty") {
 		t.Errorf("restored over a node: %d, %s", status, stderr)
 	}
-	clitest.Must(t, n.Kill())
+	errtest.Must(t, n.Kill())
 	if status, _, _ := clitest.Run(t, "snapshot", "save", filepath.Join(dir, "none"), "--cluster", n.GRPC); status == 0 {
 		t.Error("saved without a node")
 	}
 	entries, err := os.ReadDir(dir)
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	if len(entries) != 2 {
 		t.Errorf("beside the files that were saved there are others: %v", entries)
 	}
@@ -213,10 +214,10 @@ func asSystemd(t *testing.T, dir string) (requireOwner func()) {
 	}
 	private := filepath.Join(filepath.Dir(dir), "private")
 	folder := filepath.Join(private, filepath.Base(dir))
-	clitest.Must(t, os.Mkdir(private, 0o700))
-	clitest.Must(t, os.Rename(dir, folder))
-	clitest.Must(t, os.Symlink(folder, dir))
-	clitest.Must(t, filepath.WalkDir(folder, func(path string, _ fs.DirEntry, err error) error {
+	errtest.Must(t, os.Mkdir(private, 0o700))
+	errtest.Must(t, os.Rename(dir, folder))
+	errtest.Must(t, os.Symlink(folder, dir))
+	errtest.Must(t, filepath.WalkDir(folder, func(path string, _ fs.DirEntry, err error) error {
 		return errors.Join(err, os.Lchown(path, serviceUser, serviceUser))
 	}))
 	return func() {

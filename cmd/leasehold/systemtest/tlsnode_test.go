@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
 	"github.com/leasehold/leasehold/protocol/starttls"
@@ -58,17 +59,11 @@ func (n *tlsNode) flags(as string) []string {
 func (n *tlsNode) dial() *tls.Conn {
 	n.t.Helper()
 	client, err := starttls.NewClient(starttls.ClientFiles{CA: n.path("ca.pem"), Certificate: n.path("bng-1.pem"), Key: n.path("bng-1.key")})
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	errtest.Must(n.t, err)
 	socket, err := net.Dial("tcp", n.node.LeasequeryTCP)
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	errtest.Must(n.t, err)
 	conn, err := requestor.StartTLS(clitest.Deadline(n.t, time.Minute), socket, n.node.LeasequeryTCP, client)
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	errtest.Must(n.t, err)
 	n.t.Cleanup(func() { conn.Close() })
 	return conn.(*tls.Conn)
 }
@@ -107,9 +102,7 @@ func requireAnswers(t *testing.T, open net.Conn) {
 	t.Helper()
 	ctx := clitest.Deadline(t, time.Minute)
 	c, err := requestor.Dial(ctx, "", requestor.Config{ClientID: cli.NewDUID(), Dial: func(context.Context, string) (net.Conn, error) { return open, nil }})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	found := 0
 	q := requestor.Query{Type: dhcpv6.QueryByAddress, Address: netip.MustParseAddr("2001:db8:1000::1001")}
 	if err := c.Query(ctx, q, func(*requestor.Client) error { found++; return nil }); err != nil || found != 1 {
@@ -147,9 +140,7 @@ func TestTLSRequiredNode(t *testing.T) {
 	}
 	n.issue("server", "::1", "node1.example", "--out", "next")
 	n.replaceOneFile()
-	if err := os.Rename(n.path("next.key"), n.path("node1.key")); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.Rename(n.path("next.key"), n.path("node1.key")))
 	after := certificateSerial(t, n.path("node1.pem"))
 	clitest.Until(t, clitest.Deadline(t, time.Minute), "the node has looked at its files", func() bool { return metricOf(t, n.node, `leasehold_tls_reloads_total{result="ok"}`) == "1" })
 	if got := n.shows(); got != after || after == before {
@@ -167,13 +158,9 @@ func (n *tlsNode) replaceOneFile() {
 	t := n.t
 	t.Helper()
 	before := n.shows()
-	if err := os.Rename(n.path("next.pem"), n.path("node1.pem")); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.Rename(n.path("next.pem"), n.path("node1.pem")))
 	const failed = `leasehold_tls_reloads_total{result="failed"}`
-	if err := n.node.Signal(syscall.SIGHUP); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, n.node.Signal(syscall.SIGHUP))
 	clitest.Until(t, clitest.Deadline(t, time.Minute), "the failure is counted", func() bool { return metricOf(n.t, n.node, failed) == "1" })
 	if got := n.shows(); got != before {
 		t.Errorf("with a key that is another's the node shows %s, want %s as before", got, before)

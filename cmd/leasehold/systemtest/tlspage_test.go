@@ -16,21 +16,18 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // settings are the keys of a piece of configuration, each as --set takes it.
 func settings(t *testing.T, text string) []string {
 	t.Helper()
 	var keys map[string]any
-	if err := yaml.Load([]byte(text), &keys); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, yaml.Load([]byte(text), &keys))
 	var out []string
 	for key, value := range keys {
 		b, err := json.Marshal(value) // JSON is YAML
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		out = append(out, key+"="+string(b))
 	}
 	return out
@@ -66,9 +63,7 @@ func TestTLSPageWorks(t *testing.T) {
 	run(scripts[2])
 	clitest.Until(t, clitest.Deadline(t, time.Minute), "the node says that it read its files again", func() bool {
 		log, err := node.Log()
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		return strings.Contains(log, "SIGHUP: reloaded TLS files")
 	})
 	run(scripts[1])
@@ -81,16 +76,12 @@ func TestTLSPageWorks(t *testing.T) {
 func certificateSerial(t *testing.T, file string) string {
 	t.Helper()
 	b, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	block, _ := pem.Decode(b)
 	if block == nil {
 		t.Fatalf("%s: no PEM", file)
 	}
 	c, err := x509.ParseCertificate(block.Bytes)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return c.SerialNumber.String()
 }

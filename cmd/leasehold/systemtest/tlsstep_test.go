@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
 
@@ -21,12 +22,12 @@ import (
 func clusterTLS(t *testing.T, mode mtls.Mode) string {
 	t.Helper()
 	ca, own, err := authority.New("cluster", time.Hour)
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	node, err := ca.Issue(authority.Order{Usage: authority.Member, Valid: time.Hour, Names: []string{mtls.Identity{Cluster: "laptop", Role: mtls.Node, Name: "node"}.URI()}})
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	dir := t.TempDir()
 	for name, b := range map[string][]byte{"ca.pem": own.Certificate, "node.pem": node.Certificate, "node.key": node.Key} {
-		clitest.Must(t, os.WriteFile(filepath.Join(dir, name), b, 0o600))
+		errtest.Must(t, os.WriteFile(filepath.Join(dir, name), b, 0o600))
 	}
 	return fmt.Sprintf("cluster.tls={mode: %s, certificate: %q, key: %q, ca: %q}", mode, filepath.Join(dir, "node.pem"), filepath.Join(dir, "node.key"), filepath.Join(dir, "ca.pem"))
 }
@@ -61,22 +62,22 @@ func TestStepForWhichANodeIsNotReady(t *testing.T) {
 	change := func(n *localcluster.Node, mode mtls.Mode, want ...string) {
 		t.Helper()
 		before, err := n.Log()
-		clitest.Must(t, err)
-		clitest.Must(t, n.Configure("cluster.tls.mode="+string(mode)))
-		reload := func() { clitest.Must(t, n.Signal(syscall.SIGHUP)) }
+		errtest.Must(t, err)
+		errtest.Must(t, n.Configure("cluster.tls.mode="+string(mode)))
+		reload := func() { errtest.Must(t, n.Signal(syscall.SIGHUP)) }
 		reload()
 		awaitStep(t, ctx, n.Name, len(before), func() string {
 			log, err := n.Log()
-			clitest.Must(t, err)
+			errtest.Must(t, err)
 			return log
 		}, reload, want...)
 	}
 	change(c.Nodes[0], mtls.Required, "the configuration has an error; using the previous one", "node2: it still connects in clear text", "node3: it still connects in clear text")
-	clitest.Must(t, c.AwaitReady(ctx))
+	errtest.Must(t, c.AwaitReady(ctx))
 	for _, mode := range []mtls.Mode{mtls.Prefer, mtls.Required} {
 		for _, n := range c.Nodes {
 			change(n, mode, "reloaded the configuration", "cluster.tls.mode")
 		}
-		clitest.Must(t, c.AwaitReady(ctx))
+		errtest.Must(t, c.AwaitReady(ctx))
 	}
 }

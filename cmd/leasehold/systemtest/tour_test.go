@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // tourHead is what stands before the tour: nothing is left running, whatever happens.
@@ -33,9 +34,7 @@ later() { [ "$(date +%s)" -gt "$1" ]; }
 func tourScript(t *testing.T, dir string) string {
 	t.Helper()
 	text, err := os.ReadFile("../../../docs/tour.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	parts := strings.Split(string(text), "```\n")
 	if len(parts) != 11 {
 		t.Fatalf("docs/tour.md has %d pieces of text and commands, want 11", len(parts))

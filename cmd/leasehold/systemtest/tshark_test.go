@@ -19,6 +19,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
@@ -104,16 +105,10 @@ func capture(t *testing.T, server string, f func()) (file string) {
 	// It prints the source port of each segment that it has written.
 	cmd := exec.Command("tshark", "-i", "lo", "-B", "64", "-l", "-P", "-T", "fields", "-e", "tcp.srcport", "-f", fmt.Sprintf("port %d", port), "-w", file)
 	says, err := cmd.StderrPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	segments, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
+	errtest.Must(t, cmd.Start())
 	t.Cleanup(func() { cmd.Process.Kill() }) // if it still runs
 	await := func(lines io.Reader, what string) <-chan string {
 		found := make(chan string, 1)
@@ -145,15 +140,11 @@ func capture(t *testing.T, server string, f func()) (file string) {
 	f()
 	// Segments come in order: when a connection made now is in the file, so is everything before it.
 	last, err := net.Dial("tcp", server)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	_, mark, _ := net.SplitHostPort(last.LocalAddr().String())
 	last.Close()
 	requireSeen(await(segments, mark), "the last connection")
-	if err := cmd.Process.Signal(syscall.SIGINT); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, cmd.Process.Signal(syscall.SIGINT))
 	if err := cmd.Wait(); err != nil {
 		t.Fatalf("tshark: %v", err)
 	}

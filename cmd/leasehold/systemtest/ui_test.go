@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // visitor fetches the pages of one `leasehold ui`.
@@ -35,9 +36,9 @@ func startUI(t *testing.T, args ...string) *visitor {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), clitest.Binary(t), append([]string{"ui", "--no-open"}, args...)...)
 	out, err := cmd.StdoutPipe()
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	cmd.Stderr = t.Output()
-	clitest.Must(t, cmd.Start())
+	errtest.Must(t, cmd.Start())
 	t.Cleanup(func() { _ = cmd.Wait() }) // it is killed
 	printed := bufio.NewScanner(out)
 	if !printed.Scan() {
@@ -50,13 +51,13 @@ func startUI(t *testing.T, args ...string) *visitor {
 func (v *visitor) do(method, address string) (int, string) {
 	v.t.Helper()
 	r, err := http.NewRequestWithContext(clitest.Deadline(v.t, 2*time.Minute), method, address, nil)
-	clitest.Must(v.t, err)
+	errtest.Must(v.t, err)
 	r.Header, r.Host = v.header.Clone(), v.header.Get("Host")
 	answer, err := v.client.Do(r)
-	clitest.Must(v.t, err)
+	errtest.Must(v.t, err)
 	defer answer.Body.Close()
 	body, err := io.ReadAll(answer.Body)
-	clitest.Must(v.t, err)
+	errtest.Must(v.t, err)
 	return answer.StatusCode, string(body)
 }
 
@@ -123,7 +124,7 @@ func TestWhoSeesThePage(t *testing.T) {
 	})
 	t.Run("behind a proxy", func(t *testing.T) {
 		dir, err := os.MkdirTemp("", "ui") // the path of a socket must be short
-		clitest.Must(t, err)
+		errtest.Must(t, err)
 		defer os.RemoveAll(dir)
 		if status, _, said := clitest.Run(t, append([]string{"ui", "--socket", dir + "/s"}, as("alice")...)...); status != 1 || !strings.Contains(said, "must not hold") {
 			t.Errorf("with an operator's key: status %d, %s", status, said)
@@ -144,10 +145,10 @@ func TestWhoSeesThePage(t *testing.T) {
 			t.Errorf("beyond loopback in clear text: status %d, %s", status, said)
 		}
 		const token = "0123456789abcdef0123456789abcdef"
-		clitest.Must(t, os.WriteFile(r.path("token"), []byte(token+"\r\n"), 0o600))
+		errtest.Must(t, os.WriteFile(r.path("token"), []byte(token+"\r\n"), 0o600))
 		v := startUI(t, append(as("desk"), "--tls-cert", r.path("page.pem"), "--tls-key", r.path("page.key"), "--token-file", r.path("token"))...)
 		ca, err := os.ReadFile(r.path("ca.pem"))
-		clitest.Must(t, err)
+		errtest.Must(t, err)
 		roots := x509.NewCertPool()
 		roots.AppendCertsFromPEM(ca)
 		v.client.Transport = &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: roots}}
@@ -160,7 +161,7 @@ func TestWhoSeesThePage(t *testing.T) {
 
 func atADesk(t *testing.T, r *revoking, v *visitor) {
 	address, err := url.Parse(v.base)
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	v.refused("without the token", http.MethodGet, "http://"+address.Host+"/", http.StatusForbidden)
 	page := v.get("search?q=evil", http.StatusOK, uiLease)
 	if strings.Contains(page, "<img src=x") || !strings.Contains(page, "evil&lt;img") || strings.Contains(page, "\u202e") {
@@ -179,7 +180,7 @@ func atADesk(t *testing.T, r *revoking, v *visitor) {
 		var shown struct {
 			Verdict struct{ State, Headline string }
 		}
-		clitest.Must(t, json.Unmarshal([]byte(v.get(path+"format=json", http.StatusOK, "verdict")), &shown))
+		errtest.Must(t, json.Unmarshal([]byte(v.get(path+"format=json", http.StatusOK, "verdict")), &shown))
 		if shown.Verdict.Headline == "" || slices.Contains([]string{"?", "relays?", "sources?"}, path) && shown.Verdict.State == "ok" { // no relay has asked, and no agent runs
 			t.Errorf("%s: %+v", path, shown)
 		}

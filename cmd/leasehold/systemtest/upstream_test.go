@@ -22,6 +22,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/upstream"
+	"github.com/leasehold/leasehold/internal/errtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
@@ -43,7 +44,7 @@ func TestClusterIsNotFedFromItself(t *testing.T) {
 		config := campusUpstream(c.Leasequery())
 		config.Active, config.Own = active, ownDUID(t, c)
 		s, err := upstream.New(config)
-		clitest.Must(t, err)
+		errtest.Must(t, err)
 		agent := newAgent(t, c, "itself", s)
 		running.Go(func() { _ = agent.Run(ctx) })
 		clitest.Until(t, clitest.Deadline(t, time.Minute), "it is noticed", func() bool { return strings.Contains(s.Condition().Trouble, "this is the cluster that is fed") })
@@ -107,10 +108,10 @@ func TestClusterFedFromAnother(t *testing.T) {
 	}
 	for range roundsOf(t, 1) {
 		for _, n := range original.Nodes {
-			clitest.Must(t, n.Kill())
+			errtest.Must(t, n.Kill())
 			awaitChanges(t, server, "without "+n.Name)
-			clitest.Must(t, n.Start())
-			clitest.Must(t, n.AwaitReady(clitest.Deadline(t, time.Minute)))
+			errtest.Must(t, n.Start())
+			errtest.Must(t, n.AwaitReady(clitest.Deadline(t, time.Minute)))
 		}
 		awaitChanges(t, server, "with all nodes")
 	}
@@ -139,7 +140,7 @@ func startCopy(t *testing.T, original *localcluster.Cluster, name string, change
 	config.Own = ownDUID(t, c)
 	change(&config)
 	s, err := upstream.New(config)
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	u := &upstreamCopy{name: name, node: c.Nodes[0], source: s, agent: newAgent(t, c, "upstream", s)}
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
@@ -152,7 +153,7 @@ func startCopy(t *testing.T, original *localcluster.Cluster, name string, change
 	})
 	clitest.Until(t, clitest.Deadline(t, time.Minute), "copy "+name+" is whole", func() bool {
 		r, err := adminOf(t, u.node).Sources(clitest.Deadline(t, time.Minute), &adminv1.SourcesRequest{})
-		clitest.Must(t, err)
+		errtest.Must(t, err)
 		return len(r.GetSources()) == 1 && r.GetSources()[0].GetLastResyncMs() > 0
 	})
 	u.skew = s.Condition().Skew
@@ -179,7 +180,7 @@ func (u *upstreamCopy) requireEqual(t *testing.T, original *localcluster.Cluster
 		}
 		if u.name == "bulk" {
 			_, err := adminv1.NewSourcesClient(connOf(t, u.node)).Forget(ctx, &adminv1.ForgetRequest{Source: "upstream", Missing: true})
-			clitest.Must(t, err)
+			errtest.Must(t, err)
 		}
 		select {
 		case <-time.After(200 * time.Millisecond):
@@ -217,11 +218,11 @@ func survey(t *testing.T, n *localcluster.Node) surveyed {
 		t.Fatalf("list bindings of %s: %v", n.Name, err)
 	}
 	conn, err := requestor.Dial(clitest.Deadline(t, time.Minute), n.LeasequeryTCP, campusUpstream(nil).Requestor)
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	defer conn.Close()
 	for i := range campusLinks {
 		q := requestor.Query{Type: dhcpv6.QueryByLinkAddress, LinkAddress: campusPrefix(i).Addr(), RelayData: true, Options: []dhcpv6.OptionCode{dhcpv6.OptionClientFQDN}}
-		clitest.Must(t, conn.Query(clitest.Deadline(t, time.Minute), q, func(c *requestor.Client) error {
+		errtest.Must(t, conn.Query(clitest.Deadline(t, time.Minute), q, func(c *requestor.Client) error {
 			out.told[hex.EncodeToString(c.DUID)] += fmt.Sprintf("on link %d: %s\n", i, describeClient(c))
 			return nil
 		}))

@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/agent"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/feed/upstream"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/starttls"
 )
 
@@ -30,7 +31,7 @@ func TestClusterFedOverTLS(t *testing.T) {
 		"tls.requestor_ca="+n.path("ca.pem"), "active.enabled=true", `requestors=[{name: bng, names: [bng-1]}]`).Nodes[0]
 	job := agent.KeaImport{Files: []string{sampleLeases}, KeaConfig: sampleConfig, Once: true, Shift: true, Source: "kea", Cluster: []string{n.node.GRPC}, Quiet: true, Out: io.Discard}
 	_, err := job.Run(clitest.Deadline(t, time.Minute))
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	c := startCluster(t, 1)
 
 	asking := campusUpstream([]string{n.node.LeasequeryTCP})
@@ -40,7 +41,7 @@ func TestClusterFedOverTLS(t *testing.T) {
 	}
 	run := func() (s *upstream.Source, stop func()) {
 		s, err := upstream.New(asking)
-		clitest.Must(t, err)
+		errtest.Must(t, err)
 		ctx, cancel := context.WithCancel(context.Background())
 		agent, ended := newAgent(t, c, "upstream", s), make(chan error, 1)
 		go func() { ended <- agent.Run(ctx) }()
@@ -62,7 +63,7 @@ func TestClusterFedOverTLS(t *testing.T) {
 	t.Logf("in clear: %s", s.Condition().Trouble)
 
 	asking.Requestor.TLS, err = starttls.NewClient(starttls.ClientFiles{CA: n.path("ca.pem"), Certificate: n.path("bng-1.pem"), Key: n.path("bng-1.key")})
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	s, _ = run()
 	want := listed(t, n.node)
 	clitest.Until(t, clitest.Deadline(t, time.Minute), "the copy has what the original has, and no trouble", func() bool {

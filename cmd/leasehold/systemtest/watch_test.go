@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/query"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
@@ -42,9 +43,7 @@ func TestWatchGoesOnElsewhere(t *testing.T) {
 	f.feed(t, c.GRPC()...)
 	w.follows(f)
 	killed := w.server(c)
-	if err := killed.Kill(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, killed.Kill())
 	f.grant(52, 52, 7200, false)
 	f.drop(6)
 	f.feed(t, c.GRPC()...)
@@ -84,9 +83,7 @@ func TestWatchRecoversMissingData(t *testing.T) {
 	}
 	f.feed(t, c.GRPC()...)
 	w.follows(f)
-	if err := only.Kill(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, only.Kill())
 	w.until("the end of the subscription", func() bool { return len(w.events(kind("terminated"))) == 1 })
 	clitest.Until(t, clitest.Deadline(t, time.Minute), "the short leases have run out", func() bool {
 		there := listed(t, c.Nodes[1])
@@ -104,9 +101,7 @@ func TestWatchRecoversMissingData(t *testing.T) {
 	f.feed(t, c.GRPC()[1:]...)
 	base := w.events(kind("terminated"))[0].BaseTime
 	awaitForgotten(t, c.Nodes[1], base)
-	if err := only.Start(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, only.Start())
 	w.until("all is recovered", func() bool {
 		return len(w.events(func(l watchLine) bool { return l.Event == "catch-up-complete" && l.Recovered })) == 2
 	})
@@ -131,9 +126,7 @@ func TestWatchRecoversMissingData(t *testing.T) {
 func awaitForgotten(t *testing.T, n *localcluster.Node, since uint32) {
 	t.Helper()
 	link, err := cli.ParseAddress(watchedLink)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	q := requestor.ActiveQuery{Query: requestor.Query{Type: 4, LinkAddress: link}}
 	q.StartTime = &since
 	told := errors.New("told")
@@ -160,18 +153,10 @@ func TestWatchIsRefused(t *testing.T) {
 	for set, want := range map[string][2]string{
 		"active.enabled=false": {"NotSupported", "set active.enabled: true"}, "active.enabled=true": {"NotAllowed", "active.insecure: true"},
 	} {
-		if err := n.Stop(time.Minute); err != nil {
-			t.Fatal(err)
-		}
-		if err := n.Configure(set); err != nil {
-			t.Fatal(err)
-		}
-		if err := n.Start(); err != nil {
-			t.Fatal(err)
-		}
-		if err := n.AwaitReady(clitest.Deadline(t, time.Minute)); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, n.Stop(time.Minute))
+		errtest.Must(t, n.Configure(set))
+		errtest.Must(t, n.Start())
+		errtest.Must(t, n.AwaitReady(clitest.Deadline(t, time.Minute)))
 		status, out, errs := clitest.Run(t, "watch", "--server", n.LeasequeryTCP)
 		if status != query.ExitRefused || out != "" || !strings.Contains(errs, want[0]) || !strings.Contains(errs, want[1]) {
 			t.Errorf("%s: status %d, want %d and %s\n%s%s", set, status, query.ExitRefused, want, out, errs)
@@ -198,9 +183,7 @@ func TestWatchBaseTimesAreClusterTime(t *testing.T) {
 	w.until("it is told twice that nothing has changed", func() bool { return len(idle()) >= 2 })
 	told := idle()
 	clock, err := strconv.ParseFloat(metricOf(t, c.Nodes[0], "leasehold_clock_seconds"), 64)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if now := binding.Time(clock * 1000).BaseTime(); told[1] < told[0] || told[1] > now || now-told[1] > 60 {
 		t.Errorf("base times %v, and then cluster time %d", told, now)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestPlannedStopHandsSubscriptionsOn stops the node that a watcher follows. At first nothing changes but that the node is not ready: it
@@ -17,15 +18,13 @@ func TestPlannedStopHandsSubscriptionsOn(t *testing.T) {
 	c, f := followed(t, 3, "drain.delay=20s")
 	t.Cleanup(func() { // nobody waits for the delay at the end
 		for _, n := range c.Nodes {
-			clitest.Must(t, n.Kill())
+			errtest.Must(t, n.Kill())
 		}
 	})
 	w := startWatch(t, nil, c.Leasequery(), "link-address", watchedLink, "--full")
 	w.follows(f)
 	stopping := w.server(c)
-	if err := stopping.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, stopping.Signal(syscall.SIGTERM))
 	answers := func() {
 		t.Helper()
 		for _, how := range [][]string{{"link-address", watchedLink, "--rounds", "1"}, {"address", "2001:db8:1000::5001", "--udp", "--source-port", "0"}} {
@@ -59,9 +58,7 @@ func TestPlannedStopHandsSubscriptionsOn(t *testing.T) {
 		t.Errorf("data is missing: %+v", missing)
 	}
 	log, err := stopping.Log()
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	at := 0
 	for _, step := range []string{"drain begins", "answers have ended", "node has stopped"} {
 		i := strings.Index(log[at:], step)

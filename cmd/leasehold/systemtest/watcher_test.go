@@ -17,6 +17,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // watchedLink is an address on the link of subnet 1 of the sample's configuration, where keaFile has its leases.
@@ -75,9 +76,7 @@ func (f *keaFile) feed(t *testing.T, cluster ...string) {
 		}
 		fmt.Fprintf(&b, "%s,%s,%d,%d,1,%d,%d,1,%d,0,0,,,0,,,,0\n", address, clientDUID(r.client), r.valid, r.got.Unix()+r.valid, r.valid/2, kind, length)
 	}
-	if err := os.WriteFile(f.path, b.Bytes(), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.WriteFile(f.path, b.Bytes(), 0o600))
 	if status, out, errs := clitest.Run(t, "feed", "kea", "--leases", f.path, "--kea-config", sampleConfig, "--once", "--quiet", "--source", "kea",
 		"--cluster", strings.Join(cluster, ",")); status != 0 {
 		t.Fatalf("leasehold feed: status %d\n%s%s", status, out, errs)
@@ -140,12 +139,8 @@ func startWatch(t *testing.T, before map[string]string, servers []string, args .
 	w.cmd = exec.Command(clitest.Binary(t), append([]string{"watch", "--json", "--server", strings.Join(servers, ",")}, args...)...)
 	w.cmd.Stderr = w
 	out, err := w.cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := w.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
+	errtest.Must(t, w.cmd.Start())
 	go func() {
 		defer close(w.said)
 		for s := bufio.NewScanner(out); s.Scan(); {
@@ -267,9 +262,7 @@ func (w *watcher) server(c *localcluster.Cluster) *localcluster.Node {
 // stop interrupts the watcher, which ends well and says the base time to go on from.
 func (w *watcher) stop() (since string) {
 	w.t.Helper()
-	if err := w.cmd.Process.Signal(syscall.SIGINT); err != nil {
-		w.t.Fatal(err)
-	}
+	errtest.Must(w.t, w.cmd.Process.Signal(syscall.SIGINT))
 	<-w.said
 	if err := w.cmd.Wait(); err != nil {
 		w.t.Errorf("watch, interrupted: %v", err)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // machine is a computer as the program sees it: a home, and a place for the node's configuration. Nothing of the real one is left.
@@ -36,7 +37,7 @@ func (m *machine) path(name string) string { return filepath.Join(m.dir, name) }
 
 func (m *machine) write(name, text string) {
 	m.t.Helper()
-	clitest.Must(m.t, errors.Join(os.MkdirAll(filepath.Dir(m.path(name)), 0o700), os.WriteFile(m.path(name), []byte(text), 0o600)))
+	errtest.Must(m.t, errors.Join(os.MkdirAll(filepath.Dir(m.path(name)), 0o700), os.WriteFile(m.path(name), []byte(text), 0o600)))
 }
 
 // command is the built program on this machine.
@@ -136,7 +137,7 @@ func TestNoNodeIsNamed(t *testing.T) {
 	t.Setenv(cli.ClusterVariable, "")
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	t.Setenv(cli.NodeFileVariable, filepath.Join(t.TempDir(), "leasehold.yaml"))
-	clitest.Must(t, f.FromUser())
+	errtest.Must(t, f.FromUser())
 	f.FromNode()
 	err := f.Unanswered(fs.ErrClosed)
 	if !strings.HasPrefix(f.String(), "127.0.0.1:5470,") || !strings.Contains(err.Error(), os.Getenv(cli.NodeFileVariable)) || !errors.Is(err, fs.ErrClosed) {
@@ -146,7 +147,7 @@ func TestNoNodeIsNamed(t *testing.T) {
 		t.Errorf("who takes the answer for his own cluster's is told %q", said)
 	}
 	named := cli.NodesFlag{Nodes: new([]string)}
-	if clitest.Must(t, named.Set("127.0.0.1")); named.Unnamed() != "" {
+	if errtest.Must(t, named.Set("127.0.0.1")); named.Unnamed() != "" {
 		t.Errorf("whoever named the node is told %q", named.Unnamed())
 	}
 }

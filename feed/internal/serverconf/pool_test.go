@@ -7,15 +7,14 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 func TestPools(t *testing.T) {
 	var ranges []Range
 	for _, text := range []string{"192.0.2.24 - 192.0.2.31", "192.0.2.16/29", "192.0.2.18-192.0.2.19", "192.0.2.99", "192.0.2.254-192.0.3.9", "192.0.1.0/24"} {
 		r, err := ParseRange(text)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		ranges = append(ranges, r)
 	}
 	if got, leftOut := Pools(netip.MustParsePrefix("192.0.2.0/24"), ranges); fmt.Sprint(got) != "[192.0.2.16/28 192.0.2.99/32 192.0.2.254/31]" || leftOut != 0 {

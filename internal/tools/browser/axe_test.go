@@ -14,6 +14,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // The release of axe-core, and the SHA-256 of its axe.min.js.
@@ -31,18 +32,18 @@ func fetchAxe(t *testing.T) string {
 		return ""
 	}
 	file, err := os.Open(filepath.Join(npm.Dir, "axe-core-"+axeVersion+".tgz"))
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	defer file.Close()
 	plain, err := gzip.NewReader(file)
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	for archive := tar.NewReader(plain); ; {
 		header, err := archive.Next()
-		clitest.Must(t, err)
+		errtest.Must(t, err)
 		if header.Name != "package/axe.min.js" {
 			continue
 		}
 		source, err := io.ReadAll(archive)
-		clitest.Must(t, err)
+		errtest.Must(t, err)
 		if digest := fmt.Sprintf("%x", sha256.Sum256(source)); digest != axeDigest {
 			t.Fatalf("axe-core %s has the digest %s, want %s", axeVersion, digest, axeDigest)
 		}

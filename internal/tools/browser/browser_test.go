@@ -18,6 +18,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // patience ends a wait when something hangs.
@@ -179,28 +180,28 @@ var light, dark, phone = look{"light", "light", 1280, 800}, look{"dark", "dark",
 func (b *browser) wear(l look) {
 	b.t.Helper()
 	_, err := chromedp.Call(b.tab, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: l.scheme}}})
-	clitest.Must(b.t, errors.Join(err, b.do(chromedp.EmulateViewport(l.width, l.height))))
+	errtest.Must(b.t, errors.Join(err, b.do(chromedp.EmulateViewport(l.width, l.height))))
 }
 
 func (b *browser) allowScripts(allow bool) {
 	b.t.Helper()
 	_, err := chromedp.Call(b.tab, emulation.SetScriptExecutionDisabled, emulation.SetScriptExecutionDisabledParams{Value: !allow})
-	clitest.Must(b.t, err)
+	errtest.Must(b.t, err)
 }
 
 // photograph writes the whole page into a PNG file.
 func (b *browser) photograph(file string) {
 	b.t.Helper()
 	png, err := run(b, chromedp.FullScreenshot(100))
-	clitest.Must(b.t, errors.Join(err, os.MkdirAll(filepath.Dir(file), 0o755)))
-	clitest.Must(b.t, os.WriteFile(file, png, 0o644))
+	errtest.Must(b.t, errors.Join(err, os.MkdirAll(filepath.Dir(file), 0o755)))
+	errtest.Must(b.t, os.WriteFile(file, png, 0o644))
 }
 
 // inspect checks the open page in each look, and puts its pictures into the folder SCREENSHOTS, if that is set.
 func (b *browser) inspect(name string) {
 	b.t.Helper()
 	// While a button is down the page does not replace its content.
-	clitest.Must(b.t, b.is(b.axe+`;document.dispatchEvent(new Event("pointerdown"))`))
+	errtest.Must(b.t, b.is(b.axe+`;document.dispatchEvent(new Event("pointerdown"))`))
 	for _, l := range []look{dark, phone, light} {
 		b.wear(l)
 		if dir := os.Getenv("SCREENSHOTS"); dir != "" {
@@ -210,7 +211,7 @@ func (b *browser) inspect(name string) {
 			b.t.Errorf("%s, %s: axe-core finds:\n%s", name, l.name, found)
 		}
 	}
-	clitest.Must(b.t, b.is(`document.dispatchEvent(new Event("pointerup"))`))
+	errtest.Must(b.t, b.is(`document.dispatchEvent(new Event("pointerup"))`))
 }
 
 // tour inspects pages, which are given by name and address.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 const (
@@ -54,7 +55,7 @@ func TestPage(t *testing.T) {
 	chromium := findChromium(t)
 	c, err := localcluster.New(localcluster.Config{Binary: clitest.Binary(t), Dir: t.TempDir(), Nodes: 3,
 		Set: []string{`requestors=[{name: loopback, prefixes: ["::1/128"], query_types: [relay-id]}]`}})
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	t.Cleanup(func() {
 		for _, n := range c.Nodes {
 			if n.Running() {
@@ -63,7 +64,7 @@ func TestPage(t *testing.T) {
 		}
 		_ = c.Close()
 	})
-	clitest.Must(t, c.Start(clitest.Deadline(t, patience)))
+	errtest.Must(t, c.Start(clitest.Deadline(t, patience)))
 	s := &scene{cluster: c, server: start(t, "ui", "--no-open", "--cluster", strings.Join(c.GRPC(), ","))}
 	s.browser = newBrowser(t, chromium, s.server.address(t))
 	s.axe = fetchAxe(t)
@@ -91,10 +92,10 @@ func (s *scene) ask(wantStatus int, query ...string) {
 func (s *scene) becomesHealthy() {
 	nodes := strings.Join(s.cluster.GRPC(), ",")
 	file := filepath.Join(s.t.TempDir(), "kea-leases6.csv")
-	clitest.Must(s.t, os.WriteFile(file, fmt.Appendf(nil, keaFile, time.Now().Unix()+7200), 0o644))
+	errtest.Must(s.t, os.WriteFile(file, fmt.Appendf(nil, keaFile, time.Now().Unix()+7200), 0o644))
 	s.agent = start(s.t, "feed", "kea", "--leases", file, "--source", "kea-a", "--cluster", nodes)
 	_, err := fmt.Fprint(start(s.t, "feed", "push", "--source", "ipam", "--cluster", nodes).in, leases())
-	clitest.Must(s.t, err)
+	errtest.Must(s.t, err)
 	command(s.t, 0, "find", "2001:db8:2000::1", "--cluster", nodes)
 	command(s.t, 0, "find", "2001:db8:a000:400::/56", "--cluster", nodes) // the last that is pushed
 	command(s.t, 0, "relays", "add", "bng-7", "::1", "--relay-id", relayID, "--cluster", nodes)
@@ -117,7 +118,7 @@ func (s *scene) findsByEachKindOfText() {
 func (s *scene) showsOthersTextAsText() {
 	harmless := func() {
 		s.t.Helper()
-		clitest.Must(s.t, s.is(`!document.querySelector("img[src=x], [onerror]") && !document.documentElement.outerHTML.includes("\u202e")`))
+		errtest.Must(s.t, s.is(`!document.querySelector("img[src=x], [onerror]") && !document.documentElement.outerHTML.includes("\u202e")`))
 	}
 	s.search("olt-3", markup, "=1+1", `a\u202egpj`, "0x62e280ae67706a")
 	harmless()
@@ -140,14 +141,14 @@ func (s *scene) isReadableWithoutScripts() {
 
 func (s *scene) showsTroubleWithoutReload() {
 	s.open("")
-	clitest.Must(s.t, s.is(`window.notReloaded = true`))
+	errtest.Must(s.t, s.is(`window.notReloaded = true`))
 	s.refuseRelay()
 	s.agent.stop()
 	s.await("a stopped agent", ".finding", "No agent feeds kea-a")
-	clitest.Must(s.t, s.cluster.Nodes[2].Kill())
+	errtest.Must(s.t, s.cluster.Nodes[2].Kill())
 	s.await("a killed node", ".finding", "node3 does not answer")
 	s.refuseRelay() // for the pages that follow
-	clitest.Must(s.t, s.is(`window.notReloaded === true`))
+	errtest.Must(s.t, s.is(`window.notReloaded === true`))
 }
 
 // refuseRelay asks what the relay may not, until the page shows that. A refusal no longer counts when a node has been silent since: the relay
@@ -166,7 +167,7 @@ func (s *scene) refuseRelay() {
 
 func (s *scene) needsNoQuorum() {
 	s.open("")
-	clitest.Must(s.t, s.cluster.Nodes[1].Kill())
+	errtest.Must(s.t, s.cluster.Nodes[1].Kill())
 	s.await("the lost quorum", ".finding[data-id=no-quorum]", "no-quorum")
 	until(s.t, "the nodes are shown", func() error { return s.has(".flow", "node1", "node2", "does not answer") })
 	s.inspect("no-quorum-overview")
@@ -183,6 +184,6 @@ func (s *scene) saysThatItHasLostItsServer() {
 	})
 	s.server.stop()
 	s.await("that it has lost its server", "#lost", "lost its server")
-	clitest.Must(s.t, errors.Join(s.is(`/\d\d:\d\d:\d\d UTC/.test(document.getElementById("lost").innerText)`), s.is("!"+green)))
+	errtest.Must(s.t, errors.Join(s.is(`/\d\d:\d\d:\d\d UTC/.test(document.getElementById("lost").innerText)`), s.is("!"+green)))
 	s.inspect("lost")
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // process is a command of the program that runs until it is stopped, at the latest with the test.
@@ -25,7 +26,7 @@ type process struct {
 func start(t *testing.T, args ...string) *process {
 	t.Helper()
 	out, err := os.Create(filepath.Join(t.TempDir(), "log"))
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	defer out.Close()
 	ctx, cancel := context.WithCancel(t.Context())
 	cmd := exec.CommandContext(ctx, clitest.Binary(t), args...)
@@ -37,7 +38,7 @@ func start(t *testing.T, args ...string) *process {
 		_ = cmd.Wait() // it was interrupted
 	}}
 	t.Cleanup(p.stop)
-	clitest.Must(t, errors.Join(err, cmd.Start()))
+	errtest.Must(t, errors.Join(err, cmd.Start()))
 	return p
 }
 

@@ -6,6 +6,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // fill sets every field of a message to something that is not zero, except fields that are messages.
@@ -43,9 +45,7 @@ func testLeases() []*Lease {
 func marshal(t testing.TB, m proto.Message) []byte {
 	t.Helper()
 	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return b
 }
 

@@ -5,19 +5,20 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/dhcpv4"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/internal/leasequery4"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
 func request(t testing.TB, query []byte) leasequery4.Request {
 	var m dhcpv4.Message
-	must(t, m.Parse(query))
+	errtest.Must(t, m.Parse(query))
 	return leasequery4.Request{Message: &m, Server: netip.MustParseAddr("127.0.0.67"), Requestor: &anybody}
 }
 
 func begin(t testing.TB, w *world, query message) *leasequery4.Answer {
 	a, err := leasequery4.Begin(t.Context(), leasequery.New(leasequery.Config{}, w), request(t, query.octets()))
-	must(t, err)
+	errtest.Must(t, err)
 	t.Cleanup(a.Close)
 	return a
 }
@@ -25,7 +26,7 @@ func begin(t testing.TB, w *world, query message) *leasequery4.Answer {
 func TestMessagesAllocateNothing(t *testing.T) {
 	w := huge(t).put("kea", crowd(1000)...)
 	batch, out := leasequery4.NewBatch(leasequery.New(leasequery.Config{}, w)), make([]byte, 0, 64<<10)
-	must(t, batch.Open(t.Context()))
+	errtest.Must(t, batch.Open(t.Context()))
 	defer batch.Close()
 	for _, q := range []message{byAddress("198.51.100.9"), byAddress("198.51.100.8"), byAddress("192.0.2.1"), byMAC(1), {htype: 6, chaddr: mac(9)}, byClientID("anna"), byRemoteID("crowd")} {
 		r := request(t, q.octets())
@@ -59,19 +60,19 @@ func FuzzAnswers(f *testing.F) {
 				t.Errorf("%s, in %d octets", got, len(b))
 			}
 		}
-		must(t, batch.Open(t.Context()))
+		errtest.Must(t, batch.Open(t.Context()))
 		defer batch.Close()
 		if b, _ := batch.Answer(nil, r); len(b) > 0 {
 			check(b)
 		}
 		leasequery4.Describe(&m)
 		a, err := leasequery4.Begin(t.Context(), engine, r)
-		must(t, err)
+		errtest.Must(t, err)
 		defer a.Close()
 		for more := true; more; {
 			var b []byte
 			b, more, err = a.Next(nil)
-			must(t, err)
+			errtest.Must(t, err)
 			check(b)
 		}
 	})
@@ -79,12 +80,12 @@ func FuzzAnswers(f *testing.F) {
 
 func BenchmarkByAddress(b *testing.B) {
 	batch, out := leasequery4.NewBatch(leasequery.New(leasequery.Config{}, town(b))), make([]byte, 0, 1500)
-	must(b, batch.Open(b.Context()))
+	errtest.Must(b, batch.Open(b.Context()))
 	defer batch.Close()
 	query := byAddress("198.51.100.9").octets()
 	r := request(b, query)
 	for b.Loop() {
-		must(b, r.Message.Parse(query))
+		errtest.Must(b, r.Message.Parse(query))
 		out, _ = batch.Answer(out[:0], r)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/querylog"
@@ -134,7 +135,7 @@ func TestRFC4388AnswerGoesToGiaddr(t *testing.T) {
 func TestRFC4388AnswerComesFromTheAddressAsked(t *testing.T) {
 	n := serve(town(t), anybody)
 	all, err := udp.ListenIPv4(t.Context(), netip.MustParseAddrPort("0.0.0.0:0"))
-	must(t, err)
+	errtest.Must(t, err)
 	run(t, func(ctx context.Context) error {
 		return udp.NewIPv4(udp.Config{}, n.engine, policyOf(t, anybody), nil, nil).Run(ctx, all)
 	})
@@ -243,15 +244,15 @@ func TestRFC4388Policy(t *testing.T) {
 func TestRFC4388PortIsNeverShared(t *testing.T) {
 	sharing := net.ListenConfig{Control: func(_, _ string, raw syscall.RawConn) error { // as DHCP servers do
 		return raw.Control(func(fd uintptr) {
-			must(t, errors.Join(unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_REUSEADDR, 1), unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_REUSEPORT, 1)))
+			errtest.Must(t, errors.Join(unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_REUSEADDR, 1), unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_REUSEPORT, 1)))
 		})
 	}}
 	for _, tc := range [][2]string{{"0.0.0.0", "127.0.0.67"}, {"0.0.0.0", "0.0.0.0"}, {"127.0.0.67", "127.0.0.67"}, {"127.0.0.67", "0.0.0.0"}} {
 		dhcpd, err := sharing.ListenPacket(t.Context(), "udp4", tc[0]+":0")
-		must(t, err)
+		errtest.Must(t, err)
 		if _, err := udp.ListenIPv4(t.Context(), netip.AddrPortFrom(netip.MustParseAddr(tc[1]), addressOf(dhcpd.(*net.UDPConn)).Port())); !errors.Is(err, syscall.EADDRINUSE) {
 			t.Errorf("at %s beside a server at %s: error %v", tc[1], tc[0], err)
 		}
-		must(t, dhcpd.Close())
+		errtest.Must(t, dhcpd.Close())
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/active"
 	"github.com/leasehold/leasehold/protocol/bulk"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
@@ -31,9 +32,9 @@ func TestRFC4388FamiliesStayApart(t *testing.T) {
 	w.put("kea6", leasequerytest.DefineLink("a", []string{"2001:db8:1::/64"}), leasequerytest.Lease(binding.NA, address, string(duid), chain))
 	n := serve(w, anybody)
 	listener, err := net.Listen("tcp", "[::1]:0")
-	must(t, err)
+	errtest.Must(t, err)
 	sockets, err := udp.Listen(t.Context(), netip.MustParseAddrPort("[::1]:0"), 1, nil)
-	must(t, err)
+	errtest.Must(t, err)
 	overTCP := bulk.New(bulk.Config{Active: active.Config{Enabled: true, Insecure: true}, DrainTimeout: 1}, n.engine, policyOf(t, anybody), nil, nil)
 	overUDP := udp.New(udp.Config{}, n.engine, policyOf(t, anybody), nil, nil)
 	run(t, func(ctx context.Context) error { return overTCP.Run(ctx, listener) })
@@ -82,25 +83,25 @@ func TestRFC4388FamiliesStayApart(t *testing.T) {
 // askIPv6 returns the address of each client in the answer to a query, or in what a subscription gets until it has caught up.
 func askIPv6(t *testing.T, network, server string, query []byte) (addresses []string) {
 	conn, err := net.Dial(network, server)
-	must(t, err)
+	errtest.Must(t, err)
 	defer conn.Close()
 	subscribes, n := query[0] == 22, &node{t: t}
 	if network == "tcp" {
 		query = cat(u32(uint32(len(query)))[2:], query)
 	}
 	_, err = conn.Write(query)
-	must(t, errors.Join(err, conn.SetDeadline(time.Now().Add(time.Minute))))
+	errtest.Must(t, errors.Join(err, conn.SetDeadline(time.Now().Add(time.Minute))))
 	for {
 		b := make([]byte, 2000)
 		if network == "tcp" {
 			b = n.read(conn)
 		} else {
 			size, err := conn.Read(b)
-			must(t, err)
+			errtest.Must(t, err)
 			b = b[:size]
 		}
 		m, err := dhcpv6.ParseMessage(b)
-		must(t, err)
+		errtest.Must(t, err)
 		data, found := m.Options.First(dhcpv6.OptionClientData)
 		for code, v := range dhcpv6.Options(data).All() {
 			if code == dhcpv6.OptionIAAddr {

@@ -17,18 +17,19 @@ import (
 	other "github.com/insomniacslk/dhcp/dhcpv4"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // The queries that ISC dhcpd got are sent to a node that has the leases of its answers.
 func TestRFC4388SameAnswersAsDhcpd(t *testing.T) {
 	text, err := os.ReadFile("../../../internal/dhcpv4/testdata/dhcpd.txt")
-	must(t, err)
+	errtest.Must(t, err)
 	w := newWorld(t)
 	n, queries, answers := serve(w, anybody), map[byte][]byte{}, map[byte][]byte{}
 	for line := range strings.Lines(string(text)) {
 		if f := strings.Fields(line); f[0] == "udp" {
 			b, err := hex.DecodeString(f[1] + strings.Repeat("00", 192) + f[2])
-			must(t, err)
+			errtest.Must(t, err)
 			map[byte]map[byte][]byte{1: queries, 2: answers}[b[0]][b[7]] = b
 		}
 	}
@@ -116,7 +117,7 @@ func TestRFC4388ReadByTshark(t *testing.T) {
 		want += "\n"
 	}
 	file := filepath.Join(t.TempDir(), "answers.pcap")
-	must(t, os.WriteFile(file, capture, 0o600))
+	errtest.Must(t, os.WriteFile(file, capture, 0o600))
 	args := []string{"-r", file, "-T", "fields"}
 	for _, field := range []string{"dhcp.option.dhcp", "dhcp.ip.client", "dhcp.option.ip_address_lease_time", "dhcp.option.client_last_transaction_time",
 		"dhcp.option.agent_information_option.agent_remote_id", "_ws.expert.message"} {

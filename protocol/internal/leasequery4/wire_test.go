@@ -14,6 +14,7 @@ import (
 
 	other "github.com/insomniacslk/dhcp/dhcpv4"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/udp"
 )
 
@@ -64,7 +65,7 @@ var (
 
 func (n *node) send(from *net.UDPConn, query []byte) {
 	_, err := from.WriteToUDPAddrPort(query, n.overUDP)
-	must(n.t, err)
+	errtest.Must(n.t, err)
 }
 
 func (n *node) receive(at *net.UDPConn) []byte {
@@ -112,7 +113,7 @@ func (n *node) silent(from *net.UDPConn, query []byte, reason string) {
 func (n *node) decode(b []byte) *other.DHCPv4 {
 	n.t.Helper()
 	m, err := other.FromBytes(b)
-	must(n.t, err)
+	errtest.Must(n.t, err)
 	return m
 }
 
@@ -136,25 +137,25 @@ func (n *node) short(b []byte) string {
 
 func (n *node) dial(from string) net.Conn {
 	conn, err := (&net.Dialer{LocalAddr: &net.TCPAddr{IP: ip(from)}}).Dial("tcp4", n.overTCP)
-	must(n.t, err)
+	errtest.Must(n.t, err)
 	n.t.Cleanup(func() { conn.Close() })
-	must(n.t, conn.SetDeadline(time.Now().Add(time.Minute)))
+	errtest.Must(n.t, conn.SetDeadline(time.Now().Add(time.Minute)))
 	return conn
 }
 
 func (n *node) write(conn net.Conn, frames ...[]byte) {
 	_, err := conn.Write(cat(frames...))
-	must(n.t, err)
+	errtest.Must(n.t, err)
 }
 
 func (n *node) read(conn io.Reader) []byte {
 	n.t.Helper()
 	b := make([]byte, 2)
 	_, err := io.ReadFull(conn, b)
-	must(n.t, err)
+	errtest.Must(n.t, err)
 	b = make([]byte, binary.BigEndian.Uint16(b))
 	_, err = io.ReadFull(conn, b)
-	must(n.t, err)
+	errtest.Must(n.t, err)
 	return b
 }
 

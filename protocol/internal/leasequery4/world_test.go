@@ -16,6 +16,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/fsm/watch"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/bulk"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
@@ -68,9 +69,7 @@ func (w *world) pass(d time.Duration) { w.now.Add(d.Milliseconds()) }
 func (w *world) put(source string, changes ...binding.Change) *world {
 	w.t.Helper()
 	for i := range changes {
-		if err := changes[i].Validate(); err != nil {
-			w.t.Fatal(err)
-		}
+		errtest.Must(w.t, changes[i].Validate())
 	}
 	w.Apply(store.Batch{Index: w.next(), Clock: w.Now(), Source: source, Epoch: 1, Changes: changes})
 	w.feed.Publish(w.TakeMarks())
@@ -140,7 +139,7 @@ func policyOf(t testing.TB, stanza leasequery.Requestor) *leasequery.Policy {
 		stanza.Prefixes = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/28"), netip.MustParsePrefix("::1/128")}
 	}
 	policy, err := leasequery.NewPolicy([]leasequery.Requestor{stanza, {Prefixes: []netip.Prefix{netip.MustParsePrefix("127.0.0.16/28")}}})
-	must(t, err)
+	errtest.Must(t, err)
 	return policy
 }
 
@@ -148,9 +147,9 @@ func serve(w *world, stanza leasequery.Requestor) *node {
 	t := w.t
 	n := &node{t: t, engine: leasequery.New(leasequery.Config{}, w), relay: listen(t, "127.0.0.1:0"), registry: prometheus.NewRegistry(), queries: querylog.New()}
 	socket, err := udp.ListenIPv4(t.Context(), netip.MustParseAddrPort("127.0.0.67:0"))
-	must(t, err)
+	errtest.Must(t, err)
 	listener, err := net.Listen("tcp4", "127.0.0.67:0")
-	must(t, err)
+	errtest.Must(t, err)
 	n.overUDP, n.overTCP = addressOf(socket), listener.Addr().String()
 	n.udp = udp.NewIPv4(udp.Config{RelayPort: addressOf(n.relay).Port(), Queries: n.queries}, n.engine, policyOf(t, stanza), nil, udp.NewMetrics(n.registry))
 	n.tcp = bulk.NewIPv4(bulk.Config{Queries: n.queries, DrainTimeout: 1}, n.engine, policyOf(t, stanza), nil, bulk.NewMetrics(n.registry))
@@ -171,25 +170,18 @@ func run(t testing.TB, server func(context.Context) error) {
 
 func listen(t testing.TB, at string) *net.UDPConn {
 	conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.MustParseAddrPort(at)))
-	must(t, err)
+	errtest.Must(t, err)
 	t.Cleanup(func() { conn.Close() })
-	must(t, conn.SetDeadline(time.Now().Add(time.Minute)))
+	errtest.Must(t, conn.SetDeadline(time.Now().Add(time.Minute)))
 	return conn
 }
 
 func addressOf(conn *net.UDPConn) netip.AddrPort { return conn.LocalAddr().(*net.UDPAddr).AddrPort() }
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // counted returns the sum of the series of a metric that have a label with this value.
 func (n *node) counted(metric, value string) (sum int) {
 	families, err := n.registry.Gather()
-	must(n.t, err)
+	errtest.Must(n.t, err)
 	for _, f := range families {
 		for _, m := range f.GetMetric() {
 			for _, l := range m.GetLabel() {

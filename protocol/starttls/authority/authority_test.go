@@ -11,15 +11,14 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/starttls"
 )
 
 func parse(t *testing.T, p Pair) *x509.Certificate {
 	t.Helper()
 	pair, err := tls.X509KeyPair(p.Certificate, p.Key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if k, ok := pair.PrivateKey.(*ecdsa.PrivateKey); !ok || k.Curve != elliptic.P256() {
 		t.Errorf("a key of another kind: %T", pair.PrivateKey)
 	}
@@ -28,9 +27,7 @@ func parse(t *testing.T, p Pair) *x509.Certificate {
 
 func TestIssue(t *testing.T) {
 	a, own, err := New("ours", 48*time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	root := parse(t, own)
 	if again, err := Parse(own); err != nil || !again.NotAfter().Equal(a.NotAfter()) {
 		t.Fatal(err)
@@ -38,9 +35,7 @@ func TestIssue(t *testing.T) {
 	names := []string{"node-1.example", "2001:db8::1", "192.0.2.1", "spiffe://isp/node-1", "noc@isp.example"}
 	for usage, want := range map[Usage]x509.ExtKeyUsage{Server: x509.ExtKeyUsageServerAuth, Requestor: x509.ExtKeyUsageClientAuth} {
 		pair, err := a.Issue(Order{Usage: usage, Names: names, Valid: 24 * time.Hour})
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		c := parse(t, pair)
 		roots := x509.NewCertPool()
 		roots.AddCert(root)
@@ -66,18 +61,14 @@ func TestIssue(t *testing.T) {
 
 func TestIssueThatMakesNoSense(t *testing.T) {
 	a, own, err := New("ours", time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	for _, names := range [][]string{nil, {""}, {"a b"}, {"node", "//x"}, {"fe80::1%eth0"}, {"x://%zz"}} {
 		if _, err := a.Issue(Order{Names: names, Valid: time.Hour}); !errors.Is(err, ErrNames) {
 			t.Errorf("%q: %v", names, err)
 		}
 	}
 	leaf, err := a.Issue(Order{Names: []string{"x"}, Valid: time.Hour})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	for name, p := range map[string]Pair{"no authority": leaf, "mixed": {own.Certificate, leaf.Key}, "nothing": {}} {
 		if _, err := Parse(p); err == nil {
 			t.Errorf("%s is taken for an authority", name)

@@ -8,15 +8,15 @@ import (
 	"os"
 	"testing"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // loopback is a socket there that lives as long as the test.
 func loopback(t testing.TB) (*net.UDPConn, Endpoint) {
 	t.Helper()
 	c, err := net.ListenUDP("udp6", &net.UDPAddr{IP: net.IPv6loopback})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	t.Cleanup(func() {
 		if err := c.Close(); err != nil {
 			t.Error(err)
@@ -29,13 +29,9 @@ func loopback(t testing.TB) (*net.UDPConn, Endpoint) {
 func pair(t testing.TB, c *net.UDPConn) (*Reader, *Writer) {
 	t.Helper()
 	in, err := NewReader(c)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	out, err := NewWriter(c)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	return in, out
 }
 
@@ -65,9 +61,7 @@ func TestManyComeAsTheyWent(t *testing.T) {
 		}
 		for seen := 0; seen < 4; {
 			n, err := in.Read()
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			for i := range n {
 				d := in.At(i)
 				if want := payload(first + seen); d.From != from || !bytes.Equal(d.Octets, want) || d.Truncated {
@@ -115,9 +109,7 @@ func TestOneCannotBeSent(t *testing.T) {
 func TestReadEndsWithItsDeadline(t *testing.T) {
 	a, _ := loopback(t)
 	in, _ := pair(t, a)
-	if err := a.SetReadDeadline(time.Now()); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, a.SetReadDeadline(time.Now()))
 	if n, err := in.Read(); n != 0 || !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("%d, %v", n, err)
 	}
@@ -136,9 +128,7 @@ func TestBatchesAllocateNothing(t *testing.T) {
 		}
 		for got := 0; got < 16; {
 			n, err := in.Read()
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			for i := range n {
 				if d := in.At(i); len(d.Octets) != 200 {
 					t.Fatal(len(d.Octets))

@@ -10,26 +10,21 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/agent"
 	"github.com/leasehold/leasehold/feed/kea"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestCheckFilesSaysWhatTheAgentWould: `config check --feed` reads the DHCP servers' files, and says good only if the agent can use the leases.
 func TestCheckFilesSaysWhatTheAgentWould(t *testing.T) {
 	dir := t.TempDir()
 	leases, _, err := kea.WriteRecorded(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	recorded, err := os.ReadFile(leases)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	for name, text := range map[string]string{
 		"partly.csv": string(recorded) + "x,y\n", "words": "these are\nno leases\n", "empty": "", "dhcpd.leases": "authoring-byte-order little-endian;\n\n",
 		"broken.conf": "subnet6 nonsense {", "dhcpd.conf": "subnet6 2001:db8::/64 { }\n",
 	} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
 	for source, want := range map[string]struct{ refused, warned string }{
 		"kea: {leases: kea-leases6.csv, config: kea.conf}":                                       {},

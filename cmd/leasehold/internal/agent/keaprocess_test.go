@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // quietSource is a source that has a notice of its own.
@@ -61,17 +62,11 @@ func TestKeaIsSeen(t *testing.T) {
 		t.Skip(err)
 	}
 	kea := filepath.Join(t.TempDir(), "kea-dhcp6")
-	if err := os.Symlink(cat, kea); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.Symlink(cat, kea))
 	process := exec.Cmd{Path: kea, Args: []string{"cat"}}
 	in, err := process.StdinPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := process.Start(); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
+	errtest.Must(t, process.Start())
 	if !keaRuns("kea-dhcp6") {
 		t.Error("a process kea-dhcp6 runs, and is not seen")
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/kea"
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -53,9 +54,7 @@ func TestLeaseFileMountedAlone(t *testing.T) {
 		var log strings.Builder
 		logger := slog.New(slog.NewTextHandler(&log, nil))
 		opened, err := openSource(tc.source, nil, nil, logger)
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		trouble := watchMount(opened.source, tc.source, logger).(feed.Reporter).Condition().Trouble
 		refused, _ := CheckFiles(t.Context(), &config.Feeder{Sources: []config.Source{tc.source}})
 		for _, text := range []string{trouble, log.String(), fmt.Sprint(refused)} {
@@ -66,9 +65,7 @@ func TestLeaseFileMountedAlone(t *testing.T) {
 	}
 	for path, statements := range map[string]int{file: 1, mounted: 0} {
 		once, err := kea.NewMemfile(kea.Config{Files: []string{path}, ShiftTimes: true})
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		sink := leasetest.NewSink(time.Time{})
 		if err := once.Run(t.Context(), sink); err != nil || sink.Seen().Resyncs != statements || len(sink.Seen().Leases) == 0 {
 			t.Errorf("%s, read once: %d full statements, %d leases, error %v", path, sink.Seen().Resyncs, len(sink.Seen().Leases), err)

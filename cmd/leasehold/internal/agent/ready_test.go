@@ -18,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/agent"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/daemon"
 	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -62,9 +63,7 @@ func TestFeederTellsItsReadiness(t *testing.T) {
 		}
 	}
 	agent, err := feed.New(agent.FeedConfig("kea", []string{"127.0.0.1:1"}, 0, nil, nil), speechless{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	runs, end := context.WithCancel(ctx)
 	all.Go(func() { _ = f.Running.Run(runs, 0, agent) }) // the end of its context
 	wait("no session with the cluster")
@@ -77,9 +76,7 @@ func TestStatusLineHasTheNewestReason(t *testing.T) {
 	slowtest.Skip(t)
 	socket := filepath.Join(t.TempDir(), "s")
 	systemd, err := net.ListenPacket("unixgram", socket)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer systemd.Close()
 	t.Setenv("NOTIFY_SOCKET", socket)
 	log := slog.New(slog.DiscardHandler)
@@ -89,18 +86,14 @@ func TestStatusLineHasTheNewestReason(t *testing.T) {
 	c := agent.FeedConfig("kea", []string{"127.0.0.1:1"}, 0, nil, nil)
 	c.DialOptions = append(c.DialOptions, grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) { return nil, errors.New(failure.Load().(string)) }))
 	a, err := feed.New(c, speechless{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	var all sync.WaitGroup
 	defer all.Wait()
 	defer cancel()
 	all.Go(func() { f.WatchReadiness(ctx) })
 	all.Go(func() { _ = f.Running.Run(ctx, 0, a) }) // the end of its context
-	if err := systemd.SetReadDeadline(time.Now().Add(time.Minute)); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, systemd.SetReadDeadline(time.Now().Add(time.Minute)))
 	for _, want := range []string{"the first reason", "the second reason", "the third reason"} {
 		failure.Store(want)
 		for line, n := make([]byte, 4096), 0; !strings.Contains(string(line[:n]), want); {

@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/agent"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
 
@@ -23,19 +24,19 @@ func TestAgentShowsItsCertificate(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name string, b []byte) {
 		t.Helper()
-		clitest.Must(t, os.WriteFile(filepath.Join(dir, name), b, 0o600))
+		errtest.Must(t, os.WriteFile(filepath.Join(dir, name), b, 0o600))
 	}
 	ca, own, err := authority.New("isp", time.Hour)
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	write("ca.pem", own.Certificate)
 	for _, i := range []mtls.Identity{{Cluster: "isp", Role: mtls.Node, Name: "node1"}, {Cluster: "isp", Role: mtls.Feeder, Name: "lan", Sources: []string{"lan"}}} {
 		pair, err := ca.Issue(authority.Order{Usage: authority.Member, Names: []string{i.URI()}, Valid: time.Hour})
-		clitest.Must(t, err)
+		errtest.Must(t, err)
 		write(i.Name+".pem", pair.Certificate)
 		write(i.Name+".key", pair.Key)
 	}
 	node, err := mtls.Load(config.Identity{Certificate: filepath.Join(dir, "node1.pem"), Key: filepath.Join(dir, "node1.key"), CA: filepath.Join(dir, "ca.pem")}.Credentials())
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	s := &clitest.IngestServer{Fed: make(chan string, 1)}
 	address := s.Start(t, grpc.Creds(node.Transport()))
 
@@ -43,9 +44,9 @@ func TestAgentShowsItsCertificate(t *testing.T) {
 	file := "cluster: [\"" + address + "\"]\nhttp: {listen: \"\"}\ntls: {certificate: lan.pem, key: lan.key, ca: ca.pem}\n" +
 		"sources: [{name: lan, dnsmasq: {leases: leases, links: [{name: lan, prefixes: [\"2001:db8::/64\"]}]}}]\n"
 	cfg, _, err := config.ParseFeeder(filepath.Join(dir, "feed.yaml"), []byte(file), nil)
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	f, err := agent.AssembleFeeder(cfg, slog.New(slog.DiscardHandler))
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- f.Run(ctx, nil) }()

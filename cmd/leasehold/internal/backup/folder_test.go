@@ -10,16 +10,10 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 func TestMain(m *testing.M) { clustertest.Main(m) }
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func TestOnlyAWholeBackupReplacesAnOldOne(t *testing.T) {
 	node := clustertest.New(t, clustertest.Options{Voters: 1}).Member(0).Node()
@@ -28,13 +22,13 @@ func TestOnlyAWholeBackupReplacesAnOldOne(t *testing.T) {
 		r, err := node.Snapshot(t.Context(), true)
 		if err == nil {
 			snapshot, err = io.ReadAll(r)
-			must(t, errors.Join(err, r.Close()))
+			errtest.Must(t, errors.Join(err, r.Close()))
 		}
 		return err == nil
 	})
 	folder, others := t.TempDir(), []string{"leasehold-0ther000-20200101T000000Z", "leasehold-" + node.ClusterID()[:8] + "-before-upgrade"}
 	for _, name := range append(others, ".leasehold-unfinished.new-1", "leasehold-unfinished") {
-		must(t, os.WriteFile(filepath.Join(folder, name), nil, 0o600))
+		errtest.Must(t, os.WriteFile(filepath.Join(folder, name), nil, 0o600))
 	}
 	for _, step := range []struct {
 		day  int
@@ -54,7 +48,7 @@ func TestOnlyAWholeBackupReplacesAnOldOne(t *testing.T) {
 			want = append(want, "leasehold-"+node.ClusterID()[:8]+"-203001"+day+"T000000Z")
 		}
 		files, err := os.ReadDir(folder)
-		must(t, err)
+		errtest.Must(t, err)
 		for _, f := range files {
 			got = append(got, f.Name())
 		}
@@ -66,13 +60,13 @@ func TestOnlyAWholeBackupReplacesAnOldOne(t *testing.T) {
 
 func TestAFailureKeepsTheAgeOfTheNewestBackup(t *testing.T) {
 	dir, now := t.TempDir(), time.Now()
-	must(t, Note(dir, time.Hour, now, errors.New("no node")))
+	errtest.Must(t, Note(dir, time.Hour, now, errors.New("no node")))
 	if f := Facts(dir, now); f != nil {
 		t.Errorf("an empty data directory has got %v", f)
 	}
-	must(t, os.WriteFile(filepath.Join(dir, "identity.json"), nil, 0o600))
-	must(t, Note(dir, time.Hour, now, nil))
-	must(t, Note(dir, time.Hour, now.Add(time.Hour), errors.New("disk full")))
+	errtest.Must(t, os.WriteFile(filepath.Join(dir, "identity.json"), nil, 0o600))
+	errtest.Must(t, Note(dir, time.Hour, now, nil))
+	errtest.Must(t, Note(dir, time.Hour, now.Add(time.Hour), errors.New("disk full")))
 	if f := Facts(dir, now.Add(3*time.Hour)); f.GetAgeMs() != 3*3600_000 || f.GetEveryMs() != 3600_000 || f.GetError() != "disk full" {
 		t.Errorf("facts: %v", f)
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -69,9 +70,7 @@ func TestHearingAllocatesNothing(t *testing.T) {
 	var clients []dhcpv6.Options
 	for i := range batches * followBatch {
 		client, err := dhcpv6.AppendOption(nil, dhcpv6.OptionClientID, followedDUID(1, i/followBatch, i%followBatch))
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		clients = append(clients, client)
 	}
 	f := &follower{run: 1, want: len(clients)}

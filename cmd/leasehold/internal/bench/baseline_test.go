@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestCompare: a ratio counts as worse in the direction that is bad for it, beyond its noise, and processor time by itself.
@@ -78,36 +80,24 @@ func TestBothRuns(t *testing.T) {
 func TestPageHasItsFigures(t *testing.T) {
 	const docs = "../../../../docs"
 	rows, err := Read(filepath.Join(docs, "performance", "figures.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	baseline, err := Read("baseline.json")
 	if err == nil {
 		err = Comparable(int(figure(rows, "bindings").Value), baseline)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	page, err := os.ReadFile(filepath.Join(docs, "performance.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	want, err := fillTables(page, rows)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if !bytes.Equal(page, want) {
 		t.Error("docs/performance.md has other tables than figures.json: write both with leasehold bench --growth --windows 10 --against … --out … --page … --plot …")
 	}
 	dir := t.TempDir()
-	if err := Plot(dir, rows); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, Plot(dir, rows))
 	for _, name := range []string{"growth.svg", "subscriptions.svg"} {
 		now, err := os.ReadFile(filepath.Join(dir, name))
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		committed, err := os.ReadFile(filepath.Join(docs, "performance", name))
 		if err != nil || !bytes.Equal(now, committed) || !strings.Contains(string(page), "(performance/"+name+")") {
 			t.Errorf("docs/performance/%s does not show figures.json, or the page does not show it: %v", name, err)

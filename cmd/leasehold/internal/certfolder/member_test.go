@@ -7,6 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/internal/certificate"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestEnsuredCertificateLasts: a machine that gets its files again gets a certificate that the others believe, and one that they believe stays.
@@ -29,9 +30,7 @@ func TestEnsuredCertificateLasts(t *testing.T) {
 			f := Folder(t.TempDir())
 			must := func(_ any, err error) {
 				t.Helper()
-				if err != nil {
-					t.Fatal(err)
-				}
+				errtest.Must(t, err)
 			}
 			must(f.NewAuthority("isp", tc.authority))
 			o := Order{Holder: mtls.Identity{Role: mtls.Node, Name: "n"}, Base: "n", Hosts: []string{"n.example"}, Valid: tc.valid}
@@ -94,9 +93,7 @@ func TestApart(t *testing.T) {
 // Prometheus and curl accept only a certificate that has the name which they ask for.
 func TestNodeIsValidForItsName(t *testing.T) {
 	f := Folder(t.TempDir())
-	if err := f.EnsureAuthority("isp"); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, f.EnsureAuthority("isp"))
 	for name, hosts := range map[string][]string{"node1": nil, "Node2.example": {"192.0.2.2"}, "node3": {"node3"}, "192.0.2.4": nil, "rack 5": nil} {
 		for _, o := range []Order{{Hosts: hosts}, {Renew: true}} {
 			o.Holder, o.Base, o.Valid = mtls.Identity{Role: mtls.Node, Name: name}, name, time.Hour
@@ -104,9 +101,7 @@ func TestNodeIsValidForItsName(t *testing.T) {
 				t.Fatal(err)
 			}
 			_, leaf, err := f.holder(name)
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			if err := leaf.VerifyHostname(name); (err == nil) != (name != "rack 5") || !slices.Equal(Hosts(leaf), hosts) {
 				t.Errorf("%s, renewed %v: hosts %q, %v", name, o.Renew, Hosts(leaf), err)
 			}

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // Root returns a command "leasehold" with only the given commands below it, for the tests of their package.
@@ -32,7 +33,7 @@ func Execute(t testing.TB, root *cobra.Command, args ...string) (stdout, stderr 
 func NoIdentity(t *testing.T) {
 	for _, name := range []string{cli.CertificateVariable, cli.KeyVariable, cli.CAVariable} {
 		t.Setenv(name, "") // puts back what is there now
-		Must(t, os.Unsetenv(name))
+		errtest.Must(t, os.Unsetenv(name))
 	}
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 }

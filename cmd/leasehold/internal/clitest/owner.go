@@ -7,12 +7,14 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // RequireOwner fails the test unless a folder, or file, and everything in it belongs to the user with an id.
 func RequireOwner(t testing.TB, dir string, user uint32) {
 	t.Helper()
-	Must(t, filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
+	errtest.Must(t, filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
 		info, lerr := os.Lstat(path)
 		if err := errors.Join(err, lerr); err != nil {
 			return err

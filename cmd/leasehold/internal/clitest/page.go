@@ -5,13 +5,15 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // Repository returns the folder of the module, which has docs and deploy in it: the first above the test's own with a go.mod.
 func Repository(t testing.TB) string {
 	t.Helper()
 	dir, err := os.Getwd()
-	Must(t, err)
+	errtest.Must(t, err)
 	for {
 		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
 			return dir
@@ -29,7 +31,7 @@ func Repository(t testing.TB) string {
 func CodeBlocks(t testing.TB, page, language string) []string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(Repository(t), "docs", page))
-	Must(t, err)
+	errtest.Must(t, err)
 	var out []string
 	rest := string(text)
 	for {

@@ -6,14 +6,6 @@ import (
 	"time"
 )
 
-// Must ends a test of the program if there is an error.
-func Must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // Deadline is a context that ends the test's waits when something hangs. No test depends on how long anything takes.
 func Deadline(t testing.TB, d time.Duration) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), d)

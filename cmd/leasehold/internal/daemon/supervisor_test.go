@@ -6,19 +6,17 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestStatusIsOneLine: systemd reads each line as a state of its own, and would lose the rest of a reason.
 func TestStatusIsOneLine(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "notify")
 	l, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer l.Close()
-	if err := l.SetReadDeadline(time.Now().Add(time.Minute)); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, l.SetReadDeadline(time.Now().Add(time.Minute)))
 	t.Setenv("NOTIFY_SOCKET", socket)
 	SystemdNotifier{Log: slog.New(slog.DiscardHandler)}.Status([]string{"a: no answer\nb: no answer", "c"})
 	b := make([]byte, 4096)

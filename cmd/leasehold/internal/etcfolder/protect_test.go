@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 var owners = Owners{NodeUser: 11, NodeGroup: 12, AgentGroup: 13, RoutesUser: 14, RoutesGroup: 15}
@@ -29,8 +29,8 @@ func write(t *testing.T, files map[string]string) string {
 		t.Skip("needs root")
 	}
 	for name, text := range files {
-		clitest.Must(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755))
-		clitest.Must(t, os.WriteFile(filepath.Join(dir, name), []byte(strings.ReplaceAll(text, "DIR", dir)), 0o644))
+		errtest.Must(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755))
+		errtest.Must(t, os.WriteFile(filepath.Join(dir, name), []byte(strings.ReplaceAll(text, "DIR", dir)), 0o644))
 	}
 	return dir
 }
@@ -39,7 +39,7 @@ func require(t *testing.T, dir string, want map[string]string) {
 	t.Helper()
 	for name, want := range want {
 		info, err := os.Stat(filepath.Join(dir, name))
-		clitest.Must(t, err)
+		errtest.Must(t, err)
 		user, group := owner(info)
 		if got := fmt.Sprintf("%d:%d %o", user, group, info.Mode().Perm()); got != want {
 			t.Errorf("%s is %s, want %s", name, got, want)
@@ -76,7 +76,7 @@ func TestEachServiceGetsItsOwnFiles(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := write(t, tc.files)
 			for range 2 {
-				clitest.Must(t, Protect(dir, owners))
+				errtest.Must(t, Protect(dir, owners))
 				require(t, dir, tc.want)
 			}
 		})
@@ -85,9 +85,9 @@ func TestEachServiceGetsItsOwnFiles(t *testing.T) {
 
 func TestAMistakeTakesNoKeyAway(t *testing.T) {
 	dir := write(t, map[string]string{nodeFile: "key: host.key", agentFile: "[b.key, host.key]", routesFile: "key: r.key", "b.key": "", "host.key": "", "r.key": ""})
-	clitest.Must(t, Protect(dir, owners))
+	errtest.Must(t, Protect(dir, owners))
 	for _, file := range []string{nodeFile, agentFile, routesFile} {
-		clitest.Must(t, os.WriteFile(filepath.Join(dir, file), []byte("key: ["), 0o600))
+		errtest.Must(t, os.WriteFile(filepath.Join(dir, file), []byte("key: ["), 0o600))
 		if err := Protect(dir, owners); err == nil || !strings.Contains(err.Error(), file) {
 			t.Errorf("%v, want an error that names %s", err, file)
 		}
@@ -106,10 +106,10 @@ func TestThreeServicesCannotShareAKey(t *testing.T) {
 func TestFilesElsewhereStayAsTheyAre(t *testing.T) {
 	elsewhere := write(t, map[string]string{"b.key": ""})
 	key := filepath.Join(elsewhere, "b.key")
-	clitest.Must(t, os.Chown(key, 0, owners.NodeGroup))
-	clitest.Must(t, os.Chmod(key, 0o640))
+	errtest.Must(t, os.Chown(key, 0, owners.NodeGroup))
+	errtest.Must(t, os.Chmod(key, 0o640))
 	dir := write(t, map[string]string{agentFile: "key: link"})
-	clitest.Must(t, os.Symlink(key, filepath.Join(dir, "link")))
+	errtest.Must(t, os.Symlink(key, filepath.Join(dir, "link")))
 	if err := Protect(dir, owners); err == nil || !strings.Contains(err.Error(), "b.key, which belongs to the node's group") {
 		t.Errorf("%v, want an error that names the key", err)
 	}

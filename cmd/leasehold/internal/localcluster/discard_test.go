@@ -5,15 +5,15 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestFailedClusterLeavesNothing: the same command can be given again, and what was in the folder before stays.
 func TestFailedClusterLeavesNothing(t *testing.T) {
 	absent, present := filepath.Join(t.TempDir(), "new"), t.TempDir()
 	for _, path := range []string{filepath.Join(present, "node1"), filepath.Join(present, "mine")} {
-		if err := os.Mkdir(path, 0o755); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.Mkdir(path, 0o755))
 	}
 	for dir, want := range map[string]int{absent: 0, present: 2} {
 		if _, err := New(Config{Binary: "leasehold", Dir: dir, Nodes: 2, Set: []string{"nonsense=1"}}); err == nil {
@@ -32,9 +32,7 @@ func TestFailedClusterLeavesNothing(t *testing.T) {
 func TestSecondClusterInAFolder(t *testing.T) {
 	c := Config{Binary: "/bin/leasehold", Dir: t.TempDir(), Nodes: 2}
 	cluster, err := New(c)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if err := cluster.Close(); err != nil {
 		t.Error(err)
 	}

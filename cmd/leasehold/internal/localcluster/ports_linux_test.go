@@ -5,14 +5,14 @@ import (
 	"net"
 	"net/netip"
 	"testing"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestHeldPortIsListenedOnByItsNodeOnly: a node may listen on its ports, again and again, while nobody else is given one of them.
 func TestHeldPortIsListenedOnByItsNodeOnly(t *testing.T) {
 	all, err := freePorts(9)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	seen := map[string]bool{}
 	for i := range all {
 		p := &all[i]
@@ -27,17 +27,11 @@ func TestHeldPortIsListenedOnByItsNodeOnly(t *testing.T) {
 			}
 			for range 2 {
 				l, err := net.Listen("tcp", a)
-				if err != nil {
-					t.Fatal(err)
-				}
+				errtest.Must(t, err)
 				u, err := net.ListenPacket("udp", a)
-				if err != nil {
-					t.Fatal(err)
-				}
+				errtest.Must(t, err)
 				leaveWaiting(t, l)
-				if err := u.Close(); err != nil {
-					t.Fatal(err)
-				}
+				errtest.Must(t, u.Close())
 			}
 		}
 		if err := p.release(); err != nil {
@@ -56,14 +50,8 @@ func TestHeldPortIsListenedOnByItsNodeOnly(t *testing.T) {
 func leaveWaiting(t *testing.T, l net.Listener) {
 	t.Helper()
 	client, err := net.Dial("tcp", l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	server, err := l.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(server.Close(), client.Close(), l.Close()); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
+	errtest.Must(t, errors.Join(server.Close(), client.Close(), l.Close()))
 }

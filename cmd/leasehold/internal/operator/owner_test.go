@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 const serviceUser = 54321
@@ -17,7 +18,7 @@ func TestRestoredFilesBelongToTheService(t *testing.T) {
 		t.Skip("files are given away by root")
 	}
 	outside := t.TempDir()
-	clitest.Must(t, os.WriteFile(filepath.Join(outside, "file"), nil, 0o600))
+	errtest.Must(t, os.WriteFile(filepath.Join(outside, "file"), nil, 0o600))
 	for name, tc := range map[string]struct {
 		script  string // makes the folders below state/
 		dataDir string
@@ -31,19 +32,19 @@ func TestRestoredFilesBelongToTheService(t *testing.T) {
 			state := t.TempDir()
 			for _, step := range strings.Split(tc.script, "; ") {
 				if link, target, is := strings.Cut(step, ">"); is {
-					clitest.Must(t, os.Symlink(target, filepath.Join(state, link)))
+					errtest.Must(t, os.Symlink(target, filepath.Join(state, link)))
 				} else {
-					clitest.Must(t, os.MkdirAll(filepath.Join(state, step), 0o755))
+					errtest.Must(t, os.MkdirAll(filepath.Join(state, step), 0o755))
 				}
 			}
-			clitest.Must(t, giveTo(state, serviceUser, serviceUser))
+			errtest.Must(t, giveTo(state, serviceUser, serviceUser))
 			dir := behindLink(filepath.Join(state, tc.dataDir))
 			giveBack, err := keepOwner(dir)
-			clitest.Must(t, err)
-			clitest.Must(t, os.MkdirAll(filepath.Join(dir, "snapshots/1"), 0o700))
-			clitest.Must(t, os.Symlink(outside, filepath.Join(dir, "link")))
-			clitest.Must(t, os.WriteFile(filepath.Join(dir, "snapshots/1/state.bin"), nil, 0o600))
-			clitest.Must(t, giveBack())
+			errtest.Must(t, err)
+			errtest.Must(t, os.MkdirAll(filepath.Join(dir, "snapshots/1"), 0o700))
+			errtest.Must(t, os.Symlink(outside, filepath.Join(dir, "link")))
+			errtest.Must(t, os.WriteFile(filepath.Join(dir, "snapshots/1/state.bin"), nil, 0o600))
+			errtest.Must(t, giveBack())
 			if _, err := os.Stat(filepath.Join(state, tc.dataDir, "snapshots/1/state.bin")); err != nil {
 				t.Error(err)
 			}
@@ -57,7 +58,7 @@ func TestRestoredFilesBelongToTheService(t *testing.T) {
 func TestRemovedLinkKeepsItsFolder(t *testing.T) {
 	state := t.TempDir()
 	private := filepath.Join(state, "private", "node")
-	clitest.Must(t, os.MkdirAll(private, 0o700))
+	errtest.Must(t, os.MkdirAll(private, 0o700))
 	for name, want := range map[string]string{"node": private, "other": filepath.Join(state, "other")} {
 		if got := behindLink(filepath.Join(state, name)); got != want {
 			t.Errorf("%s is made at %s, want %s", name, got, want)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/errtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
@@ -18,9 +19,7 @@ import (
 func load(t *testing.T, text string) config.Policy {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "policy.yaml")
-	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.WriteFile(file, []byte(text), 0o644))
 	p, err := config.LoadPolicy(file)
 	if err != nil {
 		t.Fatalf("%v in\n%s", err, text)
@@ -42,20 +41,14 @@ const stored = `{"version":3,"relay_data":{"mode":"always"},"sensitive_options":
 
 func TestPolicySurvivesEachOfItsForms(t *testing.T) {
 	p, err := fromJSON([]byte(stored))
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	data, err := encode(p)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if p, err = decode(fsm.Document{Version: 3, Data: data}); err != nil {
 		t.Fatal(err)
 	}
 	text, err := toYAML(p)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if got := compact(load(t, string(text))); got != stored {
 		t.Errorf("have\n%s\nwant\n%s\nfrom\n%s", got, stored, text)
 	}
@@ -77,9 +70,7 @@ requestors:
 - {name: longer, prefixes: ["2001:db8:3:1::/64"]}`)
 	file := load(t, `{sensitive_options: [39], requestors: [{name: file, prefixes: ["2001:db8:3::/48", "2001:db8:4::/48"], names: [a.example]}]}`)
 	p, err := Requestors(Merge(cluster, file), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	for address, want := range map[string]string{"1::1": "free", "1::2": "", "2::1": "partner", "3::1": "file", "3:1::1": "longer", "4::1": "file", "5::1": "both"} {
 		r, ok := p.Lookup(netip.MustParseAddr("2001:db8:" + address))
 		if ok != (want != "") || ok && (r.Name != want || len(r.Sensitive) != 2 || r.RelayData != leasequery.RelayDataAlways) {
@@ -99,9 +90,7 @@ func TestEffectsOfAChange(t *testing.T) {
 		fileOf(t, "node2", `{relay_data: always, sensitive_options: [79], requestors: [{name: old, prefixes: ["::a/128", "::d/128"]}]}`, &adminv1.ConnectedRequestor{Address: "::a"}),
 		{Node: "node3", Error: "refused"},
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	if d := cmp.Diff([]string{
 		"::a (relay a) at node1", "::d (requestor p) at node1",
 		"::c may still ask: p in the policy covers it",

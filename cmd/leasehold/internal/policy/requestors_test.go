@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestPolicyDigest differs where a requestor that moves to another node would notice.
@@ -14,13 +15,9 @@ func TestPolicyDigest(t *testing.T) {
 	load := func(requestors, more string) string {
 		t.Helper()
 		file := filepath.Join(t.TempDir(), "leasehold.yaml")
-		if err := os.WriteFile(file, nil, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.WriteFile(file, nil, 0o600))
 		cfg, _, err := config.Load(file, []string{"name=a", "data_dir=" + t.TempDir(), "requestors=" + requestors, "relay_data.mode=" + more})
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		return Digest(cfg.Policy(), nil)
 	}
 	const a, b = `{name: a, prefixes: ["2001:db8::1/128", "2001:db8::2/128"], query_types: [address, client-id]}`, `{name: b, prefixes: ["2001:db8::3/128"], restricted: {links: ["2001:db8:1::/48"]}}`

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/query"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
 )
@@ -26,7 +26,7 @@ func (s *seen) Write(b []byte) (int, error) {
 // TestStreamPrintsClientsAsTheyCome: with --stream a client is printed while the server has yet to tell of the next.
 func TestStreamPrintsClientsAsTheyCome(t *testing.T) {
 	l, err := net.Listen("tcp", "[::1]:0")
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	printed := &seen{c: make(chan struct{})}
 	ended := make(chan error, 1)
 	go func() { ended <- answerSlowly(l, printed.c) }()
@@ -37,8 +37,8 @@ func TestStreamPrintsClientsAsTheyCome(t *testing.T) {
 	if err := c.ExecuteContext(t.Context()); err != nil {
 		t.Errorf("the first client was not printed before the answer went on: %v", err)
 	}
-	clitest.Must(t, l.Close())
-	clitest.Must(t, <-ended)
+	errtest.Must(t, l.Close())
+	errtest.Must(t, <-ended)
 }
 
 // answerSlowly answers one query with a client, and ends the answer when that was printed.

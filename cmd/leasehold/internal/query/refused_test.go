@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/query"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/bulk"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
@@ -21,16 +21,16 @@ import (
 func serve(t *testing.T, r leasequery.Requestor, state *leasequerytest.State) string {
 	t.Helper()
 	policy, err := leasequery.NewPolicy([]leasequery.Requestor{r})
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	server := bulk.New(bulk.Config{}, leasequery.New(leasequery.Config{}, state), policy, nil, nil)
 	l, err := net.Listen("tcp", "[::1]:0")
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	ran := make(chan error, 1)
 	go func() { ran <- server.Run(ctx, l) }()
 	t.Cleanup(func() {
 		cancel()
-		clitest.Must(t, <-ran)
+		errtest.Must(t, <-ran)
 	})
 	return l.Addr().String()
 }

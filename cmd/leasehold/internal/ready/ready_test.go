@@ -20,6 +20,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // saying is a node's health whose reasons a test sets.
@@ -53,9 +54,7 @@ func (s *saying) wait() <-chan struct{} {
 func serveHealth(t *testing.T, s *saying, address string) (at string, stop func()) {
 	t.Helper()
 	l, err := net.Listen("tcp", address)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	server := health.New(s.reasons, s.wait, prometheus.NewRegistry(), nil)
@@ -88,7 +87,7 @@ func TestReadyTellsOnce(t *testing.T) {
 		t.Error("a node that does not run is ready")
 	}
 	file := filepath.Join(t.TempDir(), "node.yaml")
-	clitest.Must(t, os.WriteFile(file, []byte("http: {listen: "+at+"}"), 0o600))
+	errtest.Must(t, os.WriteFile(file, []byte("http: {listen: "+at+"}"), 0o600))
 	t.Setenv(cli.NodeFileVariable, file)
 	if _, _, err := inProcess(t, "ready"); err == nil || !strings.Contains(err.Error(), "the node is not running") || !strings.Contains(err.Error(), "leasehold server --config "+file) {
 		t.Errorf("this machine's node, which does not run: %v", err)
@@ -97,9 +96,7 @@ func TestReadyTellsOnce(t *testing.T) {
 		t.Errorf("an address where no node is: %v", err)
 	}
 	hangs, err := net.Listen("tcp", "127.0.0.1:0") // accepts, as the kernel does for a process that hangs, and never answers
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer hangs.Close()
 	if err := cli.CheckReady(t.Context(), hangs.Addr().String(), 50*time.Millisecond); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("a node that hangs: %v", err)
@@ -132,10 +129,8 @@ func TestReadyFollows(t *testing.T) {
 	s := &saying{changed: make(chan struct{})}
 	dir := t.TempDir()
 	held, err := localcluster.New(localcluster.Config{Dir: filepath.Join(dir, "held"), Nodes: 1}) // its ports stay free for who comes back
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { clitest.Must(t, held.Close()) })
+	errtest.Must(t, err)
+	t.Cleanup(func() { errtest.Must(t, held.Close()) })
 	at, stop := serveHealth(t, s, held.Nodes[0].HTTP)
 	track, hooks := filepath.Join(dir, "track"), filepath.Join(dir, "hooks")
 	ctx, cancel := context.WithCancel(t.Context())

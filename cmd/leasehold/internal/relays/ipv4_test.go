@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/internal/errtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
@@ -80,9 +81,7 @@ func TestRelaysThatAskForIPv4(t *testing.T) {
 			failed = steps[i].ID
 		}
 		var printed strings.Builder
-		if err := printAll(&printed, report, []*adminv1.Relay{relay}); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, printAll(&printed, report, []*adminv1.Relay{relay}))
 		if relay.GetLeases() != tc.leases || strings.Join(ids, " ") != tc.findings || failed != tc.step || !strings.Contains(printed.String(), tc.printed) {
 			t.Errorf("%s: %d leases, findings %q, failed step %q; want %d, %q, %q, and %q in\n%s", name, relay.GetLeases(), ids, failed, tc.leases, tc.findings, tc.step, tc.printed, &printed)
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/dhcpv4"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
@@ -54,9 +55,7 @@ func TestUDPAsksAgainAndAsksTheNext(t *testing.T) {
 	var second net.PacketConn
 	for range 2 {
 		conn, err := net.ListenPacket("udp4", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, err)
 		defer conn.Close()
 		servers, second = append(servers, conn.LocalAddr().String()), conn
 	}

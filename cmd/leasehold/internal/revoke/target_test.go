@@ -6,28 +6,21 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
 
 func TestWhatAnArgumentRevokes(t *testing.T) {
 	t.Chdir(t.TempDir())
 	ca, own, err := authority.New("test", time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	pair, err := ca.Issue(authority.Order{Usage: authority.Member, Names: []string{"leasehold://isp/operator/bob"}, Valid: time.Hour})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	leaf, root := string(pair.Certificate), string(own.Certificate)
 	for name, text := range map[string]string{"bob.pem": leaf, "chain": root + leaf, "two.pem": leaf + leaf, "ca.pem": root, "bob.key": string(pair.Key)} {
-		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, os.WriteFile(name, []byte(text), 0o600))
 	}
-	if err := os.Mkdir("bob", 0o700); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, os.Mkdir("bob", 0o700))
 	for arg, want := range map[string]string{
 		"bob":                           "certificates of bob issued",
 		"operator/bob":                  "certificates of operator/bob issued",

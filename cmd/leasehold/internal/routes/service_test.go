@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/routes/table"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	lq "github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
 )
@@ -128,11 +128,11 @@ func (s *site) answer(c net.Conn) {
 func (s *site) run(t *testing.T, stateFile string, during func(after func(d time.Duration, routes int)), sets ...string) {
 	t.Helper()
 	cfg, _, err := config.ParseRoutes("file", []byte("servers: [server]"), sets)
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	cfg.StateFile = stateFile
 	log := slog.New(slog.NewTextHandler(t.Output(), nil))
 	service, err := newService(cfg, s, log, newOutput(log))
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	service.client.Dial = s.dial
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error)
@@ -147,7 +147,7 @@ func (s *site) run(t *testing.T, stateFile string, during func(after func(d time
 		}
 	})
 	cancel()
-	clitest.Must(t, <-ended)
+	errtest.Must(t, <-ended)
 }
 
 func TestServersGoneForAnHour(t *testing.T) {

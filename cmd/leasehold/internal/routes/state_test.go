@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/routes/table"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 const savedState = `{"format":1,"saved":"2001-09-09T01:46:40Z","leases":1}
@@ -17,7 +17,7 @@ const savedState = `{"format":1,"saved":"2001-09-09T01:46:40Z","leases":1}
 
 func TestStateFile(t *testing.T) {
 	file, saved := filepath.Join(t.TempDir(), "new", "routes.json"), time.Unix(1e9, 0)
-	clitest.Must(t, writeState(file, []*table.Lease{{
+	errtest.Must(t, writeState(file, []*table.Lease{{
 		Prefix: netip.MustParsePrefix("2001:db8:1000::/56"), DUID: []byte("a"), Link: netip.MustParsePrefix("2001:db8:1::/64"), Until: saved.Add(time.Hour),
 		Levels: []table.Level{{Link: netip.MustParseAddr("2001:db8:1::1"), Peer: netip.MustParseAddr("fe80::a"), ID: []byte{1}}},
 	}}, saved))
@@ -30,7 +30,7 @@ func TestStateFile(t *testing.T) {
 		}
 	}
 	for n := range len(savedState) - 1 {
-		clitest.Must(t, os.WriteFile(file, []byte(savedState[:n]), 0o600))
+		errtest.Must(t, os.WriteFile(file, []byte(savedState[:n]), 0o600))
 		if got, err := readState(file, saved); err == nil {
 			t.Errorf("%d octets of it give %v", n, got)
 		}

@@ -22,6 +22,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/errtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -47,9 +48,7 @@ func (r *rig) feed(source string, changes ...fsm.Change) {
 	r.t.Helper()
 	r.epoch++
 	entry, err := fsm.AppendChanges(nil, fsm.Session{Source: source, Epoch: r.epoch, Sequence: 1}, changes)
-	if err != nil {
-		r.t.Fatal(err)
-	}
+	errtest.Must(r.t, err)
 	r.nodes.Until("the changes are applied", func() bool {
 		p, err := r.nodes.Leader().Node().Propose(r.t.Context(), entry)
 		if err == nil {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
 
@@ -19,12 +19,12 @@ func TestGossipKeysWaitWithTLS(t *testing.T) {
 	n := &Process{log: slog.New(slog.DiscardHandler)}
 	var now, next config.Config
 	now.Cluster.TLS.Mode, next.Cluster.TLS.Mode, next.Gossip.Keys = mtls.Off, mtls.Accept, "gossip.keys"
-	clitest.Must(t, n.reloadSecurity(t.Context(), &now, &next))
+	errtest.Must(t, n.reloadSecurity(t.Context(), &now, &next))
 	if next.Cluster.TLS.Mode != mtls.Off || next.Gossip.Keys != "" {
 		t.Errorf("now in force: mode %s, gossip keys %q", next.Cluster.TLS.Mode, next.Gossip.Keys)
 	}
 	next.Gossip.Keys = "gossip.keys" // without a change of the mode they count at once
-	clitest.Must(t, n.reloadSecurity(t.Context(), &now, &next))
+	errtest.Must(t, n.reloadSecurity(t.Context(), &now, &next))
 	if next.Gossip.Keys == "" {
 		t.Error("gossip keys without TLS do not count")
 	}
@@ -34,11 +34,11 @@ func TestGossipKeysWaitWithTLS(t *testing.T) {
 func TestRolesCountWhileTheModeWaits(t *testing.T) {
 	dir := t.TempDir()
 	ca, own, err := authority.New("cluster", time.Hour)
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	cert, err := ca.Issue(authority.Order{Usage: authority.Member, Valid: time.Hour, Names: []string{"node1.example"}})
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	for name, b := range map[string][]byte{"ca.pem": own.Certificate, "node.pem": cert.Certificate, "node.key": cert.Key} {
-		clitest.Must(t, os.WriteFile(filepath.Join(dir, name), b, 0o600))
+		errtest.Must(t, os.WriteFile(filepath.Join(dir, name), b, 0o600))
 	}
 	var now config.Config
 	now.Cluster.Name = "isp"
@@ -46,11 +46,11 @@ func TestRolesCountWhileTheModeWaits(t *testing.T) {
 	now.Access = []config.Access{{Role: mtls.Node, Names: []string{"node1.example"}}}
 	n := &Process{log: slog.New(slog.DiscardHandler)}
 	n.security.credentials, err = mtls.Load(now.ClusterCredentials())
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	next := now
 	next.Cluster.TLS.Mode = mtls.Off
 	next.Access = []config.Access{{Role: mtls.Reader, Names: []string{"node1.example"}}}
-	clitest.Must(t, n.reloadSecurity(t.Context(), &now, &next))
+	errtest.Must(t, n.reloadSecurity(t.Context(), &now, &next))
 	holder, err := n.security.credentials.Own()
 	if err != nil || holder.Role != mtls.Reader || n.security.credentials.Mode() != mtls.Required {
 		t.Errorf("%+v, %v, mode %s; want the new role and the former mode", holder, err, n.security.credentials.Mode())

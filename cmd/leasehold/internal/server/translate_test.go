@@ -9,6 +9,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/server"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
@@ -91,9 +92,7 @@ func TestNothingIsLostInTranslation(t *testing.T) {
 	cfg.RelayData, cfg.Sensitive = config.RelayData{Mode: config.Always, Place: config.InMessage}, []uint16{1}
 	cfg.Requestors = []config.Requestor{{Prefixes: stanza.Prefixes}}
 	requestors, err := policy.Requestors(cfg.Policy(), cfg.Active.Sensitive)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	r, _ := requestors.Lookup(stanza.Prefixes[0].Addr())
 	if len(r.Sensitive) != 1 || len(r.ActiveSensitive) != 1 || r.RelayData != leasequery.RelayDataAlways || r.RelayDataPlace != leasequery.RelayDataInMessage {
 		t.Errorf("what counts for all is not in the stanza: %+v", r)

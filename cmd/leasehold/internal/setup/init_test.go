@@ -19,6 +19,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // initCluster runs `leasehold init` in a folder.
@@ -38,7 +39,7 @@ func initCluster(t *testing.T, dir, args string) string {
 func filesBelow(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	out := map[string]string{}
-	clitest.Must(t, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+	errtest.Must(t, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}
@@ -56,7 +57,7 @@ func filesBelow(t *testing.T, dir string) map[string]string {
 func machines(t *testing.T, dir, file string) []string {
 	t.Helper()
 	list, err := filepath.Glob(filepath.Join(dir, "*", file))
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	return list
 }
 
@@ -136,7 +137,7 @@ func TestInitLeavesEtcOpen(t *testing.T) {
 		}
 		filesBelow(t, dir) // looks at the keys
 		for _, machine := range []string{"node1", "dhcp1"} {
-			clitest.Must(t, filepath.WalkDir(filepath.Join(dir, machine, "etc"), func(path string, d fs.DirEntry, err error) error {
+			errtest.Must(t, filepath.WalkDir(filepath.Join(dir, machine, "etc"), func(path string, d fs.DirEntry, err error) error {
 				if err != nil || !d.IsDir() {
 					return err
 				}
@@ -198,7 +199,7 @@ func TestInitWarnsOnlyOfUnknownNames(t *testing.T) {
 func requireRole(t *testing.T, i config.Identity, role mtls.Role, source string) {
 	t.Helper()
 	c, err := mtls.Load(i.Credentials())
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	if own, err := c.Own(); err != nil || own.Role != role || source != "" && !own.MayFeed(source) {
 		t.Errorf("%s: %+v, %v, want %s of %s", i.Certificate, own, err, role, source)
 	}
@@ -240,15 +241,15 @@ func TestInitAddsMachines(t *testing.T) {
 	}
 
 	// What went wrong in the middle is finished by the same command.
-	clitest.Must(t, os.RemoveAll(filepath.Join(dir, "node2")))
-	clitest.Must(t, os.Remove(filepath.Join(dir, "cluster.yaml")))
+	errtest.Must(t, os.RemoveAll(filepath.Join(dir, "node2")))
+	errtest.Must(t, os.Remove(filepath.Join(dir, "cluster.yaml")))
 	initCluster(t, dir, first)
 	if diff := cmp.Diff(before, filesBelow(t, dir), cmpOnly(before)); diff != "" {
 		t.Errorf("finished, and different (-before +after):\n%s", diff)
 	}
 
 	// The copy command names only machines that got new files.
-	clitest.Must(t, os.RemoveAll(filepath.Join(dir, "node2")))
+	errtest.Must(t, os.RemoveAll(filepath.Join(dir, "node2")))
 	if said := initCluster(t, dir, ""); !strings.Contains(said, "for m in node2=2001:db8::2; do") {
 		t.Errorf("other machines would get their files again:\n%s", said)
 	}
@@ -261,9 +262,9 @@ func TestInitTellsOperatorsOfNewNodes(t *testing.T) {
 	initCluster(t, dir, "node1=2001:db8::1 --relays ::/0 --operator alice,bob,carol")
 	file := func(name string) string { return filepath.Join(dir, name, ".config/leasehold/client.yaml") }
 	bobs, err := os.ReadFile(file("bob"))
-	clitest.Must(t, err)
-	clitest.Must(t, os.WriteFile(file("bob"), bytes.Replace(bobs, []byte("cluster: ["), []byte("cluster: [mine.example.net, "), 1), 0o600))
-	clitest.Must(t, os.RemoveAll(filepath.Join(dir, "carol")))
+	errtest.Must(t, err)
+	errtest.Must(t, os.WriteFile(file("bob"), bytes.Replace(bobs, []byte("cluster: ["), []byte("cluster: [mine.example.net, "), 1), 0o600))
+	errtest.Must(t, os.RemoveAll(filepath.Join(dir, "carol")))
 	said := initCluster(t, dir, "node2=2001:db8::2 node3=2001:db8::3")
 	for name, want := range map[string]int{"alice": 3, "bob": 2} {
 		if c, err := config.LoadClient(file(name)); err != nil || len(c.Cluster) != want {

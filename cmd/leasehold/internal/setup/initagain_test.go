@@ -11,8 +11,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/internal/certificate"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestInitKeepsAnotherClustersOperator: who begins a second cluster reads that it is new, and the printed command does not replace the first one's key unasked.
@@ -24,7 +24,7 @@ func TestInitKeepsAnotherClustersOperator(t *testing.T) {
 	if said := initCluster(t, first, "node1=2001:db8::1 --relays ::/0"); !strings.Contains(said, isNew) || strings.Contains(said, asks) {
 		t.Errorf("the first cluster:\n%s", said)
 	}
-	clitest.Must(t, os.CopyFS(filepath.Join(home, ".config"), os.DirFS(filepath.Join(first, "operator/.config"))))
+	errtest.Must(t, os.CopyFS(filepath.Join(home, ".config"), os.DirFS(filepath.Join(first, "operator/.config"))))
 	if said := initCluster(t, first, "node2=2001:db8::2"); strings.Contains(said, isNew) || strings.Contains(said, asks) {
 		t.Errorf("a node is added to it:\n%s", said)
 	}
@@ -40,10 +40,10 @@ func TestInitCorrectsAnAddress(t *testing.T) {
 	initCluster(t, dir, "node1=2001:db8::1 node2=2001:db8::29 node3=2001:db8::3 node4 --relays 2001:db8::29 --kea kea1=2001:db8::10")
 	memory := filepath.Join(dir, "cluster.yaml")
 	b, err := os.ReadFile(memory)
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	text := strings.NewReplacer("address: 2001:db8::29", "address: n2.example.net", "address: node4", "address: 192.0.2.4").Replace(string(b))
-	clitest.Must(t, os.WriteFile(memory, []byte(text), 0o600))
-	clitest.Must(t, errors.Join(os.RemoveAll(filepath.Join(dir, "node2")), os.RemoveAll(filepath.Join(dir, "node4"))))
+	errtest.Must(t, os.WriteFile(memory, []byte(text), 0o600))
+	errtest.Must(t, errors.Join(os.RemoveAll(filepath.Join(dir, "node2")), os.RemoveAll(filepath.Join(dir, "node4"))))
 	said := initCluster(t, dir, "")
 	for _, want := range []string{" in node2=n2.example.net node4=192.0.2.4; do", "feed.yaml on kea1 ", "client.yaml of operator:", "the copy replaces it"} {
 		if !strings.Contains(said, want) {
@@ -59,7 +59,7 @@ func TestInitCorrectsAnAddress(t *testing.T) {
 	}
 	for name, host := range map[string]string{"node2": "n2.example.net", "node4": "192.0.2.4"} {
 		c, err := os.ReadFile(filepath.Join(dir, name, "etc/leasehold/cluster-tls", name+".pem"))
-		clitest.Must(t, err)
+		errtest.Must(t, err)
 		if list, err := certificate.Parse(c); err != nil || list[0].VerifyHostname(host) != nil || list[0].VerifyHostname("2001:db8::29") == nil {
 			t.Errorf("the certificate of %s is for %v, %v", name, certificate.Names(list[0]), err)
 		}
@@ -114,8 +114,8 @@ func TestInitCopiesRenewedCertificates(t *testing.T) {
 		}
 	}
 	key, _, err := inProcess(t, "tls", "gossip-key")
-	clitest.Must(t, err)
-	clitest.Must(t, os.WriteFile(filepath.Join(keys, "gossip.keys"), []byte(key), 0o600))
+	errtest.Must(t, err)
+	errtest.Must(t, os.WriteFile(filepath.Join(keys, "gossip.keys"), []byte(key), 0o600))
 	forgetNode(t, dir, "node3")
 	if said := initCluster(t, dir, "node4=2001:db8::4"); !strings.Contains(said, "all files of node4. ") || !strings.Contains(said, "keys to kea1, ") || !strings.Contains(said, "cp -r "+filepath.Join(dir, "operator")) {
 		t.Errorf("want the new node, and keys for whoever has a new list:\n%s", said)
@@ -142,11 +142,11 @@ func TestInitTellsAgentsOfNewNodes(t *testing.T) {
 	initCluster(t, dir, "node1=2001:db8::1 --relays ::/0 --kea kea1=2001:db8::1,kea2=2001:db8::20")
 	file := func(name string) string { return filepath.Join(dir, name, "etc/leasehold/feed.yaml") }
 	former, err := os.ReadFile(file("kea1"))
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	mine := strings.Replace(string(former), "/var/lib/kea/", "/srv/kea/", 1)
-	clitest.Must(t, os.WriteFile(file("kea1"), []byte(mine), 0o600))
+	errtest.Must(t, os.WriteFile(file("kea1"), []byte(mine), 0o600))
 	own := strings.Replace(string(former), `["2001:db8::1"]`, `["192.0.2.1"]`, 1)
-	clitest.Must(t, os.WriteFile(file("kea2"), []byte(own), 0o600))
+	errtest.Must(t, os.WriteFile(file("kea2"), []byte(own), 0o600))
 	said := initCluster(t, dir, "node2=2001:db8::2 node3=2001:db8::3")
 	if !strings.Contains(said, " in node2=2001:db8::2 node3=2001:db8::3; do") || !strings.Contains(said, "feed.yaml on kea1 ") || strings.Contains(said, "same address") {
 		t.Errorf("want the new nodes, and only a line for the agent whose list has changed:\n%s", said)
@@ -159,7 +159,7 @@ func TestInitTellsAgentsOfNewNodes(t *testing.T) {
 		t.Error("a list that the user has written has changed")
 	}
 
-	clitest.Must(t, os.WriteFile(file("kea1"), []byte(mine), 0o600)) // as earlier versions left it
+	errtest.Must(t, os.WriteFile(file("kea1"), []byte(mine), 0o600)) // as earlier versions left it
 	forgetNode(t, dir, "node1")
 	initCluster(t, dir, "")
 	if f, _, err := config.LoadFeeder(file("kea1"), nil); err != nil || strings.Join(f.Cluster, " ") != "[2001:db8::2]:5470 [2001:db8::3]:5470" {
@@ -182,14 +182,14 @@ func TestInitRefusesARemovedNodesFiles(t *testing.T) {
 	if diff := cmp.Diff(before, filesBelow(t, dir)); diff != "" {
 		t.Errorf("something was written (-before +after):\n%s", diff)
 	}
-	clitest.Must(t, os.RemoveAll(filepath.Join(dir, "node3")))
+	errtest.Must(t, os.RemoveAll(filepath.Join(dir, "node3")))
 	initCluster(t, dir, "node3=2001:db8::33")
 	f, _, err := config.LoadFeeder(filepath.Join(dir, "kea1/etc/leasehold/feed.yaml"), nil)
 	if want := "[2001:db8::1]:5470 [2001:db8::2]:5470 [2001:db8::3]:5470 [2001:db8::33]:5470"; err != nil || strings.Join(f.Cluster, " ") != want {
 		t.Errorf("agents ask %v, %v, want %s", f.Cluster, err, want)
 	}
 	c, err := os.ReadFile(filepath.Join(dir, "node3/etc/leasehold/cluster-tls/node3.pem"))
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	if list, err := certificate.Parse(c); err != nil || list[0].VerifyHostname("2001:db8::33") != nil {
 		t.Errorf("the certificate is for %v, %v", certificate.Names(list[0]), err)
 	}
@@ -208,7 +208,7 @@ func TestInitFoundsNoSecondCluster(t *testing.T) {
 	anew := func(nodes ...string) (said string) {
 		t.Helper()
 		for _, n := range nodes {
-			clitest.Must(t, os.RemoveAll(filepath.Join(dir, n)))
+			errtest.Must(t, os.RemoveAll(filepath.Join(dir, n)))
 		}
 		return initCluster(t, dir, "")
 	}
@@ -236,7 +236,7 @@ func forgetNode(t *testing.T, dir, name string) {
 	t.Helper()
 	memory := filepath.Join(dir, "cluster.yaml")
 	b, err := os.ReadFile(memory)
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	text := regexp.MustCompile(`(?m)^ *- name: `+name+`\n.*\n`).ReplaceAllString(string(b), "")
-	clitest.Must(t, os.WriteFile(memory, []byte(text), 0o600))
+	errtest.Must(t, os.WriteFile(memory, []byte(text), 0o600))
 }

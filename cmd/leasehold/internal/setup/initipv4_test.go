@@ -8,7 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 const dualStack = "n1=192.0.2.1 n2=192.0.2.2 n3=192.0.2.3 --kea kea=192.0.2.3 --isc-dhcp isc=192.0.2.9 --relays 198.51.100.0/24"
@@ -46,7 +46,7 @@ func TestInitAddsIPv4ToACluster(t *testing.T) {
 	initCluster(t, dir, dualStack)
 	path := filepath.Join(dir, "isc/etc/leasehold/feed.yaml")
 	had, err := os.ReadFile(path)
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	said := initCluster(t, dir, "--ipv4")
 	_, lines, _ := strings.Cut(said, "On isc, add this to the sources in /etc/leasehold/feed.yaml, and restart leasehold-feed:\n")
 	if !strings.Contains(said, "On n1, n2, /etc/leasehold/leasehold.yaml needs") || !strings.Contains(said, "Copy only certificates and keys to kea, isc") {

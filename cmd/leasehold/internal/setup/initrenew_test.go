@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // follow runs the commands that `leasehold init` has printed for copying. A machine is the folder of its address in home.
@@ -35,7 +36,7 @@ func TestInitUndoesNoChange(t *testing.T) {
 	changed := []string{"192.0.2.1/etc/leasehold/leasehold.yaml", "192.0.2.10/etc/leasehold/feed.yaml",
 		"192.0.2.10/etc/systemd/system/leasehold-feed.service.d/user.conf", ".config/leasehold/client.yaml"}
 	for _, file := range changed {
-		clitest.Must(t, os.WriteFile(filepath.Join(home, file), []byte("mine"), 0o600))
+		errtest.Must(t, os.WriteFile(filepath.Join(home, file), []byte("mine"), 0o600))
 	}
 	stay := func(when string) {
 		t.Helper()
@@ -54,7 +55,7 @@ func TestInitUndoesNoChange(t *testing.T) {
 	before := filesBelow(t, dir)
 	for _, holder := range []string{"node node1", "feeder dhcp1", "operator operator"} {
 		_, _, err := inProcess(t, append(strings.Fields("tls "+holder), "--renew", "--dir", filepath.Join(dir, "cluster-tls"))...)
-		clitest.Must(t, err)
+		errtest.Must(t, err)
 	}
 	said := initCluster(t, dir, "")
 	follow(t, home, said)
@@ -76,8 +77,8 @@ func TestInitUndoesNoChange(t *testing.T) {
 		}
 	}
 
-	clitest.Must(t, os.RemoveAll(filepath.Join(dir, "node1"))) // its machine is replaced
-	clitest.Must(t, os.RemoveAll(filepath.Join(home, "192.0.2.1")))
+	errtest.Must(t, os.RemoveAll(filepath.Join(dir, "node1"))) // its machine is replaced
+	errtest.Must(t, os.RemoveAll(filepath.Join(home, "192.0.2.1")))
 	follow(t, home, initCluster(t, dir, ""))
 	if _, _, err := config.Load(filepath.Join(home, changed[0]), nil); err != nil {
 		t.Errorf("the new machine: %v", err)
@@ -97,7 +98,7 @@ func TestInitKeepsRelaysInTheFilesOfAnOlderCluster(t *testing.T) {
 	initCluster(t, dir, "node1=2001:db8::1 --relays 2001:db8:ffff::/48,2001:db8:ffff::/48")
 	require("node1", true)
 	older := strings.Replace(filesBelow(t, dir)["cluster.yaml"], "relays_in_policy: true\n", "", 1)
-	clitest.Must(t, os.WriteFile(filepath.Join(dir, "cluster.yaml"), []byte(older), 0o600))
+	errtest.Must(t, os.WriteFile(filepath.Join(dir, "cluster.yaml"), []byte(older), 0o600))
 	if said := initCluster(t, dir, "node2=2001:db8::2"); !strings.Contains(said, "leasehold policy import") {
 		t.Errorf("it does not say how to move the relays:\n%s", said)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/certfolder"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/bulk"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/starttls"
@@ -40,18 +41,12 @@ func serveTLS(t *testing.T, dir string) string {
 	creds, err := starttls.Load(starttls.Files{
 		Certificate: filepath.Join(dir, "node.pem"), Key: filepath.Join(dir, "node.key"), RequestorCA: filepath.Join(dir, "ca.pem"),
 	}, nil, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	policy, err := leasequery.NewPolicy([]leasequery.Requestor{{Name: "bng", Names: []string{"bng-1.example"}}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	server := bulk.New(bulk.Config{TLS: bulk.TLS{Mode: starttls.Required, Credentials: creds}}, leasequery.New(leasequery.Config{}, s), policy, nil, nil)
 	l, err := net.Listen("tcp", "[::1]:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	ran := make(chan error, 1)
 	go func() { ran <- server.Run(ctx, l) }()
@@ -83,9 +78,7 @@ func TestTLSCommands(t *testing.T) {
 		t.Errorf("said\n%s", out)
 	}
 	var w certfolder.Files
-	if err := json.Unmarshal([]byte(must("tls", "requestor", "spiffe://isp/bng-2", "--dir", dir, "--json")), &w); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, json.Unmarshal([]byte(must("tls", "requestor", "spiffe://isp/bng-2", "--dir", dir, "--json")), &w))
 	for path, want := range map[string]fs.FileMode{w.Key: 0o600, filepath.Join(dir, "ca.key"): 0o600, filepath.Join(dir, "node.key"): 0o600, w.Certificate: 0o644} {
 		if info, err := os.Stat(path); err != nil || info.Mode().Perm()&^want != 0 {
 			t.Errorf("%s: %v, %v, want %v", path, info, err, want)
@@ -129,12 +122,8 @@ func TestTLSCommandsWriteOverNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	before, err := os.ReadFile(filepath.Join(dir, "ca.key"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(dir, "x.example.pem"), []byte("mine"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
+	errtest.Must(t, os.WriteFile(filepath.Join(dir, "x.example.pem"), []byte("mine"), 0o600))
 	for _, args := range [][]string{{"ca"}, {"server", "x.example"}, {"requestor", "x.example"}} {
 		if _, _, err := inProcess(t, append(append([]string{"tls"}, args...), "--dir", dir)...); !errors.Is(err, fs.ErrExist) {
 			t.Errorf("%q: %v", args, err)

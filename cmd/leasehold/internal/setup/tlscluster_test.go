@@ -14,8 +14,8 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/certfolder"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/internal/certificate"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // makeTLS runs `leasehold tls` in a folder.
@@ -32,9 +32,9 @@ func makeTLS(t *testing.T, dir string, args ...string) string {
 func certificateOf(t *testing.T, dir, base string) *x509.Certificate {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join(dir, base+certfolder.CertEnding))
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	list, err := certificate.Parse(b)
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	return list[0]
 }
 
@@ -89,7 +89,7 @@ func TestRenewCertificate(t *testing.T) {
 	makeTLS(t, dir, "cluster-ca")
 	makeTLS(t, dir, "node", "node1", "node1.example")
 	makeTLS(t, dir, "feeder", "agent", "--source", "a", "--source", "b")
-	clitest.Must(t, os.Chmod(filepath.Join(dir, "node1.key"), 0o640))
+	errtest.Must(t, os.Chmod(filepath.Join(dir, "node1.key"), 0o640))
 	for _, tc := range [][]string{{"node", "node1"}, {"feeder", "agent"}} {
 		before := certificateOf(t, dir, tc[1])
 		if _, _, err := inProcess(t, append([]string{"tls", "--dir", dir}, tc...)...); !errors.Is(err, fs.ErrExist) || !strings.Contains(err.Error(), "--renew") {
@@ -148,7 +148,7 @@ func TestAuthoritiesStayApart(t *testing.T) {
 	refused("cluster-ca")
 	for _, name := range []string{"cluster-ca.pem", "cluster-ca.key"} {
 		b, err := os.ReadFile(filepath.Join(dir, strings.TrimPrefix(name, "cluster-")))
-		clitest.Must(t, errors.Join(err, os.WriteFile(filepath.Join(dir, name), b, 0o600)))
+		errtest.Must(t, errors.Join(err, os.WriteFile(filepath.Join(dir, name), b, 0o600)))
 	}
 	refused("node", "node1") // the authority of relays under the other's name
 }
@@ -156,10 +156,10 @@ func TestAuthoritiesStayApart(t *testing.T) {
 func TestGossipKey(t *testing.T) {
 	dir := t.TempDir()
 	one, _, err := inProcess(t, "tls", "gossip-key")
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	makeTLS(t, dir, "gossip-key")
 	b, err := os.ReadFile(filepath.Join(dir, "gossip.keys"))
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	if len(one) != 45 || len(b) != 45 || one == string(b) {
 		t.Errorf("%q, %q: want two different lines of 44 characters", one, b)
 	}
@@ -182,7 +182,7 @@ func TestRenewAuthority(t *testing.T) {
 	trusted := func(want ...bool) {
 		t.Helper()
 		b, err := os.ReadFile(filepath.Join(dir, "cluster-ca.pem"))
-		clitest.Must(t, err)
+		errtest.Must(t, err)
 		roots := x509.NewCertPool()
 		roots.AppendCertsFromPEM(b)
 		for i, name := range []string{"node1", "node2", "before"} {
@@ -204,10 +204,10 @@ func TestRenewAuthority(t *testing.T) {
 		t.Error("a third authority is made")
 	}
 	former, err := os.ReadFile(filepath.Join(dir, "node2.pem"))
-	clitest.Must(t, err)
+	errtest.Must(t, err)
 	makeTLS(t, dir, "node", "node2", "--renew")
 	makeTLS(t, dir, "cluster-ca", "--retire")
-	clitest.Must(t, os.WriteFile(filepath.Join(dir, "before.pem"), former, 0o600))
+	errtest.Must(t, os.WriteFile(filepath.Join(dir, "before.pem"), former, 0o600))
 	trusted(true, true, false)
 	makeTLS(t, dir, "node", "node3") // its key is there
 }

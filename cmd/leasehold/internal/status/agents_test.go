@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -23,9 +24,7 @@ func someAgents() *adminv1.SourcesResponse {
 
 func TestAgentsForPeople(t *testing.T) {
 	var b bytes.Buffer
-	if err := printAgents(&b, someAgents()); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, printAgents(&b, someAgents()))
 	want := `
 SOURCE  AGENT  STATE           LAG   LAST CHANGE  LAST RESYNC  REFUSED  SKEW     SERVER SKEW  TROUBLE
 kea     kea-a  connected       0s    2s ago       1m3s ago     1+2      +0.012s  -3600.250s   -
@@ -53,9 +52,7 @@ kea     kea-c  silent for 31s  0s    never        never        0+0      +0.000s 
 
 func TestAgentsAsJSON(t *testing.T) {
 	got, err := json.MarshalIndent(sourcesJSON(someAgents()).Sources[1].Agents[:2], "", " ")
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	want := `[
  {
   "instance": "kea-a",

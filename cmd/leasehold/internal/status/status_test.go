@@ -15,6 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -38,7 +39,7 @@ func TestStatusOfARemovedNode(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "leasehold.yaml")
 	t.Setenv(cli.NodeFileVariable, file)
 	t.Setenv(cli.ClusterVariable, "")
-	clitest.Must(t, os.WriteFile(file, fmt.Appendf(nil, "grpc: {listen: %q}\nhttp: {listen: %q}\n", (&clitest.StatusServer{}).Start(t), health.Listener.Addr()), 0o600))
+	errtest.Must(t, os.WriteFile(file, fmt.Appendf(nil, "grpc: {listen: %q}\nhttp: {listen: %q}\n", (&clitest.StatusServer{}).Start(t), health.Listener.Addr()), 0o600))
 	if _, said, err := inProcess(t, "status"); err != nil || !strings.HasPrefix(said, "leasehold: this machine's node was removed from the cluster") {
 		t.Errorf("said %q, %v", said, err)
 	}
@@ -88,9 +89,7 @@ func TestStatusAsksOnWhereNoLeaderIsKnown(t *testing.T) {
 // TestStatusAsksOnWhereNobodySpeaks: a node whose host is gone, and a port where something else listens, cost no answer of the next.
 func TestStatusAsksOnWhereNobodySpeaks(t *testing.T) {
 	silent, err := net.Listen("tcp", "127.0.0.1:0") // connects, and says nothing
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer silent.Close()
 	member := (&clitest.StatusServer{Leader: "node2"}).Start(t)
 	call := cli.AdminCall{Cluster: []string{silent.Addr().String(), member}, Timeout: 10 * time.Second}

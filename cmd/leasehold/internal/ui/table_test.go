@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/leasehold/leasehold/internal/errtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -47,9 +48,7 @@ func TestOnlyWhatIsKnownIsGreen(t *testing.T) {
 		`relays {never_asked: 2}`:             unknown,
 	} {
 		var o, more adminv1.Overview
-		if err := errors.Join(prototext.Unmarshal([]byte(well), &o), prototext.Unmarshal([]byte(change), &more)); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, errors.Join(prototext.Unmarshal([]byte(well), &o), prototext.Unmarshal([]byte(change), &more)))
 		if proto.Merge(&o, &more); verdictOf(&o).State != want {
 			t.Errorf("%s: %+v, want %s", change, verdictOf(&o), want)
 		}

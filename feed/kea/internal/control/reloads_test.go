@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestReloadCounter: each reload is counted once, however slow the answers around it are, and nothing else is counted.
@@ -105,9 +106,7 @@ func TestStatementAfterAReload(t *testing.T) {
 		look := func(delay time.Duration) string {
 			kea.delay = delay
 			news, err := monitor.Check(t.Context())
-			if err != nil {
-				t.Fatal(err)
-			}
+			errtest.Must(t, err)
 			return news
 		}
 		statement := func(delay time.Duration) (begin record.ResyncStart) {

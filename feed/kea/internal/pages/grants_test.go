@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // countingKea is a kea-dhcp4 of a pair that lists no leases, and whose statistics the test sets.
@@ -47,9 +48,7 @@ func (k *countingKea) listed(t *testing.T, pushes func() uint64) *PageReader {
 	server := httptest.NewServer(k)
 	t.Cleanup(server.Close)
 	c, err := control.NewControl(control.ControlConfig{URL: server.URL})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	c.Family.Set(scan.IPv4)
 	w := NewPageReader(PageReaderConfig{Control: c, Pushes: pushes, Lag: time.Millisecond})
 	list(t, w)

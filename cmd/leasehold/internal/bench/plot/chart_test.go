@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/bench/plot"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // TestWriteIsReadable: the drawing is well-formed, names what it shows, and stays inside its frame whatever the values are.
@@ -25,9 +26,7 @@ func TestWriteIsReadable(t *testing.T) {
 		plot.Chart{Title: "time", X: "window", Y: "ms", LogY: true, Lines: line(0.2, 3000)},
 		plot.Chart{Title: "nothing", X: "x", Y: "y", Lines: line(0, 0)},
 		plot.Chart{Title: "empty", X: "x", Y: "y"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	d := xml.NewDecoder(strings.NewReader(b.String()))
 	for {
 		if _, err := d.Token(); errors.Is(err, io.EOF) {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/routes/table"
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 const (
@@ -55,9 +56,7 @@ func (r *router) open(cfg Config) (k *Kernel, err error) {
 func (r *router) ip(commands ...string) string {
 	r.t.Helper()
 	file := filepath.Join(r.t.TempDir(), "batch")
-	if err := os.WriteFile(file, []byte(strings.Join(commands, "\n")+"\n"), 0o600); err != nil {
-		r.t.Fatal(err)
-	}
+	errtest.Must(r.t, os.WriteFile(file, []byte(strings.Join(commands, "\n")+"\n"), 0o600))
 	return r.host.Run("ip", "-6", "-batch", file)
 }
 
@@ -93,9 +92,7 @@ func (r *router) wantShown(selector, want string) {
 // program that made the change goes on.
 func (r *router) notified() (found bool) {
 	raw, err := r.events.SyscallConn()
-	if err != nil {
-		r.t.Fatal(err)
-	}
+	errtest.Must(r.t, err)
 	_ = raw.Control(func(fd uintptr) {
 		for b := make([]byte, unix.SizeofNlMsghdr); ; {
 			_, _, err := unix.Recvfrom(int(fd), b, unix.MSG_DONTWAIT)
@@ -270,9 +267,7 @@ func TestWithoutTheCapability(t *testing.T) {
 		r.Kernel, err = Open(Config{ReadOnly: true})
 		return errors.Join(err, unix.Capset(&header, &all[0]))
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, err)
 	defer r.Close()
 	if refusal == nil || !strings.Contains(refusal.Error(), "CAP_NET_ADMIN") {
 		t.Errorf("Open: %v, want the name of the capability", refusal)
@@ -323,9 +318,7 @@ func TestMembersOfVRF(t *testing.T) {
 		})
 		attributes, err := e.Encode()
 		var m rtnetlink.LinkMessage
-		if err := errors.Join(err, m.UnmarshalBinary(append(make([]byte, unix.SizeofIfInfomsg), attributes...))); err != nil {
-			t.Fatal(err)
-		}
+		errtest.Must(t, errors.Join(err, m.UnmarshalBinary(append(make([]byte, unix.SizeofIfInfomsg), attributes...))))
 		m.Index = uint32(i + 1)
 		l, _ := linkOf(&m)
 		links = append(links, l)

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 func TestWhichRoutesAreReported(t *testing.T) {
@@ -61,9 +63,7 @@ func TestWatchReportsLinksAndAddresses(t *testing.T) {
 func TestWatchReportsLostNotificationsAndGoesOn(t *testing.T) {
 	r := newRouter(t, Config{})
 	r.apply(nil, additions(2000)...)
-	if err := r.events.SetReadBuffer(4096); err != nil {
-		t.Fatal(err)
-	}
+	errtest.Must(t, r.events.SetReadBuffer(4096))
 	r.ip("route flush proto 139")
 	// The first thing that Watch reads is the overflow. Each call then empties the socket, so that the next needs a new notification.
 	i := 0
