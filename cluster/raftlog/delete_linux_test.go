@@ -1,12 +1,9 @@
 package raftlog
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
-	"strings"
 	"testing"
 	"time"
 
@@ -18,43 +15,48 @@ import (
 // TestDeletionReadsWhileOthersWrite: the pages of old entries come into memory while another writer has the log. So no writer waits for that.
 func TestDeletionReadsWhileOthersWrite(t *testing.T) {
 	const entries, deleted = 256, 250
-	const name = "deletion.db" // of no other test
-	l := openTest(t, filepath.Join(t.TempDir(), name))
+	l := openTest(t, filepath.Join(t.TempDir(), "raft.db"))
 	var all []*raft.Log
 	for i := range uint64(entries) {
 		all = append(all, entry(i+1, 1, 128<<10))
 	}
 	errtest.Must(t, l.StoreLogs(all))
-	before, reads := mappedKiB(t, name), l.db.Stats().TxN
+	pages := 0
+	if err := l.visitLeaves(span{1, deleted}, func(*page) error { pages++; return nil }); err != nil || pages < deleted/4 {
+		t.Fatalf("%d pages: %v", pages, err)
+	}
+	read := readCounter(t)
+	before, want := read(), pages*l.pageSize
 
 	l.mu.Lock()
 	done := make(chan error, 1)
 	go func() { done <- l.DeleteRange(1, deleted) }()
-	for end := time.Now().Add(time.Minute); time.Now().Before(end); runtime.Gosched() {
-		if s := l.db.Stats(); s.TxN > reads && s.OpenTxN == 0 {
-			break
-		}
+	tick := time.NewTicker(time.Millisecond)
+	defer tick.Stop()
+	for end := time.Now().Add(time.Minute); read()-before < want && time.Now().Before(end); {
+		<-tick.C
 	}
-	ahead := mappedKiB(t, name) - before
+	ahead := read() - before
 	l.mu.Unlock()
 
 	err := <-done
 	if first, _ := l.FirstIndex(); err != nil || first != deleted+1 {
 		t.Errorf("the log begins at %d, want %d: %v", first, deleted+1, err)
 	}
-	if all := mappedKiB(t, name) - before; ahead == 0 || ahead < all*3/4 {
-		t.Errorf("of %d KiB, only %d were read while another writer had the log", all, ahead)
+	if ahead < want {
+		t.Errorf("of %d octets, only %d were read while another writer had the log", want, ahead)
 	}
 }
 
-// mappedKiB is how much of a file this process has in its memory map (proc_pid_smaps(5)).
-func mappedKiB(t *testing.T, name string) (kib int) {
-	t.Helper()
-	maps, err := os.ReadFile("/proc/self/smaps")
-	_, rest, _ := strings.Cut(string(maps), "/"+name+"\n")
-	_, rest, _ = strings.Cut(rest, "\nRss:")
-	if _, serr := fmt.Sscan(rest, &kib); err != nil || serr != nil {
-		t.Errorf("find the map of %s: %v", name, errors.Join(err, serr))
+// readCounter returns a function that says how many octets this process has read, without what the function itself reads (proc_pid_io(5)).
+func readCounter(t *testing.T) func() int {
+	own := 0
+	return func() (n int) {
+		text, err := os.ReadFile("/proc/self/io")
+		if _, serr := fmt.Sscanf(string(text), "rchar: %d", &n); err != nil || serr != nil {
+			t.Fatalf("read /proc/self/io: %v, %v", err, serr)
+		}
+		n, own = n-own, own+len(text)
+		return n
 	}
-	return kib
 }

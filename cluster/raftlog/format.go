@@ -6,15 +6,15 @@ import (
 	"fmt"
 )
 
-// ErrNewer is wrapped by every error that says that a file is whole, but of a format that only a newer version reads.
+// ErrNewer is wrapped by the error of Open for an undamaged file whose format only a newer version can read.
 var ErrNewer = errors.New("written by a newer version")
 
-// format is the format of the files that this version writes, and the newest that it reads. What older versions may pass over needs
-// no new one: more values in bucket "conf".
+// format is the format of the files that this version writes, and the newest that it reads. Data that older versions may ignore,
+// such as more values in bucket "conf", needs no new format.
 const format = 1
 
-// formatMark is a format as raft.db has it: in the sequence number of bucket "conf", which bbolt keeps and nobody else uses.
-// So raft-boltdb, and our first version, which refused keys that it did not know, read the file as before. Theirs have 0.
+// formatMark is a format as raft.db has it: in the sequence number of bucket "conf", which bbolt keeps and nothing else uses.
+// raft-boltdb cannot set it, so a file that this version makes has 0, which means format 1. A version with a newer format must set it.
 // The upper half is the complement of the lower, so that damage is not taken for a newer format.
 func formatMark(format uint32) uint64 { return uint64(^format)<<32 | uint64(format) }
 
@@ -25,7 +25,7 @@ func checkFormat(header []byte) error {
 	}
 	mark := binary.NativeEndian.Uint64(header[8:])
 	switch n := uint32(mark); {
-	case mark == 0: // of raft-boltdb or our first version
+	case mark == 0: // raft-boltdb made the file
 		return nil
 	case mark != formatMark(n):
 		return fmt.Errorf("format %#x", mark)

@@ -26,9 +26,7 @@ func TestNewerVersionWasHere(t *testing.T) {
 	}
 	mark := func(n uint64) {
 		t.Helper()
-		l := openTest(t, path)
-		err := l.update("mark", func(tx *bbolt.Tx, _ *extent) error { return tx.Bucket(bucketConf).SetSequence(n) })
-		errtest.Must(t, errors.Join(err, l.Close()))
+		asReleased(t, path, func(tx *bbolt.Tx) error { return tx.Bucket(bucketConf).SetSequence(n) })
 	}
 	errtest.Must(t, l.Close())
 	whole, err := os.ReadFile(path)

@@ -48,7 +48,7 @@ func contents(s interface {
 		if err := s.GetLog(i, &e); err != nil {
 			return "", err
 		}
-		fmt.Fprintln(&b, e.Index, e.Term, e.Type, e.AppendedAt.UnixNano(), len(e.Data), len(e.Extensions), fmt.Sprintf("%.8x", e.Data))
+		fmt.Fprintln(&b, e.Index, e.Term, e.Type, e.AppendedAt.UnixNano(), len(e.Data), len(e.Extensions)%trailerSize, fmt.Sprintf("%.8x", e.Data))
 	}
 	term, err := s.GetUint64([]byte("CurrentTerm"))
 	if err != nil {
@@ -158,6 +158,7 @@ func TestEveryFlippedBitIsFoundOrHarmless(t *testing.T) {
 	if err = errors.Join(err, l.SetSnapshot(9, 1), l.Close()); err != nil {
 		t.Fatal(err)
 	}
+	sealAsReleased(t, path, span{13, 60})
 	whole, err := os.ReadFile(path)
 	errtest.Must(t, err)
 	seed := rand.Uint64()
@@ -182,7 +183,9 @@ func TestEveryFlippedBitIsFoundOrHarmless(t *testing.T) {
 		default:
 			harmless++
 		}
-		writeAt(t, file, at, whole[at])
+		if _, err := file.WriteAt(whole, 0); err != nil { // all of it: opening writes
+			t.Fatal(err)
+		}
 	}
 	t.Logf("%d flips: %d refused, %d where nothing is stored", len(used), refused, harmless)
 	if refused < len(used)/4 {

@@ -37,6 +37,21 @@ type tree struct {
 	file *os.File
 	meta meta
 	seen uint64 // pages that were read: no page is part of two
+
+	from, to []byte // walk visits only the leaves that may have keys from here to there; nil: all
+}
+
+// buckets reads the root of raft.db.
+func (t *tree) buckets() ([]value, error) {
+	root, err := t.page(t.meta.root)
+	if err != nil {
+		return nil, fmt.Errorf("root: %w", err)
+	}
+	buckets, err := root.values()
+	if err != nil {
+		return nil, fmt.Errorf("root: %w", err)
+	}
+	return buckets, nil
 }
 
 // page reads a page of raft.db by its number.

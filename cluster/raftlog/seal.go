@@ -36,16 +36,32 @@ func appendSeal(value, key []byte) []byte {
 // openSeal takes the seal off a value of raft.db and verifies it. A value without one is from before there were seals, and
 // is returned whole: but not if the mark is there with a few bits wrong, which no term, address or entry ends with.
 func openSeal(key, sealed []byte) (value []byte, err error) {
-	n := len(sealed) - sealSize
+	value, _, err = cutChecksum(sealed, func(value []byte) uint32 { return sum(key, value) })
+	return value, err
+}
+
+// cutChecksum takes the mark and the checksum off the end of b, and verifies what is before them. Without a mark it returns all of b.
+func cutChecksum(b []byte, checksum func([]byte) uint32) (body []byte, found bool, err error) {
+	n := len(b) - sealSize
 	if n < 0 {
-		return sealed, nil
+		return b, false, nil
 	}
-	mark := binary.BigEndian.Uint32(sealed[n:])
-	switch wrong := bits.OnesCount32(mark ^ sealMark); {
-	case wrong == 0 && binary.BigEndian.Uint32(sealed[n+4:]) == sum(key, sealed[:n]):
-		return sealed[:n], nil
+	switch wrong := bits.OnesCount32(binary.BigEndian.Uint32(b[n:]) ^ sealMark); {
+	case wrong == 0 && binary.BigEndian.Uint32(b[n+4:]) == checksum(b[:n]):
+		return b[:n], true, nil
 	case wrong < 4:
-		return nil, fmt.Errorf("%w: value of %d octets", errSum, len(sealed))
+		return nil, false, fmt.Errorf("%w: value of %d octets", errSum, len(b))
 	}
-	return sealed, nil
+	return b, false, nil
+}
+
+// values are those of bucket conf, without their seals.
+type values map[string][]byte
+
+// sum is a checksum of all values.
+func (v values) sum() (all uint32) {
+	for key, value := range v {
+		all += sum([]byte(key), value)
+	}
+	return all
 }

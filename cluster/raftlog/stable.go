@@ -4,40 +4,43 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"go.etcd.io/bbolt"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
-// Set stores a value, such as Raft's vote, on disk. raft-boltdb, were the file given back to it, would find 8 octets more
-// after the value: a vote then names a candidate that nobody is, so that the vote is refused to whoever asks for it again in
-// its term. That is safe.
+// Set stores a value, such as Raft's vote, on disk, followed by a checksum of 8 octets. A program that reads the file with raft-boltdb alone
+// takes these octets for part of the value. A vote then matches no candidate, so the node grants no further vote in that term, which is safe.
 func (l *Log) Set(key, value []byte) error {
-	sealed := appendSeal(append(make([]byte, 0, len(value)+sealSize), value...), key)
-	return l.update("write to", func(tx *bbolt.Tx, _ *extent) error { return tx.Bucket(bucketConf).Put(key, sealed) })
-}
-
-// Get is the value of a key that Raft stored on disk; ErrKeyNotFound, not wrapped, if there is none.
-func (l *Log) Get(key []byte) (value []byte, err error) {
-	err = l.view(func(tx *bbolt.Tx) error {
-		sealed := tx.Bucket(bucketConf).Get(key)
-		if sealed == nil {
-			return ErrKeyNotFound
+	return l.write("write to", func(tx uint64) (spans, error) {
+		if err := l.announce(l.spans.extent(tx + 2)); err != nil {
+			return nil, err
 		}
-		v, err := openSeal(key, sealed)
-		if err != nil {
-			return l.damage("%s: %w", key, err)
-		}
-		value = append(make([]byte, 0, len(v)), v...)
-		return nil
+		return l.spans, l.put(key, value)
 	})
-	return value, err
 }
 
-// SetUint64 stores a number, such as Raft's term, on disk. raft-boltdb reads it.
+// Get returns the value that Set stored, after verifying its checksum. For an unknown key it returns ErrKeyNotFound, not wrapped.
+func (l *Log) Get(key []byte) (value []byte, err error) {
+	err = l.guard(func() (err error) {
+		value, err = l.store.Get(key)
+		return err
+	})
+	if err == raftboltdb.ErrKeyNotFound {
+		return nil, ErrKeyNotFound
+	} else if err != nil {
+		return nil, err
+	}
+	if value, err = openSeal(key, value); err != nil {
+		return nil, l.damage("%s: %w", key, err)
+	}
+	return value, nil
+}
+
+// SetUint64 stores a number, such as Raft's term, on disk, in a form that raft-boltdb alone can read too.
 func (l *Log) SetUint64(key []byte, n uint64) error {
 	return l.Set(key, binary.BigEndian.AppendUint64(nil, n))
 }
 
-// GetUint64 is the number of a key that Raft stored on disk; ErrKeyNotFound, not wrapped, if there is none.
+// GetUint64 returns the number that SetUint64 stored. For an unknown key it returns ErrKeyNotFound, not wrapped.
 func (l *Log) GetUint64(key []byte) (uint64, error) {
 	b, err := l.Get(key)
 	if err != nil {
@@ -49,8 +52,8 @@ func (l *Log) GetUint64(key []byte) (uint64, error) {
 	return binary.BigEndian.Uint64(b), nil
 }
 
-// SetSnapshot notes in raft.db a snapshot, if it is the newest. That cannot be forgotten: a snapshot that is gone is
-// noticed. One that was begun before a newer came from the leader may end after it.
+// SetSnapshot records the index and term of the newest snapshot, so that a node can notice that this snapshot is missing. An older snapshot is
+// ignored: a local snapshot may finish after a newer one has arrived from the leader.
 func (l *Log) SetSnapshot(index, term uint64) error {
 	noted, _, err := l.Snapshot()
 	if err == nil && noted < index {
@@ -62,7 +65,7 @@ func (l *Log) SetSnapshot(index, term uint64) error {
 	return nil
 }
 
-// Snapshot is the newest snapshot that was noted in raft.db; 0: none.
+// Snapshot returns the index and term that SetSnapshot recorded last, or zeros if it recorded none.
 func (l *Log) Snapshot() (index, term uint64, err error) {
 	v, err := l.Get(keySnapshot)
 	if err == ErrKeyNotFound {

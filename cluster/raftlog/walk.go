@@ -65,6 +65,9 @@ func (t *tree) descend(id uint64, low, high []byte, depth int, leaf func(*page) 
 				return fmt.Errorf("page %d: key %d is not below the next", id, i)
 			}
 		}
+		if t.from != nil && (bytes.Compare(from, t.to) > 0 || to != nil && bytes.Compare(to, t.from) <= 0) {
+			continue
+		}
 		if err := t.descend(p.child(i), from, to, depth-1, leaf); err != nil {
 			return err
 		}

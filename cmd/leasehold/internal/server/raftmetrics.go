@@ -121,6 +121,7 @@ func collectRaftMetrics(registry *prometheus.Registry, conventional *RaftMetrics
 	}
 	c := gometrics.DefaultConfig("leasehold")
 	c.EnableHostname, c.EnableRuntimeMetrics = false, false
+	c.BlockedPrefixes = []string{"leasehold.raft.boltdb"} // several samples for each entry, under names that would have to stay
 	if _, err := gometrics.NewGlobal(c, raftSink{sink, conventional}); err != nil {
 		return fmt.Errorf("collect raft's metrics: %w", err)
 	}
