@@ -8,15 +8,15 @@ import (
 	"github.com/leasehold/leasehold/cluster/transport"
 )
 
-// place is where a member is and what it is called. The replicated membership carries all of it in Raft's one address of a
-// server, so that a node knows whom to ask for a read index though it hears no gossip:
+// place is a member's addresses and name. Raft stores one address string for each server, and that string holds all three parts. So a node can
+// ask the leader for a read index even without gossip:
 //
 //	raft host:port "/" gRPC host:port "/" name
 type place struct {
 	raft, grpc, name string
 }
 
-// address is a member's place as the Raft configuration carries it: its addresses and its name in one.
+// address encodes the member's addresses and name as the one string that the Raft configuration stores.
 func (p place) address() raft.ServerAddress {
 	return raft.ServerAddress(p.raft + transport.AddressEnd + p.grpc + transport.AddressEnd + p.name)
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// maintainMembership keeps the node in a cluster: it founds one with others, joins the one that is there, and has the leader correct what
-// the membership says of it. A node that was removed stays out.
+// maintainMembership keeps the node in a cluster: it creates one with other nodes or joins an existing one, and asks the leader to correct the
+// node's address and vote. A node that was removed stays out.
 func (n *Node) maintainMembership(ctx context.Context) {
 	var watching sync.WaitGroup
 	watching.Go(func() { n.watchSuccessors(ctx) })
@@ -35,7 +35,7 @@ func (n *Node) maintainMembership(ctx context.Context) {
 		others.look(n)
 		wait := n.cfg.JoinInterval
 		if !n.hasState.Load() {
-			wait /= 4 // nothing else can be done before
+			wait /= 4 // the node can do nothing else until it is in a cluster
 		}
 		if n.removed.Load() || !pause(ctx, wait) {
 			return
@@ -68,8 +68,8 @@ func (n *Node) joinOrFound(ctx context.Context) (what string, err error) {
 	return "the leader has not confirmed this node's address and vote yet; retrying", n.askToJoin(ctx, n.membersToAsk())
 }
 
-// membersToAsk returns the members as this node's log has them, and then where gossip finds them: while this node was away, all others may have
-// moved.
+// membersToAsk returns the members at their addresses in this node's log, and then at the addresses that gossip reports: all other members may
+// have moved while this node was down.
 func (n *Node) membersToAsk() []Member {
 	members, cluster := n.Members(), n.ClusterID()
 	for _, p := range n.sortedPeers() {
@@ -81,8 +81,8 @@ func (n *Node) membersToAsk() []Member {
 	return members
 }
 
-// founder is a node that may found the cluster with this one, and a digest of the founders that it sees. That is asked of the
-// node itself: gossip may bring it late.
+// founder is a node that may create the cluster together with this one. view is a digest of the founders that it sees. The node is asked
+// directly for the digest, because gossip may be late.
 type founder struct {
 	membership.Peer
 	view string
@@ -117,7 +117,7 @@ func (n *Node) becomeMember(ctx context.Context) (what string, err error) {
 	if len(members) > 0 {
 		return "the cluster has not admitted this node yet; retrying", n.askToJoin(ctx, members)
 	}
-	if len(silent) > 0 { // they may have state: founding beside them would make two clusters
+	if len(silent) > 0 { // silent nodes may already have a cluster: do not create a second one
 		return "cannot create the cluster yet; retrying", errors.Join(silent...)
 	}
 	return "cannot create the cluster yet; retrying", n.foundWith(ctx, fresh)
@@ -140,7 +140,7 @@ func (n *Node) joinRequest() JoinRequest {
 	}
 }
 
-// askToJoin asks members, one after the other, to have the leader put this node where it belongs.
+// askToJoin sends this node's join request to the members, one after the other, until one accepts it.
 func (n *Node) askToJoin(ctx context.Context, members []Member) error {
 	r := n.joinRequest()
 	if n.IsLeader() {
@@ -210,7 +210,7 @@ func (n *Node) foundWith(ctx context.Context, fresh []founder) error {
 	return n.announce()
 }
 
-// foundersView is a digest of which nodes are to found a cluster, and at which addresses: all of them must see the same.
+// foundersView returns a digest of the founders' ids and addresses. All founders must have the same digest.
 func foundersView(servers []raft.Server) string {
 	h := fnv.New64a()
 	for _, s := range servers {
@@ -219,13 +219,13 @@ func foundersView(servers []raft.Server) string {
 	return fmt.Sprintf("%016x", h.Sum64())
 }
 
-// Founding is what a node waits for that is in no cluster yet.
+// Founding describes which nodes a new node is waiting for before it creates or joins a cluster.
 type Founding struct {
-	Expect int      // how many nodes found the cluster together; 0: there is one to join, or the node founds none
-	Nodes  []Member // that are there, this one among them, by name
+	Expect int      // how many nodes create the cluster together; 0 if a cluster exists already, or this node never creates one
+	Nodes  []Member // the nodes that are running, including this one, sorted by name
 }
 
-// Founding returns what a node without a cluster waits for; ok is false once it is in one.
+// Founding returns the nodes that this node expects and has found so far. ok is false before Raft runs, and once the node is in a cluster.
 func (n *Node) Founding() (f Founding, ok bool) {
 	if _, member := n.server(n.ID()); member || n.ClusterID() != "" || n.raft.Load() == nil {
 		return f, false
@@ -250,7 +250,7 @@ func (n *Node) Founding() (f Founding, ok bool) {
 // joiningPatience is how long a node may take to join a cluster before it warns: people often start the nodes one after the other.
 const joiningPatience = 3 * time.Minute
 
-// waiting is why a node is not in a cluster yet, or why the cluster still has its old address or vote.
+// waiting remembers why a node is not in a cluster yet, or why the cluster still has its old address or vote.
 type waiting struct {
 	since  time.Time // zero: all is well
 	logged string    // the error that was logged last

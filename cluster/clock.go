@@ -8,15 +8,15 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// The part of elapsed time by which the leader's clock may run fast or slow to come closer to the voters' median wall clock.
+// Slew limits: the fraction of elapsed time by which the leader's clock may run fast or slow to approach the voters' median wall clock.
 const (
-	maxSlew = 10   // one tenth, where the two are close: no lease is off by more than they differ
-	farSlew = 1000 // where they are not: wall clocks that are wrong for days take next to nothing from a lease
+	maxSlew = 10   // one tenth, if the two clocks are close: no lease is off by more than their difference
+	farSlew = 1000 // if they are far apart: wall clocks that are wrong for days then hardly shorten a lease
 )
 
-// stamper makes the time that the leader stamps into entries: within a term the previous stamp plus monotonic time, slewed by
-// at most a tenth towards the median wall clock that a majority of the voters agrees on. Instants are durations since an origin of the
-// caller's on a monotonic clock. It is not safe for concurrent use.
+// stamper produces the timestamps that the leader writes into log entries. Within a term, a timestamp is the previous one plus the elapsed
+// monotonic time, slewed by at most a tenth towards the median wall clock that a majority of the voters agrees on. An instant is a monotonic
+// duration since an origin that the caller chooses. A stamper is not safe for concurrent use.
 type stamper struct {
 	clock  int64         // nanoseconds since 1970, as of at
 	at     time.Duration // monotonic instant of clock
@@ -30,8 +30,8 @@ func newStamper(start binding.Time, at time.Duration) *stamper {
 	return &stamper{clock: int64(start) * int64(time.Millisecond), at: at}
 }
 
-// follow slews the leader's clock from the instant at on towards the median of the voters' wall clocks, and returns the time. If no
-// majority agrees on the median it is no target, and monotonic time alone counts.
+// follow starts to slew the leader's clock towards the median of the voters' wall clocks, and returns the time at the instant at. If no
+// majority agrees on the median, the clock follows monotonic time alone.
 func (s *stamper) follow(median binding.Time, v clockAgreement, maxStep, at time.Duration) binding.Time {
 	now := s.stamp(at)
 	s.target, s.seen, s.slew = int64(median)*int64(time.Millisecond), at, maxSlew
@@ -44,13 +44,13 @@ func (s *stamper) follow(median binding.Time, v clockAgreement, maxStep, at time
 	return now
 }
 
-// step moves the leader's clock forward to t if that is later: allowed only to a new leader, see settleClock.
+// step moves the leader's clock forward to t, if t is later. Only a new leader may do this: see settleClock.
 func (s *stamper) step(t binding.Time, at time.Duration) {
 	s.advance(at)
 	s.clock = max(s.clock, int64(t)*int64(time.Millisecond))
 }
 
-// stamp is what the leader's clock shows at the instant at, for the next log entry. It never runs backward, whatever the instants do.
+// stamp returns the timestamp for a log entry at the instant at. Timestamps never run backward, even if the instants do.
 func (s *stamper) stamp(at time.Duration) binding.Time {
 	s.advance(at)
 	return binding.Time(s.clock / int64(time.Millisecond))
@@ -78,10 +78,10 @@ type wallReport struct {
 	at   time.Duration
 }
 
-// farthestWall is in the year 2116. A wall clock that is later counts as this: nanoseconds since 1970 must fit into 63 bits.
+// farthestWall, in the year 2116, is the upper limit for wall clocks: nanoseconds since 1970 must fit into 63 bits.
 const farthestWall = binding.Time(1 << 62 / int64(time.Millisecond))
 
-// readWall turns what a node's wall clock shows into cluster time.
+// readWall converts a wall clock reading to a binding.Time between 0 and farthestWall.
 func readWall(w time.Time) binding.Time { return min(max(binding.FromWall(w), 0), farthestWall) }
 
 // medianWall is the median of the wall clocks that nodes have reported to the leader, carried forward to the instant at. There must be a
@@ -99,17 +99,17 @@ func medianWall(reports []wallReport, at time.Duration) binding.Time {
 	return walls[mid-1] + (walls[mid]-walls[mid-1])/2
 }
 
-// clockAgreement is what a new leader makes of the voters' wall clocks.
+// clockAgreement is the result of comparing the voters' wall clocks.
 type clockAgreement uint8
 
 const (
 	unheard  clockAgreement = iota // too few voters have answered: nothing is known yet
-	agreed                         // a majority lies within the greatest step of the median
-	disputed                       // it does not
+	agreed                         // a majority lies within Config.ClockMaxStep of the median
+	disputed                       // no majority lies that close to the median
 )
 
-// compareWallClocks tells what to make of the nodes' reports when the cluster has so many voters: a new leader begins at the median, if
-// that is later than the last stamp, only when a majority of the voters lies within maxStep of it.
+// compareWallClocks returns the median of the reported wall clocks, and whether a majority of all voters lies within maxStep of it. Only then
+// may a new leader move cluster time forward to the median.
 func compareWallClocks(reports []wallReport, voters int, maxStep time.Duration, at time.Duration) (binding.Time, clockAgreement) {
 	majority := voters/2 + 1
 	if len(reports) < majority {
@@ -128,8 +128,8 @@ func compareWallClocks(reports []wallReport, voters int, maxStep time.Duration, 
 	return median, agreed
 }
 
-// Clock is cluster time as this node knows it: the clock of the newest applied entry plus the monotonic time since. No wall
-// clock takes part.
+// Clock keeps cluster time on one node: the timestamp of the newest applied log entry plus the monotonic time since it was applied. It never
+// reads the wall clock.
 type Clock struct {
 	latest atomic.Pointer[reading]
 }
@@ -140,18 +140,18 @@ type reading struct {
 	at    time.Time
 }
 
-// NewClock is a node's clock of cluster time. It stands at 0 until the first log entry is applied.
+// NewClock returns a Clock that shows 0 until the first log entry is applied.
 func NewClock() *Clock { return &Clock{} }
 
-// Applied sets cluster time to that of the newest log entry that the node's state machine has applied, which calls it (fsm.Config.Applied).
-// A time that is not newer than the last is ignored: it was read from an entry that left the time as it was.
+// Applied sets the clock to the timestamp of a log entry. The state machine calls it after applying the entry (fsm.Config.Applied). A
+// timestamp that is not newer than the previous one is ignored: that entry did not advance cluster time.
 func (c *Clock) Applied(_ uint64, clock binding.Time) {
 	if last := c.latest.Load(); last == nil || clock > last.clock {
 		c.latest.Store(&reading{clock: clock, at: time.Now()})
 	}
 }
 
-// Now is cluster time as this node knows it; 0 before any entry was applied.
+// Now returns cluster time as this node knows it, or 0 before any log entry was applied.
 func (c *Clock) Now() binding.Time {
 	last := c.latest.Load()
 	if last == nil {

@@ -11,14 +11,14 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// carried is cluster time at an instant at which the node was provably up to date. From there on its monotonic clock carries it.
+// carried is cluster time at an instant when the node was proven up to date. The node's monotonic clock measures the time since then.
 type carried struct {
 	clock binding.Time
 	at    time.Duration
 }
 
-// carryTime notes cluster time. It is called when the node has just proved that it is up to date: an entry that it only replays may be
-// days old.
+// carryTime records cluster time. It is called only when the node has just proved that it is up to date, because an entry that is replayed
+// from the log may be days old.
 func (n *Node) carryTime() { n.carried.Store(&carried{clock: n.Now(), at: n.instant()}) }
 
 // carriedTime is cluster time by the node's monotonic clock, whether there is a leader or not. 0: the node was not up to date since
@@ -31,9 +31,9 @@ func (n *Node) carriedTime() binding.Time {
 	return c.clock.Add(n.instant() - c.at)
 }
 
-// beginClock begins the term's clock and reports whether it is settled where. A leader that has run on knows by its monotonic clock how
-// much time has passed since the last entry, and asks nobody. Without any stamp in the log there is nothing to go on from, and it
-// waits for the others.
+// beginClock starts the clock of a new term, and reports whether its starting time is settled. A leader that has kept running knows from its
+// monotonic clock how much time has passed since the last entry, and asks no other node. If the log has no timestamp yet, the leader waits
+// until the other nodes have reported their clocks.
 func (n *Node) beginClock(ctx context.Context) (settled bool) {
 	n.jump.Store(nil)
 	n.overdue.Store(nil)
@@ -54,10 +54,10 @@ func (n *Node) beginClock(ctx context.Context) (settled bool) {
 	return false
 }
 
-// settleClock sets where the term's clock begins, for a leader that has just started itself: at cluster time as any member that has run
-// on carries it, whatever wall clocks say. Only if there is none, because all were down at once, at the voters' median wall clock if
-// that is later than the last stamp of the log and a majority agrees on it, else at that stamp. It reports false when too few have
-// answered: a leader that could reach nobody at first must not lag behind for days.
+// settleClock sets the starting time of the term for a leader whose process has just started. If any member has kept running, that member's
+// cluster time is used, and wall clocks are ignored. If all members were down at once, the voters' median wall clock is used, provided that a
+// majority agrees on it and it is later than the log's last timestamp; otherwise that timestamp is used. It returns false if too few voters
+// have answered. The caller then retries, so that cluster time does not lag behind for days.
 func (n *Node) settleClock(ctx context.Context) (settled bool) {
 	members, _, err := n.configuration()
 	if err != nil {
@@ -102,13 +102,13 @@ func (n *Node) settleClock(ctx context.Context) (settled bool) {
 	return true
 }
 
-// jump is how far cluster time went by wall clocks alone, and what that ended.
+// jump records how far wall clocks alone have moved cluster time, and how many leases expired because of that.
 type jump struct {
 	from, to binding.Time
 	ended    uint64
 }
 
-// jumped notes that cluster time goes on by wall clocks. What it ends is known when the state machine has done all that is due then.
+// jumped records that wall clocks have moved cluster time forward. ticked then counts the leases that expire because of the jump.
 func (n *Node) jumped(from, to binding.Time) {
 	if from > 0 && to > from {
 		n.jump.Store(&jump{from: from, to: to})
@@ -133,7 +133,7 @@ func (n *Node) ticked(ctx context.Context, r fsm.Result) {
 		"forward", j.to.Sub(j.from), "last_entry", time.UnixMilli(int64(j.from)).UTC(), "leases_ended", j.ended)
 }
 
-// WallOffset is this node's wall clock minus cluster time; 0 before any entry was applied.
+// WallOffset returns this node's wall clock minus cluster time, or 0 before any log entry was applied.
 func (n *Node) WallOffset() time.Duration {
 	now := n.Now()
 	if now == 0 {

@@ -15,7 +15,7 @@ import (
 // wallInterval is how often the leader asks the voters for their wall clocks.
 const wallInterval = 5 * time.Second
 
-// keepClock settles where the term's clock begins, if that is still open, and then slews it towards the voters' wall clocks.
+// keepClock settles the starting time of the term's clock, if that is not done yet, and then slews the clock towards the voters' wall clocks.
 func (n *Node) keepClock(ctx context.Context, settled bool) {
 	logged := ""
 	for interval := n.cfg.ProofInterval; ; interval = wallInterval {
@@ -30,8 +30,8 @@ func (n *Node) keepClock(ctx context.Context, settled bool) {
 	}
 }
 
-// slewClock asks the voters for their wall clocks and lets the term's clock come closer to them if a majority agrees. It logs which
-// of them are far from cluster time when that is not what was logged last, and returns what it is.
+// slewClock asks the voters for their wall clocks, and slews the term's clock towards the median if a majority agrees. logged and the result
+// name the voters that were last logged as far from cluster time: see logWallClocks.
 func (n *Node) slewClock(ctx context.Context, logged string) string {
 	voters, err := n.voters()
 	if err != nil {
@@ -54,7 +54,7 @@ func (n *Node) slewClock(ctx context.Context, logged string) string {
 	return n.logWallClocks(walls, now, at, logged)
 }
 
-// logWallClocks logs which wall clocks are further from cluster time than ClockMaxStep, once, and once when none is.
+// logWallClocks logs which wall clocks are further from cluster time than ClockMaxStep, if that set differs from logged. It returns the set.
 func (n *Node) logWallClocks(walls []wallReport, now binding.Time, at time.Duration, logged string) string {
 	var names, offsets []string
 	for _, w := range walls {
@@ -81,8 +81,8 @@ func (n *Node) logWallClocks(walls []wallReport, now binding.Time, at time.Durat
 // stragglerGrace is how long the leader waits for more clocks when a majority of the voters has answered.
 const stragglerGrace = 50 * time.Millisecond
 
-// askClocks asks servers, this node included, for their clocks. Who does not answer soon is left out: when a majority has answered,
-// the others have a moment left, or, if witness is set and nobody has reported a clock that ran on, the whole time.
+// askClocks asks servers, including this node, for their clocks. Once a majority has answered, the others have stragglerGrace left. If witness
+// is set, it waits for the whole timeout unless a server reports that it has kept cluster time.
 func (n *Node) askClocks(ctx context.Context, servers []raft.Server, witness bool) []termAnswer {
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.HeartbeatTimeout)
 	defer cancel()
@@ -110,13 +110,13 @@ func (n *Node) askClocks(ctx context.Context, servers []raft.Server, witness boo
 type termAnswer struct {
 	term    uint64
 	wall    wallReport
-	carried binding.Time // cluster time by its monotonic clock, at the instant of wall; 0: it does not know
+	carried binding.Time // cluster time by the node's monotonic clock, at the instant of wall; 0: unknown
 	voter   bool
 	err     error
 }
 
-// askTerms asks every server for its term and clocks, all at once, this node without a call. Each gives one answer, at the latest
-// when ctx ends.
+// askTerms asks all servers in parallel for their terms and clocks; this node answers without a call. The channel delivers one answer for each
+// server, at the latest when ctx ends.
 func (n *Node) askTerms(ctx context.Context, servers []raft.Server) <-chan termAnswer {
 	answers := make(chan termAnswer, len(servers))
 	for _, s := range servers {
@@ -147,7 +147,7 @@ func (n *Node) askTerm(ctx context.Context, s raft.Server) termAnswer {
 	return answered(s, r, (sent+n.instant())/2)
 }
 
-// answered is what a node reported to the leader of its clocks at the instant at.
+// answered converts a server's report, taken at the instant at, to a termAnswer.
 func answered(s raft.Server, r TermReport, at time.Duration) termAnswer {
 	name := placeOf(s.Address).name
 	if name == "" {

@@ -9,54 +9,54 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// Config is the configuration of a node. DefaultConfig has everything but names, addresses and the data directory.
+// Config is the configuration of a node. Start from DefaultConfig, and add the node's name, addresses and data directory.
 type Config struct {
-	Name            string // what operators call the node, unique in its cluster
-	DataDir         string // identity, Raft log and snapshots; made when missing
-	ClusterName     string // nodes of another name are not heard
-	BootstrapExpect int    // how many nodes found the cluster together; 0: only ever join
-	NonVoter        bool   // answers relays but has no vote
-	RaftAddress     string // host:port that others dial for Raft; empty: that of the listener
-	GRPCAddress     string // host:port that others dial for gRPC
-	Version         string // of the binary, for Describe
+	Name            string // the node's name for operators, unique in its cluster
+	DataDir         string // directory for the identity, the Raft log and snapshots; created if missing
+	ClusterName     string // nodes with another cluster name are ignored
+	BootstrapExpect int    // how many nodes create the cluster together; 0: this node only joins
+	NonVoter        bool   // if true, the node answers relays but has no vote
+	RaftAddress     string // host:port that other nodes dial for Raft; empty: the listener's address
+	GRPCAddress     string // host:port that other nodes dial for gRPC
+	Version         string // the program's version, which Describe reports
 
-	HeartbeatTimeout  time.Duration // a follower that hears nothing for one to two of these stands for election
-	ElectionTimeout   time.Duration
-	LeaderLease       time.Duration // a leader that hears no majority for this long steps down; above the disk's worst stall
+	HeartbeatTimeout  time.Duration // a follower starts an election after one to two times this long without a leader
+	ElectionTimeout   time.Duration // a candidate starts a new election after one to two times this long without a result
+	LeaderLease       time.Duration // a leader steps down after this long without a majority; must exceed the disk's worst stall
 	ProbeInterval     time.Duration // how often a voter probes its leader; 0: a sixth of LeaderLease
-	ProbeMisses       int           // probes in a row without an answer after which the leader counts as gone; 0: no probes, and no early elections
-	SnapshotThreshold uint64        // log entries since the last snapshot that make a new one
-	SnapshotBytes     int64         // octets of log since the last snapshot that make a new one at the latest
-	SnapshotInterval  time.Duration // how often SnapshotThreshold is looked at
-	TrailingLogs      uint64        // log entries kept after a snapshot
-	MaxAppendEntries  int           // log entries in one message and one disk write
+	ProbeMisses       int           // unanswered probes in a row after which the leader counts as lost; 0: no probes or early elections
+	SnapshotThreshold uint64        // a snapshot is taken after this many new log entries
+	SnapshotBytes     int64         // a snapshot is taken at the latest when the log has grown by this many octets
+	SnapshotInterval  time.Duration // how often SnapshotThreshold is checked
+	TrailingLogs      uint64        // how many log entries are kept after a snapshot
+	MaxAppendEntries  int           // maximum number of log entries in one message and in one disk write
 
 	ReadHold      time.Duration // how long View waits for a leader
-	MaxStaleness  time.Duration // how old a proof of freshness may be for View to do without a leader
+	MaxStaleness  time.Duration // without a leader, View still succeeds if the node was up to date at most this long ago
 	ProofInterval time.Duration // how often the node proves that it is up to date
 
-	ClockMaxStep       time.Duration // how far the wall clocks of a majority may lie apart for a new leader to believe them
-	TickInterval       time.Duration // a leader that has proposed nothing for this long proposes the time
-	OutageGap          time.Duration // without a leader for this long, leases may have run out here although clients renewed them: see AwaitsNews
-	AwaitAgents        time.Duration // how long the next leader then waits for an agent of each source
-	AwaitBatch         time.Duration // how long it waits for the next batch of a source whose agents have not reported everything
-	AwaitNews          time.Duration // how long it waits at most for agents to report everything
-	MaintainLimit      uint32        // entries of the store that one tick may expire, sweep or prune; all else waits meanwhile
-	MaxInFlight        int64         // octets proposed and not yet committed and applied
-	MaxEntry           int           // octets of one log entry that Propose takes
-	FoundAlone         time.Duration // how long a node with BootstrapExpect 1 waits for nodes that it is told to join, before it founds a cluster
-	JoinInterval       time.Duration // how often a node tries to found, join or correct its membership
-	AdmitInterval      time.Duration // how often the leader looks at non-voters that want a vote
-	PromoteAfter       time.Duration // how long a non-voter must have been caught up to get its vote
-	CheckpointInterval time.Duration // how often the nodes compare what they have applied, if anything was
-	ShutdownTimeout    time.Duration // how long the end of Run waits for what Raft was asked for
-	RaftStallTimeout   time.Duration // how long an entry may wait for the log's queue before ErrBusy
+	ClockMaxStep       time.Duration // a new leader trusts the median wall clock only if a majority of the voters is this close to it
+	TickInterval       time.Duration // an idle leader proposes a tick after this long, to advance cluster time
+	OutageGap          time.Duration // this long without a leader is an outage: the next leader may wait for agents (see AwaitsNews)
+	AwaitAgents        time.Duration // after an outage, how long the leader waits for an agent of each source to connect
+	AwaitBatch         time.Duration // after an outage, how long the leader waits for the next batch of an agent that is catching up
+	AwaitNews          time.Duration // after an outage, the longest time that the leader waits for agents to catch up
+	MaintainLimit      uint32        // maximum number of entries that one tick expires, sweeps or prunes; other writes wait meanwhile
+	MaxInFlight        int64         // maximum octets of proposals that are not yet committed and applied
+	MaxEntry           int           // maximum size in octets of a log entry that Propose accepts
+	FoundAlone         time.Duration // with BootstrapExpect 1, how long a node waits for the nodes in cluster.join before it creates a cluster
+	JoinInterval       time.Duration // how often a node tries to create or join a cluster, or to correct its address and vote
+	AdmitInterval      time.Duration // how often the leader checks whether a non-voter can be promoted to voter
+	PromoteAfter       time.Duration // how long a non-voter must stay caught up before it gets a vote
+	CheckpointInterval time.Duration // how often the nodes compare hashes of the entries that they have applied, if there are new ones
+	ShutdownTimeout    time.Duration // at shutdown, how long Run waits for Raft to answer pending requests
+	RaftStallTimeout   time.Duration // how long a proposal may wait for room in Raft's queue before it fails with ErrBusy
 
-	ServerDUID []byte        // of the whole cluster; read by the leader that founds it; nil: a DUID-UUID is made (RFC 6355)
-	CatchUp    time.Duration // how long ends of bindings are kept for active leasequery; read at founding
+	ServerDUID []byte        // the cluster's server DUID, used only when the cluster is created; nil: generate a DUID-UUID (RFC 6355)
+	CatchUp    time.Duration // how long ended bindings are kept for active leasequery; used only when the cluster is created
 }
 
-// DefaultConfig is a configuration for Open that lacks only the node's name, addresses and data directory.
+// DefaultConfig returns the default configuration. Before Open, the caller must add the node's name, addresses and data directory.
 func DefaultConfig() Config {
 	return Config{
 		ClusterName: "leasehold", BootstrapExpect: 1,
@@ -71,7 +71,7 @@ func DefaultConfig() Config {
 	}
 }
 
-// probeInterval is ProbeInterval or its default. With that, probes give up on a leader a little before it would step down by itself.
+// probeInterval returns ProbeInterval or its default. With the default, probes give up on a leader shortly before it would step down.
 func (c *Config) probeInterval() time.Duration { return cmp.Or(c.ProbeInterval, c.LeaderLease/6) }
 
 // check returns everything that is wrong with the configuration that Open was given.

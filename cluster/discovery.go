@@ -12,36 +12,36 @@ import (
 	"github.com/leasehold/leasehold/cluster/membership"
 )
 
-// surroundings is what a Discovery may know besides: *membership.Gossip does.
+// surroundings is the optional methods of a Discovery. *membership.Gossip has them.
 type surroundings interface {
-	// Seeds is who is at the addresses that the node is configured to join.
+	// Seeds returns the addresses in cluster.join, and the nodes that were found at each.
 	Seeds() []membership.Seed
-	// Foreign is every node of another cluster that gossips with this one's.
+	// Foreign returns the nodes of other clusters that appear in this cluster's gossip.
 	Foreign() []membership.Peer
 }
 
 // settled is a node that is in a cluster, or that has a log and will be.
 type settled struct {
 	Member
-	cluster string // empty: it does not know it yet
+	cluster string // the id of the node's cluster; empty if the node does not know it yet
 	silent  bool   // only gossip reports it; the node itself does not answer
 }
 
-// key is the same for all nodes of one cluster that a new node has found. Of those that do not know their cluster yet each counts alone.
+// key identifies the node's cluster. A node that does not know its cluster yet has a key of its own.
 func (s settled) key() string { return cmp.Or(s.cluster, s.ID) }
 
-// errUnclear says that a node joins no cluster and founds none, because it is not clear which is meant.
+// errUnclear means that a node neither joins nor creates a cluster, because it cannot decide which cluster the operator intends.
 var errUnclear = errors.New("it is not clear which cluster to join")
 
-// errNotLooked says that a node has to wait: it does not know yet who is there.
+// errNotLooked means that a node must wait, because it has not tried all known addresses of other nodes yet.
 var errNotLooked = errors.New("still looking for other nodes")
 
-// meant is whom to ask for a place, out of the nodes that were heard of and are in a cluster; none: a cluster may be founded. It is an
-// error when the node has to wait, or an operator has to decide.
+// meant chooses which cluster to join, and returns the nodes to ask for admission. founded lists the known nodes that are in a cluster. If it
+// returns no nodes, this node may create a cluster. It returns an error if the node must wait or an operator must decide.
 //
-// Gossip may bring nodes of any cluster that has the same name and hears this one's. So those count that are found at the addresses that the
-// node is configured to join, and then all others of their cluster. Where it is configured with no address but its own, a cluster is meant
-// that has a member at this node's address, whose disk was emptied then.
+// Gossip may report nodes of any cluster with the same name. So the nodes at the addresses in cluster.join decide the cluster. If cluster.join
+// has only this node's own address, the node chooses the cluster that has a member at this address: that member is this node before its disk
+// was emptied.
 func (n *Node) meant(ctx context.Context, founded []settled) ([]Member, error) {
 	if len(founded) == 0 {
 		return nil, nil
@@ -56,7 +56,7 @@ func (n *Node) meant(ctx context.Context, founded []settled) ([]Member, error) {
 		return nil, fmt.Errorf("%w: cluster.join leads to nodes of different clusters: %s. Correct cluster.name or cluster.join", errUnclear, describeClusters(named))
 	case len(clusters) == 1:
 		return answering(founded, clusters[0]), nil
-	case len(named) > 0: // it is being founded
+	case len(named) > 0: // their cluster is being created
 		return answering(named, ""), nil
 	}
 	ours, err := n.claiming(ctx, founded)
@@ -76,7 +76,7 @@ func (n *Node) meant(ctx context.Context, founded []settled) ([]Member, error) {
 		return nil, fmt.Errorf("%w: no node at the addresses in cluster.join is in a cluster, but another cluster has a member at this node's address: %s. "+
 			"To join it, name one of its nodes in cluster.join; if you do not want that, remove that member", errUnclear, describeClusters(ours))
 	}
-	if len(ours) == 0 { // it only joins, and others have named it
+	if len(ours) == 0 { // this node never creates a cluster, and other nodes have it in their cluster.join
 		ours = founded
 	}
 	if clusters = clustersOf(ours); len(clusters) > 1 {
@@ -85,8 +85,8 @@ func (n *Node) meant(ctx context.Context, founded []settled) ([]Member, error) {
 	return answering(ours, strings.Join(clusters, "")), nil
 }
 
-// founds reports whether the node may found a cluster though it hears another one. One that founds alone does not, while it is configured with
-// others: they may only be late.
+// founds reports whether the node may create a cluster although it hears another one. With BootstrapExpect 1 it may not if cluster.join names
+// other nodes: they may only be late.
 func (n *Node) founds(others bool) bool {
 	return !n.cfg.NonVoter && (n.cfg.BootstrapExpect > 1 || n.cfg.BootstrapExpect == 1 && !others)
 }
@@ -106,8 +106,8 @@ func (n *Node) unheard() (out []string) {
 	return out
 }
 
-// named is which of the nodes are at the addresses that this one is configured to join; others: one of the addresses is not its own. A
-// Discovery that does not know it has only such nodes, and where somebody answers at an address who cannot be identified, it may be any.
+// named returns those of founded that are at the addresses in cluster.join. others reports whether cluster.join has an address of another
+// node. It returns all of founded if the Discovery cannot list these addresses, or if only an unidentified node answers there.
 func (n *Node) named(founded []settled) (named []settled, others bool) {
 	s, ok := n.deps.Discovery.(surroundings)
 	if !ok {
@@ -127,7 +127,7 @@ func (n *Node) named(founded []settled) (named []settled, others bool) {
 	return named, others
 }
 
-// claiming is which of the nodes are of a cluster that has a member at this node's address. A cluster of which nobody says it may have one.
+// claiming returns the nodes whose cluster has a member at this node's address. If Peers cannot list members, it returns all nodes.
 func (n *Node) claiming(ctx context.Context, founded []settled) ([]settled, error) {
 	asker, ok := n.deps.Peers.(interface {
 		Members(ctx context.Context, addr string) ([]Member, error)
@@ -156,7 +156,7 @@ func (n *Node) claiming(ctx context.Context, founded []settled) ([]settled, erro
 	return slices.DeleteFunc(slices.Clone(founded), func(s settled) bool { return !claims[s.key()] }), nil
 }
 
-// clustersOf is the ids of the clusters of the nodes that a new node has found, sorted.
+// clustersOf returns the sorted ids of the nodes' clusters.
 func clustersOf(nodes []settled) []string {
 	var out []string
 	for _, s := range nodes {
@@ -168,7 +168,7 @@ func clustersOf(nodes []settled) []string {
 	return slices.Compact(out)
 }
 
-// answering is, of the nodes that a new node has found, those of one cluster that answer: it can ask them to let it join.
+// answering returns the nodes of the given cluster that answer, and so can be asked for admission.
 func answering(nodes []settled, cluster string) []Member {
 	var out []Member
 	for _, s := range nodes {
@@ -179,7 +179,7 @@ func answering(nodes []settled, cluster string) []Member {
 	return out
 }
 
-// describeClusters says which node is of which cluster, for the error of a new node that cannot decide which cluster it is to join.
+// describeClusters lists the nodes by cluster, for the error of a new node that cannot decide which cluster to join.
 func describeClusters(nodes []settled) string {
 	members := map[string][]Member{}
 	for _, s := range nodes {

@@ -17,10 +17,9 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// Diverged takes the node out of service because its state machine has applied other entries than a majority of the voters. err wraps
-// fsm.ErrDiverged. It may be called on any goroutine. When it returns, the node gives no views and no read
-// indexes, takes no proposals and makes no snapshots, and does not start again on its data directory. Run hands over
-// leadership and ends with the error.
+// Diverged takes the node out of service because its state machine has applied different entries than a majority of the voters. err wraps
+// fsm.ErrDiverged. Diverged may be called from any goroutine. After it returns, the node serves no views or read indexes, accepts no
+// proposals, takes no snapshots, and refuses to start again from its data directory. Run hands over leadership and returns the error.
 func (n *Node) Diverged(err error) {
 	err = fmt.Errorf("data directory %q: node %s: %w: the node stops; set cluster.bootstrap_expect: 0 and empty the directory so that it joins again with a new id", n.cfg.DataDir, n.ID(), err)
 	if !n.diverged.CompareAndSwap(nil, &err) {
@@ -34,7 +33,7 @@ func (n *Node) Diverged(err error) {
 	n.fail(err)
 }
 
-// divergence is why nothing may be served from this node; nil for a node that has not diverged.
+// divergence returns the error recorded by Diverged, or nil if the node has not diverged.
 func (n *Node) divergence() error {
 	if err := n.diverged.Load(); err != nil {
 		return *err
@@ -42,8 +41,8 @@ func (n *Node) divergence() error {
 	return nil
 }
 
-// servableView is the state machine's view, unless nothing may be shown. It looks last: what was found out before the view was
-// taken counts.
+// servableView returns the state machine's view, or an error if the node has diverged. It checks after taking the view, so that it cannot miss
+// a divergence that was detected before.
 func (n *Node) servableView() (binding.History, error) {
 	v := n.sm.View()
 	if err := n.divergence(); err != nil {
@@ -75,7 +74,7 @@ func (g *guardedMachine) begin(from *storage.SnapshotReader) error {
 		return g.unread
 	}
 	took := time.Since(begun)
-	metrics.MeasureSince([]string{"raft", "fsm", "restore"}, begun) // as Raft does for those that it restores itself
+	metrics.MeasureSince([]string{"raft", "fsm", "restore"}, begun) // as Raft does for the snapshots that it restores itself
 	metrics.SetGauge([]string{"raft", "fsm", "lastRestoreDuration"}, float32(took.Milliseconds()))
 	g.node.log.Info("restored the newest snapshot", "took", took.Round(time.Millisecond))
 	return nil
@@ -87,7 +86,7 @@ func (g *guardedMachine) ready() error {
 	return g.unread
 }
 
-// Apply has the node's state machine apply an entry of the log.
+// Apply waits until the newest snapshot is restored, and then applies a log entry to the state machine.
 func (g *guardedMachine) Apply(l *raft.Log) any {
 	if err := g.ready(); err != nil {
 		return err
@@ -95,7 +94,7 @@ func (g *guardedMachine) Apply(l *raft.Log) any {
 	return g.StateMachine.Apply(l)
 }
 
-// ApplyBatch has the node's state machine apply entries of the log.
+// ApplyBatch waits until the newest snapshot is restored, and then applies log entries to the state machine.
 func (g *guardedMachine) ApplyBatch(logs []*raft.Log) []any {
 	if g.ready() != nil {
 		return make([]any, len(logs)) // nobody waits for the results: the node never led
@@ -103,7 +102,7 @@ func (g *guardedMachine) ApplyBatch(logs []*raft.Log) []any {
 	return g.StateMachine.ApplyBatch(logs)
 }
 
-// Snapshot has the node's state machine begin a snapshot for Raft, unless the node has diverged.
+// Snapshot starts a snapshot of the state machine for Raft. It fails if the node has diverged.
 func (g *guardedMachine) Snapshot() (raft.FSMSnapshot, error) {
 	if err := errors.Join(g.ready(), g.node.divergence()); err != nil {
 		return nil, fmt.Errorf("take no snapshot: %w", err)
@@ -111,7 +110,7 @@ func (g *guardedMachine) Snapshot() (raft.FSMSnapshot, error) {
 	return g.StateMachine.Snapshot()
 }
 
-// Restore has the node's state machine take over the state of a snapshot that the leader has sent.
+// Restore replaces the state machine's state with a snapshot that the leader has sent.
 func (g *guardedMachine) Restore(from io.ReadCloser) error {
 	if err := g.ready(); err != nil {
 		return err

@@ -1,7 +1,7 @@
 // Package cluster runs one node of a Leasehold cluster: a Raft server (hashicorp/raft) whose state machine holds the leases (bindings). It
-// adds what Raft leaves to its user: creating a cluster or finding the one to join, joining and removing members, proposals, up-to-date
-// reads, the cluster's clock, readiness, handing over leadership, snapshots, restoring a backup, and recovering a cluster that has lost its
-// quorum. The data directory is in internal/storage, and internal/raftlogger writes Raft's messages to the node's log.
+// adds the parts that the Raft library does not provide: creating a cluster or finding the one to join, adding and removing members,
+// proposals, up-to-date reads, the cluster's clock, readiness, handing over leadership, snapshots, restoring a backup, and recovering a
+// cluster that has lost its quorum. Package internal/storage manages the data directory, and internal/raftlogger logs Raft's messages.
 //
 // Open makes a Node, and Node.Run runs it. These rules always hold:
 //

@@ -18,11 +18,11 @@ type documentStore interface {
 	DocumentsChanged() <-chan struct{}
 }
 
-// enforcer puts the documents of a node in force. That may take a while, so it is not done where the log is applied.
+// enforcer puts replicated documents in force on a node. That may take a while, so it does not run on the goroutine that applies the log.
 type enforcer struct {
-	store   documentStore // nil: the state machine keeps none
+	store   documentStore // nil if the state machine keeps no documents
 	enforce [fsm.DocumentKinds]func(fsm.Document) error
-	inForce [fsm.DocumentKinds]atomic.Uint64 // versions
+	inForce [fsm.DocumentKinds]atomic.Uint64 // the version in force, for each kind
 	done    *broadcast
 	editing chan struct{} // full while this node, as leader, changes a document
 }
@@ -42,9 +42,9 @@ func (n *Node) Document(kind fsm.DocumentKind) fsm.Document {
 
 // EnforceDocument sets the function that puts documents of a kind in force on this node. It must be called before Run.
 //
-// The function is called for each newer version, from one goroutine; versions that follow each other quickly may be skipped. While
-// the log is replayed it may get old versions. A node that starts or catches up is not ready before it has returned for the newest.
-// An error is logged and the node goes on: else one bad document would stop all nodes.
+// The function is called for each newer version, from one goroutine; versions that follow each other quickly may be skipped. While the log is
+// replayed, the function may get old versions. A node that starts or catches up is not ready until the function has returned for the newest
+// version. If the function fails, the error is logged and the node continues: otherwise one bad document would stop all nodes.
 func (n *Node) EnforceDocument(kind fsm.DocumentKind, enforce func(fsm.Document) error) {
 	n.documents.enforce[kind] = enforce
 }
@@ -85,7 +85,7 @@ func (n *Node) documentsInForce() bool {
 	return true
 }
 
-// awaitDocuments waits until the documents are in force that this node has applied at the call.
+// awaitDocuments waits until all documents that this node had applied before the call are in force.
 func (n *Node) awaitDocuments(ctx context.Context) error {
 	for kind := range fsm.DocumentKinds {
 		for version := n.Document(kind).Version; ; {
@@ -103,10 +103,11 @@ func (n *Node) awaitDocuments(ctx context.Context) error {
 	return nil
 }
 
-// ChangeDocument replaces a document by what change makes of the newest version, on the leader. If change returns nil data, the
-// document stays. It returns the document when every member that is ready has it in force.
+// ChangeDocument calls change with the newest version of a document, and stores the result as the next version. This node must be the leader.
+// If change returns nil data, the document stays unchanged. ChangeDocument returns the document once it is in force on every ready member.
 //
-// Errors: change's; ErrTooOld, which names the members to upgrade; ErrNotLeader, ErrBusy, ErrUnknown, binding.ErrInvalid or ctx's.
+// Errors: the error of change; ErrTooOld, which names the members to upgrade; ErrNotLeader, ErrBusy, ErrUnknown, binding.ErrInvalid, or the
+// error of ctx.
 func (n *Node) ChangeDocument(ctx context.Context, kind fsm.DocumentKind, author string, change func(fsm.Document) ([]byte, error)) (fsm.Document, error) {
 	d, err := n.storeDocument(ctx, kind, author, change)
 	if err != nil {
@@ -148,7 +149,7 @@ func (n *Node) storeDocument(ctx context.Context, kind fsm.DocumentKind, author 
 	return n.Document(kind), nil
 }
 
-// awaitDocumentLevel waits until the format level of documents is active, if every member reads it. Else it names those that do not.
+// awaitDocumentLevel waits until the format level for documents is active. If some members cannot read that level, the error names them.
 func (n *Node) awaitDocumentLevel(ctx context.Context) error {
 	for n.sm.Level() < fsm.DocumentLevel {
 		if err := n.leading(); err != nil {

@@ -18,7 +18,7 @@ import (
 // lossInterval is how often a voter that has lost its leader asks the others, and how long that leader must have sent nothing.
 const lossInterval = 5 * time.Millisecond
 
-// loss says that this node has found its leader gone. It is over when Raft hears a leader, or gives its vote.
+// loss records that this node has lost contact with its leader. It ends when Raft hears from a leader or grants a vote.
 type loss struct {
 	contact time.Time // Raft's last contact when the loss was found
 	status  transport.Status
@@ -40,20 +40,20 @@ func (n *Node) status() transport.Status {
 	return s
 }
 
-// EarlyElections is how often this node has stood for election because a majority had lost the leader, before Raft's own timeout.
+// EarlyElections returns how many elections this node has started before Raft's own timeout, because a majority had lost the leader.
 func (n *Node) EarlyElections() uint64 { return n.earlyElections.Load() }
 
-// LostLeaders is how often an election has followed after this node's probes had lost the leader, whichever node stood.
+// LostLeaders returns how many times this node's probes lost the leader and an election followed, whichever node was the candidate.
 func (n *Node) LostLeaders() uint64 { return n.lostLeaders.Load() }
 
 // restraint slows early elections that follow each other, until Raft's own timeout comes first.
 type restraint struct {
-	term  uint64        // of the leader that was lost last
-	at    time.Duration // when
+	term  uint64        // the term of the leader that was lost last
+	at    time.Duration // when that leader was lost
 	delay time.Duration
 }
 
-// next notes that the leader of the term is lost at the instant now, and returns how long that leader still gets.
+// next records that the leader of the term was lost at the instant now, and returns how long to wait before an early election.
 func (r *restraint) next(c *Config, term uint64, now time.Duration) time.Duration {
 	switch {
 	case r.term == 0 || now-r.at > c.HeartbeatTimeout+c.ElectionTimeout+r.delay:
@@ -65,8 +65,8 @@ func (r *restraint) next(c *Config, term uint64, now time.Duration) time.Duratio
 	return r.delay
 }
 
-// electEarly runs when this node has found its leader gone. It says so to the other voters, and stands for election if a majority
-// agrees and none of them is a better candidate. It returns when a leader is heard, or when Raft's own timeout has passed.
+// electEarly runs when this node has lost its leader. It reports the loss to the other voters, and stands for election if a majority agrees
+// and none of them is a better candidate. It returns when a leader is heard, or when Raft's own timeout has passed.
 func (n *Node) electEarly(ctx context.Context, leader raft.Server, why error, delay time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, 2*n.cfg.HeartbeatTimeout)
 	defer cancel()

@@ -8,32 +8,32 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// What callers decide by. Match with errors.Is: the errors returned wrap these and their cause.
+// Errors of this package. Test for them with errors.Is: a returned error wraps one of these and its cause.
 var (
-	// ErrNotLeader says that this node is not the leader, or not yet, or no longer. A proposal was certainly not appended.
+	// ErrNotLeader means that this node is not the leader, or is not ready to act as leader. The proposal is certainly not in the log.
 	ErrNotLeader = errors.New("not the leader")
-	// ErrBusy says that the log's queue stayed full. The proposal was certainly not appended; try again here.
+	// ErrBusy means that Raft's queue stayed full. The proposal is certainly not in the log; the caller may retry on this node.
 	ErrBusy = errors.New("log is busy")
-	// ErrUnknown says that nobody knows whether the proposal was or will be committed: leadership was lost, the node stopped or
-	// the caller gave up waiting. It is safe to propose it again because the state machine counts batches.
+	// ErrUnknown means that the proposal may or may not be committed: leadership was lost, the node stopped, or the caller stopped waiting. It
+	// is safe to propose a batch again, because the state machine detects duplicates by their sequence numbers.
 	ErrUnknown = errors.New("outcome unknown")
-	// ErrNotFresh says that the node could neither reach a leader nor prove that it was up to date recently.
+	// ErrNotFresh means that the node could neither reach a leader nor prove that it was up to date recently.
 	ErrNotFresh = errors.New("cannot prove that the state is up to date")
-	// ErrNoLeader says that this node knows of no leader that it can reach.
+	// ErrNoLeader means that this node knows of no leader that it can reach.
 	ErrNoLeader = errors.New("no leader")
-	// ErrNotRunning says that Run has not come far enough yet, or has ended.
+	// ErrNotRunning means that Run has not started Raft yet, or has ended.
 	ErrNotRunning = errors.New("node is not running")
-	// ErrWrongCluster says that a peer belongs to another cluster.
+	// ErrWrongCluster means that a peer belongs to another cluster.
 	ErrWrongCluster = errors.New("wrong cluster")
-	// ErrRemoved says that the node was removed from this cluster. It may come back only with an empty data directory.
+	// ErrRemoved means that the node was removed from this cluster. It can join again only with an empty data directory.
 	ErrRemoved = errors.New("removed from the cluster")
-	// ErrNoMember says that the cluster has no member of that id or name.
+	// ErrNoMember means that the cluster has no member with the given id or name.
 	ErrNoMember = errors.New("no such member")
-	// ErrLastVoter says that the last voter cannot be removed.
+	// ErrLastVoter means that the member is the last voter, so it cannot be removed or lose its vote.
 	ErrLastVoter = errors.New("last voter")
-	// ErrQuorum says that a change of membership would leave no majority of voters that answers.
+	// ErrQuorum means that a membership change was refused, because no majority of the remaining voters answers.
 	ErrQuorum = errors.New("the cluster would lose its quorum")
-	// ErrInvalid says that a request makes no sense.
+	// ErrInvalid means that a request has an invalid argument, such as a malformed address or an ambiguous name.
 	ErrInvalid = errors.New("invalid request")
 )
 
@@ -48,7 +48,7 @@ func proposalError(err error) error {
 	return fmt.Errorf("%w: %w", ErrUnknown, err)
 }
 
-// changeError says of a failed change of the cluster's members whether it can be in the Raft log, as proposalError does of an entry.
+// changeError is like proposalError for a failed membership change: the result shows whether the change can be in the Raft log.
 func changeError(what string, err error) error {
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("%s: %w: %w", what, ErrUnknown, err)

@@ -23,18 +23,18 @@ import (
 // agentsInterval is how often the leader looks whether the agents have caught up.
 const agentsInterval = 500 * time.Millisecond
 
-// awaitRevived is how long the leader of a restored cluster waits for an agent if none of its source's leases has run out. Agents that run try all
-// addresses every few seconds, and one that is lost costs them 4 s.
+// awaitRevived is how long the leader of a restored cluster waits for an agent if none of its source's leases has run out. A running agent
+// tries all node addresses every few seconds, and each unreachable address costs it 4 s.
 const awaitRevived = 15 * time.Second
 
-// agentsReturn is how soon agents that run have connected to a new leader. A lease that runs out before then counts as one that has run out.
-// For later ones the leader does not keep relays waiting.
+// agentsReturn is the time within which running agents connect to a new leader. A lease that runs out within this time is treated as already
+// run out. The leader does not keep relays waiting for leases that run out later.
 const agentsReturn = 30 * time.Second
 
 // endedWithin is how soon a busy leader ends a lease that has run out, if it does not wait for agents.
 const endedWithin = 10 * time.Second
 
-// overdue is what a leader waits for, because leases ran out while there was none.
+// overdue is the state of a leader's wait for agents, after leases ran out while there was no leader.
 type overdue struct {
 	began    time.Duration            // when this leader knew the cluster time
 	now      binding.Time             // the cluster time then; the newest log entry may be from before the outage
@@ -48,7 +48,7 @@ type overdue struct {
 	reported map[string]bool          // by source: whether its agents have reported everything; only awaitAgents uses it
 }
 
-// String says what the leader waits for, in messages to people.
+// String describes why the leader waits, for log messages and errors.
 func (o *overdue) String() string {
 	if len(o.revived) > 0 {
 		return "the leases of " + o.sources + " may be old, because the cluster was restored or recovered; their agents have not reported everything yet"
@@ -56,9 +56,9 @@ func (o *overdue) String() string {
 	return "leases of " + o.sources + " ran out while there was no leader; their agents may not have reported all renewals yet"
 }
 
-// beginTime is called when a new leader knows the cluster time, before any other code uses it. It finds out whether leases ran out while
-// there was no leader, or will before the agents have connected. After a short election the leader need not wait, because clients renew
-// their leases long before these run out. Leaders that waited themselves, and ended no leases, count as none.
+// beginTime is called when a new leader knows the cluster time, before any other code uses it. It finds out whether leases ran out while there
+// was no leader, or will run out before the agents have connected. After a short election the leader need not wait, because clients renew
+// their leases long before they run out. The term of a leader that only waited, and ended no leases, counts as time without a leader.
 func (n *Node) beginTime(now binding.Time) {
 	if n.deps.Feeds == nil {
 		return
@@ -86,7 +86,7 @@ func (n *Node) lastEnded() binding.Time {
 	return n.sm.Clock()
 }
 
-// left returns until when leases had run out that the previous leader should have ended, but did not.
+// left returns the time up to which the previous leader should have ended all expired leases.
 func (o *overdue) left() binding.Time { return o.last.Add(-endedWithin) }
 
 // renewed returns until when the cluster knew which leases of a source were renewed: its agent may have failed before the cluster.
@@ -107,18 +107,18 @@ func (o *overdue) all(ranOut map[string]uint64) map[string]uint64 {
 	return out
 }
 
-// AwaitsNews reports whether this node, as leader, ends no leases yet: it does not know the time, or agents may still have to report
-// renewals. Other code must not propose ticks that end leases meanwhile.
+// AwaitsNews reports whether this node is a leader that must not end leases yet: it does not know cluster time, or agents may still have
+// renewals to report after an outage. While it is true, the caller must not propose ticks that end leases.
 func (n *Node) AwaitsNews() bool { return n.clockOpen.Load() || n.overdue.Load() != nil }
 
-// AwaitsAgents reports whether this node, as leader, waits for renewals that agents may still report, and whether more agents may connect
-// to do so.
+// AwaitsAgents reports whether this node is a leader that waits for renewals after an outage, and the time for agents to connect is not over
+// yet.
 func (n *Node) AwaitsAgents() bool {
 	o := n.overdue.Load()
 	return o != nil && n.instant()-o.began < n.patience(o.ranOut)
 }
 
-// patience returns how long the leader waits for an agent to connect. It is long only if leases would end without it.
+// patience returns how long the leader waits for an agent to connect. The wait is long only if leases would end without the agent.
 func (n *Node) patience(ranOut bool) time.Duration {
 	if ranOut {
 		return n.cfg.AwaitAgents
@@ -229,7 +229,7 @@ func (n *Node) revived() map[string]uint64 {
 	if n.lastEnded() >= v.HistorySince() {
 		return nil
 	}
-	out := map[string]uint64{} // fsm.FSM.Succeed has the history begin after the newest end
+	out := map[string]uint64{} // fsm.FSM.Succeed starts the history after the newest end of a lease
 	for _, s := range n.sources() {
 		if s.Bindings > 0 {
 			out[s.Name] = s.Bindings
@@ -241,7 +241,7 @@ func (n *Node) revived() map[string]uint64 {
 // namedSources is how many sources a message names at most: there may be hundreds.
 const namedSources = 5
 
-// nameSome names the sources of leases, or some of them.
+// nameSome lists the names of at most namedSources sources, for a message.
 func nameSome(leases map[string]uint64) string {
 	names := slices.Sorted(maps.Keys(leases))
 	if more := len(names) - namedSources; more > 0 {

@@ -4,11 +4,12 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/storage"
 )
 
-// PeersFile is where the last-known peers are kept, in the data directory.
+// PeersFile is the name of the file in the data directory that stores the last known peers.
 const PeersFile = "peers.json"
 
-// Identity is who a node is, for as long as it keeps its log. It is in identity.json, beside the log. Its fields are NodeID (a UUID, the Raft
-// server id), ClusterID (set once the node has been a member) and HasLog (set once the node had a Raft log: it may have voted).
+// Identity identifies a node for as long as the node keeps its Raft log. It is stored in identity.json, beside the log. Its fields are NodeID
+// (a UUID, the Raft server id), ClusterID (set once the node has been a member) and HasLog (set once the node has had a Raft log, and so may
+// have voted).
 type Identity = storage.Identity
 
 func (n *Node) identity() Identity {

@@ -10,22 +10,22 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/storage"
 )
 
-// Inspection is what a stopped node has on disk.
+// Inspection summarises the data directory of a stopped node. Inspect returns it.
 type Inspection struct {
-	NodeID        string
-	ClusterID     string   // empty for a node that never was in a cluster
+	NodeID        string   // the node's Raft server id, a UUID
+	ClusterID     string   // the id of the node's cluster; empty if the node was never in one
 	Term          uint64   // the newest term that the node has heard of
-	LastIndex     uint64   // the newest entry that it has, committed or not
-	LastTerm      uint64   // the term of that entry
-	SnapshotIndex uint64   // the newest snapshot; 0: none
-	Members       []Member // the newest membership that it knows of, committed or not, sorted by name, then id
-	MembersIndex  uint64   // the entry of that membership
-	BrokenOff     bool     // whether a recovery was begun here and not ended
-	Diverged      bool     // whether the node took itself out because its state was wrong: it cannot be recovered from
+	LastIndex     uint64   // the index of the newest log entry, committed or not
+	LastTerm      uint64   // the term of the newest log entry
+	SnapshotIndex uint64   // the log index of the newest snapshot; 0 if there is none
+	Members       []Member // the newest membership on disk, committed or not, sorted by name, then id
+	MembersIndex  uint64   // the index of the log entry that holds Members
+	BrokenOff     bool     // whether a recovery was started in this directory and did not finish
+	Diverged      bool     // whether the node stopped because its state was wrong; Recover refuses such a node
 }
 
-// Inspect reads what a stopped node has in its data directory, and changes nothing but what the next start would change too:
-// snapshots that were broken off go, and so does what a snapshot has replaced of the log. It is an error while the node runs.
+// Inspect reads the data directory of a stopped node. It makes only the changes that the next start would also make: it deletes incomplete
+// snapshots, and log entries that a snapshot has replaced. It returns an error if the node is running.
 func Inspect(dir string, logger *slog.Logger) (_ Inspection, err error) {
 	id, st, err := storage.OpenStopped(dir, logger)
 	if err != nil {
@@ -78,7 +78,7 @@ func inspect(id Identity, st *storage.Storage) (i Inspection, err error) {
 	return i, nil
 }
 
-// offlineMembers is the membership that a stopped node has on disk.
+// offlineMembers converts the Raft configuration of a stopped node to a sorted list of members.
 func offlineMembers(servers []raft.Server) []Member {
 	out := make([]Member, len(servers))
 	for i, s := range servers {

@@ -18,9 +18,11 @@ import (
 // maxLag is how many log entries a non-voter may be behind and still count as caught up.
 const maxLag = 256
 
-// Join admits a node as a non-voter, or corrects the address of one that is a member. If it asked for a vote it gets it when it
-// has caught up; a voter that asked for none loses it. A new node at the address of a member has replaced it, because its disk was wiped: that member is
-// removed first. Errors: ErrNotLeader, ErrInvalid, ErrWrongCluster, ErrRemoved, ErrLastVoter, ErrQuorum, ErrTooOld, ErrUnknown.
+// Join admits a new node as a non-voter, or updates the address of an existing member. This node must be the leader. A node that asks for a
+// vote gets it once it has caught up; a voter that asks for no vote loses its vote. If a new node has the address of a member, that member's
+// disk was wiped, so the member is removed first.
+//
+// Errors: ErrNotLeader, ErrInvalid, ErrWrongCluster, ErrRemoved, ErrLastVoter, ErrQuorum, ErrTooOld, ErrUnknown.
 func (n *Node) Join(ctx context.Context, r JoinRequest) (clusterID string, err error) {
 	if err := r.check(); err != nil {
 		return "", fmt.Errorf("join: %w", err)
@@ -173,7 +175,7 @@ func (n *Node) displace(ctx context.Context, other raft.Server, by JoinRequest, 
 	return nil
 }
 
-// isGone refuses to give a member's address to another while the member answers.
+// isGone returns an error if the member still answers at its Raft address: then no other node may take that address.
 func (n *Node) isGone(ctx context.Context, s raft.Server) error {
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.HeartbeatTimeout)
 	defer cancel()
@@ -185,8 +187,8 @@ func (n *Node) isGone(ctx context.Context, s raft.Server) error {
 	return nil
 }
 
-// admit gives non-voters that want it their vote once they have been caught up for a while: a voter that is far behind makes
-// the quorum larger and gives nothing for it.
+// admit promotes non-voters that want a vote, once they have stayed caught up for PromoteAfter. A voter that is far behind would enlarge the
+// quorum without helping to commit.
 func (n *Node) admit(ctx context.Context) {
 	since := map[string]time.Duration{} // instant since when a non-voter has been caught up
 	for pause(ctx, n.cfg.AdmitInterval) {

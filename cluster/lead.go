@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// retryPause is between attempts of a leader to get ready.
+// retryPause is the pause between two attempts, such as those of a new leader to get ready.
 const retryPause = 50 * time.Millisecond
 
 // followLeadership starts the leader's work when Raft makes this node leader and ends it when it no longer is.
@@ -35,7 +35,7 @@ func (n *Node) followLeadership(ctx context.Context, notify <-chan bool) {
 	}
 }
 
-// startTerm runs the leader's work beside the caller; the function that it returns ends it and waits.
+// startTerm starts the leader's work in a goroutine. The returned function stops the work and waits for it.
 func (n *Node) startTerm(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
@@ -183,7 +183,7 @@ func (n *Node) proposeSettings(ctx context.Context, s fsm.Settings) error {
 	return err
 }
 
-// proposeAndWait proposes an entry of the leader's own and waits for its result.
+// proposeAndWait proposes an entry that the leader itself has made, and waits for the result.
 func (n *Node) proposeAndWait(ctx context.Context, entry []byte) (fsm.Result, error) {
 	p, err := n.propose(ctx, entry, n.leading)
 	if err != nil {
@@ -196,9 +196,9 @@ func (n *Node) proposeAndWait(ctx context.Context, entry []byte) (fsm.Result, er
 	return r, r.Err
 }
 
-// maintain proposes ticks: when nothing was proposed for a while, so that cluster time goes on, and when something is due to
-// expire, to be swept or pruned, again and again until nothing is. After each such tick it rests as long as the tick took: else a
-// follower that is a little slower would fall ever further behind, and its relays would wait.
+// maintain proposes ticks. It proposes one when the log has been idle for a while, so that cluster time advances. It proposes them repeatedly
+// while bindings are due to be expired, swept or pruned. After each such tick it pauses for as long as the tick took: otherwise a slightly
+// slower follower would fall ever further behind, and its relays would wait.
 func (n *Node) maintain(ctx context.Context) {
 	for {
 		n.awaitAgents(ctx)

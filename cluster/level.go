@@ -8,10 +8,10 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// ErrTooOld says that a node cannot read what the cluster writes: it needs a newer version.
+// ErrTooOld means that a node cannot read the format level that the cluster uses or needs. The node must be upgraded.
 var ErrTooOld = errors.New("version too old for the cluster")
 
-// reportedLevel is the highest format level that another node says it reads. One that knows of no levels says nothing, and reads the first.
+// reportedLevel returns the highest format level that another node can read. A version without format levels reports 0, and reads the first.
 func reportedLevel(level uint32) uint32 { return max(level, fsm.FirstLevel) }
 
 // canRead returns an error if a node cannot read the format level in which the cluster writes its log. A node that asks to join itself says
@@ -34,12 +34,12 @@ func (n *Node) canRead(ctx context.Context, r JoinRequest) error {
 	return nil
 }
 
-// raiseLevel makes the highest format level active that every member reads, as soon as all do. Until then nothing of it is
-// written, so that members of the version before go on, and newer ones can go back to it.
+// raiseLevel activates the highest format level that every member can read, as soon as all can. Until then nothing is written in the new
+// format, so members with the previous version keep working, and upgraded members can be downgraded.
 func (n *Node) raiseLevel(ctx context.Context) {
 	last := ""
 	for n.sm.Level() < n.sm.MaxLevel() {
-		if err := n.raiseOnce(ctx); err != nil && ctx.Err() == nil && err.Error() != last { // the same reason is told once
+		if err := n.raiseOnce(ctx); err != nil && ctx.Err() == nil && err.Error() != last { // each reason is logged once
 			last = err.Error()
 			n.log.Info("cannot raise the format level yet; retrying", "level", n.sm.Level(), "this_node_reads", n.sm.MaxLevel(), "error", err)
 		}
@@ -49,8 +49,8 @@ func (n *Node) raiseLevel(ctx context.Context) {
 	}
 }
 
-// raiseOnce looks, and looks again when nobody can be admitted meanwhile: members that do not answer must not hold up those who
-// want to join.
+// raiseOnce asks the members for their levels twice: first without the admission lock, then with it. So members that do not answer do not
+// block nodes that want to join.
 func (n *Node) raiseOnce(ctx context.Context) error {
 	if _, err := n.readByAll(ctx); err != nil {
 		return err
@@ -68,7 +68,7 @@ func (n *Node) raiseOnce(ctx context.Context) error {
 	return nil
 }
 
-// readByAll is the highest level that every member reads, asked of each just now, if it is above the active one.
+// readByAll asks every member, and returns the highest level that all can read. It fails unless that level is above the active one.
 func (n *Node) readByAll(ctx context.Context) (uint32, error) {
 	level, active := n.sm.MaxLevel(), n.sm.Level()
 	members := n.Members()

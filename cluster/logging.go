@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/transport"
 )
 
-// raftLogger is where Raft's library logs while the node runs.
+// raftLogger returns the logger for the Raft library.
 func (n *Node) raftLogger() hclog.Logger {
 	return raftlogger.New(n.log, raftlogger.Options{Planned: n.planned, MemberName: n.memberName})
 }
@@ -70,7 +70,7 @@ func (n *Node) quorumStops() bool {
 	return !isMajority(stay, len(voters))
 }
 
-// leaves reports whether the member at an address has said by gossip that it stops, and has not started again.
+// leaves reports whether the member at an address has announced by gossip that it is stopping, and has not started again.
 func (n *Node) leaves(at raft.ServerAddress) bool {
 	for _, p := range n.peers() {
 		if p.RaftAddress == placeOf(at).raft {
@@ -83,7 +83,7 @@ func (n *Node) leaves(at raft.ServerAddress) bool {
 // hungUp reports whether an error only means that the other node has closed the connection, or cannot be reached. That node's log says why, and
 // the leader warns of members that do not answer.
 func hungUp(err error) bool {
-	if hidden, ok := err.(interface{ Cause() error }); ok { // of go-msgpack, in the middle of a message
+	if hidden, ok := err.(interface{ Cause() error }); ok { // go-msgpack wraps errors that occur in the middle of a message
 		err = hidden.Cause()
 	}
 	for _, end := range []error{syscall.ECONNRESET, syscall.EPIPE, syscall.ETIMEDOUT, syscall.EHOSTUNREACH, io.EOF, io.ErrUnexpectedEOF} {

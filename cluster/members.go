@@ -60,7 +60,7 @@ func (n *Node) peers() map[string]membership.Peer {
 	return out
 }
 
-// grpcAddress is where the member with the id is asked.
+// grpcAddress returns the gRPC address of the member with the id.
 func (n *Node) grpcAddress(id string) (string, error) {
 	if id == n.ID() {
 		return n.cfg.GRPCAddress, nil
@@ -75,7 +75,7 @@ func errOtherNode(addr, got, want string) error {
 	return fmt.Errorf("the node at %s is %s, not %s", addr, got, want)
 }
 
-// sameCluster refuses a peer that knows that it is of another cluster.
+// sameCluster returns ErrWrongCluster if a peer's cluster id differs from this node's. An empty id matches any cluster.
 func (n *Node) sameCluster(id string) error {
 	if own := n.ClusterID(); id != "" && own != "" && id != own {
 		return fmt.Errorf("%w: the peer belongs to cluster %s, this node to %s", ErrWrongCluster, id, own)
@@ -83,7 +83,7 @@ func (n *Node) sameCluster(id string) error {
 	return nil
 }
 
-// Members is the replicated membership as this node knows it, sorted by name, then id.
+// Members returns the replicated membership as this node knows it, sorted by name, then id.
 func (n *Node) Members() []Member {
 	servers, _, err := n.configuration()
 	if err != nil {
@@ -141,7 +141,7 @@ func lookup(members []Member, idOrName string) (Member, error) {
 	return Member{}, fmt.Errorf("%w: %d members have the name %q: use an id instead, such as %s", ErrInvalid, len(named), idOrName, named[0].ID)
 }
 
-// Leader is the leader that this node knows, also while it restores its newest snapshot; false when there is none.
+// Leader returns the leader that this node knows of, or false if it knows of none. It also works while the node restores its newest snapshot.
 func (n *Node) Leader() (Member, bool) {
 	r := n.voting.Load()
 	if r == nil {
@@ -154,10 +154,10 @@ func (n *Node) Leader() (Member, bool) {
 	return n.member(raft.Server{ID: id, Address: addr, Suffrage: raft.Voter}, id, n.peers()), true
 }
 
-// IsLeader reports whether this node leads and takes proposals.
+// IsLeader reports whether this node is the leader and accepts proposals.
 func (n *Node) IsLeader() bool { return n.accepting() == nil }
 
-// Term is the node's Raft term; 0 before Raft has started.
+// Term returns the node's current Raft term, or 0 before Raft has started.
 func (n *Node) Term() uint64 {
 	if r := n.raft.Load(); r != nil {
 		return r.CurrentTerm()
@@ -165,7 +165,8 @@ func (n *Node) Term() uint64 {
 	return 0
 }
 
-// ServeTerm is what the node answers when it is asked for its term, also while it restores its newest snapshot. Errors: ErrNotRunning, ErrWrongCluster.
+// ServeTerm answers another node's request for this node's term and clocks. It also works while the node restores its newest snapshot. Errors:
+// ErrNotRunning, ErrWrongCluster.
 func (n *Node) ServeTerm(clusterID string) (TermReport, error) {
 	if err := n.sameCluster(clusterID); err != nil {
 		return TermReport{}, err
@@ -177,7 +178,7 @@ func (n *Node) ServeTerm(clusterID string) (TermReport, error) {
 	return TermReport{NodeID: n.ID(), Term: r.CurrentTerm(), Wall: n.deps.Wall(), Clock: n.carriedTime()}, nil
 }
 
-// State is leader, follower, candidate, non-voter, removed or starting.
+// State returns the node's role: "leader", "follower", "candidate", "non-voter", "removed", "starting" or "stopped".
 func (n *Node) State() string {
 	r := n.raft.Load()
 	if r == nil {
@@ -198,8 +199,8 @@ func (n *Node) State() string {
 	}
 }
 
-// Remove takes a member, by id or name, out of the cluster; this node must be the leader. The node may come back only with
-// an empty data directory. Errors: ErrNotLeader, ErrNoMember, ErrLastVoter, ErrQuorum, ErrUnknown.
+// Remove removes the member with the given id or name from the cluster. This node must be the leader. The removed node can join again only
+// with an empty data directory. Errors: ErrNotLeader, ErrNoMember, ErrLastVoter, ErrQuorum, ErrUnknown.
 func (n *Node) Remove(ctx context.Context, idOrName string) error {
 	n.admission.Lock()
 	defer n.admission.Unlock()

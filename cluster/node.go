@@ -22,23 +22,23 @@ import (
 	"github.com/leasehold/leasehold/fsm/watch"
 )
 
-// Deps is what a node works with.
+// Deps holds the dependencies of a node. Logger, Clock and Listener are required.
 type Deps struct {
 	Logger    *slog.Logger
-	Clock     *Clock            // the state machine reports every applied entry to it
-	Listener  net.Listener      // for Raft; closed by Run
-	TLS       *mtls.Credentials // of Raft's connections; nil: clear text
-	Peers     Peers             // nil only for a node that is alone
-	Discovery Discovery         // run by Run; nil for a node that is alone
-	Wall      func() time.Time  // the wall clock; nil: time.Now
-	// Feeds returns, while this node leads, whether an agent of the source is connected, and whether the source's agents have reported everything
-	// that they know. nil: no agent feeds the cluster.
+	Clock     *Clock            // keeps cluster time; the state machine must report every applied entry to it
+	Listener  net.Listener      // accepts Raft connections; Run closes it
+	TLS       *mtls.Credentials // credentials for Raft connections; nil: clear text
+	Peers     Peers             // calls other nodes; may be nil only in a cluster of one node
+	Discovery Discovery         // finds other nodes; Run runs it; may be nil only in a cluster of one node
+	Wall      func() time.Time  // reads the wall clock; nil: time.Now
+	// Feeds reports whether an agent of the source is connected, and whether the source's agents have sent all changes that they know of. It
+	// is called only on the leader. If it is nil, the leader never waits for agents.
 	Feeds     func(source string) (connected, current bool)
-	Policy    func() string                       // Description.Policy; nil: nothing is said
-	Intercept func(raft.Transport) raft.Transport // puts faults between Raft and its transport; nil: none
+	Policy    func() string                       // returns the value for Description.Policy; nil: that field stays empty
+	Intercept func(raft.Transport) raft.Transport // wraps Raft's transport, so that tests can inject faults; may be nil
 }
 
-// Node is one member of a cluster, or one that is about to be. Its methods may be called from any goroutine.
+// Node is a member of a cluster, or a node that is about to create or join one. Its methods may be called from any goroutine.
 type Node struct {
 	cfg  Config
 	deps Deps
@@ -50,12 +50,12 @@ type Node struct {
 	id   Identity
 
 	// Raft, and how the node starts and stops: run.go, start.go, transfer.go, diverged.go.
-	origin      time.Time                 // of monotonic instants
+	origin      time.Time                 // the zero point of monotonic instants
 	raft        atomic.Pointer[raft.Raft] // nil before the snapshot is restored
 	voting      atomic.Pointer[raft.Raft] // the same, but set as soon as Raft runs
 	began       time.Duration             // when Raft began to run; set before raft
-	link        *transport.Transport      // Raft's; set before raft
-	asked       *questions                // what Raft has not answered yet
+	link        *transport.Transport      // Raft's transport; set before raft
+	asked       *questions                // counts the requests that Raft has not answered yet
 	draining    atomic.Bool               // not ready, and giving leadership away
 	handingOver atomic.Bool               // leadership is being handed over just now
 	stopping    atomic.Bool               // takes no more proposals, and asks Raft for nothing else
@@ -64,7 +64,7 @@ type Node struct {
 
 	// The data directory: snapshot.go.
 	storage      *storage.Storage // set before raft
-	snapshotting chan struct{}    // full while a caller of Snapshot has Raft take one
+	snapshotting chan struct{}    // full while Raft takes a snapshot for a caller of Snapshot
 
 	// Membership: bootstrap.go, discovery.go, join.go.
 	hasState     atomic.Bool            // the node has a Raft log or a snapshot
@@ -78,24 +78,24 @@ type Node struct {
 	proposer  *proposer
 	leadTerm  atomic.Uint64 // the term in which this node leads and has applied all that came before; 0: none
 	readyTerm atomic.Uint64 // leadTerm, once the first entry of the term is applied: see lead
-	changed   *broadcast    // leader, or readiness to take proposals
+	changed   *broadcast    // signals a change of the leader, or of the readiness to take proposals
 
 	// Early elections: election_probe.go, election_early.go.
-	prober         transport.Prober     // nil: none; set before raft
-	loss           atomic.Pointer[loss] // the newest; it may be over
+	prober         transport.Prober     // probes other voters; may be nil; set before raft
+	loss           atomic.Pointer[loss] // the newest loss of a leader; it may be over
 	earlyElections atomic.Uint64
 	lostLeaders    atomic.Uint64
 
 	// Reads: read.go, read_forward.go, read_staleness.go.
 	asker     transport.IndexAsker // asks other nodes for read indexes without gRPC; nil: none; set before raft
-	reads     *sharedCalls         // of ReadIndex on any node
-	proofs    *sharedCalls         // of ReadIndex on the leader
+	reads     *sharedCalls         // combines concurrent calls of ReadIndex on any node
+	proofs    *sharedCalls         // combines concurrent proofs of a read index on the leader
 	freshAt   atomic.Int64         // instant of the newest proof of freshness; negative: none
 	busyUntil atomic.Int64         // the last read's instant plus idleAfter
 
 	// Cluster time and expiry: clock_start.go, expiry_grace.go.
 	carried     atomic.Pointer[carried]
-	clockOpen   atomic.Bool // this node leads, and where its term's clock begins is not settled
+	clockOpen   atomic.Bool // this node leads, but the starting time of its term is not settled yet
 	jump        atomic.Pointer[jump]
 	overdue     atomic.Pointer[overdue] // what this node waits for as leader; nil: nothing
 	unconfirmed atomic.Bool             // the leader confirms no reads yet: see overdue
@@ -104,12 +104,12 @@ type Node struct {
 
 	// Readiness: readiness.go.
 	isolated  atomic.Bool // no majority of the voters answers: see checkIsolation
-	readiness *broadcast  // kinds of Reasons
+	readiness *broadcast  // signals a change in the kinds of Reasons
 	ready     chan struct{}
 	readyOnce sync.Once
 }
 
-// Open reads or makes the node's identity and checks the configuration. It starts nothing; Run does.
+// Open checks the configuration, and reads or creates the node's identity. It starts nothing: call Run next.
 func Open(cfg Config, sm StateMachine, deps Deps) (*Node, error) {
 	if err := cfg.check(); err != nil {
 		return nil, err
@@ -153,30 +153,32 @@ func Open(cfg Config, sm StateMachine, deps Deps) (*Node, error) {
 	return n, nil
 }
 
-// Ready is closed when the node first could answer: restored, replayed and provably up to date. Reasons reports whether it can now.
+// Ready returns a channel that is closed when the node can answer queries for the first time: it has restored its snapshot, replayed its log
+// and proved that it is up to date. Use Reasons to find out whether the node is ready at a later time.
 func (n *Node) Ready() <-chan struct{} { return n.ready }
 
-// ID is the node's id: a UUID, the Raft server id.
+// ID returns the node's id, a UUID that is also its Raft server id.
 func (n *Node) ID() string { return n.identity().NodeID }
 
-// Name is what operators call the node.
+// Name returns the node's name for operators (Config.Name).
 func (n *Node) Name() string { return n.cfg.Name }
 
-// ClusterID is the id of the node's cluster; empty before it has been a member of one.
+// ClusterID returns the id of the node's cluster. It is empty until the node has become a member.
 func (n *Node) ClusterID() string { return n.identity().ClusterID }
 
-// ServerDUID is the DUID that all nodes answer with (OPTION_SERVERID); nil before the cluster is founded.
+// ServerDUID returns the DUID that all nodes put into their answers (OPTION_SERVERID), or nil before the cluster is created.
 func (n *Node) ServerDUID() []byte { return n.sm.Settings().ServerDUID }
 
-// Now is cluster time: the clock of the newest applied entry plus the monotonic time since.
+// Now returns cluster time: the timestamp of the newest applied log entry plus the monotonic time since it was applied.
 func (n *Node) Now() binding.Time { return n.deps.Clock.Now() }
 
-// LeaderChanged is closed at the next change of the leader or of the readiness to take proposals: take it, look, then wait.
+// LeaderChanged returns a channel that is closed when the leader changes, or when this node starts or stops accepting proposals. To miss no
+// change, get the channel first, then check the state, then wait on the channel.
 func (n *Node) LeaderChanged() <-chan struct{} { return n.changed.wait() }
 
-// Drain begins a planned stop: the node turns not ready, and while Run runs it hands leadership over to another voter whenever
-// it has it. Everything else goes on as before, proposals included as long as it leads. It is for the time between the decision
-// to stop and the end of Run's context, in which relays move to other nodes.
+// Drain begins a planned stop. The node becomes not ready, and hands over leadership to another voter whenever it is the leader. Everything
+// else keeps working, including proposals while the node still leads. Call Drain some time before cancelling Run's context, so that relays can
+// move to other nodes.
 func (n *Node) Drain() {
 	if !n.draining.Swap(true) {
 		if err := n.announce(); err != nil {
@@ -195,7 +197,7 @@ func (n *Node) fail(err error) {
 	}
 }
 
-// self is what the node's gossip says.
+// self returns the data that this node announces by gossip.
 func (n *Node) self() membership.Peer {
 	id := n.identity()
 	return membership.Peer{
@@ -216,7 +218,7 @@ func (n *Node) announce() error {
 	return nil
 }
 
-// Describe is what the node says of itself. stateHash asks for a walk over the whole state.
+// Describe returns the node's current status. If stateHash is true, it also computes Description.StateHash, which reads the whole state.
 func (n *Node) Describe(ctx context.Context, stateHash bool) (Description, error) {
 	d := Description{
 		NodeID: n.ID(), Name: n.cfg.Name, ClusterID: n.ClusterID(), State: n.State(), AppliedIndex: n.sm.Applied(), Fresh: -1,
@@ -256,28 +258,29 @@ func (n *Node) Describe(ctx context.Context, stateHash bool) (Description, error
 	return d, ctx.Err()
 }
 
-// StateMachine is what a node needs of the replicated state machine: *fsm.FSM.
+// StateMachine is the replicated state machine that a node runs. *fsm.FSM implements it.
 type StateMachine interface {
 	raft.BatchingFSM
-	// Applied is the index of the newest applied entry: applied, not merely queued.
+	// Applied returns the index of the newest applied log entry. Entries that are only queued do not count.
 	Applied() uint64
-	// Wait returns when the entry with the index, or a later one, has been applied, or with ctx's error.
+	// Wait blocks until the log entry with the index has been applied. It returns the error of ctx if ctx ends first.
 	Wait(ctx context.Context, index uint64) error
-	// View is the state after the newest applied entry.
+	// View returns the state after the newest applied log entry. The caller must release the view.
 	View() *store.View
-	// Feed reports changes when a view shows them.
+	// Feed returns the stream of changes. A change appears in it only once View includes that change.
 	Feed() *watch.Feed
-	// Clock is the clock of the newest applied entry.
+	// Clock returns the timestamp of the newest applied log entry.
 	Clock() binding.Time
-	// Settings are the cluster's replicated settings; zero before the cluster is founded.
+	// Settings returns the cluster's replicated settings, or the zero value before the cluster is created.
 	Settings() fsm.Settings
 	// MaintenanceDue reports whether a tick would expire, sweep or prune something.
 	MaintenanceDue() bool
-	// Level is the format level that is active in the log, MaxLevel the highest that the state machine reads.
+	// Level returns the format level that is active in the log.
 	Level() uint32
+	// MaxLevel returns the highest format level that the state machine can read.
 	MaxLevel() uint32
-	// Checkpoint is the newest checkpoint; due reports whether another is worth an entry. A state machine that does not agree with
-	// a checkpoint in the log calls Node.Diverged before anything after it is shown.
+	// Checkpoint returns the newest checkpoint (a hash of the applied entries). due reports whether enough was applied since then to propose
+	// another. If a checkpoint in the log differs from its own, the state machine must call Node.Diverged before it exposes later entries.
 	Checkpoint() (c fsm.Checkpoint, due bool)
 }
 

@@ -10,14 +10,14 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/storage"
 )
 
-// OtherCluster is a cluster that is not this node's, and its nodes that gossip with this one's.
+// OtherCluster describes a different cluster whose nodes appear in this cluster's gossip.
 type OtherCluster struct {
-	ID    string
-	Nodes []Member // by name
+	ID    string   // the other cluster's id
+	Nodes []Member // the nodes that appear in the gossip, sorted by name
 }
 
-// OtherClusters is every other cluster whose nodes were lately heard in this one's gossip, sorted by id. There should be none: new nodes may
-// not know which is meant.
+// OtherClusters returns the other clusters whose nodes recently appeared in this cluster's gossip, sorted by id. The list should be empty:
+// otherwise a new node may be unable to decide which cluster to join.
 func (n *Node) OtherClusters() []OtherCluster {
 	var out []OtherCluster
 	s, ok := n.deps.Discovery.(surroundings)
@@ -34,7 +34,7 @@ func (n *Node) OtherClusters() []OtherCluster {
 	return out
 }
 
-// whereabouts is how a node's log names nodes of other clusters: with their addresses, because two clusters may both have a node1.
+// whereabouts formats nodes of other clusters for the log. It includes their addresses, because two clusters may both have a node1.
 func whereabouts(nodes []Member) []string {
 	out := make([]string, len(nodes))
 	for i, m := range nodes {
@@ -43,7 +43,7 @@ func whereabouts(nodes []Member) []string {
 	return out
 }
 
-// otherClustersLog remembers which other clusters the log has, and which nodes they had at the last look.
+// otherClustersLog remembers, by cluster id, whether another cluster was logged, and which nodes it had at the last check.
 type otherClustersLog map[string]*otherClusterSeen
 
 type otherClusterSeen struct {
@@ -69,7 +69,7 @@ func (f otherClustersLog) look(n *Node) {
 	}
 }
 
-// setUnclear notes why the node joins no cluster, if that is because it is not clear which is meant.
+// setUnclear records err for Reasons if it wraps errUnclear, and otherwise clears the record.
 func (n *Node) setUnclear(err error) {
 	if !errors.Is(err, errUnclear) {
 		n.unclear.Store(nil)
@@ -79,14 +79,14 @@ func (n *Node) setUnclear(err error) {
 	n.unclear.Store(&why)
 }
 
-// successorPasses is how many times JoinInterval lie between two looks for successors, while there is no sign of any.
+// successorPasses is the interval between two checks for successors, in units of JoinInterval, while none has been seen.
 const successorPasses = 10
 
-// watchSuccessors ends the node when its cluster was recovered without it. The survivors of a lost quorum are servers of new ids
-// at the addresses of old ones, which a member that comes back from before still counts as its own. Two such members could
-// elect one another and be a second cluster; so each asks, at once and again and again, who is at the others' addresses.
+// watchSuccessors stops the node if its cluster was recovered without it. After a recovery, the survivors (successors) have new ids at their
+// old addresses. A former member that returns still has the old membership, and two such members could elect a leader and form a second
+// cluster. So each node asks, at its start and then regularly, which node answers at each member's address.
 //
-// It cannot find out while no survivor is reached. The procedure therefore says: lost members are wiped before they start.
+// This check cannot work while no survivor is reachable. That is why the recovery procedure wipes lost members before they start again.
 func (n *Node) watchSuccessors(ctx context.Context) {
 	for {
 		seen, err := n.successor(ctx)
@@ -104,8 +104,8 @@ func (n *Node) watchSuccessors(ctx context.Context) {
 	}
 }
 
-// successor looks for servers of this cluster that are at the address of a member and have another id. seen: there is one. It is
-// an error that such a one says that this node is no member.
+// successor looks for a node of this cluster that has a member's address but another id. seen reports whether there is one. It returns an
+// error if such a node answers that this node is not a member.
 func (n *Node) successor(ctx context.Context) (seen bool, err error) {
 	if n.ClusterID() == "" || n.deps.Peers == nil {
 		return false, nil

@@ -10,52 +10,52 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// Peers is how a node asks others. addr is a gRPC address, host:port. Calls end with ctx and are safe for concurrent use; a
-// call that fails says nothing about whether the other carried it out.
+// Peers makes calls to other nodes. addr is a gRPC address, host:port. Calls end when ctx ends, and are safe for concurrent use. If a call
+// fails, the other node may still have carried it out.
 type Peers interface {
-	// ReadIndex asks the leader for an index that has everything committed when the call began.
+	// ReadIndex asks the leader for a log index that covers every entry committed before the call.
 	ReadIndex(ctx context.Context, addr, clusterID string) (ReadIndex, error)
 	// Term asks for a node's current term and clocks.
 	Term(ctx context.Context, addr, clusterID string) (TermReport, error)
-	// Describe asks a node about itself.
+	// Describe asks a node for its status.
 	Describe(ctx context.Context, addr string, stateHash bool) (Description, error)
-	// Join asks any node to have the leader admit one. Errors match ErrRemoved and ErrWrongCluster.
+	// Join sends a join request to any node, which forwards it to the leader. Errors may wrap ErrRemoved or ErrWrongCluster.
 	Join(ctx context.Context, addr string, r JoinRequest) (clusterID string, err error)
 }
 
-// WitnessPeers is Peers that let a voter confirm the leader's term itself, so that the leader need not ask others first.
+// WitnessPeers extends Peers with a faster read: the asking voter confirms the leader's term itself, so the leader need not ask other voters.
 type WitnessPeers interface {
 	Peers
-	// ReadIndexFor is ReadIndex, and says in by which node asks. If proven is false, that node must compare its own term when it has the answer:
-	// the index is valid only if the node is in no newer term than the answer.
+	// ReadIndexFor is like ReadIndex; by identifies the asking node. If proven is false, the asking node must check its own term after the
+	// answer arrives: the index is valid only if that term is not newer than ri.Term.
 	ReadIndexFor(ctx context.Context, addr, clusterID string, by Reader) (ri ReadIndex, proven bool, err error)
 }
 
-// Reader is a node that asks the leader for a read index.
+// Reader identifies a node that asks the leader for a read index.
 type Reader struct {
 	NodeID    string
-	LastIndex uint64 // of its log
-	Idle      bool   // nobody reads from it, so it need not hear of later commits immediately; gRPC does not carry this field
+	LastIndex uint64 // the index of the newest entry in the node's log
+	Idle      bool   // the node has no readers, so it needs no immediate notice of later commits; not sent over gRPC
 }
 
-// Discovery is how a node finds others: *membership.Gossip. All of it is advice.
+// Discovery finds other nodes. *membership.Gossip implements it. Its results are only hints: they never change the membership.
 type Discovery interface {
-	// Announce sets what gossip says about this node, before and during Run.
+	// Announce sets the data that gossip spreads about this node. It may be called before and during Run.
 	Announce(self membership.Peer) error
 	// Run takes part in the gossip until ctx ends.
 	Run(ctx context.Context) error
-	// Peers is every other node that is known, by id.
+	// Peers returns all other known nodes, sorted by id.
 	Peers() []membership.Peer
 	// Settled reports whether all known addresses of other nodes have been tried once, with or without success.
 	Settled() bool
-	// Learn adds what was learned elsewhere about nodes that gossip does not know.
+	// Learn adds nodes that gossip has not found, such as a node that has sent a join request.
 	Learn(peers ...membership.Peer)
 }
 
-// ReadIndex is an answer of the leader: a node that has applied Index has everything that was committed when it was asked.
+// ReadIndex is the leader's answer to a read request. A node that has applied Index has every entry that was committed before the request.
 type ReadIndex struct {
-	Index uint64
-	Term  uint64
+	Index uint64 // the leader's commit index
+	Term  uint64 // the leader's term
 }
 
 // TermReport is a node's Raft term and clocks.
@@ -63,50 +63,50 @@ type TermReport struct {
 	NodeID string
 	Term   uint64
 	Wall   time.Time
-	Clock  binding.Time // cluster time by its monotonic clock; 0: it was not up to date since it started, or its version does not say
+	Clock  binding.Time // cluster time by the node's monotonic clock; 0 if it has not been up to date since its start, or is an older version
 }
 
-// Description is what a node says of itself.
+// Description is the status that a node reports about itself.
 type Description struct {
 	NodeID          string
 	Name            string
-	ClusterID       string // empty before the node is in a cluster
-	State           string // leader, follower, candidate, non-voter, removed or starting
+	ClusterID       string // the id of the node's cluster; empty before the node is in one
+	State           string // the node's role: see Node.State
 	Voter           bool
 	AppliedIndex    uint64
-	Fresh           time.Duration // age of the newest proof of freshness; negative: there was none yet
+	Fresh           time.Duration // how long ago the node last proved that it was up to date; negative: never
 	Bindings        uint64
 	Ready           bool
-	Reasons         []string // why it is not ready
+	Reasons         []string // why the node is not ready: see Node.Reasons
 	Version         string
-	StateHash       string // hex; empty unless asked for
+	StateHash       string // hash of the whole state, in hexadecimal; empty unless requested
 	BootstrapExpect int
 	RaftAddress     string
 	GRPCAddress     string
-	HasState        bool   // whether it has a Raft log or snapshot of its own
-	Founders        string // digest of the founders that it sees; empty before it looked, and once it is in a cluster
-	Level           uint32 // the format level that is active in its log; 0 of a version that knows of none: the first
-	MaxLevel        uint32 // the highest that it reads; 0 likewise
+	HasState        bool   // whether the node has a Raft log or a snapshot
+	Founders        string // digest of the nodes with which it would create a cluster; empty before its first attempt, and in a cluster
+	Level           uint32 // the format level active in the node's log; 0 from an older version means level 1
+	MaxLevel        uint32 // the highest format level that the node can read; 0 from an older version means level 1
 	Checkpoint      fsm.Checkpoint
-	WallOffset      time.Duration             // its wall clock minus cluster time; 0 of a version that does not say
-	TLSMode         mtls.Mode                 // of the cluster's own ports; empty of a version that knows no TLS there
-	TLSNotAfter     time.Time                 // when the first of its certificates and authorities for them ends; zero: it has none
-	Policy          string                    // digest of which requestors may ask it, and what; empty of a version that does not say
-	Documents       [fsm.DocumentKinds]uint64 // the versions that it has in force
+	WallOffset      time.Duration             // the node's wall clock minus cluster time; 0 from an older version
+	TLSMode         mtls.Mode                 // TLS mode of the cluster's own ports; empty from a version without TLS on these ports
+	TLSNotAfter     time.Time                 // earliest expiry of the certificates and authorities for the cluster's ports; zero if there are none
+	Policy          string                    // digest of the node's policy for requestors; empty from an older version
+	Documents       [fsm.DocumentKinds]uint64 // for each kind of document, the version that is in force on the node
 }
 
-// JoinRequest asks for a place in the cluster.
+// JoinRequest asks the leader to admit a node, or to update a member's addresses, name or vote.
 type JoinRequest struct {
 	ID          string
 	Name        string
-	RaftAddress string // host:port
-	GRPCAddress string // host:port
-	Voter       bool   // whether it wants a vote once it has caught up
-	ClusterID   string // what the node knows; empty for one that never was in a cluster
-	MaxLevel    uint32 // the highest format level that it reads; 0: the leader asks the node
+	RaftAddress string // host:port that other nodes dial for Raft
+	GRPCAddress string // host:port that other nodes dial for gRPC
+	Voter       bool   // whether the node wants a vote once it has caught up
+	ClusterID   string // the id of the node's cluster; empty if the node was never in one
+	MaxLevel    uint32 // the highest format level that the node can read; 0: the leader asks the node
 }
 
-// Member is a node of the replicated configuration.
+// Member is a node in the cluster's replicated membership (the Raft configuration).
 type Member struct {
 	ID          string
 	Name        string
@@ -114,5 +114,5 @@ type Member struct {
 	GRPCAddress string
 	Voter       bool
 	Leader      bool
-	Gossip      string // alive, suspect, dead, left, unknown: advice only
+	Gossip      string // the member's state in gossip, only a hint: alive, suspect, dead, left or unknown
 }

@@ -15,13 +15,13 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// entryOverhead is what an entry costs beside its octets, so that many small ones are bounded too.
+// entryOverhead is added to the size of each entry in flight, so that the number of small entries is limited too.
 const entryOverhead = 1024
 
 // pendingQueue is how many proposals may wait to be settled before Propose waits.
 const pendingQueue = 4096
 
-// Pending is a proposal under way.
+// Pending is a proposal that has been queued for the log. Wait returns its result.
 type Pending struct {
 	future raft.ApplyFuture
 	cost   int64
@@ -30,11 +30,11 @@ type Pending struct {
 	err    error
 }
 
-// Done is closed when the outcome of the proposal is known, or known to stay unknown.
+// Done returns a channel that is closed when the proposal has succeeded or failed, so that Wait does not block.
 func (p *Pending) Done() <-chan struct{} { return p.done }
 
-// Wait returns what the state machine answered once the entry is committed by a majority and applied here. Errors: ErrNotLeader
-// and ErrBusy (certainly not in the log) and ErrUnknown, also when ctx ends first.
+// Wait blocks until the entry is committed by a majority and applied on this node, and returns the state machine's result. After ErrNotLeader
+// or ErrBusy the entry is certainly not in the log. After ErrUnknown, which is also returned when ctx ends first, it may be.
 func (p *Pending) Wait(ctx context.Context) (fsm.Result, error) {
 	select {
 	case <-p.done:
@@ -50,7 +50,7 @@ type proposer struct {
 	turn     chan struct{} // held while stamping and queueing: stamps and log have one order
 	stamps   *stamper      // guarded by turn; nil while no term is ready
 	settle   chan *Pending
-	asked    *questions                               // counts each until it is settled
+	asked    *questions                               // counts each proposal until Raft has answered it
 	last     atomic.Int64                             // monotonic instant of the last proposal
 	notifier atomic.Pointer[transport.CommitNotifier] // sends the commit index to followers; nil while no term is ready
 }
@@ -62,10 +62,11 @@ func newProposer(maxInFlight int64, asked *questions) *proposer {
 	}
 }
 
-// Propose stamps the entry, made by package fsm, with the cluster's time and hands it to the log. It returns as soon as the
-// entry is queued; entries proposed from one goroutine stay in order. The node keeps the entry: the caller must not touch it
-// again. Propose waits while too much is in flight, and while a leader that has just started does not know the time.
-// Errors: ErrNotLeader, ErrBusy, ErrInvalid, ErrNotRunning or ctx's; after any of them the entry is certainly not in the log.
+// Propose writes the cluster time into an entry encoded by package fsm, and queues the entry for the log. It returns without waiting for the
+// commit; entries proposed from one goroutine stay in order. The node takes ownership of entry: the caller must not use it again. Propose
+// blocks while Config.MaxInFlight is reached, and while a newly started leader does not know cluster time.
+//
+// Errors: ErrNotLeader, ErrBusy, ErrInvalid, ErrNotRunning, or the error of ctx. After any of them the entry is certainly not in the log.
 func (n *Node) Propose(ctx context.Context, entry []byte) (*Pending, error) {
 	if len(entry) == 0 || len(entry) > n.cfg.MaxEntry {
 		return nil, fmt.Errorf("propose: %w: entry of %d octets, want 1 to %d", ErrInvalid, len(entry), n.cfg.MaxEntry)
@@ -95,7 +96,7 @@ func (n *Node) timed() error {
 	return nil
 }
 
-// propose is Propose with another check of whether the node takes entries: the leader's own come before all others of its term.
+// propose is like Propose, but the caller supplies the check whether entries are accepted: the leader's own entries come first in a term.
 func (n *Node) propose(ctx context.Context, entry []byte, accepting func() error) (*Pending, error) {
 	if err := accepting(); err != nil {
 		return nil, fmt.Errorf("propose: %w", err)
@@ -231,7 +232,7 @@ func (pr *proposer) end() {
 	<-pr.turn
 }
 
-// broadcast wakes everyone who waits for a change.
+// broadcast wakes all goroutines that wait for a change.
 type broadcast struct {
 	mu sync.Mutex
 	ch chan struct{}
@@ -239,14 +240,14 @@ type broadcast struct {
 
 func newBroadcast() *broadcast { return &broadcast{ch: make(chan struct{})} }
 
-// wait is closed at the next change in the node, such as of its leader: take it, look, then wait.
+// wait returns a channel that the next notify closes. Get the channel first, then check the state, then wait on the channel.
 func (b *broadcast) wait() <-chan struct{} {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.ch
 }
 
-// notify wakes all that wait for a change in the node.
+// notify wakes all waiting goroutines.
 func (b *broadcast) notify() {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -14,11 +14,11 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// askAgain is how long a member is left alone that did not answer.
+// askAgain is the pause before a member that did not answer is asked again.
 const askAgain = 100 * time.Millisecond
 
-// checkQuorumWithout refuses to take a voter away where that would stop the cluster for good: the voters that are left must have a
-// majority that answers. Raft itself would first believe in the smaller membership and then wait for it forever.
+// checkQuorumWithout returns an error if removing a voter would stop the cluster permanently: a majority of the remaining voters must answer.
+// Raft itself would switch to the smaller membership first, and then wait forever for its majority.
 func (n *Node) checkQuorumWithout(ctx context.Context, id string, servers []raft.Server) error {
 	if s, ok := find(servers, id); !ok || s.Suffrage != raft.Voter {
 		return nil
@@ -47,8 +47,8 @@ func (n *Node) checkQuorumWithout(ctx context.Context, id string, servers []raft
 
 func isMajority(some, all int) bool { return some > all/2 }
 
-// unresponsive is those of the voters that have not answered when a majority has, or after indexTimeout. Who does not answer is asked
-// again until then: one that has just come back is not reached at once.
+// unresponsive returns the voters that have not answered by the time a majority has, or after indexTimeout. Until then it retries silent
+// voters, because a node that has just restarted is not reachable at once.
 func (n *Node) unresponsive(ctx context.Context, voters []Member) []Member {
 	ctx, cancel := context.WithTimeout(ctx, indexTimeout)
 	defer cancel()
@@ -65,13 +65,13 @@ func (n *Node) unresponsive(ctx context.Context, voters []Member) []Member {
 	}
 }
 
-// described is what a member said of itself.
+// described is a member and the status that it has reported.
 type described struct {
 	Member Member
 	Description
 }
 
-// describeAll asks members, all at once, and yields what those said that answered as the ones they are.
+// describeAll asks all members in parallel for their status. It skips those that do not answer, or answer with another node id.
 func (n *Node) describeAll(ctx context.Context, members []Member) iter.Seq[described] {
 	return func(yield func(described) bool) {
 		ctx, cancel := context.WithTimeout(ctx, indexTimeout)

@@ -18,13 +18,15 @@ import (
 // indexTimeout bounds one round of ReadIndex.
 const indexTimeout = 2 * time.Second
 
-// View is the state with everything that was committed before the call: it asks the leader for an index and waits until this
-// node has applied it. While there is no leader it waits up to ReadHold; then it still gives a view if the node was provably
-// up to date less than MaxStaleness ago, else ErrNotFresh, or ctx's error when that ends first; fsm.ErrDiverged from a node that
-// has taken itself out. The caller releases the view.
+// View returns a view that includes every entry committed before the call. It asks the leader for a read index, and waits until this node has
+// applied that index. The caller must release the view.
+//
+// Without a leader, View waits up to Config.ReadHold. Then it still returns a view if the node was proven up to date within
+// Config.MaxStaleness; otherwise it returns ErrNotFresh. It returns the error of ctx if ctx ends first, and fsm.ErrDiverged if the node has
+// diverged.
 func (n *Node) View(ctx context.Context) (binding.View, error) { return n.History(ctx) }
 
-// History is View, for readers of the order of changes.
+// History is like View, but the result also gives access to the changes in log order.
 func (n *Node) History(ctx context.Context) (binding.History, error) {
 	n.noteRead()
 	if err := n.catchUp(ctx); err != nil {
@@ -33,17 +35,17 @@ func (n *Node) History(ctx context.Context) (binding.History, error) {
 	return n.servableView()
 }
 
-// Latest is the state as this node has it, for readers of the order of changes, who ask Fresh after it whether it may be shown. The
-// caller releases it.
+// Latest returns this node's current state and history of changes, without asking the leader. The caller must call Fresh afterwards to check
+// that the state is recent enough to serve, and must release the result.
 func (n *Node) Latest() binding.History { return n.sm.View() }
 
-// Feed reports the changes of leases as this node applies them. It has a change only once a new view shows it.
+// Feed returns the stream of lease changes that this node applies. A change appears in it only once a new view includes that change.
 func (n *Node) Feed() binding.Feed {
-	n.noteRead() // for the moments in which subscribers work, and none waits
+	n.noteRead() // keeps the node from counting as idle while its subscribers are busy, not waiting
 	return n.sm.Feed()
 }
 
-// StaleView is the state as this node has it, however old. The caller releases it.
+// StaleView returns this node's current state, however old it is, without asking the leader. The caller must release the view.
 func (n *Node) StaleView() *store.View { return n.sm.View() }
 
 // catchUp waits until this node's state is new enough to answer from.
@@ -57,7 +59,7 @@ func (n *Node) catchUp(ctx context.Context) error {
 		if err == nil {
 			return nil
 		}
-		if last == nil || !over { // a try without time only says that it had none
+		if last == nil || !over { // an attempt after the deadline only reports the timeout: keep the earlier error
 			last = err
 		}
 		if err := n.divergence(); err != nil {
@@ -94,18 +96,18 @@ func (n *Node) proveFresh(ctx context.Context) error {
 	if err := n.sm.Wait(ctx, ri.Index); err != nil {
 		return fmt.Errorf("wait for index %d: %w", ri.Index, err)
 	}
-	if n.documentsInForce() { // else a node that was away would be ready before it obeys
+	if n.documentsInForce() { // otherwise a node that was down would be ready before it enforces the newest documents
 		n.freshSince(asked)
 	}
 	return n.confirmMembership(before, ri)
 }
 
-// ReadIndex is an index that has everything committed when the call began, from any node. Calls that come while one is under
-// way share the next. Errors: ErrNoLeader, ErrNotLeader, ErrNotRunning, the peer's, or ctx's.
+// ReadIndex returns a log index that covers every entry committed before the call. It works on any node. Calls that arrive while a request to
+// the leader is in progress share the next request. Errors: ErrNoLeader, ErrNotLeader, ErrNotRunning, or the error of the peer or of ctx.
 func (n *Node) ReadIndex(ctx context.Context) (ReadIndex, error) { return n.reads.join(ctx) }
 
-// ServeReadIndex is what the leader answers to another node of the cluster with the id. Errors: ErrNotLeader, ErrWrongCluster,
-// ErrNotRunning or ctx's.
+// ServeReadIndex answers another node's request for a read index. This node must be the leader, and clusterID is the asking node's cluster.
+// Errors: ErrNotLeader, ErrWrongCluster, ErrNotRunning, or the error of ctx.
 func (n *Node) ServeReadIndex(ctx context.Context, clusterID string) (ReadIndex, error) {
 	if err := n.sameCluster(clusterID); err != nil {
 		return ReadIndex{}, err
@@ -113,11 +115,12 @@ func (n *Node) ServeReadIndex(ctx context.Context, clusterID string) (ReadIndex,
 	return n.proofs.join(ctx)
 }
 
-// ServeReadIndexFor is ServeReadIndex for a node that says in by who it is. Unless it is idle, it then hears of commits immediately.
+// ServeReadIndexFor is like ServeReadIndex; by identifies the asking node. Unless by.Idle is set, the leader then notifies that node of each
+// commit immediately.
 //
-// If the asking node and the leader together are a majority of the voters, the leader asks no other voter and returns proven false: the
-// index is then valid only if the asking node, when it has the answer, is in no newer term. That is as good as asking it first, because it
-// checks its term after the call began (see proveIndex).
+// If the asking node and the leader together are a majority of the voters, the leader asks no other voter, and proven is false. The index is
+// then valid only if the asking node is not in a newer term when the answer arrives. This is as safe as a confirmation that the leader
+// requests, because the node checks its term after the call began (see proveIndex).
 func (n *Node) ServeReadIndexFor(ctx context.Context, clusterID string, by Reader) (ri ReadIndex, proven bool, err error) {
 	if err := n.sameCluster(clusterID); err != nil {
 		return ReadIndex{}, false, err
@@ -155,9 +158,9 @@ func majorityOfTwo(servers []raft.Server, id string) bool {
 	return votes && isMajority(2, voters)
 }
 
-// proveIndex is the leader's side: it takes the commit index and then has a majority of the voters confirm that they still are
-// in this leader's term. Whoever leads a later term was elected by a majority that had moved on to it, which meets this one
-// in at least one voter: so whatever a later leader commits, it commits after the index was taken.
+// proveIndex runs on the leader. It reads the commit index, and then asks a majority of the voters to confirm that they are still in this
+// leader's term. A leader of a later term needs a majority too, and the two majorities share at least one voter. So a later leader can commit
+// entries only after the index was read.
 func (n *Node) proveIndex(ctx context.Context) (ReadIndex, error) {
 	ri, err := n.noteIndex()
 	if err != nil {
@@ -235,7 +238,7 @@ func (n *Node) askMajority(ctx context.Context, voters []raft.Server, term uint6
 	return out, func() { late.Stop() }
 }
 
-// confirm asks a voter for its term alone.
+// confirm asks a voter for its term, without its clocks if possible.
 func (n *Node) confirm(ctx context.Context, s raft.Server) termAnswer {
 	if a, ok := n.askByRaftPort(ctx, s.ID, s.Address, transport.IndexRequest{TermOnly: true}); ok {
 		return termAnswer{term: a.Term}

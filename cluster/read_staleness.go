@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Fresh is the age of the newest proof that the node had everything committed; false when there was none yet, and from a node that
-// has taken itself out: see Diverged. It is measured on this node's monotonic clock alone, so it holds whatever any wall clock does.
+// Fresh returns how long ago the node last proved that it had every committed entry. It returns false if there was no such proof yet, or if
+// the node has diverged (see Diverged). The age is measured on the node's monotonic clock, so changes of wall clocks do not affect it.
 func (n *Node) Fresh() (time.Duration, bool) {
 	at := n.freshAt.Load()
 	if at < 0 || n.divergence() != nil {
@@ -19,7 +19,7 @@ func (n *Node) Fresh() (time.Duration, bool) {
 	return n.instant() - time.Duration(at), true
 }
 
-// freshSince notes that the node had, at the instant, everything committed.
+// freshSince records that the node had every committed entry at the instant at.
 func (n *Node) freshSince(at time.Duration) {
 	for {
 		old := n.freshAt.Load()
@@ -32,7 +32,7 @@ func (n *Node) freshSince(at time.Duration) {
 	}
 }
 
-// prove keeps proving that the node is up to date. Until it first is, every change of the leader is worth a try.
+// prove regularly proves that the node is up to date. Until the first proof succeeds, it also retries at each change of the leader.
 func (n *Node) prove(ctx context.Context) {
 	for {
 		changed := n.changed.wait()
@@ -77,7 +77,7 @@ func (n *Node) prove(ctx context.Context) {
 // leader, or for Raft's next one if this node is far behind.
 const idleAfter = time.Second
 
-// noteRead notes that somebody reads from this node.
+// noteRead records a read, so that the node does not count as idle.
 func (n *Node) noteRead() { n.busyUntil.Store(int64(n.instant() + idleAfter)) }
 
 // idle reports whether nobody has read from this node for a while, and no subscriber waits for changes.
@@ -85,15 +85,15 @@ func (n *Node) idle() bool {
 	return int64(n.instant()) > n.busyUntil.Load() && !n.sm.Feed().Awaited()
 }
 
-// pendingMembership is a membership that is yet to be confirmed: this node's configuration listed it, and all of its log, the
-// configuration's entry included, was at or below the index.
+// pendingMembership is a membership that is not known to be committed yet. listed reports whether it includes this node. index is the end of
+// the node's log at that time, so the membership's entry is at or below it.
 type pendingMembership struct {
 	listed bool
 	index  uint64
 }
 
-// candidacy is whether the newest membership in this node's log lists it, and up to where its log goes, before a read index is asked for:
-// that then shows whether the membership is committed.
+// candidacy records whether the newest membership in the log lists this node, and where the log ends. It is called before a read index is
+// requested; that index then shows whether the membership is committed.
 func (n *Node) candidacy() pendingMembership {
 	if n.ClusterID() != "" {
 		return pendingMembership{}
@@ -105,8 +105,8 @@ func (n *Node) candidacy() pendingMembership {
 	return pendingMembership{listed: true, index: n.raft.Load().LastIndex()}
 }
 
-// confirmMembership notes the cluster's id once the node is provably a member: the configuration that lists it, then and now,
-// is committed, because the leader's read index is not below it. It is an error that the log is of another cluster.
+// confirmMembership saves the cluster's id once the node is proven to be a member: the membership listed it before and after the read, and the
+// leader's read index shows that the membership is committed. It returns an error if the log belongs to another cluster.
 func (n *Node) confirmMembership(c pendingMembership, ri ReadIndex) error {
 	id, known := n.sm.Settings().ClusterID, n.ClusterID()
 	switch {
@@ -129,8 +129,8 @@ func (n *Node) confirmMembership(c pendingMembership, ri ReadIndex) error {
 	return n.announce()
 }
 
-// readyStaleness is how old the newest proof may be on a node that is ready: MaxStaleness, but not less than an election may
-// take, or a cluster that wants every read proven would call all of its nodes unfit at once in each election.
+// readyStaleness returns how old the newest proof of freshness may be on a ready node: MaxStaleness, but at least the time of an election.
+// Otherwise, with a small MaxStaleness, all nodes would become not ready in each election.
 func (n *Node) readyStaleness() time.Duration {
 	return max(n.cfg.MaxStaleness, 2*(n.cfg.HeartbeatTimeout+n.cfg.ElectionTimeout)+n.cfg.ProofInterval)
 }
@@ -140,17 +140,17 @@ func (n *Node) readyStaleness() time.Duration {
 // itself.
 type sharedCalls struct {
 	ask   func(context.Context) (ReadIndex, error)
-	first atomic.Uint32 // of the voters that proveIndex asks
+	first atomic.Uint32 // selects the voter that proveIndex asks first
 
 	mu   sync.Mutex
-	life context.Context // of run; nil before it
+	life context.Context // the context of run; nil before run is called
 	busy bool            // a round is under way
-	next *sharedCall     // those who wait for the next round; nil for none
+	next *sharedCall     // the round that waiting callers will share; nil if none waits
 }
 
-// sharedCall is one question and its answer.
+// sharedCall is one round: a request for a read index, and its answer.
 type sharedCall struct {
-	turn   chan struct{} // has something when one of those who wait may begin
+	turn   chan struct{} // receives a value when one of the waiting callers may start the round
 	done   chan struct{}
 	answer ReadIndex
 	err    error
@@ -160,7 +160,7 @@ func newSharedCalls(ask func(context.Context) (ReadIndex, error)) *sharedCalls {
 	return &sharedCalls{ask: ask}
 }
 
-// errAbandoned is what the others in a round get when the caller that ran it gave up.
+// errAbandoned is returned to the other callers of a round when the context of the caller that ran it has ended.
 var errAbandoned = errors.New("round was given up")
 
 // join waits for a Raft read index, from a round of questions that begins after the call.

@@ -10,14 +10,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// How often the node looks whether it is ready: a proof of freshness comes, and grows too old, without any event.
+// How often the node checks whether it is ready. It must poll, because no event signals that a proof of freshness has arrived or aged.
 const (
 	unreadyInterval = 50 * time.Millisecond
 	readyInterval   = 250 * time.Millisecond
 )
 
-// Reasons is why the node should not be asked by relays; empty when it may. Each begins with a word or two and a colon, by which
-// kinds of reason are told apart. A short election is no reason: the node answers while its proof of freshness is young enough.
+// Reasons returns why relays should not query this node; it is empty if the node is ready. Each reason begins with its kind and a colon, such
+// as "stale:". A short election is not a reason: the node answers while its last proof of freshness is recent enough.
 func (n *Node) Reasons() []string {
 	var out []string
 	if err := n.divergence(); err != nil {
@@ -65,12 +65,11 @@ func (n *Node) Reasons() []string {
 	return append(out, fmt.Sprintf("stale: the node was last known to be up to date %v ago", age.Round(time.Millisecond)))
 }
 
-// ReadinessChanged is closed at the next change of Reasons, numbers in them aside: take it, look, then wait. It may be used
-// before, during and after Run.
+// ReadinessChanged returns a channel that is closed when the kinds of reasons in Reasons change. To miss no change, get the channel first,
+// then call Reasons, then wait on the channel. It may be called before, during and after Run.
 func (n *Node) ReadinessChanged() <-chan struct{} { return n.readiness.wait() }
 
-// watchReadiness signals every change of Reasons until ctx ends. It is the only place that looks again and again; everybody
-// else waits for that signal.
+// watchReadiness signals every change of Reasons until ctx ends. Only this function polls; all other code waits for its signal.
 func (n *Node) watchReadiness(ctx context.Context) {
 	tick := time.NewTimer(unreadyInterval)
 	defer tick.Stop()
@@ -98,7 +97,7 @@ func (n *Node) watchReadiness(ctx context.Context) {
 	}
 }
 
-// kindsOf is the words by which the reasons of Node.Reasons begin, without the numbers that change all the time.
+// kindsOf returns the part before the colon of each reason of Node.Reasons. The rest may have numbers that change all the time.
 func kindsOf(reasons []string) []string {
 	out := make([]string, len(reasons))
 	for i, r := range reasons {
@@ -115,14 +114,14 @@ func (n *Node) logReadiness(reasons []string) {
 	n.log.Info("node is not ready", "reasons", strings.Join(reasons, "; "))
 }
 
-// reachTimeout bounds how long the voters have to show that this node reaches them.
+// reachTimeout limits how long checkIsolation waits for the voters to answer.
 const reachTimeout = time.Second
 
-// checkIsolation is called when a proof of freshness has failed, and finds out whether that is so because the node is cut off: it has
-// had no proof for two heartbeat timeouts, and no majority of the voters answers it. Such a node answers from what it has until
-// its bound, after holding each query in vain; relays are better off elsewhere, and know nothing of it, so it says so to whoever
-// moves addresses. An election is not that: then all nodes lack proofs at once, but reach each other, and must stay ready, or
-// addresses would move about for nothing. That the node only is not heard looks the same from here, because no answer comes.
+// checkIsolation is called when a proof of freshness has failed. It marks the node as isolated if it has had no proof for two heartbeat
+// timeouts, and no majority of the voters answers it. Such a node delays each query for ReadHold, and then answers from old data until
+// MaxStaleness. Relays cannot detect that, so the node reports not ready, and virtual addresses move away from it. During an election all
+// nodes lack proofs but reach each other; they must stay ready, or addresses would move needlessly. A node that can receive but not send also
+// counts as isolated, because it gets no answers.
 func (n *Node) checkIsolation(ctx context.Context) {
 	age, proven := n.Fresh()
 	if !proven || age < 2*n.cfg.HeartbeatTimeout || n.raft.Load() == nil {
@@ -130,7 +129,7 @@ func (n *Node) checkIsolation(ctx context.Context) {
 	}
 	voters, err := n.voters()
 	if err != nil {
-		return // Raft has ended, which is a reason of its own
+		return // Raft has ended, which Reasons reports separately
 	}
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()

@@ -18,30 +18,30 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// Recovery says from which node a cluster that has lost its quorum for good goes on.
+// Recovery holds the arguments of Recover: the surviving node from which a cluster continues after it has permanently lost its quorum.
 type Recovery struct {
-	DataDir     string // of this node, which is stopped
-	Name        string
-	RaftAddress string   // host:port at which this node will be dialled
-	GRPCAddress string   // host:port
-	Lost        []string // every other member, by name or id: gone for good, or a survivor that is emptied and joins again
-	Peers       Peers    // asks whether the others really do not answer; nil: nobody is asked
+	DataDir     string   // the data directory of the surviving node, which must be stopped
+	Name        string   // the surviving node's name
+	RaftAddress string   // host:port that other nodes will dial for Raft
+	GRPCAddress string   // host:port that other nodes will dial for gRPC
+	Lost        []string // names or ids of all other members, including survivors that will be emptied and join again
+	Peers       Peers    // used to check that the lost members do not answer; nil: no check
 }
 
-// Recovered is what a recovery did.
+// Recovered is the result of Recover.
 type Recovered struct {
-	OldID, NewID string
-	Backup       string       // the folder that has everything as it was before
-	LastIndex    uint64       // the newest entry; it counts as committed now, as everything before it
-	HistorySince binding.Time // where the history begins from now on: see fsm.FSM.Succeed
-	Members      []Member     // the membership from now on: this node, with a vote
+	OldID, NewID string       // the node's id before and after the recovery
+	Backup       string       // the directory with a copy of the data from before the recovery
+	LastIndex    uint64       // the index of the newest log entry; all entries up to it count as committed
+	HistorySince binding.Time // the new start of the history of changes: see fsm.FSM.Succeed
+	Members      []Member     // the new membership: only this node, as a voter
 }
 
-// Recover makes one survivor of a cluster that lost its quorum a new cluster, which the other nodes then join. It is done offline, on the
-// survivor with the newest log: the one with the highest last term, and among several with that term the one with the highest last index.
-// This log has every committed entry that any survivor has. From then on everything in it counts as committed, even if no quorum ever had
-// it; what only the lost members had is gone. Subscribers and feeders may know of such lost changes, so the history starts again, and every
-// feeder must send all leases again.
+// Recover turns one survivor of a cluster that has lost its quorum into a cluster of one node, which the other nodes then join. Run it
+// offline, on the survivor with the newest log: the one with the highest last term and, among those, the highest last index. That log has
+// every committed entry that any survivor has. Afterwards all its entries count as committed, even if no quorum ever stored them. Entries that
+// only the lost members had are gone. Subscribers and feeders may know of such lost changes, so the history starts again, and every feeder
+// must send all its leases again.
 //
 // Only one survivor may keep its log. Two survivors can have different entries at the same index, neither of them committed; if both kept
 // theirs, the nodes would differ forever.
@@ -98,7 +98,7 @@ func begin(ctx context.Context, r Recovery, id Identity, st *storage.Storage) (*
 // aliveTimeout is how long a member may take to say that it is alive, and its machine to accept a connection.
 const aliveTimeout = 3 * time.Second
 
-// areLost refuses to give up members that answer, and to begin a second cluster beside one that was recovered already.
+// areLost returns an error if a member that is named as lost still answers, or if the cluster was already recovered on another node.
 func (r *Recovery) areLost(ctx context.Context, clusterID string, members []storage.LostMember) error {
 	if r.Peers == nil {
 		return nil
@@ -117,7 +117,7 @@ func (r *Recovery) areLost(ctx context.Context, clusterID string, members []stor
 	return errors.Join(errs...)
 }
 
-// isLost refuses to give up a member if anything answers at its address: only silence counts as a loss.
+// isLost returns an error if the member, a node of the recovered cluster, or an unidentified program answers at the member's address.
 func (r *Recovery) isLost(ctx context.Context, clusterID string, m storage.LostMember) error {
 	asked, cancel := context.WithTimeout(ctx, aliveTimeout)
 	defer cancel()
@@ -143,11 +143,11 @@ func listens(ctx context.Context, addr string) bool {
 	if err != nil {
 		return false
 	}
-	_ = conn.Close() // nothing was said
+	_ = conn.Close() // no data was sent
 	return true
 }
 
-// execute carries out a planned recovery. It may be repeated. last is the newest entry, since where the history begins.
+// execute carries out a planned recovery, and may be repeated. last is the index of the newest entry, and since is the start of the history.
 func execute(p *storage.RecoveryPlan, id Identity, st *storage.Storage, logger *slog.Logger) (last uint64, since binding.Time, err error) {
 	if since, err = rewrite(p, st, logger); err != nil {
 		return 0, 0, err
@@ -183,15 +183,15 @@ func rewrite(p *storage.RecoveryPlan, st *storage.Storage, logger *slog.Logger) 
 	return machine.succession.HistorySince, err
 }
 
-// recoveredMachine is the state machine of a cluster that goes on although some of what it acknowledged may be lost. The snapshot that it makes
-// knows of that: see fsm.FSM.Succeed.
+// recoveredMachine is the state machine of a recovered or restored cluster, which may have lost acknowledged changes. Its snapshot records
+// that: see fsm.FSM.Succeed.
 type recoveredMachine struct {
 	*fsm.FSM
-	clusterID  string         // from now on; empty: as before
-	succession fsm.Succession // of the newest snapshot
+	clusterID  string         // the new cluster id; empty: keep the old one
+	succession fsm.Succession // the result of Succeed for the newest snapshot
 }
 
-// Snapshot is the state from which a recovered or restored cluster goes on.
+// Snapshot returns the state from which a recovered or restored cluster continues.
 func (l *recoveredMachine) Snapshot() (raft.FSMSnapshot, error) {
 	var err error
 	if l.succession, err = l.Succeed(binding.FromWall(time.Now()), l.clusterID); err != nil {

@@ -17,34 +17,34 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// Restoration says where a cluster starts again from a saved snapshot.
+// Restoration holds the arguments of Restore: the node on which a new cluster starts from a saved snapshot.
 type Restoration struct {
-	DataDir     string // of this node, which is stopped; missing or empty
-	Name        string
-	RaftAddress string // host:port at which this node will be dialled
-	GRPCAddress string // host:port
+	DataDir     string // the node's data directory, which must be missing or empty; the node must be stopped
+	Name        string // the node's name
+	RaftAddress string // host:port that other nodes will dial for Raft
+	GRPCAddress string // host:port that other nodes will dial for gRPC
 }
 
-// Restored is what a restoration did.
+// Restored is the result of Restore.
 type Restored struct {
 	NodeID       string
-	ClusterID    string       // of the new cluster
-	SavedCluster string       // the id of the cluster that the snapshot is of
-	Index        uint64       // the newest entry in the snapshot; the new cluster's log goes on after it
-	Level        uint32       // the format level
-	Saved        binding.Time // the closed time of the snapshot
-	HistorySince binding.Time // where the history of the new cluster begins
+	ClusterID    string       // the id of the new cluster
+	SavedCluster string       // the id of the cluster in which the snapshot was saved
+	Index        uint64       // the index of the snapshot's newest log entry; the new cluster's log continues after it
+	Level        uint32       // the snapshot's format level
+	Saved        binding.Time // cluster time of the snapshot's newest log entry
+	HistorySince binding.Time // when the new cluster's history of changes begins
 	Bindings     uint64
-	Members      []Member // this node, with a vote
+	Members      []Member // the new membership: only this node, as a voter
 }
 
-// Restore founds a new cluster of one voter, this node, from a saved snapshot; others then join it with empty data directories. It is
-// done offline. The new cluster has an id of its own, so that no node of the old one can take part in it, and the server DUID and
-// settings of the old. Its history begins now, and no feeder's epoch is known: see fsm.FSM.Succeed.
+// Restore creates a new cluster from a saved snapshot, offline, with this node as its only voter. Other nodes then join with empty data
+// directories. The new cluster has a new id, so that no node of the old cluster can take part in it, but keeps the server DUID and the
+// settings. Its history begins at the time of the call, and it knows no feeder's epoch: see fsm.FSM.Succeed.
 //
-// The snapshot is read whole and verified before anything is written. After an error nothing is left behind. A crash leaves a
-// directory without an identity, in which no node starts. Errors wrap fsm.ErrCorrupt for a snapshot that is damaged, fsm.ErrVersion
-// for one that a newer version wrote, ErrInvalid for a directory that is not empty or an address that is none.
+// The whole snapshot is read and verified before anything is written. An error leaves no files behind. A crash leaves a directory without an
+// identity, from which no node starts. Errors wrap fsm.ErrCorrupt for a damaged snapshot, fsm.ErrVersion for a snapshot of a newer version,
+// and ErrInvalid for a directory that is not empty or an invalid address.
 func Restore(ctx context.Context, r Restoration, from io.Reader, logger *slog.Logger) (_ Restored, err error) {
 	id := Identity{NodeID: uuid.NewString(), ClusterID: uuid.NewString(), HasLog: true}
 	self := JoinRequest{ID: id.NodeID, Name: r.Name, RaftAddress: r.RaftAddress, GRPCAddress: r.GRPCAddress}
@@ -86,7 +86,7 @@ func checkEmpty(dir string) error {
 		return fmt.Errorf("read data directory: %w", err)
 	}
 	for _, e := range entries {
-		if e.Name() != "lost+found" { // of a file system that is mounted here
+		if e.Name() != "lost+found" { // the directory may be a mount point
 			return fmt.Errorf("%w: data directory %q is not empty, it contains %q: restore into an empty one", ErrInvalid, dir, e.Name())
 		}
 	}
@@ -111,7 +111,7 @@ type untilDone struct {
 	from io.Reader
 }
 
-// Read reads on in the snapshot from which a cluster is restored, until ctx ends.
+// Read reads from the snapshot, or returns the cause of ctx once ctx has ended.
 func (u untilDone) Read(b []byte) (int, error) {
 	if u.ctx.Err() != nil {
 		return 0, context.Cause(u.ctx)

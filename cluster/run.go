@@ -14,17 +14,17 @@ import (
 	"github.com/leasehold/leasehold/cluster/transport"
 )
 
-// leadershipQueue buffers Raft's news of leadership: Raft's main loop waits when it is full.
+// leadershipQueue is the buffer size for Raft's leadership notifications: Raft's main loop blocks when the buffer is full.
 const leadershipQueue = 64
 
 const (
-	keptSnapshots = 2 // times Config.SnapshotBytes of log are kept for a follower that catches up
-	diskPatience  = 2 // election timeouts that a leader's disk may stand still before another is to be elected
+	keptSnapshots = 2 // this many times Config.SnapshotBytes of log are kept for a follower that catches up
+	diskPatience  = 2 // how many election timeouts a leader's disk may stall before another leader is elected
 )
 
-// Run opens the log, restores the newest snapshot and takes part in the cluster until ctx ends or the node cannot go on. Then
-// it hands over leadership, waits for what is under way and closes everything. It returns nil when ctx ended it, and the
-// reason otherwise: an error of the log's disk, or a log that belongs to another cluster.
+// Run opens the log, restores the newest snapshot, and takes part in the cluster until ctx ends or a fatal error occurs. Then it hands over
+// leadership, waits for pending requests, and closes everything. It returns nil if ctx ended it. Otherwise it returns the fatal error, such as
+// a failure of the log's disk or a log that belongs to another cluster.
 func (n *Node) Run(ctx context.Context) (err error) {
 	watch, endWatch := context.WithCancel(context.WithoutCancel(ctx))
 	var watching sync.WaitGroup
@@ -84,7 +84,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	return n.serve(ctx, r, notify)
 }
 
-// look finds out whether the node has state, and notes that it has a log from now on: what it does with it may bind it.
+// look checks whether the node has Raft state, and records in the identity that the node has a log: from here on it may vote.
 func (n *Node) look() error {
 	has, err := n.storage.HasState()
 	if err != nil {
@@ -117,7 +117,7 @@ func (n *Node) serve(ctx context.Context, r *raft.Raft, notify <-chan bool) erro
 	var cause error
 	select {
 	case <-ctx.Done():
-		cause = n.divergence() // found in the same moment, perhaps
+		cause = n.divergence() // the node may have diverged at the same moment
 	case cause = <-n.fatal:
 		n.log.Error("node cannot continue; stopping it", "error", cause)
 	}
@@ -156,10 +156,10 @@ func (n *Node) stop(r *raft.Raft) error {
 	return unanswered
 }
 
-// What a planned stop spends so that the next start is quick.
+// Limits for the snapshot that a node takes at a planned stop, so that its next start is quick.
 const (
-	finalSnapshotEntries = 8 << 20          // octets of log since the newest snapshot that are worth another
-	finalSnapshotTimeout = 15 * time.Second // how long that may take, and one that is under way already
+	finalSnapshotEntries = 8 << 20          // the snapshot is taken if the log has grown by this many octets
+	finalSnapshotTimeout = 15 * time.Second // time limit, including the wait for a snapshot that is already being written
 )
 
 const noFinalSnapshot = "cannot take a last snapshot; the next start may take longer"
@@ -187,7 +187,7 @@ func (n *Node) finalSnapshot(r *raft.Raft) {
 	}
 }
 
-// discover runs the gossip. A node whose gossip fails goes on without: it is only advice.
+// discover runs the gossip, and restarts it after a failure. The node continues meanwhile, because gossip gives only hints.
 func (n *Node) discover(ctx context.Context) {
 	if n.deps.Discovery == nil {
 		return

@@ -9,13 +9,15 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// snapshotPatience is how long the node tries again when Raft refuses to take a snapshot: shortly after a change of the membership it can take none
-// before the next entry.
+// snapshotPatience is how long the node retries when Raft refuses to take a snapshot. After a membership change, Raft refuses until the next
+// entry is applied.
 const snapshotPatience = 5 * time.Second
 
-// Snapshot takes a snapshot of this node's state and opens it, for fsm.VerifySnapshot and Restore. A consistent one has everything that was committed
-// before the call, another one what this node has. It becomes the newest snapshot on the node's own disk, so a slow reader keeps no state in memory.
-// The caller closes it. Errors are those of View, or say why Raft takes no snapshot. ctx limits the time for taking it, not for reading.
+// Snapshot takes a snapshot of this node's state, and returns a reader for it, in the format of fsm.VerifySnapshot and Restore. If consistent
+// is true, the snapshot includes every entry committed before the call; otherwise it has the node's current state. The snapshot is written to
+// the node's disk as its newest one, so a slow reader holds no state in memory. The caller must close the reader.
+//
+// ctx limits the time for taking the snapshot, not for reading it. Errors are those of View, or Raft's reason for refusing a snapshot.
 func (n *Node) Snapshot(ctx context.Context, consistent bool) (io.ReadCloser, error) {
 	if consistent {
 		if err := n.catchUp(ctx); err != nil {
@@ -40,8 +42,8 @@ func (n *Node) Snapshot(ctx context.Context, consistent bool) (io.ReadCloser, er
 	}
 }
 
-// takeSnapshot has Raft take a snapshot. Raft takes one at a time, and also those whose callers have given up. So only one caller asks Raft, and
-// the others wait for their turn.
+// takeSnapshot asks Raft for a snapshot. Raft takes one at a time, even for callers that have stopped waiting. So only one caller asks Raft at
+// a time, and the others wait for their turn.
 func (n *Node) takeSnapshot(ctx context.Context, r *raft.Raft) (future raft.SnapshotFuture, err error) {
 	select {
 	case n.snapshotting <- struct{}{}:
@@ -72,7 +74,7 @@ func openSnapshot(future raft.SnapshotFuture) (io.ReadCloser, error) {
 // for a moment, space that the log needs.
 const longestSnapshotWait = time.Minute
 
-// snapshotByBytes takes a snapshot when the log has grown by so many octets: Raft counts only entries.
+// snapshotByBytes takes a snapshot when the log has grown by enough octets (see Config.SnapshotBytes). Raft itself counts only entries.
 func (n *Node) snapshotByBytes(ctx context.Context) {
 	for wait := time.Second; pause(ctx, wait); {
 		due, err := n.storage.SnapshotDue(n.cfg.SnapshotBytes)
@@ -83,7 +85,7 @@ func (n *Node) snapshotByBytes(ctx context.Context) {
 			wait = time.Second
 			continue
 		}
-		// Shortly after a change of the membership there can be none: it is tried again.
+		// Raft refuses a snapshot shortly after a membership change, so a failure is retried.
 		if err := await(ctx, n.raft.Load().Snapshot().Error); err == nil {
 			wait = time.Second
 		} else if ctx.Err() == nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TransferLeadership hands leadership to a voter, by id or name; empty: to the one that has applied most. It returns the
-// leader that this node then knows. Errors: ErrNotLeader, ErrNoMember, ErrInvalid.
+// TransferLeadership hands over leadership to the voter with the given id or name. If idOrName is empty, it chooses the voter that has applied
+// the most entries, preferring ready ones. It returns the new leader. Errors: ErrNotLeader, ErrNoMember, ErrInvalid.
 func (n *Node) TransferLeadership(ctx context.Context, idOrName string) (Member, error) {
 	if r := n.raft.Load(); r == nil || r.State() != raft.Leader {
 		return Member{}, fmt.Errorf("transfer leadership: %w", ErrNotLeader)
@@ -22,8 +22,8 @@ func (n *Node) TransferLeadership(ctx context.Context, idOrName string) (Member,
 // transferAttempts is how often handing over is tried before the old leader stays.
 const transferAttempts = 3
 
-// handOver is one attempt. While it lasts Raft takes no entries, so the node says that it does not lead: who wants to propose
-// waits for the next leader instead of being refused again and again.
+// handOver makes one attempt to transfer leadership. Raft accepts no entries meanwhile, so IsLeader returns false: callers then wait for the
+// next leader instead of being refused repeatedly.
 func (n *Node) handOver(ctx context.Context, m Member) error {
 	n.handingOver.Store(true)
 	n.changed.notify()
@@ -60,9 +60,9 @@ func (n *Node) transfer(ctx context.Context, to string) (Member, error) {
 	return Member{}, fmt.Errorf("transfer leadership: %w", last)
 }
 
-// transferTarget is the named voter, or the best that answers: one that is ready before one that is not, and of these the one that has
-// applied most. Raft's own choice may be dead. It is never a node that is about to stop: that one would have to hand over again, and
-// where all stop together leadership would go round until the end. The leader then keeps it, and one of the rest is elected.
+// transferTarget returns the named voter, or else the best voter that answers: a ready one if possible, and among those the one that has
+// applied the most entries. Raft's own choice might be a dead node. A node that is stopping is never chosen: it would have to hand over again,
+// and if all nodes stop together, leadership would go round in circles. If there is no target, the leader keeps leadership until it stops.
 func (n *Node) transferTarget(ctx context.Context, to string) (Member, error) {
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.HeartbeatTimeout)
 	defer cancel()
@@ -73,7 +73,7 @@ func (n *Node) transferTarget(ctx context.Context, to string) (Member, error) {
 		} else if err != nil {
 			return m, err
 		}
-		if d, err := n.describe(ctx, m); err == nil && unfit(d) != "" { // one that does not answer here may still answer Raft
+		if d, err := n.describe(ctx, m); err == nil && unfit(d) != "" { // a node that does not answer gRPC may still answer Raft
 			return m, fmt.Errorf("%w: %q cannot lead: %s", ErrInvalid, to, unfit(d))
 		}
 		return m, nil
@@ -98,8 +98,8 @@ func (n *Node) transferTarget(ctx context.Context, to string) (Member, error) {
 	return best.Member, nil
 }
 
-// unfit is why a node must not be given leadership, in its own words; empty: it may. That it is not up to date is no such reason:
-// Raft brings it up to date first.
+// unfit returns the readiness reason for which a node must not become leader, or "" if there is none. Being behind is no such reason: Raft
+// first brings the node up to date.
 func unfit(d Description) string {
 	for _, r := range d.Reasons {
 		switch kind, _, _ := strings.Cut(r, ":"); kind {
@@ -110,8 +110,8 @@ func unfit(d Description) string {
 	return ""
 }
 
-// transferWhileDraining hands over leadership whenever the node has it while it drains, until ctx ends. That it is done at once, and not when
-// the node stops, lets ingest and reads find the next leader while this node still answers everybody.
+// transferWhileDraining hands over leadership whenever a draining node has it, until ctx ends. Handing over early, instead of at the stop,
+// lets ingest and reads find the next leader while this node still answers all requests.
 func (n *Node) transferWhileDraining(ctx context.Context) {
 	for {
 		changed := n.changed.wait()
