@@ -14,21 +14,22 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// NoAgent is the reason why a source needs attention that no agent feeds any more: a label value of MetricTroubled.
+// NoAgent is the value of MetricTroubled's label "reason" for a source that has leases but no connected agent.
 const NoAgent = "no-agent"
 
 // agentGrace is how long a source may have no agent before that is trouble: agents restart, and reconnect after a change of leaders.
 const agentGrace = 30 * time.Second
 
-// agentRestart is the same for the problem in its reports, if this node has seen the agent go: then no change of leaders is the reason.
+// agentRestart replaces agentGrace for the problem listed in the reports, if this leader saw the agent disconnect: then a change of leaders
+// cannot be the cause.
 const agentRestart = time.Second
 
-// absence is that of all agents of a source.
+// absence records that a source has no connected agent.
 type absence struct {
-	agents  []string  // that have fed the source
+	agents  []string  // the agents that have fed the source
 	since   time.Time // when this node noticed it
-	earlier bool      // whether it was so when this node began to lead
-	told    bool      // whether it is trouble, and was logged
+	earlier bool      // whether the agents were already absent when this node became leader
+	told    bool      // whether the absence has lasted for agentGrace, and was logged
 }
 
 func (a *absence) text() string {
@@ -42,8 +43,8 @@ func (a *absence) text() string {
 
 func instant(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
-// FollowAgents notices which sources lose their last agent while this node leads, and vouches for the IPv4 sources whose agents are up to
-// date, until ctx ends.
+// FollowAgents runs until ctx ends. While this node is the leader, it detects sources that have lost their last agent. It also vouches for the
+// IPv4 sources whose agents are up to date, which allows nodes to answer that an address is free.
 func (s *Service) FollowAgents(ctx context.Context) {
 	var vouching sync.WaitGroup
 	defer vouching.Wait()
@@ -71,7 +72,8 @@ func (s *Service) abandoned() map[string][]string {
 	v := m.View()
 	defer v.Release()
 	for _, x := range s.sessions.Sources() {
-		// Commands come and go, and programs of others may, too. Some make the same full statements as agents; their epochs tell them apart.
+		// Commands, and perhaps other feeders, connect only briefly. Some send resyncs as agents do, but their epochs show that they are not
+		// agents.
 		if x.Bindings == 0 || s.local.has(x.Name) || !slices.ContainsFunc(x.Epochs, func(e fsm.EpochState) bool { return ingestv1.OfAgent(e.Epoch) }) {
 			continue
 		}
@@ -83,7 +85,7 @@ func (s *Service) abandoned() map[string][]string {
 	return out
 }
 
-// miss takes what abandoned has found, and logs each source that has had no agent for too long, once, and the end of that.
+// miss records the result of abandoned. It logs once when a source has had no agent for agentGrace, and once when that is over.
 func (r *reports) miss(abandoned map[string][]string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -110,7 +112,7 @@ func (r *reports) miss(abandoned map[string][]string) {
 	r.leads = abandoned != nil
 }
 
-// addAbsent adds to the list of reports which sources have no agent: to what their agents have reported last, or in its place. The lock is held.
+// addAbsent adds the problem NoAgent to the last reports of absent agents, or adds a report if there is none. The caller holds r.mu.
 func (r *reports) addAbsent(list []Report) []Report {
 	for source, a := range r.absent {
 		if !a.told && (a.earlier || r.now().Sub(a.since) < agentRestart) {

@@ -16,7 +16,7 @@ type pendingBatch struct {
 	sequence uint64
 	octets   int64
 	sweep    bool   // whether it is the end of a resync
-	before   uint64 // then: how many bindings the source had
+	before   uint64 // at the end of a resync: how many bindings the source had before the sweep
 	recent   bool   // see progress.applied
 	pending  *cluster.Pending
 }
@@ -43,7 +43,7 @@ func (l *localSession) acknowledge(ctx context.Context) error {
 	}
 }
 
-// next is the feeder's next batch in flight; before it waits for one it sends what is to be acknowledged.
+// next returns the next batch in flight. Before it blocks, it sends the pending acknowledgement.
 func (l *localSession) next(ctx context.Context) (f pendingBatch, more bool, err error) {
 	select {
 	case f, more = <-l.flights:
@@ -70,7 +70,7 @@ func (f *pendingBatch) done() bool {
 	}
 }
 
-// recordResult waits until one batch of a feeder is applied and adds what it came to to the next acknowledgement.
+// recordResult waits until a batch is applied, and adds its result to the next acknowledgement.
 func (l *localSession) recordResult(ctx context.Context, f pendingBatch) error {
 	result, err := f.pending.Wait(ctx)
 	l.room.Release(f.octets)
@@ -111,8 +111,8 @@ func (l *localSession) recordResult(ctx context.Context, f pendingBatch) error {
 	return nil
 }
 
-// sweep waits until everything that the feeder's resync no longer had is gone, also when its end was sent twice, and tells
-// how much that was: by how much the source has shrunk, which is exact unless more news of the source came meanwhile.
+// sweep waits until the bindings that the feeder's resync lacked are removed, even if the end of the resync was sent twice. It returns by how
+// many bindings the source has shrunk, which is the number removed unless other changes of the source arrived meanwhile.
 func (l *localSession) sweep(ctx context.Context, f pendingBatch) (swept uint64, err error) {
 	if err := l.sendAck(); err != nil {
 		return 0, err
@@ -138,7 +138,7 @@ func (l *localSession) rewind(expected uint64) error {
 	return l.stream.Send(&ingestv1.FeedResponse{Response: r})
 }
 
-// sendAck sends the feeder what is to be acknowledged.
+// sendAck sends the pending acknowledgement, if there is one.
 func (l *localSession) sendAck() error {
 	if l.ack == nil {
 		return nil

@@ -15,8 +15,8 @@ const (
 	vssGlobal = 255
 )
 
-// upsert makes the change of a lease that a feeder sent. A lease of a virtual network becomes the end of what that client
-// may have had in the global one: an answer from there would put its route into the wrong network.
+// upsert converts a feeder's lease to a change. A lease of a virtual network is not stored, because answers would put its route into the wrong
+// network. Instead it ends the same client's binding in the global network, if there is one.
 func (c *converter) upsert(l *ingestv1.Lease, held int64) (fsm.Change, *changeError) {
 	kind, prefix, bad := key(l.GetKind(), l.GetAddress(), l.GetPrefixLength())
 	if bad != nil {
@@ -187,5 +187,5 @@ func key(k ingestv1.Kind, octets []byte, length uint32) (binding.Kind, netip.Pre
 // maxAge bounds an age in either direction, in milliseconds: a hundred years.
 const maxAge = 100 * 365 * 24 * 3600 * 1000
 
-// age is how old the last transaction of a feeder's lease is by now.
+// age returns the age of a lease's last transaction in milliseconds, including the time for which its batch was held.
 func age(ms, held int64) int64 { return min(max(ms, -maxAge), maxAge) + held }

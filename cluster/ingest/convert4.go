@@ -11,7 +11,7 @@ import (
 
 const (
 	hardwareEthernet = 1
-	subOptionVSS     = 151 // of option 82 (RFC 6607 3.2): as OPTION_VSS
+	subOptionVSS     = 151 // sub-option of option 82 (RFC 6607 3.2), the equivalent of OPTION_VSS
 )
 
 // upsert4 is upsert for a lease of a DHCPv4 server.
@@ -48,7 +48,7 @@ func (c *converter) end4(in *ingestv1.End4, held int64) (fsm.Change, *changeErro
 	return out, bad
 }
 
-// client4 reads what a lease and its end both have.
+// client4 parses the fields that an IPv4 lease and its end have in common.
 func client4(address []byte, hardwareType uint32, hardwareAddress, clientID []byte) (l binding.Lease4, bad *changeError) {
 	switch {
 	case len(address) != 4:

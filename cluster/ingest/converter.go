@@ -12,7 +12,7 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// fieldChanges is the number of Changes.changes.
+// fieldChanges is the protobuf field number of Changes.changes.
 const fieldChanges = 1
 
 // join returns the encoded message Changes of a feeder's batch. Protobuf allows it to come in several pieces.
@@ -45,7 +45,7 @@ type converter struct {
 	chainless  uint64      // bindings of the batch whose relay chain is too long, stored without it
 }
 
-// entry makes the log entry of a feeder's batch: an encoded message Changes, which has waited for held milliseconds since its ages were right. The
+// entry makes the log entry of a feeder's batch. in is an encoded message Changes, and held is the milliseconds to add to the ages in it. The
 // error wraps binding.ErrInvalid; if a single change is wrong, it is a *changeError.
 func (c *converter) entry(s fsm.Session, in []byte, held int64) ([]byte, error) {
 	c.changes, c.octets, c.refused, c.chainless = c.changes[:0], c.octets[:0], 0, 0
@@ -58,7 +58,7 @@ func (c *converter) entry(s fsm.Session, in []byte, held int64) ([]byte, error) 
 		field := in[tag : tag+n]
 		in = in[tag+n:]
 		if number != fieldChanges || kind != protowire.BytesType {
-			continue // of a newer version
+			continue // an unknown field from a newer version
 		}
 		if len(c.changes) == fsm.MaxChanges {
 			return nil, fmt.Errorf("%w: more than %d changes", binding.ErrInvalid, fsm.MaxChanges)

@@ -31,7 +31,7 @@ const (
 	openLong     = 3 * time.Minute
 )
 
-// progress is how much of what a feeder knows has arrived in its session.
+// progress tracks whether a session's feeder has sent all changes that it knows of.
 type progress struct {
 	ranOn     bool          // whether the feeder has not restarted since it last fed the cluster; if it has, it must send something first
 	unsettled atomic.Int64  // batches received and not applied yet
@@ -67,7 +67,7 @@ func (p *progress) current(now time.Time) bool {
 	return p.recent.Load() > p.begun.Load() || p.unsettled.Load() == 0 && now.UnixNano()-p.last.Load() >= int64(quietTime)
 }
 
-// took notes a batch that came.
+// took records that a batch has arrived.
 func (p *progress) took(b *ingestv1.RawBatch, at time.Time) {
 	p.unsettled.Add(1)
 	p.stated.Store(true)
@@ -85,7 +85,7 @@ func (p *progress) took(b *ingestv1.RawBatch, at time.Time) {
 	}
 }
 
-// heard notes a report of the feeder. away tells whether it cannot read its server now.
+// heard records a report of the feeder. away is true if the feeder cannot read its server.
 func (p *progress) heard(away bool, at time.Time) {
 	if !p.reported && away {
 		p.late.Store(at.UnixNano())
@@ -107,7 +107,7 @@ func (p *progress) applied(sequence uint64, recent bool) {
 	p.recent.Store(sequence)
 }
 
-// localSessions is the sessions that are served here, as leader, by source.
+// localSessions holds the sessions that this node serves as leader, by source.
 type localSessions struct {
 	mu  sync.Mutex
 	all map[string]map[*localSession]struct{}
@@ -132,7 +132,7 @@ func (s *localSessions) end(l *localSession) {
 	}
 }
 
-// startAgain has the feeders of all sessions start again with everything that they have, but for commands, which end anyway.
+// startAgain asks the feeders of all sessions for a resync. Commands are left out, because they end soon anyway.
 func (s *localSessions) startAgain() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -150,9 +150,9 @@ func (s *localSessions) has(source string) bool {
 	return len(s.all[source]) > 0
 }
 
-// Feeds reports whether an agent of the source has a session with this node, as leader, and whether all such agents have reported
-// everything that they know: see cluster.Deps.Feeds. While more agents may still connect, it also waits for those that fed the source
-// before: of a pair of servers, perhaps only one knows of a renewal.
+// Feeds implements cluster.Deps.Feeds on the leader. connected reports whether an agent of the source has a session. current reports whether
+// all connected agents have sent all changes that they know of. While the leader waits for agents to connect after an outage, current also
+// requires a session of every agent that fed the source before: perhaps only one server of a pair knows of a renewal.
 func (s *Service) Feeds(source string) (connected, current bool) {
 	s.local.mu.Lock()
 	defer s.local.mu.Unlock()
@@ -164,7 +164,7 @@ func (s *Service) Feeds(source string) (connected, current bool) {
 	return connected, connected && current
 }
 
-// complete reports whether each agent that has made a full statement of the source has a session. The lock of s.local is held.
+// complete reports whether each agent that has sent a resync of the source has a session. The caller holds s.local.mu.
 func (s *Service) complete(source string) bool {
 	m, ok := s.sessions.(interface{ View() *store.View })
 	if !ok {
@@ -179,7 +179,7 @@ func (s *Service) complete(source string) bool {
 	return !slices.ContainsFunc(v.Agents(source), func(agent string) bool { return !here[agent] })
 }
 
-// stating reports whether the feeder is in the middle of a full statement. A statement whose agent died before its end does not count.
+// stating reports whether the feeder is in the middle of a resync. A resync whose agent died before its end does not count.
 func (s *Service) stating(session fsm.Session) bool {
 	m, ok := s.sessions.(interface{ View() *store.View })
 	if !ok {
@@ -196,13 +196,13 @@ func (s *Service) fedLately(source string) bool {
 	return ok && m.Clock().Sub(s.source(source).LastBatch) < s.gap
 }
 
-// awaitsNews reports whether the leader ends no leases now: see cluster.Node.AwaitsNews. Not every implementation of Node says so.
+// awaitsNews reports whether the leader must not end leases yet: see cluster.Node.AwaitsNews. That method of Node is optional.
 func (s *Service) awaitsNews() bool {
 	n, ok := s.node.(interface{ AwaitsNews() bool })
 	return ok && n.AwaitsNews()
 }
 
-// awaitsAgents reports whether agents may still connect after an outage: see cluster.Node.AwaitsAgents. Not every implementation of Node says so.
+// awaitsAgents reports whether agents may still connect after an outage: see cluster.Node.AwaitsAgents. That method of Node is optional.
 func (s *Service) awaitsAgents() bool {
 	n, ok := s.node.(interface{ AwaitsAgents() bool })
 	return ok && n.AwaitsAgents()

@@ -12,10 +12,10 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// A source has one family. A session of the other is refused as a whole, not change by change: without its changes, the end of its full
-// statement would end all leases of the source.
+// A source has one address family. A session of the other family is refused as a whole, not change by change: otherwise its resync would be
+// empty, and would end all leases of the source.
 
-// family returns the family of a source's leases and links; binding.AnyFamily if it has none, or the implementation of Sessions does not say.
+// family returns the family of a source's leases and links, or binding.AnyFamily if it has none or Sessions lacks the method Family.
 func (s *Service) family(source string) binding.Family {
 	if m, ok := s.sessions.(interface{ Family(string) binding.Family }); ok {
 		return m.Family(source)
@@ -23,7 +23,7 @@ func (s *Service) family(source string) binding.Family {
 	return binding.AnyFamily
 }
 
-// greet takes the family that a feeder's Hello names. An IPv4 agent is welcomed before the cluster takes IPv4: the Welcome says so.
+// greet records the family in a feeder's Hello. An IPv4 agent is accepted even if the cluster cannot store IPv4 yet; the Welcome reports that.
 func (l *localSession) greet(f ingestv1.Family) error {
 	l.family = binding.AnyFamily
 	switch {

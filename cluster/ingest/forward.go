@@ -35,8 +35,8 @@ func (s *Service) forward(ctx context.Context, stream ingestv1.Ingest_FeedServer
 	return forwardAnswers(ctx, up, stream)
 }
 
-// openLeaderSession begins a feeder's session with the leader and takes its welcome. A leader that cannot take it, or that
-// can't be reached, leaves it unwelcomed; one that refuses it does not.
+// openLeaderSession opens a session with the leader for a feeder, and returns the leader's Welcome. If the leader is unreachable or
+// unavailable, the error is a notStartedError, so the caller may retry. If the leader refuses the session, the error is final.
 func (s *Service) openLeaderSession(ctx context.Context, hello *ingestv1.Hello, leader string) (ingestv1.Ingest_FeedClient, *ingestv1.FeedResponse, error) {
 	conn, err := s.dialer.Conn(leader)
 	if err != nil {
@@ -45,7 +45,7 @@ func (s *Service) openLeaderSession(ctx context.Context, hello *ingestv1.Hello, 
 	up, err := ingestv1.NewIngestClient(conn).Feed(ctx, grpc.ForceCodecV2(forwardCodec{encoding.GetCodecV2(proto.Name)}))
 	if err == nil {
 		greeting := &ingestv1.Hello{Source: hello.GetSource(), Epoch: hello.GetEpoch(), Instance: hello.GetInstance(), Family: hello.GetFamily(), Forwarded: true}
-		// A broken stream tells its reason when it is received from.
+		// If the stream is broken, Recv returns the reason.
 		_ = up.Send(&ingestv1.FeedRequest{Request: &ingestv1.FeedRequest_Hello{Hello: greeting}})
 		var welcome *ingestv1.FeedResponse
 		if welcome, err = up.Recv(); err == nil {
@@ -66,7 +66,7 @@ func (s *Service) openLeaderSession(ctx context.Context, hello *ingestv1.Hello, 
 // forwardCodec is gRPC's protobuf codec, but sends a feeder's batch without copying it: such a message has only unknown fields.
 type forwardCodec struct{ encoding.CodecV2 }
 
-// Marshal gives gRPC the octets of a batch themselves, because nobody changes them.
+// Marshal returns the octets of a forwarded batch without copying them, which is safe because they are never modified.
 func (c forwardCodec) Marshal(v any) (mem.BufferSlice, error) {
 	if batch, ok := v.(*emptypb.Empty); ok {
 		return mem.BufferSlice{mem.SliceBuffer(batch.ProtoReflect().GetUnknown())}, nil
@@ -74,8 +74,8 @@ func (c forwardCodec) Marshal(v any) (mem.BufferSlice, error) {
 	return c.CodecV2.Marshal(v)
 }
 
-// forwardBatches hands the feeder's batches to the leader; nil when the feeder has closed its side. A batch is read as a message of which
-// no field is known: its octets go on as they came, and the leader checks them.
+// forwardBatches forwards the feeder's batches to the leader, and returns nil when the feeder has closed its side. Each batch is read as a
+// message with only unknown fields, so its octets are forwarded unchanged. The leader checks them.
 func forwardBatches(stream ingestv1.Ingest_FeedServer, up ingestv1.Ingest_FeedClient) error {
 	for {
 		batch := new(emptypb.Empty)
@@ -92,7 +92,7 @@ func forwardBatches(stream ingestv1.Ingest_FeedServer, up ingestv1.Ingest_FeedCl
 		}
 		if err := up.SendMsg(batch); err != nil {
 			if errors.Is(err, io.EOF) {
-				<-up.Context().Done() // its reason is what forwardAnswers receives
+				<-up.Context().Done() // forwardAnswers receives the reason
 				return nil
 			}
 			return fmt.Errorf("forward a batch: %w", err)

@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Names of the metrics.
+// Names of the Prometheus metrics that this package exports.
 const (
 	MetricSessions  = "leasehold_ingest_sessions"
 	MetricForwarded = "leasehold_ingest_forwarded_sessions_total"
@@ -19,7 +19,7 @@ const (
 	MetricTroubled  = "leasehold_ingest_troubled_agents"
 )
 
-// Metrics counts what is ingested here.
+// Metrics holds the Prometheus metrics of a node's ingest service.
 type Metrics struct {
 	sessions  prometheus.Gauge
 	forwarded prometheus.Counter
@@ -29,10 +29,10 @@ type Metrics struct {
 	acks      prometheus.Counter
 	invalid   prometheus.Counter
 	rewinds   prometheus.Counter
-	reports   atomic.Pointer[reports] // of the service that counts here
+	reports   atomic.Pointer[reports] // the reports of the service that uses these metrics
 }
 
-// NewMetrics registers the metrics of the leases that feeders send; with a nil registry nobody reads them.
+// NewMetrics creates the ingest metrics and registers them with r. If r is nil, they are not registered.
 func NewMetrics(r prometheus.Registerer) *Metrics {
 	counter := func(name, help string) prometheus.Counter {
 		return prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})

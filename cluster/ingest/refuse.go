@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// What the ErrorInfo of a refused change says.
+// Reason and domain in the gRPC ErrorInfo of a refused change.
 const (
 	reasonInvalidChange = "INVALID_CHANGE"
 	errorDomain         = "leasehold"
@@ -22,25 +22,25 @@ const (
 // changeError is why a change may not be stored.
 type changeError struct {
 	change int    // index in its batch, from 0
-	field  string // of message Change, as in proto/ingest/v1
+	field  string // the invalid field of the message Change in proto/ingest/v1
 	err    error  // wraps binding.ErrInvalid
 }
 
-// Error names the feeder's change that is refused, the field and the reason.
+// Error returns the index of the refused change, the invalid field and the reason.
 func (e *changeError) Error() string {
 	return fmt.Sprintf("change %d: %s: %v", e.change, e.field, e.err)
 }
 
-// Unwrap returns why a change of a feeder is refused.
+// Unwrap returns the reason for the refusal, which wraps binding.ErrInvalid.
 func (e *changeError) Unwrap() error { return e.err }
 
-// newChangeError is why a feeder's change is refused, a changeError whose change is yet to be filled in.
+// newChangeError returns a changeError for a field. The caller fills in the index of the change.
 func newChangeError(field, format string, args ...any) *changeError {
 	return &changeError{field: field, err: fmt.Errorf("%w: "+format, append([]any{binding.ErrInvalid}, args...)...)}
 }
 
-// refusal is the answer to a feeder whose batch is refused: INVALID_ARGUMENT that names the batch and, in words and as
-// ErrorInfo, change and field, so that the feeder can take the change out and go on.
+// refusal returns the INVALID_ARGUMENT status for a refused batch. Both its text and its ErrorInfo name the batch, the change and the field,
+// so that the feeder can remove that change and continue.
 func refusal(sequence uint64, err error) error {
 	s := status.New(codes.InvalidArgument, fmt.Sprintf("batch %d: %v", sequence, err))
 	info := &errdetails.ErrorInfo{Reason: reasonInvalidChange, Domain: errorDomain,
@@ -55,7 +55,8 @@ func refusal(sequence uint64, err error) error {
 	return s.Err()
 }
 
-// invalidField returns the name of the field that makes a feeder's change invalid: the first with which a valid binding becomes invalid.
+// invalidField returns the name of the field that makes a change invalid. It copies the fields one by one into a valid binding, until that
+// binding becomes invalid.
 func invalidField(c *binding.Change) string {
 	switch c.Event {
 	case binding.DefineLink:
@@ -92,7 +93,7 @@ func invalidField(c *binding.Change) string {
 	return "relays"
 }
 
-// parseAddress reads an address in a feeder's change that may be absent, which is ::.
+// parseAddress parses an optional IPv6 address in a change. An absent address becomes ::.
 func parseAddress(field string, octets []byte) (netip.Addr, *changeError) {
 	if len(octets) == 0 {
 		return netip.IPv6Unspecified(), nil

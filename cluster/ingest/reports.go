@@ -14,44 +14,44 @@ import (
 
 // Limits on the reports that a node keeps.
 const (
-	maxReports     = 4096             // of all agents
-	reportKept     = 10 * time.Minute // after the end of the session
+	maxReports     = 4096             // reports of all agents together
+	reportKept     = 10 * time.Minute // how long a report is kept after its session has ended
 	maxInstance    = 255              // octets of an instance's name
-	maxProblems    = 8                // of one report
+	maxProblems    = 8                // problems in one report
 	maxTroubleText = 1024             // octets of a report's trouble
 )
 
-// Report is the newest report of an agent.
+// Report is the newest status report of an agent, as the leader has stored it.
 type Report struct {
-	Source    string
-	Report    *ingestv1.Report // not to be changed
-	Received  time.Time        // by this node's clock
-	Connected bool             // whether the session is open
+	Source    string           // the name of the source that the agent feeds
+	Report    *ingestv1.Report // the report's content; the caller must not modify it
+	Received  time.Time        // when the report arrived, by this node's clock
+	Connected bool             // whether the agent's session is still open
 }
 
-// reporter is who reports: one of the agents of a source.
+// reporter identifies one agent of a source.
 type reporter struct{ source, instance string }
 
-// storedReport is a report, and who brought it.
+// storedReport is a report and the session that delivered it.
 type storedReport struct {
 	Report
 	session *localSession // nil when it has ended
-	ended   time.Time     // when it did
+	ended   time.Time     // when the session ended
 
-	troubles []trouble // what the cluster sees of the agent
-	turns    int       // how often a session has reported again after another one of the same name: an agent that reconnects never does
-	turned   time.Time // when it did last
+	troubles []trouble // the agent's problems that the cluster has detected
+	turns    int       // how often two sessions with this agent name have alternated; a reconnect does not count
+	turned   time.Time // when they last alternated
 }
 
-// turnTime is how long two agents of one name are told of after the last sign of it. Agents report every few seconds.
+// turnTime is how long the problem SameAgent is reported after its last sign. Agents report every few seconds.
 const turnTime = 30 * time.Second
 
-// reports are those of the agents whose sessions are, or lately were, on this node while it led. They are what operators see.
+// reports stores, for operators, the reports of agents that have or recently had a session with this node as leader.
 type reports struct {
 	now      func() time.Time
 	most     int
 	log      *slog.Logger
-	comparer comparer // nil: nobody compares
+	comparer comparer // nil: resyncs are not compared
 
 	mu     sync.Mutex
 	newest map[reporter]*storedReport
@@ -63,8 +63,8 @@ func newReports(log *slog.Logger, c comparer) *reports {
 	return &reports{now: time.Now, most: maxReports, log: log, comparer: c, newest: map[reporter]*storedReport{}, absent: map[string]*absence{}}
 }
 
-// take keeps the report of an agent, and nothing that it does not show. A session reports for one instance, the first that
-// it names.
+// take stores an agent's report, without unknown fields and with long texts cut. All reports of a session count for the instance that its
+// first report names.
 func (r *reports) take(s *localSession, in *ingestv1.Report) {
 	in.Instance, in.Trouble = clip(in.GetInstance(), maxInstance), clip(in.GetTrouble(), maxTroubleText)
 	in.ProtoReflect().SetUnknown(nil)
@@ -109,7 +109,7 @@ func problemsOf(r *ingestv1.Report) (out []*ingestv1.Problem) {
 	return []*ingestv1.Problem{{Code: ingestv1.ProblemNotice, Text: r.GetTrouble()}}
 }
 
-// agent returns the name of the agent that feeds by this session; empty if it has not said it yet.
+// agent returns the name of the session's agent, or "" if the agent has not sent its name yet.
 func (l *localSession) agent() string {
 	if l.hello != "" {
 		return l.hello
@@ -123,8 +123,7 @@ func (l *localSession) agent() string {
 	return *l.instance
 }
 
-// makeRoom forgets agents' reports that are old, and then, when there is no room for one more, what was received longest
-// ago: of an ended session if there is one.
+// makeRoom deletes expired reports. If there is still no room for one more, it deletes the oldest report, preferring those of ended sessions.
 func (r *reports) makeRoom() {
 	r.forget()
 	if len(r.newest) < r.most {
@@ -141,7 +140,7 @@ func (r *reports) makeRoom() {
 	delete(r.newest, oldest)
 }
 
-// forget forgets the reports of agents that have gone for long.
+// forget deletes the reports of sessions that ended more than reportKept ago.
 func (r *reports) forget() {
 	now := r.now()
 	for key, k := range r.newest {
@@ -180,16 +179,16 @@ func (r *reports) list() []Report {
 	return out
 }
 
-// Reports is the newest report of every agent whose session is on this node, as leader, or was so within ten minutes, and one for each agent
-// that is missing (see FollowAgents); sorted by source and instance.
+// Reports returns the newest report of every agent that has a session with this node as leader, or had one in the last ten minutes. It adds a
+// report for each missing agent (see FollowAgents). The result is sorted by source and instance.
 func (s *Service) Reports() []Report { return s.reports.list() }
 
-// StartAgain has all agents start again with everything that they have. It is called when leases have ended because an operator has said so:
-// another source may have had the same leases, and lost them to the one that was forgotten.
+// StartAgain asks all connected agents for a resync. It is called after an operator has made the cluster forget leases: another source may
+// have the same leases, and may have lost them to the forgotten source.
 func (s *Service) StartAgain() { s.local.startAgain() }
 
-// Forgot is told that an operator has had the leases of a source forgotten; with an instance, only those of this agent. It forgets what agents
-// have reported that no longer feed the source.
+// Forgot deletes the reports of a source's disconnected agents; if instance is not empty, only that agent's report. It is called after an
+// operator has made the cluster forget the leases of that source or agent.
 func (s *Service) Forgot(source, instance string) {
 	s.reports.mu.Lock()
 	defer s.reports.mu.Unlock()
@@ -203,11 +202,11 @@ func (s *Service) Forgot(source, instance string) {
 	}
 }
 
-// clip is the beginning of a text in an agent's report, of at most so many octets, for a line on a terminal: what would
-// control that is a space.
+// clip cuts a text of an agent's report to at most the given number of octets. It replaces control characters with spaces, so that the text is
+// safe to print on a terminal.
 func clip(s string, octets int) string {
 	if len(s) > octets {
-		s = strings.Clone(strings.ToValidUTF8(s[:octets], "")) // else all of it stays in memory
+		s = strings.Clone(strings.ToValidUTF8(s[:octets], "")) // without the copy, the whole text would stay in memory
 	}
 	return strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) {

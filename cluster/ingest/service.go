@@ -21,35 +21,35 @@ import (
 // Limits of a session.
 const (
 	maxBytesInFlight = 4 << 20         // octets of batches taken and not yet acknowledged
-	minBytesInFlight = 256 << 10       // the same, where there are many sessions: never less than a batch
-	allBytesInFlight = 32 << 20        // what sessions share, as much as the log takes at once
-	maxArrivals      = 512             // batches of the same: a small one counts as so many parts of the octets
+	minBytesInFlight = 256 << 10       // lower limit of the same when there are many sessions: at least one batch
+	allBytesInFlight = 32 << 20        // octets shared by all sessions: as much as the log accepts at once
+	maxArrivals      = 512             // batches taken and not yet acknowledged; each counts as at least 1/512 of the octets
 	maxInFlight      = 64              // batches proposed and not yet acknowledged
-	sweepLimit       = 16384           // bindings that one tick looks after while a sweep is waited for
+	sweepLimit       = 16384           // bindings that one tick handles while a session waits for a sweep
 	leaderHold       = 7 * time.Second // how long a session waits for a leader
 	maxSessions      = 2048            // sessions at once on a node
 	retryPause       = 20 * time.Millisecond
 )
 
-// Node is what ingest needs of the node: *cluster.Node.
+// Node is the part of *cluster.Node that the ingest service uses.
 type Node interface {
 	forward.Node
-	// Propose queues an entry; entries proposed from one goroutine stay in order. ErrNotLeader and ErrBusy mean certainly not.
+	// Propose queues a log entry. Entries proposed from one goroutine stay in order. After cluster.ErrNotLeader or cluster.ErrBusy, the entry
+	// is certainly not in the log.
 	Propose(ctx context.Context, entry []byte) (*cluster.Pending, error)
 }
 
-// Sessions is what ingest needs of the state machine: *fsm.FSM.
+// Sessions is the part of the state machine (*fsm.FSM) that the ingest service uses.
 type Sessions interface {
-	// Session is the newest applied batch of a source's epoch.
+	// Session returns the sequence number of the newest applied batch in a source's epoch. known is false if the epoch is unknown.
 	Session(source string, epoch uint64) (applied uint64, known bool)
-	// Sources is every source that has reported.
+	// Sources returns the state of every source that has fed the cluster.
 	Sources() []fsm.SourceState
 }
 
 var _ interface{ TakesPools() bool } = (*fsm.FSM)(nil)
 
-// takesPools reports whether the links that feeders send are stored with their pools. Not every implementation of Sessions
-// says so.
+// takesPools reports whether the links that feeders send are stored with their pools. That method of Sessions is optional.
 func (s *Service) takesPools() bool {
 	m, ok := s.sessions.(interface{ TakesPools() bool })
 	return ok && m.TakesPools()
@@ -63,13 +63,13 @@ func (s *Service) level() uint32 {
 	return 0
 }
 
-// Dialer makes connections to other nodes: *rpc.Pool.
+// Dialer provides gRPC connections to other nodes. *rpc.Pool implements it.
 type Dialer interface {
-	// Conn is the connection to a node's gRPC address; it belongs to the dialer.
+	// Conn returns a connection to a node's gRPC address. The dialer owns the connection: the caller must not close it.
 	Conn(addr string) (*grpc.ClientConn, error)
 }
 
-// Service is the ingest service of a node.
+// Service is a node's gRPC ingest service, which receives leases from feeders.
 type Service struct {
 	ingestv1.UnimplementedIngestServer
 	node     Node
@@ -83,11 +83,11 @@ type Service struct {
 	open     atomic.Int64
 	hold     time.Duration   // how long to wait for a leader: leaderHold
 	gap      time.Duration   // without a leader for this long, the changes that agents held are old: heldLong
-	running  context.Context // until Stop
+	running  context.Context // ends when Stop is called
 	stop     context.CancelCauseFunc
 }
 
-// New is the ingest service, which takes feeders' leases. A nil logger discards, nil metrics are counted for nobody.
+// New returns an ingest service for the node. If log is nil, nothing is logged. If metrics is nil, no metrics are exported.
 func New(node Node, sessions Sessions, dialer Dialer, log *slog.Logger, metrics *Metrics) *Service {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -103,10 +103,10 @@ func New(node Node, sessions Sessions, dialer Dialer, log *slog.Logger, metrics 
 		local: localSessions{all: map[string]map[*localSession]struct{}{}}, doubt: make(chan struct{}, 1), hold: leaderHold, gap: heldLong, running: running, stop: stop}
 }
 
-// Stop ends every session of a feeder, and those that come: their feeders go on at another node.
+// Stop ends all feeder sessions, including any that start later. The feeders then reconnect to another node.
 func (s *Service) Stop() { s.stop(fmt.Errorf("this node is stopping: %w", cluster.ErrNotLeader)) }
 
-// Feed serves one session of a feeder: here if this node leads, else by forwarding it to the leader.
+// Feed serves one session of a feeder. If this node is not the leader, it forwards the session to the leader.
 func (s *Service) Feed(stream ingestv1.Ingest_FeedServer) error {
 	first, err := stream.Recv()
 	if err != nil {
@@ -132,15 +132,14 @@ func (s *Service) Feed(stream ingestv1.Ingest_FeedServer) error {
 	return nil
 }
 
-// notStartedError is the end of a session before its feeder was told anything: it may be begun with another leader, and the feeder
-// notices nothing.
+// notStartedError marks a session that failed before anything was sent to the feeder. The session can be retried with another leader, and the
+// feeder does not notice.
 type notStartedError struct{ error }
 
 func (e notStartedError) Unwrap() error { return e.error }
 
-// lead finds the leader and runs a feeder's session with it. One that no longer leads by the time that it is asked is
-// followed by the next, for as long as a session waits for a leader; a call that was passed on is answered at once, for its
-// node to do so.
+// lead finds the leader and runs a feeder's session with it. If that node has lost leadership before the session starts, lead retries with the
+// next leader, for at most s.hold. A forwarded session fails at once instead, and the forwarding node retries.
 func (s *Service) lead(stream ingestv1.Ingest_FeedServer, hello *ingestv1.Hello, session fsm.Session) error {
 	ctx, cancel := context.WithCancelCause(stream.Context())
 	defer cancel(nil)
@@ -200,7 +199,7 @@ func (s *Service) watch(ctx context.Context, cancel context.CancelCauseFunc, lea
 	}
 }
 
-// source is what is known of the source that a feeder feeds from; zero when nothing is.
+// source returns the state of the named source, or the zero value if the source is unknown.
 func (s *Service) source(name string) fsm.SourceState {
 	for _, x := range s.sessions.Sources() {
 		if x.Name == name {

@@ -19,8 +19,8 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// localSession is a session on the leader. One goroutine takes batches as they come, one proposes them, the call's own waits for
-// them and acknowledges, all in order. A batch that waits to be proposed has been taken: the ages in it go on.
+// localSession is a feeder's session on the leader. One goroutine receives batches, a second proposes them, and the gRPC handler's goroutine
+// waits for the results and acknowledges them, all in order. The time that a batch waits here is added to the ages of its leases.
 type localSession struct {
 	service  *Service
 	stream   ingestv1.Ingest_FeedServer
@@ -28,11 +28,11 @@ type localSession struct {
 	arrivals chan arrival        // closed when no more batches come
 	flights  chan pendingBatch   // closed when no more are proposed
 	limit    int64               // octets of batches that may be taken and not yet acknowledged
-	room     *semaphore.Weighted // how many of them may still be taken
-	convert  converter           // of the proposing goroutine
+	room     *semaphore.Weighted // how many of these octets are still free
+	convert  converter           // only the proposing goroutine uses it
 	refused  uint64              // bindings of a virtual network so far
-	hello    string              // the instance that the Hello named; empty: the feeder's first report does
-	instance *string             // which agent of the source it is, once it has reported; reports.mu guards it
+	hello    string              // the instance name from the Hello; if empty, the first report gives it
+	instance *string             // the instance name from the first report; reports.mu guards it
 	gone     bool                // whether the session has ended; reports.mu guards it
 	reported bool                // whether a report has come; reports.mu guards it
 	progress progress
@@ -42,9 +42,9 @@ type localSession struct {
 	ipv4      atomic.Bool    // whether the session is known to be of an IPv4 source
 	assurance assurance
 
-	again atomic.Bool // whether the feeder is to start again with everything that it has
+	again atomic.Bool // whether the feeder must send a resync
 
-	ack     *ingestv1.Ack // what is to be acknowledged next; nil for nothing
+	ack     *ingestv1.Ack // the next acknowledgement to send; nil if there is none
 	rewound bool          // whether the feeder was asked to rewind and has not yet
 }
 
@@ -61,15 +61,15 @@ func newLocalSession(s *Service, stream ingestv1.Ingest_FeedServer, session fsm.
 		flights: make(chan pendingBatch, maxInFlight), limit: limit, room: semaphore.NewWeighted(limit)}
 }
 
-// sessionLimit is how much a feeder may have in flight in a session that begins when there are so many sessions, itself
-// included. It keeps it, and feeders keep to it: so what they have sent is taken at once, and its age known, and a thousand
-// that come together do not take a thousand times the memory.
+// sessionLimit returns how many octets a new session may have in flight, given the number of sessions including the new one. The limit stays
+// fixed, and feeders obey it. So each batch is received at once and its age is known, and a thousand feeders that connect together do not use
+// a thousand times the memory.
 func sessionLimit(sessions int64) int64 {
 	return min(max(allBytesInFlight/max(sessions, 1), minBytesInFlight), maxBytesInFlight)
 }
 
-// serve runs a feeder's session on this node, which leads. The welcome counts as an acknowledgement for the feeder, so it
-// waits for the end of a sweep like one: of all that it acknowledges, which is looked up first.
+// serve runs a feeder's session on this node, which is the leader. The Welcome acknowledges all batches applied so far. So serve looks up the
+// newest applied batch first, and then waits for the end of a sweep, as for any other acknowledgement.
 func (s *Service) serve(ctx context.Context, stream ingestv1.Ingest_FeedServer, session fsm.Session, hello *ingestv1.Hello) error {
 	applied, known := s.sessions.Session(session.Source, session.Epoch)
 	if _, err := s.awaitSweep(ctx, session.Source); err != nil {
@@ -79,7 +79,7 @@ func (s *Service) serve(ctx context.Context, stream ingestv1.Ingest_FeedServer, 
 	if err := l.greet(hello.GetFamily()); err != nil {
 		return err
 	}
-	l.assurance.resumed.Store(known && !ingestv1.OfAgent(session.Epoch)) // an agent reports whether it has stated everything
+	l.assurance.resumed.Store(known && !ingestv1.OfAgent(session.Epoch)) // an agent's reports show whether its resync is complete
 	l.progress.begin(known, s.fedLately(session.Source), time.Now())
 	s.local.begin(l)
 	defer l.reconsider()
@@ -92,7 +92,7 @@ func (s *Service) serve(ctx context.Context, stream ingestv1.Ingest_FeedServer, 
 	defer cancel() // the other goroutines stop at their next step
 	defer s.reports.end(l)
 	received, proposed := make(chan error, 1), make(chan error, 1)
-	go func() { // it ends with the call at the latest: Recv knows no other end
+	go func() { // only the end of the call interrupts Recv
 		received <- l.receive(ctx)
 		close(l.arrivals)
 	}()
@@ -109,8 +109,8 @@ func (s *Service) serve(ctx context.Context, stream ingestv1.Ingest_FeedServer, 
 	return <-received
 }
 
-// receive takes a feeder's batches, and reports, until the feeder closes its side. What was taken before is proposed in
-// either case.
+// receive reads a feeder's batches and reports until the feeder closes its side or an error occurs. Batches that were already received are
+// still proposed.
 func (l *localSession) receive(ctx context.Context) error {
 	for {
 		r := new(ingestv1.RawRequest)
@@ -149,7 +149,7 @@ func (l *localSession) take(ctx context.Context, r *ingestv1.RawRequest, receive
 		return err
 	}
 	select {
-	case l.arrivals <- a: // at once: there is room
+	case l.arrivals <- a: // does not block: enter has reserved room
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)
@@ -160,8 +160,7 @@ func (l *localSession) unknown() error {
 	return status.Errorf(codes.FailedPrecondition, "the cluster no longer knows epoch %016x of source %q: start a new epoch with a resync", l.session.Epoch, l.session.Source)
 }
 
-// propose proposes what has arrived from the feeder until no more comes, or one may not be stored. What was proposed before
-// is acknowledged in either case.
+// propose proposes the received batches until there are no more, or one is invalid. Batches that were already proposed are still acknowledged.
 func (l *localSession) propose(ctx context.Context) error {
 	for a := range l.arrivals {
 		entry, err := l.entry(a.batch, a.received)
@@ -181,8 +180,8 @@ func (l *localSession) propose(ctx context.Context) error {
 	return nil
 }
 
-// enter waits for room for a feeder's batch. The end of a resync waits until it is alone, to know how much the source has
-// before what it no longer has is removed.
+// enter waits until the session has room for a batch. The end of a resync waits for all earlier batches, so that it can count the source's
+// bindings before the sweep.
 func (l *localSession) enter(ctx context.Context, f *pendingBatch) error {
 	need := f.octets
 	if f.sweep {
@@ -239,21 +238,20 @@ func (l *localSession) entry(batch *ingestv1.RawBatch, received time.Time) ([]by
 	return entry, nil
 }
 
-// begin makes the log entry that begins a feeder's full statement. It names the agent only if the cluster's format level can
-// store that.
+// begin makes the log entry that begins a resync. It names the agent only if the cluster's format level can store that name.
 func (l *localSession) begin(s fsm.Session, b *ingestv1.ResyncBegin) ([]byte, error) {
 	if l.service.level() < fsm.StatementLevel {
 		return fsm.AppendResyncBegin(nil, s, b.GetLinks())
 	}
 	st := store.Statement{Agent: l.agent(), Memory: b.GetMemory(), Links: b.GetLinks(), All: b.GetAll()}
 	if l.service.level() >= fsm.IPv4Level {
-		// A command does not end the doubt about an agent that is there, and cannot keep up.
+		// A command's resync must not end the doubt about a source whose agent is connected but cannot keep up.
 		st.Once, st.IPv4 = ingestv1.OfCommand(s.Epoch) && !l.service.local.hasAgent(s.Source), l.family == binding.IPv4
 	}
 	return fsm.AppendStatementBegin(nil, s, st)
 }
 
-// end makes the log entry that ends a feeder's full statement.
+// end makes the log entry that ends a resync.
 func (l *localSession) end(s fsm.Session, b *ingestv1.ResyncEnd) ([]byte, error) {
 	if l.service.level() < fsm.StatementLevel {
 		return fsm.AppendResyncEnd(nil, s)

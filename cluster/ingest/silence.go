@@ -13,24 +13,24 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// Reasons why the leases of a source need an operator's attention, as the cluster sees them and no agent can. They are label values of
-// MetricTroubled.
+// Values of MetricTroubled's label "reason": problems of a source that need an operator's attention. Only the cluster can detect them; a
+// single agent cannot.
 const (
-	LostLeases = "lost-leases" // a server no longer has leases that it had
-	SharedName = "shared-name" // two servers that share nothing feed under one source name
-	PairCut    = "pair-cut"    // both servers of a pair serve alone
-	SameAgent  = "same-agent"  // two agents have one name
+	LostLeases = "lost-leases" // a DHCP server's resync lacks leases that the server had before
+	SharedName = "shared-name" // two DHCP servers that do not share their leases use the same source name
+	PairCut    = "pair-cut"    // both DHCP servers of a pair are in the state partner-down, so each serves alone
+	SameAgent  = "same-agent"  // two agents of a source use the same instance name
 )
 
 // trouble is why the leases of a source need an operator's attention: the reason, and a text for the operator.
 type trouble struct{ reason, text string }
 
-// comparer returns what the full statements of a source's agents lacked: *fsm.FSM.
+// comparer returns which leases were missing from the resyncs of a source's agents. *fsm.FSM implements it.
 type comparer interface {
 	Comparisons(source string) []store.Comparison
 }
 
-// partnerDown is how Kea calls the state in which a server of a pair serves alone.
+// partnerDown is Kea's name for the state in which a server of a pair serves alone.
 const partnerDown = "partner-down"
 
 // away reports whether an agent cannot read its server now. Older agents do not say so: then any trouble counts.
@@ -101,7 +101,7 @@ func (r *reports) troubles(key reporter) []trouble {
 // look updates the troubles of an agent that feeds this cluster, and logs each that begins or ends. The lock is held.
 func (r *reports) look(key reporter, k *storedReport) {
 	now := r.troubles(key)
-	if k.turns > 1 && r.now().Sub(k.turned) < turnTime { // what one server lacks, the other may have: no other trouble is to be believed
+	if k.turns > 1 && r.now().Sub(k.turned) < turnTime { // the two servers may have different leases, so other problems may be false
 		now = []trouble{{SameAgent, fmt.Sprintf("two agents called %s feed this source, perhaps with copied files: give one of them a different `instance`, "+
 			"and another source name if the two DHCP servers do not share their leases", key.instance)}}
 	}
@@ -149,7 +149,7 @@ func (k *storedReport) shown() Report {
 	case said == "":
 	case k.Connected:
 		parts = append(parts, said)
-	default: // it may be over by now, and nobody would say so
+	default: // the problem may be over, but a disconnected agent cannot report that
 		parts = append(parts, fmt.Sprintf("the agent is gone since %s; it last reported: %s", instant(k.ended), said))
 	}
 	for _, t := range k.troubles {
@@ -158,7 +158,7 @@ func (k *storedReport) shown() Report {
 	return k.Report.saying(strings.Join(parts, "; "), k.troubles...)
 }
 
-// saying returns a copy of the report with another trouble, and with more problems.
+// saying returns a copy of the report with text as its Trouble, and with more added to its Problems.
 func (r Report) saying(text string, more ...trouble) Report {
 	r.Report = proto.Clone(r.Report).(*ingestv1.Report)
 	r.Report.Trouble = text

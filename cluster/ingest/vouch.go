@@ -11,21 +11,21 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// Nodes say that an IPv4 address is free only while the leader vouches for its source (fsm/store/doubt.go). It does so while a feeder of the
-// source has a session, has stated everything, and keeps up with its server.
+// Nodes answer that an IPv4 address is free only while the leader vouches for its source (fsm/store/doubt.go). The leader does so while a
+// feeder of the source has a session, has completed a resync, and keeps up with its server.
 const (
 	vouchEvery  = store.VouchFor / 5
 	reportLasts = 3 * time.Second // an IPv4 agent reports every second; without that it may be frozen, or cut off
-	maxLag      = 2 * time.Second // how long the oldest change of an agent that keeps up has waited for its acknowledgement
-	firstLag    = maxLag / 20     // the same in the first report of a session: it may have changes from the time without a leader
+	maxLag      = 2 * time.Second // an agent keeps up if its oldest unacknowledged change has waited at most this long
+	firstLag    = maxLag / 20     // the limit for a session's first report: the agent may hold changes from the time without a leader
 )
 
-// assurance is whether the leader can vouch for the source of a session.
+// assurance holds the facts that decide whether the leader can vouch for the source of a session.
 type assurance struct {
-	resumed  atomic.Bool  // whether the feeder may have stated everything: in this session, or in an earlier one of its epoch
+	resumed  atomic.Bool  // whether the feeder may have completed a resync, in this session or an earlier one of its epoch
 	reported atomic.Bool  // whether a report has come
-	until    atomic.Int64 // Unix nanoseconds: until when its newest report says that it keeps up
-	caughtUp atomic.Bool  // whether it has stated everything since it last failed to keep up
+	until    atomic.Int64 // Unix nanoseconds: until when the newest report proves that the feeder keeps up
+	caughtUp atomic.Bool  // whether the feeder has sent everything since it last failed to keep up
 }
 
 // heard notes a report of the session's feeder.
@@ -48,7 +48,7 @@ func (l *localSession) heard(r *ingestv1.Report, at time.Time) {
 	}
 }
 
-// hasBegun reports whether the session's epoch has begun a full statement. The resync of which an agent reports may be of an earlier one.
+// hasBegun reports whether the session's epoch has begun a resync. The resync in an agent's report may belong to an earlier epoch.
 func (l *localSession) hasBegun() bool {
 	m, ok := l.service.sessions.(interface{ View() *store.View })
 	if !ok {
@@ -59,14 +59,14 @@ func (l *localSession) hasBegun() bool {
 	return v.HasBegun(l.session.Source, l.session.Epoch)
 }
 
-// stated notes that a full statement of the session has ended.
+// stated records that a resync of the session has ended.
 func (l *localSession) stated() {
 	l.assurance.resumed.Store(true)
 	l.assurance.caughtUp.Store(true)
 	l.reconsider()
 }
 
-// reconsider has the leader look at once whether it can vouch for the session's source.
+// reconsider makes the leader check at once whether it can vouch for the session's source.
 func (l *localSession) reconsider() {
 	if l.ipv4.Load() {
 		select {
@@ -76,8 +76,8 @@ func (l *localSession) reconsider() {
 	}
 }
 
-// upToDate reports whether the cluster has what the session's server has. Later full statements of a feeder that keeps up do not matter: its
-// changes arrive meanwhile.
+// upToDate reports whether the cluster has all leases of the session's server. Later resyncs of a feeder that keeps up do not matter, because
+// its changes still arrive meanwhile.
 func (l *localSession) upToDate(now time.Time) bool {
 	a, agent := &l.assurance, ingestv1.OfAgent(l.session.Epoch)
 	switch until := a.until.Load(); {
@@ -109,7 +109,7 @@ func (s *Service) vouch(ctx context.Context) {
 			continue
 		}
 		last = sources
-		if _, err := s.node.Propose(ctx, fsm.AppendVouch(nil, sources)); err != nil { // then what it has vouched for runs out
+		if _, err := s.node.Propose(ctx, fsm.AppendVouch(nil, sources)); err != nil { // the previous vouch then expires
 			s.log.Debug("cannot vouch for the IPv4 sources", "error", err)
 		}
 	}
