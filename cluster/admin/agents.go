@@ -13,18 +13,17 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// Reports is what administration needs of ingest: *ingest.Service.
+// Reports gives the admin service access to the agents' reports. *ingest.Service implements it.
 type Reports interface {
-	// Reports is the newest report of every agent, as far as it came to this node while it led.
+	// Reports returns the newest report of every agent that has reported to this node while it was the leader.
 	Reports() []ingest.Report
 }
 
-// reportsTimeout is how long the leader may take to tell what agents have reported. A list goes without.
+// reportsTimeout limits the wait for the agents' reports from the leader. After that, sources are listed without reports.
 const reportsTimeout = 2 * time.Second
 
-// addAgents adds the agents to the sources that operators see: those that reported here, if this node leads, else what the
-// leader says. A source that agents report of, and nothing was fed of yet, is added. Where the leader cannot be asked the
-// list says so.
+// addAgents adds the agents' reports to a list of sources. If this node is not the leader, it asks the leader for them. A source that has an
+// agent but no leases yet is added to the list. If the leader cannot be asked, AgentsMissing gives the reason.
 func (s *Service) addAgents(ctx context.Context, forwarded bool, out *adminv1.SourcesResponse) {
 	addr, ok := forward.Leader(s.node)
 	switch {
@@ -54,8 +53,8 @@ func (s *Service) addAgents(ctx context.Context, forwarded bool, out *adminv1.So
 	}
 }
 
-// FollowLeadership notes when this node becomes the leader, until ctx ends. A new leader knows the state of agents only after they have
-// reconnected to it, so operators are told how long it has led.
+// FollowLeadership records when this node becomes the leader, until ctx ends. Sources reports how long the leader has led, because a new
+// leader knows the state of agents only after they have reconnected to it.
 func (s *Service) FollowLeadership(ctx context.Context) {
 	for led := uint64(0); ; {
 		changed := s.node.LeaderChanged()
@@ -99,8 +98,8 @@ func addAgent(out *adminv1.SourcesResponse, source string, a *adminv1.Agent) {
 	out.Sources[at].Agents = append(out.Sources[at].Agents, a)
 }
 
-// agent turns the report of a feeder's agent into what operators see of it. The agent's clock is compared with this node's when the
-// report arrives, so its skew includes the time that the report was on its way.
+// agent converts an agent's report to the form that operators see. The agent's clock is compared with this node's when the report arrives, so
+// the skew includes the report's transit time.
 func agent(r ingest.Report, now time.Time) *adminv1.Agent {
 	x := r.Report
 	skew := x.GetClockMs() - r.Received.UnixMilli()

@@ -27,7 +27,7 @@ const chainOctetsPerMessage = 1 << 20
 // listStall is how long the client of a list may read nothing before the call ends: the list keeps a view, and with it memory.
 const listStall = 30 * time.Second
 
-// ListBindings streams every live binding that matches, from one view.
+// ListBindings streams all active bindings that match the request's filters. They come from one view, so they show one point in time.
 func (s *Service) ListBindings(r *adminv1.ListBindingsRequest, stream grpc.ServerStreamingServer[adminv1.ListBindingsResponse]) error {
 	view, err := s.view(stream.Context(), r.GetConsistent())
 	if err != nil {
@@ -35,17 +35,17 @@ func (s *Service) ListBindings(r *adminv1.ListBindingsRequest, stream grpc.Serve
 	}
 	l := &lister{view: view, source: r.GetSource(), chains: r.GetRelayChains(), now: s.node.Now(), stream: stream, batch: &adminv1.ListBindingsResponse{Index: view.Index()}}
 	listed := make(chan error, 1)
-	go func() { // a stalled send ends only with the call, so it waits for no one
+	go func() { // a stalled Send returns only when the call ends, so the call must not wait for this goroutine
 		defer view.Release()
 		listed <- l.list(r)
 	}()
 	return s.watch(&l.sendProgress, listed)
 }
 
-// sendProgress is how far a call has got that streams.
+// sendProgress tracks the progress of a streaming call.
 type sendProgress struct {
-	sent    atomic.Uint64 // messages
-	sending atomic.Bool   // whether one is on its way
+	sent    atomic.Uint64 // number of messages sent
+	sending atomic.Bool   // whether a Send is in progress
 }
 
 // send sends one message of a streamed list or snapshot, and notes the progress.
@@ -73,7 +73,7 @@ func (s *Service) watch(p *sendProgress, ended <-chan error) error {
 	}
 }
 
-// view returns the state to list for an operator: with everything that the cluster has acknowledged, or what this node has.
+// view returns the state to list. If consistent is true, it includes every acknowledged change; otherwise it is this node's current state.
 func (s *Service) view(ctx context.Context, consistent bool) (*store.View, error) {
 	if !consistent {
 		return s.node.StaleView(), nil
@@ -93,7 +93,7 @@ func (s *Service) view(ctx context.Context, consistent bool) (*store.View, error
 // ethernet is the hardware type of a MAC address.
 const ethernet = 1
 
-// listQuery turns an operator's filters into what a view can select by; ok is false where nothing can match.
+// listQuery converts an operator's filters to a query. ok is false if no binding can match.
 func listQuery(v *store.View, r *adminv1.ListBindingsRequest) (q binding.Query, ok bool, err error) {
 	if r.GetLink() != "" {
 		a, err := netip.ParseAddr(r.GetLink())
@@ -142,7 +142,7 @@ type lister struct {
 	query  binding.Query
 	source string
 	chains bool // whether bindings have their relay chains
-	octets int  // of those in the batch
+	octets int  // total size of the relay chains in the batch
 	now    binding.Time
 	stream grpc.ServerStreamingServer[adminv1.ListBindingsResponse]
 	batch  *adminv1.ListBindingsResponse
@@ -185,7 +185,7 @@ func (l *lister) listFamily() error {
 	return nil
 }
 
-// matches reports whether an entry of a selected client is itself what the operator asked for, and in force.
+// matches reports whether an entry of a selected client is active and matches the operator's filters.
 func (l *lister) matches(e *binding.Entry) bool {
 	if e.State != binding.Active || binding.Remaining(e.Valid, e.LastTransaction, l.now) == 0 {
 		return false
@@ -235,7 +235,7 @@ func (l *lister) add(e *binding.Entry, link string) error {
 	return l.flush()
 }
 
-// Lease4 returns a copy of what an entry of an IPv4 client says of that client; nil for an IPv6 entry.
+// Lease4 returns a copy of the DHCPv4 client data in an entry, such as the hardware address and host name. It returns nil for an IPv6 entry.
 func Lease4(duid []byte, e *binding.Entry) *adminv1.Lease4 {
 	if !e.Prefix.Addr().Is4() {
 		return nil

@@ -7,7 +7,7 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// ListConflicts lists for an operator the bindings about which sources disagree.
+// ListConflicts returns the bindings about which sources disagree, as this node has recorded them.
 func (s *Service) ListConflicts(ctx context.Context, r *adminv1.ListConflictsRequest) (*adminv1.ListConflictsResponse, error) {
 	if r.GetConsistent() {
 		s.catchUp(ctx)

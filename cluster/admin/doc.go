@@ -1,6 +1,6 @@
-// Package admin answers the operator's commands over gRPC (proto/admin/v1): status and members of the cluster, joining, leaving and
-// removing nodes, handing over leadership, listing leases, links, sources and conflicts, forgetting leases, and saving snapshots.
+// Package admin serves the operator's commands over gRPC (proto/admin/v1). The commands show the cluster's status and members; add and remove
+// nodes; hand over leadership; list leases, links, sources and conflicts; forget leases; and save snapshots.
 //
-// The leader carries out whatever changes the cluster. Another node forwards such a call to the leader once. A command that fails
-// returns its error to the operator; nothing here retries it. A list of leases comes from one view, so it shows one moment.
+// Only the leader carries out commands that change the cluster. Any other node forwards such a call to the leader, at most once. A command
+// that fails returns its error to the operator, and is not retried. A list of leases comes from one view, so it shows one point in time.
 package admin

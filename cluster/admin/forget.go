@@ -23,7 +23,7 @@ type proposer interface {
 	Propose(ctx context.Context, entry []byte) (*cluster.Pending, error)
 }
 
-// Forget ends leases of a source for an operator (leasehold sources forget).
+// Forget ends leases of a source at the operator's request (leasehold sources forget). The call is forwarded to the leader.
 func (s *Service) Forget(ctx context.Context, r *adminv1.ForgetRequest) (*adminv1.ForgetResponse, error) {
 	return atLeader(ctx, s, r.GetForwarded(), func() (*adminv1.ForgetResponse, error) {
 		return s.forget(ctx, r.GetSource(), store.Forget{Missing: r.GetMissing(), Agent: r.GetInstance()})
@@ -74,7 +74,7 @@ func (s *Service) forget(ctx context.Context, name string, what store.Forget) (*
 	if r, ok := s.reports.(interface{ StartAgain() }); ok {
 		r.StartAgain()
 	}
-	// Else the trouble of an agent that has gone is shown for ten more minutes. Missing leases are those of agents that still feed.
+	// Otherwise the problems of a removed agent would be shown for ten more minutes. With Missing, the agents still feed the source.
 	if r, ok := s.reports.(interface{ Forgot(source, instance string) }); ok && !what.Missing {
 		r.Forgot(name, what.Agent)
 	}
@@ -106,7 +106,7 @@ func (s *Service) source(name string) (fsm.SourceState, bool) {
 	return all[i], true
 }
 
-// passed returns how many bindings of a source have passed to others so far.
+// passed returns how many bindings of a source have been handed over to other sources or agents so far.
 func (s *Service) passed(source string) store.Passed {
 	if m, ok := s.sources.(interface {
 		Passed(source string) store.Passed
@@ -116,8 +116,8 @@ func (s *Service) passed(source string) store.Passed {
 	return store.Passed{}
 }
 
-// arriving returns another source whose agent is in the middle of the source's first full statement; empty if there is none. It may be the new
-// name of the server whose leases are to be forgotten.
+// arriving returns another source whose first resync is in progress, or "" if there is none. That source may be the new name of the server
+// whose leases are to be forgotten.
 func (s *Service) arriving(except string) string {
 	for _, x := range s.sources.Sources() {
 		if x.Name != except && x.Resyncing && x.LastResync == 0 && s.feeding(x.Name, store.Forget{}) != "" {
@@ -127,8 +127,8 @@ func (s *Service) arriving(except string) string {
 	return ""
 }
 
-// feeding returns a connected agent that would send the leases again that the operator wants to forget; empty if there is none. Missing
-// leases are those that no agent sends.
+// feeding returns a connected agent that would send the forgotten leases again, or "" if there is none. No agent sends missing leases, so it
+// returns "" if what.Missing is set.
 func (s *Service) feeding(source string, what store.Forget) string {
 	if s.reports == nil || what.Missing {
 		return ""

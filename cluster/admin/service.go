@@ -20,7 +20,7 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// Node is what administration needs of the node: *cluster.Node.
+// Node is the part of *cluster.Node that the admin service uses.
 type Node interface {
 	forward.Node
 	Name() string
@@ -29,34 +29,35 @@ type Node interface {
 	ServerDUID() []byte
 	Now() binding.Time
 	Members() []cluster.Member
-	// Describe is what this node says of itself.
+	// Describe returns this node's status.
 	Describe(ctx context.Context, stateHash bool) (cluster.Description, error)
-	// Join, Remove and TransferLeadership are for the leader.
+	// Join admits a node to the cluster. Like Remove and TransferLeadership, it works only on the leader.
 	Join(ctx context.Context, r cluster.JoinRequest) (clusterID string, err error)
 	Remove(ctx context.Context, idOrName string) error
 	TransferLeadership(ctx context.Context, idOrName string) (cluster.Member, error)
-	// View is a view that has everything committed before the call; StaleView is what the node has.
+	// View returns a view that includes every entry committed before the call.
 	View(ctx context.Context) (binding.View, error)
+	// StaleView returns this node's current state, without asking the leader.
 	StaleView() *store.View
-	// Snapshot takes a snapshot and opens it; see cluster.Node.
+	// Snapshot takes a snapshot and returns a reader for it: see cluster.Node.Snapshot.
 	Snapshot(ctx context.Context, consistent bool) (io.ReadCloser, error)
 }
 
-// Sources is what administration needs of the state machine: *fsm.FSM.
+// Sources is the part of the state machine (*fsm.FSM) that the admin service uses.
 type Sources interface {
-	// Sources is every source that has reported.
+	// Sources returns the state of every source that has fed the cluster.
 	Sources() []fsm.SourceState
-	// Conflicts is the bindings about which sources disagree, as this node has seen it.
+	// Conflicts returns the bindings about which sources disagree, as this node has recorded them.
 	Conflicts() store.Conflicts
 }
 
-// Dialer makes connections to other nodes: *rpc.Pool.
+// Dialer provides gRPC connections to other nodes. *rpc.Pool implements it.
 type Dialer interface {
-	// Conn is the connection to a node's gRPC address; it belongs to the dialer.
+	// Conn returns a connection to a node's gRPC address. The dialer owns the connection: the caller must not close it.
 	Conn(addr string) (*grpc.ClientConn, error)
 }
 
-// Service is the administration service of a node.
+// Service implements a node's gRPC services Admin and Sources, which the operator's commands call.
 type Service struct {
 	adminv1.UnimplementedAdminServer
 	adminv1.UnimplementedSourcesServer
@@ -66,13 +67,13 @@ type Service struct {
 	peers   cluster.Peers
 	dialer  Dialer
 	log     *slog.Logger
-	hold    time.Duration // for a leader: leaderHold
-	stall   time.Duration // of who reads a list: listStall
+	hold    time.Duration // how long a call waits for a leader: leaderHold
+	stall   time.Duration // how long the client of a stream may read nothing: listStall
 
 	led atomic.Pointer[time.Time] // when this node last began to lead; nil: not known
 }
 
-// New is the administration service, which answers operators. Without reports none are listed; a nil logger discards.
+// New returns an admin service for the node. If reports is nil, no agent reports are listed. If log is nil, nothing is logged.
 func New(node Node, sources Sources, reports Reports, peers cluster.Peers, dialer Dialer, log *slog.Logger) *Service {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -80,15 +81,15 @@ func New(node Node, sources Sources, reports Reports, peers cluster.Peers, diale
 	return &Service{node: node, sources: sources, reports: reports, peers: peers, dialer: dialer, log: log, hold: leaderHold, stall: listStall}
 }
 
-// leaderHold is how long a call waits for a leader: an election.
+// leaderHold is how long a call waits for a leader: long enough for an election.
 const leaderHold = 5 * time.Second
 
-// atLeader carries out an operator's command: by here if this node leads, else by there, which forwards it to the leader, once.
+// atLeader runs a command on the leader. If this node is the leader, it calls here. Otherwise it calls there with a connection to the leader.
 func atLeader[T any](ctx context.Context, s *Service, forwarded bool, here func() (T, error), there func(grpc.ClientConnInterface) (T, error)) (T, error) {
 	return forward.Call(ctx, s.node, s.dialer, forwarded, s.hold, here, there)
 }
 
-// Join admits to the cluster a node that asks for it.
+// Join admits a node to the cluster: see cluster.Node.Join. The call is forwarded to the leader.
 func (s *Service) Join(ctx context.Context, r *adminv1.JoinRequest) (*adminv1.JoinResponse, error) {
 	return atLeader(ctx, s, r.GetForwarded(), func() (*adminv1.JoinResponse, error) {
 		id, err := s.node.Join(ctx, cluster.JoinRequest{ID: r.GetId(), Name: r.GetName(), RaftAddress: r.GetRaftAddress(),
@@ -104,7 +105,7 @@ func (s *Service) Join(ctx context.Context, r *adminv1.JoinRequest) (*adminv1.Jo
 	})
 }
 
-// Leave takes this node itself out of the cluster for an operator.
+// Leave removes this node from the cluster.
 func (s *Service) Leave(ctx context.Context, _ *adminv1.LeaveRequest) (*adminv1.LeaveResponse, error) {
 	if _, err := s.Remove(ctx, &adminv1.RemoveRequest{Id: s.node.ID()}); err != nil {
 		return nil, err
@@ -128,8 +129,8 @@ func (s *Service) hasOtherVoter() bool {
 	return slices.ContainsFunc(s.node.Members(), func(m cluster.Member) bool { return m.Voter && m.ID != s.node.ID() })
 }
 
-// Remove takes a member out of the cluster for an operator. A leader that is to go first hands over to another voter, which
-// then removes it.
+// Remove removes a member from the cluster. The call is forwarded to the leader. If the member is the leader itself, it first hands over
+// leadership to another voter, which then removes it.
 func (s *Service) Remove(ctx context.Context, r *adminv1.RemoveRequest) (*adminv1.RemoveResponse, error) {
 	return atLeader(ctx, s, r.GetForwarded(), func() (*adminv1.RemoveResponse, error) {
 		if r.GetId() == "" {
@@ -151,7 +152,7 @@ func (s *Service) Remove(ctx context.Context, r *adminv1.RemoveRequest) (*adminv
 	})
 }
 
-// TransferLeadership hands leadership to a voter for an operator.
+// TransferLeadership hands over leadership to the requested voter, or to the best voter if none is named. The call is forwarded to the leader.
 func (s *Service) TransferLeadership(ctx context.Context, r *adminv1.TransferLeadershipRequest) (*adminv1.TransferLeadershipResponse, error) {
 	return atLeader(ctx, s, r.GetForwarded(), func() (*adminv1.TransferLeadershipResponse, error) {
 		m, err := s.node.TransferLeadership(ctx, r.GetTo())

@@ -9,11 +9,11 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// snapshotPiece is how many octets of a snapshot a message has.
+// snapshotPiece is the number of snapshot octets in one message.
 const snapshotPiece = 256 << 10
 
-// SaveSnapshot streams a snapshot of this node's state to an operator. Memory holds one piece of it, and what the connection
-// takes beyond it.
+// SaveSnapshot streams a snapshot of this node's state to the client. It keeps only one piece of the snapshot in memory, besides the
+// connection's buffers.
 func (s *Service) SaveSnapshot(r *adminv1.SaveSnapshotRequest, stream grpc.ServerStreamingServer[adminv1.SaveSnapshotResponse]) error {
 	from, err := s.node.Snapshot(stream.Context(), r.GetConsistent())
 	if err != nil {
@@ -21,7 +21,7 @@ func (s *Service) SaveSnapshot(r *adminv1.SaveSnapshotRequest, stream grpc.Serve
 	}
 	var p sendProgress
 	sent := make(chan error, 1)
-	go func() { // a stalled send ends only with the call, so it waits for no one
+	go func() { // a stalled Send returns only when the call ends, so the call must not wait for this goroutine
 		err := sendPieces(&p, stream, from)
 		sent <- errors.Join(err, from.Close())
 	}()
@@ -30,7 +30,7 @@ func (s *Service) SaveSnapshot(r *adminv1.SaveSnapshotRequest, stream grpc.Serve
 
 func sendPieces(p *sendProgress, stream grpc.ServerStreamingServer[adminv1.SaveSnapshotResponse], from io.Reader) error {
 	for {
-		piece := make([]byte, snapshotPiece) // gRPC may still read the one before
+		piece := make([]byte, snapshotPiece) // a new buffer: gRPC may still read the previous one
 		n, err := io.ReadFull(from, piece)
 		last := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 		if err != nil && !last {

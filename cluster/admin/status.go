@@ -17,14 +17,13 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// describeTimeout is how long a member may take to describe itself before it counts as unreachable; with a state hash, which is
-// a walk over everything, longer.
+// Time limits for a member to report its status before it counts as unreachable. A state hash reads the whole state, so it gets longer.
 const (
 	describeTimeout = 2 * time.Second
 	hashTimeout     = time.Minute
 )
 
-// Status tells an operator the state of every member, each asked at the same time.
+// Status returns the status of the cluster and of every member. It asks all members in parallel.
 func (s *Service) Status(ctx context.Context, r *adminv1.StatusRequest) (*adminv1.StatusResponse, error) {
 	members := s.node.Members()
 	out := &adminv1.StatusResponse{ClusterId: s.node.ClusterID(), Term: s.node.Term(), ServerDuid: s.node.ServerDUID(),
@@ -50,7 +49,7 @@ func (s *Service) Status(ctx context.Context, r *adminv1.StatusRequest) (*adminv
 	return out, nil
 }
 
-// describeAll asks each of the nodes about itself, for an operator, all at once.
+// describeAll asks all members in parallel for their status.
 func (s *Service) describeAll(ctx context.Context, members []cluster.Member, hash bool) []*adminv1.NodeStatus {
 	out := make([]*adminv1.NodeStatus, len(members))
 	var asking sync.WaitGroup
@@ -61,7 +60,7 @@ func (s *Service) describeAll(ctx context.Context, members []cluster.Member, has
 	return out
 }
 
-// founding tells an operator what this node waits for; nil once it is in a cluster.
+// founding returns the nodes that this node is waiting for, or nil once it is in a cluster.
 func (s *Service) founding(ctx context.Context) *adminv1.Founding {
 	n, ok := s.node.(interface {
 		Founding() (cluster.Founding, bool)
@@ -76,14 +75,14 @@ func (s *Service) founding(ctx context.Context) *adminv1.Founding {
 	return &adminv1.Founding{Expected: uint32(f.Expect), Nodes: s.describeAll(ctx, f.Nodes, false)}
 }
 
-// historySince tells an operator from when on this node knows every change, in milliseconds since 1970.
+// historySince returns the time since which this node knows every change, in milliseconds since 1970.
 func (s *Service) historySince() int64 {
 	v := s.node.StaleView()
 	defer v.Release()
 	return int64(v.HistorySince())
 }
 
-// freshNever is the age of a proof that there never was, or that is not known.
+// freshNever is the value of FreshMs for a node that was never proven up to date, or is unreachable.
 const freshNever = math.MaxUint64
 
 // describe asks one member about itself, for the status of the cluster that an operator sees. If another node answers at its
@@ -111,7 +110,7 @@ func (s *Service) describe(ctx context.Context, m cluster.Member, hash bool) *ad
 	return n
 }
 
-// plainReason tells an operator why a node does not answer, without what gRPC adds to a refused connection.
+// plainReason returns why a node does not answer, without the text that gRPC adds to the error.
 func plainReason(err error) string {
 	if errors.Is(err, context.DeadlineExceeded) {
 		return "timed out"
@@ -156,7 +155,7 @@ func (s *Service) otherClusters() []*adminv1.OtherCluster {
 	return out
 }
 
-// Members tells an operator the replicated membership.
+// Members returns the replicated membership as this node knows it.
 func (s *Service) Members(context.Context, *adminv1.MembersRequest) (*adminv1.MembersResponse, error) {
 	return &adminv1.MembersResponse{Members: toMembers(s.node.Members())}, nil
 }

@@ -21,15 +21,15 @@ func (s *Service) catchUp(ctx context.Context) {
 	v.Release()
 }
 
-// Sources lists for an operator what has fed the cluster, with the reports of agents.
+// Sources lists the sources that have fed the cluster, with the reports of their agents.
 func (s *Service) Sources(ctx context.Context, r *adminv1.SourcesRequest) (*adminv1.SourcesResponse, error) {
-	if !r.GetForwarded() { // else only the reports are wanted
+	if !r.GetForwarded() { // a forwarded call needs only the reports
 		s.catchUp(ctx)
 	}
 	return s.listSources(ctx, r.GetForwarded()), nil
 }
 
-// KnownSources is Sources from what this node has, without waiting for a leader.
+// KnownSources is like Sources, but lists this node's current state without first catching up with the leader.
 func (s *Service) KnownSources(ctx context.Context) *adminv1.SourcesResponse {
 	return s.listSources(ctx, false)
 }
@@ -50,7 +50,8 @@ func (s *Service) listSources(ctx context.Context, forwarded bool) *adminv1.Sour
 	return out
 }
 
-// doubt says why an IPv4 source cannot say that an address is free; "" if it can. since is when its agents were last up to date.
+// doubt returns why the free addresses of an IPv4 source are not known for certain, or "" if they are. since is when the source's agents were
+// last up to date.
 func doubt(x fsm.SourceState, now binding.Time) (why string, since int64) {
 	instant := func(t binding.Time) string { return time.UnixMilli(int64(t)).UTC().Format(time.RFC3339) }
 	switch {
@@ -66,7 +67,7 @@ func doubt(x fsm.SourceState, now binding.Time) (why string, since int64) {
 	return "", 0
 }
 
-// Links lists the link table for an operator.
+// Links lists all links with their prefixes, relays, pools and numbers of clients.
 func (s *Service) Links(ctx context.Context, _ *adminv1.LinksRequest) (*adminv1.LinksResponse, error) {
 	s.catchUp(ctx)
 	view := s.node.StaleView()
