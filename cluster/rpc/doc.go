@@ -1,5 +1,5 @@
-// Package rpc is the gRPC between processes: the server on which a node offers its services, the pool of connections to other nodes, the
-// calls of one node to another (proto/peer/v1), keepalive settings, and the mapping between Go errors and gRPC statuses.
+// Package rpc provides the gRPC communication between processes: a node's gRPC server, the pool of connections to other nodes, the calls
+// between nodes (proto/peer/v1), keepalive settings, and the mapping between Go errors and gRPC statuses.
 //
-// Nothing is retried here.
+// This package does not retry calls.
 package rpc

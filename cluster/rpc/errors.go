@@ -14,7 +14,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// domain marks the reasons that this project attaches to statuses.
+// domain is the ErrorInfo domain of the reasons that this project attaches to gRPC statuses.
 const domain = "leasehold"
 
 // mapping joins a sentinel, its status code and the reason that names it on the wire.
@@ -24,7 +24,7 @@ type mapping struct {
 	reason string
 }
 
-// mappings is the whole mapping between Go errors and gRPC statuses, the most telling first.
+// mappings returns the mapping between Go errors and gRPC statuses, with the most specific errors first.
 func mappings() []mapping {
 	return []mapping{
 		{cluster.ErrTooOld, codes.FailedPrecondition, "TOO_OLD"},
@@ -48,8 +48,8 @@ func mappings() []mapping {
 	}
 }
 
-// ToStatus is err as a gRPC status. Sentinels of the project keep their identity: FromStatus gives them back. An error that is a
-// status already, and nil, stay what they are.
+// ToStatus converts err to a gRPC status error. If err wraps one of the project's sentinel errors, the status names it, so that FromStatus can
+// restore it. A nil error, or an error that is already a status, is returned unchanged.
 func ToStatus(err error) error {
 	if err == nil {
 		return nil
@@ -70,8 +70,8 @@ func ToStatus(err error) error {
 	return status.Error(codes.Internal, err.Error())
 }
 
-// FromStatus is ToStatus backwards: an error that wraps the sentinel that the status names, or context.Canceled or
-// context.DeadlineExceeded for a status that says so without a reason, or the status itself.
+// FromStatus reverses ToStatus. If the status names a sentinel error, the result wraps that error. Otherwise the codes Canceled and
+// DeadlineExceeded wrap the matching error of package context. Any other error is returned unchanged.
 func FromStatus(err error) error {
 	s, ok := status.FromError(err)
 	if err == nil || !ok {

@@ -11,10 +11,10 @@ import (
 	"google.golang.org/grpc/resolver"
 )
 
-// How a client notices that a node is gone without a word. Its host, while octets are on their way to it or while it only is to
-// send: pingTimeout (gRPC makes that TCP_USER_TIMEOUT, which bounds unanswered keepalive probes too). Its process alone, which is
-// frozen while its kernel acknowledges: pingInterval and pingTimeout; gRPC allows clients no shorter interval than 10 s. One that is gone
-// before there is a connection: connectTimeout, in which a lost SYN is sent again twice.
+// Timeouts by which a client detects a node that has failed silently. A dead host is detected after pingTimeout, whether the client is sending
+// or idle: gRPC sets it as TCP_USER_TIMEOUT, which also limits unanswered keepalive probes. A frozen process, whose kernel still acknowledges,
+// is detected after pingInterval plus pingTimeout; gRPC allows clients no interval below 10 s. A node that is down before the connection
+// exists is detected after connectTimeout, which leaves time to resend a lost SYN twice.
 const (
 	connectTimeout    = 4 * time.Second
 	pingInterval      = 10 * time.Second
@@ -24,22 +24,22 @@ const (
 	keepAliveCount    = 3
 )
 
-// How a server notices that a client is gone, host or process: an HTTP/2 ping after this long without a sign of life. Clients may
-// send theirs twice as often as ours do.
+// A server detects a failed client, host or process, with an HTTP/2 ping after serverPingInterval of silence. It allows clients to ping twice
+// as often as our own clients do.
 const (
 	serverPingInterval = 2 * time.Second
 	minClientPing      = pingInterval / 2
 )
 
-// Dialer makes the TCP connections of gRPC clients that notice when a node is gone (Vigilant).
+// Dialer returns the TCP dialer that Vigilant uses. Its keepalive settings detect a failed node within seconds.
 func Dialer() net.Dialer {
 	return net.Dialer{KeepAliveConfig: net.KeepAliveConfig{
 		Enable: true, Idle: keepAliveIdle, Interval: keepAliveInterval, Count: keepAliveCount,
 	}}
 }
 
-// Vigilant is what every gRPC client of a node needs besides credentials: to notice in seconds that the node is gone, and to
-// find it when it comes back at another address.
+// Vigilant returns the dial options that every gRPC client of a node needs, besides credentials. With them the client detects a failed node
+// within seconds, and resolves the node's name again for each new connection, in case its address has changed.
 func Vigilant() []grpc.DialOption {
 	return []grpc.DialOption{
 		grpc.WithResolvers(byName{resolver.Get("passthrough")}),
@@ -52,9 +52,9 @@ func Vigilant() []grpc.DialOption {
 	}
 }
 
-// byName hands names to the dialer, which looks them up for each new connection. gRPC's own resolver, in whose place it is, looks
-// a name up again only after 30 s.
+// byName is a resolver that passes host names to the dialer, which resolves them for each new connection. It replaces gRPC's DNS resolver,
+// which resolves a name again only after 30 s.
 type byName struct{ resolver.Builder }
 
-// Scheme is the scheme that gRPC uses for a node's address without one.
+// Scheme returns "dns", the scheme that gRPC assumes for an address without a scheme.
 func (byName) Scheme() string { return "dns" }

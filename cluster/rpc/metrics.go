@@ -5,19 +5,19 @@ import (
 	"google.golang.org/grpc/codes"
 )
 
-// Names of the metrics.
+// Names of the Prometheus metrics that this package exports.
 const (
 	MetricCalls   = "leasehold_grpc_calls_total"
 	MetricRunning = "leasehold_grpc_calls_running"
 )
 
-// Metrics counts the calls that a server takes.
+// Metrics holds the Prometheus metrics that count a server's gRPC calls.
 type Metrics struct {
 	calls   *prometheus.CounterVec
 	running prometheus.Gauge
 }
 
-// NewMetrics registers the metrics of gRPC calls; with a nil registry nobody reads them.
+// NewMetrics creates the metrics of gRPC calls and registers them with r. If r is nil, they are not registered.
 func NewMetrics(r prometheus.Registerer) *Metrics {
 	m := &Metrics{
 		calls: prometheus.NewCounterVec(prometheus.CounterOpts{Name: MetricCalls,
@@ -30,7 +30,7 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 	return m
 }
 
-// begin counts a gRPC call that runs; the function that it returns ends it.
+// begin counts a gRPC call as running until the returned function is called.
 func (m *Metrics) begin() (end func()) {
 	m.running.Inc()
 	return m.running.Dec

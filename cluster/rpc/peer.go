@@ -8,32 +8,32 @@ import (
 	peerv1 "github.com/leasehold/leasehold/proto/peer/v1"
 )
 
-// Node is what the peer service asks of this node: *cluster.Node.
+// Node is the part of *cluster.Node that PeerService uses.
 type Node interface {
-	// ServeReadIndex is an index that has everything committed when the call began; an error unless this node leads.
+	// ServeReadIndex returns a log index that covers every entry committed before the call. It fails unless this node is the leader.
 	ServeReadIndex(ctx context.Context, clusterID string) (cluster.ReadIndex, error)
-	// ServeTerm is the node's term and clocks.
+	// ServeTerm returns the node's Raft term and clocks.
 	ServeTerm(clusterID string) (cluster.TermReport, error)
-	// Describe is what the node says of itself.
+	// Describe returns the node's status.
 	Describe(ctx context.Context, stateHash bool) (cluster.Description, error)
 }
 
 // witnessNode is a Node that may let the asking voter confirm the leader's term.
 type witnessNode interface {
-	// ServeReadIndexFor is ServeReadIndex for the node that by describes; if proven is false, that node must confirm the term.
+	// ServeReadIndexFor is like ServeReadIndex; by identifies the asking node. If proven is false, that node must confirm the term itself.
 	ServeReadIndexFor(ctx context.Context, clusterID string, by cluster.Reader) (ri cluster.ReadIndex, proven bool, err error)
 }
 
-// PeerService serves peer.v1 for a node.
+// PeerService implements the gRPC service peer.v1, which answers calls from other nodes.
 type PeerService struct {
 	peerv1.UnimplementedPeerServer
 	node Node
 }
 
-// NewPeerService is the peer service of a node: what it answers the other nodes over gRPC.
+// NewPeerService returns a PeerService that answers for the node n.
 func NewPeerService(n Node) *PeerService { return &PeerService{node: n} }
 
-// ReadIndex answers another node with the read index of this one, which must lead.
+// ReadIndex returns a read index to another node. It fails unless this node is the leader.
 func (p *PeerService) ReadIndex(ctx context.Context, r *peerv1.ReadIndexRequest) (*peerv1.ReadIndexResponse, error) {
 	if w, ok := p.node.(witnessNode); ok && r.GetNodeId() != "" {
 		i, proven, err := w.ServeReadIndexFor(ctx, r.GetClusterId(), cluster.Reader{NodeID: r.GetNodeId(), LastIndex: r.GetLastIndex()})
@@ -49,7 +49,7 @@ func (p *PeerService) ReadIndex(ctx context.Context, r *peerv1.ReadIndexRequest)
 	return &peerv1.ReadIndexResponse{Index: i.Index, Term: i.Term}, nil
 }
 
-// Term tells another node this one's term and clocks.
+// Term returns this node's Raft term and clocks to another node.
 func (p *PeerService) Term(_ context.Context, r *peerv1.TermRequest) (*peerv1.TermResponse, error) {
 	t, err := p.node.ServeTerm(r.GetClusterId())
 	if err != nil {
@@ -58,7 +58,7 @@ func (p *PeerService) Term(_ context.Context, r *peerv1.TermRequest) (*peerv1.Te
 	return &peerv1.TermResponse{Term: t.Term, WallMs: t.Wall.UnixMilli(), NodeId: t.NodeID, ClockMs: int64(t.Clock)}, nil
 }
 
-// Describe tells another node what this one says of itself.
+// Describe returns this node's status to another node.
 func (p *PeerService) Describe(ctx context.Context, r *peerv1.DescribeRequest) (*peerv1.DescribeResponse, error) {
 	d, err := p.node.Describe(ctx, r.GetStateHash())
 	if err != nil {
@@ -74,7 +74,7 @@ func (p *PeerService) Describe(ctx context.Context, r *peerv1.DescribeRequest) (
 	}, nil
 }
 
-// unixSeconds is a time as one node tells another over gRPC; the zero time is 0.
+// unixSeconds converts t to seconds since 1970. The zero time becomes 0.
 func unixSeconds(t time.Time) int64 {
 	if t.IsZero() {
 		return 0

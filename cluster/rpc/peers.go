@@ -14,14 +14,14 @@ import (
 	peerv1 "github.com/leasehold/leasehold/proto/peer/v1"
 )
 
-// Peers asks other nodes over gRPC. It is a cluster.WitnessPeers.
+// Peers calls other nodes over gRPC. It implements cluster.WitnessPeers.
 type Peers struct {
 	pool *Pool
 }
 
 var _ cluster.WitnessPeers = (*Peers)(nil)
 
-// NewPeers makes what asks other nodes over gRPC, on the pool's connections.
+// NewPeers returns a Peers that uses the pool's connections.
 func NewPeers(p *Pool) *Peers { return &Peers{pool: p} }
 
 func (p *Peers) peer(addr string) (peerv1.PeerClient, error) {
@@ -32,18 +32,18 @@ func (p *Peers) peer(addr string) (peerv1.PeerClient, error) {
 	return peerv1.NewPeerClient(conn), nil
 }
 
-// withPeer says in err which node was asked what.
+// withPeer wraps err with the node's address and the subject of the request.
 func withPeer(addr, what string, err error) error {
 	return fmt.Errorf("ask node %s for %s: %w", addr, what, FromStatus(err))
 }
 
-// ReadIndex asks the leader over gRPC for an index that has everything committed when the call began.
+// ReadIndex asks the leader at addr for a log index that covers every entry committed before the call.
 func (p *Peers) ReadIndex(ctx context.Context, addr, clusterID string) (cluster.ReadIndex, error) {
 	ri, _, err := p.ReadIndexFor(ctx, addr, clusterID, cluster.Reader{})
 	return ri, err
 }
 
-// ReadIndexFor is ReadIndex, over gRPC, for a node that must confirm the leader's term itself if proven is false.
+// ReadIndexFor is like ReadIndex; by identifies the asking node. If proven is false, that node must confirm the leader's term itself.
 func (p *Peers) ReadIndexFor(ctx context.Context, addr, clusterID string, by cluster.Reader) (ri cluster.ReadIndex, proven bool, err error) {
 	c, err := p.peer(addr)
 	if err != nil {
@@ -69,7 +69,7 @@ func (p *Peers) Term(ctx context.Context, addr, clusterID string) (cluster.TermR
 	return cluster.TermReport{NodeID: r.GetNodeId(), Term: r.GetTerm(), Wall: time.UnixMilli(r.GetWallMs()), Clock: binding.Time(r.GetClockMs())}, nil
 }
 
-// Describe asks another node of the cluster over gRPC about itself.
+// Describe asks the node at addr for its status.
 func (p *Peers) Describe(ctx context.Context, addr string, stateHash bool) (cluster.Description, error) {
 	c, err := p.peer(addr)
 	if err != nil {
@@ -113,7 +113,7 @@ func (p *Peers) Members(ctx context.Context, addr string) ([]cluster.Member, err
 	return out, nil
 }
 
-// Join asks a node over gRPC to have the leader admit one.
+// Join sends a join request to the node at addr, which forwards it to the leader. It returns the cluster's id.
 func (p *Peers) Join(ctx context.Context, addr string, j cluster.JoinRequest) (clusterID string, err error) {
 	conn, err := p.pool.Conn(addr)
 	if err != nil {
@@ -127,10 +127,10 @@ func (p *Peers) Join(ctx context.Context, addr string, j cluster.JoinRequest) (c
 	return r.GetClusterId(), nil
 }
 
-// freshNever is the age on the wire of a proof that there never was.
+// freshNever is the value of fresh_ms for a node that was never proven up to date.
 const freshNever = math.MaxUint64
 
-// freshMS is the age of a proof of freshness as one node tells another over gRPC: milliseconds.
+// freshMS converts the age of a proof of freshness to milliseconds for gRPC. A negative age becomes freshNever.
 func freshMS(d time.Duration) uint64 {
 	if d < 0 {
 		return freshNever
@@ -138,7 +138,7 @@ func freshMS(d time.Duration) uint64 {
 	return uint64(d.Milliseconds())
 }
 
-// freshAge is the age of a proof of freshness that another node told over gRPC; negative for never.
+// freshAge reverses freshMS. It returns a negative age for freshNever.
 func freshAge(ms uint64) time.Duration {
 	if ms > uint64(math.MaxInt64/int64(time.Millisecond)) {
 		return -1

@@ -13,14 +13,14 @@ import (
 	"github.com/leasehold/leasehold/cluster/mtls"
 )
 
-// ErrPoolClosed says that the pool was closed.
+// ErrPoolClosed is returned by Pool.Conn after the pool was closed.
 var ErrPoolClosed = errors.New("connection pool is closed")
 
-// maxPool bounds the addresses that a pool keeps connections to. The one that was asked for longest ago makes room.
+// maxPool limits the number of connections in a pool. When the pool is full, the least recently used connection is closed.
 const maxPool = 64
 
-// Pool keeps one connection to each node that is asked. Connections are made when first used and come back quickly when the node
-// does. Close it when done.
+// Pool keeps one gRPC connection for each node address. A connection is made at its first use, and reconnects quickly after the node restarts.
+// The caller must close the pool.
 type Pool struct {
 	options []grpc.DialOption
 	mu      sync.Mutex
@@ -34,11 +34,10 @@ type pooled struct {
 	used uint64
 }
 
-// NewPool is an empty pool of gRPC connections to other nodes, in clear text.
+// NewPool returns an empty pool whose connections do not use TLS.
 func NewPool() *Pool { return NewPoolWith(nil) }
 
-// NewPoolWith is an empty pool of gRPC connections to other nodes, with the credentials, and with further options; in clear
-// text if the credentials are nil.
+// NewPoolWith returns an empty pool whose connections use the credentials c and the additional dial options. If c is nil, they do not use TLS.
 func NewPoolWith(c *mtls.Credentials, more ...grpc.DialOption) *Pool {
 	// Without fixed windows, gRPC pings the other node after each answer, to estimate the bandwidth.
 	options := append(DialOptions(), grpc.WithStaticStreamWindowSize(streamWindow), grpc.WithStaticConnWindowSize(connWindow))
@@ -48,7 +47,7 @@ func NewPoolWith(c *mtls.Credentials, more ...grpc.DialOption) *Pool {
 	return &Pool{conns: map[string]*pooled{}, options: append(options, more...)}
 }
 
-// Conn is the connection to a node's gRPC address, host:port. It belongs to the pool.
+// Conn returns the connection to a node's gRPC address, host:port. The pool owns the connection: the caller must not close it.
 func (p *Pool) Conn(addr string) (*grpc.ClientConn, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -82,7 +81,7 @@ func (p *Pool) evict() {
 	delete(p.conns, oldest)
 }
 
-// Close closes every gRPC connection to another node; calls that run on them fail.
+// Close closes all connections of the pool. Calls in progress on them fail.
 func (p *Pool) Close() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -97,7 +96,7 @@ func (p *Pool) Close() error {
 	return errors.Join(errs...)
 }
 
-// DialOptions are how one node of a cluster connects to another in clear text.
+// DialOptions returns the gRPC options for a connection from one node to another, without TLS.
 func DialOptions() []grpc.DialOption {
 	return append(Vigilant(),
 		grpc.WithTransportCredentials(insecure.NewCredentials()),

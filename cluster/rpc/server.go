@@ -24,10 +24,10 @@ import (
 // Limits of the server.
 const (
 	maxMessage    = 4 << 20          // octets of one message
-	maxStreams    = 4096             // calls at once on one connection: another node passes up to 2,048 feeders on, and its own reads must get through
-	stopGrace     = 5 * time.Second  // for calls to end once the server stops
-	callTime      = 2 * time.Minute  // for a call with one answer
-	handshakeTime = 10 * time.Second // for a connection until gRPC's own preface is read, TLS included
+	maxStreams    = 4096             // concurrent calls on one connection: a node forwards up to 2,048 feeders, and its reads must get through
+	stopGrace     = 5 * time.Second  // time for running calls to end when the server stops
+	callTime      = 2 * time.Minute  // time limit of a unary call
+	handshakeTime = 10 * time.Second // time limit from accepting a connection to reading gRPC's preface, including TLS
 	streamWindow  = 1 << 20          // octets that a peer may send on one stream before they are read
 	connWindow    = 4 << 20          // octets that a peer may send on one connection before they are read
 	headerList    = 16 << 10         // octets of the headers of a call
@@ -39,28 +39,27 @@ type Server struct {
 	health  *health.Server
 	log     *slog.Logger
 	metrics *Metrics
-	limiter *connlimit.Limiter // of the listener; nil if it has none
+	limiter *connlimit.Limiter // the listener's connection limiter; nil if it has none
 	ready   chan struct{}
 	ending  context.Context // ends when Run does
 	end     context.CancelFunc
 }
 
-// NewServer is a node's gRPC server with the health and reflection services. The health service says NOT_SERVING until
-// SetServing. It starts nothing. A nil logger discards, nil metrics are counted for nobody.
+// NewServer returns a gRPC server with the health and reflection services; Run starts it. The health service reports NOT_SERVING until
+// SetServing(true) is called. If log is nil, nothing is logged. If metrics is nil, no metrics are exported.
 func NewServer(log *slog.Logger, metrics *Metrics) *Server {
 	return NewServerWith(log, metrics, nil, nil)
 }
 
-// Guard decides who may call what, before a call begins: access.Guard.
+// Guard authorises each gRPC call before its handler runs. *access.Guard implements it.
 type Guard interface {
-	// Unary lets a call with one answer through to next, or refuses it.
+	// Unary is the interceptor for unary calls: it calls next, or refuses the call.
 	Unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error)
-	// Stream lets a stream through to next, or refuses it or one of its messages.
+	// Stream is the interceptor for streams: it calls next, or refuses the stream. It may also refuse single messages.
 	Stream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error
 }
 
-// NewServerWith is NewServer, the gRPC server, with TLS and a guard. With nil credentials it speaks clear text, with a nil
-// guard everybody may call everything.
+// NewServerWith is like NewServer, but adds TLS and a guard. If c is nil, the server does not use TLS. If guard is nil, all calls are allowed.
 func NewServerWith(log *slog.Logger, metrics *Metrics, c *mtls.Credentials, guard Guard) *Server {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -91,10 +90,10 @@ func NewServerWith(log *slog.Logger, metrics *Metrics, c *mtls.Credentials, guar
 	return s
 }
 
-// Ready is closed once Run serves gRPC.
+// Ready returns a channel that is closed once Run has started to serve.
 func (s *Server) Ready() <-chan struct{} { return s.ready }
 
-// SetServing tells the health service whether the node may be asked by relays.
+// SetServing sets the status of the gRPC health service: SERVING if relays may query the node, otherwise NOT_SERVING.
 func (s *Server) SetServing(serving bool) {
 	state := healthv1.HealthCheckResponse_NOT_SERVING
 	if serving {
@@ -103,8 +102,8 @@ func (s *Server) SetServing(serving bool) {
 	s.health.SetServingStatus("", state)
 }
 
-// Run serves gRPC on the listener, which it closes, until ctx ends; calls that run then have a moment to end. It returns nil
-// when ctx ended it.
+// Run serves gRPC on the listener until ctx ends, and closes the listener. Calls in progress then have five seconds to finish. Run returns nil
+// if ctx ended it.
 func (s *Server) Run(ctx context.Context, l net.Listener) error {
 	defer s.end()
 	s.limiter = connlimit.Of(l)
@@ -151,7 +150,7 @@ func (s *Server) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo,
 func (s *Server) stream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error {
 	defer s.metrics.begin()()
 	if info.FullMethod == healthv1.Health_Watch_FullMethodName {
-		// It has no end of its own, and a server that stops waits for every call.
+		// A health watch never ends by itself, and a stopping server waits for every call.
 		ctx, cancel := context.WithCancel(stream.Context())
 		defer cancel()
 		defer context.AfterFunc(s.ending, cancel)()
@@ -177,10 +176,10 @@ type endingStream struct {
 	ctx context.Context
 }
 
-// Context is the context of a gRPC call that also ends when the server stops.
+// Context returns the call's context, which also ends when the server stops.
 func (s endingStream) Context() context.Context { return s.ctx }
 
-// outcome maps the error of a gRPC call, counts it and logs the ones that are this node's fault: here and nowhere else.
+// outcome converts the error of a gRPC call to a status, and counts the call. It logs internal errors, so handlers must not log them.
 func (s *Server) outcome(method string, err error) error {
 	err = ToStatus(err)
 	code := status.Code(err)
