@@ -11,13 +11,14 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 )
 
-// Dialer makes connections to other nodes: *rpc.Pool.
+// Dialer provides gRPC connections to other nodes. *rpc.Pool implements it.
 type Dialer interface {
-	// Conn is the connection to a node's gRPC address; it belongs to the dialer.
+	// Conn returns a connection to a node's gRPC address. The dialer owns the connection: the caller must not close it.
 	Conn(addr string) (*grpc.ClientConn, error)
 }
 
-// Call carries out a call at the leader: by here if n leads, else by there, which forwards it, once. forwarded and hold are as for Await.
+// Call runs a request on the leader. If n is the leader, it calls the function here. Otherwise it calls the function there, once, with a
+// connection to the leader. See Await for forwarded and hold.
 func Call[T any](ctx context.Context, n Node, dialer Dialer, forwarded bool, hold time.Duration,
 	here func() (T, error), there func(grpc.ClientConnInterface) (T, error),
 ) (T, error) {
@@ -35,15 +36,15 @@ func Call[T any](ctx context.Context, n Node, dialer Dialer, forwarded bool, hol
 	}
 	out, err := there(conn)
 	if err != nil {
-		p := status.Convert(err).Proto() // as it was, but for who said so
+		p := status.Convert(err).Proto() // keep the status, and add the leader's address to its message
 		p.Message = fmt.Sprintf("leader at %s: %s", addr, p.GetMessage())
 		return none, status.FromProto(p).Err()
 	}
 	return out, nil
 }
 
-// RequireCaughtUp returns an error that wraps cluster.ErrNotFresh until a node has been ready once. Before that it may not know that its
-// caller's certificate is revoked, and the leader believes what a node passes on.
+// RequireCaughtUp returns an error that wraps cluster.ErrNotFresh if n has never been ready and is not the leader. Such a node must not
+// forward calls: it may not know yet that the caller's certificate is revoked, and the leader trusts forwarded calls.
 func RequireCaughtUp(n *cluster.Node) error {
 	select {
 	case <-n.Ready():

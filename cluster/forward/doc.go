@@ -1,4 +1,4 @@
-// Package forward finds the leader for a call that only the leader can carry out. The node that received the call forwards it there.
+// Package forward finds the leader and forwards to it the calls that only the leader can carry out.
 //
 // A call is forwarded at most once: the node that receives a forwarded call carries it out or refuses it.
 package forward

@@ -8,20 +8,19 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 )
 
-// Node is what is asked of a node: *cluster.Node.
+// Node is the part of *cluster.Node that this package uses.
 type Node interface {
-	// ID is the node's own id.
+	// ID returns this node's id.
 	ID() string
 	// IsLeader reports whether this node leads and is ready to take proposals.
 	IsLeader() bool
-	// Leader is the leader as this node knows it.
+	// Leader returns the leader that this node knows of, or false if it knows of none.
 	Leader() (cluster.Member, bool)
-	// LeaderChanged is closed at the next change of what IsLeader or Leader say.
+	// LeaderChanged returns a channel that is closed when the result of IsLeader or Leader may have changed.
 	LeaderChanged() <-chan struct{}
 }
 
-// Leader is the gRPC address of the leader as n knows it, empty if that is n itself; ok is false while no leader is known that
-// can be asked.
+// Leader returns the gRPC address of the leader, or "" if n itself is the leader. ok is false if n knows of no leader that can take calls.
 func Leader(n Node) (addr string, ok bool) {
 	if n.IsLeader() {
 		return "", true
@@ -30,9 +29,10 @@ func Leader(n Node) (addr string, ok bool) {
 	return m.GRPCAddress, ok && m.ID != n.ID() && m.GRPCAddress != ""
 }
 
-// Await is Leader, but waits for one up to hold, during an election say. forwarded says that the call was passed on to n, which
-// then must be the leader. Errors: cluster.ErrNoLeader, cluster.ErrNotLeader for a call that was passed on to the wrong node, or
-// the cause of ctx's end.
+// Await is like Leader, but waits up to hold for a leader, for example during an election. forwarded means that another node has already
+// forwarded the call to n, so n must be the leader.
+//
+// Errors: cluster.ErrNoLeader after hold, cluster.ErrNotLeader if the call was forwarded to the wrong node, or the cause of ctx if ctx ends.
 func Await(ctx context.Context, n Node, forwarded bool, hold time.Duration) (addr string, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, hold, fmt.Errorf("waited %v for a leader: %w", hold, cluster.ErrNoLeader))
 	defer cancel()
