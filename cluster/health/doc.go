@@ -1,6 +1,6 @@
-// Package health is the HTTP server of a node for monitoring and load balancers: /livez (the process runs), /readyz (relays may ask
-// this node, or why not), /readyz/watch (a stream of each change of /readyz), /metrics, and profiles.
+// Package health is a node's HTTP server for monitoring and load balancers. It serves /livez (the process is running), /readyz (whether relays
+// may query this node, and if not, why), /readyz/watch (a stream of the changes of /readyz), /metrics, and optionally profiles.
 //
-// Virtual addresses move by what /readyz says. So it says no as soon as the node knows that relays should not ask it, but not because
-// of a short election. A program that must know at once reads /readyz/watch instead of asking /readyz again and again.
+// /readyz decides which node holds a virtual address. So it reports "not ready" as soon as the node knows that relays should not query it, but
+// not during a short election. A program that must react immediately reads /readyz/watch instead of polling /readyz.
 package health

@@ -36,13 +36,13 @@ type Server struct {
 	tls      *mtls.Credentials // nil: clear text
 	ready    chan struct{}
 	ending   chan struct{} // closed when Run ends
-	watchers chan struct{} // a place for each reader of /readyz/watch on another machine
-	own      chan struct{} // the same for those on this machine: others must not take the place of what follows the node here
+	watchers chan struct{} // semaphore for readers of /readyz/watch on other machines
+	own      chan struct{} // a separate semaphore for local readers, so that remote readers cannot lock them out
 }
 
-// New is the HTTP server of a node's health, which asks reasons, each time, why relays should not be sent to the node: none
-// means that they should. changed gives a channel that is closed when the reasons may have changed; nil when nobody tells,
-// and then they are looked at each Heartbeat. It starts nothing.
+// New returns a health server; Run starts it. The server calls reasons for each request: it returns why relays should not query the node, or
+// nothing if the node is ready. changed returns a channel that is closed when the reasons may have changed. If changed is nil, /readyz/watch
+// checks the reasons only once per Heartbeat.
 func New(reasons func() []string, changed func() <-chan struct{}, metrics prometheus.Gatherer, log *slog.Logger) *Server {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -66,23 +66,24 @@ func New(reasons func() []string, changed func() <-chan struct{}, metrics promet
 	return s
 }
 
-// ServeProfiles lets profiles of the process be read below /debug/pprof/ (net/http/pprof). It is called before Run.
+// ServeProfiles enables the profiles of net/http/pprof under /debug/pprof/. It must be called before Run.
 func (s *Server) ServeProfiles() {
 	s.mux.HandleFunc("GET /debug/pprof/", pprof.Index)
 	s.mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
 	s.mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
 }
 
-// Secure has the server find out by TLS who asks, and lets guard decide what they may see. It is called before Run, after ServeProfiles.
+// Secure enables TLS with the credentials c, which identifies clients, and wraps all handlers in guard, which authorises each request. It must
+// be called after ServeProfiles and before Run.
 func (s *Server) Secure(c *mtls.Credentials, guard func(http.Handler) http.Handler) {
 	s.tls = c
 	s.http.Handler, s.http.ConnContext = guard(s.mux), mtls.ConnContext
 }
 
-// Ready is closed once Run answers over HTTP.
+// Ready returns a channel that is closed once Run has started to serve.
 func (s *Server) Ready() <-chan struct{} { return s.ready }
 
-// Run serves HTTP on the listener, which it closes, until ctx ends. It returns nil when ctx ended it.
+// Run serves HTTP on the listener until ctx ends, and closes the listener. It returns nil if ctx ended it.
 func (s *Server) Run(ctx context.Context, l net.Listener) error {
 	s.http.Handler = markBusy(connlimit.Of(l), s.http.Handler)
 	if s.tls != nil {
@@ -122,7 +123,7 @@ func markBusy(limiter *connlimit.Limiter, next http.Handler) http.Handler {
 // livez answers over HTTP that the process runs.
 func (s *Server) livez(w http.ResponseWriter, _ *http.Request) { answer(w, http.StatusOK, "alive\n") }
 
-// readyz says over HTTP whether relays should be sent here, and if not, why.
+// readyz answers whether relays may query this node, and if not, why.
 func (s *Server) readyz(w http.ResponseWriter, _ *http.Request) {
 	why, code := s.reasons(), http.StatusOK
 	if len(why) > 0 {
@@ -135,5 +136,5 @@ func answer(w http.ResponseWriter, code int, text string) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(code)
-	w.Write([]byte(text)) // a reader that is gone is nobody's loss
+	w.Write([]byte(text)) // a write error only means that the client has gone
 }

@@ -11,17 +11,17 @@ import (
 	"time"
 )
 
-// Heartbeat is how often /readyz/watch says at the least how things are. Whoever reads it and hears nothing for some of them knows
-// that the process hangs.
+// Heartbeat is the longest interval between two lines of /readyz/watch. A reader that gets no line for several intervals can conclude that the
+// process hangs.
 const Heartbeat = 100 * time.Millisecond
 
 const (
-	maxWatchers = 16              // readers of /readyz/watch at once, on this machine and elsewhere each
-	lineTimeout = 2 * time.Second // for a reader to take a line
+	maxWatchers = 16              // limit of concurrent readers of /readyz/watch, counted separately for local and remote ones
+	lineTimeout = 2 * time.Second // write timeout for one line
 )
 
-// watch streams the lines of /readyz: one at once, one at each change, and at least one each Heartbeat, until the reader goes or
-// the server ends. The last line of a server that ends is that it is not ready.
+// watch streams the status line of /readyz: immediately, at each change, and at least once per Heartbeat, until the reader disconnects or the
+// server stops. When the server stops, the last line reports "not ready".
 func (s *Server) watch(w http.ResponseWriter, r *http.Request) {
 	places := s.watchers
 	if isOwn(r) {
@@ -35,7 +35,7 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	stream := http.NewResponseController(w)
-	if err := stream.SetReadDeadline(time.Time{}); err != nil { // that of the request must not end the stream
+	if err := stream.SetReadDeadline(time.Time{}); err != nil { // the request's read deadline must not end the stream
 		answer(w, http.StatusInternalServerError, "cannot stream over this connection\n")
 		return
 	}
@@ -51,7 +51,7 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request) {
 		return stream.Flush() == nil
 	}
 	if s.streamChanges(r.Context(), say) {
-		say([]string{"stopping: the node is shutting down"}) // a reader that is gone is nobody's loss
+		say([]string{"stopping: the node is shutting down"}) // a write error only means that the reader has gone
 	}
 }
 
@@ -66,8 +66,8 @@ func isOwn(r *http.Request) bool {
 	return from.Addr().Unmap().IsLoopback() || err == nil && to.Addr().Unmap() == from.Addr().Unmap()
 }
 
-// streamChanges says to a reader of /readyz/watch how things are at each change and each Heartbeat. It returns true when the
-// server ends, false when ctx did or say failed.
+// streamChanges calls say with the current reasons at each change and each Heartbeat. It returns true if the server stops, and false if ctx
+// ends or say fails.
 func (s *Server) streamChanges(ctx context.Context, say func(why []string) bool) bool {
 	beat := time.NewTicker(Heartbeat)
 	defer beat.Stop()
@@ -93,7 +93,7 @@ func (s *Server) streamChanges(ctx context.Context, say func(why []string) bool)
 	}
 }
 
-// line is what /readyz says of a node that is not ready for these reasons, or ready when there are none.
+// line formats the status line of /readyz: "ready", or "not ready" with the reasons.
 func line(why []string) string {
 	if len(why) == 0 {
 		return "ready\n"
