@@ -1,4 +1,4 @@
-// Command leasehold is a clustered DHCPv6 leasequery server with all its tools: nodes, a cluster on one machine, a requestor, feeders that
+// Command leasehold is a clustered DHCP leasequery server with all its tools: nodes, a cluster on one machine, a requestor, feeders that
 // run beside DHCP servers, and commands for administration (status, sources, members, snapshot, recover). Only here do the parts of the
 // project come together.
 package main

@@ -16,9 +16,9 @@ import (
 func newRoot(version string) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "leasehold",
-		Short: "Highly available DHCPv6 leasequery",
-		Long: "Leasehold keeps the leases of your DHCPv6 servers in a replicated cluster, and answers the leasequeries of relays (RFC\n" +
-			"5007, 5460 and 7653) from any node that is alive.",
+		Short: "Highly available DHCPv6 and DHCPv4 leasequery",
+		Long: "Leasehold keeps the leases of your DHCPv6 and DHCPv4 servers in a replicated cluster, and answers the leasequeries of\n" +
+			"relays from any node that is alive: RFC 5007, 5460 and 7653 for DHCPv6, and RFC 4388, 6148 and 6926 for DHCPv4.",
 		SilenceUsage:      true,
 		SilenceErrors:     true,
 		Version:           version,

@@ -6,9 +6,10 @@ version_schema: none
 section: net
 maintainer: ${MAINTAINER}
 description: |-
-  Highly available DHCPv6 leasequery
-  Keeps the leases of DHCPv6 servers in a cluster of nodes, and answers the
-  leasequeries of relays (RFC 5007, 5460 and 7653) from any node that is alive.
+  Highly available DHCPv6 and DHCPv4 leasequery
+  Keeps the leases of DHCP servers in a cluster of nodes, and answers the
+  leasequeries of relays (RFC 5007, 5460 and 7653; RFC 4388, 6148 and 6926)
+  from any node that is alive.
 homepage: https://github.com/leasehold/leasehold
 license: Apache-2.0
 umask: 0o022
