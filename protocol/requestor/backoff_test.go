@@ -36,16 +36,27 @@ func TestBackoffLaw(t *testing.T) {
 	}
 }
 
+// Without MRT and MRC every wait is 1.9 to 2.1 times the previous one (RFC 8415 15). These factors multiply, so a single 20th wait lies anywhere
+// between 49 and 405 hours. The mean of 1000 is 146 hours, with a standard deviation below one hour.
 func TestBackoffWithoutBounds(t *testing.T) {
-	b := backoff{irt: time.Second}
-	var wait time.Duration
-	for range 20 {
-		var again bool
-		if wait, again = b.next(); !again {
-			t.Fatal("it ends, and nothing bounds it")
+	const runs = 1000
+	var mean time.Duration
+	for range runs {
+		b := backoff{irt: time.Second}
+		var before time.Duration
+		for n := 1; n <= 20; n++ {
+			wait, again := b.next()
+			if !again {
+				t.Fatal("it ends, and nothing bounds it")
+			}
+			if n > 1 && (wait < before*19/10 || wait > before*21/10) {
+				t.Fatalf("wait %d is %v, the one before was %v: it has not doubled", n, wait, before)
+			}
+			before = wait
 		}
+		mean += before / runs
 	}
-	if wait < 100*time.Hour {
-		t.Errorf("20th wait is %v: it has stopped doubling", wait)
+	if mean < 140*time.Hour || mean > 152*time.Hour {
+		t.Errorf("the mean of the 20th wait is %v, want about 146 hours", mean)
 	}
 }
