@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/raftlog"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/randtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -89,9 +89,8 @@ func TestEveryFlippedBitOfADirectoryIsFoundOrHarmless(t *testing.T) {
 	m.Kill()
 	want, err := rebuilt(m.Dir)
 	errtest.Must(t, err)
-	seed := rand.Uint64()
-	t.Logf("seed %#x: %s", seed, want)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	t.Logf("undamaged: %s", want)
+	rng := randtest.New(t)
 	newest := snapshotDirs(t, m.Dir)[0]
 	for _, file := range []struct {
 		path   string

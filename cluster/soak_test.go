@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/cluster/clustertest/history"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/randtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -30,7 +31,7 @@ const chapters = 8
 func TestRandomFaults(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
-	seed := clustertest.Seed(t)
+	seed := randtest.Seed(t)
 	for begin, n := time.Now(), uint64(0); time.Since(begin) < clustertest.SoakFor(t, 8*time.Second) && !t.Failed(); n += chapters {
 		t.Run("cluster", func(t *testing.T) {
 			l := newLaboratory(t, seed+n)

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -19,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/rpc"
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/randtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -236,7 +236,7 @@ func TestNodeDiesInTheMiddleOfAFeed(t *testing.T) {
 			if victim != "leader" {
 				through = c.Followers()[0].Index
 			}
-			at := 1000 + rand.IntN(n-2000)
+			at := 1000 + randtest.New(t).IntN(n-2000)
 			killed := make(chan struct{})
 			a := c.agent("kea", through, &stated{n: n, at: map[int]func(){at: func() {
 				if dies = through; victim != "follower in between" {
@@ -268,10 +268,12 @@ func TestNodesComeAndGoDuringAFeed(t *testing.T) {
 	c := newTrio(t, nil)
 	var work sync.WaitGroup
 	source := &stated{n: n, at: map[int]func(){}}
+	random := randtest.New(t)
 	for round := range 4 {
-		source.at[(round+1)*4000+rand.IntN(2000)] = func() {
+		drawn := random.IntN(3)
+		source.at[(round+1)*4000+random.IntN(2000)] = func() {
 			work.Wait() // one node at a time
-			victim := rand.IntN(3)
+			victim := drawn
 			if round%2 == 0 {
 				victim = c.Leader().Index
 			}

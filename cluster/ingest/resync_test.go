@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/randtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -153,6 +154,7 @@ type pair struct {
 	stays, goes int
 
 	mu     sync.Mutex
+	random *rand.Rand        // draws the leases that come and go
 	have   map[int]time.Time // when the client got it
 	passed time.Duration     // by the servers' clocks, since the pair began: 20 s from one transaction to the next, longer than a batch is on its way
 }
@@ -206,10 +208,10 @@ func (s *partner) row(ctx context.Context, sink feed.Sink, i int) error {
 			return err
 		}
 	}
-	if s.goes == 0 || rand.IntN(10) > 0 {
+	if s.goes == 0 || s.random.IntN(10) > 0 {
 		return nil
 	}
-	other := s.stays + rand.IntN(s.goes)
+	other := s.stays + s.random.IntN(s.goes)
 	s.passed += 20 * time.Second
 	now := began.Add(s.passed)
 	if _, there := s.have[other]; !there {
@@ -227,7 +229,7 @@ func TestAgentsOfOneSource(t *testing.T) {
 	const stays, goes, times = 300, 60, 5
 	c := newTrio(t, nil)
 	c.run(c.agent("pair", 0, &stated{n: stays}))
-	p := &pair{stays: stays, goes: goes, have: map[int]time.Time{}}
+	p := &pair{stays: stays, goes: goes, random: randtest.New(t), have: map[int]time.Time{}}
 	var feeding sync.WaitGroup
 	errs := make(chan error, 3)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
@@ -254,7 +256,7 @@ func TestAgentsOfOneSource(t *testing.T) {
 	for range 3 {
 		errtest.Must(t, <-errs)
 	}
-	c.run(c.agent("pair", 0, &partner{pair: &pair{stays: stays, goes: goes, have: p.have, passed: p.passed}, times: 1, says: feed.Statement{All: true}}))
+	c.run(c.agent("pair", 0, &partner{pair: &pair{stays: stays, goes: goes, random: p.random, have: p.have, passed: p.passed}, times: 1, says: feed.Statement{All: true}}))
 	c.RequireSameState()
 	if got, want := c.has(1<<24), stays+len(p.have); got != want {
 		t.Errorf("%d leases, want %d", got, want)

@@ -13,15 +13,14 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net/netip"
-	"os"
 	"os/exec"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
+	"github.com/leasehold/leasehold/internal/randtest"
 )
 
 // pushAndPull is the flags of an agent that Kea pushes to, and that compares all leases so often.
@@ -57,12 +56,7 @@ func TestRandomHistory(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			interop(t)
 			t.Parallel()
-			seed, err := strconv.ParseUint(os.Getenv("LEASEHOLD_SEED"), 10, 64)
-			if err != nil {
-				seed = rand.Uint64()
-			}
-			t.Log("LEASEHOLD_SEED is", seed)
-			h := &history{random: rand.New(rand.NewPCG(seed, 0)), online: map[*Client]bool{}, scene: newScene(t, func(kea *netlab.Host) KeaConfig {
+			h := &history{random: randtest.New(t), online: map[*Client]bool{}, scene: newScene(t, func(kea *netlab.Host) KeaConfig {
 				c := tc.config(t, kea)
 				c.Hold = true
 				return c

@@ -5,7 +5,6 @@ import (
 	"io"
 	"maps"
 	"math"
-	"math/rand/v2"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/randtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -51,7 +51,7 @@ func TestSetOpenedWhileKeaRotates(t *testing.T) {
 
 func openBetweenSteps(t *testing.T, root string) {
 	t.Helper()
-	runs, every := 0, 1
+	runs, every, random := 0, 1, randtest.New(t)
 	if os.Getenv("LEASEHOLD_ROUNDS") == "" {
 		every = 8
 	}
@@ -61,7 +61,7 @@ func openBetweenSteps(t *testing.T, root string) {
 		for jump := range count {
 			for second := first + 1; second < first+10; second++ {
 				for next := range count - jump {
-					if rand.IntN(every) > 0 {
+					if random.IntN(every) > 0 {
 						continue
 					}
 					runs++

@@ -3,7 +3,6 @@ package upstream
 import (
 	"errors"
 	"io"
-	"math/rand/v2"
 	"net"
 	"net/netip"
 	"os"
@@ -11,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/randtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
@@ -174,8 +174,9 @@ func TestSubscriptionCutAtAnyOctet(t *testing.T) {
 	if os.Getenv("LEASEHOLD_ROUNDS") != "" {
 		step = 1
 	}
+	random := randtest.New(t)
 	for _, amnesia := range []bool{false, true} {
-		for octets := rand.IntN(step); ; octets += step {
+		for octets := random.IntN(step); ; octets += step {
 			h := &historian{t: t, left: octets, now: 100, amnesia: amnesia, all: make(chan struct{})}
 			if whole := cutAt(t, h); whole || t.Failed() {
 				break

@@ -18,6 +18,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/randtest"
 	"github.com/leasehold/leasehold/protocol/active"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
@@ -121,14 +122,13 @@ func TestRule24SubscribersThatComeAndGo(t *testing.T) {
 	if err != nil {
 		rounds = 1
 	}
-	for round := range rounds {
-		comeAndGo(t, uint64(round)+uint64(time.Now().UnixNano()))
+	for range rounds {
+		comeAndGo(t, randtest.Seed(t))
 	}
 }
 
 func comeAndGo(t *testing.T, seed uint64) {
 	const followers, entries, addresses = 12, 300, 100
-	t.Logf("seed %d", seed)
 	m := activeHouse(t)
 	many := inClear(func(c *Config) { c.MaxConnections, c.MaxConnectionsPerRequestor = 1000, 1000 })
 	one, other := serveState(t, m, many, leasequery.Config{}), serveState(t, m, many, leasequery.Config{})

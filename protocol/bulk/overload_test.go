@@ -18,6 +18,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/watch"
+	"github.com/leasehold/leasehold/internal/randtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	subscriber "github.com/leasehold/leasehold/protocol/requestor"
@@ -186,9 +187,8 @@ func TestRule24SubscribersOfOverloadedServers(t *testing.T) {
 	if err != nil {
 		rounds = 1
 	}
-	for range rounds {
-		seed := uint64(time.Now().UnixNano())
-		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { overload(t, seed) })
+	for round := range rounds {
+		t.Run(fmt.Sprint("round ", round+1), func(t *testing.T) { overload(t, randtest.Seed(t)) })
 	}
 }
 

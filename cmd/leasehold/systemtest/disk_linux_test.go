@@ -21,6 +21,7 @@ import (
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/synthetic"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/randtest"
 )
 
 // needMounts skips a test that cannot make file systems of its own.
@@ -120,7 +121,7 @@ func TestFullDisk(t *testing.T) {
 		}
 	})
 	const leases = 20_000
-	seed := uint64(time.Now().UnixNano())
+	seed := randtest.Seed(t)
 	for i, role := range []string{"follower", "leader"} {
 		source := generated(t, leases, seed+uint64(i))
 		victim := pick(t, c, role == "leader")
@@ -223,8 +224,7 @@ func TestStalledDisk(t *testing.T) {
 	needMounts(t, "mkfs.ext4", "mount", "fsfreeze")
 	images := t.TempDir()
 	c := onDisks(t, 3, func(t *testing.T, dir string) { mountImage(t, filepath.Join(images, filepath.Base(dir)), dir, 192<<20) })
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := randtest.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	f := startFeeder(t, c, 5000, seed)
 	f.progress(t, "feeding begins", 1000)

@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/randtest"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
@@ -37,8 +38,7 @@ func laptopTarget(c *localcluster.Cluster, bound time.Duration) soakTarget {
 // would have to be held back, just there, for longer than a sync, and the timer too. Nothing forbids that, so the fast path stays off.
 func TestFrozenLeader(t *testing.T) {
 	t.Parallel()
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := randtest.Seed(t)
 	for first, rounds := 0, roundsOf(t, 2); first < rounds && !t.Failed(); first += frozenRounds {
 		t.Run(fmt.Sprintf("from round %d", first+1), func(t *testing.T) { freezeLeaders(t, seed+uint64(first), min(frozenRounds, rounds-first)) })
 	}

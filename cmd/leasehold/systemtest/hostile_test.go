@@ -14,6 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/randtest"
 	"github.com/leasehold/leasehold/protocol/starttls"
 )
 
@@ -25,7 +26,7 @@ const hostileRate = 2000
 // attack is over nothing is left of it. How long answers took, in quiet and under each attack, is printed. LEASEHOLD_SOAK says for how long
 // in all; LEASEHOLD_SEED repeats what the enemies do.
 func TestHostileInput(t *testing.T) {
-	seed := clustertest.Seed(t)
+	seed := randtest.Seed(t)
 	span := clustertest.SoakFor(t, 4*time.Second)
 	l := newHostileLab(t, &hostileWorld{links: 20, clients: 500}, "bulk.data_timeout=2s", "bulk.idle_timeout=5s", "tls.handshake_timeout=1s",
 		"active.data_timeout=2s")

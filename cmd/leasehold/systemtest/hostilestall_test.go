@@ -17,6 +17,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/randtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -33,7 +34,7 @@ const (
 // and read nothing, while 14,000 leases are renewed a second: what a stalled one costs in buffers is 256 KiB at most, the views of the
 // answers that nobody reads keep no more old state than they may, memory stays flat, and the other half is answered.
 func TestStalledReaders(t *testing.T) {
-	seed := clustertest.Seed(t)
+	seed := randtest.Seed(t)
 	soak := os.Getenv("LEASEHOLD_SOAK") != ""
 	span := clustertest.SoakFor(t, 2*time.Second)
 	w := &hostileWorld{links: 20, clients: 3000} // an answer that no kernel buffers

@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/synthetic"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/randtest"
 )
 
 // roundsOf is how often a test of random moments is repeated: LEASEHOLD_ROUNDS, or a few times.
@@ -49,8 +50,7 @@ func TestKillAnyNodeDuringIngest(t *testing.T) {
 	t.Parallel()
 	const leases = 200_000
 	c := startCluster(t, 3)
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := randtest.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	var source *synthetic.Source
 	for round := range roundsOf(t, 2) {

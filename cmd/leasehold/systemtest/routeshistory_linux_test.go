@@ -3,13 +3,13 @@ package systemtest
 import (
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/randtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -155,9 +155,7 @@ func (h *routesHistory) links() {
 
 // kills ends the command with SIGKILL while it changes routes, and again while it starts.
 func (h *routesHistory) kills() {
-	seed := rand.Uint64()
-	h.t.Logf("seed %d", seed)
-	random := rand.New(rand.NewPCG(seed, 0))
+	random := randtest.New(h.t)
 	for round := range 5 {
 		h.step(fmt.Sprint("kill ", round), func() {
 			var lines []string

@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/randtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
@@ -37,7 +38,7 @@ const soakChapters = 5
 func TestRandomFaultsOfProcesses(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
-	seed := clustertest.Seed(t)
+	seed := randtest.Seed(t)
 	for i, tc := range []struct {
 		name  string
 		bound time.Duration

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/internal/randtest"
 )
 
 // TestSubscribersUnderFaults lets subscribers, with filters of every kind, follow a cluster of real processes whose leases change in every
@@ -21,7 +21,7 @@ import (
 func TestSubscribersUnderFaults(t *testing.T) {
 	t.Parallel()
 	count, changes := amount(t, "LEASEHOLD_SUBSCRIBERS", 20), amount(t, "LEASEHOLD_CHANGES", 12000)
-	seed := clustertest.Seed(t)
+	seed := randtest.Seed(t)
 	f := &faultLab{t: t, rng: rand.New(rand.NewPCG(seed, 1))}
 	f.c = startNSCluster(t, 3, "read.hold=1s", "read.max_staleness=3s", "raft.heartbeat_timeout=500ms", "raft.election_timeout=500ms",
 		"raft.leader_lease=400ms", "raft.snapshot_bytes=4194304", "raft.snapshot_threshold=2000", "raft.trailing_logs=500", "drain={delay: 0s, timeout: 1s}",

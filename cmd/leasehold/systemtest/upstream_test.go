@@ -17,12 +17,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/upstream"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/randtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
@@ -92,7 +92,7 @@ func campusUpstream(servers []string) upstream.Config {
 func TestClusterFedFromAnother(t *testing.T) {
 	t.Parallel()
 	original := startCluster(t, 3, append([]string{"active.enabled=true", "active.insecure=true", "bulk.max_connections=100"}, quick...)...)
-	seed := clustertest.Seed(t)
+	seed := randtest.Seed(t)
 	server := newCampus(seed)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
