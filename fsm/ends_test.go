@@ -7,6 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/rapidtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -101,7 +102,7 @@ func TestEndsOfALevelBeforeStay(t *testing.T) {
 func TestRestoreEqualsReplayWhenLevelsAreRaised(t *testing.T) {
 	slowtest.Skip(t)
 	own := 0
-	rapid.Check(t, func(t *rapid.T) {
+	rapidtest.CheckUntil(t, func() bool { return own > 0 }, func(t *rapid.T) {
 		b := drawMoves(t)
 		logs := b.logs
 		at := rapid.IntRange(0, len(logs)).Draw(t, "raised behind")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/rapidtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -28,7 +29,7 @@ func fed(t testingT, f *FSM, after uint64) []binding.Mark {
 func TestFeedIsTheSameOnEveryNode(t *testing.T) {
 	slowtest.Skip(t)
 	total := 0
-	rapid.Check(t, func(t *rapid.T) {
+	rapidtest.CheckUntil(t, func() bool { return total > 0 }, func(t *rapid.T) {
 		logs := drawMoves(t).logs
 		one, other, late := newFSM(t), newFSM(t), newFSM(t)
 		cut := rapid.IntRange(0, len(logs)).Draw(t, "cut")

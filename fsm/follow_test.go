@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/rapidtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -243,7 +244,7 @@ func drawMovedChanges(t *rapid.T) []Change {
 func TestFollowersEndWithTheState(t *testing.T) {
 	slowtest.Skip(t)
 	var overflows, missing, told int
-	rapid.Check(t, func(t *rapid.T) {
+	rapidtest.CheckUntil(t, func() bool { return told > 0 && overflows > 0 && missing > 0 }, func(t *rapid.T) {
 		logs := drawMoves(t).logs
 		size := rapid.SampledFrom([]int{1, 4, 30, 100_000}).Draw(t, "feed")
 		f := New(Config{FeedSize: size, Halt: func(err error) { t.Fatalf("halted: %v", err) }})

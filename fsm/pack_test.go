@@ -11,6 +11,7 @@ import (
 	"github.com/klauspost/compress/s2"
 	"pgregory.net/rapid"
 
+	"github.com/leasehold/leasehold/internal/rapidtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -86,7 +87,7 @@ func TestDamagedPackedEntry(t *testing.T) {
 func TestStateKeepsNothingOfUnpackedEntries(t *testing.T) {
 	slowtest.Skip(t)
 	used := false
-	rapid.Check(t, func(t *rapid.T) {
+	rapidtest.CheckUntil(t, func() bool { return used }, func(t *rapid.T) {
 		logs := drawLog(t)
 		if rapid.Bool().Draw(t, "moves") {
 			logs = drawMoves(t).logs

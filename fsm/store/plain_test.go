@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/rapidtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -17,7 +18,7 @@ import (
 func TestPlainClientsAreThoseOfNext(t *testing.T) {
 	slowtest.Skip(t)
 	plain := 0
-	rapid.Check(t, func(t *rapid.T) {
+	rapidtest.CheckUntil(t, func() bool { return plain > 0 }, func(t *rapid.T) {
 		s := newStore(hasher{values: rapid.SampledFrom([]uint32{0, 2}).Draw(t, "hashes")})
 		clock := binding.Time(1_000_000)
 		for n := range uint64(rapid.IntRange(1, 30).Draw(t, "entries")) {

@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/rapidtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
@@ -29,7 +30,7 @@ func parsed(t testing.TB, message []byte, r *leasequery.Requestor) leasequery.Re
 func TestBatchAnswersAsOneByOne(t *testing.T) {
 	slowtest.Skip(t)
 	found := map[byte]int{}
-	rapid.Check(t, func(rt *rapid.T) {
+	rapidtest.CheckUntil(t, func() bool { return len(found) >= 3 }, func(rt *rapid.T) {
 		s := drawScene(rt)
 		s.drawQuestion(rt)
 		engine := leasequery.New(s.config, s.store(rt))

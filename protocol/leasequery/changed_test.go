@@ -14,6 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/rapidtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
@@ -193,7 +194,8 @@ func asIn(part []*binding.Entry, end *binding.Entry) *binding.Entry {
 func TestBulkOfASpanTellsWhatALinearScanFinds(t *testing.T) {
 	slowtest.Skip(t)
 	counts := map[string]int{}
-	rapid.Check(t, func(t *rapid.T) {
+	outcomes := []string{"clients", "ends", "reassigned", "status", "nothing"}
+	rapidtest.CheckUntil(t, rapidtest.Counted(counts, outcomes...), func(t *rapid.T) {
 		h, nodes, clock := drawWorld(t)
 		n := nodes[0]
 		for range rapid.IntRange(1, 30).Draw(t, "entries") {
@@ -218,7 +220,7 @@ func TestBulkOfASpanTellsWhatALinearScanFinds(t *testing.T) {
 			w.checkSpan(t, n, p, counts)
 		}
 	})
-	for _, what := range []string{"clients", "ends", "reassigned", "status", "nothing"} {
+	for _, what := range outcomes {
 		if counts[what] == 0 {
 			t.Errorf("no %s: %v", what, counts)
 		}

@@ -13,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/rapidtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
@@ -157,9 +158,7 @@ func TestAnswersAreThoseOfALinearScan(t *testing.T) {
 		}
 	}
 	rapid.Check(t, check)
-	for n := 0; len(found) < len(all) && n < 10; n++ { // the rarest, links, is one in 350
-		rapid.Check(t, check)
-	}
+	rapidtest.CheckUntil(t, rapidtest.Counted(found, all...), check) // the rarest, links, is one in 350
 	for _, what := range all {
 		if found[what] == 0 {
 			t.Errorf("no question had the outcome %q: %v", what, found)
@@ -186,7 +185,7 @@ func kindOf(o outcome) string {
 func TestRestrictedRequestorSeesOnlyItsOwn(t *testing.T) {
 	slowtest.Skip(t)
 	hidden, shown := 0, 0
-	rapid.Check(t, func(t *rapid.T) {
+	rapidtest.CheckUntil(t, func() bool { return hidden > 0 && shown > 0 }, func(t *rapid.T) {
 		s := drawScene(t)
 		for range questions {
 			s.drawQuestion(t)

@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/rapidtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
@@ -83,9 +84,7 @@ func TestAnswersFromTheRealStore(t *testing.T) {
 		}
 	}
 	rapid.Check(t, check)
-	for n := 0; (found["clients"] == 0 || found["links"] == 0) && n < 10; n++ {
-		rapid.Check(t, check)
-	}
+	rapidtest.CheckUntil(t, rapidtest.Counted(found, "clients", "links"), check)
 	if found["clients"] == 0 || found["links"] == 0 {
 		t.Errorf("nothing was put to the test: %v", found)
 	}

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/rapidtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -94,7 +95,8 @@ func drawWorld(t *rapid.T) (h *history, nodes []*node, clock binding.Time) {
 func TestSubscriberEndsWithTheState(t *testing.T) {
 	slowtest.Skip(t)
 	counts := map[string]int{}
-	rapid.Check(t, func(t *rapid.T) {
+	outcomes := []string{"clients", "ends", "exits", "catch-up complete", "data missing", "resumed"}
+	rapidtest.CheckUntil(t, rapidtest.Counted(counts, outcomes...), func(t *rapid.T) {
 		h, nodes, clock := drawWorld(t)
 		w := drawWatched(t)
 		nodes[0].follow(1)
@@ -145,7 +147,7 @@ func TestSubscriberEndsWithTheState(t *testing.T) {
 			}
 		}
 	})
-	for _, what := range []string{"clients", "ends", "exits", "catch-up complete", "data missing", "resumed"} {
+	for _, what := range outcomes {
 		if counts[what] == 0 {
 			t.Errorf("no %s: %v", what, counts)
 		}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/rapidtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
@@ -23,7 +24,7 @@ import (
 func TestSubscriptionOfExcerptsTellsTheSame(t *testing.T) {
 	slowtest.Skip(t)
 	messages, left := 0, 0
-	rapid.Check(t, func(t *rapid.T) {
+	rapidtest.CheckUntil(t, func() bool { return messages > 0 && left > 0 }, func(t *rapid.T) {
 		h, nodes, clock := drawWorld(t)
 		n := nodes[0]
 		news := func() {

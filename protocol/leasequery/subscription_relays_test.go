@@ -6,6 +6,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/leasehold/leasehold/internal/rapidtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
@@ -15,7 +16,7 @@ import (
 func TestSubscriptionsThatShareWhatTheySawTellTheSame(t *testing.T) {
 	slowtest.Skip(t)
 	messages, skipped := 0, 0
-	rapid.Check(t, func(t *rapid.T) {
+	rapidtest.CheckUntil(t, func() bool { return messages > 0 && skipped > 0 }, func(t *rapid.T) {
 		h, nodes, clock := drawWorld(t)
 		nodes[1] = h.node(nodes[0].feed.Size()) // the same, for those that look at every change
 		nodes[1].recall = nodes[0].recall
