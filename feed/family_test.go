@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -61,7 +62,7 @@ func TestIPv4WaitsForTheUpgrade(t *testing.T) {
 	config.Epoch = func() uint64 { return ingestv1.AgentEpoch(2 << 20) }
 	a, done := newAgent(t, config, runs(late4)), make(chan error, 1)
 	go func() { done <- a.Run(t.Context()) }()
-	poll(t, "the agent says why it waits", func() bool {
+	waittest.Until(t, "the agent says why it waits", func() bool {
 		return asked.Load() > 3 && strings.Contains(strings.Join(a.Reasons(), ""), ingestv1.NeedsUpgrade)
 	})
 	mustEqual(t, "log", []string{"begin links=false"}, c.logged())
@@ -70,18 +71,6 @@ func TestIPv4WaitsForTheUpgrade(t *testing.T) {
 		t.Fatal(err, a.Totals())
 	}
 	mustEqual(t, "log", []string{"begin links=false", "lease of 192.0.2.1", "lease of 192.0.2.2", "end"}, c.logged())
-}
-
-func poll(t *testing.T, what string, so func() bool) {
-	t.Helper()
-	tick, limit := time.Tick(5*time.Millisecond), time.After(time.Minute)
-	for !so() {
-		select {
-		case <-tick:
-		case <-limit:
-			t.Fatal("never: " + what)
-		}
-	}
 }
 
 func TestOtherFamilyEndsNoStatement(t *testing.T) {
@@ -143,7 +132,7 @@ func TestIPv4IsAwayUntilItHasCaughtUp(t *testing.T) {
 	done := make(chan error, 1)
 	go func() { done <- a.Run(ctx) }()
 	defer func() { cancel(); <-done }()
-	poll(t, "away without trouble", func() bool { return away.Load() >= 2 })
+	waittest.Until(t, "away without trouble", func() bool { return away.Load() >= 2 })
 	close(read)
-	poll(t, "back", func() bool { return there.Load() >= 2 })
+	waittest.Until(t, "back", func() bool { return there.Load() >= 2 })
 }

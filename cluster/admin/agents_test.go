@@ -16,6 +16,7 @@ import (
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -85,7 +86,7 @@ func TestAgentsAreListedAtAnyNode(t *testing.T) {
 	g.agent("kea", "a", &sits{lease: 1, condition: feed.Condition{Refused: 4, Skew: -time.Hour, Measured: true}}, first, second, lead)
 	stop := g.agent("kea", "b", &sits{lease: 2, condition: feed.Condition{Trouble: "the socket is gone"}}, second, lead, first)
 	for i := range 3 {
-		until(t, "the agents are listed", func() bool { return agentsAre(g.listed(i), "a connected", "b connected") })
+		waittest.Until(t, "the agents are listed", func() bool { return agentsAre(g.listed(i), "a connected", "b connected") })
 		x := g.listed(i).GetSources()[0]
 		a, b := x.GetAgents()[0], x.GetAgents()[1]
 		off := a.GetServerSkewMs() - a.GetAgentSkewMs() + time.Hour.Milliseconds()
@@ -100,14 +101,14 @@ func TestAgentsAreListedAtAnyNode(t *testing.T) {
 	before := time.Now()
 	g.transfer(lead, g.Member(first).Node().Name())
 	for i := range 3 {
-		until(t, "the new leader has them", func() bool { return agentsAre(g.listed(i), "a connected", "b connected") })
+		waittest.Until(t, "the new leader has them", func() bool { return agentsAre(g.listed(i), "a connected", "b connected") })
 		if led := time.Duration(g.listed(i).GetLeadingMs()) * time.Millisecond; led == 0 || led > time.Since(before) {
 			t.Errorf("node %d says that the leader has led for %v", i, led)
 		}
 	}
 	stop()
 	for i := range 3 {
-		until(t, "one has gone", func() bool { return agentsAre(g.listed(i), "a connected", "b gone") })
+		waittest.Until(t, "one has gone", func() bool { return agentsAre(g.listed(i), "a connected", "b gone") })
 	}
 }
 
@@ -135,7 +136,7 @@ func TestAgentOfNothingIsListed(t *testing.T) {
 	g := newGroup(t, 1)
 	g.propose("kea", 1, has(0, "2001:db8::1/128", "client", nil))
 	g.agent("isc", "x", &idle{sits{condition: feed.Condition{Trouble: "no such file"}}}, 0)
-	until(t, "it is listed", func() bool { return len(g.listed(0).GetSources()) == 2 })
+	waittest.Until(t, "it is listed", func() bool { return len(g.listed(0).GetSources()) == 2 })
 	x := g.listed(0).GetSources()[0]
 	if x.GetName() != "isc" || x.GetBindings() != 0 || len(x.GetAgents()) != 1 || x.GetAgents()[0].GetTrouble() != "no such file" ||
 		x.GetAgents()[0].ChangeAgeMs != nil {
@@ -150,12 +151,12 @@ func TestAgentOfNothingIsListed(t *testing.T) {
 func TestForgottenSourceHasNoTrouble(t *testing.T) {
 	g := newGroup(t, 1)
 	stop := g.agent("kea", "a", &sits{lease: 1, condition: feed.Condition{Trouble: "the socket is gone"}}, 0)
-	until(t, "its lease and its report are there", func() bool {
+	waittest.Until(t, "its lease and its report are there", func() bool {
 		r := g.listed(0)
 		return agentsAre(r, "a connected") && r.GetSources()[0].GetBindings() == 1
 	})
 	stop()
-	until(t, "it has gone", func() bool { return agentsAre(g.listed(0), "a gone") })
+	waittest.Until(t, "it has gone", func() bool { return agentsAre(g.listed(0), "a gone") })
 	if _, err := g.services[0].Forget(patient(t), &adminv1.ForgetRequest{Source: "kea"}); err != nil {
 		t.Fatal(err)
 	}
@@ -191,17 +192,17 @@ func (l *listing) Run(ctx context.Context, sink feed.Sink) error {
 // TestForgetKeepsLeasesOfARenamedSource: the old name cannot be forgotten while the new one is still sending. Then its lease passes.
 func TestForgetKeepsLeasesOfARenamedSource(t *testing.T) {
 	g := newGroup(t, 1)
-	until(t, "the cluster is at the newest level", func() bool { return g.Leader().FSM().Level() == fsm.MaxLevel })
+	waittest.Until(t, "the cluster is at the newest level", func() bool { return g.Leader().FSM().Level() == fsm.MaxLevel })
 	stop := g.agent("old", "a", &sits{lease: 1}, 0)
-	until(t, "its lease is there", func() bool {
+	waittest.Until(t, "its lease is there", func() bool {
 		r := g.listed(0)
 		return agentsAre(r, "a connected") && r.GetSources()[0].GetBindings() == 1
 	})
 	stop()
-	until(t, "it has gone", func() bool { return agentsAre(g.listed(0), "a gone") })
+	waittest.Until(t, "it has gone", func() bool { return agentsAre(g.listed(0), "a gone") })
 	renamed := &listing{sits{lease: 1}, make(chan struct{})}
 	g.agent("new", "a", renamed, 0)
-	until(t, "the new name has begun", func() bool {
+	waittest.Until(t, "the new name has begun", func() bool {
 		s := g.listed(0).GetSources()[0]
 		return s.GetName() == "new" && s.GetResyncing() && len(s.GetAgents()) == 1
 	})
@@ -210,7 +211,7 @@ func TestForgetKeepsLeasesOfARenamedSource(t *testing.T) {
 		t.Fatalf("forget in the middle of the first statement: %v", err)
 	}
 	close(renamed.finish)
-	until(t, "the new name has sent all", func() bool { return !g.listed(0).GetSources()[0].GetResyncing() })
+	waittest.Until(t, "the new name has sent all", func() bool { return !g.listed(0).GetSources()[0].GetResyncing() })
 	owned := g.listed(0).GetSources()[1].GetBindings() // 0 if the test was so slow that the second report counts as a renewal
 	if r, err := g.services[0].Forget(patient(t), request); err != nil || r.GetEnded() != 0 || r.GetPassed() != owned {
 		t.Fatalf("forget: %v, %v", r, err)

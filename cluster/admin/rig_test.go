@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/rpc"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/waittest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 	peerv1 "github.com/leasehold/leasehold/proto/peer/v1"
@@ -166,7 +167,7 @@ func (g *group) propose(source string, epoch uint64, changes ...fsm.Change) {
 // transfer has a node hand leadership over through node i. An attempt has an election timeout's time, so it may take more than one.
 func (g *group) transfer(i int, to string) {
 	g.t.Helper()
-	until(g.t, "leadership is handed to "+to, func() bool {
+	waittest.Until(g.t, "leadership is handed to "+to, func() bool {
 		r, err := g.at(i).TransferLeadership(patient(g.t), &adminv1.TransferLeadershipRequest{To: to})
 		if err != nil {
 			g.t.Logf("transfer: %v", err)
@@ -214,10 +215,4 @@ func drain(stream grpc.ServerStreamingClient[adminv1.ListBindingsResponse]) (all
 		index = m.GetIndex()
 		all = append(all, m.GetBindings()...)
 	}
-}
-
-// until waits for a condition.
-func until(t testing.TB, what string, condition func() bool) {
-	t.Helper()
-	clustertest.Until(t, what, condition)
 }

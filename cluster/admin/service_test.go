@@ -20,6 +20,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -31,7 +32,7 @@ func TestClusterIsAdministeredAtAnyNode(t *testing.T) {
 	hash := g.RequireSameState()
 	for i := range 3 {
 		var r *adminv1.StatusResponse
-		until(t, fmt.Sprintf("node %d tells of a leader and of three nodes that are ready", i), func() (ready bool) { // an election may be on
+		waittest.Until(t, fmt.Sprintf("node %d tells of a leader and of three nodes that are ready", i), func() (ready bool) { // an election may be on
 			var err error
 			if r, err = g.at(i).Status(ctx, &adminv1.StatusRequest{StateHash: true}); err != nil {
 				t.Fatalf("status at node %d: %v", i, err)
@@ -61,7 +62,7 @@ func TestClusterIsAdministeredAtAnyNode(t *testing.T) {
 func testTransfer(t *testing.T, g *group) {
 	target := g.Followers()[0]
 	g.transfer(g.Followers()[1].Index, target.Node().Name())
-	until(t, "the other leads", func() bool { return target.Node().IsLeader() })
+	waittest.Until(t, "the other leads", func() bool { return target.Node().IsLeader() })
 }
 
 func testRefusals(t *testing.T, g *group) {
@@ -97,14 +98,14 @@ func testRefusals(t *testing.T, g *group) {
 // The leader itself leaves: it hands over first.
 func testLeave(t *testing.T, g *group) {
 	leaver := g.Leader()
-	until(t, "it leaves", func() bool { // the handover has an election timeout's time
+	waittest.Until(t, "it leaves", func() bool { // the handover has an election timeout's time
 		_, err := g.at(leaver.Index).Leave(patient(t), &adminv1.LeaveRequest{})
 		if err != nil {
 			t.Logf("leave: %v", err)
 		}
 		return err == nil || errors.Is(rpc.FromStatus(err), cluster.ErrNoMember) // an attempt whose outcome was unknown
 	})
-	until(t, "it is no member any more", func() bool {
+	waittest.Until(t, "it is no member any more", func() bool {
 		for i := range 3 {
 			m, err := g.at(i).Members(patient(t), &adminv1.MembersRequest{})
 			if i != leaver.Index && (err != nil || len(m.GetMembers()) != 2) {
@@ -113,7 +114,7 @@ func testLeave(t *testing.T, g *group) {
 		}
 		return true
 	})
-	until(t, "it knows that", func() bool { return leaver.Node().State() == "removed" })
+	waittest.Until(t, "it knows that", func() bool { return leaver.Node().State() == "removed" })
 }
 
 // A member that does not answer is shown as such, and holds up nobody for long.
@@ -266,7 +267,7 @@ func TestStalledReaderLosesItsList(t *testing.T) {
 	if _, err := stream.Recv(); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "the node has ended the call", func() bool { return g.ended("DeadlineExceeded") == 1 })
+	waittest.Until(t, "the node has ended the call", func() bool { return g.ended("DeadlineExceeded") == 1 })
 	if _, _, err := drain(stream); status.Code(err) != codes.DeadlineExceeded || !strings.Contains(err.Error(), "the client has read nothing") {
 		t.Errorf("list ended with %v, want DeadlineExceeded", err)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -83,7 +84,7 @@ func TestStalledReaderLosesItsSnapshot(t *testing.T) {
 	if _, err := stream.Recv(); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "the node has ended the call", func() bool { return g.ended("DeadlineExceeded") == 1 })
+	waittest.Until(t, "the node has ended the call", func() bool { return g.ended("DeadlineExceeded") == 1 })
 	all, _, err := received(stream)
 	if status.Code(err) != codes.DeadlineExceeded || !strings.Contains(err.Error(), "the client has read nothing") {
 		t.Errorf("the call ended with %v, want DeadlineExceeded", err)

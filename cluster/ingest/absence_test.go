@@ -7,13 +7,14 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/waittest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
 // TestMissingAgentIsTrouble: for a source that agents feed, after a grace time, and also for a leader that has never seen them. Commands are not missed.
 func TestMissingAgentIsTrouble(t *testing.T) {
 	n := newLone(t)
-	until(t, "the cluster knows agents", func() bool { return n.state.Level() == fsm.MaxLevel })
+	waittest.Until(t, "the cluster knows agents", func() bool { return n.state.Level() == fsm.MaxLevel })
 	var log lockedBuffer
 	s := New(n, n.state, nil, slog.New(slog.NewTextHandler(&log, nil)), nil)
 	addr := serve(t, s)
@@ -37,7 +38,7 @@ func TestMissingAgentIsTrouble(t *testing.T) {
 	for _, f := range []*feeder{push, state("once", ingestv1.CommandEpoch(1), 2), state("kea", ingestv1.AgentEpoch(1), 3)} {
 		f.hangUp()
 	}
-	until(t, "all have gone", func() bool { return !s.local.has("push") && !s.local.has("once") && !s.local.has("kea") })
+	waittest.Until(t, "all have gone", func() bool { return !s.local.has("push") && !s.local.has("once") && !s.local.has("kea") })
 
 	now := time.Unix(1000, 0)
 	look := func(s *Service, after time.Duration) (troubles []string) {

@@ -20,6 +20,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/randtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -72,7 +73,7 @@ func newTrio(t testing.TB, config func(int, *cluster.Config)) *trio {
 // listen listens on an address that was just in use, perhaps.
 func listen(t testing.TB, addr string) (l net.Listener) {
 	t.Helper()
-	until(t, "there is a listener on "+addr, func() bool {
+	waittest.Until(t, "there is a listener on "+addr, func() bool {
 		var err error
 		l, err = net.Listen("tcp", addr)
 		return err == nil

@@ -7,6 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -18,7 +19,7 @@ func TestFeederHasReportedEverything(t *testing.T) {
 	addr := serve(t, s)
 	want := func(what string, connected, current bool) {
 		t.Helper()
-		until(t, what, func() bool {
+		waittest.Until(t, what, func() bool {
 			a, b := s.Feeds("kea")
 			return a == connected && b == current
 		})
@@ -65,7 +66,7 @@ func TestFeederHasReportedEverything(t *testing.T) {
 // TestSuccessorHasReportedEverything: an agent dies in the middle of its full statement. That does not count for the agent in its place, whatever its name.
 func TestSuccessorHasReportedEverything(t *testing.T) {
 	n := newLone(t)
-	until(t, "full statements are of sessions", func() bool { return n.state.Level() >= fsm.StatementLevel })
+	waittest.Until(t, "full statements are of sessions", func() bool { return n.state.Level() >= fsm.StatementLevel })
 	s := New(n, n.state, nil, nil, nil)
 	addr := serve(t, s)
 	for epoch, instance := range []string{"host-a", "host-b"} {
@@ -82,7 +83,7 @@ func TestSuccessorHasReportedEverything(t *testing.T) {
 		}
 		if epoch == 0 {
 			f.hangUp()
-			until(t, "the first agent has gone", func() bool { connected, _ := s.Feeds("kea"); return !connected })
+			waittest.Until(t, "the first agent has gone", func() bool { connected, _ := s.Feeds("kea"); return !connected })
 			continue
 		}
 		f.batch(&ingestv1.Batch{Sequence: 3, Content: &ingestv1.Batch_ResyncEnd{ResyncEnd: &ingestv1.ResyncEnd{}}})
@@ -96,7 +97,7 @@ func TestSuccessorHasReportedEverything(t *testing.T) {
 // TestLeaseThatRanOutByTheServersClock: somebody may have set that clock forward, so the lease stays although its server lists it no longer.
 func TestLeaseThatRanOutByTheServersClock(t *testing.T) {
 	n := newLone(t)
-	until(t, "full statements are of sessions", func() bool { return n.state.Level() >= fsm.StatementLevel })
+	waittest.Until(t, "full statements are of sessions", func() bool { return n.state.Level() >= fsm.StatementLevel })
 	f := call(t, serve(t, New(n, n.state, nil, nil, nil)), "kea", 1)
 	f.welcome()
 	early, late := lease(0), lease(1)
@@ -108,7 +109,7 @@ func TestLeaseThatRanOutByTheServersClock(t *testing.T) {
 		f.batch(&ingestv1.Batch{Sequence: sequence + 3, Content: &ingestv1.Batch_ResyncEnd{ResyncEnd: &ingestv1.ResyncEnd{Now: early.GetStamp() + early.GetValid()}}})
 	}
 	f.acked(6)
-	until(t, "what has ended is gone", func() bool { return n.bindings() < 3 })
+	waittest.Until(t, "what has ended is gone", func() bool { return n.bindings() < 3 })
 	if got := n.bindings(); got != 2 {
 		t.Errorf("%d leases, want 2: one runs by the server's clock, too, and has ended", got)
 	}
@@ -221,7 +222,7 @@ func (n *afterOutage) AwaitsAgents() bool { return n.awaits.Load() }
 // TestPairsHaveReportedEverything: of the two agents of a pair of servers, the one that comes first has nothing to tell.
 func TestPairsHaveReportedEverything(t *testing.T) {
 	n := &afterOutage{lone: newLone(t)}
-	until(t, "full statements are of sessions", func() bool { return n.state.Level() >= fsm.StatementLevel })
+	waittest.Until(t, "full statements are of sessions", func() bool { return n.state.Level() >= fsm.StatementLevel })
 	n.awaits.Store(true)
 	s := New(n, n.state, nil, nil, nil)
 	addr := serve(t, s)
@@ -246,7 +247,7 @@ func TestPairsHaveReportedEverything(t *testing.T) {
 		t.Error("the pair does not count as current after both statements")
 	}
 	active.hangUp()
-	until(t, "the standby server's agent speaks for both no more", func() bool { _, current := s.Feeds("kea"); return !current })
+	waittest.Until(t, "the standby server's agent speaks for both no more", func() bool { _, current := s.Feeds("kea"); return !current })
 	n.awaits.Store(false)
 	if _, current := s.Feeds("kea"); !current {
 		t.Error("the source does not count as current although no more agents are expected")

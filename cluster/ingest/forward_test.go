@@ -19,6 +19,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -113,7 +114,7 @@ func TestFollowerPassesTheSessionOn(t *testing.T) {
 // TestFollowerTellsWhoseSessionItIs: the leader does not end one agent's leases because another agent of the source lacks them.
 func TestFollowerTellsWhoseSessionItIs(t *testing.T) {
 	n, _, leader := lonely(t)
-	until(t, "the cluster knows agents", func() bool { return n.state.Level() == fsm.MaxLevel })
+	waittest.Until(t, "the cluster knows agents", func() bool { return n.state.Level() == fsm.MaxLevel })
 	_, _, addr := following(t, leader)
 	for i, agent := range []string{"a", "b"} {
 		f := dial(t, addr)
@@ -161,7 +162,7 @@ func TestSessionWaitsForALeader(t *testing.T) {
 	_, _, leader := lonely(t)
 	node, s, addr := following(t, "")
 	f := call(t, addr, "kea", 1)
-	until(t, "the session is open", func() bool { return s.open.Load() == 1 })
+	waittest.Until(t, "the session is open", func() bool { return s.open.Load() == 1 })
 	node.follow(leader)
 	f.welcome()
 	f.changes(1, leases(0, 10)...)
@@ -189,7 +190,7 @@ func TestSessionEndsWithItsLeader(t *testing.T) {
 			if status.Code(err) != codes.Unavailable || !errors.Is(rpc.FromStatus(err), cluster.ErrNotLeader) {
 				t.Errorf("session ended with %v, want ErrNotLeader as Unavailable", err)
 			}
-			until(t, "the session is gone", func() bool { return s.open.Load() == 0 })
+			waittest.Until(t, "the session is gone", func() bool { return s.open.Load() == 0 })
 		})
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -144,7 +145,7 @@ func TestLeasesRenewedDuringAPowerCut(t *testing.T) {
 	})
 	server := &renewing{n: leases, valid: 3600, renew: make(chan struct{})}
 	a := c.start("kea", server)
-	until(t, "the leases are fed", func() bool { return len(a.Reasons()) == 0 })
+	waittest.Until(t, "the leases are fed", func() bool { return len(a.Reasons()) == 0 })
 	c.subscribe(leases)
 	for i := range c.addresses {
 		c.kill(i)
@@ -156,11 +157,11 @@ func TestLeasesRenewedDuringAPowerCut(t *testing.T) {
 		c.Member(i).Start()
 	}
 	for _, m := range c.Members() {
-		until(t, "the node waits for the agent", func() bool { return waiting(m) })
+		waittest.Until(t, "the node waits for the agent", func() bool { return waiting(m) })
 	}
 	c.Leader().Restart()
 	for _, m := range c.Members() {
-		until(t, "the node waits for the agent with another leader", func() bool { return waiting(m) })
+		waittest.Until(t, "the node waits for the agent with another leader", func() bool { return waiting(m) })
 	}
 	for i := range c.addresses {
 		c.serve(i, listen(t, c.addresses[i]))
@@ -185,11 +186,11 @@ func TestLeasesRenewedWithoutAQuorum(t *testing.T) {
 	}
 	server := &renewing{n: leases, valid: 20, renew: make(chan struct{})}
 	a := c.start("kea", server)
-	until(t, "the leases are fed", func() bool { return len(a.Reasons()) == 0 })
+	waittest.Until(t, "the leases are fed", func() bool { return len(a.Reasons()) == 0 })
 	c.subscribe(leases)
 	fed := c.Leader().FSM().Clock()
 	c.Partition([]int{0}, []int{1}, []int{2})
-	until(t, "the leases have run out", func() bool { return c.Member(0).Node().Now().Sub(fed) > 21*time.Second })
+	waittest.Until(t, "the leases have run out", func() bool { return c.Member(0).Node().Now().Sub(fed) > 21*time.Second })
 	server.valid = 3600 // elections may take long
 	server.renew <- struct{}{}
 	c.Heal()

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/waittest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -36,7 +37,7 @@ func TestReportsAreKept(t *testing.T) {
 	first.acked(1)
 	second.report(&ingestv1.Report{Instance: "b"})
 	second.report(&ingestv1.Report{Instance: "not b", LagMs: 5})
-	until(t, "the newest of both are kept", func() bool {
+	waittest.Until(t, "the newest of both are kept", func() bool {
 		r := leader.Reports()
 		return len(r) == 2 && r[0].Report.GetLagMs() == 2 && r[1].Report.GetLagMs() == 5
 	})
@@ -52,14 +53,14 @@ func TestReportsAreKept(t *testing.T) {
 		t.Errorf("a node that does not lead keeps %v", other.Reports())
 	}
 	second.hangUp()
-	until(t, "the end of a session is noticed", func() bool { r := leader.Reports(); return len(r) == 2 && !r[1].Connected })
+	waittest.Until(t, "the end of a session is noticed", func() bool { r := leader.Reports(); return len(r) == 2 && !r[1].Connected })
 	if !leader.Reports()[0].Connected {
 		t.Error("the other session counts as ended too")
 	}
 	again := call(t, addr, "kea", 3)
 	again.welcome()
 	again.report(&ingestv1.Report{Instance: "b", LagMs: 6})
-	until(t, "an agent that comes back is one agent", func() bool {
+	waittest.Until(t, "an agent that comes back is one agent", func() bool {
 		r := leader.Reports()
 		return len(r) == 2 && r[1].Connected && r[1].Report.GetLagMs() == 6
 	})

@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/cluster/rpc"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/waittest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -110,7 +111,7 @@ func newLoneAt(t testing.TB, level uint32) *lone {
 		}
 	})
 	within(t, "node is ready", n.Ready())
-	until(t, "the format level is raised, which ends a resync under way", func() bool { return state.Level() == level })
+	waittest.Until(t, "the format level is raised, which ends a resync under way", func() bool { return state.Level() == level })
 	return &lone{Node: n, state: state}
 }
 
@@ -138,18 +139,6 @@ func within(t testing.TB, what string, done <-chan struct{}) {
 	case <-done:
 	case <-time.After(patience):
 		t.Fatalf("still not so after %v: %s", patience, what)
-	}
-}
-
-// until waits until a condition is true.
-func until(t testing.TB, what string, condition func() bool) {
-	t.Helper()
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(patience); !condition(); <-tick.C {
-		if time.Now().After(deadline) {
-			t.Fatalf("still not so after %v: %s", patience, what)
-		}
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -329,7 +330,7 @@ func TestWelcomeWaitsForTheSweep(t *testing.T) {
 			f.acked(3)
 		}
 	}
-	until(t, "all is swept", func() bool { return n.bindings() == 0 })
+	waittest.Until(t, "all is swept", func() bool { return n.bindings() == 0 })
 }
 
 // interrupted is a state machine to which something happens whenever a session is looked up, just before.
@@ -397,14 +398,14 @@ func TestSlowLogSlowsTheFeederDown(t *testing.T) {
 			f.changes(uint64(i+2), in...)
 		}
 	})
-	until(t, "as much is in flight as may be", func() bool {
+	waittest.Until(t, "as much is in flight as may be", func() bool {
 		_, octets := n.proposals()
 		return octets-beforeOctets > maxBytesInFlight/4
 	})
 	// Nothing is acknowledged, so what was proposed stays within the limit, however long the feeder goes on.
 	stable := 0
 	last := 0
-	until(t, "nothing more is proposed", func() bool {
+	waittest.Until(t, "nothing more is proposed", func() bool {
 		count, octets := n.proposals()
 		if octets-beforeOctets > maxBytesInFlight {
 			t.Fatalf("%d octets in flight, at most %d may be", octets-beforeOctets, maxBytesInFlight)
@@ -435,9 +436,9 @@ func TestFeederThatHangsUpLeavesNothingBehind(t *testing.T) {
 	for i := range 5 {
 		f.changes(uint64(i+1), leases(i*10, 10)...)
 	}
-	until(t, "the batches are proposed", func() bool { c, _ := n.proposals(); return c == 5 })
+	waittest.Until(t, "the batches are proposed", func() bool { c, _ := n.proposals(); return c == 5 })
 	f.hangUp()
-	until(t, "the session is gone", func() bool { return s.open.Load() == 0 })
+	waittest.Until(t, "the session is gone", func() bool { return s.open.Load() == 0 })
 	open()
 	f = call(t, addr, "kea", 1)
 	w := f.welcome()

@@ -16,6 +16,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -67,7 +68,7 @@ func TestTheLeaderVouchesWhileAnAgentKeepsUp(t *testing.T) {
 	}
 	expect := func(when string, report *ingestv1.Report, want binding.Vacancy) {
 		t.Helper()
-		until(t, when, func() bool {
+		waittest.Until(t, when, func() bool {
 			if report != nil {
 				agent.request(&ingestv1.FeedRequest{Request: &ingestv1.FeedRequest_Report{Report: report}})
 			}
@@ -100,7 +101,7 @@ func TestTheLeaderVouchesWhileAnAgentKeepsUp(t *testing.T) {
 		t.Error("the leader vouches for an agent that has started again, and has not stated everything")
 	}
 	agent.hangUp()
-	until(t, "the agent has gone", func() bool { return !s.local.has("kea4") })
+	waittest.Until(t, "the agent has gone", func() bool { return !s.local.has("kea4") })
 
 	command := callAs(t, addr, "kea4", ingestv1.CommandEpoch(1), ingestv1.Family_FAMILY_UNSPECIFIED)
 	command.welcome()

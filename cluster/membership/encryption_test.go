@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 )
 
 // member is a node whose part in the gossip a test has in its hands.
@@ -116,10 +117,10 @@ func TestNodesWithoutTheKeyAreNotHeard(t *testing.T) {
 	}
 	b := start(t, Peer{ID: "b"}, sealed)
 	for _, s := range strangers {
-		until(t, "it has asked, and was asked", func() bool { return s.Settled() && s.Dropped() > 0 })
+		waittest.Until(t, "it has asked, and was asked", func() bool { return s.Settled() && s.Dropped() > 0 })
 		speakTo(t, a, s.ring.Load())
 	}
-	until(t, "the cluster's own nodes hear each other", func() bool { return find(a.Gossip, "b").State == Alive && find(b.Gossip, "a").State == Alive })
+	waittest.Until(t, "the cluster's own nodes hear each other", func() bool { return find(a.Gossip, "b").State == Alive && find(b.Gossip, "a").State == Alive })
 	for _, s := range strangers {
 		if len(s.Peers()) != 0 {
 			t.Errorf("%s hears %v", s.self.ID, s.Peers())
@@ -148,6 +149,6 @@ func speakTo(t *testing.T, to node, r *ring) {
 		if _, err := c.Write(b); err != nil {
 			t.Fatal(err)
 		}
-		until(t, "the packet is dropped", func() bool { return to.Dropped() > before })
+		waittest.Until(t, "the packet is dropped", func() bool { return to.Dropped() > before })
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 )
 
 // harmful are the streams that end memberlist 0.6.
@@ -135,7 +136,7 @@ func sendHarm(t *testing.T, e Encryption) {
 	dropped := func(what string) {
 		t.Helper()
 		want++
-		until(t, what+" is dropped", func() bool { return a.Dropped() == want })
+		waittest.Until(t, what+" is dropped", func() bool { return a.Dropped() == want })
 	}
 	for what, b := range harmful(t) {
 		send(t, a.Addr(), b)
@@ -160,9 +161,9 @@ func sendHarm(t *testing.T, e Encryption) {
 	if _, err := c.Write(labelled(aliveMessage(t, "z", 5))); err != nil { // memberlist itself turns it away, where there is a border
 		t.Fatal(err)
 	}
-	until(t, "a node of too few versions is turned away", func() bool { return strings.Contains(out.String(), "Vsn is not present") })
+	waittest.Until(t, "a node of too few versions is turned away", func() bool { return strings.Contains(out.String(), "Vsn is not present") })
 	b := start(t, Peer{ID: "b"}, Config{Encryption: e, Join: []string{a.Addr()}})
-	until(t, "a goes on and finds b", func() bool { return find(a.Gossip, "b").State == Alive && find(b.Gossip, "a").State == Alive })
+	waittest.Until(t, "a goes on and finds b", func() bool { return find(a.Gossip, "b").State == Alive && find(b.Gossip, "a").State == Alive })
 	if len(a.Peers()) != 1 {
 		t.Errorf("a has heard of %v", a.Peers())
 	}
@@ -174,7 +175,7 @@ func sendHarm(t *testing.T, e Encryption) {
 func TestHarmfulAnswersAreDropped(t *testing.T) {
 	a := start(t, Peer{ID: "a"}, Config{})
 	b := start(t, Peer{ID: "b"}, Config{Join: []string{answerer(t, states(t, "x", 1)), answerer(t, compressed(t, nil)), a.Addr()}})
-	until(t, "b drops both answers and finds a", func() bool { return b.Dropped() >= 2 && find(b.Gossip, "a").State == Alive })
+	waittest.Until(t, "b drops both answers and finds a", func() bool { return b.Dropped() >= 2 && find(b.Gossip, "a").State == Alive })
 }
 
 // TestNodesWithoutGuardAreFound lets nodes of this version and of the first find each other, whoever begins. One has a key already.
@@ -186,12 +187,12 @@ func TestNodesWithoutGuardAreFound(t *testing.T) {
 	}
 	b := start(t, Peer{ID: "b"}, Config{Encryption: Encryption{Keys: keys(1), TakeClear: true}, Join: []string{old.LocalNode().Address()}})
 	for _, n := range []node{a, b} {
-		until(t, "both others are heard", func() bool { return len(n.Peers()) == 2 && find(n.Gossip, "old").State == Alive })
+		waittest.Until(t, "both others are heard", func() bool { return len(n.Peers()) == 2 && find(n.Gossip, "old").State == Alive })
 		if n.Dropped() != 0 {
 			t.Errorf("%d sound messages were dropped", n.Dropped())
 		}
 	}
-	until(t, "the old one hears them", func() bool { return old.NumMembers() == 3 })
+	waittest.Until(t, "the old one hears them", func() bool { return old.NumMembers() == 3 })
 }
 
 // logged is a log that is read while it is written.

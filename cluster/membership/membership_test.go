@@ -15,6 +15,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 )
 
 func TestMain(m *testing.M) {
@@ -68,19 +69,8 @@ func start(t *testing.T, p Peer, conf Config) node {
 		}
 	}}
 	t.Cleanup(n.stop)
-	until(t, "node gossips", func() bool { return g.Addr() != "" })
+	waittest.Until(t, "node gossips", func() bool { return g.Addr() != "" })
 	return n
-}
-
-func until(t *testing.T, what string, condition func() bool) {
-	t.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(60 * time.Second); !condition(); <-tick.C {
-		if time.Now().After(deadline) {
-			t.Fatalf("still not so: %s", what)
-		}
-	}
 }
 
 func find(g *Gossip, id string) Peer {
@@ -94,14 +84,14 @@ func find(g *Gossip, id string) Peer {
 func TestNodesFindEachOtherAndHearNews(t *testing.T) {
 	a := start(t, Peer{ID: "a", Name: "first", RaftAddress: "h:1", GRPCAddress: "h:2", Expect: 2, Voter: true}, Config{})
 	b := start(t, Peer{ID: "b", RaftAddress: "h:3"}, Config{Join: []string{a.Addr()}})
-	until(t, "b knows a", func() bool {
+	waittest.Until(t, "b knows a", func() bool {
 		p := find(b.Gossip, "a")
 		return p.State == Alive && p.Name == "first" && p.RaftAddress == "h:1" && p.GRPCAddress == "h:2" && p.Expect == 2 && p.Voter && p.GossipAddress == a.Addr()
 	})
-	until(t, "a knows b", func() bool { return find(a.Gossip, "b").State == Alive })
-	until(t, "b has looked for the others", b.Settled)
+	waittest.Until(t, "a knows b", func() bool { return find(a.Gossip, "b").State == Alive })
+	waittest.Until(t, "b has looked for the others", b.Settled)
 	errtest.Must(t, a.Announce(Peer{ID: "a", Name: "first", HasState: true, ClusterID: "c"}))
-	until(t, "b hears a's news", func() bool { p := find(b.Gossip, "a"); return p.HasState && p.ClusterID == "c" })
+	waittest.Until(t, "b hears a's news", func() bool { p := find(b.Gossip, "a"); return p.HasState && p.ClusterID == "c" })
 	if p := find(a.Gossip, "a"); p.ID != "" {
 		t.Errorf("a is its own peer: %+v", p)
 	}
@@ -112,16 +102,16 @@ func TestNodesFindEachOtherAndHearNews(t *testing.T) {
 func TestDeadNodeIsFoundAgain(t *testing.T) {
 	a := start(t, Peer{ID: "a", RaftAddress: "h:1"}, Config{})
 	b := start(t, Peer{ID: "b", RaftAddress: "h:2"}, Config{Join: []string{a.Addr()}})
-	until(t, "a knows b", func() bool { return find(a.Gossip, "b").State == Alive })
+	waittest.Until(t, "a knows b", func() bool { return find(a.Gossip, "b").State == Alive })
 	addr := b.Addr()
 	b.stop()
-	until(t, "a gives b up", func() bool { return find(a.Gossip, "b").State == Dead })
+	waittest.Until(t, "a gives b up", func() bool { return find(a.Gossip, "b").State == Dead })
 	if p := find(a.Gossip, "b"); p.RaftAddress != "h:2" {
 		t.Errorf("what is remembered of a dead peer: %+v", p)
 	}
 	b = start(t, Peer{ID: "b", RaftAddress: "h:2"}, Config{Bind: addr})
-	until(t, "a finds b again", func() bool { return find(a.Gossip, "b").State == Alive })
-	until(t, "b knows a", func() bool { return find(b.Gossip, "a").State == Alive })
+	waittest.Until(t, "a finds b again", func() bool { return find(a.Gossip, "b").State == Alive })
+	waittest.Until(t, "b knows a", func() bool { return find(b.Gossip, "a").State == Alive })
 }
 
 // TestPeersAreRemembered restarts a node without seeds: its peers file leads it back.
@@ -129,7 +119,7 @@ func TestPeersAreRemembered(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "peers.json")
 	a := start(t, Peer{ID: "a", RaftAddress: "h:1", GRPCAddress: "h:2"}, Config{})
 	b := start(t, Peer{ID: "b"}, Config{Join: []string{a.Addr()}, PeersFile: file})
-	until(t, "b knows a", func() bool { return find(b.Gossip, "a").State == Alive })
+	waittest.Until(t, "b knows a", func() bool { return find(b.Gossip, "a").State == Alive })
 	b.stop()
 	again, err := New(Config{Bind: "127.0.0.1:0", PeersFile: file, Logger: slog.New(slog.DiscardHandler)})
 	errtest.Must(t, err)
@@ -137,7 +127,7 @@ func TestPeersAreRemembered(t *testing.T) {
 		t.Errorf("remembered of a: %+v", p)
 	}
 	b = start(t, Peer{ID: "b"}, Config{PeersFile: file})
-	until(t, "b finds a again", func() bool { return find(b.Gossip, "a").State == Alive })
+	waittest.Until(t, "b finds a again", func() bool { return find(b.Gossip, "a").State == Alive })
 }
 
 func TestAnotherClusterIsNotHeard(t *testing.T) {
@@ -148,7 +138,7 @@ func TestAnotherClusterIsNotHeard(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- g.Run(ctx) }()
-	until(t, "it has looked", g.Settled)
+	waittest.Until(t, "it has looked", g.Settled)
 	cancel()
 	if err := <-ended; err != nil {
 		t.Error(err)
@@ -240,7 +230,7 @@ func TestClustersPart(t *testing.T) {
 	b := start(t, Peer{ID: "b", RaftAddress: "h:2"}, Config{Join: []string{a.Addr()}})
 	x := start(t, Peer{ID: "x", RaftAddress: "h:3"}, Config{Join: []string{a.Addr()}})
 	for _, n := range []node{a, b, x} {
-		until(t, "all hear each other", func() bool {
+		waittest.Until(t, "all hear each other", func() bool {
 			return len(n.Peers()) == 2 && !slices.ContainsFunc(n.Peers(), func(p Peer) bool { return p.State != Alive })
 		})
 	}
@@ -254,11 +244,11 @@ func TestClustersPart(t *testing.T) {
 		errtest.Must(t, n.Announce(n.Peer))
 	}
 	for n, other := range map[*Gossip]string{a.Gossip: "b", b.Gossip: "a"} {
-		until(t, "the stranger is known to be one", func() bool {
+		waittest.Until(t, "the stranger is known to be one", func() bool {
 			f := n.Foreign()
 			return len(f) == 1 && f[0].Name == "stranger" && f[0].ClusterID == "two"
 		})
-		until(t, "the other is still there, alone", func() bool { return len(n.Peers()) == 1 && find(n, other).State == Alive })
+		waittest.Until(t, "the other is still there, alone", func() bool { return len(n.Peers()) == 1 && find(n, other).State == Alive })
 	}
-	until(t, "the stranger knows both", func() bool { return len(x.Foreign()) == 2 && len(x.Peers()) == 0 })
+	waittest.Until(t, "the stranger knows both", func() bool { return len(x.Foreign()) == 2 && len(x.Peers()) == 0 })
 }

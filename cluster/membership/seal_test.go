@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 )
 
 // keys are keys for tests: each is made of one number.
@@ -26,7 +27,7 @@ func TestMemberlistReadsWhatIsSealed(t *testing.T) {
 	}
 	b := start(t, Peer{ID: "b"}, Config{Encryption: Encryption{Keys: keys(2, 1), Seal: true}, Join: []string{old.LocalNode().Address()}})
 	errtest.Must(t, b.SetEncryption(Encryption{Keys: keys(1), Seal: true}))
-	until(t, "all find each other", func() bool { return len(a.Peers()) == 2 && len(b.Peers()) == 2 && old.NumMembers() == 3 })
+	waittest.Until(t, "all find each other", func() bool { return len(a.Peers()) == 2 && len(b.Peers()) == 2 && old.NumMembers() == 3 })
 	to, err := net.ResolveUDPAddr("udp", a.Addr())
 	errtest.Must(t, err)
 	if _, err := old.Ping("a", to); err != nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 )
 
 // encode is a message as memberlist writes it: its kind, then the values.
@@ -189,7 +190,7 @@ func TestCutMessagesCostOnlyThemselves(t *testing.T) {
 	}
 	g.stream(whole[6:])
 	g.packet(packet)
-	until(t, "both whole messages were taken in", func() bool { return find(g.Gossip, "a").State == Alive && find(g.Gossip, "b").State == Alive })
+	waittest.Until(t, "both whole messages were taken in", func() bool { return find(g.Gossip, "a").State == Alive && find(g.Gossip, "b").State == Alive })
 }
 
 func TestSoundStreamIsLeftWhole(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/leasetest"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -89,10 +90,8 @@ func TestIPv4EmptiedFile(t *testing.T) {
 	defer stop()
 	await := func(what string, so func() bool) {
 		t.Helper()
-		for end := time.Now().Add(time.Minute); !so(); <-time.After(10 * time.Millisecond) {
-			if time.Now().After(end) {
-				t.Fatalf("waiting for %s: %+v", what, source.Condition())
-			}
+		if !waittest.Poll(so) {
+			t.Fatalf("waiting for %s: %+v", what, source.Condition())
 		}
 	}
 	await("the empty list", func() bool { return sink.Seen().Resyncs > 0 && !source.Condition().Away })

@@ -24,6 +24,7 @@ import (
 	"github.com/leasehold/leasehold/feed/leasetest"
 	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 )
 
 // running runs a server until the test ends.
@@ -48,9 +49,9 @@ func TestEvidenceFindsKeasFile(t *testing.T) {
 	putFile(t, copied, leaseLines(now, 1))
 	k.start()
 	right, fed := running(t, ServerConfig{Leases: written, Control: k.asks()})
-	until(t, "the right file is compared", func() bool { return fed.Seen().Resyncs > 0 })
+	waittest.Until(t, "the right file is compared", func() bool { return fed.Seen().Resyncs > 0 })
 	wrong, _ := running(t, ServerConfig{Leases: copied, Control: k.asks()})
-	until(t, "the copy is trouble", func() bool { return strings.Contains(wrong.Condition().Trouble, copied+" lacks Kea's newest leases") })
+	waittest.Until(t, "the copy is trouble", func() bool { return strings.Contains(wrong.Condition().Trouble, copied+" lacks Kea's newest leases") })
 	if trouble := right.Condition().Trouble; trouble != "" {
 		t.Errorf("the right file: %s", trouble)
 	}
@@ -59,7 +60,7 @@ func TestEvidenceFindsKeasFile(t *testing.T) {
 	if _, err := f.WriteString(strings.TrimPrefix(leaseLines(now, 2), leaseHeader)); err != nil || f.Close() != nil {
 		t.Fatal(err)
 	}
-	until(t, "a file that grows is Kea's", func() bool { return wrong.Condition().Trouble == "" })
+	waittest.Until(t, "a file that grows is Kea's", func() bool { return wrong.Condition().Trouble == "" })
 }
 
 // TestDefaultFileIsEvidence: where Kea cannot be asked, the file in Kea's default folder counts only if it was written later.
@@ -132,7 +133,7 @@ func TestLeaseOfANewSubnet(t *testing.T) {
 	k, asked := newChangingKea(t, false, "")
 	path := writeFile(t, "kea-leases6.csv", leaseLines(k.began, 1))
 	s, sink := running(t, ServerConfig{Leases: path, Control: asked})
-	until(t, "the first comparison", func() bool { return sink.Seen().Resyncs > 0 })
+	waittest.Until(t, "the first comparison", func() bool { return sink.Seen().Resyncs > 0 })
 	k.subnets.Store(2)
 	f, err := os.OpenFile(path, os.O_APPEND|os.O_WRONLY, 0)
 	errtest.Must(t, err)
@@ -144,10 +145,10 @@ func TestLeaseOfANewSubnet(t *testing.T) {
 		}
 	}
 	give(2, 1)
-	until(t, "the new link", func() bool { s.pollSoon(); seen := sink.Seen(); return seen.Resyncs > 1 && len(seen.Links) == 2 })
+	waittest.Until(t, "the new link", func() bool { s.pollSoon(); seen := sink.Seen(); return seen.Resyncs > 1 && len(seen.Links) == 2 })
 	before := len(sink.Seen().Leases)
 	give(2, 2)
-	until(t, "the next lease", func() bool { return len(sink.Seen().Leases) > before })
+	waittest.Until(t, "the next lease", func() bool { return len(sink.Seen().Leases) > before })
 	if asked.ConfigChanged(t.Context()) {
 		t.Error("the configuration is to be read again for a subnet that is known")
 	}
@@ -247,7 +248,7 @@ func TestReclaimedWhileNobodyFollowed(t *testing.T) {
 		text += fmt.Sprintf("2001:db8:1::%d,00:03:00:01:02:0%[1]d,%d,%d,1,%d,0,1,128,0,0,,,%d,,,\n", l.host, l.valid, at+l.valid, l.preferred, l.state)
 	}
 	_, sink := running(t, ServerConfig{Leases: writeFile(t, "kea-leases6.csv", text)})
-	until(t, "a full statement", func() bool { return sink.Seen().Resyncs > 0 })
+	waittest.Until(t, "a full statement", func() bool { return sink.Seen().Resyncs > 0 })
 	want := "begin links=false, upsert 2001:db8:1::5/128, REASON_DELETED 2001:db8:1::1/128, REASON_DELETED 2001:db8:1::4/128, end"
 	if got := strings.Join(sink.Seen().Steps, ", "); got != want {
 		t.Errorf("%s, want %s", got, want)

@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
 	"github.com/leasehold/leasehold/feed/leasetest"
 	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 )
 
 // newPair makes two Keas of one hot-standby pair, each with the HA hook's own listener, on loopback. The one that is held, if any, stays in
@@ -60,9 +61,9 @@ func TestWalkOfAPair(t *testing.T) {
 	primary.addMany(0, 300)
 	b := &book{}
 	w, _ := follow(t, pages.PageReaderConfig{Control: newTestControl(t, control.ControlConfig{URL: urls[1]}), Page: 100, Lag: time.Millisecond}, b)
-	until(t, "trouble: the standby is not there", func() bool { return w.Trouble() != "" })
+	waittest.Until(t, "trouble: the standby is not there", func() bool { return w.Trouble() != "" })
 	standby.start()
-	until(t, "a statement begins", func() bool { return get(b, func() int { return b.begins }) > 0 })
+	waittest.Until(t, "a statement begins", func() bool { return get(b, func() int { return b.begins }) > 0 })
 	if !get(b, func() bool { return b.partial || b.begins > 1 }) {
 		t.Error("the first statement of a standby that is waiting for its primary's leases claims to be whole")
 	}
@@ -76,7 +77,7 @@ func TestWalkOfAPair(t *testing.T) {
 	ends := get(b, func() int { return b.ends })
 	primary.stop()
 	// While its partner does not answer and is not yet taken as down, it may lack something; then it has all that is to be had.
-	until(t, "a whole statement of the one that is left", func() bool { return get(b, func() int { return b.ends }) > ends })
+	waittest.Until(t, "a whole statement of the one that is left", func() bool { return get(b, func() int { return b.ends }) > ends })
 	var heartbeat struct{ State string }
 	if standby.must("ha-heartbeat", nil, &heartbeat); heartbeat.State != "partner-down" {
 		t.Errorf("a statement of state %s", heartbeat.State)
@@ -91,7 +92,7 @@ func TestWalkOfAServerThatNeverSynchronised(t *testing.T) {
 	b := &book{}
 	_, ring := follow(t, pages.PageReaderConfig{Control: newTestControl(t, control.ControlConfig{URL: urls[0]})}, b)
 	keas[0].start()
-	until(t, "it is seen waiting", func() bool { return get(b, func() int { return b.begins }) > 0 })
+	waittest.Until(t, "it is seen waiting", func() bool { return get(b, func() int { return b.begins }) > 0 })
 	keas[0].must("ha-continue", nil, nil)
 	keas[0].until("serves alone", func() bool {
 		var heartbeat struct{ State string }
@@ -100,7 +101,7 @@ func TestWalkOfAServerThatNeverSynchronised(t *testing.T) {
 	keas[0].addMany(0, 10)
 	begins := get(b, func() int { return b.begins })
 	ring <- struct{}{}
-	until(t, "the leases are stated", func() bool { return get(b, func() bool { return b.begins > begins && len(b.leases) == 10 }) })
+	waittest.Until(t, "the leases are stated", func() bool { return get(b, func() bool { return b.begins > begins && len(b.leases) == 10 }) })
 	if get(b, func() bool { return !b.partial || b.ends > 0 }) {
 		t.Error("its statement claims to be whole")
 	}

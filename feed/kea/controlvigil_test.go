@@ -14,6 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
+	"github.com/leasehold/leasehold/internal/waittest"
 )
 
 func TestWhatHAStatesLack(t *testing.T) {
@@ -207,7 +208,7 @@ func TestWalkInACircle(t *testing.T) {
 	defer server.Close()
 	b := &book{}
 	w, _ := follow(t, pages.PageReaderConfig{Control: newTestControl(t, control.ControlConfig{URL: server.URL}), Page: 1}, b)
-	until(t, "trouble tells of the circle", func() bool { return strings.Contains(w.Trouble(), "pages repeat") })
+	waittest.Until(t, "trouble tells of the circle", func() bool { return strings.Contains(w.Trouble(), "pages repeat") })
 	if get(b, func() int { return b.ends }) != 0 {
 		t.Error("the statement ended")
 	}

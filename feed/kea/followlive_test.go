@@ -21,6 +21,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 )
 
 // witness keeps what a follower says, for tests that wait for it.
@@ -232,12 +233,12 @@ func TestFollowerWaitsForKea(t *testing.T) {
 	f, w := watch(t, path, nil)
 	errtest.Must(t, os.MkdirAll(folder, 0o700))
 	appendText(t, path, sampleHeader[:20])
-	until(t, "that there is no header", func() bool { return strings.Contains(f.Trouble(), "has no first line yet") })
+	waittest.Until(t, "that there is no header", func() bool { return strings.Contains(f.Trouble(), "has no first line yet") })
 	appendText(t, path, sampleHeader[20:]+sampleRow(nil)[:30])
 	w.await(t, "an empty statement", func() bool { return w.ends == 1 && len(w.leases) == 0 })
 	appendText(t, path, sampleRow(nil)[30:])
 	w.await(t, "the lease", func() bool { return len(w.leases) == 1 && w.events == 1 })
-	until(t, "that there is no trouble", func() bool { return f.Trouble() == "" })
+	waittest.Until(t, "that there is no trouble", func() bool { return f.Trouble() == "" })
 	if len(w.reports) > 0 {
 		t.Errorf("reports %v", w.reports)
 	}
@@ -385,7 +386,7 @@ func TestFollowerOfAFileThatIsEmptied(t *testing.T) {
 	w.await(t, "the first statement", func() bool { return w.ends == 1 })
 	errtest.Must(t, os.Truncate(path, 0))
 	w.await(t, "the doubt", func() bool { return len(w.doubts) == 1 })
-	until(t, "that there is no header", func() bool { return strings.Contains(f.Trouble(), "has no first line yet") })
+	waittest.Until(t, "that there is no header", func() bool { return strings.Contains(f.Trouble(), "has no first line yet") })
 	for i := range 3 {
 		if _, err := kea.WriteString(sampleRow(map[string]string{"address": fmt.Sprintf("2001:db8::%d", i+2)})); err != nil {
 			t.Fatal(err)

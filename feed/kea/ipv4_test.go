@@ -21,6 +21,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/feed/leasetest"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -144,7 +145,7 @@ func TestIPv4FileOfTheOtherServer(t *testing.T) {
 		t.Fatalf("%+v, %+v", seen, s.Condition())
 	}
 	put(strings.Join(lines4(t, "testdata/kea-3.3/kea-leases6.csv")[:5], "\n") + "\n")
-	until(t, "it is away", func() bool {
+	waittest.Until(t, "it is away", func() bool {
 		c := s.Condition()
 		return c.Away && strings.Contains(c.Trouble, "the lease file of Kea's DHCPv6 server, but the source is IPv4")
 	})
@@ -153,7 +154,7 @@ func TestIPv4FileOfTheOtherServer(t *testing.T) {
 	}
 	put(whole + line(4, 3600, 0))
 	await4(t, sink, "the right file", func(s leasetest.Seen) bool { return len(s.Leases) == 2 })
-	until(t, "it is back", func() bool { return !s.Condition().Away })
+	waittest.Until(t, "it is back", func() bool { return !s.Condition().Away })
 }
 
 // TestIPv4Pushes: the first push tells the family, and Kea's pushes come to what it listed, but for what an operator did and what ran out.

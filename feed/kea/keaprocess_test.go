@@ -1,7 +1,6 @@
 package kea
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -21,6 +20,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/leasetest"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 )
 
 // keaProcess is a real Kea: its own DHCPv6 server, or its control agent, in a folder of its own. It opens no DHCP socket.
@@ -128,22 +128,7 @@ func (k *keaProcess) kill() {
 }
 
 // until waits for a condition.
-func (k *keaProcess) until(what string, ok func() bool) { until(k.t, "Kea "+what, ok) }
-
-func until(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute) // only to end a test that hangs
-	defer cancel()
-	for !ok() {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			t.Fatalf("never: %s", what)
-		}
-	}
-}
+func (k *keaProcess) until(what string, ok func() bool) { waittest.Until(k.t, "Kea "+what, ok) }
 
 // command sends a command over the socket, without the code under test, and decodes the arguments of its answer.
 func (k *keaProcess) command(name string, arguments, into any) error {

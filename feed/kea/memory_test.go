@@ -20,6 +20,7 @@ import (
 	"github.com/leasehold/leasehold/feed/leasetest"
 	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 )
 
 // runServer runs a server against a sink that keeps what a cluster would, until the test ends.
@@ -488,7 +489,7 @@ func TestReloadThatFailedLate(t *testing.T) {
 	k.must("config-reload", nil, nil)
 	seen = await(t, sink, seen, 5, false)
 	// A statement with the new memory has only begun. A lease that is deleted before it is listed may have been lost in the reload.
-	until(t, "a statement with the new memory is complete", func() bool { return sink.Seen().Resyncs > seen.Resyncs+1 })
+	waittest.Until(t, "a statement with the new memory is complete", func() bool { return sink.Seen().Resyncs > seen.Resyncs+1 })
 	seen = sink.Seen()
 	k.must("lease6-del", map[string]any{"ip-address": madeLease(10)["ip-address"]}, nil)
 	await(t, sink, seen, 4, true)

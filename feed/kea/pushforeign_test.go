@@ -8,6 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
+	"github.com/leasehold/leasehold/internal/waittest"
 )
 
 // logged is a log that may be read while it is written.
@@ -53,5 +54,5 @@ func TestTheWrongKeaPushes(t *testing.T) {
 		t.Errorf("beside the right one: %+v", c)
 	}
 	r.client.CloseIdleConnections()
-	until(t, "it is no trouble any more", func() bool { return r.server.Condition().Notice == "" })
+	waittest.Until(t, "it is no trouble any more", func() bool { return r.server.Condition().Notice == "" })
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 )
 
 // dial is a connection to a rig's listener, that is closed at the end.
@@ -141,7 +142,7 @@ func TestLongRequestsWaitForEachOther(t *testing.T) {
 		}
 		begun = append(begun, c)
 	}
-	until(t, "all places are taken", func() bool { return len(r.server.large) == pushLarge })
+	waittest.Until(t, "all places are taken", func() bool { return len(r.server.large) == pushLarge })
 	waits := r.dial()
 	if _, err := io.WriteString(waits, long); err != nil {
 		t.Fatal(err)
@@ -160,7 +161,7 @@ func TestLongRequestsWaitForEachOther(t *testing.T) {
 			t.Fatalf("%v, %v", response, err)
 		}
 	}
-	until(t, "all places are free", func() bool { return len(r.server.large) == 0 })
+	waittest.Until(t, "all places are free", func() bool { return len(r.server.large) == 0 })
 }
 
 // pipes is a listener within a bubble.

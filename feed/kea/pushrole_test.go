@@ -7,6 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 )
 
 // TestKeaServesAlthoughTheRoleIsWrong: a Kea that has been told that this agent is its standby takes it for down, and serves alone. It
@@ -20,7 +21,7 @@ func TestKeaServesAlthoughTheRoleIsWrong(t *testing.T) {
 	r := start(t, ServerConfig{Push: l})
 	kea := keas[0]
 	kea.start()
-	until(t, "Kea asks how its partner is", func() bool { return r.server.Totals().Requests > 0 })
+	waittest.Until(t, "Kea asks how its partner is", func() bool { return r.server.Totals().Requests > 0 })
 	kea.until("serves alone", func() bool {
 		var heartbeat struct{ State string }
 		return kea.command("ha-heartbeat", nil, &heartbeat) == nil && heartbeat.State == "partner-down"

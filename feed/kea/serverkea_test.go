@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 )
 
 // inForce is what lease6-get-all says of leases in force, in the words of the cluster's set.
@@ -63,7 +64,7 @@ func TestServerBesideARealKea(t *testing.T) {
 				var got map[string]string
 				ok := func() bool { got = r.sink.set(); return maps.Equal(want, got) }
 				limit := time.Now().Add(time.Minute)
-				until(t, step, func() bool { return ok() || time.Now().After(limit.Add(-2*time.Second)) })
+				waittest.Until(t, step, func() bool { return ok() || time.Now().After(limit.Add(-2*time.Second)) })
 				if diff := cmp.Diff(want, got); diff != "" {
 					t.Fatalf("after %s (-Kea +cluster): %.2000s", step, diff)
 				}
@@ -85,12 +86,12 @@ func TestServerBesideARealKea(t *testing.T) {
 			same("adding anew")
 			k.stop()
 			if way == "pages" {
-				until(t, "trouble while Kea is away", func() bool { return r.server.Condition().Trouble != "" })
+				waittest.Until(t, "trouble while Kea is away", func() bool { return r.server.Condition().Trouble != "" })
 			}
 			k.start()
 			k.addMany(2000, 20)
 			same("a restart")
-			until(t, "no trouble", func() bool { return r.server.Condition().Trouble == "" })
+			waittest.Until(t, "no trouble", func() bool { return r.server.Condition().Trouble == "" })
 			if got := r.server.Condition(); got.Refused != 0 {
 				t.Errorf("%+v", got)
 			}
@@ -116,7 +117,7 @@ func TestTornLineIsMadeGoodByKea(t *testing.T) {
 	k.addMany(0, 30)
 	path := filepath.Join(k.dir, "leases.csv")
 	r := start(t, ServerConfig{Leases: path, Control: newTestControl(t, control.ControlConfig{URL: k.socket})})
-	until(t, "the beginning", func() bool { return maps.Equal(k.inForce(), r.sink.set()) })
+	waittest.Until(t, "the beginning", func() bool { return maps.Equal(k.inForce(), r.sink.set()) })
 	f, err := os.OpenFile(path, os.O_APPEND|os.O_WRONLY, 0o600)
 	errtest.Must(t, err)
 	if _, err := f.WriteString("2001:db8:1::77,00:01:00"); err != nil {
@@ -125,7 +126,7 @@ func TestTornLineIsMadeGoodByKea(t *testing.T) {
 	errtest.Must(t, f.Close())
 	k.add(madeLease(100))
 	k.add(madeLease(102))
-	until(t, "Kea's memory", func() bool { return maps.Equal(k.inForce(), r.sink.set()) })
+	waittest.Until(t, "Kea's memory", func() bool { return maps.Equal(k.inForce(), r.sink.set()) })
 	// Kea may have been asked before the line was read.
-	until(t, "one line is refused", func() bool { return r.server.Condition().Refused == 1 })
+	waittest.Until(t, "one line is refused", func() bool { return r.server.Condition().Refused == 1 })
 }

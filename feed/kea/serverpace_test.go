@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 )
 
 // TestPace: Kea is left alone as long as nothing happens, looked at at once when something does, and never often.
@@ -74,7 +75,7 @@ func TestGlanceLooksAtKea(t *testing.T) {
 	b.complete(t, 1)
 	before := looks.Load()
 	glances <- struct{}{}
-	until(t, "a look", func() bool { return looks.Load() == before+1 })
+	waittest.Until(t, "a look", func() bool { return looks.Load() == before+1 })
 	if asked.Load() != 1 {
 		t.Errorf("%d pages", asked.Load())
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 )
 
 // book is what a consumer of a way makes of it.
@@ -89,7 +90,7 @@ func get[T any](b *book, f func() T) T {
 // complete waits until so many statements have ended, and gives what the newest of them had, although another may have begun.
 func (b *book) complete(t *testing.T, ends int) map[string]string {
 	t.Helper()
-	until(t, "a full statement ends", func() bool { return get(b, func() int { return b.ends }) >= ends })
+	waittest.Until(t, "a full statement ends", func() bool { return get(b, func() int { return b.ends }) >= ends })
 	return get(b, func() map[string]string { return b.whole })
 }
 
@@ -209,23 +210,23 @@ func TestWalkBeginsAnewWhenKeaRestarts(t *testing.T) {
 	// Between statements: away, and back with other leases and another subnet.
 	ends := get(b, func() int { return b.ends })
 	k.stop()
-	until(t, "trouble tells that Kea is away", func() bool { return strings.Contains(w.Trouble(), k.socket) })
+	waittest.Until(t, "trouble tells that Kea is away", func() bool { return strings.Contains(w.Trouble(), k.socket) })
 	k.configure(map[string]any{"subnet6": []any{map[string]any{"id": 7, "subnet": "2001:db8:1::/64"}}})
 	k.start()
 	b.complete(t, ends+1)
-	until(t, "the new link is told", func() bool {
+	waittest.Until(t, "the new link is told", func() bool {
 		return get(b, func() bool { return !b.open && len(b.links) == 1 && b.links[0].Label == "subnet 7" })
 	})
-	until(t, "no trouble", func() bool { return w.Trouble() == "" })
+	waittest.Until(t, "no trouble", func() bool { return w.Trouble() == "" })
 	// Read anew without a restart.
 	k.configure(map[string]any{"subnet6": []any{map[string]any{"id": 8, "subnet": "2001:db8:1::/64"}}})
-	until(t, "the configuration is old enough to tell", func() bool {
+	waittest.Until(t, "the configuration is old enough to tell", func() bool {
 		var status struct{ Reload int }
 		k.must("status-get", nil, &status)
 		return status.Reload >= 2 // whole seconds
 	})
 	k.must("config-reload", nil, nil)
-	until(t, "the reloaded link is told", func() bool {
+	waittest.Until(t, "the reloaded link is told", func() bool {
 		return get(b, func() bool { return !b.open && len(b.links) == 1 && b.links[0].Label == "subnet 8" })
 	})
 }
@@ -234,7 +235,7 @@ func TestWalkWaitsForKea(t *testing.T) {
 	k := newKea(t, nil)
 	b := &book{}
 	w, _ := follow(t, pages.PageReaderConfig{Control: k.asks()}, b)
-	until(t, "trouble", func() bool { return strings.Contains(w.Trouble(), "is Kea running") })
+	waittest.Until(t, "trouble", func() bool { return strings.Contains(w.Trouble(), "is Kea running") })
 	k.start()
 	if got := b.complete(t, 1); len(got) != 0 {
 		t.Errorf("leases %v", got)
@@ -264,7 +265,7 @@ func TestWalkWithoutTheHook(t *testing.T) {
 	if !strings.Contains(line, "cannot read Kea's leases") || !strings.Contains(line, "Kea lacks the hook lease_cmds: add") {
 		t.Errorf("logged: %s", line)
 	}
-	until(t, "trouble names the hook", func() bool { return strings.Contains(w.Trouble(), "libdhcp_lease_cmds.so") })
+	waittest.Until(t, "trouble names the hook", func() bool { return strings.Contains(w.Trouble(), "libdhcp_lease_cmds.so") })
 	if get(b, func() int { return b.ends }) != 0 {
 		t.Error("a statement ended")
 	}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/randtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 	"github.com/leasehold/leasehold/protocol/active"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
@@ -162,7 +163,7 @@ func comeAndGo(t *testing.T, seed uint64) {
 		}
 	}
 	for _, s := range []*served{one, other} {
-		await(t, "no subscription is left", func() bool {
+		waittest.Until(t, "no subscription is left", func() bool {
 			return s.metric(t, active.MetricSubscriptions, "") == 0 && s.metric(t, MetricConnections, "") == 0
 		})
 	}

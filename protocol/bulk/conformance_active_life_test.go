@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 	"github.com/leasehold/leasehold/protocol/active"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/starttls"
@@ -71,7 +72,7 @@ func TestRule12SubscriptionExcludesQueries(t *testing.T) {
 		w.expectText(answerOK(4), stMalformed)
 		m.put(t, 1000, renewed(leaseB, 1))
 		w.expect(update(1, base(2500), client("client-b", 1, iaAddr("2001:db8:1::b", 3599, 7199))))
-		await(t, "two messages are discarded", func() bool { return s.metric(t, MetricDiscarded, discardDuplicate) == 2 })
+		waittest.Until(t, "two messages are discarded", func() bool { return s.metric(t, MetricDiscarded, discardDuplicate) == 2 })
 		if n := s.metric(t, active.MetricSubscriptions, ""); n != 1 {
 			t.Errorf("%v subscriptions, want 1", n)
 		}
@@ -149,7 +150,7 @@ func TestRule13HalfCloseEndsASubscription(t *testing.T) {
 				w.expectEnd()
 			}
 			over++
-			await(t, "the subscription is over", func() bool {
+			waittest.Until(t, "the subscription is over", func() bool {
 				return s.metric(t, active.MetricEnded, string(endUnsubscribed)) == over && s.metric(t, active.MetricSubscriptions, "") == 0
 			})
 		})
@@ -164,7 +165,7 @@ func TestRFC7653ResetEndsASubscription(t *testing.T) {
 	w.expect(subscribed(1, base(0)))
 	errtest.Must(t, w.SetLinger(0))
 	errtest.Must(t, w.Close())
-	await(t, "the subscription is over", func() bool {
+	waittest.Until(t, "the subscription is over", func() bool {
 		return s.metric(t, active.MetricEnded, string(endReset)) == 1 && s.metric(t, active.MetricSubscriptions, "") == 0
 	})
 }
@@ -188,7 +189,7 @@ func TestRFC7653StalledSubscriberIsClosed(t *testing.T) {
 	if err == nil || octets > 16<<20 {
 		t.Errorf("then read %d octets, %v; want a reset behind what the kernels held", octets, err)
 	}
-	await(t, "it holds no place", func() bool { return s.metric(t, active.MetricSubscriptions, "") == 0 })
+	waittest.Until(t, "it holds no place", func() bool { return s.metric(t, active.MetricSubscriptions, "") == 0 })
 }
 
 // At shutdown: DONE with QueryTerminated and the base time, which is the last message; then the close.
@@ -233,7 +234,7 @@ func TestRule24LostFreshnessEndsSubscriptions(t *testing.T) {
 	w.expect(update(1, base(1500), updateB))
 	m.proven(5*time.Second + 1)
 	w.expectDone(1, stTerminated, base(1500))
-	await(t, "its end is counted", func() bool { return s.metric(t, active.MetricEnded, string(endStopped)) == 1 })
+	waittest.Until(t, "its end is counted", func() bool { return s.metric(t, active.MetricEnded, string(endStopped)) == 1 })
 	m.failing(io.ErrUnexpectedEOF)
 	w = dialWire(t, s.addr)
 	w.send(subscribe(2))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 	"github.com/leasehold/leasehold/protocol/active"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
@@ -51,7 +52,7 @@ func TestRFC7653SubscriptionsAreLimited(t *testing.T) {
 				t.Errorf("%s{%s} = %v, want 1", active.MetricRefused, tc.why, n)
 			}
 			errtest.Must(t, open[0].Close())
-			await(t, "a place is free", func() bool { return s.metric(t, active.MetricSubscriptions, "") == 1 })
+			waittest.Until(t, "a place is free", func() bool { return s.metric(t, active.MetricSubscriptions, "") == 1 })
 			w = dialWire(t, s.addr)
 			w.send(subscribe(3))
 			w.expect(subscribed(3, base(0)))

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
@@ -43,7 +44,7 @@ func TestRule11DiscardedSubscriptions(t *testing.T) {
 			w.send(bad)
 			m.put(t, 1500, leaseB)
 			w.expect(update(2, base(1500), updateB))
-			await(t, "all three are counted", func() bool { return s.total(t, MetricDiscarded) == 3 })
+			waittest.Until(t, "all three are counted", func() bool { return s.total(t, MetricDiscarded) == 3 })
 		})
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 	"github.com/leasehold/leasehold/protocol/active"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/starttls"
@@ -124,7 +125,7 @@ func TestRule14StalledSubscribersAreBounded(t *testing.T) {
 			errtest.Must(t, w.Close())
 			kept[i] = &wire{t: t, in: w.in, out: w.out} // the requestors' side is in this process as well, and stays
 		}
-		await(t, "all are gone", func() bool { return s.metric(t, MetricConnections, "") == 0 })
+		waittest.Until(t, "all are gone", func() bool { return s.metric(t, MetricConnections, "") == 0 })
 		each := (with - heap()) / conns
 		t.Logf("inside TLS %v: %d octets each; the kernel holds more", sealed, each)
 		if each > 256<<10 {

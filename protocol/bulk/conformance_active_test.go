@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/waittest"
 	"github.com/leasehold/leasehold/protocol/active"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
@@ -33,7 +34,7 @@ func TestRule20SubscriptionToEverything(t *testing.T) {
 			m.put(t, 1000, leaseB) // nothing new: nothing is told
 			m.put(t, 1000, renewed(leaseB, 3))
 			w.expect(update(0x010203, base(4000), client("client-b", 1, iaAddr("2001:db8:1::b", 3599, 7199), iaPrefix("2001:db8:9000::/56", 3496, 7096))))
-			await(t, "REPLY and four DATA are counted", func() bool { return s.metric(t, active.MetricMessages, "") == 5 })
+			waittest.Until(t, "REPLY and four DATA are counted", func() bool { return s.metric(t, active.MetricMessages, "") == 5 })
 		})
 	}
 }
@@ -136,7 +137,7 @@ func TestRFC7653RefusedSubscriptions(t *testing.T) {
 			if n := s.metric(t, active.MetricRefused, refusedStatus); n != 1 {
 				t.Errorf("%v refusals counted, want 1", n)
 			}
-			await(t, "it holds no place", func() bool { return s.metric(t, active.MetricSubscriptions, "") == 0 })
+			waittest.Until(t, "it holds no place", func() bool { return s.metric(t, active.MetricSubscriptions, "") == 0 })
 		})
 	}
 }

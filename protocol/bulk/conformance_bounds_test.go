@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 )
 
 // RFC 5460 7.1: octets that trickle do not renew the time in which a message must be there.
@@ -61,7 +62,7 @@ func TestRule12NothingIsReadPastTheLimit(t *testing.T) {
 	}()
 	var last int64
 	settled := 0
-	await(t, "the writes block", func() bool {
+	waittest.Until(t, "the writes block", func() bool {
 		if n := written.Load(); n != last || n == 0 {
 			last, settled = n, 0
 		} else {

@@ -11,28 +11,15 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
-
-// await waits until something about the server is so.
-func await(t *testing.T, what string, so func() bool) {
-	t.Helper()
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	for range 15_000 {
-		if so() {
-			return
-		}
-		<-tick.C
-	}
-	t.Fatalf("still not so after 30 s: %s", what)
-}
 
 func TestRule14StalledReaderIsClosed(t *testing.T) {
 	s := serve(t, large(t), Config{DataTimeout: 300 * time.Millisecond})
 	w := dialWire(t, s.addr)
 	w.send(lqMsg(1, lq(qLink, "2001:db8:ffff::1")))
-	await(t, "the stalled connection is closed", func() bool { return s.metric(t, MetricClosed, "stalled") == 1 })
+	waittest.Until(t, "the stalled connection is closed", func() bool { return s.metric(t, MetricClosed, "stalled") == 1 })
 	octets, err := io.Copy(io.Discard, w.in)
 	if err == nil || octets > 16<<20 {
 		t.Errorf("then read %d octets, %v; want a reset after what the kernels held", octets, err)
@@ -48,7 +35,7 @@ func TestRule14StalledReaderIsBounded(t *testing.T) {
 	w := dialWire(t, s.addr)
 	w.send(lqMsg(1, lq(qLink, "2001:db8:ffff::1")), lqMsg(2, lq(qLink, "2001:db8:ffff::1")))
 	var settled, last float64
-	await(t, "nothing more is sent", func() bool {
+	waittest.Until(t, "nothing more is sent", func() bool {
 		sent := s.metric(t, MetricOctets, "")
 		if sent != last {
 			settled, last = 0, sent
@@ -76,7 +63,7 @@ func TestRule14OldViewEndsWithQueryTerminated(t *testing.T) {
 	s := serve(t, large(t), Config{MaxViewAge: 200 * time.Millisecond})
 	w := dialWire(t, s.addr)
 	w.send(lqMsg(1, lq(qLink, "2001:db8:ffff::1")))
-	await(t, "the view is given back", func() bool { return s.metric(t, MetricTerminated, "view") == 1 })
+	waittest.Until(t, "the view is given back", func() bool { return s.metric(t, MetricTerminated, "view") == 1 })
 	for {
 		b := w.next()
 		m, err := dhcpv6.ParseMessage(b[2:])

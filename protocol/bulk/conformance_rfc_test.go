@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
@@ -194,7 +195,7 @@ func TestRFC5460PeerThatIsGone(t *testing.T) {
 	w.next()
 	errtest.Must(t, w.SetLinger(0))
 	errtest.Must(t, w.Close())
-	await(t, "the connection is closed and its query forgotten", func() bool {
+	waittest.Until(t, "the connection is closed and its query forgotten", func() bool {
 		return s.metric(t, MetricConnections, "") == 0 && s.metric(t, MetricRunning, "") == 0
 	})
 }

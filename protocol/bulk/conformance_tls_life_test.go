@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 	"github.com/leasehold/leasehold/protocol/starttls"
 )
 
@@ -100,7 +101,7 @@ func TestRule13TruncatedTLS(t *testing.T) {
 	w.expectOpen()
 	errtest.Must(t, w.CloseWrite())
 	w.expectEnd()
-	await(t, "counted", func() bool { return s.metric(t, MetricClosed, string(endTruncated)) == 1 })
+	waittest.Until(t, "counted", func() bool { return s.metric(t, MetricClosed, string(endTruncated)) == 1 })
 }
 
 // Nonsense inside TLS, and where TLS records belong: the connection ends, and only that.
@@ -139,7 +140,7 @@ func TestRFC7653NonsenseAroundTLS(t *testing.T) {
 		if _, err := w.frame(); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("ended by %v", err)
 		}
-		await(t, "counted", func() bool { return s.metric(t, MetricClosed, string(endTLS)) == 1 })
+		waittest.Until(t, "counted", func() bool { return s.metric(t, MetricClosed, string(endTLS)) == 1 })
 	})
 	t.Run("a frame too short inside TLS", func(t *testing.T) {
 		w, _ := dialTLS(t, s, p.requestor(t, "x.example"))
@@ -156,7 +157,7 @@ func TestRFC7653NonsenseAroundTLS(t *testing.T) {
 		}
 	})
 	other.expectOpen()
-	await(t, "all of them are gone", func() bool {
+	waittest.Until(t, "all of them are gone", func() bool {
 		return s.metric(t, MetricConnections, "") == 1 && s.metric(t, MetricStrangers, "") == 0
 	})
 }
@@ -213,8 +214,8 @@ func TestRule14StalledReaderInTLS(t *testing.T) {
 	s, p := tlsServer(t, large(t), Config{DataTimeout: 300 * time.Millisecond})
 	w, _ := dialTLS(t, s, p.requestor(t, "x.example"))
 	w.send(lqMsg(1, lq(qLink, "2001:db8:ffff::1")))
-	await(t, "closed as stalled", func() bool { return s.metric(t, MetricClosed, string(endStalled)) == 1 })
-	await(t, "given back", func() bool {
+	waittest.Until(t, "closed as stalled", func() bool { return s.metric(t, MetricClosed, string(endStalled)) == 1 })
+	waittest.Until(t, "given back", func() bool {
 		return s.metric(t, MetricConnections, "") == 0 && s.metric(t, MetricRunning, "") == 0
 	})
 }
@@ -233,7 +234,7 @@ func TestRule14StalledReadersInTLSAreBounded(t *testing.T) {
 		kept[i].send(lqMsg(1, lq(qLink, "2001:db8:ffff::1")), half)
 	}
 	stalled := 0.0
-	await(t, "nothing moves any more", func() bool {
+	waittest.Until(t, "nothing moves any more", func() bool {
 		n := s.metric(t, MetricOctets, "")
 		same := n == stalled && n > 0 && s.metric(t, MetricRunning, "") == conns
 		stalled = n

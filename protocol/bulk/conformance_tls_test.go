@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/starttls"
@@ -80,7 +81,7 @@ func TestRule19StrangersMayOnlyStartTLS(t *testing.T) {
 			}
 			w.expectEnd()
 		}
-		await(t, "each is counted", func() bool {
+		waittest.Until(t, "each is counted", func() bool {
 			return s.metric(t, MetricClosed, "insecure") == 3 && s.metric(t, MetricClosed, "short-frame") == 1
 		})
 		for _, names := range [][]string{{"BNG-1.example"}, {"other.example", "spiffe://isp/bng"}} {
@@ -127,7 +128,7 @@ func TestRule19UnacceptableCertificates(t *testing.T) {
 				if n := p.handshakes(t, tc.result) - before; n != 1 {
 					t.Errorf("TLS %x: %v handshakes counted as %q, want 1", version, n, tc.result)
 				}
-				await(t, "nothing is left of it", func() bool { return s.metric(t, MetricStrangers, "") == 0 })
+				waittest.Until(t, "nothing is left of it", func() bool { return s.metric(t, MetricStrangers, "") == 0 })
 			}
 		})
 	}
@@ -250,7 +251,7 @@ func TestRule19StartTLSOutOfPlace(t *testing.T) {
 		w.send(msg(msgStartTLS, 2))
 		w.expectEnd()
 	})
-	await(t, "counted", func() bool { return s.metric(t, MetricClosed, string(endStartTLS)) == 4 })
+	waittest.Until(t, "counted", func() bool { return s.metric(t, MetricClosed, string(endStartTLS)) == 4 })
 }
 
 // Octets that came in clear before the REPLY must never be taken for what was said inside TLS.

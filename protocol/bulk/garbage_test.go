@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 )
 
 // descriptors is how many file descriptors the process has open; ok is false where the system does not tell.
@@ -48,7 +49,7 @@ func TestGarbage(t *testing.T) {
 		}
 		close(stop)
 		connections.Wait()
-		await(t, "every connection is forgotten", func() bool { return s.metric(t, MetricConnections, "") == 0 })
+		waittest.Until(t, "every connection is forgotten", func() bool { return s.metric(t, MetricConnections, "") == 0 })
 		if n := s.metric(t, MetricRunning, ""); n != 0 {
 			t.Errorf("%v queries still counted as running", n)
 		}
@@ -141,9 +142,9 @@ func TestShutdownWithManyConnections(t *testing.T) {
 	for n := range 200 {
 		connections.Go(func() { misbehave(t, s.addr, rand.New(rand.NewPCG(2, uint64(n))), stop) })
 	}
-	await(t, "connections are open", func() bool { return s.metric(t, MetricAccepted, "") == 200 })
+	waittest.Until(t, "connections are open", func() bool { return s.metric(t, MetricAccepted, "") == 200 })
 	s.cancel()
-	await(t, "connections are closed", func() bool { return s.metric(t, MetricConnections, "") == 0 })
+	waittest.Until(t, "connections are closed", func() bool { return s.metric(t, MetricConnections, "") == 0 })
 	close(stop)
 	connections.Wait()
 	if _, err := net.Dial("tcp", s.addr.String()); err == nil {

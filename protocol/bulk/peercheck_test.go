@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
@@ -84,11 +85,11 @@ func TestVanishedRequestors(t *testing.T) {
 				t.Fatal(err)
 			}
 		} else {
-			until(t, "the server has the connection", func() bool { return f.metric(t, MetricConnections, "") == 1 })
+			waittest.Until(t, "the server has the connection", func() bool { return f.metric(t, MetricConnections, "") == 1 })
 		}
 		if tc.stall {
 			sent, since := 0.0, time.Now()
-			until(t, "nothing more is sent", func() bool {
+			waittest.Until(t, "nothing more is sent", func() bool {
 				if now := f.metric(t, MetricOctets, ""); now != sent {
 					sent, since = now, time.Now()
 				}
@@ -112,27 +113,14 @@ func TestVanishedRequestors(t *testing.T) {
 		}
 		cases.Go(func() {
 			defer c.Close() // the requestor's end
-			until(t, "the connection is gone", func() bool { return f.metric(t, MetricConnections, "") == 0 })
+			if !waittest.Poll(func() bool { return f.metric(t, MetricConnections, "") == 0 }) || time.Since(start) > time.Minute {
+				t.Errorf("%s: the connection was still there after a minute", name)
+				return
+			}
 			t.Logf("%s: gone after %v", name, time.Since(start).Round(10*time.Millisecond))
 			if begun, closed := f.script.begun.Load(), f.script.closed.Load(); begun != closed {
 				t.Errorf("%s: %d answers begun, %d given back", name, begun, closed)
 			}
 		})
-	}
-}
-
-// until waits for a condition; a minute ends what hangs.
-func until(t *testing.T, what string, condition func() bool) {
-	t.Helper()
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	end := time.After(time.Minute)
-	for !condition() {
-		select {
-		case <-tick.C:
-		case <-end:
-			t.Errorf("waited a minute until %s", what)
-			return
-		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 )
 
 // Only a little of a long answer that nobody reads waits in the kernel, which may have to keep it for hundreds of vanished relays.
@@ -15,7 +16,7 @@ func TestStalledReaderHoldsLittleInTheKernel(t *testing.T) {
 	s := serve(t, large(t), Config{})
 	w := dialWire(t, s.addr)
 	w.send(lqMsg(1, lq(qLink, "2001:db8:ffff::1")))
-	await(t, "the server has given up the send buffer", func() bool { return s.unused.Load() > 0 })
+	waittest.Until(t, "the server has given up the send buffer", func() bool { return s.unused.Load() > 0 })
 	var waits uint32
 	s.admission.each(func(c *conn) {
 		err := control(c.socket.(*net.TCPConn), func(fd int) {

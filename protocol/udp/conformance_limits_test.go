@@ -9,23 +9,9 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
-
-// until waits for a condition that is about to come true.
-func until(t testing.TB, what string, f func() bool) {
-	t.Helper()
-	deadline := time.After(30 * time.Second)
-	look := time.NewTicker(2 * time.Millisecond)
-	defer look.Stop()
-	for !f() {
-		select {
-		case <-look.C:
-		case <-deadline:
-			t.Fatalf("waiting until %s", what)
-		}
-	}
-}
 
 // Rule 17, 18: strangers get silence, whatever they say.
 func TestRule18StrangersGetSilence(t *testing.T) {
@@ -39,7 +25,7 @@ func TestRule18StrangersGetSilence(t *testing.T) {
 	for _, q := range all {
 		w.send(q)
 	}
-	until(t, "all are counted", func() bool { return s.metric(MetricDiscarded, discardStranger) == float64(len(all)) })
+	waittest.Until(t, "all are counted", func() bool { return s.metric(MetricDiscarded, discardStranger) == float64(len(all)) })
 	if n := s.metric(MetricAnswers, ""); n != 0 {
 		t.Errorf("%v answers", n)
 	}
@@ -62,7 +48,7 @@ func TestRule18RateLimit(t *testing.T) {
 	one.exchange(query, want)
 	one.send(query)
 	other.send(query)
-	until(t, "both are counted", func() bool { return s.metric(MetricDiscarded, discardRate) == 2 })
+	waittest.Until(t, "both are counted", func() bool { return s.metric(MetricDiscarded, discardRate) == 2 })
 	if n := s.metric(MetricAnswers, "direct"); n != 3 {
 		t.Errorf("%v answers, want 3", n)
 	}
@@ -76,7 +62,7 @@ func TestRule17RateOverUDP(t *testing.T) {
 	w := s.dial(t)
 	w.exchange(ask(1, byAddress("::", "2001:db8:1::c")), answer(1, clientBOn1))
 	w.send(ask(1, byAddress("::", "2001:db8:1::c")))
-	until(t, "the second is counted", func() bool { return s.metric(MetricDiscarded, discardRate) == 1 })
+	waittest.Until(t, "the second is counted", func() bool { return s.metric(MetricDiscarded, discardRate) == 1 })
 }
 
 func TestLimiter(t *testing.T) {
@@ -132,7 +118,7 @@ func TestRule18NotReadyIsSilent(t *testing.T) {
 	s := serve(t, house(t), Config{Answering: answering})
 	w := s.dial(t)
 	w.send(ask(1, byAddress("::", "2001:db8:1::c")))
-	until(t, "it is counted", func() bool { return s.metric(MetricDiscarded, discardStarting) == 1 })
+	waittest.Until(t, "it is counted", func() bool { return s.metric(MetricDiscarded, discardStarting) == 1 })
 	close(answering)
 	w.exchange(ask(2, byAddress("::", "2001:db8:1::c")), answer(2, clientBOn1))
 }
@@ -148,21 +134,21 @@ func TestRule18HeldOnce(t *testing.T) {
 	a.send(query(1))
 	// What comes while the view is being waited for is held besides; from a moment on copies are known as such.
 	sent := 1
-	until(t, "a copy is known", func() bool {
+	waittest.Until(t, "a copy is known", func() bool {
 		a.send(query(1))
 		sent++
 		return s.metric(MetricDiscarded, discardTwice) > 0
 	})
-	until(t, "all have been read", func() bool {
+	waittest.Until(t, "all have been read", func() bool {
 		return s.metric(MetricReceived, "") == float64(sent) && s.metric(MetricDiscarded, discardTwice) > 0
 	})
 	a.send(query(2))
 	a.send(query(1))
-	until(t, "the new one is held", func() bool { return s.metric(MetricReceived, "") == float64(sent+2) })
+	waittest.Until(t, "the new one is held", func() bool { return s.metric(MetricReceived, "") == float64(sent+2) })
 	before := s.metric(MetricDiscarded, discardTwice)
 	a.send(query(1))
 	a.send(query(2))
-	until(t, "further copies are known", func() bool { return s.metric(MetricDiscarded, discardTwice) >= before+2 })
+	waittest.Until(t, "further copies are known", func() bool { return s.metric(MetricDiscarded, discardTwice) >= before+2 })
 	if n := s.metric(MetricAnswers, ""); n != 0 {
 		t.Errorf("%v answers while there is no leader", n)
 	}
@@ -193,11 +179,11 @@ func TestRule18SilenceBehindTheHold(t *testing.T) {
 	s := serve(t, w, Config{Hold: 20 * time.Millisecond})
 	a := s.dial(t)
 	a.send(ask(1, byAddress("::", "2001:db8:1::c")))
-	until(t, "it is counted", func() bool { return s.metric(MetricDiscarded, leasequery.DiscardNotFresh) == 1 })
+	waittest.Until(t, "it is counted", func() bool { return s.metric(MetricDiscarded, leasequery.DiscardNotFresh) == 1 })
 	a.exchange(ask(2, lq(qLink, "2001:db8:1::")), refusal(2, stNotAllowed, "QUERY_BY_LINK_ADDRESS needs TCP"))
 	w.set(errors.New("diverged"), nil)
 	a.send(ask(3, byAddress("::", "2001:db8:1::c")))
-	until(t, "it is counted", func() bool { return s.metric(MetricDiscarded, leasequery.DiscardNotFresh) == 2 })
+	waittest.Until(t, "it is counted", func() bool { return s.metric(MetricDiscarded, leasequery.DiscardNotFresh) == 2 })
 	w.set(nil, nil)
 	a.exchange(ask(4, byAddress("::", "2001:db8:1::c")), answer(4, clientBOn1))
 }
@@ -210,7 +196,7 @@ func TestHoldIsBounded(t *testing.T) {
 	s := serve(t, w, Config{Hold: time.Minute})
 	a := s.dial(t)
 	n := 0
-	until(t, "the room is full", func() bool {
+	waittest.Until(t, "the room is full", func() bool {
 		for range 100 {
 			n++
 			a.send(ask(n, byAddress("::", "2001:db8:1::c")))
@@ -220,7 +206,7 @@ func TestHoldIsBounded(t *testing.T) {
 	w.set(nil, nil)
 	close(hold)
 	a.expect(answer(1, clientBOn1))
-	until(t, "what was held is answered", func() bool {
+	waittest.Until(t, "what was held is answered", func() bool {
 		if s.metric(MetricAnswers, "direct")+s.metric(MetricDiscarded, discardOverload)+s.metric(MetricDropped, "") == float64(n) {
 			return true
 		}
@@ -241,7 +227,7 @@ func TestRule18AnswersWhatItHasRead(t *testing.T) {
 	s := serve(t, w, Config{Hold: time.Minute})
 	a := s.dial(t)
 	a.send(ask(1, byAddress("::", "2001:db8:1::c")))
-	until(t, "it has been read", func() bool { return s.metric(MetricReceived, "") == 1 })
+	waittest.Until(t, "it has been read", func() bool { return s.metric(MetricReceived, "") == 1 })
 	stopped := make(chan error, 1)
 	go func() { stopped <- s.stop() }()
 	close(hold)

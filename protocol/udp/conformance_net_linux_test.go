@@ -15,6 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
@@ -275,7 +276,7 @@ func TestRule18MulticastIsAnsweredByTheLeader(t *testing.T) {
 				t.Errorf("%s: %x from %v, want %x from %v", group, got, from, x[1], leader.Addr)
 			}
 		}
-		until(t, "the follower has counted them", func() bool { return two.metric(MetricDiscarded, discardNotLeader) == float64(2*(n+1)) })
+		waittest.Until(t, "the follower has counted them", func() bool { return two.metric(MetricDiscarded, discardNotLeader) == float64(2*(n+1)) })
 		wire.to = netip.MustParseAddrPort(leader.AddrPort(547))
 		wire.silent() // nothing else came
 		errtest.Must(t, wire.c.Close())

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
@@ -111,7 +112,7 @@ func TestMulticastOnAnInterfaceMadeAnew(t *testing.T) {
 		relay.Run("ip", "-6", "route", "add", "multicast", "ff05::/16", "dev", "second", "table", "local")
 		for n, group := range []string{onLink(t, relay, "second"), "[ff05::1:3]:547"} {
 			query, want := ask(n, byAddress("::", "2001:db8:1::c")), answer(n, clientBOn1)
-			until(t, group+" is answered", func() bool {
+			waittest.Until(t, group+" is answered", func() bool {
 				w := wireOn(t, relay, "[2001:db8:66::2]:0", group)
 				defer w.c.Close()
 				w.send(query)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
@@ -16,14 +17,14 @@ func TestReconfigure(t *testing.T) {
 	w := s.dial(t)
 	query, want := ask(1, byAddress("::", "2001:db8:1::c")), answer(1, clientBOn1)
 	w.send(query)
-	until(t, "the stranger is counted", func() bool { return s.metric(MetricDiscarded, discardStranger) == 1 })
+	waittest.Until(t, "the stranger is counted", func() bool { return s.metric(MetricDiscarded, discardStranger) == 1 })
 	policy, err := leasequery.NewPolicy([]leasequery.Requestor{loopback()})
 	errtest.Must(t, err)
 	s.Reconfigure(Config{Rate: 0.001, Burst: 1}, policy)
 	w.send(query)
 	w.expect(want)
 	w.send(query)
-	until(t, "the rate counts", func() bool { return s.metric(MetricDiscarded, discardRate) == 1 })
+	waittest.Until(t, "the rate counts", func() bool { return s.metric(MetricDiscarded, discardRate) == 1 })
 	if port := s.config().RelayPort; port != 1547 {
 		t.Errorf("RelayPort is %d now", port)
 	}

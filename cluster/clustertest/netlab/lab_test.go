@@ -17,6 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 )
 
 func TestMain(m *testing.M) {
@@ -154,14 +155,14 @@ func TestProcesses(t *testing.T) {
 	l := New(t)
 	h := l.Host("a")
 	p := h.Start("sh", "-c", "cat /proc/self/net/if_inet6; echo done; exec sleep 1000")
-	until(t, "it has written", func() bool { return strings.Contains(p.Output(), "done") })
+	waittest.Until(t, "it has written", func() bool { return strings.Contains(p.Output(), "done") })
 	if !strings.Contains(p.Output(), "20010db8054700000000000000000001") {
 		t.Errorf("the process sees interfaces %q, want the host's", p.Output())
 	}
 	p.Freeze()
-	until(t, "it is stopped", func() bool { return state(p.PID()) == "T" })
+	waittest.Until(t, "it is stopped", func() bool { return state(p.PID()) == "T" })
 	p.Thaw()
-	until(t, "it sleeps", func() bool { return state(p.PID()) == "S" })
+	waittest.Until(t, "it sleeps", func() bool { return state(p.PID()) == "S" })
 	p.Stop(patience)
 	if err := p.Err(); err == nil || p.Running() {
 		t.Errorf("ended by a signal: %v", err)
@@ -173,10 +174,10 @@ func TestProcesses(t *testing.T) {
 		t.Error("a program that fails has not failed")
 	}
 	group := h.Start("sh", "-c", "sleep 1000 & echo $!; wait")
-	until(t, "its child runs", func() bool { return strings.Contains(group.Output(), "\n") })
+	waittest.Until(t, "its child runs", func() bool { return strings.Contains(group.Output(), "\n") })
 	group.KillGroup()
 	child := strings.TrimSpace(group.Output())
-	until(t, "the child is gone", func() bool { return gone(child) })
+	waittest.Until(t, "the child is gone", func() bool { return gone(child) })
 }
 
 // What a test leaves, and what a killed one leaves, is taken away.
@@ -185,7 +186,7 @@ func TestNothingIsLeft(t *testing.T) {
 	t.Run("ended", func(t *testing.T) {
 		h := New(t).Host("a")
 		p := h.Start("sh", "-c", "setsid sleep 1000 & echo $!; wait") // a child in a session of its own
-		until(t, "its child runs", func() bool { return strings.Contains(p.Output(), "\n") })
+		waittest.Until(t, "its child runs", func() bool { return strings.Contains(p.Output(), "\n") })
 		namespace, child = h.Namespace(), strings.TrimSpace(p.Output())
 	})
 	if namespace == "" {
@@ -223,7 +224,7 @@ func abandon() {
 	testing.Main(func(string, string) (bool, error) { return true, nil }, []testing.InternalTest{{Name: "TestAbandoned", F: func(t *testing.T) {
 		h := New(t).Host("a")
 		p := h.Start("sh", "-c", "setsid sleep 1000 & echo $!; wait")
-		until(t, "its child runs", func() bool { return strings.Contains(p.Output(), "\n") })
+		waittest.Until(t, "its child runs", func() bool { return strings.Contains(p.Output(), "\n") })
 		fmt.Println(h.Namespace(), strings.TrimSpace(p.Output()))
 		<-p.Done()
 	}}}, nil, nil)
@@ -234,7 +235,7 @@ func requireGone(t *testing.T, namespace, child string) {
 	if _, err := os.Stat(namespacesDir + "/" + namespace); !os.IsNotExist(err) {
 		t.Errorf("the namespace %s is still there", namespace)
 	}
-	until(t, "the child is gone", func() bool { return gone(child) })
+	waittest.Until(t, "the child is gone", func() bool { return gone(child) })
 }
 
 func gone(pid string) bool {
@@ -250,18 +251,4 @@ func state(pid int) string {
 		return ""
 	}
 	return f[2]
-}
-
-func until(t *testing.T, what string, condition func() bool) {
-	t.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	over := time.After(patience)
-	for !condition() {
-		select {
-		case <-tick.C:
-		case <-over:
-			t.Fatalf("waited in vain until %s", what)
-		}
-	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/fsm/watch"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 	"github.com/leasehold/leasehold/protocol/bulk"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
@@ -196,11 +197,7 @@ func (n *node) counted(metric, value string) (sum int) {
 
 func (n *node) until(what string, condition func() bool) {
 	n.t.Helper()
-	for end, tick := time.Now().Add(time.Minute), time.Tick(time.Millisecond); !condition(); <-tick {
-		if time.Now().After(end) {
-			n.t.Fatalf("waited in vain until %s", what)
-		}
-	}
+	waittest.Until(n.t, what, condition)
 }
 
 func (n *node) reconfigure(stanza leasequery.Requestor) {
