@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/fsm"
@@ -185,6 +186,10 @@ func TestWaitForAgentsAfterAnotherLeader(t *testing.T) {
 // TestWaitForAgentsAfterARestoration: another client may have an address of the backup by now, so the leader waits for the agents of all sources. For those
 // whose leases have run out it waits longer.
 func TestWaitForAgentsAfterARestoration(t *testing.T) {
+	synctest.Test(t, waitForAgentsAfterARestoration) // the clock stands still, so the limits are checked exactly
+}
+
+func waitForAgentsAfterARestoration(t *testing.T) {
 	for _, tc := range []struct {
 		since time.Duration // the leases began
 		ended time.Duration // before the restoration: when a leader last ended leases; negative: after it
@@ -201,7 +206,7 @@ func TestWaitForAgentsAfterARestoration(t *testing.T) {
 		s.clock, s.ended = now, now.Add(-tc.ended)
 		n := &Node{cfg: DefaultConfig(), origin: time.Now().Add(-time.Hour), log: slog.New(slog.DiscardHandler), sm: s, deps: Deps{Feeds: func(string) (bool, bool) { return false, false }}}
 		n.beginTime(now)
-		for _, waited := range []time.Duration{0, max(0, tc.waits-5*time.Second), tc.waits} { // the machine may be slow
+		for _, waited := range []time.Duration{0, max(0, tc.waits-time.Millisecond), tc.waits} {
 			waits := false
 			if o := n.overdue.Load(); o != nil {
 				o := *o

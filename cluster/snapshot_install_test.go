@@ -79,7 +79,10 @@ func TestLogWaitsForASnapshotOnItsWay(t *testing.T) {
 	}})
 	var seq uint64
 	for _, whileInstalled := range []bool{false, true} {
-		for !logWaits(t, c, &seq, whileInstalled) {
+		for attempt := 1; !logWaits(t, c, &seq, whileInstalled); attempt++ {
+			if attempt == 10 {
+				t.Fatalf("the leader changed in each of %d attempts", attempt)
+			}
 			t.Log("another node was elected meanwhile, which may send a snapshot, too: trying again")
 		}
 	}

@@ -85,7 +85,7 @@ func (l *laboratory) disturb(until time.Time) {
 		f := faults[l.rng.IntN(len(faults))]
 		l.t.Logf("%s %s", time.Now().Format("05.000"), f.name)
 		f.do(l)
-		<-time.After(time.Duration(200+l.rng.IntN(1000)) * time.Millisecond)
+		<-time.After(time.Duration(200+l.rng.IntN(1000)) * time.Millisecond) // how long the fault lasts
 		if l.rng.IntN(4) == 0 {
 			continue
 		}

@@ -79,7 +79,7 @@ type slowSnapshot struct {
 // Persist begins late.
 func (s slowSnapshot) Persist(sink raft.SnapshotSink) error {
 	s.begun <- struct{}{}
-	<-time.After(2 * time.Second)
+	<-time.After(2 * time.Second) // simulates a slow disk, so that the node is stopped while it writes
 	return s.FSMSnapshot.Persist(sink)
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/waittest"
 )
 
 var errNoLeader = errors.New("does not lead")
@@ -123,24 +124,27 @@ func TestAskIndexGivenUp(t *testing.T) {
 
 // A node that hangs is left alone after a second, so that gRPC is asked at once.
 func TestAskIndexOfOneThatHangs(t *testing.T) {
+	const hangs = 13 // the last index of the questions that get no answer
 	from, to := newTestTransport(t, "c", "a"), newTestTransport(t, "c", "b")
 	to.AnswerIndexes(func(ctx context.Context, r IndexRequest) (IndexAnswer, error) {
-		if !r.TermOnly {
+		if r.LastIndex == hangs {
 			<-ctx.Done()
 		}
 		return leads(ctx, r)
 	})
 	answer(t, to)
-	for begun := time.Now(); ; {
-		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-		_, err := from.AskIndex(ctx, "b", to.LocalAddr(), IndexRequest{NodeID: "a", LastIndex: 1})
-		cancel()
-		if errors.Is(err, errNotConnected) && time.Since(begun) > indexPatience {
-			return
-		}
-		if time.Since(begun) > time.Minute {
-			t.Fatal("still asked after a minute")
-		}
+	if _, err := askUntilConnected(t, from, to, IndexRequest{NodeID: "a", LastIndex: 1}); err != nil {
+		t.Fatal(err)
+	}
+	begun := time.Now()
+	waittest.Until(t, "the connection is given up", func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond) // no answer comes, however long the caller waits
+		defer cancel()
+		_, err := from.AskIndex(ctx, "b", to.LocalAddr(), IndexRequest{NodeID: "a", LastIndex: hangs})
+		return errors.Is(err, errNotConnected)
+	})
+	if took := time.Since(begun); took < indexPatience || took > time.Minute {
+		t.Errorf("the connection was given up after %v, want about %v", took, indexPatience)
 	}
 }
 

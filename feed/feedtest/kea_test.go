@@ -55,7 +55,7 @@ func NewKea(tb testing.TB, host *netlab.Host, c KeaConfig) *Kea {
 		}
 		err := os.RemoveAll(dir)
 		for try := 0; err != nil && try < 100; try++ { // the cleanup of the lease file may still write
-			<-time.After(50 * time.Millisecond)
+			<-time.After(50 * time.Millisecond) // the pause between two attempts
 			err = os.RemoveAll(dir)
 		}
 		if err != nil {

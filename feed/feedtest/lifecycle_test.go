@@ -387,7 +387,7 @@ func (s *scene) outages(n int) {
 	s.cluster.Kill()
 	s.while(s.everywhere(n), 100, (*Client).Acquire, func() {})
 	Do(s.T, old, (*Client).Release)
-	<-over.C
+	<-over.C // how long the outage lasts
 	s.cluster.Start()
 	s.equal("all nodes were down")
 }

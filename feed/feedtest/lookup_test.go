@@ -49,7 +49,7 @@ func (a *Air) Lookup(ctx context.Context, n *Node, address netip.Addr) (time.Tim
 				return r.at, nil
 			}
 			again.Reset(time.Millisecond)
-			<-again.C
+			<-again.C // the pause before the next query
 		case <-again.C:
 		case <-ctx.Done():
 		}

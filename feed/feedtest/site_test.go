@@ -188,7 +188,7 @@ func (o *site) outage() {
 	Do(o.T, some[2:4], (*Client).Renew)
 	timer := time.NewTimer(outage(o.T, 3*time.Second))
 	defer timer.Stop()
-	<-timer.C
+	<-timer.C // how long the outage lasts
 	o.cluster.Start()
 	o.equal("all nodes were down")
 }

@@ -150,7 +150,7 @@ func (m *model) Change(ctx context.Context, c *ingestv1.Change) error {
 	m.away = 0
 	m.mu.Unlock()
 	if away > 0 {
-		<-time.After(away)
+		<-time.After(away) // simulates an outage of the cluster
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 const module = "github.com/leasehold/leasehold"
@@ -159,19 +161,94 @@ func TestStateMachineReadsNoClock(t *testing.T) {
 	}
 }
 
+// isSelector reports whether n is pkg.name, for one of the names.
+func isSelector(n ast.Node, pkg string, names ...string) bool {
+	s, ok := n.(*ast.SelectorExpr)
+	if !ok {
+		return false
+	}
+	id, ok := s.X.(*ast.Ident)
+	return ok && id.Name == pkg && slices.Contains(names, s.Sel.Name)
+}
+
+// isTimeWait reports whether n is <-time.After(d), <-time.Tick(d) or <-time.NewTimer(d).C.
+func isTimeWait(n ast.Node) bool {
+	receive, ok := n.(*ast.UnaryExpr)
+	if !ok || receive.Op != token.ARROW {
+		return false
+	}
+	channel := receive.X
+	if field, ok := channel.(*ast.SelectorExpr); ok {
+		channel = field.X
+	}
+	call, ok := channel.(*ast.CallExpr)
+	return ok && isSelector(call.Fun, "time", "After", "Tick", "NewTimer")
+}
+
+// usesSynctest reports whether a declaration calls synctest.Test or synctest.Wait, and so runs in fake time.
+func usesSynctest(d ast.Decl) bool {
+	for n := range ast.Preorder(d) {
+		if isSelector(n, "synctest", "Test", "Wait") {
+			return true
+		}
+	}
+	return false
+}
+
+// sleeps returns the lines that call time.Sleep, and the lines that wait for real time without a comment on that line or the line above.
+// A timer in a select with other cases is a timeout or a polling interval, and needs no comment.
+func sleeps(fset *token.FileSet, file *ast.File) (lines []int) {
+	commented := map[int]bool{}
+	for _, group := range file.Comments {
+		commented[fset.Position(group.End()).Line] = true
+	}
+	for _, d := range file.Decls {
+		fakeTime := usesSynctest(d)
+		cases := map[int]bool{} // the lines of select cases
+		for n := range ast.Preorder(d) {
+			line := fset.Position(n.Pos()).Line
+			if s, ok := n.(*ast.SelectStmt); ok && len(s.Body.List) > 1 {
+				for _, c := range s.Body.List {
+					cases[fset.Position(c.Pos()).Line] = true
+				}
+			}
+			if isSelector(n, "time", "Sleep") || isTimeWait(n) && !fakeTime && !cases[line] && !commented[line] && !commented[line-1] {
+				lines = append(lines, line)
+			}
+		}
+	}
+	return lines
+}
+
 func TestNoSleepsInTests(t *testing.T) {
 	for _, f := range parseTree(t) {
 		if !f.test {
 			continue
 		}
-		ast.Inspect(f.ast, func(n ast.Node) bool {
-			if s, ok := n.(*ast.SelectorExpr); ok && s.Sel.Name == "Sleep" {
-				if id, ok := s.X.(*ast.Ident); ok && id.Name == "time" {
-					t.Errorf("%s: wait for a condition instead", f.fset.Position(n.Pos()))
-				}
-			}
-			return true
-		})
+		for _, line := range sleeps(f.fset, f.ast) {
+			t.Errorf("%s:%d: wait for a condition, or use <-time.After with a comment that says why time must pass", f.path, line)
+		}
+	}
+}
+
+func TestSleepRuleCanFail(t *testing.T) {
+	for body, want := range map[string]int{
+		"time.Sleep(d) // a reason":                          1,
+		"<-time.After(d)":                                    1,
+		"<-time.NewTimer(d).C":                               1,
+		"select {\ncase <-time.After(d):\n}":                 1,
+		"select {\ncase <-a:\n<-time.After(d)\ncase <-b:\n}": 1,
+		"<-time.After(d) // a reason":                        0,
+		"// a reason\n<-time.After(d)":                       0,
+		"select {\ncase <-a:\ncase <-time.After(d):\n}":      0,
+		"synctest.Test(t, func(*T) { <-time.After(d) })":     0,
+	} {
+		fset := token.NewFileSet()
+		file, err := parser.ParseFile(fset, "x_test.go", "package x\nfunc f() {\n"+body+"\n}\n", parser.ParseComments)
+		errtest.Must(t, err)
+		if got := sleeps(fset, file); len(got) != want {
+			t.Errorf("%q: found lines %v, want %d of them", body, got, want)
+		}
 	}
 }
 

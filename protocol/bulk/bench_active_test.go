@@ -115,7 +115,7 @@ func followChanges(b *testing.B, subscribers, rate, an, changes int) {
 			batch[i] = leaseOf(n + i)
 		}
 		if d := time.Until(begun.Add(time.Duration(n) * time.Second / time.Duration(rate))); d > 0 {
-			<-time.After(d)
+			<-time.After(d) // keeps the rate of changes
 		}
 		at := time.Now().UnixNano()
 		for i := range batch {

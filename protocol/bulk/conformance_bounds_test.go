@@ -114,10 +114,8 @@ func TestRule16QueriesOfARequestor(t *testing.T) {
 func TestRule16RunningQueriesAreNotIdle(t *testing.T) {
 	const idle = 500 * time.Millisecond
 	s := serve(t, large(t), Config{IdleTimeout: idle})
-	w := dialWire(t, s.addr)
-	w.send(lqMsg(1, lq(qLink, "2001:db8:ffff::1")))
-	w.next()
-	<-time.After(2 * idle)
+	w, _ := askBeforeIdle(t, s, idle, lqMsg(1, lq(qLink, "2001:db8:ffff::1")))
+	<-time.After(2 * idle) // the idle timeout must pass while the query runs
 	for n := 2; n <= 100_000; n++ {
 		w.next()
 	}

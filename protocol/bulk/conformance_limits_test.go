@@ -186,9 +186,36 @@ func TestRule16NewcomerIsClosedWhenAllAreBusy(t *testing.T) {
 	}
 }
 
+// askBeforeIdle connects, sends a query and returns the first frame of the answer. If the test is held up for the server's idle timeout before it
+// sends, the server is right to close the connection, and askBeforeIdle connects again.
+func askBeforeIdle(t *testing.T, s *served, idle time.Duration, query []byte) (w *wire, first []byte) {
+	t.Helper()
+	for attempt := 1; ; attempt++ {
+		began := time.Now()
+		w = dialWire(t, s.addr)
+		_, err := w.out.Write(query)
+		if err == nil {
+			first, err = w.frame()
+		}
+		if err == nil {
+			return w, first
+		}
+		if took := time.Since(began); took < idle || attempt == 10 {
+			t.Fatalf("attempt %d: no answer after %v: %v", attempt, took, err)
+		}
+	}
+}
+
 func TestRule16IdleConnectionIsClosed(t *testing.T) {
-	s := serve(t, house(t), Config{IdleTimeout: time.Second})
-	w := dialWire(t, s.addr)
-	w.expectOpen()
+	const idle = time.Second
+	s := serve(t, house(t), Config{IdleTimeout: idle})
+	began := time.Now()
+	w, got := askBeforeIdle(t, s, idle, lqMsg(1, lq(qClientID, "::", opt(optClientID, []byte{0, 9, 9}))))
+	if want := answerOK(1); !bytes.Equal(got, want) {
+		t.Fatalf("answer %x, want %x", got, want)
+	}
 	w.expectEnd()
+	if took := time.Since(began); took < idle {
+		t.Errorf("closed after %v, before the idle timeout of %v", took, idle)
+	}
 }

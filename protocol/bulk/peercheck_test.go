@@ -103,7 +103,7 @@ func TestVanishedRequestors(t *testing.T) {
 		}
 		if tc.lives {
 			cases.Go(func() {
-				<-time.After(2 * peerTimeout)            // a pause that would end it
+				<-time.After(2 * peerTimeout)            // the server would drop a vanished requestor in this time; the kernel counts it in real time
 				rest := int64(many*102 + 2 + 4 - 64<<10) // frames of 100 octets, and LEASEQUERY-DONE
 				if n, err := io.CopyN(io.Discard, c, rest); err != nil {
 					t.Errorf("%s: after a pause %d octets of %d came: %v", name, n, rest, err)

@@ -83,10 +83,10 @@ func (s *servers) play(a act, c net.Conn) {
 		s.mu.Lock()
 		s.asks = append(s.asks, dhcpv6.Message{Type: m.Type, Options: append(dhcpv6.Options(nil), m.Options...)})
 		s.mu.Unlock()
-		<-time.After(a.after) // of the bubble's time
+		<-time.After(a.after) // simulates a slow server, in synctest's fake time
 		for n, r := range reply(m.TransactionID) {
 			if n > 0 && n == a.stops {
-				<-time.After(a.after)
+				<-time.After(a.after) // simulates a slow server, in synctest's fake time
 			}
 			b, err := dhcpv6.AppendFrame(nil, r)
 			if err != nil {

@@ -181,7 +181,7 @@ func (p *peer) gone() {
 	}
 }
 
-// pause thinks for so long, of the bubble's time.
+// pause simulates a slow server, in synctest's fake time.
 func pause(d time.Duration) { <-time.After(d) }
 
 func base(t uint32) dhcpv6.Options {

@@ -117,7 +117,7 @@ func TestUDPWhileTheLeaderIsKilled(t *testing.T) {
 	once := requestor.Config{ClientID: cli.NewDUID(), Tries: 1, MinBackoff: 3 * time.Second}
 	for range roundsOf(t, 3) {
 		awaitLevel(t, c, fsm.MaxLevel)
-		<-time.After(newLeaderTime)
+		<-time.After(newLeaderTime) // until then the followers give a new leader more time to answer
 		leader := leaderOf(t, c)
 		followers := without(c.Nodes, leader)
 		var asking sync.WaitGroup
@@ -207,7 +207,7 @@ func TestLeaderOfMixedClusterIsReplaced(t *testing.T) {
 			_, _ = adminOf(t, leader).TransferLeadership(ctx, &adminv1.TransferLeadershipRequest{To: leader.Name}) // fails during an election
 			return leaderOf(t, c) == leader
 		})
-		<-time.After(time.Second) // in which followers would probe it
+		<-time.After(time.Second) // gives the followers time to probe the leader, if they would
 		errtest.Must(t, leader.Kill())
 		for _, n := range without(c.Nodes, leader) {
 			errtest.Must(t, awaitAnswer(ctx, n.LeasequeryTCP, requestor.Config{ClientID: cli.NewDUID()}, source))

@@ -49,7 +49,7 @@ func TestNoElectionUnderLoad(t *testing.T) {
 	var stalls []time.Duration
 	disks := [][]*localcluster.Node{c.Nodes[:1], c.Nodes[1:2], c.Nodes[2:], c.Nodes}
 	for begin := time.Now(); time.Since(begin) < span || len(stalls) < len(disks); {
-		<-time.After(2 * time.Second)
+		<-time.After(2 * time.Second) // the cluster runs under load between two stalls
 		stalls = append(stalls, stall(t, disks[len(stalls)%len(disks)], 300*time.Millisecond))
 	}
 	t.Logf("%d leases acknowledged; %d stalls of %v to %v", stopFeeding(), len(stalls), slices.Min(stalls), slices.Max(stalls))
@@ -111,7 +111,7 @@ func stall(t *testing.T, nodes []*localcluster.Node, d time.Duration) time.Durat
 		all.Go(func() {
 			begin := time.Now() // writes wait from now on, also while the file system is synced
 			if errs[i] = unix.IoctlSetInt(int(dir.Fd()), fifreeze, 0); errs[i] == nil {
-				<-time.After(d - time.Since(begin))
+				<-time.After(d - time.Since(begin)) // how long the disk stalls
 				errs[i] = unix.IoctlSetInt(int(dir.Fd()), fithaw, 0)
 			}
 			took[i] = time.Since(begin)
@@ -147,7 +147,7 @@ func (c *nsCluster) settle(t *testing.T) {
 			return !n.GetReady() || n.GetFormatLevel() != n.GetMaxFormatLevel()
 		})
 	})
-	<-time.After(newLeaderTime)
+	<-time.After(newLeaderTime) // until then the followers give a new leader more time to answer
 }
 
 // requireNoElection fails if there is an election during a fault, or when the cluster becomes whole again after it.
@@ -186,7 +186,7 @@ func TestNoElectionByARejectedFollower(t *testing.T) {
 		ip6 saddr %[1]s meta l4proto udp reject
 	}
 }`, rejected.Host.Addr))
-			<-time.After(20 * time.Second)
+			<-time.After(20 * time.Second) // no election may happen during this time
 			ctx := clitest.Deadline(t, time.Minute)
 			if _, err := rejected.Host.Dial(ctx, net.Dialer{}, "tcp", leader.GRPC); !errors.Is(err, syscall.ECONNREFUSED) {
 				t.Errorf("%s connects to the leader: %v, want a refusal", rejected.Name, err)
@@ -220,7 +220,7 @@ func TestNoElectionWithDelay(t *testing.T) {
 	}
 	feeder := c.Lab.Host("feeder")
 	c.requireNoElection(t, func(*nsNode) {
-		<-time.After(clustertest.SoakFor(t, 10*time.Second))
+		<-time.After(clustertest.SoakFor(t, 10*time.Second)) // no election may happen while the cluster is idle
 		errtest.Must(t, c.newAgent(t, feeder, "far", generated(t, 200_000, 1)).Run(clitest.Deadline(t, 2*time.Minute)))
 	})
 	c.Lead(t, without(c.Nodes, c.Leader(t))[0])

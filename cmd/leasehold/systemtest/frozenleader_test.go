@@ -55,7 +55,7 @@ func freezeLeaders(t *testing.T, seed uint64, rounds int) {
 		s.requireProgress()
 		leader := leaderOf(t, c)
 		errtest.Must(t, leader.Signal(syscall.SIGSTOP))
-		<-time.After(3 * time.Second)
+		<-time.After(3 * time.Second) // the leader stays frozen for longer than an election takes
 		errtest.Must(t, leader.Signal(syscall.SIGCONT))
 		s.requireProgress()
 		errtest.Must(t, c.AwaitReady(clitest.Deadline(t, time.Minute)))

@@ -60,8 +60,7 @@ func (p *probe) run(ctx context.Context) {
 			p.again++
 			p.worst = err
 			p.mu.Unlock()
-			timer := time.NewTimer(probePace)
-			<-timer.C
+			<-time.After(probePace) // the pause before the retry
 		}
 		timer := time.NewTimer(probePace)
 		select {

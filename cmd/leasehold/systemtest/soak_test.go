@@ -87,10 +87,10 @@ func (f *faultLab) chapter(seed uint64) {
 		fault := processFaults[f.rng.IntN(len(processFaults))]
 		f.t.Logf("%s %s", time.Now().Format("05.000"), fault.name)
 		fault.do(f)
-		<-time.After(time.Duration(500+f.rng.IntN(2000)) * time.Millisecond)
-		if f.rng.IntN(4) > 0 { // else the next thing comes on top
+		<-time.After(time.Duration(500+f.rng.IntN(2000)) * time.Millisecond) // how long the fault lasts
+		if f.rng.IntN(4) > 0 {                                               // else the next thing comes on top
 			f.mend()
-			<-time.After(time.Duration(f.rng.IntN(1000)) * time.Millisecond)
+			<-time.After(time.Duration(f.rng.IntN(1000)) * time.Millisecond) // the next fault hits at a random point of the recovery
 		}
 	}
 	f.mend()
@@ -120,7 +120,7 @@ func (f *faultLab) awaitReady() {
 	defer cancel()
 	for _, n := range f.c.Nodes {
 		for n.Ready(ctx) != nil && ctx.Err() == nil && n.Running() {
-			<-time.After(20 * time.Millisecond)
+			<-time.After(20 * time.Millisecond) // the polling interval
 		}
 		if ctx.Err() == nil && n.Running() {
 			continue

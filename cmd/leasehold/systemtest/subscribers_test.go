@@ -55,9 +55,9 @@ func TestSubscribersUnderFaults(t *testing.T) {
 		for range 1 + count/10 {
 			all[f.rng.IntN(count)].again()
 		}
-		<-time.After(time.Duration(1000+f.rng.IntN(3000)) * time.Millisecond)
+		<-time.After(time.Duration(1000+f.rng.IntN(3000)) * time.Millisecond) // how long the fault lasts
 		f.mend()
-		<-time.After(time.Duration(f.rng.IntN(2000)) * time.Millisecond)
+		<-time.After(time.Duration(f.rng.IntN(2000)) * time.Millisecond) // the next fault hits at a random point of the recovery
 	}
 	f.mend()
 	f.awaitReady()

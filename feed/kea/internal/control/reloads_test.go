@@ -87,7 +87,7 @@ type slowKea struct {
 }
 
 func (k *slowKea) carry(_ context.Context, command []byte) (Answer, error) {
-	<-time.After(k.delay)
+	<-time.After(k.delay) // simulates a slow Kea, in synctest's fake time
 	if now := time.Now().Unix(); bytes.Contains(command, []byte("status-get")) {
 		return Answer{Body: fmt.Appendf(nil, `{"result":0,"arguments":{"pid":7,"uptime":%d,"reload":%d}}`, now-k.started.Unix(), now-k.loaded.Unix())}, nil
 	}
