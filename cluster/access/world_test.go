@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"sync"
 	"testing"
 	"time"
 
@@ -22,64 +21,32 @@ import (
 	"github.com/leasehold/leasehold/cluster/access"
 	"github.com/leasehold/leasehold/cluster/audit"
 	"github.com/leasehold/leasehold/cluster/mtls"
+	"github.com/leasehold/leasehold/internal/catest"
 	"github.com/leasehold/leasehold/internal/errtest"
-	"github.com/leasehold/leasehold/protocol/starttls/authority"
+	"github.com/leasehold/leasehold/internal/logtest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // world is an authority, and the files that it signs for the cluster called isp.
 type world struct {
-	t   *testing.T
-	ca  *authority.Authority
-	dir string
+	*catest.Folder
+	t *testing.T
 }
 
 func newWorld(t *testing.T) *world {
 	t.Helper()
-	ca, pair, err := authority.New("cluster", 1000*time.Hour)
-	errtest.Must(t, err)
-	w := &world{t: t, ca: ca, dir: t.TempDir()}
-	w.write("ca.pem", pair.Certificate)
-	return w
-}
-
-func (w *world) write(name string, b []byte) string {
-	w.t.Helper()
-	path := filepath.Join(w.dir, name)
-	errtest.Must(w.t, os.WriteFile(path, b, 0o600))
-	return path
+	return &world{Folder: catest.New(t), t: t}
 }
 
 // load makes the credentials of who bears a role.
 func (w *world) load(role mtls.Role, name string, mode mtls.Mode, sources ...string) *mtls.Credentials {
 	w.t.Helper()
 	uri := mtls.Identity{Cluster: "isp", Role: role, Name: name, Sources: sources}.URI()
-	pair, err := w.ca.Issue(authority.Order{Usage: authority.Member, Names: []string{uri}, Valid: 100 * time.Hour})
-	errtest.Must(w.t, err)
-	file := string(role) + "-" + name
-	c, err := mtls.Load(mtls.Config{Certificate: w.write(file+".pem", pair.Certificate), Key: w.write(file+".key", pair.Key),
-		CA: filepath.Join(w.dir, "ca.pem"), Mode: mode})
+	certificate, key := w.Issue(string(role)+"-"+name, 100*time.Hour, uri)
+	c, err := mtls.Load(mtls.Config{Certificate: certificate, Key: key, CA: w.CA, Mode: mode})
 	errtest.Must(w.t, err)
 	return c
-}
-
-// lines is a log that a test reads.
-type lines struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (l *lines) Write(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.Write(b)
-}
-
-func (l *lines) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.String()
 }
 
 // node is a server with a guard.
@@ -87,7 +54,7 @@ type node struct {
 	*access.Guard
 	t           *testing.T
 	credentials *mtls.Credentials // nil: TLS is off
-	log         *lines
+	log         *logtest.Buffer
 	auditFile   string
 	addr        string // of gRPC
 }
@@ -95,7 +62,7 @@ type node struct {
 // newNode makes a node that serves nothing yet.
 func newNode(t *testing.T, name string, c *mtls.Credentials) *node {
 	t.Helper()
-	n := &node{t: t, credentials: c, log: &lines{}, auditFile: filepath.Join(t.TempDir(), "audit.log")}
+	n := &node{t: t, credentials: c, log: &logtest.Buffer{}, auditFile: filepath.Join(t.TempDir(), "audit.log")}
 	file, err := audit.Open(n.auditFile, nil)
 	errtest.Must(t, err)
 	t.Cleanup(func() { file.Close() })

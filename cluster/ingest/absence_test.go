@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/logtest"
 	"github.com/leasehold/leasehold/internal/waittest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -15,7 +16,7 @@ import (
 func TestMissingAgentIsTrouble(t *testing.T) {
 	n := newLone(t)
 	waittest.Until(t, "the cluster knows agents", func() bool { return n.state.Level() == fsm.MaxLevel })
-	var log lockedBuffer
+	var log logtest.Buffer
 	s := New(n, n.state, nil, slog.New(slog.NewTextHandler(&log, nil)), nil)
 	addr := serve(t, s)
 	connect := func(source string, epoch uint64) *feeder {

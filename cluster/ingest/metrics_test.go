@@ -1,22 +1,21 @@
 package ingest
 
 import (
-	"bytes"
 	"log/slog"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/protobuf/testing/protocmp"
 
+	"github.com/leasehold/leasehold/internal/logtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
 func TestRefusedNetworkIsCountedAndLogged(t *testing.T) {
 	n := newLone(t)
-	var log lockedBuffer
+	var log logtest.Buffer
 	registry := prometheus.NewPedanticRegistry()
 	s := New(n, n.state, nil, slog.New(slog.NewTextHandler(&log, nil)), NewMetrics(registry))
 	f := call(t, serve(t, s), "kea", 1)
@@ -39,24 +38,4 @@ func TestRefusedNetworkIsCountedAndLogged(t *testing.T) {
 	if err != nil || len(families) != 9 {
 		t.Errorf("%d metrics, %v", len(families), err)
 	}
-}
-
-// lockedBuffer is a buffer that several goroutines write to.
-type lockedBuffer struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-// Write appends.
-func (l *lockedBuffer) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.Write(p)
-}
-
-// String is what was written.
-func (l *lockedBuffer) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.String()
 }

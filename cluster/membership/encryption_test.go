@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/logtest"
 	"github.com/leasehold/leasehold/internal/waittest"
 )
 
@@ -64,7 +65,7 @@ func talk(t *testing.T, members []member, when string) {
 // TestRunningClusterIsSealed moves a cluster from clear text to sealed gossip and from one key to another. After each node's step all nodes
 // reach all others, and no message was refused.
 func TestRunningClusterIsSealed(t *testing.T) {
-	var out logged
+	var out logtest.Buffer
 	var clear atomic.Int64
 	conf := Config{Logger: slog.New(slog.NewTextHandler(&out, nil)), Clear: func(net.Addr) { clear.Add(1) }}
 	members := []member{newMember(t, "a", conf), newMember(t, "b", conf), newMember(t, "c", conf)}
@@ -103,7 +104,7 @@ func TestRunningClusterIsSealed(t *testing.T) {
 
 // TestNodesWithoutTheKeyAreNotHeard lets nodes without a key and with an unknown one speak to a sealed cluster, and its nodes to them.
 func TestNodesWithoutTheKeyAreNotHeard(t *testing.T) {
-	var out logged
+	var out logtest.Buffer
 	sealed := Config{Encryption: Encryption{Keys: keys(1), Seal: true}, Logger: slog.New(slog.NewTextHandler(&out, nil))}
 	a := start(t, Peer{ID: "a"}, sealed)
 	strangers := []node{

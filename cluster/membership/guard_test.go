@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/logtest"
 	"github.com/leasehold/leasehold/internal/waittest"
 )
 
@@ -130,7 +131,7 @@ func TestHarmfulMessagesAreDropped(t *testing.T) {
 }
 
 func sendHarm(t *testing.T, e Encryption) {
-	var out logged
+	var out logtest.Buffer
 	a := start(t, Peer{ID: "a"}, Config{Encryption: e, Logger: slog.New(slog.NewTextHandler(&out, nil))})
 	want := uint64(0)
 	dropped := func(what string) {
@@ -193,22 +194,4 @@ func TestNodesWithoutGuardAreFound(t *testing.T) {
 		}
 	}
 	waittest.Until(t, "the old one hears them", func() bool { return old.NumMembers() == 3 })
-}
-
-// logged is a log that is read while it is written.
-type logged struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (l *logged) Write(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.Write(b)
-}
-
-func (l *logged) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.String()
 }

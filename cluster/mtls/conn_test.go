@@ -2,8 +2,8 @@ package mtls
 
 import (
 	"errors"
+	"log/slog"
 	"os"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/keyfile"
+	"github.com/leasehold/leasehold/internal/logtest"
 )
 
 func TestEachModeMeetsEachMode(t *testing.T) {
@@ -66,9 +67,9 @@ func TestPreferReachesANodeThatKnowsNoTLS(t *testing.T) {
 
 func TestWhoIsRefused(t *testing.T) {
 	w, stranger := newWorld(t), newWorld(t)
-	log := &lines{}
+	log := &logtest.Buffer{}
 	server := w.load(Node, "n1", func(c *Config) {
-		c.Logger = log.logger()
+		c.Logger = slog.New(slog.NewTextHandler(log, nil))
 		c.Grants = []Grant{{Role: Node, Names: []string{"n7.example"}}, {Role: Feeder, Names: []string{"kea.example"}, Sources: []string{"kea-a"}}}
 	})
 	issue := func(names ...string) *Credentials { // who shows a certificate that Load would not take
@@ -82,7 +83,7 @@ func TestWhoIsRefused(t *testing.T) {
 	expired := w.issue("old", -time.Hour, Identity{Cluster: "isp", Role: Node, Name: "n5"}.URI())
 	old, err := Load(expired)
 	errtest.Must(t, err)
-	foreign := stranger.load(Node, "n6", func(c *Config) { c.CA = filepath.Join(w.dir, "ca.pem") })
+	foreign := stranger.load(Node, "n6", func(c *Config) { c.CA = w.CA })
 	for name, tc := range map[string]struct {
 		client *Credentials
 		port   Port
@@ -120,11 +121,11 @@ func TestConnectionsEndWhenTheAuthorityGoes(t *testing.T) {
 	if err != nil || clientErr != nil {
 		t.Fatal(err, clientErr)
 	}
-	w.write("ca.pem", append(append([]byte{}, w.pem...), next.pem...))
+	w.Write("ca.pem", append(append([]byte{}, w.PEM...), next.PEM...))
 	if err := server.Reload(); err != nil || !server.fit(at) {
 		t.Fatalf("two authorities stand side by side: %v, fit: %t", err, server.fit(at))
 	}
-	w.write("ca.pem", next.pem)
+	w.Write("ca.pem", next.PEM)
 	if err := server.Reload(); err != nil || server.fit(at) {
 		t.Fatalf("the first authority is gone: %v, and the connection is fit", err)
 	}
@@ -133,7 +134,7 @@ func TestConnectionsEndWhenTheAuthorityGoes(t *testing.T) {
 	if _, err := at.Read(make([]byte, 1)); err == nil {
 		t.Error("the connection goes on")
 	}
-	errtest.Must(t, os.Remove(filepath.Join(w.dir, "ca.pem")))
+	errtest.Must(t, os.Remove(w.CA))
 	if err := server.Reload(); err == nil {
 		t.Error("a missing file is taken")
 	}
@@ -179,7 +180,7 @@ func TestNodesWhoseCertificatesHaveExpiredAcceptEachOther(t *testing.T) {
 			t.Error(name)
 		}
 	}
-	if _, err, clientErr := meet(t, n1, newWorld(t).load(Node, "n4", func(c *Config) { c.CA = filepath.Join(w.dir, "ca.pem") }), GRPC); err == nil && clientErr == nil {
+	if _, err, clientErr := meet(t, n1, newWorld(t).load(Node, "n4", func(c *Config) { c.CA = w.CA }), GRPC); err == nil && clientErr == nil {
 		t.Error("an expired node takes one that another authority signed")
 	}
 }
@@ -188,11 +189,11 @@ func TestNodesWhoseCertificatesHaveExpiredAcceptEachOther(t *testing.T) {
 func TestNodeKeepsItsFilesWhereTheNewOnesWouldCutItOff(t *testing.T) {
 	w, next := newWorld(t), newWorld(t)
 	node := w.load(Node, "n1", func(c *Config) { c.Cluster = "isp" })
-	w.write("ca.pem", next.pem)
+	w.Write("ca.pem", next.PEM)
 	if err := node.Reload(); err == nil || !strings.Contains(err.Error(), "none of the authorities") {
 		t.Errorf("the own certificate leads nowhere: %v", err)
 	}
-	w.write("ca.pem", append(append([]byte{}, w.pem...), next.pem...))
+	w.Write("ca.pem", append(append([]byte{}, w.PEM...), next.PEM...))
 	if err := node.Reload(); err != nil {
 		t.Errorf("both authorities: %v", err)
 	}

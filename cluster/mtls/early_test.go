@@ -1,7 +1,6 @@
 package mtls
 
 import (
-	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,7 +14,7 @@ func TestNodesWhoseClocksAreTooEarlyAcceptEachOther(t *testing.T) {
 		"a feeder":    w.load(Feeder, "kea-a", nil),
 		"an operator": w.load(Operator, "alice", nil),
 		"a node of another authority": stranger.load(Node, "n3", func(c *Config) {
-			c.CA = filepath.Join(w.dir, "ca.pem")
+			c.CA = w.CA
 		}),
 	}
 	synctest.Test(t, func(t *testing.T) {
@@ -42,7 +41,7 @@ func TestNodesWhoseClocksAreTooEarlyAcceptEachOther(t *testing.T) {
 		if !n1.fit(at) {
 			t.Error("the connection of two nodes does not go on")
 		}
-		w.write("ca.pem", stranger.pem)
+		w.Write("ca.pem", stranger.PEM)
 		if err := n1.Reload(); err != nil || n1.fit(at) {
 			t.Errorf("the authority is gone: %v, and the connection goes on", err)
 		}

@@ -56,8 +56,8 @@ func (w *world) sign(by *signed, name string, role Role, key *ecdsa.PrivateKey) 
 func (w *world) files(s, ca *signed, relays ...*x509.Certificate) Config {
 	name := s.Subject.CommonName
 	key, _ := x509.MarshalPKCS8PrivateKey(s.key)
-	c := Config{Certificate: w.write(name+".pem", s.chain), Key: w.write(name+".key", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})),
-		CA: w.write(name+"-ca.pem", ca.pem()), Mode: Required}
+	c := Config{Certificate: w.Write(name+".pem", s.chain), Key: w.Write(name+".key", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})),
+		CA: w.Write(name+"-ca.pem", ca.pem()), Mode: Required}
 	if len(relays) > 0 {
 		c.Cluster, c.RelayAuthorities = "isp", func() []*x509.Certificate { return relays }
 	}
@@ -87,14 +87,14 @@ func TestRelaysAuthorityMustNotLeadToTheClusters(t *testing.T) {
 
 	// Neither file may change to such a pair while the node runs.
 	files := w.files(node, own)
-	relays, err := starttls.Load(starttls.Files{Certificate: files.Certificate, Key: files.Key, RequestorCA: w.write("relays.pem", access.pem())}, nil, nil)
+	relays, err := starttls.Load(starttls.Files{Certificate: files.Certificate, Key: files.Key, RequestorCA: w.Write("relays.pem", access.pem())}, nil, nil)
 	errtest.Must(t, err)
 	files.Cluster, files.RelayAuthorities = "isp", relays.RequestorAuthorities
 	c, err := Load(files)
 	errtest.Must(t, err)
 	relays.CheckChangedAuthorities(c.CheckRelayAuthorities)
-	w.write("relays.pem", own.pem())
-	w.write("node-ca.pem", root.pem())
+	w.Write("relays.pem", own.pem())
+	w.Write("node-ca.pem", root.pem())
 	if c.Reload() == nil || relays.Reload() == nil || !relays.RequestorAuthorities()[0].Equal(access.Certificate) {
 		t.Error("a changed file was taken")
 	}
