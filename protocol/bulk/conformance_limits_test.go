@@ -82,7 +82,7 @@ func TestRule14OldViewEndsWithQueryTerminated(t *testing.T) {
 
 func TestRule15FailureBeforeTheFirstReply(t *testing.T) {
 	world := house(t)
-	world.fail = errors.New("no leader")
+	world.Disturb(errors.New("no leader"), nil)
 	s := serve(t, world, Config{})
 	w := dialWire(t, s.addr)
 	w.send(lqMsg(1, lq(qLink, "2001:db8:2::")))
@@ -99,7 +99,7 @@ func TestRule15FailureEndsTheOtherAnswersToo(t *testing.T) {
 	if first[2] != msgAnswer {
 		t.Fatalf("got %x", first[:6])
 	}
-	world.failing(errors.New("no leader"))
+	world.Disturb(errors.New("no leader"), nil)
 	w.send(lqMsg(2, lq(qLink, "2001:db8:ffff::1")))
 	ended := map[byte]byte{} // by transaction-id: the message type that ended it
 	for len(ended) < 2 {

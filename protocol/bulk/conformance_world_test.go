@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/worldtest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
 )
@@ -24,50 +25,15 @@ const now, nowBase = leasequerytest.Now, leasequerytest.NowBase
 var link, lease = leasequerytest.DefineLink, leasequerytest.Lease
 
 // world is a state to ask: the real store, filled by a test, at one moment.
-type world struct {
-	*store.Store
-	index uint64
-	fail  error // what View returns, if not nil
-	mu    sync.Mutex
-}
+type world struct{ *worldtest.World }
 
-// failing makes every further View fail.
-func (w *world) failing(err error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.fail = err
-}
-
-func (w *world) View(context.Context) (binding.View, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.fail != nil {
-		return nil, w.fail
-	}
-	return w.Store.View(), nil
-}
-
-func (w *world) Now() binding.Time  { return now }
-func (w *world) ServerDUID() []byte { return clusterID }
-
-func newWorld() *world { return &world{Store: store.New()} }
+func newWorld() *world { return &world{worldtest.New(store.New(), clusterID)} }
 
 // put applies changes of the source "kea", in one entry.
 func (w *world) put(t testing.TB, changes ...binding.Change) *world {
 	t.Helper()
-	errtest.Must(t, w.apply(changes...))
+	errtest.Must(t, w.Feed(changes...))
 	return w
-}
-
-func (w *world) apply(changes ...binding.Change) error {
-	for i := range changes {
-		if err := changes[i].Validate(); err != nil {
-			return err
-		}
-	}
-	w.index++
-	w.Apply(store.Batch{Index: w.index, Clock: now, Source: "kea", Changes: changes})
-	return nil
 }
 
 // aged sets lifetimes and how long ago the client spoke, in seconds.
@@ -168,7 +134,7 @@ func large(t testing.TB) *world {
 	t.Helper()
 	w, err := hundredThousand()
 	errtest.Must(t, err)
-	return &world{Store: w.Store}
+	return &world{worldtest.New(w.Store, clusterID)}
 }
 
 // many is a crowd of its own.
@@ -183,7 +149,7 @@ func many(t testing.TB, clients, few int) *world {
 // behind "relay-few" instead.
 func crowd(clients, few int) (*world, error) {
 	w := newWorld()
-	if err := w.apply(link("net", []string{"2001:db8::/32"}, "2001:db8:ffff::1")); err != nil {
+	if err := w.Feed(link("net", []string{"2001:db8::/32"}, "2001:db8:ffff::1")); err != nil {
 		return nil, err
 	}
 	chains := []binding.Chain{onRelay("2001:db8:ffff::1", "relay-few", "few"), onRelay("2001:db8:ffff::1", "relay-all", "all")}
@@ -201,7 +167,7 @@ func crowd(clients, few int) (*world, error) {
 		binary.BigEndian.PutUint32(p[4:], 0x80000000|uint32(n)<<4)
 		batch = append(batch, lease(binding.PD, netip.PrefixFrom(netip.AddrFrom16(p), 60).String(), duid, chain))
 		if len(batch) >= 2000 || n == clients-1 {
-			if err := w.apply(batch...); err != nil {
+			if err := w.Feed(batch...); err != nil {
 				return nil, err
 			}
 			batch = batch[:0]

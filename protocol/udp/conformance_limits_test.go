@@ -127,7 +127,7 @@ func TestRule18NotReadyIsSilent(t *testing.T) {
 func TestRule18HeldOnce(t *testing.T) {
 	w := house(t)
 	hold := make(chan struct{})
-	w.set(nil, hold)
+	w.Disturb(nil, hold)
 	s := serve(t, w, Config{Hold: time.Minute})
 	a := s.dial(t)
 	query := func(id int) []byte { return ask(id, byAddress("::", "2001:db8:1::c")) }
@@ -152,7 +152,7 @@ func TestRule18HeldOnce(t *testing.T) {
 	if n := s.metric(MetricAnswers, ""); n != 0 {
 		t.Errorf("%v answers while there is no leader", n)
 	}
-	w.set(nil, nil)
+	w.Disturb(nil, nil)
 	close(hold)
 	seen := 0
 	for {
@@ -175,16 +175,16 @@ func TestRule18HeldOnce(t *testing.T) {
 // Rule 18: a query that was held for as long as may be gets silence; one that is at fault itself is refused all the same.
 func TestRule18SilenceBehindTheHold(t *testing.T) {
 	w := house(t)
-	w.set(nil, make(chan struct{}))
+	w.Disturb(nil, make(chan struct{}))
 	s := serve(t, w, Config{Hold: 20 * time.Millisecond})
 	a := s.dial(t)
 	a.send(ask(1, byAddress("::", "2001:db8:1::c")))
 	waittest.Until(t, "it is counted", func() bool { return s.metric(MetricDiscarded, leasequery.DiscardNotFresh) == 1 })
 	a.exchange(ask(2, lq(qLink, "2001:db8:1::")), refusal(2, stNotAllowed, "QUERY_BY_LINK_ADDRESS needs TCP"))
-	w.set(errors.New("diverged"), nil)
+	w.Disturb(errors.New("diverged"), nil)
 	a.send(ask(3, byAddress("::", "2001:db8:1::c")))
 	waittest.Until(t, "it is counted", func() bool { return s.metric(MetricDiscarded, leasequery.DiscardNotFresh) == 2 })
-	w.set(nil, nil)
+	w.Disturb(nil, nil)
 	a.exchange(ask(4, byAddress("::", "2001:db8:1::c")), answer(4, clientBOn1))
 }
 
@@ -192,7 +192,7 @@ func TestRule18SilenceBehindTheHold(t *testing.T) {
 func TestHoldIsBounded(t *testing.T) {
 	w := house(t)
 	hold := make(chan struct{})
-	w.set(nil, hold)
+	w.Disturb(nil, hold)
 	s := serve(t, w, Config{Hold: time.Minute})
 	a := s.dial(t)
 	n := 0
@@ -203,7 +203,7 @@ func TestHoldIsBounded(t *testing.T) {
 		}
 		return s.metric(MetricDiscarded, discardOverload) > 0
 	})
-	w.set(nil, nil)
+	w.Disturb(nil, nil)
 	close(hold)
 	a.expect(answer(1, clientBOn1))
 	waittest.Until(t, "what was held is answered", func() bool {
@@ -223,7 +223,7 @@ func TestHoldIsBounded(t *testing.T) {
 func TestRule18AnswersWhatItHasRead(t *testing.T) {
 	w := house(t)
 	hold := make(chan struct{})
-	w.set(nil, hold)
+	w.Disturb(nil, hold)
 	s := serve(t, w, Config{Hold: time.Minute})
 	a := s.dial(t)
 	a.send(ask(1, byAddress("::", "2001:db8:1::c")))

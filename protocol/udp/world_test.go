@@ -12,64 +12,23 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/worldtest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
 )
-
-// now is cluster time in the tests.
-const now = leasequerytest.Now
 
 // The news that fills the world.
 var link, lease = leasequerytest.DefineLink, leasequerytest.Lease
 
 // world is a state to ask: the real store, filled by a test, at one moment.
-type world struct {
-	*store.Store
-	index uint64
+type world struct{ *worldtest.World }
 
-	mu   sync.Mutex
-	fail error         // what View returns, if not nil
-	hold chan struct{} // View waits for it, if not nil
-}
-
-func newWorld() *world { return &world{Store: store.New()} }
-
-// set changes how View goes on from now on.
-func (w *world) set(fail error, hold chan struct{}) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.fail, w.hold = fail, hold
-}
-
-// View is the store's, as soon as hold lets it.
-func (w *world) View(ctx context.Context) (binding.View, error) {
-	w.mu.Lock()
-	fail, hold := w.fail, w.hold
-	w.mu.Unlock()
-	if hold != nil {
-		select {
-		case <-hold:
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
-		}
-	}
-	if fail != nil {
-		return nil, fail
-	}
-	return w.Store.View(), nil
-}
-
-func (w *world) Now() binding.Time  { return now }
-func (w *world) ServerDUID() []byte { return clusterID }
+func newWorld() *world { return &world{worldtest.New(store.New(), clusterID)} }
 
 // put applies changes of the source "kea", in one entry.
 func (w *world) put(t testing.TB, changes ...binding.Change) *world {
 	t.Helper()
-	for i := range changes {
-		errtest.Must(t, changes[i].Validate())
-	}
-	w.index++
-	w.Apply(store.Batch{Index: w.index, Clock: now, Source: "kea", Changes: changes})
+	errtest.Must(t, w.Feed(changes...))
 	return w
 }
 

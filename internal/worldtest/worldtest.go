@@ -1,0 +1,69 @@
+// Package worldtest gives the tests of leasequery servers a state to answer from: the real store, at a fixed cluster time.
+package worldtest
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
+)
+
+// World is a store that a test fills, and whose views the test can delay or fail.
+type World struct {
+	*store.Store
+	duid  []byte
+	index uint64 // of the newest log entry
+
+	mu   sync.Mutex
+	fail error         // if not nil, View returns this error
+	hold chan struct{} // if not nil, View waits until this channel is closed
+}
+
+// New returns a World that answers from s, with the given server DUID.
+func New(s *store.Store, duid []byte) *World { return &World{Store: s, duid: duid} }
+
+// Disturb makes later calls of View wait until hold is closed, and then return fail. Either may be nil.
+func (w *World) Disturb(fail error, hold chan struct{}) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.fail, w.hold = fail, hold
+}
+
+// View returns a view of the store, unless Disturb has set an error or ctx ends while View waits.
+func (w *World) View(ctx context.Context) (binding.View, error) {
+	w.mu.Lock()
+	fail, hold := w.fail, w.hold
+	w.mu.Unlock()
+	if hold != nil {
+		select {
+		case <-hold:
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+	}
+	if fail != nil {
+		return nil, fail
+	}
+	return w.Store.View(), nil
+}
+
+// Now returns the cluster time, which is always leasequerytest.Now.
+func (w *World) Now() binding.Time { return leasequerytest.Now }
+
+// ServerDUID returns the DUID that was passed to New.
+func (w *World) ServerDUID() []byte { return w.duid }
+
+// Feed applies changes of the source "kea" as one log entry. It applies none if one is invalid. It is not safe for concurrent use.
+func (w *World) Feed(changes ...binding.Change) error {
+	for i := range changes {
+		if err := changes[i].Validate(); err != nil {
+			return fmt.Errorf("change %d: %w", i, err)
+		}
+	}
+	w.index++
+	w.Apply(store.Batch{Index: w.index, Clock: leasequerytest.Now, Source: "kea", Changes: changes})
+	return nil
+}
