@@ -2,29 +2,29 @@ package membership
 
 import "github.com/hashicorp/memberlist"
 
-// delegate gives memberlist what this node says of itself.
+// delegate implements memberlist.Delegate: it gives memberlist this node's metadata.
 type delegate Gossip
 
-// NodeMeta is what this node says of itself by gossip.
+// NodeMeta returns the metadata that this node announces by gossip.
 func (d *delegate) NodeMeta(int) []byte {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.meta
 }
 
-// NotifyMsg takes in what another node of the cluster tells: a node of another cluster that it has heard.
+// NotifyMsg handles a message in which a peer reports a node of another cluster.
 func (d *delegate) NotifyMsg(b []byte) { d.directory.hearOf(b) }
 
-// GetBroadcasts has nothing to send by gossip.
+// GetBroadcasts returns nil: nodes send no broadcasts besides those of memberlist.
 func (d *delegate) GetBroadcasts(int, int) [][]byte { return nil }
 
-// LocalState has nothing to add to what every node gossips.
+// LocalState returns nil: nodes add no data to memberlist's state exchange.
 func (d *delegate) LocalState(bool) []byte { return nil }
 
-// MergeRemoteState does nothing: nodes add nothing of their own to the state that they gossip.
+// MergeRemoteState does nothing: nodes add no data to memberlist's state exchange.
 func (d *delegate) MergeRemoteState([]byte, bool) {}
 
-// conflicts reports two nodes of one id.
+// conflicts logs a warning when two nodes use the same id.
 type conflicts Gossip
 
 // NotifyConflict reports that a node of a known id gossips from another address: it moved, or a data directory was copied.

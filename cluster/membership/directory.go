@@ -10,24 +10,24 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// keepFor is how long a peer that is not heard is remembered.
+// keepFor is how long a silent peer is remembered.
 const keepFor = 72 * time.Hour
 
-// directory is every other node that is known.
+// directory holds all other nodes that this node knows.
 type directory struct {
 	path   string
 	logger *slog.Logger
-	dirty  chan struct{} // there is something to save
-	told   chan struct{} // there is news
-	apart  chan struct{} // a node that was let in is of another cluster
+	dirty  chan struct{} // signals that the peers file must be saved
+	told   chan struct{} // signals that news has entries to send
+	apart  chan struct{} // signals that an admitted node belongs to another cluster
 
 	mu       sync.Mutex
 	known    map[string]Peer // by id
 	selfID   string
 	selfAddr string
-	cluster  string               // of this node; empty before it is in one
+	cluster  string               // this node's cluster id; empty until it is in a cluster
 	foreign  map[string]foreigner // by id
-	news     []Peer               // nodes of other clusters that this node has heard and not told of
+	news     []Peer               // nodes of other clusters that are not yet reported to the peers
 }
 
 func newDirectory(path string, logger *slog.Logger) *directory {
@@ -50,7 +50,7 @@ func newDirectory(path string, logger *slog.Logger) *directory {
 	return d
 }
 
-// setSelf tells the directory of the gossip's nodes which node this is, so that it does not list itself as a peer.
+// setSelf records this node's id and address, so that the directory does not list the node as a peer.
 func (d *directory) setSelf(id, addr string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -58,7 +58,7 @@ func (d *directory) setSelf(id, addr string) {
 	delete(d.known, id)
 }
 
-// begin forgets who was alive in a gossip that has ended: the next one has to find them.
+// begin marks all live peers as Unknown when gossip starts or restarts: they must be found again.
 func (d *directory) begin() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -81,7 +81,7 @@ func (d *directory) peers() []Peer {
 	return out
 }
 
-// learn adds peers that gossip does not hear. What gossip says of a live one counts for more.
+// learn adds peers that were found without gossip. It does not overwrite a peer that gossip reports as alive.
 func (d *directory) learn(peers []Peer) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -95,8 +95,7 @@ func (d *directory) learn(peers []Peer) {
 	}
 }
 
-// put stores a peer that gossip may find. One that has taken the place of another, under a new id at its Raft address,
-// drives it out.
+// put stores a peer. It removes other peers that have the same Raft address and are not alive: the new peer has replaced them.
 func (d *directory) put(p Peer) {
 	for id, old := range d.known {
 		if id != p.ID && old.RaftAddress == p.RaftAddress && old.State != Alive {
@@ -107,7 +106,7 @@ func (d *directory) put(p Peer) {
 	poke(d.dirty)
 }
 
-// heard takes in what gossip says of a node.
+// heard records the state and the metadata of a node, as gossip reports them.
 func (d *directory) heard(n *memberlist.Node, state string) {
 	p, err := parseMeta(n.Meta)
 	d.mu.Lock()
@@ -122,14 +121,14 @@ func (d *directory) heard(n *memberlist.Node, state string) {
 	if _, is := d.foreign[n.Name]; is {
 		return
 	}
-	if old, ok := d.known[n.Name]; ok && state != Alive { // memberlist may have lost what the node said
+	if old, ok := d.known[n.Name]; ok && state != Alive { // memberlist may have lost the node's metadata
 		p = old
 	}
 	p.ID, p.State, p.GossipAddress, p.Heard = n.Name, state, n.Address(), time.Now().Unix()
 	d.put(p)
 }
 
-// missing are the gossip addresses of the seeds and of known peers, without this node and those that are alive.
+// missing returns the gossip addresses of the seeds and the known peers, except for this node and live peers.
 func (d *directory) missing(seeds []string) []string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -162,16 +161,16 @@ func (d *directory) save() error {
 	return writePeers(d.path, d.peers())
 }
 
-// events takes in memberlist's news. It is called with memberlist's locks held: it neither blocks nor calls back.
+// events handles memberlist's events. Its methods run with memberlist's locks held, so they must not block or call memberlist.
 type events directory
 
-// NotifyJoin takes in a node that gossip says is alive.
+// NotifyJoin records that a node is alive.
 func (e *events) NotifyJoin(n *memberlist.Node) { (*directory)(e).heard(n, Alive) }
 
-// NotifyUpdate takes in a node that now says something else of itself by gossip.
+// NotifyUpdate records the changed metadata of a node.
 func (e *events) NotifyUpdate(n *memberlist.Node) { (*directory)(e).heard(n, Alive) }
 
-// NotifyLeave takes in a node that, as gossip says, has failed or has left.
+// NotifyLeave records that a node has failed or has left.
 func (e *events) NotifyLeave(n *memberlist.Node) {
 	state := Dead
 	if n.State == memberlist.StateLeft {

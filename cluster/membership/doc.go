@@ -1,10 +1,10 @@
-// Package membership finds the other nodes of a cluster by gossip (hashicorp/memberlist), and saves them in a file for the next start.
-// It also notices nodes of other clusters in the gossip.
+// Package membership finds the other nodes of a cluster by gossip (hashicorp/memberlist), and saves them in a file for the next
+// start. It also detects nodes of other clusters in the gossip.
 //
-// What it finds is only advice. Gossip never gives or takes a vote: the leader alone changes the replicated membership, and a node that
-// gossip cannot reach stays a voter. memberlist never looks again for a node that it has declared dead. So a loop here keeps trying the
-// configured addresses and all known nodes; otherwise an interrupted network would separate the nodes forever.
+// The results are only hints. Gossip never adds or removes a voter: only the leader changes the replicated membership, and a node
+// that gossip cannot reach stays a voter. memberlist never contacts a node again after declaring it dead. So this package keeps
+// retrying the configured addresses and all known nodes; otherwise a network outage would separate the nodes forever.
 //
-// All gossip passes a guard. It seals and opens messages with the cluster's keys, see Encryption, and drops those that memberlist must not read:
-// version 0.6 ends the process at certain malformed ones.
+// All gossip passes through a filter, the guard. The guard encrypts ("seals") and decrypts ("opens") messages with the cluster's
+// keys; see Encryption. It also drops malformed messages, because some of them crash memberlist 0.6.
 package membership

@@ -7,16 +7,18 @@ import (
 	"fmt"
 )
 
-// Encryption says how gossip is sealed. A cluster changes from clear text while it runs, each step on all nodes before the next one: first
-// they have Keys and TakeClear, then Seal too, then no TakeClear. The zero value is clear text alone.
+// Encryption configures the encryption of gossip. The zero value means clear text only.
+//
+// A running cluster switches from clear text in three steps: set Keys and TakeClear, then also set Seal, then unset TakeClear.
+// Finish each step on all nodes before the next one.
 type Encryption struct {
-	Keys      [][]byte // 16, 24 or 32 octets each: the first one seals, all of them open; see ReadKeys
-	Seal      bool     // what this node sends is sealed
-	TakeClear bool     // clear text of others is taken too, and counted by Config.Clear
+	Keys      [][]byte // AES keys of 16, 24 or 32 octets; the first key encrypts, and all keys decrypt; see ReadKeys
+	Seal      bool     // encrypt the messages that this node sends
+	TakeClear bool     // also accept messages in clear text, and report each one to Config.Clear
 }
 
-// SetEncryption changes the keys of gossip and how they are used. It counts from the next message on: other nodes notice
-// nothing. After an error all is as before.
+// SetEncryption changes the gossip keys and how they are used. The change applies from the next message, without interrupting
+// gossip. After an error the previous settings stay in use.
 func (g *Gossip) SetEncryption(e Encryption) error {
 	r, err := newRing(g.cfg.Cluster, e)
 	if err != nil {
@@ -26,13 +28,13 @@ func (g *Gossip) SetEncryption(e Encryption) error {
 	return nil
 }
 
-// ring is an Encryption ready for use. It does not change.
+// ring is an Encryption with its ciphers prepared. It is immutable.
 type ring struct {
-	label     string        // sealed with each message, so that no other cluster takes it
-	keys      []cipher.AEAD // the first one seals, all of them open
-	seals     bool          // what is sent
-	takeClear bool          // what is received
-	counts    bool          // what is taken in clear text
+	label     string        // authenticated with each message, so that other clusters reject the message
+	keys      []cipher.AEAD // the first key encrypts, and all keys decrypt
+	seals     bool          // encrypt outgoing messages
+	takeClear bool          // accept incoming clear text
+	counts    bool          // report accepted clear text to Config.Clear
 }
 
 func newRing(label string, e Encryption) (*ring, error) {

@@ -8,20 +8,20 @@ import (
 	"os"
 )
 
-// maxPeersFile bounds what is read of a peers file.
+// maxPeersFile is the largest peers file that is read, in octets.
 const maxPeersFile = 1 << 20
 
-// peersFormat is the format of a peers file that this version writes, and the newest that it reads. The first version wrote none, and wants
-// a list of peers: so it stands in each of them.
+// peersFormat is the format number that this version writes to the peers file, and the highest that it reads. The first release
+// wrote no number and expects a plain list of peers, so the number is stored in each list element.
 const peersFormat = 1
 
-// storedPeer is a peer as the file has it.
+// storedPeer is one element of the peers file.
 type storedPeer struct {
 	Format int `json:"format"`
 	Peer
 }
 
-// readPeers reads the peers that gossip knew last from their file; none when there is no file.
+// readPeers reads the last known peers from the file at path. A missing file means no peers.
 func readPeers(path string) ([]Peer, error) {
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -46,13 +46,13 @@ func readPeers(path string) ([]Peer, error) {
 	return peers, nil
 }
 
-// formatOf is the highest format in the file of known peers, be it in front or in each element; 0 if there is none.
+// formatOf returns the highest format number in a peers file, at the top level or in a list element; 0 if there is none.
 func formatOf(b []byte) int {
 	type format struct{ Format int }
 	var whole format
 	var each []format
 	if json.Unmarshal(b, &whole) != nil && json.Unmarshal(b, &each) != nil {
-		return 0 // whoever reads the peers tells what is wrong
+		return 0 // readPeers reports the syntax error
 	}
 	for _, e := range each {
 		whole.Format = max(whole.Format, e.Format)
@@ -60,8 +60,8 @@ func formatOf(b []byte) int {
 	return whole.Format
 }
 
-// writePeers writes the peers that gossip knows beside the old file and renames it. It is advice, so it is not synced: what
-// a crash loses is learned again.
+// writePeers writes the peers to a temporary file and renames it to path. It does not sync: peers that are lost in a crash are
+// found again.
 func writePeers(path string, peers []Peer) error {
 	stored := make([]storedPeer, len(peers))
 	for i, p := range peers {

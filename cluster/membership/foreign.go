@@ -12,29 +12,30 @@ import (
 )
 
 const (
-	foreignFor = 90 * time.Second // without a sign of it, a node of another cluster is no longer told of
-	maxForeign = 256              // nodes of other clusters that are told of
+	foreignFor = 90 * time.Second // how long a node of another cluster is listed after it was last seen
+	maxForeign = 256              // the most nodes of other clusters that are listed
 )
 
-// errForeign keeps a node out of this one's gossip.
+// errForeign makes memberlist reject a node of another cluster.
 var errForeign = errors.New("it belongs to another cluster")
 
-// foreigner is a node of another cluster, and when it was last heard of.
+// foreigner is a node of another cluster, with the time when it was last seen.
 type foreigner struct {
 	Peer
 	at time.Time
 }
 
-// border is what lets nodes into the gossip of a node that is in a cluster: those of the same one, and those of none. Two clusters that
-// hear each other would else be one crowd for good, whatever is put right in their configurations: each node remembers all others.
+// border decides which nodes may join the gossip once this node is in a cluster: nodes of the same cluster, and nodes without a
+// cluster. Without it, two clusters that meet once would share their gossip forever, even after their configuration is corrected,
+// because each node remembers all others.
 type border directory
 
-// NotifyAlive takes in a sign of a node in the gossip, from itself or from others. It is called with memberlist's locks
-// held.
+// NotifyAlive handles a message that a node is alive, and returns errForeign if the node belongs to another cluster. It is called
+// with memberlist's locks held.
 func (b *border) NotifyAlive(n *memberlist.Node) error {
 	p, err := parseMeta(n.Meta)
 	if err != nil {
-		return nil // heard says so
+		return nil // directory.heard logs the error
 	}
 	p.ID, p.GossipAddress = n.Name, n.Address()
 	d := (*directory)(b)
@@ -51,8 +52,8 @@ func (b *border) NotifyAlive(n *memberlist.Node) error {
 	return errForeign
 }
 
-// isForeign reports whether the peer is of another cluster than this node. A node's cluster never changes: one that says that it is in
-// none was heard of through somebody who knows it from before.
+// isForeign reports whether the peer belongs to another cluster. A node never changes its cluster. So if a known foreign node
+// appears without a cluster id, that information is outdated, and the node is still foreign.
 func (d *directory) isForeign(p Peer) bool {
 	if d.cluster == "" || p.ID == d.selfID || p.ClusterID == d.cluster {
 		return false
@@ -61,8 +62,8 @@ func (d *directory) isForeign(p Peer) bool {
 	return p.ClusterID != "" || known
 }
 
-// turnAway notes that a node is of another cluster, and forgets it as a peer. One that was let in before it was in a cluster can only be
-// put out by starting again.
+// turnAway records that a node belongs to another cluster, and removes it from the peers. If the node was admitted before it had
+// a cluster, gossip must restart to get rid of it.
 func (d *directory) turnAway(p Peer) {
 	if p.ClusterID == "" {
 		p = d.foreign[p.ID].Peer
@@ -80,7 +81,7 @@ func (d *directory) turnAway(p Peer) {
 		poke(d.apart)
 	}
 	delete(d.known, p.ID)
-	for id, old := range d.known { // where it is now, nobody is to be looked for
+	for id, old := range d.known { // stop looking for former peers at the foreign node's address
 		if old.GossipAddress == p.GossipAddress && old.State != Alive {
 			delete(d.known, id)
 		}
@@ -88,7 +89,7 @@ func (d *directory) turnAway(p Peer) {
 	poke(d.dirty)
 }
 
-// join notes, for the gossip, the cluster of this node, once it is in one.
+// join records this node's cluster id, and removes the peers that belong to other clusters.
 func (d *directory) join(cluster string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -98,14 +99,14 @@ func (d *directory) join(cluster string) {
 		case !d.isForeign(p):
 		case p.State == Alive:
 			d.turnAway(p)
-		default: // only remembered
+		default: // a remembered peer that is not alive
 			delete(d.known, id)
 		}
 	}
 }
 
-// Foreign is every node of another cluster that was lately heard of in the gossip, by this node or by others of its cluster: by cluster,
-// then by name.
+// Foreign returns the nodes of other clusters that this node or its peers saw in the gossip in the last 90 seconds. They are
+// sorted by cluster id, then by name.
 func (g *Gossip) Foreign() []Peer {
 	d := g.directory
 	d.mu.Lock()
@@ -122,13 +123,13 @@ func (g *Gossip) Foreign() []Peer {
 	return out
 }
 
-// tell tells the other nodes of this cluster of those of another that this one has heard: they do not meet them, and their operators
-// should know too.
+// tell reports newly seen nodes of other clusters to all live peers. The peers do not see these nodes themselves, but should show
+// them to the operator too.
 func (d *directory) tell(list *memberlist.Memberlist) error {
 	d.mu.Lock()
 	news := d.news
 	d.news = nil
-	var to []memberlist.Address // memberlist's own nodes change while they are read
+	var to []memberlist.Address // not from list.Members, whose nodes change while they are read
 	for _, p := range d.known {
 		if p.State == Alive {
 			to = append(to, memberlist.Address{Addr: p.GossipAddress, Name: p.ID})
@@ -148,11 +149,11 @@ func (d *directory) tell(list *memberlist.Memberlist) error {
 	return errors.Join(errs...)
 }
 
-// hearOf takes in a node of another cluster that another node of this cluster has reported.
+// hearOf records a node of another cluster that a peer has reported.
 func (d *directory) hearOf(b []byte) {
 	p, err := parseMeta(b)
 	if err != nil || p.ID == "" || p.ClusterID == "" {
-		return // of a later version
+		return // a message of a later version
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -161,7 +162,7 @@ func (d *directory) hearOf(b []byte) {
 	}
 }
 
-// poke wakes the part of the gossip that waits for the channel, which has room for one.
+// poke signals on c without blocking. c must have a buffer of one.
 func poke(c chan struct{}) {
 	select {
 	case c <- struct{}{}:

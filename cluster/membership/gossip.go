@@ -15,48 +15,50 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// Config says how a node gossips.
+// Config holds the gossip settings of a node.
 type Config struct {
-	Cluster        string        // label: nodes of another are not heard
-	Bind           string        // IP address:port, TCP and UDP; port 0: any
-	Advertise      string        // host:port that others use; empty: as bound
-	Join           []string      // host:port of other nodes' gossip
-	PeersFile      string        // where the last-known peers are kept; empty: nowhere
-	RejoinInterval time.Duration // how often peers that are not alive are looked for; 0: 10 s
-	ProbeInterval  time.Duration // how often a peer is probed; 0: 1 s
-	Encryption     Encryption    // how gossip is sealed at first; see SetEncryption
+	Cluster        string        // the cluster's name, used as memberlist's label; messages with another label are ignored
+	Bind           string        // IP address:port to listen on, for TCP and UDP; port 0 picks a free port
+	Advertise      string        // host:port at which other nodes reach this node; empty: the listen address
+	Join           []string      // gossip addresses (host:port) of other nodes to contact
+	PeersFile      string        // path of the file that stores the last known peers; empty: they are not stored
+	RejoinInterval time.Duration // how often to retry peers that are not alive; default 10 s
+	ProbeInterval  time.Duration // how often a peer is probed; default 1 s
+	Encryption     Encryption    // the initial encryption settings; SetEncryption changes them
 	Logger         *slog.Logger
 
-	// Clear is called for each message in clear text that is taken because of Encryption.TakeClear; nil: nobody counts. It must not block.
+	// Clear is called for each clear-text message that is accepted because of Encryption.TakeClear. It must not block, and may be
+	// nil.
 	Clear func(from net.Addr)
 
-	// SecretKey seals all gossip where Encryption has no keys.
+	// SecretKey encrypts all gossip if Encryption has no keys.
 	//
 	// Deprecated: use Encryption.
 	SecretKey []byte
 
-	// Accepted is called with each TCP connection that was accepted, and may close it or earlier ones to limit their number; it may be nil.
+	// Accepted is called with each accepted TCP connection. It may close this connection or earlier ones to limit their number. It
+	// may be nil.
 	Accepted func(net.Conn)
 }
 
 const (
 	rejoinInterval = 10 * time.Second
-	lonelyInterval = time.Second // between attempts while nobody else is alive, or the node is in no cluster
+	lonelyInterval = time.Second // retry interval while no peer is alive, or the node is in no cluster
 	tcpTimeout     = time.Second
-	reclaimTime    = time.Second // a node that is dead for so long may come back at another address
+	reclaimTime    = time.Second // after being dead for this long, a node may return at another address
 	updateTimeout  = time.Second
 )
 
-// Gossip is a node's part in the gossip. Its methods may be called from any goroutine.
+// Gossip runs the gossip protocol for one node. It is safe for concurrent use.
 type Gossip struct {
 	cfg       Config
 	directory *directory
 	update    chan struct{}
-	warned    bool // that the advertised name is a loopback address; Run's
-	misnamed  bool // that this node's name in Join is a loopback address, and it was said; rejoin's
+	warned    bool // advertised has logged its warning; only Run uses the field
+	misnamed  bool // checkOwnName has logged its warning; only rejoin uses the field
 	ring      atomic.Pointer[ring]
 	dropped   atomic.Uint64  // see Dropped
-	telling   rate.Sometimes // of what is dropped
+	telling   rate.Sometimes // limits the warnings about dropped messages
 
 	mu      sync.Mutex
 	meta    []byte
@@ -66,8 +68,8 @@ type Gossip struct {
 	seeds   []Seed // see Seeds
 }
 
-// New makes a node's part in the gossip and reads the last-known peers. A peers file that cannot be read is reported in the
-// log and ignored. It starts nothing; Run does.
+// New returns a Gossip and loads the last known peers. If the peers file cannot be read, New logs a warning and ignores the file.
+// Nothing starts before Run.
 func New(cfg Config) (*Gossip, error) {
 	if cfg.Logger == nil {
 		return nil, errors.New("gossip needs a logger")
@@ -93,8 +95,8 @@ func New(cfg Config) (*Gossip, error) {
 	return g, nil
 }
 
-// Announce sets what gossip tells the other nodes about this one. It fails if that does not fit into a gossip message. The id must not
-// change.
+// Announce sets the metadata that gossip sends to other nodes about this node. It fails if the encoded metadata exceeds 512
+// octets. The id must be the same in every call.
 func (g *Gossip) Announce(self Peer) error {
 	meta, err := self.meta()
 	if err != nil {
@@ -108,10 +110,10 @@ func (g *Gossip) Announce(self Peer) error {
 	return nil
 }
 
-// Peers is every other node that is known, by id, without those of other clusters: see Foreign.
+// Peers returns all other known nodes, sorted by id. Nodes of other clusters are not included; see Foreign.
 func (g *Gossip) Peers() []Peer { return g.directory.peers() }
 
-// Learn adds what was learned elsewhere of nodes that gossip does not hear.
+// Learn adds peers that the caller found without gossip. It does not change a peer that gossip reports as alive.
 func (g *Gossip) Learn(peers ...Peer) { g.directory.learn(peers) }
 
 // Settled reports whether gossip has tried all known addresses of other nodes once, with or without success.
@@ -121,17 +123,17 @@ func (g *Gossip) Settled() bool {
 	return g.settled
 }
 
-// Addr is the address that others reach this node's gossip at; empty before Run has begun.
+// Addr returns the gossip address at which other nodes reach this node. It is empty until Run has started.
 func (g *Gossip) Addr() string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.addr
 }
 
-// partWait is how long more nodes may turn out to be of another cluster before the gossip starts again without them.
+// partWait is the delay before gossip restarts without the nodes of another cluster. More such nodes may be detected meanwhile.
 const partWait = time.Second
 
-// Run takes part in the gossip until ctx ends. Announce comes first. A stop is no goodbye: the node stays a member.
+// Run runs the gossip protocol until ctx ends. Call Announce first. Stopping sends no leave message: the node stays a member.
 func (g *Gossip) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		if err := g.takePart(ctx); err != nil {
@@ -152,7 +154,7 @@ func (g *Gossip) takePart(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("start gossip on %s: %w", g.cfg.Bind, err)
 	}
-	g.cfg.Bind = net.JoinHostPort(conf.BindAddr, strconv.Itoa(conf.BindPort)) // the others know the port now
+	g.cfg.Bind = net.JoinHostPort(conf.BindAddr, strconv.Itoa(conf.BindPort)) // keep the port for a restart: other nodes know it
 	local := list.LocalNode()
 	g.mu.Lock()
 	g.addr = local.Address()
@@ -187,7 +189,7 @@ func (g *Gossip) takePart(ctx context.Context) (err error) {
 		case <-part:
 			return nil
 		case <-ctx.Done():
-			if len(g.update) > 0 { // that the node stops in order; without it, the others take it for a failure
+			if len(g.update) > 0 { // announce the orderly stop, or other nodes would take it for a failure
 				g.sendUpdate(list)
 			}
 			return nil
@@ -208,7 +210,7 @@ func (g *Gossip) listConfig(ctx context.Context) (*memberlist.Config, error) {
 	if id == "" {
 		return nil, errors.New("gossip needs the node's id: call Announce before Run")
 	}
-	g.directory.setSelf(id, "") // memberlist tells of this node too
+	g.directory.setSelf(id, "") // memberlist also sends events about this node
 	conf := memberlist.DefaultLANConfig()
 	conf.Name, conf.Label = id, g.cfg.Cluster
 	conf.Delegate, conf.Events, conf.Conflict = (*delegate)(g), (*events)(g.directory), (*conflicts)(g)

@@ -9,15 +9,15 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// bindTries is how often any free port is looked for, since one may be free for TCP and not for UDP.
+// bindTries is the number of attempts to find a free port. A port may be free for TCP and in use for UDP.
 const bindTries = 10
 
-// errDropped marks what memberlist is told instead of a message that it must not read.
+// errDropped is returned to memberlist in place of a message that the guard has dropped.
 var errDropped = errors.New("message dropped")
 
-// guard is a transport that seals what memberlist sends, and opens what it receives: memberlist knows nothing of keys, so they change while it
-// runs. It keeps from memberlist the messages that would end it, and the whole process with it: v0.6 takes them for well formed. Where the
-// gossip is in clear, any program that reaches the port may send one.
+// guard is a memberlist transport that encrypts outgoing messages and decrypts incoming ones. memberlist never sees the keys, so
+// they can change at run time. The guard also drops malformed messages that would crash memberlist v0.6, and so the process.
+// Without encryption, any program that reaches the port could send such a message.
 type guard struct {
 	memberlist.NodeAwareTransport
 	gossip  *Gossip
@@ -29,7 +29,7 @@ type guard struct {
 	passing        sync.WaitGroup
 }
 
-// newGuard begins to pass on what the transport receives, until Shutdown. The gossip is told of each message that is not.
+// newGuard starts to forward the messages that t receives, until Shutdown. It reports each dropped message to gossip.
 func newGuard(t memberlist.NodeAwareTransport, gossip *Gossip) *guard {
 	g := &guard{NodeAwareTransport: t, gossip: gossip, packets: make(chan *memberlist.Packet), streams: make(chan net.Conn),
 		closing: make(chan struct{}), ended: make(chan struct{})}
@@ -66,7 +66,7 @@ func (g *Gossip) create(conf *memberlist.Config) (*memberlist.Memberlist, error)
 	return list, nil
 }
 
-// drop counts a gossip message that was dropped, and tells of it now and then.
+// drop counts a dropped gossip message, and logs at most one warning a minute.
 func (g *Gossip) drop(from net.Addr, why error) {
 	n := g.dropped.Add(1)
 	g.telling.Do(func() {
@@ -75,19 +75,19 @@ func (g *Gossip) drop(from net.Addr, why error) {
 	})
 }
 
-// Dropped is how many gossip messages were dropped since New: they cannot be read, or are not sealed as this node wants
-// them.
+// Dropped returns the number of gossip messages that were dropped since New, because they were malformed or did not match this
+// node's encryption settings.
 func (g *Gossip) Dropped() uint64 { return g.dropped.Load() }
 
-// took notes that a gossip message in clear text was taken.
+// took reports an accepted clear-text message to Config.Clear.
 func (g *Gossip) took(from net.Addr, r *ring) {
 	if r.counts && g.cfg.Clear != nil {
 		g.cfg.Clear(from)
 	}
 }
 
-// pass passes on what the gossip's transport receives. It never leaves that waiting, also when nobody takes what it has
-// received.
+// pass forwards incoming packets and connections to memberlist. During shutdown it discards them, so that the underlying
+// transport does not block.
 func (g *guard) pass() {
 	for {
 		select {
@@ -121,13 +121,13 @@ func (g *guard) pass() {
 	}
 }
 
-// PacketCh has the packets that memberlist may read.
+// PacketCh returns the channel of incoming packets, decrypted and validated.
 func (g *guard) PacketCh() <-chan *memberlist.Packet { return g.packets }
 
-// StreamCh has the gossip connections of other nodes.
+// StreamCh returns the channel of incoming gossip connections.
 func (g *guard) StreamCh() <-chan net.Conn { return g.streams }
 
-// WriteToAddress sends a packet of gossip, sealed if it is to be.
+// WriteToAddress sends a gossip packet, encrypted if Encryption.Seal is set.
 func (g *guard) WriteToAddress(b []byte, to memberlist.Address) (time.Time, error) {
 	if r := g.gossip.ring.Load(); r.seals {
 		b = r.sealPacket(b)
@@ -140,7 +140,7 @@ func (g *guard) WriteTo(b []byte, to string) (time.Time, error) {
 	return g.WriteToAddress(b, memberlist.Address{Addr: to})
 }
 
-// DialAddressTimeout connects to another node's gossip, whose answer is looked at, too.
+// DialAddressTimeout connects to another node's gossip port. The reply is decrypted and validated like any incoming message.
 func (g *guard) DialAddressTimeout(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
 	c, err := g.NodeAwareTransport.DialAddressTimeout(a, timeout)
 	if err != nil {
@@ -154,7 +154,7 @@ func (g *guard) DialTimeout(addr string, timeout time.Duration) (net.Conn, error
 	return g.DialAddressTimeout(memberlist.Address{Addr: addr}, timeout)
 }
 
-// Shutdown ends the gossip's transport. It may be called again.
+// Shutdown stops the transport. Further calls do nothing.
 func (g *guard) Shutdown() (err error) {
 	g.once.Do(func() {
 		close(g.closing)

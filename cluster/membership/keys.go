@@ -10,19 +10,19 @@ import (
 )
 
 const (
-	maxKeys     = 8       // in a key file: each costs a try for every message that none opens
-	maxKeysFile = 1 << 16 // octets
+	maxKeys     = 8       // keys in a key file; an undecryptable message is tried with every key
+	maxKeysFile = 1 << 16 // size limit of a key file, in octets
 )
 
-// NewKey makes a key for gossip, of 32 octets, as a line of a key file has it.
+// NewKey returns a random gossip key of 32 octets in base64, for use as a line of a key file.
 func NewKey() string {
 	var key [32]byte
 	_, _ = rand.Read(key[:]) // it never fails
 	return base64.StdEncoding.EncodeToString(key[:])
 }
 
-// ReadKeys reads a file of gossip keys: 1 to 8 keys for Encryption, each a line with the base64 of 16, 24 or 32 octets. What
-// follows # is a comment, and empty lines do not count. Errors name the file and the line, and never show a key.
+// ReadKeys reads 1 to 8 gossip keys for Encryption from a file. Each line holds one key of 16, 24 or 32 octets in base64. A #
+// starts a comment, and empty lines are ignored. Errors name the file and the line, and never show a key.
 func ReadKeys(path string) ([][]byte, error) {
 	text, err := keyfile.ReadKeys(path, maxKeysFile)
 	if err != nil {

@@ -11,12 +11,12 @@ import (
 // lines turns memberlist's lines, "[WARN] memberlist: text", into slog records.
 type lines struct {
 	to     *slog.Logger
-	sealed bool // the gossip, which memberlist does not know: it warns
+	sealed bool // gossip is encrypted; memberlist does not know that, and warns wrongly
 }
 
 func stdLogger(to *slog.Logger, sealed bool) *log.Logger { return log.New(lines{to, sealed}, "", 0) }
 
-// Write takes one line of memberlist's log.
+// Write converts one line of memberlist's log to a slog record.
 func (l lines) Write(b []byte) (int, error) {
 	text, level := strings.TrimSpace(string(b)), slog.LevelInfo
 	for _, p := range []struct {
@@ -31,7 +31,7 @@ func (l lines) Write(b []byte) (int, error) {
 			break
 		}
 	}
-	if strings.Contains(text, errForeign.Error()) || strings.Contains(text, errDropped.Error()) { // Foreign and drop tell it, once
+	if strings.Contains(text, errForeign.Error()) || strings.Contains(text, errDropped.Error()) { // Foreign and drop report these
 		level = slog.LevelDebug
 	}
 	if strings.HasSuffix(text, net.ErrClosed.Error()) { // the node stops
@@ -40,12 +40,12 @@ func (l lines) Write(b []byte) (int, error) {
 	if l.sealed && strings.HasSuffix(text, "without encryption!") {
 		level = slog.LevelDebug
 	}
-	// Another node did not hear this one for a moment, or has started and remembers it as it was; or a name has several addresses, and one of them
-	// was that of another node.
+	// These warnings are harmless. A peer missed this node for a moment, or restarted with outdated information about it; or a name
+	// has several addresses, and one of them belonged to another node.
 	if level == slog.LevelWarn && (strings.Contains(text, "Refuting a") || strings.Contains(text, "Got ping for unexpected node")) {
 		level = slog.LevelInfo
 	}
-	text, _, _ = strings.Cut(text, " meta:([") // what a node says of itself, octet by octet in decimal
+	text, _, _ = strings.Cut(text, " meta:([") // cut off the node's metadata, which is printed as decimal octets
 	l.to.Log(context.Background(), level, strings.TrimPrefix(text, "memberlist: "))
 	return len(b), nil
 }

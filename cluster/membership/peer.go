@@ -5,34 +5,34 @@ import (
 	"fmt"
 )
 
-// The states of a peer, as gossip sees it: advice only.
+// The values of Peer.State. They are only hints from gossip, and do not affect Raft membership.
 const (
 	Alive   = "alive"
 	Dead    = "dead"
 	Left    = "left"
-	Unknown = "unknown" // only remembered, not heard of since the start
+	Unknown = "unknown" // remembered, but not seen in the gossip since the start
 )
 
-// Peer is what a node says of itself, or what is remembered of it.
+// Peer describes a node: the metadata that it announces by gossip, and its last known state.
 type Peer struct {
-	ID            string `json:"id"`                // the node's id: the Raft server id
-	Name          string `json:"name,omitempty"`    // what operators call it
-	RaftAddress   string `json:"raft,omitempty"`    // host:port
-	GRPCAddress   string `json:"grpc,omitempty"`    // host:port
-	Expect        int    `json:"expect,omitempty"`  // how many nodes it wants to found the cluster with; 0: it only joins
-	Voter         bool   `json:"voter,omitempty"`   // whether it wants a vote
-	HasState      bool   `json:"state,omitempty"`   // whether it has a Raft log or snapshot of its own
-	ClusterID     string `json:"cluster,omitempty"` // empty before it is in a cluster
-	Stopping      bool   `json:"stops,omitempty"`   // whether it has been told to stop
-	GossipAddress string `json:"gossip,omitempty"`  // host:port; in the peers file only: gossip itself knows it
-	Heard         int64  `json:"heard,omitempty"`   // when it was last heard, seconds since 1970 by this node's wall clock; peers file only
+	ID            string `json:"id"`                // the node's id, which is also its Raft server id
+	Name          string `json:"name,omitempty"`    // the node's name, as shown to operators
+	RaftAddress   string `json:"raft,omitempty"`    // host:port of the node's Raft listener
+	GRPCAddress   string `json:"grpc,omitempty"`    // host:port of the node's gRPC listener
+	Expect        int    `json:"expect,omitempty"`  // number of nodes that it waits for to bootstrap a cluster; 0: it only joins
+	Voter         bool   `json:"voter,omitempty"`   // whether the node wants to be a voter
+	HasState      bool   `json:"state,omitempty"`   // whether the node has a Raft log or a snapshot
+	ClusterID     string `json:"cluster,omitempty"` // the id of the node's cluster; empty until it is in a cluster
+	Stopping      bool   `json:"stops,omitempty"`   // whether the node is shutting down
+	GossipAddress string `json:"gossip,omitempty"`  // host:port of the node's gossip listener; not sent in the metadata
+	Heard         int64  `json:"heard,omitempty"`   // when the node was last seen, in Unix seconds by the local clock; not sent in the metadata
 	State         string `json:"-"`                 // Alive, Dead, Left or Unknown
 }
 
-// maxMeta is what memberlist carries of a node (memberlist.MetaMaxSize).
+// maxMeta is the size limit of a node's metadata, in octets (memberlist.MetaMaxSize).
 const maxMeta = 512
 
-// meta is the peer as gossip carries it.
+// meta encodes the peer as gossip metadata.
 func (p Peer) meta() ([]byte, error) {
 	p.GossipAddress, p.Heard = "", 0
 	b, err := json.Marshal(p)
@@ -45,7 +45,7 @@ func (p Peer) meta() ([]byte, error) {
 	return b, nil
 }
 
-// parseMeta reads what another node's gossip says of it.
+// parseMeta decodes the gossip metadata of another node.
 func parseMeta(b []byte) (Peer, error) {
 	var p Peer
 	if err := json.Unmarshal(b, &p); err != nil {

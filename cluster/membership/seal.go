@@ -8,11 +8,11 @@ import (
 	"io"
 )
 
-// Sealed gossip has the format of memberlist: the version, a random nonce, what AES-GCM makes of the message. On a stream, a kind and a
-// length stand before it, and are sealed with it.
+// Encrypted gossip uses memberlist's format: a version, a random nonce, and the AES-GCM ciphertext. On a stream, a header with
+// the message type and the length comes first, and is authenticated with the message.
 const (
-	sealedMessage = 10          // the kind
-	sealVersion   = 1           // the one without padding
+	sealedMessage = 10          // the message type
+	sealVersion   = 1           // the format version without padding
 	sealOverhead  = 1 + 12 + 16 // octets: version, nonce, tag
 	sealedHeader  = 1 + 4       // octets on a stream: kind, length
 )
@@ -22,7 +22,7 @@ var (
 	errKey   = errors.New("it is sealed with a key that this node does not have, or for another cluster; compare the key files of both nodes")
 )
 
-// labelSize is how many octets of a gossip message are its label.
+// labelSize returns the length in octets of the label header at the start of a message; 0 if there is none.
 func labelSize(b []byte) int {
 	if len(b) < 2 || b[0] != labelHeader {
 		return 0
@@ -30,12 +30,12 @@ func labelSize(b []byte) int {
 	return min(2+int(b[1]), len(b))
 }
 
-// seal seals a gossip message and appends it to dst.
+// seal encrypts a message and appends it to dst. also is the additional authenticated data.
 func (r *ring) seal(dst, message, also []byte) []byte {
 	return r.keys[0].Seal(append(dst, sealVersion), nil, message, also)
 }
 
-// open appends a gossip message to dst that was sealed with one of the keys.
+// open decrypts a message with the first key that fits, and appends it to dst.
 func (r *ring) open(dst, sealed, also []byte) ([]byte, error) {
 	if looksSealed(sealed) {
 		for _, key := range r.keys {
@@ -47,16 +47,16 @@ func (r *ring) open(dst, sealed, also []byte) ([]byte, error) {
 	return nil, errKey
 }
 
-// looksSealed reports whether a gossip message may be sealed. An indirect ping in clear text begins like that, too.
+// looksSealed reports whether a message may be encrypted. An indirect ping in clear text starts with the same octet.
 func looksSealed(b []byte) bool { return len(b) >= sealOverhead && b[0] == sealVersion }
 
-// sealPacket seals a gossip packet behind its label.
+// sealPacket encrypts a packet, except for its label header.
 func (r *ring) sealPacket(b []byte) []byte {
 	n := labelSize(b)
 	return r.seal(append(make([]byte, 0, len(b)+sealOverhead), b[:n]...), b[n:], []byte(r.label))
 }
 
-// readPacket is the packet that memberlist may read, in clear text. sealed tells whether it was that.
+// readPacket decrypts and validates a packet. sealed reports whether the packet was encrypted.
 func (r *ring) readPacket(b []byte) (plain []byte, sealed bool, err error) {
 	n := labelSize(b)
 	if len(r.keys) > 0 {
@@ -74,14 +74,14 @@ func (r *ring) readPacket(b []byte) (plain []byte, sealed bool, err error) {
 	return b, false, err
 }
 
-// sealStream seals a gossip message for a stream.
+// sealStream encrypts a message for a stream, and adds the header.
 func (r *ring) sealStream(b []byte) []byte {
 	out := append(make([]byte, 0, sealedHeader+len(b)+sealOverhead), sealedMessage)
 	out = binary.BigEndian.AppendUint32(out, uint32(len(b)+sealOverhead))
 	return r.seal(out, b, append(bytes.Clone(out), r.label...))
 }
 
-// readStream is the message of a stream that memberlist may read, in clear text. sealed tells whether it was that.
+// readStream decrypts and validates the message on a stream. sealed reports whether the message was encrypted.
 func (r *ring) readStream(stream io.Reader) (message io.Reader, sealed bool, err error) {
 	b := bufio.NewReader(stream)
 	begin, err := b.Peek(1)
@@ -95,7 +95,7 @@ func (r *ring) readStream(stream io.Reader) (message io.Reader, sealed bool, err
 		return nil, false, cut(err)
 	case begin[len(begin)-1] == sealedMessage:
 		label := bytes.Clone(begin[:len(begin)-1])
-		_, _ = b.Discard(len(label)) // it is there
+		_, _ = b.Discard(len(label)) // cannot fail: Peek has buffered the label
 		plain, err := r.openStream(b)
 		if err != nil {
 			return nil, true, err
@@ -109,7 +109,7 @@ func (r *ring) readStream(stream io.Reader) (message io.Reader, sealed bool, err
 	return message, false, err
 }
 
-// openStream reads a sealed gossip message behind its label.
+// openStream reads and decrypts the message that follows the label header.
 func (r *ring) openStream(b io.Reader) ([]byte, error) {
 	var header [sealedHeader]byte
 	if _, err := io.ReadFull(b, header[:]); err != nil {
@@ -119,7 +119,7 @@ func (r *ring) openStream(b io.Reader) ([]byte, error) {
 	if size > maxStream+sealOverhead {
 		return nil, errCut
 	}
-	sealed, err := io.ReadAll(io.LimitReader(b, size)) // no room is made for what is only said
+	sealed, err := io.ReadAll(io.LimitReader(b, size)) // do not allocate by the untrusted size
 	if err == nil && int64(len(sealed)) < size {
 		err = errCut
 	}

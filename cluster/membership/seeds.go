@@ -9,26 +9,26 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// lookupTimeout bounds how long the name in an address of Config.Join is looked up.
+// lookupTimeout is the timeout for resolving a host name in Config.Join.
 const lookupTimeout = 2 * time.Second
 
-// Seed is an address of Config.Join, and who gossips there.
+// Seed is an address from Config.Join, with the nodes that were found at that address.
 type Seed struct {
 	Address string
-	Peers   []string // ids of nodes; empty: nobody answers
-	Self    bool     // whether this node itself does
-	Hidden  bool     // somebody answers, and it cannot be found out who: behind a balancer that passes no UDP, say
+	Peers   []string // ids of the other nodes found at the address; empty if none was found
+	Self    bool     // whether the address leads to this node
+	Hidden  bool     // a node answers but cannot be identified, for example behind a load balancer that forwards no UDP
 }
 
-// Seeds is who was found at each address of Config.Join when it was last looked. Nobody looks once the node is in a cluster.
+// Seeds returns the result of the last check of each address in Config.Join. The checks stop once this node is in a cluster.
 func (g *Gossip) Seeds() []Seed {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return slices.Clone(g.seeds)
 }
 
-// findSeeds finds out who is at the addresses of Config.Join. They say which cluster is meant, while whoever gossips may be heard through
-// them.
+// findSeeds identifies the nodes at the addresses in Config.Join. These nodes define which cluster to join; gossip may also bring
+// in any other node.
 func (g *Gossip) findSeeds(ctx context.Context, list *memberlist.Memberlist) {
 	if g.inCluster() {
 		return
@@ -59,11 +59,11 @@ func (g *Gossip) inCluster() bool {
 	return g.self.ClusterID != ""
 }
 
-// lookup is every IP address:port of other nodes' gossip that host:port stands for just now.
+// lookup resolves host:port to a list of IP address:port. It returns nil after an error.
 func lookup(ctx context.Context, addr string) []string {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
-		return nil // joining it has failed too, and told
+		return nil // rejoin has already logged this error
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
@@ -78,8 +78,9 @@ func lookup(ctx context.Context, addr string) []string {
 	return out
 }
 
-// whoIsAt is the id of the node that gossips at the IP address:port, if one answers and it can be found out. A node may be reached at another address than the one
-// that it tells, behind a NAT say: then each that is known is called by its id there, and only the right one answers.
+// whoIsAt returns the id of the node at place (IP address:port), and whether any node answers there. A node may be reachable at
+// an address that it does not advertise, for example behind a NAT. So whoIsAt pings place with each known id: a node answers only
+// to its own id.
 func (d *directory) whoIsAt(list *memberlist.Memberlist, place string) (id string, answers bool) {
 	if id := d.at(place); id != "" {
 		return id, true
@@ -99,7 +100,7 @@ func (d *directory) whoIsAt(list *memberlist.Memberlist, place string) (id strin
 	return "", true
 }
 
-// at is the id of the node that gossips from an address, this one too; empty: none that is known to be alive.
+// at returns the id of the live node, possibly this one, that has the gossip address place; empty if there is none.
 func (d *directory) at(place string) string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -114,7 +115,7 @@ func (d *directory) at(place string) string {
 	return ""
 }
 
-// rejoin looks for the seeds and for every known peer that is not alive, again and again.
+// rejoin periodically contacts the seeds and all known peers that are not alive, until ctx ends.
 func (g *Gossip) rejoin(ctx context.Context, list *memberlist.Memberlist) {
 	for {
 		for _, addr := range g.directory.missing(g.cfg.Join) {

@@ -8,15 +8,15 @@ import (
 	"net"
 )
 
-// stream is a connection on which the other side's message is opened and looked at before memberlist reads of it.
+// stream is a gossip connection whose incoming message is decrypted and validated before memberlist reads it.
 type stream struct {
 	net.Conn
 	gossip  *Gossip
-	message io.Reader // nil before the other side has said something
-	err     error     // why memberlist must not read it
+	message io.Reader // the validated message; nil until the peer has sent one
+	err     error     // why the message was rejected or could not be read
 }
 
-// Read reads of the gossip message, or fails with errDropped if memberlist must not read it.
+// Read reads from the validated message. Its error wraps errDropped if the message was rejected.
 func (s *stream) Read(b []byte) (int, error) {
 	if s.message == nil && s.err == nil {
 		first := make([]byte, 1)
@@ -44,7 +44,7 @@ func (s *stream) Read(b []byte) (int, error) {
 	return s.message.Read(b)
 }
 
-// Write sends a label or a whole message: memberlist writes nothing less.
+// Write sends a label header or a whole message, which it encrypts if configured. memberlist never writes a part of a message.
 func (s *stream) Write(b []byte) (int, error) {
 	r := s.gossip.ring.Load()
 	if !r.seals || labelSize(b) > 0 {
@@ -56,7 +56,7 @@ func (s *stream) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// path remembers why nothing more could be read: a connection that breaks is nobody's bad message.
+// path is a reader that remembers its error, so that a broken connection is not counted as a malformed message.
 type path struct {
 	io.Reader
 	err error // never io.EOF

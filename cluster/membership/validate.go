@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// The messages of memberlist that are looked into, by their first octet.
+// The types of memberlist's messages that are validated. The type is the first octet of a message.
 const (
 	pingMessage       = 0
 	ackMessage        = 2
@@ -28,16 +28,17 @@ const (
 
 const (
 	checksumSize = 5       // octets of a checksum's header
-	versions     = 6       // that a node says it speaks
-	maxStream    = 1 << 20 // octets of a stream's message: some 1,500 nodes, with all that each may say of itself
+	versions     = 6       // number of protocol version fields that a node must send
+	maxStream    = 1 << 20 // size limit of a stream's message, in octets: about 1,500 nodes with full metadata
 )
 
-// errCompressed refuses what no node of a cluster sends: see listConfig. It may unpack to nothing, or to more than there is memory.
+// errCompressed rejects a compressed message. Nodes never send one (see listConfig), and it could expand to nothing or exhaust
+// the memory.
 var errCompressed = errors.New("it is compressed")
 
 var errCut = errors.New("it is cut short or too long")
 
-// These are what memberlist reads. The fields and their order are its own: they decide what an encoded message means.
+// Copies of memberlist's message types. The fields and their order must match memberlist's, because they define the encoding.
 type (
 	pushPullHeader struct {
 		Nodes        int
@@ -58,8 +59,8 @@ type (
 	}
 )
 
-// checkPacket says why memberlist must not read a packet; nil if it may. What it reads besides costs no more than the packet: an alive
-// message without all versions is turned away where Config.Alive is set.
+// checkPacket returns an error if a packet is unsafe for memberlist to read. The unchecked parts cannot use more memory than the
+// packet's size. memberlist itself rejects an alive message that lacks version fields, because Config.Alive is set.
 func checkPacket(b []byte) error {
 	b, _, err := memberlist.RemoveLabelHeaderFromPacket(b)
 	if err != nil {
@@ -82,7 +83,7 @@ func checkMessage(b []byte) error {
 		if err := checkPlain(r); err != nil || r.Len() == 0 {
 			return cut(err)
 		}
-		return errCut // what was sealed with an unknown key may begin like a message
+		return errCut // trailing data: a packet encrypted with an unknown key may start like a message
 	case b[0] != compoundMessage:
 		return nil
 	case len(b) < 2 || len(b) < 2+2*int(b[1]):
@@ -102,14 +103,14 @@ func checkMessage(b []byte) error {
 	return nil
 }
 
-// checkStream reads from a stream as much of its message as decides whether memberlist may read it, and returns the whole for it to read.
+// checkStream reads enough of a stream's message to validate it, and returns a reader of the whole message.
 func checkStream(stream io.Reader) (io.Reader, error) {
 	var begin bytes.Buffer
 	stream = io.LimitReader(stream, maxStream)
 	r := bufio.NewReader(io.TeeReader(stream, &begin))
 	kind, err := r.ReadByte()
 	if err == nil && kind == labelHeader {
-		size, _ := r.ReadByte() // what is missing is missed below
+		size, _ := r.ReadByte() // the last ReadByte below reports a short stream
 		_, _ = r.Discard(int(size))
 		kind, err = r.ReadByte()
 	}
@@ -133,7 +134,7 @@ func checkStream(stream io.Reader) (io.Reader, error) {
 	return io.MultiReader(&begin, stream), nil
 }
 
-// cut names an end before that of the gossip message.
+// cut converts an early end of input to errCut.
 func cut(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return errCut
@@ -141,7 +142,7 @@ func cut(err error) error {
 	return err
 }
 
-// decode reads one value as memberlist does, once it is known to be plain.
+// decode checks one value with checkPlain, and then decodes it as memberlist does.
 func decode(r io.Reader, into any) error {
 	var b bytes.Buffer
 	if err := checkPlain(io.TeeReader(r, &b)); err != nil {
@@ -167,7 +168,7 @@ func checkPushPull(r io.Reader) error {
 	return skip(r, h.UserStateLen)
 }
 
-// skip reads what the gossip message says is n octets long.
+// skip discards n octets. n comes from the message, so skip checks its range.
 func skip(r io.Reader, n int) error {
 	if n < 0 || n > maxStream {
 		return fmt.Errorf("it says that %d octets follow, want 0 to %d", n, maxStream)

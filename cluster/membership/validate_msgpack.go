@@ -6,16 +6,15 @@ import (
 	"io"
 )
 
-// errExtension refuses what no message of memberlist has. The decoder makes room for an extension that is a time before it reads it: ten
-// octets may ask for 4 GiB.
+// errExtension rejects MessagePack extensions, which memberlist never sends. The decoder allocates memory for a time extension
+// before reading it, so ten octets could make it allocate 4 GiB.
 var errExtension = errors.New("it has a MessagePack extension")
 
-// checkPlain reads one value of a gossip message (MessagePack), with all that is in it, and fails if an extension is among
-// it.
+// checkPlain reads one MessagePack value, including nested values, and fails if it contains an extension.
 func checkPlain(r io.Reader) error {
 	for left := 1; left > 0; left-- {
 		c, err := number(r, 1)
-		var octets, values int // that follow
+		var octets, values int // how many octets and nested values follow
 		switch {
 		case err != nil:
 		case c <= 0x7f, c >= 0xe0, c == 0xc0, c == 0xc2, c == 0xc3: // small integers, nil, false, true
@@ -52,7 +51,7 @@ func checkPlain(r io.Reader) error {
 	return nil
 }
 
-// number reads from a gossip message a number of 1, 2 or 4 octets.
+// number reads a big-endian number of 1, 2 or 4 octets.
 func number(r io.Reader, octets int) (int, error) {
 	var b [4]byte
 	_, err := io.ReadFull(r, b[4-octets:])
