@@ -9,9 +9,9 @@ import "github.com/hashicorp/raft"
 // before the leader goes back, this transport sends the follower the entries after the end of the follower's log. If the follower accepts
 // them, the two logs are the same.
 
-// KnowLog gives the transport a function that returns the term of an entry in this node's log. ok must be false unless the node still leads
-// in the term leads: a former leader may already have entries of its successor, and together with its older ones they would describe a log
-// that no node ever had.
+// KnowLog sets the callback that returns the term of the entry at index in this node's log. The callback must return ok == false
+// unless the node is still the leader of the term given as leads. A former leader may already hold entries of its successor;
+// mixed with its older entries, they would describe a log that no node ever had.
 func (t *Transport) KnowLog(term func(index, leads uint64) (term uint64, ok bool)) {
 	t.term.Store(&term)
 }
@@ -36,12 +36,12 @@ func (t *Transport) after(index uint64, id raft.ServerID, addr raft.ServerAddres
 	return resp
 }
 
-// takes reports whether a server that refused entries has them all already, or accepts those that it lacks.
+// takes reports whether a server that refused entries already has all of them, or accepts the missing ones.
 func (t *Transport) takes(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, refused *raft.AppendEntriesResponse) bool {
 	return len(req.Entries) > 0 && refused.Term <= req.Term && refused.LastLog > req.PrevLogEntry && t.after(refused.LastLog, id, addr, *req).Success
 }
 
-// needless reports whether a server already has everything in the snapshot that is about to be sent to it.
+// needless reports whether a server already has all entries that the snapshot in req covers.
 func (t *Transport) needless(id raft.ServerID, addr raft.ServerAddress, req *raft.InstallSnapshotRequest) bool {
 	ask := raft.AppendEntriesRequest{RPCHeader: req.RPCHeader, Term: req.Term}
 	resp := t.after(req.LastLogIndex, id, addr, ask)

@@ -14,13 +14,14 @@ import (
 	"github.com/leasehold/leasehold/cluster/mtls"
 )
 
-// CommitNotifier sends a leader's commit index immediately to those followers that have readers. Raft sends it with its next
-// message, up to 20 ms later, and until then they do not apply the entries. It sends a message that Raft itself could send: AppendEntries without
-// entries, after the newest committed one. A follower that lacks this entry, or is in another term, refuses the message.
+// CommitNotifier sends a leader's commit index immediately to followers that are serving reads. Raft alone sends the index with
+// its next message, up to 20 ms later, and followers do not apply the entries until then. The notification is an ordinary
+// AppendEntries without entries, whose previous entry is the newest committed one. A follower that lacks this entry, or is in
+// another term, refuses the message.
 type CommitNotifier struct {
 	leader    Leader
 	sender    *Transport
-	link      raft.Transport // sender, or what was put around it
+	link      raft.Transport // sender, or a test's wrapper around it
 	committed func() uint64
 	news      chan struct{}
 
@@ -31,22 +32,22 @@ type CommitNotifier struct {
 // Leader describes the leader whose commits a CommitNotifier reports.
 type Leader struct {
 	Cluster string             // the cluster's name
-	ID      raft.ServerID      // the leader's
-	Address raft.ServerAddress // as Raft has it
-	Term    uint64             // in which it leads and has committed an entry
-	TLS     *mtls.Credentials  // nil: clear text
+	ID      raft.ServerID      // the leader's server id
+	Address raft.ServerAddress // the leader's address in the Raft configuration
+	Term    uint64             // the leader's term; it must have committed an entry in this term
+	TLS     *mtls.Credentials  // credentials for connections to followers; nil: clear text
 }
 
 // follower is a server that a CommitNotifier reports commits to.
 type follower struct {
 	addr  raft.ServerAddress
-	known uint64 // up to where it knows that the log is committed
-	wants uint64 // up to where it wants to know
-	busy  bool   // a message to it is under way
+	known uint64 // the highest commit index that the follower has confirmed
+	wants uint64 // the follower wants notifications up to this index
+	busy  bool   // a message to the follower is in flight
 }
 
-// NewCommitNotifier makes a CommitNotifier, which sends nothing before Run. committed returns how far the leader's log is committed. Tests use intercept to put faults
-// between the CommitNotifier and its connections; nil: none.
+// NewCommitNotifier returns a CommitNotifier, which sends nothing before Run. committed must return the leader's commit index.
+// intercept lets tests wrap the transport to inject faults; it may be nil.
 func NewCommitNotifier(l Leader, committed func() uint64, intercept func(raft.Transport) raft.Transport, log *slog.Logger, raftLog hclog.Logger) (*CommitNotifier, error) {
 	layer, err := NewLayer(newDeaf(), string(l.Address), l.Cluster, string(l.ID), log)
 	if err != nil {
@@ -63,9 +64,9 @@ func NewCommitNotifier(l Leader, committed func() uint64, intercept func(raft.Tr
 	return c, nil
 }
 
-// Follow makes the CommitNotifier notify a server of commits from now on, until that fails once. An idle server is notified only of what is committed now: a message
-// for each commit would be a tenth of its work. A server is not added if its log, with the entries on their way to it (reaches), ends before the
-// newest commit.
+// Follow subscribes a server to commit notifications, until one of them fails. If idle is true, the server is notified only up to
+// the current commit index: a message for each commit would be a tenth of its work. reaches is the last index of the server's
+// log, including entries in flight. A new server is not added if reaches is below the commit index.
 func (c *CommitNotifier) Follow(id raft.ServerID, addr raft.ServerAddress, reaches uint64, idle bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -85,7 +86,7 @@ func (c *CommitNotifier) Follow(id raft.ServerID, addr raft.ServerAddress, reach
 	}
 }
 
-// Notify makes the CommitNotifier check how far the log is committed. It does not wait.
+// Notify wakes Run to check the commit index and send it to the followers. It does not block.
 func (c *CommitNotifier) Notify() {
 	select {
 	case c.news <- struct{}{}:
@@ -117,7 +118,7 @@ func (c *CommitNotifier) Run(ctx context.Context) error {
 	return c.sender.Close()
 }
 
-// send sends the commit index to one follower. If that refuses or does not answer, only Raft notifies it of commits, until the next Follow.
+// send sends the commit index to one follower. A follower that refuses or does not answer is unsubscribed until the next Follow.
 func (c *CommitNotifier) send(id raft.ServerID, f *follower, index uint64) {
 	req := &raft.AppendEntriesRequest{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(c.leader.ID), Addr: []byte(c.leader.Address)},
@@ -139,7 +140,7 @@ func (c *CommitNotifier) send(id raft.ServerID, f *follower, index uint64) {
 	}
 }
 
-// deaf is a listener to which nobody can connect: a CommitNotifier only sends.
+// deaf is a listener that never accepts a connection: a CommitNotifier only sends.
 type deaf struct {
 	closed context.Context
 	close  context.CancelFunc
@@ -157,7 +158,7 @@ func (d deaf) Accept() (net.Conn, error) {
 	return nil, net.ErrClosed
 }
 
-// Close ends Accept.
+// Close makes Accept return net.ErrClosed.
 func (d deaf) Close() error {
 	if d.closed.Err() != nil {
 		return errors.New("closed twice")
@@ -166,7 +167,7 @@ func (d deaf) Close() error {
 	return nil
 }
 
-// Addr is no address: nobody can connect.
+// Addr returns an empty address, because the listener has no socket.
 func (deaf) Addr() net.Addr { return address("") }
 
 // Herald is the old name of CommitNotifier.

@@ -8,26 +8,26 @@ import (
 	"time"
 )
 
-// stallTimeout is how long the sender of a message may send nothing before it is through. Raft reads a snapshot on the
-// goroutine that votes and appends, without a deadline: keepalive ends that when the sender's host has vanished, but not when
-// only its process stands still.
+// stallTimeout is how long a peer may pause in the middle of a message. Raft reads a snapshot without a deadline, on the
+// goroutine that also votes and appends. TCP keepalive detects a sender whose host is gone, but not one whose process hangs.
 const stallTimeout = 20 * time.Second
 
 // ErrStalled is wrapped by the error about a peer that stopped in the middle of a message.
 var ErrStalled = errors.New("peer stalled in the middle of a message")
 
-// conn is an accepted connection. It gives its place back when it is closed, and ends when a message makes no progress. Raft's
-// reader uses it: one goroutine, which reads a message, with a snapshot after it or not, and then writes the answer.
+// conn is an accepted connection. It counts towards MaxConns until it is closed, and fails when a message stalls. One goroutine
+// of Raft uses it: it reads a message, possibly followed by a snapshot, and then writes the answer.
 type conn struct {
 	net.Conn          // with TLS or in clear text
-	socket   net.Conn // below it
+	socket   net.Conn // the underlying TCP connection
 	layer    *Layer
 	stall    time.Duration
-	message  bool  // something was read and not answered yet
-	stalled  error // what every Read says after one has waited too long
+	message  bool  // a message has begun and is not answered yet
+	stalled  error // set after a timeout; every later Read returns it
 }
 
-// Read waits forever for a Raft message to begin, and for its rest while there is progress.
+// Read reads a Raft message. It waits without limit for a message to begin, and returns ErrStalled if the peer then pauses too
+// long.
 func (c *conn) Read(b []byte) (int, error) {
 	if c.stalled != nil {
 		return 0, c.stalled
@@ -48,13 +48,13 @@ func (c *conn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Write sends an answer to another node's Raft: the next message may take its time to begin.
+// Write sends an answer to the peer. The answer completes the message, so the next Read has no deadline.
 func (c *conn) Write(b []byte) (int, error) {
 	c.message = false
 	return c.Conn.Write(b)
 }
 
-// Close closes a Raft connection that another node opened, and gives its place back.
+// Close closes the connection, which then does not count towards MaxConns.
 func (c *conn) Close() error {
 	c.layer.mu.Lock()
 	delete(c.layer.open, c.socket)

@@ -6,20 +6,20 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Raft's leader sends from goroutines that may run longer than it leads, for example after a pause between two attempts. They put the old
-// term on whatever the log and the commit index are by then, and those may be the successor's. A follower that has not heard of the
-// successor would accept that. It would commit entries that no majority has, or store entries of a later term than its own, and refuse its
-// log at the next start. Raft raises its term before it takes anything from a successor. So a message is sound if the term is still the
-// same after the message was made.
+// Raft's leader sends from goroutines that may outlive its leadership, for example after a pause between retries. They combine
+// the old term with the current log and commit index, which may already come from the next leader. A follower that does not know
+// the next leader would accept such a message. It would commit entries that no majority has, or store entries of a later term
+// than its current term and then reject its log at the next start. Raft raises its term before it accepts anything from a new
+// leader. So a message is safe if the term is unchanged after the message was built.
 
-// ErrDeposed is what Raft gets for a message of a leader whose term is over.
+// ErrDeposed is returned to Raft for a message whose sender is no longer the leader, because a later term has begun.
 var ErrDeposed = errors.New("the sender no longer leads: it knows of a later term")
 
-// KnowTerm gives the transport a function that returns this node's Raft term; 0 if it is not known yet. Entries, heartbeats and snapshots
-// of an earlier term are then not sent. current is called from many goroutines.
+// KnowTerm sets the callback that returns this node's current Raft term, or 0 if the term is not known yet. The transport then
+// does not send entries, heartbeats or snapshots of an earlier term. current must be safe for concurrent use.
 func (t *Transport) KnowTerm(current func() uint64) { t.current.Store(&current) }
 
-// deposed reports whether this node knows of a later term than that of a message.
+// deposed reports whether this node's current term is later than term.
 func (t *Transport) deposed(term uint64) bool {
 	current := t.current.Load()
 	return current != nil && (*current)() > term

@@ -12,13 +12,13 @@ import (
 	"github.com/leasehold/leasehold/cluster/mtls"
 )
 
-// Dial connects, for Raft, to the server named by a target and sends the preamble, all within the timeout, or dialTimeout if
-// that is shorter. It fails at once after HangUp.
+// Dial connects to a server, given as id@host:port, and sends the preamble. Both steps must finish within timeout, or within 3
+// seconds if that is shorter. After HangUp, Dial fails immediately.
 func (l *Layer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	return l.connect(context.Background(), to, timeout, magicRaft)
 }
 
-// connect is Dial for a connection that begins with the magic. It also gives up when ctx ends.
+// connect is like Dial, but starts the preamble with the given magic, and also gives up when ctx ends.
 func (l *Layer) connect(ctx context.Context, to raft.ServerAddress, timeout time.Duration, magic string) (net.Conn, error) {
 	id, addr := splitTarget(to)
 	ctx, cancel := context.WithTimeout(ctx, min(timeout, dialTimeout))
@@ -65,7 +65,7 @@ func (l *Layer) sendPreamble(conn net.Conn, magic, id string, deadline time.Time
 	return conn.SetDeadline(time.Time{})
 }
 
-// track takes an open Raft connection into account.
+// track registers an outgoing connection, so that HangUp can close it.
 func (l *Layer) track(socket, c net.Conn) (net.Conn, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -76,15 +76,15 @@ func (l *Layer) track(socket, c net.Conn) (net.Conn, error) {
 	return &dialed{Conn: c, socket: socket, layer: l}, nil
 }
 
-// HangUp ends every Raft connection, and every attempt to open one. It is for the end of Raft, whose goroutines would wait
-// for peers that do not answer, or that stand still in the middle of a snapshot.
+// HangUp closes all Raft connections and cancels all dials. Call it when Raft shuts down: otherwise Raft's goroutines would wait
+// for peers that do not answer, or that stall in the middle of a snapshot.
 func (l *Layer) HangUp() {
 	l.hangUp()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, conns := range []map[net.Conn]struct{}{l.dialed, l.open} {
 		for c := range conns {
-			_ = c.Close() // whoever uses it is told by the error it gets
+			_ = c.Close() // the connection's user gets an error
 		}
 	}
 }
@@ -92,7 +92,7 @@ func (l *Layer) HangUp() {
 // dialed is a connection that this node opened.
 type dialed struct {
 	net.Conn          // with TLS or in clear text
-	socket   net.Conn // below it
+	socket   net.Conn // the underlying TCP connection
 	layer    *Layer
 }
 

@@ -17,17 +17,18 @@ import (
 	"github.com/leasehold/leasehold/cluster/mtls"
 )
 
-// MaxConns is how many connections a layer holds that others opened. A cluster of n nodes needs about 7(n-1).
+// MaxConns is the maximum number of incoming connections that a Layer keeps open. A cluster of n nodes needs about 7(n-1).
 const MaxConns = 256
 
-// maxUnread is how many of them may not have sent their preamble yet. Programs that are no nodes get no more descriptors than these.
+// maxUnread limits the incoming connections that have not sent their preamble yet, and so the file descriptors that other
+// programs can occupy.
 const maxUnread = 32
 
-// dialTimeout bounds one attempt to connect. Raft would wait for 10 s; a peer that is back is found sooner by another attempt,
-// because TCP asks again ever more seldom.
+// dialTimeout limits one attempt to connect. Raft would wait for 10 s. A new attempt finds a returning peer sooner, because TCP
+// retransmits at growing intervals.
 const dialTimeout = 3 * time.Second
 
-// Layer is a raft.StreamLayer on an injected listener.
+// Layer is a raft.StreamLayer: it accepts Raft connections on a listener that the caller provides, and dials other nodes.
 type Layer struct {
 	listener net.Listener
 	address  address
@@ -36,14 +37,14 @@ type Layer struct {
 	logger   *slog.Logger
 	tls      *mtls.Credentials // nil: clear text
 	stall    time.Duration     // how long a message may make no progress
-	patience time.Duration     // how long the answer to a question for a read index may take
+	patience time.Duration     // timeout for the answer to a read index request
 
 	answerIndex atomic.Pointer[func(context.Context, IndexRequest) (IndexAnswer, error)]
 	status      atomic.Pointer[func() Status]
 
 	start   sync.Once
 	running sync.WaitGroup
-	ready   chan net.Conn // connections whose preamble was right
+	ready   chan net.Conn // connections with a valid preamble
 	done    chan struct{}
 
 	dialing context.Context // ends when HangUp is called
@@ -52,18 +53,18 @@ type Layer struct {
 	mu     sync.Mutex
 	closed bool
 	open   map[net.Conn]struct{} // accepted and not closed
-	unread []net.Conn            // those of open whose preamble is not read yet, the oldest first
+	unread []net.Conn            // open connections whose preamble is not read yet, the oldest first
 	dialed map[net.Conn]struct{} // opened to others and not closed
 
-	telling rate.Sometimes // of connections that are refused
+	telling rate.Sometimes // limits the warnings about refused connections
 }
 
 var _ raft.StreamLayer = (*Layer)(nil)
 
-// NewLayer makes the layer of Raft's connections, which accepts on ln. advertise is this server's address, which begins with
-// the host:port that other nodes dial; empty for that of ln. cluster is the cluster's name and id this node's server id, at
-// most 255 octets each: a connection that was meant for another cluster or another server is closed. Nothing is accepted
-// before Accept.
+// NewLayer returns a Layer that accepts connections on ln, starting with the first call of Accept. advertise is this server's
+// address, and begins with the host:port that other nodes dial; if it is empty, the address of ln is used. cluster is the
+// cluster's name and id is this node's server id, at most 255 octets each. The layer closes connections that are meant for
+// another cluster or server.
 func NewLayer(ln net.Listener, advertise, cluster, id string, logger *slog.Logger) (*Layer, error) {
 	if len(cluster) > maxName || len(id) > maxName {
 		return nil, fmt.Errorf("cluster name of %d octets, server id of %d, want at most %d", len(cluster), len(id), maxName)
@@ -80,22 +81,22 @@ func NewLayer(ln net.Listener, advertise, cluster, id string, logger *slog.Logge
 	return l, nil
 }
 
-// Secure has Raft's connections speak TLS as the credentials say. It is called before Accept and Dial.
+// Secure makes the layer use TLS, according to the mode of the credentials. Call it before Accept and Dial.
 func (l *Layer) Secure(c *mtls.Credentials) { l.tls = c }
 
-// address is this server's address: host:port, the host possibly a name, and perhaps more after AddressEnd.
+// address is this server's address: host:port, optionally followed by AddressEnd and a suffix. The host may be a name.
 type address string
 
-// Network is always tcp: Raft runs over it.
+// Network returns "tcp".
 func (address) Network() string { return "tcp" }
 
 // String returns the address at which other nodes reach this one for Raft.
 func (a address) String() string { return string(a) }
 
-// Addr is the address that is advertised for Raft.
+// Addr returns the Raft address that this node advertises.
 func (l *Layer) Addr() net.Addr { return l.address }
 
-// Accept waits for a Raft connection whose preamble named this cluster. net.ErrClosed after Close.
+// Accept waits for a Raft connection whose preamble names this cluster and server. After Close it returns net.ErrClosed.
 func (l *Layer) Accept() (net.Conn, error) {
 	l.start.Do(func() { l.begin(l.listen) })
 	select {
@@ -128,7 +129,7 @@ func (l *Layer) Close() error {
 	close(l.done)
 	err := l.listener.Close()
 	for c := range l.open {
-		_ = c.Close() // its reader is told by the error it gets
+		_ = c.Close() // the connection's reader gets an error
 	}
 	l.mu.Unlock()
 	l.running.Wait()
@@ -138,8 +139,7 @@ func (l *Layer) Close() error {
 	return nil
 }
 
-// listen accepts Raft connections of other nodes until the listener is closed. A burst of connections beyond the limit is
-// closed at once: it costs itself.
+// listen accepts connections until the listener is closed. admit closes connections beyond the limit immediately.
 func (l *Layer) listen() {
 	backoff := time.Duration(0)
 	for {
@@ -150,7 +150,7 @@ func (l *Layer) listen() {
 			l.admit(c)
 		case errors.Is(err, net.ErrClosed):
 			return
-		default: // out of descriptors and the like: wait, others may close theirs
+		default: // for example out of file descriptors: wait until some are closed
 			backoff = min(max(2*backoff, 5*time.Millisecond), time.Second)
 			l.logger.Error("cannot accept a raft connection; retrying", "error", err, "wait", backoff)
 			select {
@@ -162,8 +162,8 @@ func (l *Layer) listen() {
 	}
 }
 
-// admit takes a Raft connection into account and reads its preamble beside the accept loop. Of those that have said nothing
-// yet the oldest makes room: programs that connect and wait keep no node out.
+// admit registers an incoming connection and reads its preamble on a new goroutine. At the limit it closes the oldest connection
+// that has sent no preamble, so that idle connections of other programs cannot lock out a node.
 func (l *Layer) admit(c net.Conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -201,7 +201,7 @@ func (l *Layer) receive(socket net.Conn) {
 	}
 	l.mu.Unlock()
 	if err != nil {
-		if t, ok := c.(*mtls.Conn); !ok || t.Handshake(l.dialing) == nil { // else package mtls has told it
+		if t, ok := c.(*mtls.Conn); !ok || t.Handshake(l.dialing) == nil { // package mtls logs failed handshakes
 			l.telling.Do(func() { l.logger.Warn("closing a Raft connection", "peer", c.RemoteAddr(), "error", err) })
 		}
 		_ = counted.Close()
@@ -221,7 +221,8 @@ func (l *Layer) receive(socket net.Conn) {
 	}
 }
 
-// welcome reads the preamble of a connection, and returns what the connection is for. If that is read indexes, it also returns who will ask.
+// welcome reads the preamble of a connection and returns its magic. For a read index connection it also returns the requesting
+// node's ids.
 func (l *Layer) welcome(socket, c net.Conn) (magic string, asker IndexRequest, err error) {
 	if err := tune(socket); err != nil {
 		return "", asker, err

@@ -6,13 +6,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Flush returns when this node's Raft has handled the messages that reached it before, or with ctx's error. Raft must read from Pace.
+// Flush waits until this node's Raft has handled all messages that it received before the call, or until ctx ends. Raft must use
+// the transport that Pace returns.
 func (t *Transport) Flush(ctx context.Context) error {
 	return t.deliver(ctx, &raft.AppendEntriesRequest{RPCHeader: localHeader()}) // of term 0, so Raft ignores it
 }
 
-// StandForElection makes this node's Raft stand at once, as if its leader had handed over. It asks for no pre-votes, and voters answer
-// although they still have a leader. Raft must read from Pace.
+// StandForElection makes this node's Raft start an election immediately, as in a leadership transfer. The node skips the
+// pre-vote, and voters answer even if they still have a leader. Raft must use the transport that Pace returns.
 func (t *Transport) StandForElection(ctx context.Context) error {
 	return t.deliver(ctx, &raft.TimeoutNowRequest{RPCHeader: localHeader()})
 }

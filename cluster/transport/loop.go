@@ -11,30 +11,31 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// loopAlarm is how many snapshots a server is sent, one after the other and none of any use, before somebody is told.
+// loopAlarm is the number of snapshots in a row that a server may receive without catching up before an error is logged.
 const loopAlarm = 3
 
-// snapshotLoops notices servers that are sent snapshots again and again and never catch up: the log no longer reaches back to a
-// snapshot when it has arrived, or the server keeps entries that conflict with what is after it (hashicorp/raft#697).
+// snapshotLoops detects servers that receive snapshots repeatedly and never catch up. Either the leader has deleted the entries
+// after a snapshot by the time it arrives, or the server keeps entries that conflict with them (hashicorp/raft#697).
 type snapshotLoops struct {
 	logger hclog.Logger
 
 	mu    sync.Mutex
-	sent  map[raft.ServerID]int    // whole snapshots since the server last took an entry
-	needs map[raft.ServerID]needed // the log that servers are going to be sent
+	sent  map[raft.ServerID]int    // complete snapshots sent since the server last accepted an entry
+	needs map[raft.ServerID]needed // the part of the log that each server still needs
 }
 
-// needed is the last log entry that a server has, or will have when its snapshot has arrived. So it needs the entries after this one next.
+// needed holds the index of the last entry that a server has, or will have after its snapshot arrives. The server needs all later
+// entries.
 type needed struct {
 	index uint64
-	until time.Time // when the log is no longer kept for it; zero: no limit, because a snapshot is being sent
+	until time.Time // when the entries may be deleted; zero while a snapshot is being sent
 }
 
-// needPatience is how long the log is kept for a server that was sent a snapshot, or entries after one, and accepts nothing more.
+// needPatience is how long the log is kept for a server that stops making progress after a snapshot.
 const needPatience = time.Minute
 
-// Needed is the index of the oldest log entry that must be kept for another server, which was sent a snapshot and has not caught up yet; false if
-// there is no such server. Without this entry and all after it, that server would need another snapshot.
+// Needed returns the index of the oldest log entry that must be kept for servers that are catching up after a snapshot. ok is
+// false if there is no such server. If this entry or a later one were deleted, the server would need another snapshot.
 func (t *Transport) Needed() (index uint64, ok bool) {
 	l := t.loops
 	l.mu.Lock()
@@ -50,16 +51,16 @@ func (t *Transport) Needed() (index uint64, ok bool) {
 	return index, ok
 }
 
-// ErrReplaced is what Raft gets when a snapshot was not sent because the leader has already deleted the entries after it. That happens if
-// the leader takes the next snapshot while Raft reads this one, which it does completely before it sends. Raft then tries again, with the
-// newest.
+// ErrReplaced is returned to Raft when a snapshot was not sent because the leader has already deleted the entries after it. This
+// happens if the leader takes a new snapshot while Raft is still reading the old one: Raft reads a snapshot completely before
+// sending it. Raft then retries with the newest snapshot.
 var ErrReplaced = errors.New("not sent: a newer snapshot has replaced it")
 
-// KeepLog gives the transport of a leader a function that reports whether the leader's log still has an entry. The log must then keep that
-// entry for as long as Needed returns it.
+// KeepLog sets the callback that reports whether the leader's log still has the entry at index. If the callback returns true, the
+// log must keep that entry for as long as Needed returns its index.
 func (t *Transport) KeepLog(reaches func(index uint64) bool) { t.reaches.Store(&reaches) }
 
-// need notes what a server has of the log, or will have when the snapshot that is sent to it has arrived.
+// need records the last entry that a server has, or will have after its snapshot arrives.
 func (l *snapshotLoops) need(id raft.ServerID, n needed) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -82,8 +83,8 @@ func (l *snapshotLoops) needless(id raft.ServerID) {
 	delete(l.needs, id)
 }
 
-// snapshot notes a Raft snapshot that was sent to a node whole, and logs when the node gets one after the other and never
-// catches up.
+// snapshot counts a snapshot that was sent completely, and logs an error if the server keeps receiving snapshots without catching
+// up.
 func (l *snapshotLoops) snapshot(to raft.ServerID, index uint64, size int64) {
 	l.mu.Lock()
 	l.sent[to]++
@@ -97,7 +98,7 @@ func (l *snapshotLoops) snapshot(to raft.ServerID, index uint64, size int64) {
 		"set cluster.bootstrap_expect: 0 there and empty its data directory so that it joins again", "peer", to, "snapshots", n, "index", index, "octets", size)
 }
 
-// entries notes that a server took an entry of Raft's log, so that snapshots are of use to it.
+// entries records that a server accepted a log entry, and resets its count of snapshots.
 func (l *snapshotLoops) entries(by raft.ServerID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -115,7 +116,7 @@ type countingReader struct {
 	n int64
 }
 
-// Read reads of a Raft snapshot that is sent to another node, and counts it.
+// Read reads from the snapshot and counts the octets.
 func (c *countingReader) Read(b []byte) (int, error) {
 	n, err := c.Reader.Read(b)
 	c.n += int64(n)

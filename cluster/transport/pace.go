@@ -11,17 +11,17 @@ import (
 // stores all entries at once, but Raft learns of their commit only as fast as the state machine applies them. Raft's protocol allows that:
 // a leader may report a commit at any later time.
 
-// ErrRestoring says that this node cannot lead yet. This node's Raft gets it when it wants to ask for pre-votes, and a leader gets it when
-// it wants to hand leadership to this node.
+// ErrRestoring means that a node cannot become leader before it has restored its state. It is returned when this node's Raft asks
+// for pre-votes, and when a leader tries to transfer leadership to this node.
 var ErrRestoring = errors.New("this node cannot lead before it has restored its state")
 
-// Pacing says what Raft may do while the state machine is behind. Its functions are called from many goroutines.
+// Pacing holds the callbacks that slow Raft down while the state machine is behind. They must be safe for concurrent use.
 type Pacing struct {
-	Commits func() uint64 // the index up to which Raft may hear that the log is committed; 0 while the newest snapshot is restored
-	MayLead func() bool   // whether the node could work as the leader: only then does it ask for votes, or take leadership that is handed to it
+	Commits func() uint64 // returns the highest commit index that may be passed to Raft; 0 while the newest snapshot is being restored
+	MayLead func() bool   // reports whether the node could work as leader; if not, it asks for no votes and refuses leadership transfers
 }
 
-// paced is a transport as Raft sees it.
+// paced is the transport that Raft uses. It applies Pacing to the messages.
 type paced struct {
 	raft.Transport
 	raft.WithPreVote
@@ -31,7 +31,7 @@ type paced struct {
 	inbox chan raft.RPC
 }
 
-// Pace returns the transport for Raft. link is t, or what was put around it.
+// Pace returns the transport to give to Raft, which applies pacing to the messages. link is t itself, or a wrapper around t.
 func (t *Transport) Pace(link raft.Transport, pacing Pacing) raft.Transport {
 	p := &paced{Transport: link, WithPreVote: t, WithClose: t, Pacing: pacing, layer: t.layer, inbox: t.inbox}
 	if l, ok := link.(raft.WithPreVote); ok {
@@ -45,7 +45,7 @@ func (t *Transport) Pace(link raft.Transport, pacing Pacing) raft.Transport {
 	return p
 }
 
-// Consumer is where Raft gets the messages of other nodes.
+// Consumer returns the channel on which Raft receives the messages of other nodes.
 func (p *paced) Consumer() <-chan raft.RPC { return p.inbox }
 
 // RequestPreVote asks the server with the id whether it would vote, unless this node could not lead.
@@ -58,7 +58,7 @@ func (p *paced) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, req *r
 
 // receive hands messages to Raft until the layer is closed.
 func (p *paced) receive(from <-chan raft.RPC) {
-	var known uint64 // the newest message that was complete, and passed on whole, ended at this index
+	var known uint64 // commit index of the last message without entries whose commit index was not lowered; see complete
 	for {
 		select {
 		case rpc := <-from:
@@ -92,9 +92,9 @@ func (p *paced) receive(from <-chan raft.RPC) {
 	}
 }
 
-// shownLast returns the newest entry that a leader's message proves this node to share with it. Raft's protocol allows a follower to commit no
-// further, but the library would commit up to the follower's own last entry: entries behind that one may be of a former leader, and then no
-// majority ever had them.
+// shownLast returns the index of the newest entry that req proves to be the same on the leader and this node. The Raft protocol
+// allows a follower to commit no further. The library would commit up to the follower's last entry, but the later entries may
+// come from a former leader and never have reached a majority.
 func shownLast(req *raft.AppendEntriesRequest) uint64 {
 	if n := len(req.Entries); n > 0 {
 		return req.Entries[n-1].Index

@@ -7,11 +7,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// unread is how many answers a pipeline keeps that nobody takes. Raft sends on for as long as it happens not to see that its
-// reader has ended, which gets half as likely with each request.
+// unread is the number of answers that a pipeline buffers. After Raft's reader has ended, Raft's writer keeps sending until it
+// notices; the chance that it has not noticed halves with each request.
 const unread = 64
 
-// AppendEntriesPipeline opens a pipeline of AppendEntries to the server with the id. Raft does that once it has caught up.
+// AppendEntriesPipeline opens a pipeline of AppendEntries requests to a server. Raft calls it once the server has caught up.
 func (t *Transport) AppendEntriesPipeline(id raft.ServerID, addr raft.ServerAddress) (raft.AppendPipeline, error) {
 	t.loops.entries(id)
 	t.loops.needless(id)
@@ -24,11 +24,11 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, addr raft.ServerAddr
 	return p, nil
 }
 
-// pipeline is a pipeline whose messages can be held, and that keeps the answers that Raft does not take.
+// pipeline wraps the library's pipeline. It obeys Transport.Hold, and buffers the answers that Raft does not read.
 //
-// Raft's reader of answers ends at the first that says no, or that is of a later term. The pipeline that is wrapped then waits for
-// somebody to take the next answer, and Raft's writer, if it is sending just then, waits for the pipeline: forever. A leader
-// in whom that happens sends the server only heartbeats and no entries, and cannot be shut down.
+// Raft stops reading answers at the first refusal or later term. The library's pipeline then blocks on delivering the next
+// answer, and Raft's writer, if it is sending at that moment, blocks on the pipeline forever. Without the buffer, such a leader
+// would send the server only heartbeats and no entries, and could not shut down.
 type pipeline struct {
 	raft.AppendPipeline
 	transport *Transport
@@ -36,10 +36,10 @@ type pipeline struct {
 	closed    chan struct{}
 	closing   sync.Once
 	passing   sync.WaitGroup
-	known     atomic.Uint64 // the commit index that the follower needs no more: see rest.go
+	known     atomic.Uint64 // a commit index that need not be repeated to the follower; see rest.go
 }
 
-// AppendEntries sends a request without waiting for the answer to the one before.
+// AppendEntries sends a request without waiting for the answer to the previous request.
 func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	if index := complete(req); index > 0 && index == p.known.Load() && p.transport.rest.wait(index, p.transport.layer.dialing.Done()) {
 		return nil, nil // Raft does not use the future, and sends the new entry next
@@ -53,10 +53,10 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.Appe
 	return p.AppendPipeline.AppendEntries(req, resp)
 }
 
-// Consumer is where the answers to Raft's requests can be taken from, in the order of the requests.
+// Consumer returns the channel of answers, which arrive in the order of the requests.
 func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.answers }
 
-// pass takes answers from the pipeline of Raft's library that is wrapped.
+// pass copies answers from the library's pipeline to the buffer.
 func (p *pipeline) pass() {
 	for {
 		select {
@@ -75,7 +75,7 @@ func (p *pipeline) pass() {
 	}
 }
 
-// Close ends the pipeline of Raft's requests and its connection.
+// Close closes the pipeline and its connection.
 func (p *pipeline) Close() error {
 	p.closing.Do(func() { close(p.closed) })
 	err := p.AppendPipeline.Close()

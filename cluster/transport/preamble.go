@@ -6,10 +6,10 @@ import (
 	"io"
 )
 
-// ErrPreamble is wrapped by the error about a connection that does not begin as one between nodes of this cluster does.
+// ErrPreamble is wrapped by the error for a connection whose preamble is malformed, or names another cluster or server.
 var ErrPreamble = errors.New("bad preamble")
 
-// The first octets of a connection say what it is for.
+// The magic is the first octets of a connection, and identifies its purpose.
 const (
 	magicRaft  = "LHRAFT\x00\x01"
 	magicIndex = "LHRAFT\x00\x02" // read indexes
@@ -33,7 +33,7 @@ func appendName(dst []byte, name string) []byte {
 	return append(append(dst, byte(len(name))), name...)
 }
 
-// readPreamble reads the preamble of a connection between nodes, and nothing after it. It returns what the connection is for.
+// readPreamble reads and checks the preamble of a connection, without reading beyond it. It returns the magic.
 func readPreamble(r io.Reader, cluster, id string) (magic string, err error) {
 	var head [len(magicRaft)]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {

@@ -13,25 +13,25 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A probe is one octet, on a connection of its own to the port of Raft. The answer waits neither for Raft's main loop nor for the disk,
-// so it shows that the node's process runs, which a heartbeat cannot.
+// A probe is one octet, sent on a separate connection to the Raft port. The answer waits neither for Raft's main loop nor for the
+// disk. So, unlike a heartbeat, a probe shows whether the node's process is running.
 
 // Status is a node's answer to a probe.
 type Status struct {
 	Term  uint64
-	Leads bool // it is the leader of Term
-	Lost  bool // it has found its leader gone, and has heard no leader since
+	Leads bool // the node is the leader in Term
+	Lost  bool // the node has detected that its leader is gone, and has heard from no leader since
 
-	// Only with Lost, and the same as long as that lasts.
-	MayStand  bool   // it is ready to stand for election
-	LastTerm  uint64 // of the last entry of its log
+	// The following fields are set only if Lost is true, and do not change while Lost stays true.
+	MayStand  bool   // the node is ready to start an election
+	LastTerm  uint64 // the term of the node's last log entry
 	LastIndex uint64
 }
 
-// Prober probes other nodes: *Transport.
+// Prober checks that the processes of other nodes are running. *Transport implements it.
 type Prober interface {
-	// Probe connects to the server with the id, and passes each answer to answered. It sends the next probe when interval has passed after
-	// that. It returns when ctx ends, and at once when the connection fails or is closed; always with an error.
+	// Probe connects to a server, probes it repeatedly, and calls answered with each answer. It waits for interval between an answer
+	// and the next probe. It returns when ctx ends, or as soon as the connection fails or is closed. The error is never nil.
 	Probe(ctx context.Context, id raft.ServerID, addr raft.ServerAddress, interval time.Duration, answered func(Status)) error
 }
 
@@ -58,10 +58,10 @@ func parseStatus(b *[statusOctets]byte) Status {
 	}
 }
 
-// AnswerProbes sets what answers the probes of other nodes. It is called before Raft starts. status must not wait for anything.
+// AnswerProbes sets the callback that answers the probes of other nodes. Call it before Raft starts. status must not block.
 func (t *Transport) AnswerProbes(status func() Status) { t.layer.status.Store(&status) }
 
-// answerProbes answers the probes of one node until that closes the connection.
+// answerProbes answers the probes of one node until the node closes the connection.
 func (l *Layer) answerProbes(c net.Conn) {
 	defer c.Close()
 	status := l.status.Load()
@@ -79,7 +79,7 @@ func (l *Layer) answerProbes(c net.Conn) {
 	}
 }
 
-// Probe implements Prober.
+// Probe probes a server repeatedly until ctx ends or the connection fails; see Prober.
 func (t *Transport) Probe(ctx context.Context, id raft.ServerID, addr raft.ServerAddress, interval time.Duration, answered func(Status)) error {
 	conn, err := t.layer.connect(ctx, target(id, addr), dialTimeout, magicProbe)
 	if err != nil {
@@ -103,7 +103,8 @@ func (t *Transport) Probe(ctx context.Context, id raft.ServerID, addr raft.Serve
 	}
 }
 
-// staysOpen waits for d on a connection that is to bring nothing. It reads, because that notices at once when the other end closes.
+// staysOpen waits for d on a connection where no data is expected. It waits in a read, to notice immediately when the peer
+// closes.
 func staysOpen(conn net.Conn, d time.Duration, buf []byte) error {
 	if err := conn.SetReadDeadline(time.Now().Add(d)); err != nil {
 		return err

@@ -14,29 +14,30 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Before a node answers relays, it asks the leader for a read index, hundreds of times a second. A gRPC call for that takes five times as much
-// processor time as a question of 9 octets on a connection of its own. So these questions come to the port of Raft, on connections whose
-// preamble says so. Whoever gets no answer here asks by gRPC, which also tells the reason.
+// Before a node answers relays, it asks the leader for a read index, hundreds of times a second. A gRPC call takes five times the
+// CPU time of a 9-octet request on a dedicated connection. So these requests use the Raft port, on connections with a special
+// preamble. A node that gets no answer here retries by gRPC, which also returns the reason for a failure.
 
 // IndexRequest asks another node for its read index, or only for its term.
 type IndexRequest struct {
-	NodeID    string // of the node that asks; at most 255 octets
-	ClusterID string // as that node knows it; at most 255 octets
+	NodeID    string // the id of the requesting node; at most 255 octets
+	ClusterID string // the cluster id of the requesting node; at most 255 octets
 	TermOnly  bool
-	LastIndex uint64 // of the asking node's log
-	Idle      bool   // nobody reads from the asking node: see CommitNotifier.Follow
+	LastIndex uint64 // the last index in the requesting node's log
+	Idle      bool   // the requesting node is serving no reads; see CommitNotifier.Follow
 }
 
 // IndexAnswer is the answer to an IndexRequest.
 type IndexAnswer struct {
-	Index    uint64 // 0 if only the term was asked for
+	Index    uint64 // the read index; 0 if the request had TermOnly
 	Term     uint64
-	Unproven bool // the asking node must confirm the term
+	Unproven bool // the requesting node must confirm that Term is still current before it uses Index
 }
 
-// IndexAsker asks other nodes for read indexes: *Transport.
+// IndexAsker asks other nodes for read indexes. *Transport implements it.
 type IndexAsker interface {
-	// AskIndex asks the server with the id, at most one question at a time. It fails at once if there is no connection yet, and then opens one for later.
+	// AskIndex asks a server for its read index or term. It fails immediately if another request to this server is in progress, or
+	// if there is no connection yet. In the second case it opens a connection in the background for later calls.
 	AskIndex(ctx context.Context, id raft.ServerID, addr raft.ServerAddress, r IndexRequest) (IndexAnswer, error)
 }
 
@@ -65,12 +66,12 @@ const (
 	indexPatience = time.Second
 )
 
-// AnswerIndexes sets what answers the questions of other nodes. It is called before Raft starts.
+// AnswerIndexes sets the callback that answers the read index requests of other nodes. Call it before Raft starts.
 func (t *Transport) AnswerIndexes(answer func(context.Context, IndexRequest) (IndexAnswer, error)) {
 	t.layer.answerIndex.Store(&answer)
 }
 
-// answerIndexes answers the questions of one node, which r names, until that closes the connection.
+// answerIndexes answers the requests of the node named in r, until the node closes the connection.
 func (l *Layer) answerIndexes(c net.Conn, r IndexRequest) {
 	defer c.Close()
 	answer := l.answerIndex.Load()
@@ -111,18 +112,18 @@ func readAsker(c io.Reader) (r IndexRequest, err error) {
 
 // indexLine is the connection on which this node asks another for read indexes.
 type indexLine struct {
-	asking  sync.Mutex // held for the whole of a question
+	asking  sync.Mutex // held during a request
 	conn    net.Conn   // nil: none
 	addr    raft.ServerAddress
 	cluster string
-	again   time.Time // no other attempt to connect before
+	again   time.Time // the earliest time of the next attempt to connect
 
-	open     int           // questions without an answer: the newest, and before it those that were given up
-	heard    time.Time     // the newest answer, or the first question after it
-	patience time.Duration // how long there may be no answer
-	late     bool          // the caller's context may still end a read
+	open     int           // unanswered requests: the newest one and earlier abandoned ones
+	heard    time.Time     // time of the newest answer, or of the first request after it
+	patience time.Duration // how long to keep the connection without an answer
+	late     bool          // a read deadline may be left over from an earlier call
 	in       [answerOctets]byte
-	got      int // octets in in
+	got      int // number of octets received into the field in
 }
 
 // AskIndex asks another node for its read index or term.
@@ -156,12 +157,13 @@ func (t *Transport) AskIndex(ctx context.Context, id raft.ServerID, addr raft.Se
 	return a, err
 }
 
-// dial opens the connection, says who asks, and asks for the term: so a connection that is not used for a while has been answered once.
+// dial opens the connection, sends this node's ids, and asks for the term. So even a connection that stays idle has had one
+// answer.
 func (l *indexLine) dial(layer *Layer, id raft.ServerID, addr raft.ServerAddress, r IndexRequest) {
 	l.again = time.Now().Add(redialPause)
 	conn, err := layer.connect(context.Background(), target(id, addr), dialTimeout, magicIndex)
 	if err != nil {
-		return // whoever asks by gRPC instead learns what is wrong
+		return // the caller falls back to gRPC, which reports the error
 	}
 	l.conn, l.addr, l.cluster = conn, addr, r.ClusterID
 	l.open, l.got, l.late = 0, 0, true
@@ -213,8 +215,8 @@ func (l *indexLine) ask(r IndexRequest) (a IndexAnswer, err error) {
 	return IndexAnswer{Index: binary.BigEndian.Uint64(l.in[1:]), Term: binary.BigEndian.Uint64(l.in[9:]), Unproven: l.in[0] != answerProven}, nil
 }
 
-// readAnswer reads the answer to the newest question. Answers to questions that were given up come before it, and are of no use: they are as old
-// as their questions.
+// readAnswer reads the answer to the newest request. It discards the answers to abandoned requests, which arrive first and are
+// outdated.
 func (l *indexLine) readAnswer() error {
 	for l.open > 0 {
 		n, err := io.ReadFull(l.conn, l.in[l.got:])

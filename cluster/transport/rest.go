@@ -7,15 +7,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A leader without new entries repeats its commit index every 10 to 20 ms, because a follower may not have taken all of it (pace.go).
-// That would be most of the work of an idle cluster. So a follower marks its answer to a repetition that it did not need, and the leader
-// then rests until its log grows. The mark is NoRetryBackoff, which Raft reads only in a refusal. Older versions neither set nor read it.
+// A leader without new entries repeats its commit index every 10 to 20 ms, because a follower may have lowered the index
+// (pace.go). These messages would be most of the work of an idle cluster. So a follower marks its answer to an unneeded
+// repetition, and the leader then pauses until its log grows. The mark is NoRetryBackoff, which Raft reads only in a refusal.
+// Older versions neither set nor read it.
 
-// RestFor lets this node, as leader, send nothing but heartbeats for up to d to a follower that knows everything. It is called before
-// Raft starts; Stored must then be called for all entries.
+// RestFor lets this node, as leader, send only heartbeats for up to d to a follower that has all entries and the commit index.
+// Call it before Raft starts. The caller must then call Stored whenever entries are appended to the log.
 func (t *Transport) RestFor(d time.Duration) { t.rest.limit = d }
 
-// Stored reports that this node's log ends with the entry of the index.
+// Stored notifies the transport that index is the last index of this node's log. It wakes pipelines that are paused by RestFor.
 func (t *Transport) Stored(index uint64) {
 	t.rest.mu.Lock()
 	defer t.rest.mu.Unlock()
@@ -25,13 +26,13 @@ func (t *Transport) Stored(index uint64) {
 	}
 }
 
-// rest is what pipelines wait with.
+// rest lets idle pipelines wait for the next log entry.
 type rest struct {
-	limit time.Duration // 0: they do not rest
+	limit time.Duration // the longest wait; 0: pipelines do not wait
 
 	mu    sync.Mutex
 	last  uint64        // index of the log's last entry
-	grown chan struct{} // closed at the next entry; nil while nobody waits
+	grown chan struct{} // closed at the next entry; nil while no pipeline waits
 }
 
 // wait returns true as soon as the log has an entry after the index, and false after the limit or when stop is closed.
@@ -56,7 +57,8 @@ func (r *rest) wait(index uint64, stop <-chan struct{}) (grown bool) {
 	return false
 }
 
-// complete returns the index of the leader's last entry if the message only says that this entry is committed, else 0.
+// complete returns the commit index of req if req has no entries and reports the leader's last entry as committed. Otherwise it
+// returns 0.
 func complete(req *raft.AppendEntriesRequest) uint64 {
 	if len(req.Entries) > 0 || req.LeaderCommitIndex != req.PrevLogEntry {
 		return 0
@@ -64,7 +66,7 @@ func complete(req *raft.AppendEntriesRequest) uint64 {
 	return req.PrevLogEntry
 }
 
-// markNeedless returns rpc such that Raft's answer to it gets the mark.
+// markNeedless wraps rpc so that a successful answer has NoRetryBackoff set, the mark of an unneeded repetition.
 func (l *Layer) markNeedless(rpc raft.RPC) raft.RPC {
 	to, from := rpc.RespChan, make(chan raft.RPCResponse, 1)
 	rpc.RespChan = from
@@ -74,7 +76,7 @@ func (l *Layer) markNeedless(rpc raft.RPC) raft.RPC {
 			if resp, ok := answer.Response.(*raft.AppendEntriesResponse); ok && resp.Success {
 				resp.NoRetryBackoff = true
 			}
-			to <- answer // it has room for one
+			to <- answer // does not block: the channel has a buffer of one
 		case <-l.done:
 		}
 	})

@@ -17,14 +17,14 @@ import (
 // Limits of the transport.
 const (
 	timeout          = 10 * time.Second // for one message to be written and answered
-	timeoutScale     = 1 << 20          // a receiver gets one timeout for each MiB of a snapshot, at least one; userTimeout ends a connection whose other end takes nothing more
+	timeoutScale     = 1 << 20          // a snapshot gets one timeout for each MiB, at least one; userTimeout detects a stuck receiver
 	maxPool          = 3                // idle connections kept per peer
 	maxRPCsInFlight  = 2                // deeper pipelines only add latency (hashicorp/raft#541)
 	handshakeTimeout = 5 * time.Second
 )
 
-// Transport is raft.NetworkTransport without the fast path for heartbeats. It keeps the pre-vote and the close of what it
-// embeds: without WithPreVote Raft would silently do without pre-votes.
+// Transport is a raft.NetworkTransport without the fast path for heartbeats; the package comment lists the other differences. It
+// implements raft.WithPreVote and raft.WithClose. Without WithPreVote, Raft would silently skip pre-votes.
 type Transport struct {
 	*raft.NetworkTransport
 	layer   *Layer
@@ -63,12 +63,13 @@ func New(layer *Layer, logger hclog.Logger) *Transport {
 // (hashicorp/raft#695).
 func (t *Transport) SetHeartbeatHandler(func(raft.RPC)) {}
 
-// ErrHeld is what Raft gets for a message of a leader that was not sent.
+// ErrHeld is returned to Raft for a leader's message that was not sent because the disk with the log does not respond; see
+// Transport.Hold.
 var ErrHeld = errors.New("not sent: the disk with the log does not respond")
 
-// Hold keeps the messages of a leader back while held says so. Raft's leader writes its log on the goroutine that leads, but
-// sends heartbeats and entries from others: so one whose disk stands still would stay the leader of a cluster that can commit
-// nothing, for as long as that takes. When the others hear nothing they elect another. held is called from many goroutines.
+// Hold makes the transport refuse to send a leader's entries and heartbeats while held returns true, so that the other nodes
+// elect a new leader. Raft writes its log on one goroutine and sends from others. Without Hold, a leader whose disk hangs would
+// keep sending heartbeats and stay leader, although the cluster can commit nothing. held must be safe for concurrent use.
 func (t *Transport) Hold(held func() bool) { t.hold.Store(&held) }
 
 func (t *Transport) held() bool {
@@ -76,10 +77,11 @@ func (t *Transport) held() bool {
 	return held != nil && (*held)()
 }
 
-// AddressEnd ends the host:port at the beginning of a server's address. What is after it is the cluster's own.
+// AddressEnd separates the host:port in a server's address from an optional suffix. The transport ignores the suffix; package
+// cluster uses it.
 const AddressEnd = "/"
 
-// target is an address that says whom the Raft connection is meant for: id@host:port, and perhaps more after AddressEnd.
+// target returns the address to pass to Layer.Dial: id@host:port, optionally followed by AddressEnd and a suffix.
 func target(id raft.ServerID, addr raft.ServerAddress) raft.ServerAddress {
 	return raft.ServerAddress(id) + "@" + addr
 }
@@ -90,7 +92,7 @@ func splitTarget(to raft.ServerAddress) (id, addr string) {
 	return id, addr
 }
 
-// AppendEntries sends Raft's entries, or a heartbeat, to the server with the id. It sends nothing if its error is ErrHeld or ErrDeposed.
+// AppendEntries sends log entries or a heartbeat to a server. If it returns ErrHeld or ErrDeposed, nothing was sent.
 func (t *Transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if t.held() {
 		return ErrHeld
@@ -114,8 +116,8 @@ func (t *Transport) RequestVote(id raft.ServerID, addr raft.ServerAddress, req *
 	return pastStale(func() error { return t.NetworkTransport.RequestVote(id, target(id, addr), req, resp) })
 }
 
-// pastStale repeats a call that may be made twice, while it fails as on an idle connection to a server that has restarted since. Raft asks
-// for each vote only once, so such a connection would cost a whole election.
+// pastStale retries an idempotent call while the failure may come from a pooled connection to a server that has since restarted.
+// Raft asks for each vote only once, so a stale connection would cost a whole election.
 func pastStale(call func() error) error {
 	for stale := 0; ; stale++ {
 		began := time.Now()
@@ -126,14 +128,15 @@ func pastStale(call func() error) error {
 	}
 }
 
-// RequestPreVote asks the server with the id whether it would vote. Raft itself measures that as a vote.
+// RequestPreVote asks a server whether it would vote for this node. It records a separate metric, because Raft's metrics count a
+// pre-vote as a vote.
 func (t *Transport) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	defer metrics.MeasureSince([]string{"raft", "rpc", "requestPreVote"}, time.Now())
 	return pastStale(func() error { return t.NetworkTransport.RequestPreVote(id, target(id, addr), req, resp) })
 }
 
-// InstallSnapshot streams a Raft snapshot to the server with the id, unless that has everything in it. Its error is ErrReplaced if the leader's log no
-// longer reaches back to the snapshot, and ErrDeposed if its term is over.
+// InstallSnapshot streams a Raft snapshot to a server, unless the server already has all entries that the snapshot covers. It
+// returns ErrReplaced if the leader has deleted the entries after the snapshot, and ErrDeposed if the leader's term is over.
 func (t *Transport) InstallSnapshot(id raft.ServerID, addr raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	if t.deposed(req.Term) {
 		return ErrDeposed
@@ -161,15 +164,15 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, addr raft.ServerAddress, r
 	return err
 }
 
-// TimeoutNow has the server with the id stand for Raft's election at once.
+// TimeoutNow asks a server to start an election immediately. Raft uses it to transfer leadership.
 func (t *Transport) TimeoutNow(id raft.ServerID, addr raft.ServerAddress, req *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
 	return t.NetworkTransport.TimeoutNow(id, target(id, addr), req, resp)
 }
 
-// HangUp ends everything that this node sends, receives and waits for in Raft. It is called once Raft shuts down.
+// HangUp closes all Raft connections of this node and cancels all dials and waits. Call it when Raft shuts down.
 func (t *Transport) HangUp() { t.layer.HangUp() }
 
-// Close ends every stream of Raft messages and the listener and waits for the layer's goroutines.
+// Close closes all Raft connections and the listener, and waits for the layer's goroutines.
 func (t *Transport) Close() error {
 	t.CloseStreams()
 	return t.NetworkTransport.Close()
