@@ -13,22 +13,22 @@ import (
 	"github.com/leasehold/leasehold/internal/certificate"
 )
 
-// Port is one of the cluster's own ports.
+// Port names one of a node's ports for cluster traffic, as opposed to the ports that relays use.
 type Port string
 
-// The ports.
+// The values of Port. They also appear in logs and as the metric label "port".
 const (
 	Raft   Port = "raft"
 	GRPC   Port = "grpc"
-	Gossip Port = "gossip" // has no TLS but keys of its own; only counted here
-	HTTP   Port = "http"   // /livez and /readyz are for everybody, so it takes clear text and no certificate in every mode
+	Gossip Port = "gossip" // uses shared keys instead of TLS; this package only counts its clear-text traffic
+	HTTP   Port = "http"   // accepts clear text and clients without a certificate in every mode, because /livez and /readyz are public
 )
 
 // firstOfTLS is the first octet of every TLS connection: the type of a handshake record. Raft's connections begin with L, HTTP's with a
 // letter.
 const firstOfTLS = 0x16
 
-// ErrClear says that a peer speaks clear text where TLS is required.
+// ErrClear is the handshake error for a peer that connects in clear text while TLS is required.
 var ErrClear = errors.New("TLS is required here, and the peer speaks clear text; give it a certificate of the cluster")
 
 // Conn is a connection on one of the cluster's ports, with TLS or in clear text. The handshake runs within the first Read or Write, so
@@ -37,29 +37,30 @@ type Conn struct {
 	net.Conn
 	credentials *Credentials
 	port        Port
-	addr        string // what was dialled; empty for an accepted connection
+	addr        string // the dialled address; empty for an accepted connection
 
 	once     sync.Once
-	err      error               // of the handshake
-	stream   io.ReadWriter       // what is read and written after it
-	peer     []*x509.Certificate // nil in clear text, and where a peer shows none
-	identity Identity            // of the peer; the zero one where it has no role
-	secure   bool                // it was dialled with TLS
-	heard    bool                // something was read; the reader's
+	err      error               // the result of the handshake
+	stream   io.ReadWriter       // the TLS or clear-text stream, set by the handshake
+	peer     []*x509.Certificate // the peer's certificate chain; nil in clear text, or if the peer sent none
+	identity Identity            // the peer's identity; zero if the peer has no role
+	secure   bool                // the connection was dialled with TLS
+	heard    bool                // data has been received; only Read uses the field
 }
 
-// Server makes a connection with mutual TLS of a socket that a port of the cluster accepted.
+// Server wraps a socket that was accepted on port. The handshake detects whether the peer uses TLS or clear text.
 func (c *Credentials) Server(socket net.Conn, port Port) *Conn {
 	return &Conn{Conn: socket, credentials: c, port: port}
 }
 
-// Client makes a connection to a node that was dialled as addr, host:port. It begins with TLS or in clear text as the mode
-// says; while both are allowed, a peer that ended the last one unheard is tried the other way.
+// Client wraps a socket that was dialled to the node at addr (host:port). The mode decides between TLS and clear text. In the
+// modes Accept and Prefer, if the node refused the previous connection, Client uses the other of the two.
 func (c *Credentials) Client(socket net.Conn, port Port, addr string) *Conn {
 	return &Conn{Conn: socket, credentials: c, port: port, addr: addr}
 }
 
-// Handshake finds out who the peer is, until ctx ends. Further calls return what the first one did.
+// Handshake runs the TLS handshake, if the connection uses TLS, and identifies the peer. ctx cancels the TLS handshake. Later
+// calls return the result of the first call.
 func (c *Conn) Handshake(ctx context.Context) error {
 	c.once.Do(func() {
 		if c.addr == "" {
@@ -104,10 +105,10 @@ func (c *Conn) accept(ctx context.Context) error {
 	return c.identifyPeer(s.ConnectionState().VerifiedChains)
 }
 
-// identifyPeer finds the role of a peer.
+// identifyPeer verifies the peer's certificate chain and determines its role.
 func (c *Conn) identifyPeer(chains [][]*x509.Certificate) error {
 	if len(c.peer) == 0 {
-		return nil // over HTTP
+		return nil // only the HTTP port allows a peer without a certificate
 	}
 	if len(chains) == 0 { // not verified yet
 		var err error
@@ -147,7 +148,7 @@ func (c *Conn) dial(ctx context.Context) error {
 	return nil
 }
 
-// Read reads what the peer says, after the handshake.
+// Read runs the handshake if necessary, and then reads from the connection.
 func (c *Conn) Read(b []byte) (int, error) {
 	if err := c.Handshake(context.Background()); err != nil {
 		return 0, err
@@ -157,12 +158,12 @@ func (c *Conn) Read(b []byte) (int, error) {
 	case n > 0:
 		c.heard = true
 	case err != nil && !c.heard && c.addr != "" && !isTimeout(err):
-		c.credentials.failed(c, err) // a node that refuses the certificate says so only now (RFC 8446 4.4.2.4), or clear text altogether
+		c.credentials.failed(c, err) // a node's refusal of the certificate (RFC 8446 4.4.2.4), or of clear text, shows only in the first read
 	}
 	return n, err
 }
 
-// Write sends to the peer, after the handshake.
+// Write runs the handshake if necessary, and then writes to the connection.
 func (c *Conn) Write(b []byte) (int, error) {
 	if err := c.Handshake(context.Background()); err != nil {
 		return 0, err
@@ -170,8 +171,8 @@ func (c *Conn) Write(b []byte) (int, error) {
 	return c.stream.Write(b)
 }
 
-// Close ends the connection between nodes at once. Raft, gRPC and HTTP know where their messages end, so nothing is lost
-// without TLS's own goodbye, for which a peer that does not read might be waited for.
+// Close closes the socket immediately, without the TLS close_notify alert, which could block on a peer that does not read. No
+// data is truncated unnoticed, because Raft, gRPC and HTTP delimit their messages.
 func (c *Conn) Close() error {
 	c.credentials.open.remove(c)
 	return c.Conn.Close()
@@ -180,10 +181,11 @@ func (c *Conn) Close() error {
 // NetConn returns the socket below TLS.
 func (c *Conn) NetConn() net.Conn { return c.Conn }
 
-// Identity returns who the peer is. ok is false in clear text, and where a peer over HTTP shows no certificate or one without a role.
+// Identity returns the identity of the peer of an accepted connection. ok is false in clear text, and if an HTTP client sent no
+// certificate or a certificate without a role.
 func (c *Conn) Identity() (i Identity, ok bool) { return c.identity, c.identity.Role != "" }
 
-// PeerCertificate returns the certificate that the peer has shown; nil if none.
+// PeerCertificate returns the peer's certificate, or nil if the peer sent none.
 func (c *Conn) PeerCertificate() *x509.Certificate {
 	if len(c.peer) == 0 {
 		return nil
@@ -208,7 +210,7 @@ type replay struct {
 	first []byte
 }
 
-// Read reads the octets again that told TLS from clear text, then the socket.
+// Read first returns the octet that was read to detect TLS, and then reads from the socket.
 func (r *replay) Read(b []byte) (int, error) {
 	if len(r.first) == 0 || len(b) == 0 {
 		return r.Conn.Read(b)

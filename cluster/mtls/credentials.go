@@ -14,36 +14,38 @@ import (
 	"github.com/leasehold/leasehold/internal/keyfile"
 )
 
-// pollEvery is how often the files are looked at.
+// pollEvery is how often Run checks the files for changes.
 const pollEvery = 10 * time.Second
 
-// Config says what a node, a feeder or an operator shows and whom it believes.
+// Config names the certificate of a node, a feeder or an operator, and the certificate authorities that it trusts.
 type Config struct {
-	Certificate string       // PEM file: the own certificate, then what leads from it to its root
-	Key         string       // PEM file: its key
-	CA          string       // PEM file: the authorities of the cluster; two side by side while one takes the place of the other
-	CRL         string       // file of their revocation lists, in PEM or DER; empty: none
-	Cluster     string       // of a node: the cluster's name; empty for who only connects to nodes, and has it in the certificate
-	Mode        Mode         // of a node; a feeder and an operator always use TLS: Required
-	Grants      []Grant      // of a node: roles of certificates that name none
-	Logger      *slog.Logger // nil discards
-	Metrics     *Metrics     // nil are counted for nobody
+	Certificate string       // path of a PEM file with the local certificate, followed by its intermediate certificates
+	Key         string       // path of a PEM file with the private key
+	CA          string       // path of a PEM file with the cluster's authorities: both the old and the new one during a rotation
+	CRL         string       // path of a file with the authorities' revocation lists, in PEM or DER; optional
+	Cluster     string       // the cluster's name, on a node; a client leaves it empty, and the name is taken from its certificate
+	Mode        Mode         // a node's TLS mode; feeders and operators always use Required
+	Grants      []Grant      // on a node: the roles for peers whose certificates contain no role
+	Logger      *slog.Logger // nil discards the log
+	Metrics     *Metrics     // nil: no metrics are exported
 
-	// RelayAuthorities returns the authorities of relays' certificates that a node uses now. No certificate of theirs is accepted on the
-	// cluster's ports, and files that would make one valid are refused. nil: there are none.
+	// RelayAuthorities returns the authorities that the node currently trusts for relays' certificates. Certificates from these
+	// authorities are rejected on the cluster's ports, and TLS files that would make them valid there are refused. It may be nil.
 	RelayAuthorities func() []*x509.Certificate
 
-	// Revoked returns why a peer's certificate is revoked, or nil; see also Credentials.EndRevoked. nil: only CRL revokes.
+	// Revoked returns an error if a peer's certificate is revoked; see also Credentials.EndRevoked. If Revoked is nil, only the CRL
+	// file is checked.
 	Revoked func(peer *x509.Certificate, role Role) error
 
-	// Refused is called with each connection that is refused before anything can be asked over it; nil: nobody is told.
+	// Refused is called for each incoming connection that is refused during the handshake. It may be nil.
 	Refused func(port Port, peer net.Addr, why error)
 }
 
-// Credentials is the own side of every connection on the cluster's ports. Any number of goroutines may use it. Make one with Load.
+// Credentials holds the local certificate, the trusted authorities and the TLS mode for connections on the cluster's ports.
+// Create it with Load. It is safe for concurrent use.
 type Credentials struct {
 	begun     time.Time
-	told      func(port Port, peer net.Addr, why error) // of refused connections; nil: nobody
+	told      func(port Port, peer net.Addr, why error) // Config.Refused; may be nil
 	relays    func() []*x509.Certificate
 	revoked   func(*x509.Certificate, Role) error // may be nil
 	store     *keyfile.Store
@@ -63,8 +65,8 @@ type rules struct {
 	grants  []Grant
 }
 
-// Load reads the files of the cluster's own TLS. A certificate that has expired is reported in the log and taken: other
-// nodes refuse it, and relays can still be answered.
+// Load reads the TLS files named in cfg. An expired certificate is logged but is no error: other nodes refuse the certificate,
+// but this node can still answer relays.
 func Load(cfg Config) (*Credentials, error) {
 	usages := []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
 	if cfg.Cluster != "" {
@@ -106,10 +108,10 @@ func Load(cfg Config) (*Credentials, error) {
 	return c, nil
 }
 
-// Mode returns what the node accepts now: TLS, clear text or both.
+// Mode returns the current TLS mode, which decides whether the node accepts TLS, clear text or both.
 func (c *Credentials) Mode() Mode { return c.rules.Load().mode }
 
-// Own returns who the own certificate says that this side is. An error wraps ErrRole.
+// Own returns the identity in the local certificate. If the certificate has no role in this cluster, the error wraps ErrRole.
 func (c *Credentials) Own() (Identity, error) {
 	r := c.rules.Load()
 	i, ok, err := identify(c.store.Current().Certificate.Leaf, r.cluster, r.grants)
@@ -119,7 +121,7 @@ func (c *Credentials) Own() (Identity, error) {
 	return i, err
 }
 
-// Strict returns the same credentials for connections with TLS alone, whatever the mode is.
+// Strict returns credentials that use the same certificates, but always require TLS, whatever the mode of c is.
 func (c *Credentials) Strict() *Credentials {
 	r := *c.rules.Load()
 	r.mode = Required
@@ -128,8 +130,8 @@ func (c *Credentials) Strict() *Credentials {
 	return strict
 }
 
-// Reconfigure changes the mode of TLS and the grants of roles while connections are open. Those that no longer pass end, one
-// after the other.
+// Reconfigure changes the TLS mode and the grants at run time. Run then closes, one at a time, the open connections that the new
+// settings do not allow.
 func (c *Credentials) Reconfigure(mode Mode, grants []Grant) {
 	r := *c.rules.Load()
 	r.mode, r.grants = mode, grants
@@ -138,8 +140,7 @@ func (c *Credentials) Reconfigure(mode Mode, grants []Grant) {
 	c.open.recheck()
 }
 
-// Run reads the files of certificates again when they have changed, and ends connections that no longer pass, until ctx
-// ends; it returns nil then.
+// Run reloads the TLS files when they change, and closes connections that are no longer allowed. It returns nil when ctx ends.
 func (c *Credentials) Run(ctx context.Context) error {
 	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
@@ -166,8 +167,8 @@ func (c *Credentials) Run(ctx context.Context) error {
 	}
 }
 
-// Reload reads the files of certificates again if they have changed. When the new ones cannot be used, the former ones stay
-// and the error says why.
+// Reload reads the TLS files again if they have changed. If the new files cannot be used, it returns an error and keeps the
+// previous certificates.
 func (c *Credentials) Reload() error {
 	_, err := c.reload()
 	return err

@@ -1,13 +1,13 @@
-// Package mtls is mutual TLS on the cluster's own ports: Raft, gRPC and HTTP. It says who is at the other end of a connection: a node, a
-// feeder, an operator, a reader or support, by the role in the certificate. Which role may do what is decided in package access, and TLS with
-// relays is package starttls.
+// Package mtls provides mutual TLS on the cluster's ports: Raft, gRPC and HTTP. It identifies the peer of a connection by the
+// role in its certificate: node, feeder, operator, reader or support. Package access decides what each role may do. Package
+// starttls handles TLS with relays.
 //
-//   - TLS 1.3 only, on the same ports as before: the first octet of a connection tells TLS from clear text.
-//   - The role stands in a URI of the certificate's subject alternative name: leasehold://CLUSTER/ROLE/NAME. Identities of an authority
-//     that an operator has already are mapped to roles by Grants.
-//   - A node checks another's authority, cluster and role, but not its host name: a node whose address changes needs
-//     no new certificate.
-//   - A cluster changes from clear text to TLS while it runs: see Mode.
-//   - Files are read again when they change. Then connections whose other end no longer passes the check are closed, one after the
-//     other. Those of a revoked certificate are closed at once.
+//   - Only TLS 1.3 is supported. TLS and clear text share a port; the first octet of a connection shows which one is used.
+//   - The role is a URI in the certificate's subject alternative name: leasehold://CLUSTER/ROLE/NAME. Grants assign roles to
+//     certificates without such a URI, for example from the operator's existing authority.
+//   - A node checks another node's authority, cluster and role, but not its host name. So a node needs no new certificate when
+//     its address changes.
+//   - A running cluster can switch from clear text to TLS; see Mode.
+//   - The files are reloaded when they change. Connections whose peer then fails verification are closed one at a time.
+//     Connections with a revoked certificate are closed immediately.
 package mtls

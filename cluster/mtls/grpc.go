@@ -8,13 +8,13 @@ import (
 	"google.golang.org/grpc/peer"
 )
 
-// AuthInfo is what gRPC knows of a connection. Calls find it in their context: see FromContext.
+// AuthInfo is the credentials.AuthInfo of a gRPC connection. FromContext uses it to find the connection of a call.
 type AuthInfo struct {
 	credentials.CommonAuthInfo
 	Conn *Conn
 }
 
-// AuthType is tls or clear.
+// AuthType returns "tls", or "clear" for a connection in clear text.
 func (a AuthInfo) AuthType() string {
 	if a.Conn.Clear() {
 		return "clear"
@@ -22,7 +22,7 @@ func (a AuthInfo) AuthType() string {
 	return "tls"
 }
 
-// FromContext returns the connection by which a gRPC call came; nil where the node does not use TLS.
+// FromContext returns the connection on which a gRPC call arrived, or nil if the node does not use TLS.
 func FromContext(ctx context.Context) *Conn {
 	if p, ok := peer.FromContext(ctx); ok {
 		if a, ok := p.AuthInfo.(AuthInfo); ok {
@@ -32,17 +32,17 @@ func FromContext(ctx context.Context) *Conn {
 	return nil
 }
 
-// Transport returns the credentials as gRPC's servers and clients take them.
+// Transport returns c as transport credentials for a gRPC server or client.
 func (c *Credentials) Transport() credentials.TransportCredentials { return transport{c} }
 
 type transport struct{ c *Credentials }
 
-// ServerHandshake finds out by TLS who a gRPC client is.
+// ServerHandshake runs the handshake with a gRPC client and identifies the client.
 func (t transport) ServerHandshake(socket net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	return handshake(context.Background(), t.c.Server(socket, GRPC)) // gRPC has set a deadline
 }
 
-// ClientHandshake makes sure, for gRPC, that the other side is a node.
+// ClientHandshake runs the handshake with a gRPC server. With TLS, it verifies that the server is a node.
 func (t transport) ClientHandshake(ctx context.Context, authority string, socket net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	return handshake(ctx, t.c.Client(socket, GRPC, authority))
 }
@@ -58,13 +58,13 @@ func handshake(ctx context.Context, c *Conn) (net.Conn, credentials.AuthInfo, er
 	return c, AuthInfo{CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: level}, Conn: c}, nil
 }
 
-// Info describes TLS to gRPC.
+// Info returns "tls" as the security protocol.
 func (transport) Info() credentials.ProtocolInfo {
 	return credentials.ProtocolInfo{SecurityProtocol: "tls"}
 }
 
-// Clone returns, for gRPC, the same credentials: they do not change by use.
+// Clone returns t itself: no copy is needed, because gRPC cannot modify the credentials.
 func (t transport) Clone() credentials.TransportCredentials { return t }
 
-// OverrideServerName changes nothing: nodes are known by their role.
+// OverrideServerName does nothing: nodes are verified by their role, not by a server name.
 func (transport) OverrideServerName(string) error { return nil }

@@ -8,7 +8,7 @@ import (
 
 type connKey struct{}
 
-// ConnContext is for http.Server: it lets FromRequest find the connection, and so the role of who asks.
+// ConnContext is meant for http.Server.ConnContext. It stores the connection in the context, so that FromRequest can return it.
 func ConnContext(ctx context.Context, c net.Conn) context.Context {
 	if own, ok := c.(*Conn); ok {
 		return context.WithValue(ctx, connKey{}, own)
@@ -16,7 +16,7 @@ func ConnContext(ctx context.Context, c net.Conn) context.Context {
 	return ctx
 }
 
-// FromRequest returns the connection by which an HTTP request came; nil where the node does not use TLS.
+// FromRequest returns the connection on which an HTTP request arrived, or nil if the node does not use TLS.
 func FromRequest(r *http.Request) *Conn {
 	c, _ := r.Context().Value(connKey{}).(*Conn)
 	return c

@@ -11,36 +11,36 @@ import (
 	"github.com/leasehold/leasehold/internal/certificate"
 )
 
-// Scheme is that of the URI by which a certificate names a role.
+// Scheme is the scheme of the URI that holds the role in a certificate: leasehold://CLUSTER/ROLE/NAME.
 const Scheme = "leasehold"
 
-// Role is what the holder of a certificate may do.
+// Role decides what the holder of a certificate may do. Package access has the rules.
 type Role string
 
-// The roles.
+// The roles that a certificate can give its holder.
 const (
 	Node     Role = "node"     // a member of the cluster
-	Feeder   Role = "feeder"   // sends leases, only those of the sources that it names
+	Feeder   Role = "feeder"   // sends leases, but only for the sources in its identity
 	Operator Role = "operator" // administers the cluster
-	Reader   Role = "reader"   // looks at status and metrics
+	Reader   Role = "reader"   // reads status and metrics
 	Support  Role = "support"  // a reader who may also search for clients
 )
 
-// ErrRole says that a certificate gives its holder no role in this cluster.
+// ErrRole means that a certificate gives its holder no role in this cluster, or the wrong role for the connection.
 var ErrRole = errors.New("no role in this cluster")
 
-// Identity is who a certificate says its holder is.
+// Identity describes the holder of a certificate: the cluster, the role and the name.
 type Identity struct {
 	Cluster string // the cluster's name
 	Role    Role
 	Name    string
-	Sources []string // of a feeder: the sources that it may feed
+	Sources []string // for a feeder: the sources whose leases it may send
 }
 
-// String is the role and the name, for logs.
+// String returns the role and the name, such as "operator alice".
 func (i Identity) String() string { return string(i.Role) + " " + i.Name }
 
-// MayFeed reports whether the identity in a certificate may send leases of a source itself.
+// MayFeed reports whether i is a feeder that may send the leases of source.
 func (i Identity) MayFeed(source string) bool {
 	return i.Role == Feeder && slices.Contains(i.Sources, source)
 }
@@ -49,8 +49,8 @@ func (i Identity) equal(other Identity) bool {
 	return i.Cluster == other.Cluster && i.Role == other.Role && i.Name == other.Name && slices.Equal(i.Sources, other.Sources)
 }
 
-// URI is how a certificate names the identity: leasehold://CLUSTER/ROLE/NAME. A feeder of other sources than its name has them behind it:
-// ?source=kea-a&source=kea-b.
+// URI returns the identity as it is written in a certificate: leasehold://CLUSTER/ROLE/NAME. Unless a feeder's only source is its
+// name, the sources follow as a query: ?source=kea-a&source=kea-b.
 func (i Identity) URI() string {
 	u := Scheme + "://" + escapeCluster(i.Cluster) + "/" + string(i.Role) + "/" + url.PathEscape(i.Name)
 	if i.Role == Feeder && !slices.Equal(i.Sources, []string{i.Name}) && len(i.Sources) > 0 {
@@ -59,7 +59,7 @@ func (i Identity) URI() string {
 	return u
 }
 
-// ParseIdentity reads the identity that a URI in a certificate names.
+// ParseIdentity parses a certificate's URI in the format of Identity.URI. Its errors wrap ErrRole.
 func ParseIdentity(u *url.URL) (Identity, error) {
 	bad := func(why string) (Identity, error) { return Identity{}, fmt.Errorf("%w: %s: %s", ErrRole, u, why) }
 	cluster, err := unescapeCluster(u.Host)
@@ -83,8 +83,8 @@ func ParseIdentity(u *url.URL) (Identity, error) {
 	return i, nil
 }
 
-// escapeCluster writes a cluster's name so that it can be the host of a URI in a certificate, which has to look like a domain name: what a
-// domain name cannot have becomes = and two hexadecimal digits.
+// escapeCluster escapes a cluster's name for the host part of a certificate's URI, which must look like a domain name. Each octet
+// that is not allowed in a domain name becomes = and two hexadecimal digits.
 func escapeCluster(name string) string {
 	var b strings.Builder
 	for i := range len(name) {
@@ -103,11 +103,11 @@ func unescapeCluster(host string) (string, error) {
 	return url.PathUnescape(strings.ReplaceAll(host, "=", "%"))
 }
 
-// Grant gives a role to the holders of certificates that name none, from an authority that an operator has already.
+// Grant assigns a role to certificates that contain none, such as those from the operator's existing certificate authority.
 type Grant struct {
 	Role    Role
-	Names   []string // DNS names, URIs, addresses or mail addresses of certificates (see certificate.Names)
-	Sources []string // of a feeder
+	Names   []string // the DNS names, URIs, IP addresses or mail addresses that get the role (see certificate.Names)
+	Sources []string // for the role Feeder: the sources whose leases the holder may send
 }
 
 // identify returns who the holder of a verified certificate is. hasRole is false where the certificate names no role and no grant gives one.

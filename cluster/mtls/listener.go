@@ -2,7 +2,8 @@ package mtls
 
 import "net"
 
-// Listener returns a listener of Raft's or the HTTP port whose connections find out by themselves who their peers are. It closes with ln.
+// Listener wraps ln, the listener of the Raft or HTTP port, so that Accept returns a *Conn. Closing the returned listener closes
+// ln.
 func (c *Credentials) Listener(ln net.Listener, port Port) net.Listener { return listener{ln, c, port} }
 
 type listener struct {
@@ -11,7 +12,7 @@ type listener struct {
 	port        Port
 }
 
-// Accept waits for a connection, and not for its handshake.
+// Accept returns the next connection without waiting for its handshake.
 func (l listener) Accept() (net.Conn, error) {
 	socket, err := l.Listener.Accept()
 	if err != nil {

@@ -7,20 +7,21 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Names of the metrics.
+// The names of the Prometheus metrics that NewMetrics registers.
 const (
 	MetricNotAfter = "leasehold_cluster_tls_not_after_seconds"
 	MetricClear    = "leasehold_cluster_clear_connections_total"
 	MetricRefused  = "leasehold_cluster_refused_connections_total"
 )
 
-// maxPeers is how many peers have a series of their own; further ones share one.
+// maxPeers is the number of peers that get a separate time series. Further peers share the label otherPeers.
 const (
 	maxPeers   = 100
 	otherPeers = "other"
 )
 
-// Metrics counts what happens on the cluster's own ports.
+// Metrics holds the Prometheus metrics of the cluster's ports: certificate expiry, clear-text connections and refused
+// connections.
 type Metrics struct {
 	notAfter prometheus.Gauge
 	clear    *prometheus.CounterVec
@@ -30,7 +31,7 @@ type Metrics struct {
 	peers map[string]struct{}
 }
 
-// NewMetrics registers the metrics of TLS on the cluster's own ports; with a nil registry nobody reads them.
+// NewMetrics creates the metrics and registers them with r. If r is nil, they are not exported.
 func NewMetrics(r prometheus.Registerer) *Metrics {
 	m := &Metrics{
 		peers: map[string]struct{}{},
@@ -50,7 +51,7 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 
 func (m *Metrics) show(c *Credentials) { m.notAfter.Set(float64(c.NotAfter().Unix())) }
 
-// CountClear counts a peer that spoke clear text where TLS will be required.
+// CountClear increments the metric MetricClear for a peer that uses clear text, and so would be refused in the mode Required.
 func (c *Credentials) CountClear(port Port, peer net.Addr) {
 	host, m := hostOf(peer), c.metrics
 	m.mu.Lock()

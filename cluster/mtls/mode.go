@@ -2,19 +2,19 @@ package mtls
 
 import "fmt"
 
-// Mode says what a node accepts on the cluster's own ports, and how it connects to other nodes. A running cluster changes from Off to
-// Accept, Prefer and Required, and each step is made on all nodes before the next one.
+// Mode decides whether a node accepts TLS, clear text or both on the cluster's ports, and how it connects to other nodes. A
+// running cluster switches to TLS in the order Off, Accept, Prefer, Required. Finish each step on all nodes before the next one.
 type Mode string
 
-// The modes.
+// The values of cluster.tls.mode.
 const (
-	Off      Mode = "off"      // clear text alone
-	Accept   Mode = "accept"   // accepts both, connects in clear text
-	Prefer   Mode = "prefer"   // accepts both, connects with TLS
-	Required Mode = "required" // TLS alone; roles count from here on
+	Off      Mode = "off"      // clear text only
+	Accept   Mode = "accept"   // accepts TLS and clear text; connects in clear text
+	Prefer   Mode = "prefer"   // accepts TLS and clear text; connects with TLS
+	Required Mode = "required" // TLS only; roles are enforced only in this mode
 )
 
-// ParseMode reads cluster.tls.mode as it stands in a configuration; an empty one is Off.
+// ParseMode parses the value of cluster.tls.mode. An empty string means Off.
 func ParseMode(s string) (Mode, error) {
 	switch m := Mode(s); m {
 	case "":

@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/internal/keyfile"
 )
 
-// NotAfter returns when the own certificate ends, or before it one that leads from it to its root.
+// NotAfter returns the earliest expiry time in the chain from the local certificate to its root.
 func (c *Credentials) NotAfter() time.Time {
 	m := c.store.Current()
 	if chains, err := verifyOwn(m); err == nil {
@@ -22,7 +22,7 @@ func (c *Credentials) NotAfter() time.Time {
 	return m.NotAfter
 }
 
-// verifyOwn checks the chain of the own certificate, whether or not that has expired or begins later.
+// verifyOwn verifies the chain of the local certificate, even if the certificate has expired or is not valid yet.
 func verifyOwn(m *keyfile.Material) ([][]*x509.Certificate, error) {
 	at := time.Now()
 	if at.Before(m.NotBefore) {
@@ -34,7 +34,8 @@ func verifyOwn(m *keyfile.Material) ([][]*x509.Certificate, error) {
 	return verify(m.Chain, m.Authorities, x509.ExtKeyUsageClientAuth, at)
 }
 
-// checkOwn returns why a node must not take files that can be read: with them it would refuse all others, or be refused by them.
+// checkOwn returns an error if the files are readable but unfit for a node: it would refuse all other nodes, or be refused by
+// them.
 func (c *Credentials) checkOwn(m *keyfile.Material) error {
 	_, err := verifyOwn(m)
 	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); err != nil && (!ok || invalid.Reason != x509.Expired) {

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// A peer that is refused again and again has one line in the log in so long.
+// A peer that is refused repeatedly is logged at most once per refusalEvery.
 const (
 	refusalEvery = time.Minute
 	maxRefused   = 256 // hosts that are remembered
@@ -18,10 +18,10 @@ const (
 // refusals bounds the log lines about refused peers. The zero value is ready for use.
 type refusals struct {
 	mu   sync.Mutex
-	told map[string]time.Time // by host
+	told map[string]time.Time // when each host was last logged
 }
 
-// due reports whether a refusal of the host at the TLS handshake has its turn in the log.
+// due reports whether a refusal of host should be logged now.
 func (r *refusals) due(host string, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -45,8 +45,8 @@ func (r *refusals) due(host string, now time.Time) bool {
 	return true
 }
 
-// failed notes that the TLS handshake of a connection came to nothing. For one that was dialled the caller has the error,
-// and the other way is tried next.
+// failed handles a failed handshake. For an accepted connection it counts and logs the refusal. For a dialled connection the
+// caller gets the error, and the next attempt may switch between TLS and clear text.
 func (c *Credentials) failed(conn *Conn, err error) {
 	if conn.addr != "" {
 		if mode := c.Mode(); mode != Accept && mode != Prefer || !refusal(err) {
@@ -59,7 +59,7 @@ func (c *Credentials) failed(conn *Conn, err error) {
 		return
 	}
 	if errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) {
-		return // it said nothing: a health check of a load balancer does so
+		return // the peer sent nothing, like the health check of a load balancer
 	}
 	c.Refused(conn.port, conn.RemoteAddr(), err)
 	if c.told != nil {
@@ -67,7 +67,7 @@ func (c *Credentials) failed(conn *Conn, err error) {
 	}
 }
 
-// Refused counts that a peer was refused at the TLS handshake, and logs it unless its host had a line a moment ago.
+// Refused counts a refused peer in the metric MetricRefused, and logs a warning at most once a minute for each host.
 func (c *Credentials) Refused(port Port, peer net.Addr, err error) {
 	c.metrics.refused.WithLabelValues(string(port)).Inc()
 	if c.refused.due(hostOf(peer), time.Now()) {
@@ -75,7 +75,7 @@ func (c *Credentials) Refused(port Port, peer net.Addr, err error) {
 	}
 }
 
-// explain adds to what crypto/tls says what it means here.
+// explain adds advice for the operator to a TLS alert from the peer.
 func explain(err error) error {
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" {
 		return fmt.Errorf("%w; the peer does not accept this node's certificate: compare cluster.tls.ca on both sides, and see `leasehold tls revoked`", err)

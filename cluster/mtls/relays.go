@@ -9,13 +9,14 @@ import (
 	"github.com/leasehold/leasehold/internal/keyfile"
 )
 
-// CheckRelayAuthorities returns an error if the certificates that one of these authorities gives to relays would be valid in the cluster.
+// CheckRelayAuthorities returns an error if a relay's certificate from one of these authorities would also be valid on the
+// cluster's ports.
 func (c *Credentials) CheckRelayAuthorities(relays []*x509.Certificate) error {
 	return checkSeparate(c.store.Current(), relays)
 }
 
-// checkSeparate returns an error if an authority of relays leads to one of the cluster, as far as the files show it. Where a level between
-// them is in no file, only checkChains can see it.
+// checkSeparate returns an error if an authority of relays chains to an authority of the cluster. If an intermediate certificate
+// between them is in none of the files, only checkChains can detect the link.
 func checkSeparate(m *keyfile.Material, relays []*x509.Certificate) error {
 	trusted := slices.Clone(m.CA)
 	if chains, err := verifyOwn(m); err == nil {
@@ -30,7 +31,7 @@ func checkSeparate(m *keyfile.Material, relays []*x509.Certificate) error {
 	return nil
 }
 
-// checkChains returns why a peer is refused although its chains are verified: a weak key, or an authority of relays in one of them.
+// checkChains returns an error if a peer's verified chains contain a weak key or an authority of relays.
 func (c *Credentials) checkChains(chains [][]*x509.Certificate) error {
 	relays := c.relays()
 	for _, link := range slices.Concat(chains...) {

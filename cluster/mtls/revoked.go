@@ -6,11 +6,11 @@ import (
 	"slices"
 )
 
-// Certificate returns the certificate that this side shows now.
+// Certificate returns the local certificate that is currently presented to peers.
 func (c *Credentials) Certificate() *x509.Certificate { return c.store.Current().Chain[0] }
 
-// checkRevoked returns an error that wraps certificate.ErrRevoked if the CRL file or Config.Revoked has a peer's certificate. chain begins
-// with that certificate, and has those that lead from it to an authority.
+// checkRevoked returns an error that wraps certificate.ErrRevoked if the CRL file or Config.Revoked lists a peer's certificate.
+// chain is the peer's certificate, followed by its intermediate certificates.
 func (c *Credentials) checkRevoked(chain []*x509.Certificate) error {
 	if len(chain) == 0 {
 		return nil
@@ -23,8 +23,8 @@ func (c *Credentials) checkRevoked(chain []*x509.Certificate) error {
 	return c.revoked(chain[0], i.Role)
 }
 
-// EndRevoked closes the connections whose peer's certificate is revoked, at once and in both directions. Call it when Config.Revoked has
-// changed its answers.
+// EndRevoked immediately closes all incoming and outgoing connections whose peer has a revoked certificate. Call it when the set
+// of certificates that Config.Revoked rejects has changed.
 func (c *Credentials) EndRevoked() {
 	c.open.mu.Lock()
 	conns := slices.Collect(maps.Keys(c.open.conns))
