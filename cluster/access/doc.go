@@ -1,8 +1,9 @@
-// Package access decides who may do what on the cluster's own ports. rules.go has the whole of it: each method of gRPC and each route of
-// HTTP with the roles that may call it. What has no rule is refused.
+// Package access authorizes calls on the cluster's ports by the caller's role. rules.go lists each gRPC method and each HTTP
+// route with the roles that may call it. A call without a rule is refused.
 //
-//   - Roles count once cluster.tls.mode is required. Before that, callers without the right role are let through, and the log says so.
-//   - The node that a caller has reached decides. When it passes the call on to the leader, it names the caller for the audit log; the leader
-//     accepts such a name only from nodes, and it gives no rights.
-//   - What changes the cluster, and each refused attempt, goes to the audit log: see package audit.
+//   - Roles are enforced once cluster.tls.mode is required. In earlier modes a caller without the right role is allowed, and a
+//     warning is logged.
+//   - The node that receives a call authorizes it. When the node forwards the call to the leader, it adds the caller's name for
+//     the audit log. The leader accepts this name only from nodes, and the name grants no rights.
+//   - Calls that change the cluster, and refused calls, are written to the audit log; see package audit.
 package access

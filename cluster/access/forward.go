@@ -12,11 +12,12 @@ import (
 	"github.com/leasehold/leasehold/cluster/mtls"
 )
 
-// onBehalfKey is the gRPC metadata by which a node says for whom it passes a call on: role=operator&name=alice&from=192.0.2.7:50312, with
-// what is not plain ASCII escaped.
+// onBehalfKey is the gRPC metadata key that names the original caller of a forwarded call. The value is URL-encoded:
+// role=operator&name=alice&from=192.0.2.7:50312.
 const onBehalfKey = "leasehold-for"
 
-// DialOptions are for the connections to other nodes: calls that this node passes on say for whom.
+// DialOptions returns the gRPC options for connections to other nodes. They add the original caller's identity to forwarded
+// calls.
 func (g *Guard) DialOptions() []grpc.DialOption {
 	return []grpc.DialOption{
 		grpc.WithChainUnaryInterceptor(func(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn, next grpc.UnaryInvoker, o ...grpc.CallOption) error {
@@ -28,7 +29,7 @@ func (g *Guard) DialOptions() []grpc.DialOption {
 	}
 }
 
-// onBehalf adds to a call to another node who has called this one. Calls that the node makes for itself have nothing added.
+// onBehalf adds the original caller to the metadata of a forwarded call. It adds nothing to calls that the node itself starts.
 func (g *Guard) onBehalf(ctx context.Context, method string) context.Context {
 	if !g.methods[method].passedOn {
 		return ctx
@@ -41,13 +42,13 @@ func (g *Guard) onBehalf(ctx context.Context, method string) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, onBehalfKey, url.Values{"role": {by.Role}, "name": {by.Name}, "from": {by.From}}.Encode())
 }
 
-// Caller is who has made the gRPC call of ctx, also if a node has passed it on.
+// Caller returns the caller of the gRPC call in ctx. For a call that a node has forwarded, it returns the original caller.
 func Caller(ctx context.Context) audit.Who {
 	c := newCall(ctx, rule{})
 	return c.by(ctx)
 }
 
-// by is who a call is from: whoever has called the node that passes it on, if it is a node that says so.
+// by returns the original caller if a node has forwarded the call, and otherwise the peer of the connection.
 func (c *call) by(ctx context.Context) audit.Who {
 	by := c.caller()
 	if c.who.Role != mtls.Node {

@@ -9,7 +9,8 @@ import (
 	"github.com/leasehold/leasehold/cluster/audit"
 )
 
-// Unary is a grpc.UnaryServerInterceptor: it lets a call with one answer through to next, or refuses it.
+// Unary is a grpc.UnaryServerInterceptor. It refuses an unauthorized call, passes any other call to next, and writes the audit
+// log.
 func (g *Guard) Unary(ctx context.Context, request any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
 	c := g.callOf(ctx, info.FullMethod)
 	if why := g.check(&c, request); why != nil {
@@ -27,7 +28,8 @@ func (g *Guard) Unary(ctx context.Context, request any, info *grpc.UnaryServerIn
 	return answer, err
 }
 
-// Stream is a grpc.StreamServerInterceptor: it lets a stream through to next, or refuses it or one of its requests.
+// Stream is a grpc.StreamServerInterceptor. It checks the caller's rights when the stream opens and when requests arrive, and
+// writes the audit log.
 func (g *Guard) Stream(server any, from grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error {
 	s := &stream{ServerStream: from, guard: g, call: g.callOf(from.Context(), info.FullMethod)}
 	s.wrong = g.check(&s.call, nil)
@@ -41,15 +43,15 @@ func (g *Guard) Stream(server any, from grpc.ServerStream, info *grpc.StreamServ
 	return err
 }
 
-// stream is a stream whose requests are looked at.
+// stream is a gRPC server stream whose requests are authorized.
 type stream struct {
 	grpc.ServerStream
 	guard *Guard
 	call
 	begun    bool     // the first request has come
-	answered bool     // and the first answer was sent
+	answered bool     // the first answer was sent
 	on       string   // what the first request is about
-	wrong    *refusal // why the caller will be refused once TLS is required; nil: it will not
+	wrong    *refusal // why the caller is refused once TLS is required; nil if the caller is authorized
 }
 
 func (s *stream) settle() error {
@@ -59,8 +61,8 @@ func (s *stream) settle() error {
 	return s.guard.settle(&s.call, s.by(s.Context()), s.on, s.wrong)
 }
 
-// RecvMsg receives a request, and checks whether its caller may make it. The first one says what the stream is for; at a
-// later one TLS may have become required.
+// RecvMsg receives a request. It authorizes the first request, which defines the purpose of the stream. A later request fails if
+// the caller lacks the right and TLS has become required in the meantime.
 func (s *stream) RecvMsg(request any) error {
 	if err := s.ServerStream.RecvMsg(request); err != nil {
 		return err
@@ -75,7 +77,7 @@ func (s *stream) RecvMsg(request any) error {
 	return nil
 }
 
-// SendMsg sends an answer. With the first one a session of a source begins, which the audit log is told.
+// SendMsg sends an answer. On a feed stream, the first answer starts a source's session, and is recorded in the audit log.
 func (s *stream) SendMsg(answer any) error {
 	if !s.answered {
 		s.answered = true

@@ -16,15 +16,15 @@ import (
 	"github.com/leasehold/leasehold/cluster/mtls"
 )
 
-// Config says what a guard goes by.
+// Config holds the settings of a Guard.
 type Config struct {
-	Credentials *mtls.Credentials // nil: TLS is off, and everybody may do everything
-	Audit       *audit.Log        // nil discards
+	Credentials *mtls.Credentials // the node's TLS credentials; nil: TLS is off, and all calls are allowed
+	Audit       *audit.Log        // the audit log; nil discards the records
 	Node        string            // the node's name, for the audit log
-	Logger      *slog.Logger      // nil discards
+	Logger      *slog.Logger      // receives warnings; nil discards them
 }
 
-// Guard lets calls pass, or refuses them. Any number of goroutines may use it. Make one with New.
+// Guard allows or refuses calls by the caller's role. Create it with New. It is safe for concurrent use.
 type Guard struct {
 	credentials *mtls.Credentials
 	audit       *audit.Log
@@ -32,11 +32,11 @@ type Guard struct {
 	log         *slog.Logger
 	methods     map[string]rule
 	routes      map[string]rule
-	warned      turns // hosts
-	repeated    turns // lines of the audit log
+	warned      turns // limits the warnings for each host
+	repeated    turns // limits repeated lines in the audit log
 }
 
-// New makes a guard, which decides who may call what on the cluster's own ports.
+// New returns a Guard with the built-in rules for gRPC methods and HTTP routes.
 func New(cfg Config) *Guard {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -44,11 +44,11 @@ func New(cfg Config) *Guard {
 	return &Guard{credentials: cfg.Credentials, audit: cfg.Audit, node: cfg.Node, log: cfg.Logger, methods: methodRules(), routes: routeRules()}
 }
 
-// required reports whether the roles of callers count.
+// required reports whether TLS is required, and so whether roles are enforced.
 func (g *Guard) required() bool { return g.credentials != nil && g.credentials.Mode() == mtls.Required }
 
-// check says why a caller may not make the call, or would not be let once TLS is required; nil where nothing stands against it. Clear text
-// over gRPC was counted when the connection began, and ends by itself when TLS becomes required.
+// check returns why the call is refused, or would be refused once TLS is required; nil if the call is allowed. It skips gRPC in
+// clear text while TLS is optional: package mtls counts these connections, and closes them when TLS becomes required.
 func (g *Guard) check(c *call, request any) *refusal {
 	if g.credentials == nil || !c.tls && c.port != mtls.HTTP && !g.required() {
 		return nil
@@ -56,16 +56,16 @@ func (g *Guard) check(c *call, request any) *refusal {
 	return c.judge(c.who, request)
 }
 
-// call is what is known of a call, or of a request over HTTP, before it is read.
+// call holds the rule and the caller of a gRPC call or an HTTP request.
 type call struct {
 	rule
 	port mtls.Port
-	addr net.Addr      // of the caller
-	who  mtls.Identity // the zero one in clear text
+	addr net.Addr      // the caller's address
+	who  mtls.Identity // the caller's identity; zero in clear text
 	tls  bool
 }
 
-// callOf looks up who calls a method of gRPC.
+// callOf returns the rule and the caller of a gRPC call.
 func (g *Guard) callOf(ctx context.Context, method string) call {
 	return newCall(ctx, ruleOf(g.methods, method))
 }
@@ -86,7 +86,8 @@ func (c *call) identify(conn *mtls.Conn) {
 	}
 }
 
-// settle turns a refusal into the error that the caller gets. While TLS is not required it lets the caller pass, and says what is to come.
+// settle turns a refusal into the error that the caller gets. While TLS is optional, the call is allowed, and a warning is
+// logged.
 func (g *Guard) settle(c *call, by audit.Who, on string, why *refusal) error {
 	if g.required() {
 		g.credentials.Refused(c.port, c.addr, why)
@@ -102,13 +103,14 @@ func (g *Guard) settle(c *call, by audit.Who, on string, why *refusal) error {
 	return nil
 }
 
-// RefusedConnection writes to the audit log that package mtls has refused a connection, so that no call came.
+// RefusedConnection writes an audit record for a connection that package mtls refused during the handshake. Use it as
+// mtls.Config.Refused.
 func (g *Guard) RefusedConnection(port mtls.Port, peer net.Addr, why error) {
 	c := call{rule: rule{action: audit.Connect}, port: port, addr: peer}
 	g.write(&c, audit.Record{Who: c.caller(), On: string(port), Err: why, Refused: true})
 }
 
-// maxObject is how much of what a caller calls a member or a source is kept, in octets. Valid names are shorter.
+// maxObject limits the length of a member's or source's name in an audit record, in octets. Valid names are shorter.
 const maxObject = 255
 
 // write writes a line of the audit log, unless it repeats one of the last minute.
@@ -118,7 +120,7 @@ func (g *Guard) write(c *call, r audit.Record) {
 		r.Action = audit.Action(c.does)
 	}
 	if r.Err != nil {
-		r.Err = errors.New(status.Convert(r.Err).Message()) // without the code
+		r.Err = errors.New(status.Convert(r.Err).Message()) // drop the gRPC status code
 	}
 	if c.repeated || r.Refused {
 		like := []string{host(c.addr), strconv.FormatBool(r.Err == nil)}
@@ -126,7 +128,7 @@ func (g *Guard) write(c *call, r audit.Record) {
 		if r.Refused {
 			whenFull = 0
 		}
-		if !r.Refused || c.who.Role != "" { // who has no role has one line for all that is refused
+		if !r.Refused || c.who.Role != "" { // all refusals of a caller without a role share one line
 			like = append(like, r.Who.Role, r.Who.Name, string(r.Action), r.On)
 		}
 		if r.Times = g.repeated.take(strings.Join(like, "\x00"), time.Now(), whenFull); r.Times == 0 {
@@ -136,7 +138,7 @@ func (g *Guard) write(c *call, r audit.Record) {
 	g.audit.Write(r)
 }
 
-// caller is who calls, for the audit log, by the connection alone.
+// caller returns the peer of the connection, for the audit log. It ignores forwarding; see by.
 func (c *call) caller() audit.Who {
 	return audit.Who{Role: string(c.who.Role), Name: c.who.Name, From: c.addr.String()}
 }
@@ -144,7 +146,7 @@ func (c *call) caller() audit.Who {
 // address is an address as text.
 type address string
 
-// Network is the network of the cluster's own ports, from which a caller came.
+// Network returns "tcp".
 func (address) Network() string { return "tcp" }
 
 // String returns the address of a caller.

@@ -6,7 +6,8 @@ import (
 	"github.com/leasehold/leasehold/cluster/mtls"
 )
 
-// HTTP lets requests through to next, or refuses them with 403. conn finds the connection of a request: mtls.FromRequest.
+// HTTP returns a handler that passes authorized requests to next, and refuses the others with status 403. conn returns the
+// connection of a request; it is usually mtls.FromRequest.
 func (g *Guard) HTTP(next http.Handler, conn func(*http.Request) *mtls.Conn) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c := call{rule: ruleOf(g.routes, r.URL.Path), port: mtls.HTTP, addr: address(r.RemoteAddr)}

@@ -19,14 +19,14 @@ type refusal struct {
 	why  string
 }
 
-// Error says who may make the call that is refused, and who has tried.
+// Error returns the reason for the refusal, usually with the allowed roles and the caller's identity.
 func (r *refusal) Error() string { return r.why }
 
-// GRPCStatus is what a gRPC client is told whose call is refused.
+// GRPCStatus returns the status that the refused gRPC client receives.
 func (r *refusal) GRPCStatus() *status.Status { return status.New(r.code, r.why) }
 
-// judge says why a caller may not do what the rule is for; nil where it may. The request is nil before it has come: then the caller passes
-// if some request might.
+// judge returns why the rule refuses a caller, or nil if the caller is allowed. request is nil if it has not arrived yet; the
+// caller is then allowed if any request could be allowed.
 func (r *rule) judge(who mtls.Identity, request any) *refusal {
 	if r.public {
 		return nil
@@ -51,7 +51,7 @@ func (r *rule) judge(who mtls.Identity, request any) *refusal {
 	return nil
 }
 
-// isPassedOn reports whether a request says that a node passes it on.
+// isPassedOn reports whether a request is marked as forwarded by a node.
 func isPassedOn(request any) bool {
 	switch r := request.(type) {
 	case *ingestv1.FeedRequest:
@@ -62,7 +62,7 @@ func isPassedOn(request any) bool {
 	return false
 }
 
-// only says who may: "only an operator or a node may remove a member of the cluster".
+// only returns a sentence that lists the allowed roles: "only an operator or a node may remove a member of the cluster".
 func (r *rule) only() string {
 	var roles []string
 	for _, role := range r.roles {

@@ -14,21 +14,22 @@ import (
 	peerv1 "github.com/leasehold/leasehold/proto/peer/v1"
 )
 
-// rule says who may call a method of gRPC, or read a route of HTTP.
+// rule defines which roles may call a gRPC method or an HTTP route.
 type rule struct {
-	does     string       // what it is for, as it stands behind "only an operator may"
-	roles    []mtls.Role  // who may
-	passedOn bool         // nodes pass it on to the leader for others, and say so in its field forwarded
-	public   bool         // everybody may, without a certificate and in clear text
-	action   audit.Action // in the audit log; empty: only refused attempts are written
-	repeated bool         // programs call it again and again by themselves
+	does     string       // describes the call; completes the sentence "only an operator may ..."
+	roles    []mtls.Role  // the roles that are allowed
+	passedOn bool         // nodes may forward the call to the leader, and then set the request's field forwarded
+	public   bool         // open to all callers, even without a certificate and in clear text
+	action   audit.Action // the action in the audit log; empty: only refused calls are logged
+	repeated bool         // programs repeat the call automatically, so its audit lines are rate-limited
 }
 
 // methodRules is the table of the methods of gRPC.
 func methodRules() map[string]rule {
 	node, feeder := []mtls.Role{mtls.Node}, []mtls.Role{mtls.Feeder}
 	operator, looksOn := []mtls.Role{mtls.Operator}, []mtls.Role{mtls.Operator, mtls.Reader, mtls.Support, mtls.Node} // Node: root on a node's machine may use the node's certificate to look at the cluster
-	// A node may do these in its own name: it could do them anyway, by passing them on. docs/security.md says what its key is worth.
+	// A node may make these calls itself, because it could also claim to forward them. docs/security.md describes what a node's key
+	// allows.
 	manages := []mtls.Role{mtls.Operator, mtls.Node}
 	everyRole := []mtls.Role{mtls.Node, mtls.Feeder, mtls.Operator, mtls.Reader, mtls.Support}
 	return map[string]rule{
@@ -82,7 +83,7 @@ func methodRules() map[string]rule {
 	}
 }
 
-// routeRules is the table of the routes of HTTP. One that ends with a slash is everything below it.
+// routeRules returns the rules of the HTTP routes. A route that ends with a slash matches all paths below it.
 func routeRules() map[string]rule {
 	return map[string]rule{
 		"/livez":        {public: true},
@@ -93,7 +94,7 @@ func routeRules() map[string]rule {
 	}
 }
 
-// ruleOf finds the rule of a method or a route. Where there is none, nobody may.
+// ruleOf returns the rule of a method or a route. If there is none, it returns a rule that refuses every caller.
 func ruleOf(rules map[string]rule, name string) rule {
 	if r, ok := rules[name]; ok {
 		return r
@@ -103,5 +104,5 @@ func ruleOf(rules map[string]rule, name string) rule {
 			return r
 		}
 	}
-	return rule{does: fmt.Sprintf("call %.100q", name)} // a caller may have written it
+	return rule{does: fmt.Sprintf("call %.100q", name)} // the name comes from the caller
 }
