@@ -11,21 +11,21 @@ import (
 	"time"
 )
 
-// marker is the message by which audit lines are found in the node's own log.
+// marker is the log message that identifies audit records in the node's ordinary log.
 const marker = "audit"
 
 // pipePatience is how long a record waits for the reader if the file is a pipe, such as /dev/stdout in a container.
 const pipePatience = 50 * time.Millisecond
 
-// Log takes the records. Any number of goroutines may use it. Make one with Open; a nil one discards.
+// Log writes audit records. Create it with Open. It is safe for concurrent use. A nil *Log discards all records.
 type Log struct {
-	own   slog.Handler // of the node's own log
-	lines slog.Handler // of the file; nil: there is none
+	own   slog.Handler // writes to the node's ordinary log
+	lines slog.Handler // writes to the audit file; nil if there is no file
 	file  *file
 }
 
-// Open opens the audit log's file at path, and makes it if it is not there, for the node's own user alone. With an empty
-// path the records go to log, whatever its level, with the message "audit".
+// Open opens the audit file at path for appending, and creates it with mode 0600 if it does not exist. If path is empty, the
+// records go to log with the message "audit", regardless of the log level.
 func Open(path string, log *slog.Logger) (*Log, error) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -47,7 +47,8 @@ func Open(path string, log *slog.Logger) (*Log, error) {
 	return l, nil
 }
 
-// Write writes a record of who did what. What cannot be written to the file goes to the node's own log, which says why.
+// Write appends a record to the audit log. If writing to the file fails, the record goes to the node's ordinary log, together
+// with the error.
 func (l *Log) Write(r Record) {
 	if l == nil {
 		return
@@ -60,11 +61,11 @@ func (l *Log) Write(r Record) {
 		}
 		line.AddAttrs(slog.String("not_in_file", err.Error()))
 	}
-	_ = l.own.Handle(ctx, line) // as for every line of that log, there is nowhere left to say that it failed
+	_ = l.own.Handle(ctx, line) // an error of the ordinary log cannot be reported anywhere
 }
 
-// Reopen opens the audit log's file at its path again, after a program such as logrotate has moved it. When that fails the
-// former file stays in use.
+// Reopen opens the audit file again, for use after a program such as logrotate has moved it. If opening fails, the previous file
+// stays in use.
 func (l *Log) Reopen() error {
 	if l == nil || l.file == nil {
 		return nil
@@ -72,7 +73,7 @@ func (l *Log) Reopen() error {
 	return l.file.open(syscall.O_NONBLOCK) // a running node must not wait for the reader of a pipe
 }
 
-// Close closes the audit log's file. Records that come later go to the node's own log.
+// Close closes the audit file. Later records go to the node's ordinary log.
 func (l *Log) Close() error {
 	if l == nil || l.file == nil {
 		return nil

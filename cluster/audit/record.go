@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// Action is what was done, in plain words.
+// Action names the operation in an audit record, in plain words such as "save snapshot".
 type Action string
 
-// The actions. A refused attempt at something else is described in words of its own.
+// The actions that are audited. A refused call of any other kind is logged with the description from its access rule.
 const (
 	Join               Action = "join"
 	Remove             Action = "remove"
@@ -18,7 +18,7 @@ const (
 	SaveSnapshot       Action = "save snapshot"
 	ForgetSource       Action = "forget source"
 	ChangePolicy       Action = "change policy"
-	Feed               Action = "feed" // a session of a source begins
+	Feed               Action = "feed" // a feeder starts a session for a source
 	Revoke             Action = "revoke certificate"
 	Unrevoke           Action = "unrevoke certificate"
 	ListBindings       Action = "list bindings"
@@ -26,18 +26,18 @@ const (
 	Search             Action = "search"
 	Export             Action = "export" // a search whose result is saved as a file
 	Reload             Action = "reload configuration"
-	Connect            Action = "connect" // only refused attempts are written
+	Connect            Action = "connect" // a connection attempt; logged only if it is refused
 )
 
-// Who did something. In clear text nobody shows who they are, and only the address is known.
+// Who identifies the caller in an audit record. For a connection in clear text, only the address is known.
 type Who struct {
 	Role    string // node, feeder, operator, reader or support
 	Name    string
-	From    string // the address, with its port
-	Through string // the name of the node that has passed the call on; empty: it came directly
+	From    string // the caller's address and port
+	Through string // the name of the node that forwarded the call; empty for a direct call
 }
 
-// String names who did something, for people: "operator alice", or the address in clear text.
+// String returns the role and the name, such as "operator alice", or the address if the name is unknown.
 func (w Who) String() string {
 	if w.Name == "" {
 		return w.From
@@ -47,20 +47,20 @@ func (w Who) String() string {
 
 // Record is a line of the audit log.
 type Record struct {
-	Node    string // that writes the line
-	Who     Who    // the zero one: somebody on the node's own machine
+	Node    string // the name of the node that writes the line
+	Who     Who    // the caller; zero for a local action on the node's machine
 	Action  Action
-	On      string // the member or the source that it was done to, or which bindings were listed; empty: the cluster, or the node itself
-	For     string // the person for whom the caller, a web page, says that it asks
-	Times   int    // how often since the last line like it, where a program repeats it; 0 and 1: once
-	Err     error  // why it was not done; nil: it was
-	Refused bool   // Err says that who tried may not do it
+	On      string // the object of the action: a member, a source, or the kind of bindings listed; empty for the cluster or the node
+	For     string // the person on whose behalf the caller, such as the web page, claims to ask; not verified
+	Times   int    // how often the action occurred since the last line of the same kind; 0 and 1 both mean once
+	Err     error  // why the action failed or was refused; nil if it succeeded
+	Refused bool   // the caller was not authorized; Err has the reason
 }
 
-// A caller decides how long some of the texts are.
+// maxText limits each text in a record, because some texts come from the caller.
 const maxText = 512 // octets
 
-// attributes are the record's fields, without those that say nothing.
+// attributes returns the record's fields as log attributes, without the empty ones.
 func (r *Record) attributes() []slog.Attr {
 	var list []slog.Attr
 	add := func(key, text string) {
