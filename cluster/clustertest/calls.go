@@ -7,7 +7,7 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 )
 
-// calls makes the peer service's calls of one node directly.
+// calls implements one node's calls to the peer service as direct function calls, without gRPC.
 type calls struct {
 	cluster *Cluster
 	from    int
@@ -15,7 +15,7 @@ type calls struct {
 
 var _ cluster.WitnessPeers = (*calls)(nil)
 
-// call passes, in a test cluster, the request to the node at addr, makes the call and passes the reply.
+// call runs do on the node at addr. The request and the reply are both subject to the injected faults.
 func call[T any](ctx context.Context, c *calls, addr string, kind Kind, do func(*cluster.Node) (T, error)) (T, error) {
 	var none T
 	m := c.cluster.at(addr)
@@ -44,7 +44,7 @@ func (c *calls) ReadIndex(ctx context.Context, addr, clusterID string) (cluster.
 	return call(ctx, c, addr, ReadIndex, func(n *cluster.Node) (cluster.ReadIndex, error) { return n.ServeReadIndex(ctx, clusterID) })
 }
 
-// ReadIndexFor asks the leader of the test cluster for a read index, whose term the node that asks may have to confirm.
+// ReadIndexFor asks the leader for a read index. If proven is false, the requesting node must confirm the term.
 func (c *calls) ReadIndexFor(ctx context.Context, addr, clusterID string, by cluster.Reader) (ri cluster.ReadIndex, proven bool, err error) {
 	ri, err = call(ctx, c, addr, ReadIndex, func(n *cluster.Node) (ri cluster.ReadIndex, err error) {
 		ri, proven, err = n.ServeReadIndexFor(ctx, clusterID, by)
@@ -58,7 +58,7 @@ func (c *calls) Term(ctx context.Context, addr, clusterID string) (cluster.TermR
 	return call(ctx, c, addr, Term, func(n *cluster.Node) (cluster.TermReport, error) { return n.ServeTerm(clusterID) })
 }
 
-// Describe asks a node of the test cluster about itself, without a network.
+// Describe asks a node for its description, by a direct call.
 func (c *calls) Describe(ctx context.Context, addr string, stateHash bool) (cluster.Description, error) {
 	return call(ctx, c, addr, Describe, func(n *cluster.Node) (cluster.Description, error) { return n.Describe(ctx, stateHash) })
 }
@@ -68,7 +68,7 @@ func (c *calls) Members(ctx context.Context, addr string) ([]cluster.Member, err
 	return call(ctx, c, addr, Describe, func(n *cluster.Node) ([]cluster.Member, error) { return n.Members(), nil })
 }
 
-// Join asks a node of the test cluster to have the leader admit one; a node that does not lead passes it on once.
+// Join asks the node at addr to add a member. A node that is not the leader forwards the request to the leader.
 func (c *calls) Join(ctx context.Context, addr string, r cluster.JoinRequest) (string, error) {
 	return call(ctx, c, addr, Join, func(n *cluster.Node) (string, error) {
 		if n.IsLeader() {

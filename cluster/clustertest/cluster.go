@@ -15,42 +15,43 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// Patience is how long a condition may take to come true. It is generous: machines that run tests are busy.
+// Patience is the timeout for every wait in this package. It is generous, because test machines are busy.
 const Patience = 60 * time.Second
 
-// Options say what a cluster is like. The zero value is three voters that found it together.
+// Options configures a test cluster. The zero value gives three voters that bootstrap the cluster together.
 type Options struct {
-	Voters int                              // how many nodes found the cluster; 0: three
-	Config func(i int, c *cluster.Config)   // changes node i's configuration; nil: none
-	Deps   func(m *Member, d *cluster.Deps) // changes what a node works with at each start; nil: nothing
-	Wall   func(i int) time.Time            // node i's wall clock; nil: time.Now
-	Level  slog.Level                       // of what the nodes log, to stderr; unset: nothing below slog.LevelError+1
-	Peers  func(m *Member) cluster.Peers    // how node m asks others; nil: direct calls
-	// Machine puts something between node m and its state machine at each start; nil: nothing.
+	Voters int                              // number of nodes that bootstrap the cluster; default 3
+	Config func(i int, c *cluster.Config)   // changes the configuration of node i; may be nil
+	Deps   func(m *Member, d *cluster.Deps) // changes a node's dependencies at each start; may be nil
+	Wall   func(i int) time.Time            // returns the wall clock time of node i; default time.Now
+	Level  slog.Level                       // the nodes' log level, on stderr; 0 turns the log off
+	Peers  func(m *Member) cluster.Peers    // returns the client with which node m calls other nodes; default: direct calls
+	// Machine wraps the state machine of node m at each start. It may be nil.
 	Machine func(m *Member, sm *fsm.FSM) cluster.StateMachine
-	Opened  func(m *Member, n *cluster.Node) // is called at each start of node m, before it runs; nil: nothing
-	GRPC    func(i int) string               // gRPC address of node i; nil: a made-up one that only direct calls understand
+	Opened  func(m *Member, n *cluster.Node) // called at each start of node m, before the node runs; may be nil
+	GRPC    func(i int) string               // returns the gRPC address of node i; default: a fake address for direct calls
 }
 
-// SlowElections is an Options.Config that leaves a busy machine the time to keep its leader: for tests that want none to change.
+// SlowElections is a function for Options.Config. It sets long Raft timeouts, so that the leader does not change on a busy
+// machine.
 func SlowElections(_ int, c *cluster.Config) {
 	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLease = 5*time.Second, 5*time.Second, 5*time.Second
 	c.ShutdownTimeout = Patience
 }
 
-// Cluster is a running cluster. Its methods end the test when they do not succeed.
+// Cluster is a running test cluster. Its methods fail the test on any error.
 type Cluster struct {
 	tb      testing.TB
 	options Options
 	faults  faults
 	logger  *slog.Logger
-	dir     string // made before stop is registered, so removed after it
+	dir     string // created before the cleanup with stop is registered, so it is removed after stop
 
 	mu      sync.Mutex
 	members []*Member
 }
 
-// New starts a test cluster and waits until every node is ready. It is stopped when the test ends.
+// New starts a test cluster and waits until every node is ready. The cluster stops when the test ends.
 func New(tb testing.TB, o Options) *Cluster {
 	tb.Helper()
 	c := Start(tb, o)
@@ -60,7 +61,7 @@ func New(tb testing.TB, o Options) *Cluster {
 	return c
 }
 
-// Start starts a test cluster and does not wait.
+// Start is like New, but does not wait until the nodes are ready.
 func Start(tb testing.TB, o Options) *Cluster {
 	tb.Helper()
 	if o.Voters == 0 {
@@ -82,8 +83,7 @@ func Start(tb testing.TB, o Options) *Cluster {
 	return c
 }
 
-// Add starts another node, which joins the test cluster. change, if not nil, changes its configuration, now and at later
-// starts.
+// Add starts another node, which joins the cluster. If change is not nil, it modifies the node's configuration at every start.
 func (c *Cluster) Add(change func(*cluster.Config)) *Member {
 	c.tb.Helper()
 	p, err := newPort()
@@ -106,7 +106,7 @@ func (c *Cluster) Add(change func(*cluster.Config)) *Member {
 	return m
 }
 
-// Members are the nodes of the test cluster in the order in which they were added, running or not.
+// Members returns all nodes, running or stopped, in the order in which they were added.
 func (c *Cluster) Members() []*Member {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -116,7 +116,7 @@ func (c *Cluster) Members() []*Member {
 // Member returns node i of the test cluster.
 func (c *Cluster) Member(i int) *Member { return c.Members()[i] }
 
-// indexOf is the number of the test cluster's node that has, or last had, the id; -1 for none.
+// indexOf returns the index of the member whose latest node has the id; -1 if there is none.
 func (c *Cluster) indexOf(id string) int {
 	for _, m := range c.Members() {
 		if n := m.last.Load(); n != nil && n.ID() == id {
@@ -135,7 +135,7 @@ func (c *Cluster) at(grpc string) *Member {
 	return nil
 }
 
-// stop stops every node of the test cluster, the leader last, so that nobody has to be elected meanwhile.
+// stop stops all nodes. It stops the leader last, to avoid an election.
 func (c *Cluster) stop() {
 	c.Heal()
 	var leader *Member
@@ -172,8 +172,8 @@ func Until(tb testing.TB, what string, condition func() bool) {
 	}
 }
 
-// Leader waits until a running node of the test cluster, one of those given if there are any, leads and takes proposals. If
-// two believe that they do, it is the one of the newer term.
+// Leader waits until a running node is the leader and accepts proposals, and returns that node. If among is not empty, only those
+// nodes are considered. If two nodes claim to be leader, the one with the higher term is returned.
 func (c *Cluster) Leader(among ...*Member) *Member {
 	c.tb.Helper()
 	if len(among) == 0 {
@@ -192,13 +192,13 @@ func (c *Cluster) Leader(among ...*Member) *Member {
 	return leader
 }
 
-// Followers are the test cluster's running nodes but for the leader, which it waits for. Another node may lead at the next call.
+// Followers waits for a leader, and returns all other running nodes. The leader may change between two calls.
 func (c *Cluster) Followers() []*Member {
 	c.tb.Helper()
 	return c.Others(c.Leader())
 }
 
-// Others are the test cluster's running nodes but for one.
+// Others returns all running nodes except the given one.
 func (c *Cluster) Others(one *Member) []*Member {
 	var out []*Member
 	for _, m := range c.Members() {
@@ -209,8 +209,7 @@ func (c *Cluster) Others(one *Member) []*Member {
 	return out
 }
 
-// WaitReady waits until the test cluster's node has no reason not to be ready and has noted its cluster, which it may do a
-// moment later.
+// WaitReady waits until m is ready and knows its cluster id. A node may learn the id a moment after it becomes ready.
 func (c *Cluster) WaitReady(m *Member) {
 	c.tb.Helper()
 	c.Until(fmt.Sprintf("node %d is ready", m.Index), func() bool {
@@ -219,8 +218,8 @@ func (c *Cluster) WaitReady(m *Member) {
 	})
 }
 
-// RequireSameState waits until every running node of the test cluster has applied all that is committed now, and then until
-// all have one state hash, which it returns.
+// RequireSameState waits until every running node has applied all entries that are committed at the time of the call. It then
+// waits until all nodes have the same state hash, and returns the hash.
 func (c *Cluster) RequireSameState() string {
 	c.tb.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), Patience)

@@ -1,4 +1,4 @@
-// Package clustertest runs clusters of real nodes in one process for tests: Raft over loopback TCP, logs and snapshots in real directories,
-// and real gossip. Only the calls that nodes make to each other over gRPC are direct calls here, unless a test brings its own. A test can
-// drop or delay each message, by direction and kind.
+// Package clustertest runs clusters of real nodes in one process, for tests. The nodes use Raft over loopback TCP, real gossip,
+// and real directories for logs and snapshots. Only the gRPC calls between nodes are replaced by direct function calls, unless
+// the test sets Options.Peers. A test can drop or delay messages, by direction and kind.
 package clustertest

@@ -7,13 +7,13 @@ import (
 	"sync"
 )
 
-// Kind is what a message between nodes is.
+// Kind is the type of a message between nodes.
 type Kind string
 
-// The kinds of message: Raft's, then the peer service's.
+// The kinds of messages: first those of Raft's transport, then those of the peer service.
 const (
-	AppendEntries   Kind = "append-entries" // with entries
-	Heartbeat       Kind = "heartbeat"      // without
+	AppendEntries   Kind = "append-entries" // an AppendEntries request with entries
+	Heartbeat       Kind = "heartbeat"      // an AppendEntries request without entries
 	RequestVote     Kind = "request-vote"
 	RequestPreVote  Kind = "request-pre-vote"
 	InstallSnapshot Kind = "install-snapshot"
@@ -25,20 +25,20 @@ const (
 	Join            Kind = "join"
 )
 
-// ErrDropped is what the sender of a dropped message gets.
+// ErrDropped is wrapped by the error that the sender of a dropped message gets.
 var ErrDropped = errors.New("dropped by a test")
 
-// Message is a message on its way. Nodes are numbered in the order in which they were added.
+// Message describes a message between two nodes, for a Hook. From and To are values of Member.Index.
 type Message struct {
 	From, To int
 	Kind     Kind
-	Reply    bool // whether this is the answer, on its way back
+	Reply    bool // true for a reply, false for a request
 }
 
-// Hook decides about a message: an error drops it; blocking holds it up.
+// Hook is called for each message between nodes. It returns an error to drop the message, and can block to delay it.
 type Hook func(Message) error
 
-// faults is what is wrong with the network.
+// faults holds the injected network faults.
 type faults struct {
 	mu   sync.Mutex
 	cuts map[[2]int]bool
@@ -58,22 +58,22 @@ func (f *faults) pass(m Message) error {
 	return nil
 }
 
-// Intercept puts a test's hook on every message between nodes; nil takes it off. The hook may be called from many goroutines
-// at once.
+// Intercept sets the hook that is called for every message between nodes; nil removes it. The hook must be safe for concurrent
+// use.
 func (c *Cluster) Intercept(h Hook) {
 	c.faults.mu.Lock()
 	defer c.faults.mu.Unlock()
 	c.faults.hook = h
 }
 
-// Cut drops, in a test cluster, every message from one node to another. Those in the other direction pass.
+// Cut drops all messages from node from to node to, until Heal. The other direction is not affected.
 func (c *Cluster) Cut(from, to int) {
 	c.faults.mu.Lock()
 	defer c.faults.mu.Unlock()
 	c.faults.cuts[[2]int{from, to}] = true
 }
 
-// Partition drops, in a test cluster, every message between nodes of different groups. A node that is in no group is alone.
+// Partition drops all messages between nodes of different groups, until Heal. A node that is in no group is isolated.
 func (c *Cluster) Partition(groups ...[]int) {
 	group := func(i int) int {
 		return slices.IndexFunc(groups, func(g []int) bool { return slices.Contains(g, i) })
@@ -87,7 +87,7 @@ func (c *Cluster) Partition(groups ...[]int) {
 	}
 }
 
-// Heal mends every cut between the test cluster's nodes and takes the hook off.
+// Heal removes all cuts and partitions, and the hook.
 func (c *Cluster) Heal() {
 	c.faults.mu.Lock()
 	defer c.faults.mu.Unlock()

@@ -9,8 +9,8 @@ import (
 	"go.uber.org/goleak"
 )
 
-// Main runs a package's tests and fails unless every goroutine ends after them. memberlist's probes end a little after their
-// memberlist, with their timeouts, so it looks more than once.
+// Main runs a package's tests, and fails if they leak goroutines. Call it from TestMain. It retries the check for up to 20
+// seconds, because memberlist's probes run until their timeout, even after a shutdown.
 func Main(m *testing.M) {
 	code := m.Run()
 	if code != 0 {

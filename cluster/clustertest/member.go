@@ -17,10 +17,10 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// Member is one node of a cluster, over all its starts.
+// Member is one node of a test cluster. It stays the same when the node is restarted.
 type Member struct {
 	Index int
-	Dir   string // its data directory
+	Dir   string // the node's data directory
 
 	cluster  *Cluster
 	port     *port
@@ -29,10 +29,10 @@ type Member struct {
 	change   func(*cluster.Config)
 
 	running atomic.Pointer[cluster.Node] // nil while stopped
-	last    atomic.Pointer[cluster.Node] // of the newest start
+	last    atomic.Pointer[cluster.Node] // the node of the latest start
 	state   atomic.Pointer[fsm.FSM]
 	gossip  atomic.Pointer[membership.Gossip]
-	address string // of the gossip, once it has begun
+	address string // the gossip address, once gossip has started
 
 	mu     sync.Mutex
 	cancel context.CancelFunc
@@ -40,33 +40,33 @@ type Member struct {
 	err    error
 }
 
-// Node is the test's node of the newest start.
+// Node returns the cluster.Node of the latest start, even if it has stopped.
 func (m *Member) Node() *cluster.Node { return m.last.Load() }
 
-// Running is the test's node, or nil while it is stopped.
+// Running returns the running cluster.Node, or nil while the member is stopped.
 func (m *Member) Running() *cluster.Node { return m.running.Load() }
 
-// FSM is the state machine of the test's node, of the newest start.
+// FSM returns the state machine of the latest start.
 func (m *Member) FSM() *fsm.FSM { return m.state.Load() }
 
-// GRPCAddress is the gRPC address of the test's node.
+// GRPCAddress returns the node's gRPC address, which is a fake one unless Options.GRPC is set.
 func (m *Member) GRPCAddress() string { return m.grpc.Load().(string) }
 
-// Err is what the newest Run of the test's node returned, once it has ended.
+// Err returns the error of the node's latest Run, or nil while the node is still running.
 func (m *Member) Err() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.err
 }
 
-// Hash is the state hash of the test's node.
+// Hash returns the hash of the node's current state, in hexadecimal.
 func (m *Member) Hash() string {
 	v := m.FSM().View()
 	defer v.Release()
 	return fmt.Sprintf("%x", v.Hash())
 }
 
-// Config is the configuration that the test's node starts with: short timers, so that tests take seconds.
+// Config returns the configuration that the node starts with. Its timers are short, so that tests take only seconds.
 func (m *Member) Config() cluster.Config {
 	c := cluster.DefaultConfig()
 	c.Name, c.DataDir, c.GRPCAddress = fmt.Sprintf("node-%d", m.Index), m.Dir, m.GRPCAddress()
@@ -83,7 +83,7 @@ func (m *Member) Config() cluster.Config {
 	return c
 }
 
-// Start starts the test's node on its directory and addresses. It does not wait until the node is ready.
+// Start starts the node, with its existing data directory and addresses. It does not wait until the node is ready.
 func (m *Member) Start() {
 	m.cluster.tb.Helper()
 	if err := m.TryStart(); err != nil {
@@ -91,7 +91,7 @@ func (m *Member) Start() {
 	}
 }
 
-// TryStart is Start for a node of the test that may refuse to.
+// TryStart is like Start, but returns the error if the node cannot be opened.
 func (m *Member) TryStart() error {
 	o := m.cluster.options
 	clock := cluster.NewClock()
@@ -143,7 +143,7 @@ func (m *Member) TryStart() error {
 		m.mu.Lock()
 		m.err = err
 		m.mu.Unlock()
-		m.running.CompareAndSwap(node, nil) // who sees that it has ended finds out why
+		m.running.CompareAndSwap(node, nil) // after err is set, so that a test that sees the stop also sees the error
 	}()
 	if deps.Discovery != cluster.Discovery(gossip) {
 		return nil
@@ -168,7 +168,7 @@ func (m *Member) newGossip() (*membership.Gossip, error) {
 	return membership.New(conf)
 }
 
-// Stop ends the test's node in an orderly way and waits.
+// Stop shuts the node down gracefully, and waits until it has stopped.
 func (m *Member) Stop() {
 	m.mu.Lock()
 	cancel, ended := m.cancel, m.ended
@@ -181,7 +181,7 @@ func (m *Member) Stop() {
 	m.running.Store(nil)
 }
 
-// Kill ends the test's node without letting it say anything to the others, and waits. Its directory stays as it is.
+// Kill simulates a crash: it drops all Raft and peer messages to and from the node while stopping it. The data directory is kept.
 func (m *Member) Kill() {
 	n := len(m.cluster.Members())
 	for i := range n {
@@ -198,14 +198,14 @@ func (m *Member) Kill() {
 	}
 }
 
-// Restart kills the test's node and starts it again.
+// Restart calls Kill and then Start.
 func (m *Member) Restart() {
 	m.cluster.tb.Helper()
 	m.Kill()
 	m.Start()
 }
 
-// Move gives a stopped node of the test another Raft port, and another gRPC address if that is a made-up one.
+// Move gives a stopped node a new Raft port. It also changes the gRPC address, unless Options.GRPC is set.
 func (m *Member) Move() {
 	m.cluster.tb.Helper()
 	p, err := newPort()
@@ -219,10 +219,10 @@ func (m *Member) Move() {
 	}
 }
 
-// RaftAddress is the address of the Raft port of the test's node.
+// RaftAddress returns the host:port of the node's Raft listener.
 func (m *Member) RaftAddress() string { return m.port.ln.Addr().String() }
 
-// Wipe empties the data directory of a stopped node of the test.
+// Wipe deletes everything in the data directory of a stopped node.
 func (m *Member) Wipe() {
 	m.cluster.tb.Helper()
 	entries, err := os.ReadDir(m.Dir)

@@ -10,8 +10,8 @@ import (
 	"syscall"
 )
 
-// port keeps a TCP port for the whole life of a cluster, so that a node that is started again finds it free. While no node
-// has it, connections are closed at once.
+// port reserves a TCP port for the lifetime of a cluster, so that a restarted node finds it free. While no node holds the port,
+// incoming connections are closed immediately.
 type port struct {
 	ln   net.Listener
 	done sync.WaitGroup
@@ -20,10 +20,10 @@ type port struct {
 	holder *held
 }
 
-// lowPort is, for a test's node, a loopback address that nobody uses over TCP or UDP, with a port below those that the
-// kernel gives to whoever wants any: it is free again whenever a node has left it.
+// lowPort returns a loopback address whose port is free for TCP and UDP. The port is below the kernel's ephemeral range, so the
+// kernel does not assign it to another socket while the node is stopped.
 func lowPort() (string, error) {
-	alone := net.ListenConfig{Control: func(_, _ string, raw syscall.RawConn) (err error) { // a port that is only held is taken, too
+	alone := net.ListenConfig{Control: func(_, _ string, raw syscall.RawConn) (err error) { // without SO_REUSEADDR, a bound port counts as in use
 		if failed := raw.Control(func(fd uintptr) { err = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 0) }); failed != nil {
 			err = failed
 		}
@@ -83,7 +83,7 @@ func (p *port) close() {
 	p.done.Wait()
 }
 
-// take gives the port to a node of the test until it closes what it gets.
+// take returns a listener on the port. The node holds the port until it closes the listener.
 func (p *port) take() net.Listener {
 	h := &held{port: p, conns: make(chan net.Conn), done: make(chan struct{})}
 	p.mu.Lock()
@@ -92,7 +92,7 @@ func (p *port) take() net.Listener {
 	return h
 }
 
-// held is a node's hold on a port.
+// held is the listener of the node that currently holds a port.
 type held struct {
 	port  *port
 	conns chan net.Conn
@@ -100,7 +100,7 @@ type held struct {
 	once  sync.Once
 }
 
-// Accept waits for a connection to the test's node.
+// Accept waits for a connection to the node's Raft port.
 func (h *held) Accept() (net.Conn, error) {
 	select {
 	case c := <-h.conns:
@@ -110,7 +110,7 @@ func (h *held) Accept() (net.Conn, error) {
 	}
 }
 
-// Close gives the port back that a test's node had.
+// Close releases the port for the node's next start. The socket stays open.
 func (h *held) Close() error {
 	h.once.Do(func() {
 		close(h.done)
@@ -123,5 +123,5 @@ func (h *held) Close() error {
 	return nil
 }
 
-// Addr is the address of the port of a test's node.
+// Addr returns the address of the reserved port.
 func (h *held) Addr() net.Addr { return h.port.ln.Addr() }

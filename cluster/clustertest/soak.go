@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// SoakFor is how long a test's random faults go on: LEASEHOLD_SOAK, or short.
+// SoakFor returns how long a test should inject random faults: the duration in the environment variable LEASEHOLD_SOAK, or short
+// if the variable is not set.
 func SoakFor(tb testing.TB, short time.Duration) time.Duration {
 	tb.Helper()
 	s := os.Getenv("LEASEHOLD_SOAK")
@@ -21,7 +22,8 @@ func SoakFor(tb testing.TB, short time.Duration) time.Duration {
 	return d
 }
 
-// Seed is LEASEHOLD_SEED, or the time. It is logged, so that a run that failed can be run again. Random faults follow it.
+// Seed returns the seed for random faults: the environment variable LEASEHOLD_SEED, or else the current time. It logs the seed,
+// so that a failed run can be repeated.
 func Seed(tb testing.TB) uint64 {
 	tb.Helper()
 	seed := uint64(time.Now().UnixNano())

@@ -8,20 +8,21 @@ import (
 	"time"
 )
 
-// Any stands for every node in a Rule.
+// Any matches every node when it is used as Rule.From or Rule.To.
 const Any = -1
 
-// Rule says what happens to some messages. They come late by up to Delay, each by a time of its own, so that messages of
-// different calls overtake one another; then one in so many is dropped. No message is sent twice, which TCP never does.
+// Rule selects messages to delay or drop. Each matching message is delayed by a random time up to Delay, so messages of different
+// calls can be reordered. It is then dropped with the probability Drop. Messages are never duplicated, because TCP does not
+// duplicate them.
 type Rule struct {
-	From, To int           // Any: all nodes
-	Kinds    []Kind        // none: all kinds
-	Replies  bool          // the answers, rather than the requests
-	Drop     float64       // how likely a message is dropped: 0 to 1
-	Delay    time.Duration // at most
+	From, To int           // indexes of the sending and the receiving node, or Any
+	Kinds    []Kind        // the kinds of messages to match; empty matches all
+	Replies  bool          // match replies instead of requests
+	Drop     float64       // the probability that a message is dropped, from 0 to 1
+	Delay    time.Duration // the maximum delay
 }
 
-// String is the rule by which a test drops or delays messages, on one line.
+// String describes the rule on one line, for a test's log.
 func (r Rule) String() string {
 	node := func(i int) string {
 		if i == Any {
@@ -41,8 +42,8 @@ func (r *Rule) matches(m Message) bool {
 		(len(r.Kinds) == 0 || slices.Contains(r.Kinds, m.Kind))
 }
 
-// Weather puts rules on every message between a test's nodes, in place of a hook. For a message the first rule that matches
-// counts. What the rules draw by chance follows the seed, in the order in which messages happen to come.
+// Weather applies the rules to all messages between nodes, and replaces any hook set by Intercept. The first matching rule
+// applies to a message. The random delays and drops depend on seed, and on the order in which the messages arrive.
 func (c *Cluster) Weather(seed uint64, rules ...Rule) {
 	w := &weather{rules: rules, rng: rand.New(rand.NewPCG(seed, 0))}
 	c.Intercept(w.pass)

@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/transport"
 )
 
-// wire is Raft's transport of one node with the cluster's faults in it.
+// wire wraps the Raft transport of one node, and applies the injected faults to its messages.
 type wire struct {
 	raft.Transport
 	cluster *Cluster
@@ -25,7 +25,7 @@ var (
 	_ transport.Prober     = (*wire)(nil)
 )
 
-// send passes, through a test's faults, the request, makes the call and passes the reply.
+// send applies the faults to the request, makes the call, and applies the faults to the reply.
 func (w *wire) send(to raft.ServerID, kind Kind, call func() error) error {
 	i := w.cluster.indexOf(string(to))
 	if err := w.cluster.faults.pass(Message{From: w.from, To: i, Kind: kind}); err != nil {
@@ -44,35 +44,34 @@ func kindOf(req *raft.AppendEntriesRequest) Kind {
 	return AppendEntries
 }
 
-// AppendEntries sends Raft's entries or a heartbeat, through a test's faults.
+// AppendEntries sends log entries or a heartbeat, subject to the injected faults.
 func (w *wire) AppendEntries(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	return w.send(id, kindOf(req), func() error { return w.Transport.AppendEntries(id, addr, req, resp) })
 }
 
-// RequestVote asks for a vote in Raft's election, through a test's faults.
+// RequestVote asks a node for its vote, subject to the injected faults.
 func (w *wire) RequestVote(id raft.ServerID, addr raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
 	return w.send(id, RequestVote, func() error { return w.Transport.RequestVote(id, addr, req, resp) })
 }
 
-// RequestPreVote asks whether a vote would be given in Raft's election, through a test's faults.
+// RequestPreVote asks a node for a pre-vote, subject to the injected faults.
 func (w *wire) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	return w.send(id, RequestPreVote, func() error {
 		return w.Transport.(raft.WithPreVote).RequestPreVote(id, addr, req, resp)
 	})
 }
 
-// InstallSnapshot sends a Raft snapshot, as a leader would, through a test's faults.
+// InstallSnapshot sends a Raft snapshot, subject to the injected faults.
 func (w *wire) InstallSnapshot(id raft.ServerID, addr raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	return w.send(id, InstallSnapshot, func() error { return w.Transport.InstallSnapshot(id, addr, req, resp, data) })
 }
 
-// TimeoutNow asks the node to stand for election at once, as a leader that hands over does. A test's faults count for that,
-// too.
+// TimeoutNow asks a node to start an election immediately, subject to the injected faults.
 func (w *wire) TimeoutNow(id raft.ServerID, addr raft.ServerAddress, req *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
 	return w.send(id, TimeoutNow, func() error { return w.Transport.TimeoutNow(id, addr, req, resp) })
 }
 
-// AskIndex asks for a read index or a term, through a test's faults.
+// AskIndex asks a node for a read index or its term, subject to the injected faults.
 func (w *wire) AskIndex(ctx context.Context, id raft.ServerID, addr raft.ServerAddress, r transport.IndexRequest) (a transport.IndexAnswer, err error) {
 	kind := ReadIndex
 	if r.TermOnly {
@@ -89,7 +88,7 @@ func (w *wire) AskIndex(ctx context.Context, id raft.ServerID, addr raft.ServerA
 	return a, err
 }
 
-// Probe probes a node, through a test's faults. A probe or an answer that they drop is never answered.
+// Probe probes a node. If the injected faults drop a probe or its answer, answered is not called for that probe.
 func (w *wire) Probe(ctx context.Context, id raft.ServerID, addr raft.ServerAddress, interval time.Duration, answered func(transport.Status)) error {
 	prober, ok := w.Transport.(transport.Prober)
 	if !ok {
@@ -102,10 +101,10 @@ func (w *wire) Probe(ctx context.Context, id raft.ServerID, addr raft.ServerAddr
 	})
 }
 
-// Close closes the test's side of Raft's transport.
+// Close closes the wrapped transport.
 func (w *wire) Close() error { return w.Transport.(raft.WithClose).Close() }
 
-// AppendEntriesPipeline opens a pipeline whose requests and replies pass the faults too.
+// AppendEntriesPipeline opens a pipeline whose requests and replies are subject to the injected faults.
 func (w *wire) AppendEntriesPipeline(id raft.ServerID, addr raft.ServerAddress) (raft.AppendPipeline, error) {
 	inner, err := w.Transport.AppendEntriesPipeline(id, addr)
 	if err != nil {
@@ -124,7 +123,7 @@ type pipeline struct {
 	done chan struct{}
 }
 
-// AppendEntries sends Raft's request to append entries, as another node would, through a test's faults.
+// AppendEntries sends a request on the pipeline, subject to the injected faults.
 func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	if err := p.wire.cluster.faults.pass(Message{From: p.wire.from, To: p.to, Kind: kindOf(req)}); err != nil {
 		return nil, err
@@ -132,10 +131,10 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.Appe
 	return p.AppendPipeline.AppendEntries(req, resp)
 }
 
-// Consumer gives Raft the replies. One that a test's faults have dropped is an error.
+// Consumer returns the channel of replies. A dropped reply is delivered as a refusal, so that Raft sends the entries again.
 func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.out }
 
-// Close ends the pipeline of Raft's appends between a test's nodes.
+// Close closes the pipeline and stops forwarding its replies.
 func (p *pipeline) Close() error {
 	close(p.done)
 	return p.AppendPipeline.Close()
@@ -146,7 +145,7 @@ func (p *pipeline) forward() {
 		select {
 		case f := <-p.AppendPipeline.Consumer():
 			if p.wire.cluster.faults.pass(Message{From: p.to, To: p.wire.from, Kind: kindOf(f.Request()), Reply: true}) != nil {
-				*f.Response() = raft.AppendEntriesResponse{} // no success: TCP loses a reply only with its connection, so Raft has to send again
+				*f.Response() = raft.AppendEntriesResponse{} // a refusal makes Raft resend, as after a lost connection
 			}
 			select {
 			case p.out <- f:
