@@ -12,20 +12,20 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// ErrUndecided says that a history could not be checked in the time given.
+// ErrUndecided means that the check of a history timed out without a result.
 var ErrUndecided = errors.New("history not decided in time")
 
-// Violation is a history that no order of the log explains.
+// Violation is the error for a group whose history is not linearizable.
 type Violation struct {
 	Group int
-	// Culprit is the read with which the history stops being explained when reads are taken in the order of their returns;
-	// empty when the writes alone are not explained.
+	// Culprit describes the first read, in the order of return times, that makes the history non-linearizable. It is empty if the
+	// writes alone are not linearizable.
 	Culprit string
-	// Around are the operations that overlap the culprit, or all writes.
+	// Around describes up to 40 operations that overlap the culprit in time, or up to 40 writes if there is no culprit.
 	Around []string
 }
 
-// Error tells what in the recorded history cannot be explained, and what went on around it.
+// Error names the group and the culprit, and lists the operations around it.
 func (v *Violation) Error() string {
 	what := v.Culprit
 	if what == "" {
@@ -34,8 +34,8 @@ func (v *Violation) Error() string {
 	return fmt.Sprintf("group %d is not linearizable: no order explains %s; around it:\n\t%s", v.Group, what, strings.Join(v.Around, "\n\t"))
 }
 
-// Check checks the recorded history of every group within the time given to each. The error joins a *Violation, or
-// ErrUndecided, for each group that is not accepted.
+// Check verifies that the history of every group is linearizable. timeout applies to each group separately. The returned error
+// joins one error for each group that fails: a *Violation, or an error that wraps ErrUndecided.
 func (r *Recorder) Check(timeout time.Duration) error {
 	var errs []error
 	for i := range r.groups {
@@ -54,10 +54,11 @@ func (r *Recorder) Check(timeout time.Duration) error {
 	return errors.Join(errs...)
 }
 
-// quick is how long porcupine tries a history as it is.
+// quick is the timeout of porcupine's first attempt, on the history without narrowed times.
 const quick = 2 * time.Second
 
-// decide asks porcupine; when that finds no end, it is given the history with the moments that a witness has found.
+// decide checks a history with porcupine. If that times out, it searches for an order with a witness, and lets porcupine verify
+// this order.
 func decide(initial Versions, ops []operation, timeout time.Duration) porcupine.CheckResult {
 	ops = prune(ops)
 	verdict := ask(initial, ops, min(quick, timeout))
@@ -74,7 +75,7 @@ func decide(initial Versions, ops []operation, timeout time.Duration) porcupine.
 	return ask(initial, narrowed(ops, order), timeout)
 }
 
-// ask asks porcupine. What is unknown returns after everything else.
+// ask runs porcupine. A write with an unknown outcome is treated as returning after all other operations.
 func ask(initial Versions, ops []operation, timeout time.Duration) porcupine.CheckResult {
 	history := make([]porcupine.Operation, len(ops))
 	for i := range ops {
@@ -90,7 +91,7 @@ func ask(initial Versions, ops []operation, timeout time.Duration) porcupine.Che
 // explainTimeout bounds each step of the search for a culprit.
 const explainTimeout = 5 * time.Second
 
-// explain finds the first read of the history that cannot be explained.
+// explain builds the Violation, with the first read that makes the history non-linearizable.
 func explain(index int, initial Versions, ops []operation, timeout time.Duration) *Violation {
 	var writes, reads []operation
 	for _, o := range ops {
@@ -107,7 +108,7 @@ func explain(index int, initial Versions, ops []operation, timeout time.Duration
 	v := &Violation{Group: index}
 	from, to := time.Duration(math.MinInt64), time.Duration(math.MaxInt64)
 	if with(0) && len(reads) > 0 {
-		low, high := 0, len(reads) // explained with low reads, not with high
+		low, high := 0, len(reads) // linearizable with the first low reads, but not with the first high
 		for high-low > 1 {
 			if middle := (low + high) / 2; with(middle) {
 				low = middle

@@ -6,41 +6,41 @@ import (
 	"time"
 )
 
-// Limits of a group.
+// The size limits of a group.
 const (
-	MaxKeys   = 8  // keys of a group
-	MaxChains = 16 // chains that write a group during one history
+	MaxKeys   = 8  // the maximum number of keys in a group
+	MaxChains = 16 // the maximum number of chains that write to a group in one history
 )
 
-// Versions is the version that each key of a group has; 0 is none: the key is not bound. Versions of a group are never used
-// twice.
+// Versions holds the version of each key of a group. Version 0 means that the key has no binding. Within a group, a version is
+// never reused.
 type Versions [MaxKeys]uint32
 
 // Keys is a set of keys: bit i is key i.
 type Keys uint16
 
-// All is the set of the first n keys of a group, for an operation of the history.
+// All returns the set of the keys 0 to n-1.
 func All(n int) Keys { return 1<<n - 1 }
 
-// One is the set of one key of a group, for an operation of the history.
+// One returns the set that contains only key.
 func One(key int) Keys { return 1 << key }
 
-// Has reports whether the set, of a group's keys, has the key.
+// Has reports whether the set contains key.
 func (k Keys) Has(key int) bool { return k&One(key) != 0 }
 
-// Write is a batch: it gives the keys in Keys the version in To, 0 to end the binding.
+// Write is one batch of changes. It sets each key in Keys to its version in To; version 0 ends the binding.
 type Write struct {
-	Chain    int    // 0 to MaxChains-1: the session that the batch belongs to
-	Sequence uint32 // from 1 within the chain
+	Chain    int    // the chain that the batch belongs to, from 0 to MaxChains-1
+	Sequence uint32 // the batch's number within its chain, starting at 1
 	Keys     Keys
 	To       Versions
 }
 
-// Read is an answer: the keys in Keys have the version in Saw.
+// Read is the result of a query: each key in Keys had the version given in Saw.
 type Read struct {
 	Keys  Keys
 	Saw   Versions
-	Bound time.Duration // how far before its call the state may have held; 0 for a strict read
+	Bound time.Duration // the allowed staleness, counted back from the call; 0 for a strict read
 }
 
 // operation is a write or a read with its times on the clock of its Recorder.
@@ -49,11 +49,11 @@ type operation struct {
 	read         Read
 	client       int
 	call, ret    time.Duration
-	unknown      bool // of a write: nobody knows whether it took effect, or will
+	unknown      bool // for a write: it may or may not take effect
 	callOfClient time.Duration
 }
 
-// String is the operation of the history on one line.
+// String describes the operation on one line.
 func (o *operation) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "client %d [%v, %v]", o.client, o.callOfClient, o.ret)

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Recorder records the histories of some groups on one clock. Its methods may be called from any goroutine.
+// Recorder records the histories of several groups, with times from one clock. It is safe for concurrent use.
 type Recorder struct {
 	origin time.Time
 	groups []group
@@ -17,7 +17,7 @@ type group struct {
 	ops     []operation
 }
 
-// NewRecorder makes a recorder whose groups begin with the versions given.
+// NewRecorder returns a Recorder with one group for each element of initial, which holds the group's initial versions.
 func NewRecorder(initial []Versions) *Recorder {
 	r := &Recorder{origin: time.Now(), groups: make([]group, len(initial))}
 	for i := range initial {
@@ -26,25 +26,25 @@ func NewRecorder(initial []Versions) *Recorder {
 	return r
 }
 
-// Now is the time on the recorder's clock, which is monotonic: take it before an operation is called.
+// Now returns the monotonic time since the recorder was created. Call it just before an operation, and pass the result as call.
 func (r *Recorder) Now() time.Duration { return time.Since(r.origin) }
 
-// Wrote records a batch that the client called at the time and that was acknowledged now.
+// Wrote records a batch that the client sent at the time call, and that has just been acknowledged.
 func (r *Recorder) Wrote(group, client int, call time.Duration, w Write) {
 	r.add(group, operation{write: &w, client: client, call: call, ret: r.Now()})
 }
 
-// WroteAt is Wrote for an acknowledgement that came at a time noted before.
+// WroteAt is like Wrote, for a batch that was acknowledged at the earlier time ret.
 func (r *Recorder) WroteAt(group, client int, call, ret time.Duration, w Write) {
 	r.add(group, operation{write: &w, client: client, call: call, ret: ret})
 }
 
-// Lost records a batch that was given up without knowing whether it took effect. Its chain must not be used again.
+// Lost records a batch whose outcome is unknown, because the client gave up waiting. The batch's chain must not be used again.
 func (r *Recorder) Lost(group, client int, call time.Duration, w Write) {
 	r.add(group, operation{write: &w, client: client, call: call, ret: r.Now(), unknown: true})
 }
 
-// Saw records an answer that the client asked for at the time and that is complete now.
+// Saw records a read that the client started at the time call, and that has just completed.
 func (r *Recorder) Saw(group, client int, call time.Duration, read Read) {
 	r.add(group, operation{read: read, client: client, call: call - read.Bound, ret: r.Now()})
 }
@@ -60,7 +60,7 @@ func (r *Recorder) add(group int, o operation) {
 	g.ops = append(g.ops, o)
 }
 
-// Count is how many writes and reads were recorded.
+// Count returns the number of recorded writes and reads in all groups.
 func (r *Recorder) Count() (writes, reads int) {
 	for i := range r.groups {
 		g := &r.groups[i]
