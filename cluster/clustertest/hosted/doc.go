@@ -1,2 +1,3 @@
-// Package hosted runs nodes of the built program in a netlab: each is a real process on a host of its own.
+// Package hosted runs cluster nodes for tests in a netlab.Lab. Each node is a real leasehold process in a separate network
+// namespace.
 package hosted

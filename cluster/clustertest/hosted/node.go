@@ -19,21 +19,22 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 )
 
-// Node is a node of a cluster. Its process, once started, is embedded: Kill, Freeze, Thaw, Stop, Output, …
+// Node is a cluster node on a netlab host. After Start, the embedded Process controls it, with methods such as Kill, Freeze and
+// Stop.
 type Node struct {
 	*netlab.Process
 	Name       string
 	Host       *netlab.Host
-	Binary     string // what Start runs
+	Binary     string // path of the leasehold program that Start runs
 	Config     string // path of the configuration file
 	DataDir    string
-	GRPC       string // host:port, on the bridge
-	Leasequery string // host:port, on the bridge; the node listens on port 547 of every address
-	HTTP       string // host:port, on the host's loopback
+	GRPC       string // host:port of the gRPC listener, reachable from all hosts of the lab
+	Leasequery string // host:port for leasequeries from the lab; the node listens on port 547 of every address
+	HTTP       string // host:port of the HTTP listener, on the host's loopback interface
 }
 
-// New makes hosts named node1 and on, writes the configuration of nodes that found a cluster together, and starts nothing. Whoever is
-// in the lab may ask them anything.
+// New creates the hosts node1, node2 and so on, and writes the configuration for nodes that bootstrap one cluster. It does not
+// start them. The nodes accept queries from every host of the lab.
 func New(tb testing.TB, lab *netlab.Lab, binary string, nodes int) []*Node {
 	tb.Helper()
 	var all []*Node
@@ -79,7 +80,7 @@ requestors:
 // Start runs the node's process and does not wait until it is ready.
 func (n *Node) Start() { n.Process = n.Host.Start(n.Binary, "server", "--config", n.Config) }
 
-// Ready asks /readyz, from the node's own host. It is an error, with the reasons, that the node is not ready.
+// Ready requests /readyz from within the node's host. If the node is not ready, the error contains the reasons.
 func (n *Node) Ready(ctx context.Context) error {
 	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
 		return n.Host.Dial(ctx, net.Dialer{}, network, addr)
@@ -101,7 +102,7 @@ func (n *Node) Ready(ctx context.Context) error {
 	return err
 }
 
-// AwaitReady waits until every one of the nodes whose process runs is ready. The test fails when ctx is over before, or a process.
+// AwaitReady waits until all running nodes are ready. It fails the test if ctx ends first, or if a node's process exits.
 func AwaitReady(ctx context.Context, tb testing.TB, nodes []*Node) {
 	tb.Helper()
 	for _, n := range nodes {
