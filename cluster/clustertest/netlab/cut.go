@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// layCuts makes the lab's bridge look up each frame's way in a set of cut ones.
+// layCuts installs the nftables rule that drops frames whose pair of input and output port is in the set "cut".
 func (l *Lab) layCuts() {
 	l.tb.Helper()
 	l.nft(`table bridge lab {
@@ -20,8 +20,8 @@ func (l *Lab) layCuts() {
 }`)
 }
 
-// Cut drops everything that one of the lab's hosts sends to another: one direction. Neither side's interface shows it. Cut
-// again it stays cut.
+// Cut drops all frames that host from sends to host to. The other direction is not affected, and both interfaces stay up.
+// Repeating a cut is no error.
 func (l *Lab) Cut(from, to *Host) {
 	l.tb.Helper()
 	l.nft(fmt.Sprintf("add element bridge lab cut { %q . %q }", from.port, to.port))
@@ -34,7 +34,7 @@ func (l *Lab) CutBoth(a, b *Host) {
 	l.Cut(b, a)
 }
 
-// Isolate cuts a host off from all others, in both directions, as when its power fails: its interface stays up.
+// Isolate drops all frames between h and the other hosts, as if h had lost power. Its interface stays up.
 func (l *Lab) Isolate(h *Host) {
 	l.tb.Helper()
 	for _, other := range l.Hosts() {
@@ -44,7 +44,7 @@ func (l *Lab) Isolate(h *Host) {
 	}
 }
 
-// Partition cuts between the sides, in both directions; within a side nothing is cut. Hosts on no side keep all their wires.
+// Partition drops all frames between hosts on different sides. Traffic within a side, and of hosts on no side, is not affected.
 func (l *Lab) Partition(sides ...[]*Host) {
 	l.tb.Helper()
 	for i, side := range sides {
@@ -58,14 +58,14 @@ func (l *Lab) Partition(sides ...[]*Host) {
 	}
 }
 
-// Mend undoes what is cut between two hosts, in both directions.
+// Mend removes the cuts between two hosts, in both directions.
 func (l *Lab) Mend(a, b *Host) {
 	l.tb.Helper()
-	l.CutBoth(a, b) // what is not there cannot be deleted
+	l.CutBoth(a, b) // nft fails to delete an element that does not exist
 	l.nft(fmt.Sprintf("delete element bridge lab cut { %q . %q, %q . %q }", a.port, b.port, b.port, a.port))
 }
 
-// Heal undoes every cut between the lab's hosts. Links that are down stay down.
+// Heal removes all cuts between the lab's hosts. It does not undo LinkDown.
 func (l *Lab) Heal() {
 	l.tb.Helper()
 	l.nft("flush set bridge lab cut")
@@ -83,7 +83,7 @@ func (h *Host) LinkUp() {
 	h.lab.ip("-n", h.lab.wires, "link", "set", h.port, "up")
 }
 
-// nft gives the namespace of the lab's bridge rules of nftables.
+// nft applies nftables rules in the namespace of the lab's bridge.
 func (l *Lab) nft(rules string) {
 	l.tb.Helper()
 	cmd := exec.Command("ip", "netns", "exec", l.wires, "nft", "-f", "-")

@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Delay makes every frame between the hosts take so much longer, in each direction, until the test ends. The bridge no longer forwards
-// between them, and Cut has no effect there: the test's process carries the frames, because not every kernel has netem.
+// Delay adds the latency d to every frame between the hosts, in each direction, until the test ends. Not every kernel has netem,
+// so the test process forwards these frames instead of the bridge. As a result, Cut has no effect between these hosts.
 func (l *Lab) Delay(d time.Duration, hosts ...*Host) {
 	l.tb.Helper()
 	var carrying sync.WaitGroup
@@ -38,7 +38,7 @@ func (l *Lab) Delay(d time.Duration, hosts ...*Host) {
 		wire := make(chan frame, 1<<14)
 		carrying.Go(func() {
 			defer close(wire)
-			b := make([]byte, 1<<17) // the kernel leaves TCP's segments joined
+			b := make([]byte, 1<<17) // large enough for TCP segments that the kernel has coalesced
 			for n, err := from.Read(b); err == nil; n, err = from.Read(b) {
 				wire <- frame{slices.Clone(b[:n]), time.Now().Add(d)}
 			}
@@ -46,7 +46,7 @@ func (l *Lab) Delay(d time.Duration, hosts ...*Host) {
 		carrying.Go(func() {
 			for f := range wire {
 				<-time.After(time.Until(f.due))
-				for _, to := range ports { // as a hub does: hosts drop what is for others
+				for _, to := range ports { // like a hub: hosts ignore frames for other hosts
 					if to != from {
 						_, _ = to.Write(f.octets) // a wire may lose a frame
 					}
@@ -56,7 +56,7 @@ func (l *Lab) Delay(d time.Duration, hosts ...*Host) {
 	}
 }
 
-// tap opens a packet socket that reads what comes in at an interface, and sends there (packet(7)).
+// tap opens a packet socket that receives an interface's incoming frames, and sends frames on that interface (packet(7)).
 func tap(name string) (*os.File, error) {
 	port, err := net.InterfaceByName(name)
 	if err != nil {

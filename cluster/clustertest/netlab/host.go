@@ -24,16 +24,16 @@ var hostName = regexp.MustCompile(`^[a-z][a-z0-9]{0,11}$`)
 // Host is a machine of the lab: a network namespace with loopback and an interface, Interface, on the lab's bridge.
 type Host struct {
 	Name  string
-	Addr  netip.Addr // on Interface, of 2001:db8:547::/64, usable at once
-	Addr4 netip.Addr // on Interface, of 192.0.2.0/24
+	Addr  netip.Addr // the IPv6 address of Interface, in 2001:db8:547::/64; usable immediately
+	Addr4 netip.Addr // the IPv4 address of Interface, in 192.0.2.0/24
 
 	lab       *Lab
 	namespace string
-	port      string // its end of the wire in the bridge
+	port      string // name of the bridge's end of the host's veth pair
 	processes []*Process
 }
 
-// Host makes a host in the lab. The name is of up to twelve lower-case letters and digits.
+// Host adds a host to the lab. The name has up to twelve lower-case letters and digits, and starts with a letter.
 func (l *Lab) Host(name string) *Host {
 	l.tb.Helper()
 	if !hostName.MatchString(name) {
@@ -60,13 +60,14 @@ func (l *Lab) Host(name string) *Host {
 	return h
 }
 
-// Namespace is the name of the network namespace of the lab's host, for ip netns.
+// Namespace returns the name of the host's network namespace, for use with `ip netns`.
 func (h *Host) Namespace() string { return h.namespace }
 
-// AddrPort is the IPv6 address of the lab's host with a port, as net.Dial wants it.
+// AddrPort returns the host's IPv6 address with port, in the format that net.Dial takes.
 func (h *Host) AddrPort(port uint16) string { return netip.AddrPortFrom(h.Addr, port).String() }
 
-// Sysctl sets a kernel parameter of the network of the lab's host, such as net/ipv6/conf/eth0/forwarding.
+// Sysctl sets a network parameter of the kernel on this host. name is a path below /proc/sys, such as
+// net/ipv6/conf/eth0/forwarding.
 func (h *Host) Sysctl(name, value string) {
 	h.lab.tb.Helper()
 	if err := h.Do(func() error { return os.WriteFile("/proc/sys/"+name, []byte(value), 0o644) }); err != nil {
@@ -74,8 +75,8 @@ func (h *Host) Sysctl(name, value string) {
 	}
 }
 
-// Do runs f on a thread that is on the lab's host, and returns its error: sockets that f makes on its own goroutine are the
-// host's and stay so. Names are not to be resolved in f. f must not end the test.
+// Do runs f on a thread in the host's network namespace, and returns the error of f. Sockets that f opens on the calling
+// goroutine belong to the host, even after Do returns. f must not resolve host names or end the test.
 func (h *Host) Do(f func() error) error {
 	var err error
 	onThread(func() {
@@ -86,7 +87,7 @@ func (h *Host) Do(f func() error) error {
 	return err
 }
 
-// enter moves the thread, which must be locked and end soon, to the lab's host.
+// enter moves the current thread into the host's namespace. The thread must be locked, and must not be reused.
 func (h *Host) enter() error {
 	ns, err := os.Open(namespacesDir + "/" + h.namespace)
 	if err != nil {
@@ -99,14 +100,13 @@ func (h *Host) enter() error {
 	return nil
 }
 
-// onThread runs f on a thread of its own, which ends with it, whatever f made of it. A thread that was on a host of the lab
-// is not used again.
+// onThread runs f on a dedicated thread that exits afterwards, so that a thread in a host's namespace is never reused.
 func onThread(f func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		runtime.LockOSThread()
-		if unix.Gettid() == unix.Getpid() { // the main thread never ends, and is what /proc tells of the process: leave it be
+		if unix.Gettid() == unix.Getpid() { // avoid the main thread: it never exits, and /proc shows its namespace
 			defer runtime.UnlockOSThread()
 			onThread(f)
 			return
@@ -116,7 +116,7 @@ func onThread(f func()) {
 	<-done
 }
 
-// Dial connects from the lab's host, as a net.Dialer would. The address is in figures.
+// Dial connects from this host, using d. The address must contain an IP address, not a host name.
 func (h *Host) Dial(ctx context.Context, d net.Dialer, network, address string) (c net.Conn, err error) {
 	err = h.Do(func() (err error) {
 		c, err = d.DialContext(ctx, network, address)
@@ -125,7 +125,7 @@ func (h *Host) Dial(ctx context.Context, d net.Dialer, network, address string) 
 	return c, err
 }
 
-// Listen listens on the lab's host for connections.
+// Listen is like net.Listen, in the host's network namespace.
 func (h *Host) Listen(network, address string) (ln net.Listener, err error) {
 	err = h.Do(func() (err error) {
 		ln, err = net.Listen(network, address)
@@ -134,7 +134,7 @@ func (h *Host) Listen(network, address string) (ln net.Listener, err error) {
 	return ln, err
 }
 
-// ListenPacket listens on the lab's host for packets.
+// ListenPacket is like net.ListenPacket, in the host's network namespace.
 func (h *Host) ListenPacket(network, address string) (c net.PacketConn, err error) {
 	err = h.Do(func() (err error) {
 		c, err = net.ListenPacket(network, address)
@@ -143,7 +143,8 @@ func (h *Host) ListenPacket(network, address string) (c net.PacketConn, err erro
 	return c, err
 }
 
-// Run runs a program on the lab's host to its end and returns what it wrote. It fails the test if the program fails.
+// Run runs a program on the host, waits for it to exit, and returns its stdout and stderr. It fails the test if the program
+// fails.
 func (h *Host) Run(program string, args ...string) string {
 	h.lab.tb.Helper()
 	out, err := h.TryRun(program, args...)
@@ -153,7 +154,7 @@ func (h *Host) Run(program string, args ...string) string {
 	return out
 }
 
-// TryRun is Run that returns the error.
+// TryRun is like Run, but returns the error instead of failing the test.
 func (h *Host) TryRun(program string, args ...string) (string, error) {
 	var out []byte
 	err := h.Do(func() (err error) {

@@ -12,16 +12,16 @@ import (
 	"testing"
 )
 
-// bridge is the interface that the ports of all hosts are in.
+// bridge is the name of the bridge that connects all hosts.
 const bridge = "br0"
 
 // labs numbers the labs of the process, so that tests that run side by side do not share names.
 var labs atomic.Int64
 
-// Lab is a set of hosts on one bridge. Its methods end the test when they do not succeed, and may be called from any goroutine.
+// Lab is a set of hosts on one bridge. Its methods fail the test on any error, and are safe for concurrent use.
 type Lab struct {
 	tb     testing.TB
-	prefix string // of the names of all of its namespaces
+	prefix string // the common prefix of the lab's namespace names
 	wires  string // the namespace of the bridge
 	dir    string // where the output of processes goes
 
@@ -29,8 +29,8 @@ type Lab struct {
 	hosts []*Host
 }
 
-// New makes a lab for a test, without hosts, which is taken away when the test ends. It skips the test where there is no
-// root, ip or nft.
+// New creates a lab without hosts, and removes it when the test ends. It skips the test with -short, or if root, ip or nft is
+// missing.
 func New(tb testing.TB) *Lab {
 	tb.Helper()
 	if testing.Short() {
@@ -60,10 +60,10 @@ func New(tb testing.TB) *Lab {
 	return l
 }
 
-// Dir is a folder that is removed after everything on the lab's hosts has ended: where their processes keep what they write.
+// Dir returns a temporary directory for the files of the hosts' processes. It is removed after all these processes have ended.
 func (l *Lab) Dir() string { return l.dir }
 
-// Hosts are the lab's hosts, in the order in which they were made.
+// Hosts returns the lab's hosts, in the order in which they were added.
 func (l *Lab) Hosts() []*Host {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -83,7 +83,7 @@ func (l *Lab) remove() {
 	removeNamespace(l.tb, l.wires)
 }
 
-// ip runs the program ip, which makes the lab's hosts and wires.
+// ip runs the program ip, and fails the test on an error.
 func (l *Lab) ip(args ...string) {
 	l.tb.Helper()
 	if out, err := exec.Command("ip", args...).CombinedOutput(); err != nil {

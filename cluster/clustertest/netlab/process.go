@@ -15,27 +15,27 @@ import (
 	"time"
 )
 
-// patience is how long a process that was killed may take to be gone.
+// patience is the timeout for a process to exit after a kill, to freeze, or to boot a machine.
 const patience = 30 * time.Second
 
-// Process is a program that runs on a host. It ends with the lab, and with the test's own process.
+// Process is a program that runs on a host. It is killed when the lab is removed, or when the test process exits.
 type Process struct {
 	Host *Host
 
 	cmd    *exec.Cmd
-	output string // path of the file with what it writes
+	output string // path of the file with its stdout and stderr
 	exited chan struct{}
 	err    error // how it ended; read after exited is closed
 }
 
-// Start starts a program on the lab's host, in a process group of its own. What it writes is kept.
+// Start starts a program on the host, in a new process group. Process.Output returns its stdout and stderr.
 func (h *Host) Start(program string, args ...string) *Process {
 	h.lab.tb.Helper()
 	return h.StartCmd(exec.Command(program, args...))
 }
 
-// StartCmd starts a command on the lab's host, which may have its environment and folder set, as Start does. Where it has
-// Stdout and Stderr set they are used and nothing is kept.
+// StartCmd is like Start, but takes a prepared command, for example with an environment or a working directory. If cmd.Stdout or
+// cmd.Stderr is set, the output is not captured for Process.Output.
 func (h *Host) StartCmd(cmd *exec.Cmd) *Process {
 	h.lab.tb.Helper()
 	out, err := os.CreateTemp(h.lab.dir, h.Name+"-"+filepath.Base(cmd.Path)+"-")
@@ -49,7 +49,7 @@ func (h *Host) StartCmd(cmd *exec.Cmd) *Process {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	p := &Process{Host: h, cmd: cmd, output: out.Name(), exited: make(chan struct{})}
 	started := make(chan error, 1)
-	// The signal at the parent's death comes when the thread that started the process ends: so that thread stays and waits.
+	// Pdeathsig fires when the thread that started the process exits, so this thread must stay and wait.
 	go onThread(func() {
 		defer close(p.exited)
 		err := h.enter()
@@ -70,10 +70,10 @@ func (h *Host) StartCmd(cmd *exec.Cmd) *Process {
 	return p
 }
 
-// PID is the process id of the program itself that runs on the lab's host.
+// PID returns the process id of the program.
 func (p *Process) PID() int { return p.cmd.Process.Pid }
 
-// Output is what the program on the lab's host has written so far.
+// Output returns what the program has written to stdout and stderr so far.
 func (p *Process) Output() string {
 	b, err := os.ReadFile(p.output)
 	if err != nil {
@@ -82,10 +82,10 @@ func (p *Process) Output() string {
 	return string(b)
 }
 
-// Done is closed when the program on the lab's host has ended.
+// Done returns a channel that is closed when the program has exited.
 func (p *Process) Done() <-chan struct{} { return p.exited }
 
-// Running reports whether the program on the lab's host has not ended.
+// Running reports whether the program has not exited yet.
 func (p *Process) Running() bool {
 	select {
 	case <-p.exited:
@@ -95,13 +95,13 @@ func (p *Process) Running() bool {
 	}
 }
 
-// Err is how the program on the lab's host ended, as exec.Cmd.Wait says it. It is for after Done.
+// Err waits until the program has exited, and returns the result of exec.Cmd.Wait.
 func (p *Process) Err() error {
 	<-p.exited
 	return p.err
 }
 
-// Signal sends the program on the lab's host a signal. One that has ended is no error.
+// Signal sends a signal to the program. It does nothing if the program has already exited.
 func (p *Process) Signal(s os.Signal) {
 	p.Host.lab.tb.Helper()
 	if err := p.cmd.Process.Signal(s); err != nil && !errors.Is(err, os.ErrProcessDone) {
@@ -109,8 +109,7 @@ func (p *Process) Signal(s os.Signal) {
 	}
 }
 
-// Freeze stops the program on the lab's host where it stands (SIGSTOP), until Thaw. It returns when all of its threads
-// stand.
+// Freeze suspends the program with SIGSTOP, until Thaw. It returns when all threads of the program are stopped.
 func (p *Process) Freeze() {
 	p.Host.lab.tb.Helper()
 	p.Signal(syscall.SIGSTOP)
@@ -123,7 +122,7 @@ func (p *Process) Freeze() {
 	}
 }
 
-// stands reports whether every thread of a process on a lab's host is stopped, as proc(5) says it.
+// stands reports whether all threads of a process are stopped (state T in proc(5)).
 func stands(pid int) bool {
 	stats, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
 	for _, stat := range stats {
@@ -138,17 +137,17 @@ func stands(pid int) bool {
 	return err == nil && len(stats) > 0
 }
 
-// Thaw lets a frozen program on the lab's host go on (SIGCONT).
+// Thaw resumes a frozen program with SIGCONT.
 func (p *Process) Thaw() { p.Signal(syscall.SIGCONT) }
 
-// Kill ends the program on the lab's host at once, as kill -9 does, and waits until it is gone. Children of it are left.
+// Kill sends SIGKILL to the program, and waits until it has exited. Its child processes keep running.
 func (p *Process) Kill() {
 	p.Host.lab.tb.Helper()
 	p.Signal(syscall.SIGKILL)
 	p.await(patience)
 }
 
-// KillGroup is Kill for the program on the lab's host and its children, as far as they are still in its process group.
+// KillGroup is like Kill, but also kills the children that are still in the program's process group.
 func (p *Process) KillGroup() {
 	p.Host.lab.tb.Helper()
 	if p.Running() {
@@ -159,7 +158,7 @@ func (p *Process) KillGroup() {
 	p.await(patience)
 }
 
-// Stop asks the program on the lab's host to end (SIGTERM) and waits. One that has not ended after grace fails the test.
+// Stop sends SIGTERM to the program, and waits until it has exited. It fails the test if that takes longer than grace.
 func (p *Process) Stop(grace time.Duration) {
 	p.Host.lab.tb.Helper()
 	p.Signal(syscall.SIGTERM)
@@ -177,7 +176,7 @@ func (p *Process) await(d time.Duration) {
 	}
 }
 
-// awaitEnds waits until every process that was started on the lab's host is gone. They were killed.
+// awaitEnds waits until all processes that were started on the host have exited. The caller has already killed them.
 func (h *Host) awaitEnds() {
 	h.lab.mu.Lock()
 	processes := append([]*Process(nil), h.processes...)

@@ -15,9 +15,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// bootScript makes a machine of the host, in namespaces of its own, and ends as its systemd. Arguments: an empty folder, what to lay over
-// the files of this machine, the name. Everything that the machine writes is in memory. Of this machine's services none starts there, and
-// of the kernel's settings, clock and log, which are in no namespace, it changes none.
+// bootScript turns a host into a container with separate namespaces, and finally executes systemd. Its arguments are an empty
+// folder, a folder to copy over the real machine's files, and the host name. All writes of the container stay in memory. It
+// starts none of the real machine's services, and cannot change the kernel's settings, clock or log, which have no namespace.
 const bootScript = `
 here=$1 files=$2 name=$3 r=$1/root
 mount -t tmpfs -o mode=755 none "$here"
@@ -48,15 +48,15 @@ exec chroot . /bin/sh -c 'umount -l /run/before && echo booted && exec setpriv -
 	env -i container=lab PATH=/usr/sbin:/usr/bin:/sbin:/bin /lib/systemd/systemd --unit=basic.target --show-status=no'
 `
 
-// Machine is a host with file systems, processes and a systemd of its own.
+// Machine is a Host that runs as a container, with separate file systems, processes and systemd.
 type Machine struct {
 	*Host
 
 	first *Process // unshare, whose child is the machine's systemd
 }
 
-// Machines makes hosts that are machines: each has the files of this one, and those of a folder laid over them. It skips the test
-// where that cannot be.
+// Machines creates and boots one Machine for each name. Each sees the files of the real machine, overlaid with the contents of
+// the folder files. It skips the test if the system cannot run such containers.
 func (l *Lab) Machines(files string, names ...string) (all []*Machine) {
 	l.tb.Helper()
 	if _, err := os.Stat("/lib/systemd/systemd"); err != nil {
@@ -86,8 +86,8 @@ exec unshare --pid --mount --uts --ipc --cgroup --fork --kill-child bash -euc "$
 	return all
 }
 
-// awaitSystemd waits until the systemd of the lab's machine answers. Before it has begun, a command would run with the files
-// of this machine.
+// awaitSystemd waits until the machine's systemd answers. Before the boot script has finished, a command would see the real
+// machine's files.
 func (m *Machine) awaitSystemd() {
 	m.lab.tb.Helper()
 	tick := time.NewTicker(20 * time.Millisecond)
@@ -108,7 +108,7 @@ func (m *Machine) awaitSystemd() {
 	}
 }
 
-// Try runs a script of bash on the lab's machine, as root, and returns what it wrote.
+// Try runs a bash script as root on the machine, and returns its stdout and stderr.
 func (m *Machine) Try(script string) (string, error) {
 	pid := m.first.PID()
 	systemd, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/children", pid, pid))
