@@ -13,31 +13,32 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// Config says what is fed, and whom.
+// Config holds the plugin's settings: the name of the source, and how to reach the cluster.
 type Config struct {
 	Source      string   // name of this DHCP server in the cluster
 	Cluster     []string // gRPC addresses of nodes, host:port
 	DialOptions []grpc.DialOption
-	// Wait is for how long a reply waits until a majority of the cluster has its leases. A reply that has waited in vain is not sent:
-	// the client asks again. 0: replies do not wait, and a lease of the last milliseconds is lost with the program.
+	// Wait is how long a reply may wait until a majority of the nodes has stored its leases. After this timeout the reply is
+	// dropped, and the client retries. With 0, replies do not wait, and the leases of the last milliseconds are lost if the program
+	// ends.
 	Wait   time.Duration
 	Logger *slog.Logger
 }
 
-// queued is how many replies may wait for the feeder, and queueWait for how long a reply waits for room there. Then it is not sent.
+// queued is the capacity of the queue to the feeder. A reply that finds no room in the queue within queueWait is dropped.
 const (
 	queued    = 1024
 	queueWait = time.Second
 )
 
-// Handler is the plugin's handler of messages, and its feeder.
+// Handler takes the leases from coredhcp's replies (Handle), and sends them to the cluster (Run).
 type Handler struct {
 	config Config
 	agent  *feed.Agent
 	source *source
 }
 
-// New makes the plugin's handler for coredhcp; it starts nothing.
+// New returns a Handler. It sends nothing to the cluster before Run.
 func New(config Config) (*Handler, error) {
 	if config.Logger == nil {
 		config.Logger = slog.New(slog.DiscardHandler)
@@ -50,10 +51,11 @@ func New(config Config) (*Handler, error) {
 	return &Handler{config: config, agent: agent, source: s}, nil
 }
 
-// Run feeds the cluster with what coredhcp leases until ctx ends.
+// Run sends coredhcp's leases to the cluster until ctx ends.
 func (h *Handler) Run(ctx context.Context) error { return h.agent.Run(ctx) }
 
-// Handle passes on what a reply of coredhcp grants, and what a client gives back. It never changes the reply; it may withhold it.
+// Handle is the DHCPv6 handler for coredhcp. It queues the leases that resp grants, or that the client releases or declines. It
+// never changes the reply, but drops it if the queue stays full or Config.Wait runs out.
 func (h *Handler) Handle(req, resp dhcpv6.DHCPv6) (dhcpv6.DHCPv6, bool) {
 	changes, err := changesOf(req, resp)
 	switch {
@@ -79,7 +81,7 @@ func (h *Handler) Handle(req, resp dhcpv6.DHCPv6) (dhcpv6.DHCPv6, bool) {
 	return resp, false
 }
 
-// acknowledged waits until the cluster has this news of coredhcp's leases.
+// acknowledged waits up to Config.Wait, and reports whether the cluster has acknowledged the changes in n.
 func (h *Handler) acknowledged(n *news) bool {
 	end := time.NewTimer(h.config.Wait)
 	defer end.Stop()

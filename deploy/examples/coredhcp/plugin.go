@@ -18,7 +18,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// Plugin is what coredhcp registers.
+// Plugin is the coredhcp plugin "leasehold". Register it with plugins.RegisterPlugin.
 var Plugin = plugins.Plugin{Name: "leasehold", Setup6: setup}
 
 // setup reads the arguments of the coredhcp plugin and starts the feeder, which runs as long as the program: coredhcp never stops a plugin.
@@ -83,7 +83,7 @@ func parseArguments(args []string) (Config, error) {
 	return c, nil
 }
 
-// tlsFiles are PEM files: the authorities of what stands before the cluster, and what the plugin shows.
+// tlsFiles holds the paths of PEM files: the authorities that verify the cluster, and the plugin's client certificate and key.
 type tlsFiles struct{ ca, certificate, key string }
 
 // config reads the TLS files that the coredhcp plugin was given.

@@ -10,24 +10,24 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// news is what one reply says.
+// news holds the lease changes of one reply.
 type news struct {
 	changes []*ingestv1.Change
 	at      time.Time
-	receipt chan (<-chan struct{}) // gets what tells of the acknowledgement
+	receipt chan (<-chan struct{}) // receives a channel that is closed when the cluster acknowledges the changes
 }
 
-// source is a feed.Source of what the handler passes on. It keeps what it has stated, so that it can state it again when the cluster has
-// lost the session. It never says that this is everything there is: coredhcp itself does not remember its leases over a restart, but
-// its clients keep them, and so should the cluster until they run out.
+// source is a feed.Source for the changes that the handler reports. It remembers the changes that it has sent, to send them again
+// when the cluster has lost the session. It never sends a resync: coredhcp forgets its leases at a restart, but the clients keep
+// them, so the cluster should keep them until they expire.
 type source struct {
 	news  chan *news
-	known map[string]*ingestv1.Change // by address, what was said last
-	at    map[string]time.Time        // when
-	limit int                         // how large known was allowed to grow before it is looked through
+	known map[string]*ingestv1.Change // the latest change of each lease, by keyOf
+	at    map[string]time.Time        // when each change in known happened
+	limit int                         // forget runs when known has more entries than this
 }
 
-// Run states to the cluster what coredhcp is known to have leased, and then what comes.
+// Run sends all remembered leases to the cluster, and then sends each new change until ctx ends.
 func (s *source) Run(ctx context.Context, sink feed.Sink) error {
 	sink.Expect(-1)
 	for key := range s.known {
@@ -47,7 +47,7 @@ func (s *source) Run(ctx context.Context, sink feed.Sink) error {
 			}
 			waiting = append(waiting, n)
 			continue
-		default: // nothing more for now: send what there is
+		default: // the queue is empty: send the batch
 			receipt, err := sink.Receipt(ctx)
 			if err != nil {
 				return err
@@ -69,9 +69,9 @@ func (s *source) Run(ctx context.Context, sink feed.Sink) error {
 	}
 }
 
-// take remembers what coredhcp has leased, and states it.
+// take remembers the changes in n, and sends them.
 func (s *source) take(ctx context.Context, sink feed.Sink, n *news) error {
-	for _, c := range n.changes { // all of them first: if the session is lost, the next one states what is known
+	for _, c := range n.changes { // remember all changes first, so that the next session sends them if this one is lost
 		s.known[keyOf(c)], s.at[keyOf(c)] = c, n.at
 	}
 	for _, c := range n.changes {
@@ -85,7 +85,7 @@ func (s *source) take(ctx context.Context, sink feed.Sink, n *news) error {
 	return nil
 }
 
-// state states what is known of one of coredhcp's leases, with its present age.
+// state sends the latest change of one lease, with its current age.
 func (s *source) state(ctx context.Context, sink feed.Sink, key string) error {
 	c := s.known[key]
 	age := sink.Now().Sub(s.at[key]).Milliseconds()
@@ -97,7 +97,7 @@ func (s *source) state(ctx context.Context, sink feed.Sink, key string) error {
 	return sink.Change(ctx, c)
 }
 
-// forget drops leases of coredhcp that have run out, and ends of which the cluster has long been told.
+// forget drops expired leases, and ends that are older than an hour.
 func (s *source) forget(now time.Time) {
 	for key, c := range s.known {
 		keep := time.Hour
@@ -112,12 +112,12 @@ func (s *source) forget(now time.Time) {
 	s.limit = 2*len(s.known) + 1024
 }
 
-// keyOf names the lease of coredhcp that a change is about: kind, address and length.
+// keyOf returns the map key of the lease that c changes: its kind, address and prefix length.
 func keyOf(c *ingestv1.Change) string {
 	key := &ingestv1.End{Kind: c.GetUpsert().GetKind(), Address: c.GetUpsert().GetAddress(), PrefixLength: c.GetUpsert().GetPrefixLength()}
 	if e := c.GetEnd(); e != nil {
 		key.Kind, key.Address, key.PrefixLength = e.GetKind(), e.GetAddress(), e.GetPrefixLength()
 	}
-	b, _ := proto.MarshalOptions{Deterministic: true}.Marshal(key) // a message of our own
+	b, _ := proto.MarshalOptions{Deterministic: true}.Marshal(key) // cannot fail: the message is built here
 	return string(b)
 }

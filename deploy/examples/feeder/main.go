@@ -1,5 +1,5 @@
-// Command feeder is the smallest feeder in Go: it sends all leases of a DHCP server, follows its changes, and continues after failures of
-// nodes, of leaders and of itself. docs/ingest.md shows its Run.
+// Command feeder is a minimal feeder in Go. It sends all leases of a DHCP server, follows the server's changes, and recovers when
+// a node, the leader or the feeder itself fails. docs/ingest.md shows its Run method.
 package main
 
 import (
@@ -18,9 +18,9 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// server is a DHCP server of one lease.
+// server stands for a DHCP server that has one lease.
 type server struct {
-	memory uint64 // of feed.NewMemory: a new one whenever the server may have lost leases, as when it was restarted
+	memory uint64 // from feed.NewMemory; take a new value whenever the server may have lost leases, as after a restart
 }
 
 // Run states all leases of the example's DHCP server. It is called when the feeder starts, and again when the cluster has lost the session.
@@ -47,7 +47,7 @@ func (s *server) Run(ctx context.Context, sink feed.Sink) error {
 	return nil // a server that keeps running would send its changes here, and Flush, until ctx ends
 }
 
-// lease is the one lease that the example's DHCP server has. Its age counts from now.
+// lease returns the only lease of the example's DHCP server. Its age is calculated relative to now.
 func lease(now time.Time) *ingestv1.Lease {
 	granted := time.Now().Add(-10 * time.Minute) // when the client last spoke to the server
 	return &ingestv1.Lease{

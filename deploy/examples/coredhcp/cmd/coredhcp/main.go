@@ -1,4 +1,4 @@
-// Command coredhcp is coredhcp with the plugins that an example needs, and leasehold.
+// Command coredhcp is a coredhcp server built with the leasehold plugin, and with the standard plugins that the example needs.
 package main
 
 import (
