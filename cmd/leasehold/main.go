@@ -1,6 +1,6 @@
-// Command leasehold is a clustered DHCP leasequery server with all its tools: nodes, a cluster on one machine, a requestor, feeders that
-// run beside DHCP servers, and commands for administration (status, sources, members, snapshot, recover). Only here do the parts of the
-// project come together.
+// Command leasehold is a clustered DHCP leasequery server and its tools. It runs a node, a trial cluster on one machine, a
+// requestor, or the agents beside DHCP servers. It also has commands for administration (status, sources, members, snapshot,
+// recover). This command is the only place that combines all parts of the project.
 package main
 
 import (

@@ -1,5 +1,6 @@
-// Package connlimit bounds the accepted TCP connections of a port, in all and for each peer. A new connection always gets in: at a limit
-// another one is closed. So a program that leaks connections cannot use up the process's descriptors, nor shut others out.
+// Package connlimit limits the accepted TCP connections of a port, in total and for each peer. A new connection is always
+// accepted: at a limit, another connection is closed instead. So a program that leaks connections can neither use up the
+// process's file descriptors nor lock out other clients.
 package connlimit
 
 import (

@@ -1,4 +1,4 @@
-// Package errtest ends a test at an error that the test does not expect.
+// Package errtest provides Must, which fails a test immediately on an unexpected error.
 package errtest
 
 // TB is the part of testing.TB that Must needs. A *rapid.T has it too.

@@ -1,3 +1,3 @@
-// Package keyfile reads the files of certificates, keys and passwords, as people save them: for nodes, agents and commands alike. It also
-// replaces the certificates that it has read when their files change.
+// Package keyfile reads files with certificates, keys and passwords, for nodes, agents and commands. It accepts the variations in
+// which people commonly save such files. It also reloads certificates when their files change.
 package keyfile

@@ -1,5 +1,6 @@
-// Package prefetch asks the processor to bring memory into its caches, without waiting for it. A plain read brings it there too, but the
-// processor can only do a few hundred instructions more until that read is done. Go has no function for this.
+// Package prefetch asks the CPU to load memory into its caches, without waiting for the result. An ordinary read also fills the
+// cache, but the CPU stalls after a few hundred more instructions until the read completes. Go's standard library has no prefetch
+// function.
 package prefetch
 
 import "unsafe"

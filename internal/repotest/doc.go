@@ -1,3 +1,4 @@
-// Package repotest has the tests of the repository as a whole: which package may import which, that files and functions stay of a size that can
-// be read, that documents name what exists, that each requirement of the RFCs has its test, and that all released Go names are still there.
+// Package repotest holds the tests of the repository as a whole. They check the import rules between packages and the size limits
+// of files and functions. They also check that documents refer only to things that exist, that each RFC requirement has a test,
+// and that all released Go names still exist.
 package repotest

@@ -1,8 +1,9 @@
-// Package slab takes many values of one type from few large allocations.
+// Package slab allocates many values of one type from a few large allocations, called slabs.
 //
-// The garbage collector looks up each allocation that it finds a pointer to. For a million small ones, all over the heap, that takes half a
-// second, and answers wait meanwhile. For a few thousand large ones its tables stay in the processor's caches.
+// The garbage collector looks up the allocation behind each pointer that it finds. For a million small allocations spread over
+// the heap, this takes half a second and delays answers. For a few thousand large allocations, the collector's tables stay in the
+// CPU caches.
 //
-// The collector can only free a whole slab. So this package itself returns the unused parts of slabs to the system, a little at a time. Go's
-// statistics still count these parts as heap in use.
+// The collector can only free a whole slab. So this package returns the unused parts of slabs to the operating system, a little
+// at a time. Go's statistics still count these parts as heap in use.
 package slab

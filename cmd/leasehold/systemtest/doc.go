@@ -1,4 +1,4 @@
-// Package systemtest tests what operators and relays rely on. The tests build the program, run clusters, agents and commands as processes,
-// make them fail, and compare their answers. Some tests run each node on a host of its own, which needs root, and some follow a page of
-// docs literally.
+// Package systemtest holds the end-to-end tests of the behaviour that operators and relays rely on. The tests build the program,
+// run clusters, agents and commands as processes, inject failures, and compare the answers. Some tests run each node in a
+// separate network namespace, which needs root. Some run the commands of a page in docs exactly as written.
 package systemtest

@@ -1,9 +1,9 @@
-// Command apigen writes a Go test file that uses every exported name of a released module, as other programs may. As long as this file
-// compiles, those programs compile too.
+// Command apigen writes a Go test file that uses every exported name of a released version of this module. As long as this file
+// compiles, programs that were written for that release compile too.
 //
 //	apigen DIR FILE
 //
-// DIR is a checkout of that release.
+// DIR is a checkout of the release, and FILE is the test file to write.
 package main
 
 import (

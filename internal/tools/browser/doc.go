@@ -1,3 +1,3 @@
-// Package browsertest tests the page of `leasehold ui` in headless Chromium, on a real cluster, and takes its pictures. It is a module of its
-// own, so that the program does not depend on what drives a browser.
+// Package browsertest tests the web pages of `leasehold ui` in headless Chromium, against a real cluster, and takes screenshots.
+// It is a separate module, so that the program does not depend on the libraries that drive the browser.
 package browsertest

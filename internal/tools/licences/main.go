@@ -1,9 +1,9 @@
-// Command licences lists every module in a program that Go has built, with its licence: people who are given the program must be given
-// those too.
+// Command licences lists every module in a compiled Go program, with its licence. The licences must be distributed with the
+// program.
 //
 //	licences PROGRAM >FILE
 //
-// It runs in the folder of this project, and fails where a module has no licence, or one that it does not know.
+// Run it in this project's folder. It fails if a module has no licence, or an unknown one.
 package main
 
 import (

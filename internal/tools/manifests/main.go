@@ -1,5 +1,5 @@
-// Command manifests decodes files of YAML as Kubernetes' API does, strictly: a field that the type of an object does not have is an error. It
-// prints the objects as one JSON list.
+// Command manifests decodes YAML files strictly, as the Kubernetes API does: an unknown field is an error. It prints the objects
+// as one JSON list.
 package main
 
 import (

@@ -1,5 +1,6 @@
-// Package backup keeps a folder of verified snapshots, and the record by which a node knows how its machine's backups are doing.
+// Package backup maintains a folder of verified snapshots, and a status record from which a node learns whether its machine's
+// backups succeed.
 //
-// A timer runs `leasehold snapshot backup`, which writes the record into the node's data directory. So the node knows it after a restart,
-// and has none where backups are not set up.
+// A timer runs `leasehold snapshot backup`, which writes the record into the node's data directory. So the record survives a
+// restart of the node, and does not exist if backups are not set up.
 package backup

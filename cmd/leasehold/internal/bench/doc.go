@@ -1,5 +1,6 @@
-// Package bench is the benchmark of `leasehold bench`. It measures a cluster on this machine in several parts, such as bulk answers,
-// latency, memory, ingest and restart, and reads answers with code of its own. Each figure has a reference from the same run on the same
-// machine. Machines differ, and other programs disturb them, so only the ratio of the two can be compared with other runs. The
-// package also fills the tables of docs/performance.md with the figures, and draws them.
+// Package bench implements `leasehold bench`. The benchmark measures a cluster on this machine in several parts, such as bulk
+// answers, latency, memory, ingest and restart. It has a separate parser for the answers. Each result comes with a reference
+// measurement from the same run on the same machine. Machines differ, and other programs disturb them, so only the ratio of
+// result to reference can be compared between runs. The package also writes the results into the tables of docs/performance.md,
+// and draws the charts.
 package bench

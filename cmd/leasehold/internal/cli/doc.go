@@ -1,3 +1,3 @@
-// Package cli has what all commands share that call a cluster or ask a server: how they choose addresses and certificates, read values of
-// flags and arguments, print errors and progress, and end.
+// Package cli holds the code shared by the commands that call a cluster or query a server. It selects addresses and certificates,
+// parses flags and arguments, prints errors and progress, and decides how a command exits.
 package cli

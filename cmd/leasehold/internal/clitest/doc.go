@@ -1,2 +1,3 @@
-// Package clitest is for tests that run the program as its users do: it builds the program once, runs it, and waits for what it does.
+// Package clitest helps tests run the leasehold program as a user would. It builds the program once, runs it, and waits for its
+// results.
 package clitest

@@ -1,2 +1,3 @@
-// Package daemon has what the long-running commands share: their log, messages to systemd, and services that start, run and end together.
+// Package daemon holds the code shared by long-running commands: logging, notifications to systemd, and groups of services that
+// start and stop together.
 package daemon

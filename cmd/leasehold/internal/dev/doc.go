@@ -1,3 +1,3 @@
-// Package dev implements `leasehold dev`, which runs a cluster on this machine, and `leasehold demo`, which also feeds it, asks it, kills a
-// node and asks again.
+// Package dev implements `leasehold dev` and `leasehold demo`. Both run a cluster on this machine. The demo also feeds it leases,
+// queries it, kills a node, and queries it again.
 package dev

@@ -1,5 +1,5 @@
-// Package diagnose turns the facts about a cluster into findings, without I/O. It has the one table of rules, from which status, doctor,
-// the log, the gauge, the alert rules and the list in docs/reference all come.
+// Package diagnose turns facts about a cluster into findings, without I/O. Its table of rules is the single source for the
+// findings in `leasehold status`, `leasehold doctor`, the log, the metrics, the alert rules and docs/reference.
 //
-// Package monitor gathers the facts on a node; package doctor adds what only one machine can find out.
+// Package monitor gathers the facts on a node. Package doctor adds the checks that must run on the local machine.
 package diagnose

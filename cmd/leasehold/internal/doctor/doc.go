@@ -1,3 +1,3 @@
-// Package doctor is the command `leasehold doctor`: the findings of the cluster, and the checks that only one machine can make, also when
-// nothing runs.
+// Package doctor implements `leasehold doctor`. It shows the cluster's findings, and runs checks of the local machine, which also
+// work while no node is running.
 package doctor

@@ -1,3 +1,4 @@
-// Package monitor gathers the facts about the whole cluster on one node, without a quorum, and keeps what package diagnose finds in them:
-// for the gRPC service Monitor, the log and the gauge. Ask is its client.
+// Package monitor gathers facts about the whole cluster on one node, even without a quorum. It keeps the findings that package
+// diagnose derives from the facts, and publishes them through the gRPC service Monitor, the log and a metric. Ask is the client
+// of that service.
 package monitor

@@ -1,5 +1,6 @@
-// Package policy is the cluster's policy: who may ask, and what they see. It has the stored form of a policy, how a node joins it with
-// its own file, the gRPC service that changes it, and the commands `leasehold policy`, `relays add` and `relays remove`.
+// Package policy manages the cluster's policy: which requestors may send queries, and which data they get. It contains the
+// policy's storage format, the code that merges it with a node's configuration file, the gRPC service that changes it, and the
+// commands `leasehold policy`, `relays add` and `relays remove`.
 //
-// Package config checks a policy; package cluster replicates it without reading it; package leasequery applies it to queries.
+// Package config validates a policy, package cluster replicates it as opaque data, and package leasequery applies it to queries.
 package policy

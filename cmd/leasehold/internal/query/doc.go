@@ -1,2 +1,2 @@
-// Package query implements `leasehold query` and `leasehold watch`, which ask a server as a relay does.
+// Package query implements `leasehold query` and `leasehold watch`, which send leasequeries to a server as a relay would.
 package query

@@ -1,5 +1,5 @@
-// Package relays joins what each node remembers of its requestors (protocol/querylog) with the policy and with counts of the leases. It
-// has the gRPC service Relays, and the command `leasehold relays`.
+// Package relays combines each node's records of its requestors (protocol/querylog) with the policy and with lease counts. It
+// implements the gRPC service Relays and the command `leasehold relays`.
 //
-// It finds a relay's problems: failures that nothing has made good since. Package diagnose says what they mean.
+// It also detects a relay's problems: failures that no later success has resolved. Package diagnose turns them into findings.
 package relays

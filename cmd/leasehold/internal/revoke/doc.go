@@ -1,3 +1,3 @@
-// Package revoke is the commands `leasehold tls revoke`, revoked and unrevoke, and the gRPC service with which a node answers them. The list
-// itself is package revocation.
+// Package revoke implements the commands `leasehold tls revoke`, `tls revoked` and `tls unrevoke`, and the gRPC service that they
+// call. The list of revoked certificates is in package revocation.
 package revoke

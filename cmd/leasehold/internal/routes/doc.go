@@ -1,6 +1,7 @@
-// Package routes is the command `leasehold routes`, which runs on a Linux router with a DHCPv6 relay. It asks any leasequery server for the
-// prefixes that are delegated behind the router, and keeps a route for each in the kernel (RFC 8987 4.3).
+// Package routes implements `leasehold routes`, which runs on a Linux router with a DHCPv6 relay. It asks a leasequery server, of
+// any vendor, for the prefixes that are delegated behind the router, and keeps a kernel route for each prefix (RFC 8987 4.3).
 //
-// Package table decides what the routes are, and package kernel speaks netlink. This package has what joins them: asking (ask.go), deciding
-// when to ask and subscribing in between (follow.go), installing (install.go), and the state file (state.go).
+// Package table computes the routes, and package kernel talks to the kernel by netlink. This package connects the two: it sends
+// queries (ask.go), schedules them and subscribes to changes in between (follow.go), installs routes (install.go), and keeps the
+// state file (state.go).
 package routes

@@ -1,2 +1,3 @@
-// Package growth calculates from the measured costs of a cluster what machines a number of customers needs. It measures nothing itself.
+// Package growth estimates the hardware that a given number of customers needs, from the benchmark's results. It measures nothing
+// itself.
 package growth

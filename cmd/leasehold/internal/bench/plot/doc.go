@@ -1,3 +1,3 @@
-// Package plot draws the figures of the benchmark as SVG for documentation: charts side by side, with labelled axes, for a light and a dark
-// background. It does not know what the figures mean.
+// Package plot draws the benchmark's results as SVG for the documentation: charts side by side, with labelled axes, for a light
+// and a dark background. It does not interpret the numbers.
 package plot

@@ -1,3 +1,4 @@
-// Package sample is the network of `leasehold dev --sample`. Only its clients and relays are made up: real agents feed the leases, and the relays
-// really ask and subscribe, so all that the cluster says about them has happened.
+// Package sample simulates the network of `leasehold dev --sample`. Only the clients and relays are invented. Real agents feed
+// the leases, and the relays send real queries and subscriptions, so everything that the cluster reports about them has really
+// happened.
 package sample

@@ -1,5 +1,6 @@
-// Package kernel reads, changes and watches the IPv6 routes of Linux, by netlink. It touches only routes with the number Protocol in one
-// table, and has no opinion on which routes there should be. It needs Linux 4.20 or later; on other systems Open fails.
+// Package kernel reads, changes and watches the IPv6 routes of Linux, by netlink. It touches only routes in one table that have
+// the routing protocol number Protocol. The caller decides which routes should exist. It needs Linux 4.20 or later; on other
+// systems Open fails.
 package kernel
 
 // Protocol marks our routes. Neither iproute2 nor a routing daemon uses the number.
