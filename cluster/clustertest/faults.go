@@ -78,8 +78,9 @@ func (c *Cluster) Partition(groups ...[]int) {
 	group := func(i int) int {
 		return slices.IndexFunc(groups, func(g []int) bool { return slices.Contains(g, i) })
 	}
-	for a := range c.members {
-		for b := range c.members {
+	n := len(c.Members())
+	for a := range n {
+		for b := range n {
 			if a != b && (group(a) != group(b) || group(a) < 0) {
 				c.Cut(a, b)
 			}

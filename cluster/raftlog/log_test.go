@@ -16,6 +16,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/randtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -161,9 +162,8 @@ func TestEveryFlippedBitIsFoundOrHarmless(t *testing.T) {
 	sealAsReleased(t, path, span{13, 60})
 	whole, err := os.ReadFile(path)
 	errtest.Must(t, err)
-	seed := rand.Uint64()
-	t.Logf("seed %#x, file of %d octets", seed, len(whole))
-	rng := rand.New(rand.NewPCG(seed, 0))
+	t.Logf("file of %d octets", len(whole))
+	rng := randtest.New(t)
 	file, err := os.OpenFile(path, os.O_RDWR, 0)
 	errtest.Must(t, err)
 	defer file.Close()
