@@ -8,15 +8,15 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// clockEvery is after how many clients, at most, the clock is read again. It is also read again when the caller has sent the messages
-// before, because a slow requestor must not get old lifetimes: that shows in a call of ReadClock, or in a buffer that is shorter than
-// before.
+// clockEvery is the maximum number of clients between two reads of the clock. The clock is also read after the caller has sent the earlier
+// messages, because a slow requestor must not get old lifetimes. The answer detects this by a call of ReadClock, or by a buffer that has
+// become shorter.
 const clockEvery = 16
 
-// tooLargeForUDP is the text for a requestor whose answer does not fit into a datagram; RFC 5007 has no status for this.
+// tooLargeForUDP is the status text for an answer that does not fit into a datagram. RFC 5007 has no status code for this case.
 const tooLargeForUDP = "too large for UDP: use TCP"
 
-// ErrClosed says that an answer was used after it was closed.
+// ErrClosed is returned when an Answer or a Subscription is used after its last message or after Close.
 var ErrClosed = errors.New("answer is closed")
 
 // phase is how far an answer has come.
@@ -28,13 +28,13 @@ const (
 	ended               // nothing is next
 )
 
-// Answer is the answer to one query over TCP, made message by message. Only one goroutine at a time may use it.
+// Answer builds the answer to one query over TCP, one message at a time. It is not safe for concurrent use.
 type Answer struct {
 	engine     *Engine
 	over       Transport
 	kind       dhcpv6.QueryType
 	id         dhcpv6.TransactionID
-	clientID   []byte // the requestor's, copied into the REPLY
+	clientID   []byte // the requestor's DUID, copied into the REPLY
 	serverDUID []byte
 	base       bool // whether every message has OPTION_LQ_BASE_TIME
 	dated      bool // whether baseAt is known
@@ -43,29 +43,29 @@ type Answer struct {
 	outdated   bool // whether a lease has run out that may have been renewed without this node's knowledge
 
 	refused     *refusal
-	aborted     refusal // the status that ended it early
+	aborted     refusal // the status that Abort sent
 	view        binding.View
 	now         binding.Time // the time from which lifetimes are counted
 	selection   binding.Query
-	around      netip.Addr     // in a query by address: bindings match that are or contain it
+	around      netip.Addr     // in a query by address: the address that a binding must equal or contain
 	leaving     bool           // whether the client's link is not, or no longer, one that the query selects
-	formerly    netip.Addr     // the link-address that may have selected such a link because of a binding that has ended
+	formerly    netip.Addr     // the link-address that may have selected the client's link through a binding that has ended
 	span        *changes       // the changes that a query for a span of time asks for; otherwise nil
-	emptied     *emptied       // of such a query: links with nothing but ends to send, if there are any
-	walks       int            // of such a query: how many walks have ended
+	emptied     *emptied       // in a query for a span of time: the links that have only ended bindings to send, if any
+	walks       int            // in a query for a span of time: the number of finished passes over the clients
 	other       binding.Client // another client, looked up for the answer about the current one
-	holders     *holders       // how such clients are looked up; nil until one is
+	holders     *holders       // looks up other clients; nil until the first lookup
 	cursor      binding.Cursor // nil when nothing can be found
-	found       bool           // whether current already has what to send about the first client
+	found       bool           // whether current already holds the data of the first client
 	restrictor  *restrictor
 	requested   []dhcpv6.OptionCode
 	hidden      hiddenOptions
 	relayData   bool
 	beside      bool         // whether relay data is beside OPTION_CLIENT_DATA rather than in it
-	clientLinks []netip.Addr // for OPTION_LQ_CLIENT_LINK instead of data
+	clientLinks []netip.Addr // link-addresses to send in OPTION_LQ_CLIENT_LINK instead of client data
 
 	phase    phase
-	ticks    int // clients since the clock was read
+	ticks    int // clients left until the clock is read again
 	reached  int // length of the caller's buffer after the newest message
 	current  clientMessages
 	pending  bool // whether current has a client that was not completely sent
@@ -73,8 +73,8 @@ type Answer struct {
 	bindings uint64
 	closed   bool
 	envelope int      // octets of the relay messages around this one
-	plain    bool     // whether Run can make its messages about plain clients
-	head     [16]byte // how those begin
+	plain    bool     // whether Run may write the messages about plain clients
+	head     [16]byte // buffer for the header of the messages that Run writes
 	spare    spare
 }
 
@@ -84,8 +84,8 @@ func (a *Answer) refuse(r *refusal) *Answer {
 	return a
 }
 
-// Next appends one message of the answer to dst, without a frame, and reports whether another follows. After an error, which is ErrClosed,
-// the answer has ended.
+// Next appends the next message of the answer to dst, without the TCP length prefix, and reports whether more messages follow. It returns
+// ErrClosed if the answer has already ended or is closed.
 func (a *Answer) Next(dst []byte) (out []byte, more bool, err error) {
 	if a.closed || a.phase == ended {
 		return dst, false, ErrClosed
@@ -96,15 +96,15 @@ func (a *Answer) Next(dst []byte) (out []byte, more bool, err error) {
 	return out, more, err
 }
 
-// resume has the clock read next if the caller has sent what was in dst: that may have taken long.
+// resume calls ReadClock if the caller has sent the contents of dst, because sending may have taken a long time.
 func (a *Answer) resume(dst []byte) {
 	if len(dst) < a.reached {
 		a.ReadClock()
 	}
 }
 
-// ReadClock makes the next messages count lifetimes from the present time. Call it before each turn of an answer that shares a buffer with
-// others: in a shared buffer, Next cannot see whether its earlier messages were sent.
+// ReadClock makes the answer read the clock again, so that the next messages have current lifetimes. If several answers take turns writing
+// into one buffer, call it before each turn: Next cannot detect whether its earlier messages in a shared buffer were sent.
 func (a *Answer) ReadClock() { a.ticks = 0 }
 
 // tick reads the clock for the lifetimes in the answer, at every clockEvery-th call.
@@ -196,7 +196,7 @@ func (a *Answer) appendReply(dst []byte) []byte {
 	return a.appendBase(a.engine.appendServerID(dst, a.serverDUID))
 }
 
-// appendBase appends OPTION_LQ_BASE_TIME (RFC 7653 6.3.1) if the query asked for it. In bulk leasequery it is the closed time of the view.
+// appendBase appends OPTION_LQ_BASE_TIME (RFC 7653 6.3.1) if the query asked for it. In bulk leasequery its value is the view's Clock.
 func (a *Answer) appendBase(dst []byte) []byte {
 	if !a.base || !a.dated {
 		return dst
@@ -276,10 +276,12 @@ func (a *Answer) Abort(dst []byte, s dhcpv6.Status, text string) ([]byte, error)
 	return dhcpv6.StatusCode{Status: s, Text: text}.AppendBinary(dst)
 }
 
-// Failed reports that the server could not answer the query: its connection then ends after the status (RFC 5460 7.4).
+// Failed reports whether the server was unable to answer the query. The caller must then close the connection after it has sent the status
+// (RFC 5460 7.4).
 func (a *Answer) Failed() bool { return a.failed }
 
-// Pinned is how many octets of old state are in memory only because of this answer's view; 0 when the view cannot say.
+// Pinned returns how many octets of old state stay in memory only because of this answer's view. It returns 0 if the view does not measure
+// this.
 func (a *Answer) Pinned() int64 {
 	if p, ok := a.view.(interface{ Pinned() int64 }); ok && !a.closed {
 		return p.Pinned()
@@ -287,7 +289,8 @@ func (a *Answer) Pinned() int64 {
 	return 0
 }
 
-// Kept is how many octets of old state are in memory because of the views of this answer and of newer ones; 0 when the view cannot say.
+// Kept returns how many octets of old state stay in memory because of this answer's view and all newer views. It returns 0 if the view does
+// not measure this.
 func (a *Answer) Kept() int64 {
 	if p, ok := a.view.(interface{ Kept() int64 }); ok && !a.closed {
 		return p.Kept()

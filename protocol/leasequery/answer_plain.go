@@ -7,16 +7,16 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// plainCursor is a cursor that writes messages itself, about clients of which an answer says nothing but their bindings.
+// plainCursor is a cursor that encodes the messages about plain clients itself. A client is plain if the answer reports only its bindings.
 type plainCursor interface {
-	// AppendPlain appends frames that begin with head, with the lifetimes left at now, until dst has stop octets or the next client is not
-	// plain.
+	// AppendPlain appends one framed message for each client, until dst has stop octets or the next client is not plain. Each message begins
+	// with head. Lifetimes count from now.
 	AppendPlain(dst []byte, stop int, head []byte, now binding.Time) (out []byte, clients, bindings int)
 }
 
-// Run appends the messages of the answer that come next, as frames (RFC 5460 5.1), while dst has less than stop octets. It can do so only
-// where the answer is plain, and then is several times faster than Next, which would say the same. messages is how many it appended; the one
-// behind them is Next's.
+// Run is a fast path for Next. It appends the next messages of the answer, each with its TCP length prefix (RFC 5460 5.1), while dst is
+// shorter than stop octets, and returns the number of messages. It handles only plain clients: those for which the answer has bindings but
+// no client options or relay data. It writes the same messages as Next, several times faster. Call Next for the message that follows.
 func (a *Answer) Run(dst []byte, stop int) (out []byte, messages int) {
 	c, ok := a.cursor.(plainCursor)
 	if !ok || !a.isPlain() {

@@ -21,7 +21,7 @@ type spare struct {
 
 // reselecter is a view whose cursors can be used again.
 type reselecter interface {
-	// Reselect is Select with a cursor that is no longer needed.
+	// Reselect is like Select, but reuses the memory of old, a cursor that the caller has finished with.
 	Reselect(old binding.Cursor, q binding.Query) binding.Cursor
 }
 

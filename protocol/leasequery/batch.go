@@ -8,25 +8,25 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// Batch answers queries over UDP (RFC 5007). It answers all queries that came together from one view, without an allocation for a query.
-// Use it again and again: Open, any number of Answer and Refuse, Close. Only one goroutine at a time may use it.
+// Batch answers queries over UDP (RFC 5007). Queries that arrive together are answered from one view, without an allocation for each query.
+// A Batch is reusable: call Open, then Answer or Refuse for each query, then Close. It is not safe for concurrent use.
 type Batch struct {
 	engine     *Engine
-	view       binding.View // nil when there is none
+	view       binding.View // nil if the batch is closed or Open failed
 	now        binding.Time
 	serverDUID []byte
 	answer     Answer
 	query      query
 	stale      *DiscardError
-	expected   []netip.Addr                          // that the next queries ask for
-	told       [dhcpv6.QueryByClientID + 1]batchTold // by query type; 0 for all that have none over UDP
+	expected   []netip.Addr                          // addresses that the next queries ask for
+	told       [dhcpv6.QueryByClientID + 1]batchTold // counters by query type; index 0 is for the types that UDP does not support
 }
 
-// ExpectAhead is how many queries at most to pass to Batch.Expect before they are answered. With more, the data of the first would have
-// left the processor's caches again.
+// ExpectAhead is the maximum number of queries to pass to Batch.Expect before answering them. With more, the prefetched data of the first
+// queries would be evicted from the CPU caches before it is used.
 const ExpectAhead = 64
 
-// addressFetcher is a view that finds many addresses side by side.
+// addressFetcher is a view that can prefetch the bindings of many addresses at once.
 type addressFetcher interface {
 	// FetchAddresses brings the bindings of the addresses into the processor's caches.
 	FetchAddresses(addresses []netip.Addr)
@@ -35,12 +35,12 @@ type addressFetcher interface {
 // batchTold counts what the answers to one type of query contained.
 type batchTold struct{ queries, clients, bindings uint64 }
 
-// NewBatch makes a closed Batch, for answers over UDP from one goroutine.
+// NewBatch returns a Batch for answers over UDP. Call its Open method before the first answer.
 func (e *Engine) NewBatch() *Batch { return &Batch{engine: e} }
 
-// Open gets the view for the next answers. It contains everything that was acknowledged before the call. Open returns an error when there
-// is no view, because this node cannot prove that it is up to date or because ctx ends. Even then, queries that are malformed or not
-// allowed can be refused.
+// Open gets the view from which the next queries are answered. The view contains every write that was acknowledged before the call. Open
+// returns an error if this node cannot prove that it is up to date, or if ctx ends. After an error, the batch can still refuse queries that
+// are malformed or not allowed.
 func (b *Batch) Open(ctx context.Context) error {
 	view, err := b.engine.state.View(ctx)
 	b.serverDUID = b.engine.state.ServerDUID()
@@ -52,8 +52,8 @@ func (b *Batch) Open(ctx context.Context) error {
 	return nil
 }
 
-// Expect tells of a LEASEQUERY over UDP that is going to be answered soon, which may be malformed. An answer mostly waits for memory; so what the
-// expected queries ask for is fetched together, when the first of them is answered.
+// Expect announces a LEASEQUERY that will be passed to Answer soon. The message may be malformed. Memory access takes most of the time of
+// an answer, so the batch prefetches the bindings for all announced queries by address when it answers the first query.
 func (b *Batch) Expect(m dhcpv6.Message) {
 	value, _ := m.Options.First(dhcpv6.OptionLQQuery)
 	lq, err := dhcpv6.ParseLQQuery(value)
@@ -66,7 +66,7 @@ func (b *Batch) Expect(m dhcpv6.Message) {
 	}
 }
 
-// fetch fetches what the expected queries over UDP ask for.
+// fetch prefetches the bindings for the queries that were passed to Expect.
 func (b *Batch) fetch() {
 	if f, ok := b.view.(addressFetcher); ok && len(b.expected) > 1 {
 		f.FetchAddresses(b.expected)
@@ -139,7 +139,7 @@ func (b *Batch) tell(dst []byte) ([]byte, error) {
 	return dst, err
 }
 
-// Close releases the view for the answers over UDP, and counts what was answered.
+// Close releases the view and adds the batch's answers to the metrics. The Batch can then be opened again.
 func (b *Batch) Close() {
 	m := b.engine.config.Metrics
 	for kind := range b.told {
@@ -155,7 +155,7 @@ func (b *Batch) Close() {
 		b.view.Release()
 		b.view = nil
 	}
-	// What is kept until the next batch, which may be long, points into no view: it would keep old state in memory.
+	// The next batch may come much later. Keep the buffers, but no pointer into the view: it would keep old state in memory.
 	a := &b.answer
 	entries := a.current.client.Entries[:cap(a.current.client.Entries)]
 	clear(entries)

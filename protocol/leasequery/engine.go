@@ -11,24 +11,25 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// Config says how leasequeries are answered, unless a requestor's own stanza in the policy says otherwise.
+// Config holds the general settings for answers. A requestor's stanza in the policy can override the relay data settings and hide more
+// options.
 type Config struct {
-	RelayData RelayDataMode       // RelayDataDefault is RelayDataOnRequest
+	RelayData RelayDataMode       // when answers include relay data; the default is RelayDataOnRequest
 	Sensitive []dhcpv6.OptionCode // options that no requestor gets, neither in client data nor in relay data
-	Metrics   *Metrics            // with nil nothing is counted
-	Logger    *slog.Logger        // with nil nothing is logged
+	Metrics   *Metrics            // nil disables metrics
+	Logger    *slog.Logger        // nil disables logging
 
-	RelayDataPlace  RelayDataPlace      // RelayDataPlaceDefault is RelayDataInClientData
-	ActiveSensitive []dhcpv6.OptionCode // options that no subscription gets, besides Sensitive (RFC 7653 9.3)
-	MaxStaleness    time.Duration       // how old the newest proof that the node is up to date may be while subscriptions run; 0 means 10 s
+	RelayDataPlace  RelayDataPlace      // where relay data is placed over UDP; the default is RelayDataInClientData
+	ActiveSensitive []dhcpv6.OptionCode // options that are hidden from subscriptions, in addition to Sensitive (RFC 7653 9.3)
+	MaxStaleness    time.Duration       // subscriptions end if the node has not proved for this long that it is up to date; 0 means 10 s
 }
 
-// Engine answers leasequeries from the state. Any number of goroutines may use it.
+// Engine answers leasequeries from the replicated state. It is safe for concurrent use.
 type Engine struct {
 	config Config
 	state  State
-	past   past            // of subscriptions
-	relays relaysOfChanges // for subscriptions by relay-id
+	past   past            // old changes, shared by the subscriptions that catch up
+	relays relaysOfChanges // the relay-ids of changes, shared by subscriptions by relay-id
 }
 
 // New makes an engine that answers leasequeries from state.
@@ -45,8 +46,8 @@ func New(config Config, state State) *Engine {
 // State returns the state that the engine answers from.
 func (e *Engine) State() State { return e.state }
 
-// Begin takes a LEASEQUERY and returns its answer, which the caller must close. The error wraps ErrDiscard when the message gets no answer;
-// otherwise it is the context's. A node that cannot prove that it is up to date answers QueryTerminated (RFC 5460 7.2).
+// Begin starts the answer to a LEASEQUERY. The caller must close the Answer. The error wraps ErrDiscard if the message gets no answer; any
+// other error comes from ctx. A node that cannot prove that it is up to date answers QueryTerminated over TCP (RFC 5460 7.2).
 func (e *Engine) Begin(ctx context.Context, r Request) (*Answer, error) {
 	if err := e.acceptable(r.Message); err != nil {
 		return nil, err
@@ -154,7 +155,7 @@ func (e *Engine) appendServerID(dst, duid []byte) []byte {
 	return append(appendHeader(dst, dhcpv6.OptionServerID, len(duid)), duid...)
 }
 
-// prepare finds what the query selects in the view, and makes the answer ready to stream.
+// prepare finds the clients that the query selects in the view, and makes the answer ready to stream.
 func (a *Answer) prepare(r Request, q *query) *Answer {
 	a.obey(r, q)
 	if q.span.hasStart || q.span.hasEnd {
@@ -172,7 +173,7 @@ func (a *Answer) prepare(r Request, q *query) *Answer {
 	return a
 }
 
-// obey applies the policy: what the requestor may see, and which part of that it gets.
+// obey applies the policy to the answer: which bindings and options the requestor may see, and whether and where it gets relay data.
 func (a *Answer) obey(r Request, q *query) {
 	config := &a.engine.config
 	mode := config.RelayData

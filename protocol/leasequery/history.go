@@ -6,26 +6,29 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// History is a State whose changes can be followed, for subscriptions (RFC 7653). Its View is also a binding.History.
+// History is a State that also provides its changes, as subscriptions (RFC 7653) need. The views that its View method returns implement
+// binding.History.
 type History interface {
 	State
-	// Latest returns the newest state that this node has applied, without a proof that it is up to date. The caller releases it.
+	// Latest returns a view of the newest state that this node has applied, without checking that it is up to date. The caller must release the
+	// view.
 	Latest() binding.History
-	// Feed returns the changes as this node applies them.
+	// Feed returns the stream of changes that this node applies.
 	Feed() binding.Feed
-	// Fresh returns the age of the newest proof that this node had everything committed; false when there was none yet.
+	// Fresh returns how long ago this node last proved that it had all committed entries. ok is false if it has never proved that.
 	Fresh() (age time.Duration, ok bool)
 }
 
-// defaultStaleness is how old the newest proof may be while subscriptions run, unless Config.MaxStaleness is set.
+// defaultStaleness is the default of Config.MaxStaleness.
 const defaultStaleness = 10 * time.Second
 
-// stale reports whether this node can no longer prove that what it sends to subscribers is up to date. It may be cut off from the cluster,
-// and then subscribers would trust its idle messages forever.
+// stale reports whether this node has failed for too long to prove that it is up to date. It may be cut off from the cluster, and
+// subscribers would then trust its idle messages forever.
 //
-// While a subscription catches up, the age of the proof does not matter. What it must send was proven when it was accepted, and nobody trusts
-// its base times yet. If it ended, the requestor would have to begin again from its old base time (RFC 7653 8.4.1), here or elsewhere. After
-// an overload a hundred subscribers catch up at once, which itself may delay the proofs: they would never get to the end.
+// While a subscription catches up, the age of the proof does not matter. The changes that it must send were proven when it was accepted,
+// and the requestor does not trust its base times yet. If the subscription ended, the requestor would have to begin again from its old base
+// time (RFC 7653 8.4.1), at this node or another. After an overload a hundred subscribers catch up at once, which itself may delay the
+// proofs, so they would never finish.
 func (e *Engine) stale(h History, catchingUp bool) bool {
 	bound := e.config.MaxStaleness
 	if bound <= 0 {
@@ -35,8 +38,8 @@ func (e *Engine) stale(h History, catchingUp bool) bool {
 	return !ok || age > bound && !catchingUp
 }
 
-// Newest returns the newest state that this node has, for an answer whose own view has become old. The caller releases it. ok is false if
-// the state has no history, or the newest proof that this node is up to date is older than Config.MaxStaleness.
+// Newest returns a view of this node's newest state, for an answer whose view has become old. The caller must release the view. ok is false
+// if the state does not implement History, or if the node has not proved within Config.MaxStaleness that it is up to date.
 func (e *Engine) Newest() (_ binding.View, ok bool) {
 	h, ok := e.state.(History)
 	if !ok || e.stale(h, false) {
@@ -45,7 +48,7 @@ func (e *Engine) Newest() (_ binding.View, ok bool) {
 	return h.Latest(), true
 }
 
-// clockOf is the closed time of the newest state that this node has, for the base times of answers and subscriptions.
+// clockOf returns the Clock of this node's newest state, for the base times of answers and subscriptions.
 func clockOf(h History) binding.Time {
 	v := h.Latest()
 	defer v.Release()
@@ -63,8 +66,8 @@ func (e *Engine) clock() (at binding.Time, ok bool) {
 	return at, at != 0
 }
 
-// Changed returns a channel that is closed when the next change has been applied on this node. One goroutine can watch it for many
-// subscriptions, which find out what has changed at their next call of Next. It is nil when there is no history.
+// Changed returns a channel that is closed when this node has applied the next change. One goroutine can wait on it for many subscriptions;
+// each subscription finds the changes at its next call of Next. The channel is nil if the state does not implement History.
 func (e *Engine) Changed() <-chan struct{} {
 	if h, ok := e.state.(History); ok {
 		return h.Feed().Changed()

@@ -6,7 +6,7 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// Metrics counts answers and what they contain. With a nil registry they are counted, but not published.
+// Metrics holds the Prometheus counters for queries, subscriptions, statuses, and the clients and bindings sent.
 type Metrics struct {
 	statuses *prometheus.CounterVec
 	queries  *prometheus.CounterVec
@@ -30,7 +30,7 @@ const (
 	lostSight   lost = "rights-changed"  // its requestor may now see other leases
 )
 
-// Names of the metrics.
+// Names of the Prometheus metrics of answers and subscriptions.
 const (
 	MetricStatuses = "leasehold_leasequery_statuses_total"
 	MetricQueries  = "leasehold_leasequery_queries_total"
@@ -41,7 +41,7 @@ const (
 	MetricAccepted = "leasehold_leasequery_subscriptions_total"
 )
 
-// NewMetrics makes the metrics of what answers to leasequeries and subscriptions contain, and registers them.
+// NewMetrics creates the metrics and registers them with r. If r is nil, the metrics are counted but not published.
 func NewMetrics(r prometheus.Registerer) *Metrics {
 	m := &Metrics{
 		statuses: prometheus.NewCounterVec(prometheus.CounterOpts{Name: MetricStatuses,

@@ -12,57 +12,58 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// RelayDataMode says when an answer has OPTION_LQ_RELAY_DATA (RFC 5007 4.1.2.4).
+// RelayDataMode selects when an answer includes OPTION_LQ_RELAY_DATA (RFC 5007 4.1.2.4).
 type RelayDataMode uint8
 
 // The relay data modes.
 const (
-	RelayDataDefault   RelayDataMode = iota // as the engine's configuration says
-	RelayDataOnRequest                      // when the query's option request option names it
-	RelayDataAlways                         // with every client that came through a relay
+	RelayDataDefault   RelayDataMode = iota // use the mode in the engine's Config
+	RelayDataOnRequest                      // send relay data only if the query's OPTION_ORO asks for it
+	RelayDataAlways                         // send relay data with every client that came through a relay
 )
 
-// RelayDataPlace says where OPTION_LQ_RELAY_DATA stands in a LEASEQUERY-REPLY over UDP, because RFC 5007 4.1.2.4 can be read both ways.
-// Over TCP it is always inside OPTION_CLIENT_DATA.
+// RelayDataPlace selects where OPTION_LQ_RELAY_DATA is placed in a LEASEQUERY-REPLY over UDP. RFC 5007 4.1.2.4 can be read in two ways.
+// Over TCP the option is always inside OPTION_CLIENT_DATA.
 type RelayDataPlace uint8
 
-// The places of relay data.
+// The possible positions of OPTION_LQ_RELAY_DATA in a reply.
 const (
-	RelayDataPlaceDefault RelayDataPlace = iota // as the engine's configuration says
+	RelayDataPlaceDefault RelayDataPlace = iota // use the position in the engine's Config
 	RelayDataInClientData                       // within OPTION_CLIENT_DATA
-	RelayDataInMessage                          // beside it
+	RelayDataInMessage                          // at the top level of the message, next to OPTION_CLIENT_DATA
 )
 
-// Requestor is one stanza of the policy: whom it is about, and what it allows.
+// Requestor is one stanza (entry) of the policy. It identifies requestors by source address or certificate name, and sets their rights and
+// limits.
 type Requestor struct {
 	Name       string
-	Prefixes   []netip.Prefix      // whom the stanza is about, by source address
-	Names      []string            // and by a name in the certificate that it shows over TLS
-	QueryTypes []dhcpv6.QueryType  // what it may ask; none means everything
-	Restricted *Restriction        // nil sees everything
-	Sensitive  []dhcpv6.OptionCode // never shown to it, besides the engine's
+	Prefixes   []netip.Prefix      // source addresses that the stanza applies to
+	Names      []string            // names in TLS client certificates that the stanza applies to
+	QueryTypes []dhcpv6.QueryType  // the allowed query types; empty allows all
+	Restricted *Restriction        // limits the bindings that the requestor sees; nil means no limit
+	Sensitive  []dhcpv6.OptionCode // options hidden from the requestor, in addition to Config.Sensitive
 	RelayData  RelayDataMode
-	Relayed    bool // whether its relayed queries over UDP are answered
+	Relayed    bool // whether the requestor's UDP queries are also answered when they are relayed
 
 	RelayDataPlace  RelayDataPlace
-	NoActive        bool                // whether its subscriptions (RFC 7653) are refused
-	ActiveSensitive []dhcpv6.OptionCode // never shown to it in a subscription, besides the engine's and Sensitive
+	NoActive        bool                // whether the requestor's subscriptions (RFC 7653) are refused
+	ActiveSensitive []dhcpv6.OptionCode // options hidden in subscriptions, in addition to Sensitive and the lists in Config
 
-	MaxConnections          int // at once over TCP; 0 is the server's default
-	MaxQueriesPerConnection int // at once; 0 is the server's default
-	MaxQueries              int // at once, over all connections; 0 is the server's default
-	MaxSubscriptions        int // at once, over all connections; 0 is the server's default
+	MaxConnections          int // limit of open TCP connections; 0 means the server's default
+	MaxQueriesPerConnection int // limit of concurrent queries on one connection; 0 means the server's default
+	MaxQueries              int // limit of concurrent queries on all connections; 0 means the server's default
+	MaxSubscriptions        int // limit of concurrent subscriptions; 0 means the server's default
 
-	Rate  float64 // queries a second, over TCP and over UDP each; 0 is the server's default
-	Burst int     // how many of them may come at once; 0 is the server's default, or two seconds' worth of Rate: see Limit
+	Rate  float64 // limit of queries per second, counted separately for TCP and UDP; 0 means the server's default
+	Burst int     // burst size of the rate limit; 0 means the server's default, or two seconds of Rate if Rate is set
 
-	SensitiveIPv4 []uint8 // codes of options (RFC 2132) never shown to it in answers of DHCPv4
+	SensitiveIPv4 []uint8 // codes of the DHCPv4 options (RFC 2132) that are hidden from the requestor
 }
 
-// Types of queries that only DHCPv4 has, for Requestor.QueryTypes and the log of queries. No message has these numbers.
+// Query types that exist only in DHCPv4. They are used in Requestor.QueryTypes and in the query log; the numbers never appear on the wire.
 const (
-	QueryByMAC  dhcpv6.QueryType = 6 // RFC 4388 6.2
-	QueryForAll dhcpv6.QueryType = 7 // RFC 6926 7.2
+	QueryByMAC  dhcpv6.QueryType = 6 // query by MAC address (RFC 4388 6.2)
+	QueryForAll dhcpv6.QueryType = 7 // query for all configured addresses (RFC 6926 7.2)
 )
 
 // Allows reports whether the requestor may send this type of query.
@@ -73,14 +74,15 @@ func (r *Requestor) Allows(q dhcpv6.QueryType) bool {
 // ErrPolicy is wrapped by every error about an invalid policy.
 var ErrPolicy = errors.New("requestor policy")
 
-// Policy finds the stanza of a requestor. The zero Policy has none. It never changes, and any number of goroutines may use it.
+// Policy maps source addresses and certificate names to the stanzas of requestors. The zero Policy has no stanzas. A Policy is immutable
+// and safe for concurrent use.
 type Policy struct {
 	table *bart.Table[*Requestor]
 	names map[string]named
 }
 
-// NewPolicy makes the policy, which says what each requestor may ask and see, from the stanzas of requestors. The error wraps ErrPolicy and
-// names the stanza.
+// NewPolicy builds a Policy from the stanzas. If a prefix or name is invalid or appears twice, the error wraps ErrPolicy and names the
+// stanza.
 func NewPolicy(requestors []Requestor) (*Policy, error) {
 	p := &Policy{table: &bart.Table[*Requestor]{}}
 	for i := range requestors {
@@ -101,8 +103,7 @@ func NewPolicy(requestors []Requestor) (*Policy, error) {
 	return p, nil
 }
 
-// Lookup returns the requestor's stanza for a source address: the one with the longest prefix that contains it. ok is false when there is
-// none.
+// Lookup returns the stanza for a source address, by longest prefix match. ok is false if no stanza matches.
 func (p *Policy) Lookup(a netip.Addr) (r *Requestor, ok bool) {
 	if p == nil || p.table == nil {
 		return nil, false
@@ -110,8 +111,9 @@ func (p *Policy) Lookup(a netip.Addr) (r *Requestor, ok bool) {
 	return p.table.Lookup(a.Unmap())
 }
 
-// Limit returns how many queries a second the requestor may send, and how many at once. rate and burst are the server's defaults, which the
-// stanza can override. A burst in the stanza applies to either rate; a rate in the stanza makes the server's burst ineffective.
+// Limit returns the requestor's rate limit in queries per second, and its burst size. The arguments are the server's defaults. If the
+// stanza sets Rate, Limit returns the stanza's Rate and Burst, even if Burst is 0. If the stanza sets only Burst, Limit returns the default
+// rate with that burst.
 func (r *Requestor) Limit(rate float64, burst int) (float64, int) {
 	switch {
 	case r.Rate > 0:
@@ -122,7 +124,7 @@ func (r *Requestor) Limit(rate float64, burst int) (float64, int) {
 	return rate, burst
 }
 
-// SameRights reports whether two stanzas allow a requestor to ask and see the same over TCP. It ignores how the requestor is found, and its
+// SameRights reports whether two stanzas allow the same queries and show the same data over TCP. It ignores their addresses, names and
 // limits.
 func (r *Requestor) SameRights(other *Requestor) bool {
 	rights := func(r *Requestor) Requestor {
@@ -134,7 +136,7 @@ func (r *Requestor) SameRights(other *Requestor) bool {
 	return r == other || reflect.DeepEqual(rights(r), rights(other))
 }
 
-// place is where relay data stands over UDP, in general or for the requestor.
+// place returns the position of relay data over UDP: the stanza's setting if it has one, otherwise general.
 func (r *Requestor) place(general RelayDataPlace) RelayDataPlace {
 	if r != nil && r.RelayDataPlace != RelayDataPlaceDefault {
 		return r.RelayDataPlace

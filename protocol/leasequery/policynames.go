@@ -6,13 +6,13 @@ import (
 	"github.com/leasehold/leasehold/internal/certificate"
 )
 
-// named is a stanza that is found by a name in a certificate, and its place in the policy.
+// named is the entry for a certificate name: its stanza, and the stanza's index in the policy.
 type named struct {
 	requestor *Requestor
 	place     int
 }
 
-// addNames lets the names of a requestor lead to its stanza in the policy. The error wraps ErrPolicy.
+// addNames indexes a stanza by its certificate names. The error wraps ErrPolicy.
 func (p *Policy) addNames(place int, r *Requestor) error {
 	for _, name := range r.Names {
 		folded := certificate.Fold(name)
@@ -30,9 +30,9 @@ func (p *Policy) addNames(place int, r *Requestor) error {
 	return nil
 }
 
-// LookupNames returns the requestor's stanza for the names in a verified certificate (RFC 7653 9.1). If several stanzas have one of the
-// names, it is the first of them in the policy, whatever the order in the certificate. DNS names are compared without regard to case,
-// addresses by value, URIs and mail addresses octet by octet. ok is false when no stanza has any of the names.
+// LookupNames returns the stanza for the names in a verified certificate (RFC 7653 9.1). If several stanzas match, the first one in the
+// policy wins; the order in the certificate does not matter. DNS names are compared without regard to case, IP addresses by value, and URIs
+// and mail addresses octet by octet. ok is false if no stanza has any of the names.
 func (p *Policy) LookupNames(names []string) (r *Requestor, ok bool) {
 	if p == nil {
 		return nil, false

@@ -11,8 +11,8 @@ import (
 
 // State is the replicated state that a node answers from.
 type State interface {
-	// View returns a view that contains everything that was acknowledged before the call. An error means that the node cannot prove that it is
-	// up to date, or is the context's.
+	// View returns a view that contains every write that was acknowledged before the call. It returns an error if the node cannot prove that it
+	// is up to date, or if ctx ends.
 	View(ctx context.Context) (binding.View, error)
 	// Now returns the time of the cluster.
 	Now() binding.Time
@@ -20,7 +20,7 @@ type State interface {
 	ServerDUID() []byte
 }
 
-// Transport says how a message came: over TCP or UDP. It also limits the length of the answer's messages.
+// Transport is the protocol by which a query arrived, TCP or UDP. It determines the maximum length of the answer's messages.
 type Transport uint8
 
 // The transports of leasequery.
@@ -31,8 +31,8 @@ const (
 
 // Longest messages, in octets.
 const (
-	maxMessage  = 65535 // over TCP: the length in front has 16 bits (RFC 5460 5.1)
-	maxDatagram = 65527 // over UDP: less the octets of the UDP header (RFC 8200 4.5, RFC 768)
+	maxMessage  = 65535 // over TCP: the length prefix has 16 bits (RFC 5460 5.1)
+	maxDatagram = 65527 // over UDP: 65,535 minus the UDP header (RFC 8200 4.5, RFC 768)
 )
 
 // room is the longest message that a leasequery answer may have over this transport, in octets.
@@ -43,35 +43,35 @@ func (t Transport) room() int {
 	return maxMessage
 }
 
-// Request is a message that needs an answer, and its requestor.
+// Request is a received message together with its sender and the sender's policy.
 type Request struct {
-	Message   dhcpv6.Message // valid until Begin returns; nothing of it is kept
-	Peer      netip.AddrPort // who sent it
-	Requestor *Requestor     // its policy; nil sees everything and may ask everything
+	Message   dhcpv6.Message // must stay valid until Begin returns; the engine keeps no reference to it
+	Peer      netip.AddrPort // the sender's address and port
+	Requestor *Requestor     // the sender's stanza; nil allows every query and shows every binding
 	Over      Transport
-	Envelope  int // over UDP: octets of the relay messages around the answer, for which space is left
+	Envelope  int // over UDP: octets to reserve for the relay messages that will wrap the answer
 }
 
 // ErrDiscard is wrapped by the error for a message that gets no answer at all.
 var ErrDiscard = errors.New("message discarded")
 
-// Why a message is discarded (RFC 5007 4.2.2, 4.4.1; RFC 8415 16).
+// Reasons for discarding a message, used in DiscardError.Reason (RFC 5007 4.2.2, 4.4.1; RFC 8415 16).
 const (
 	DiscardNoClientID      = "no-client-id"
-	DiscardLongClientID    = "client-id-too-long" // over 130 octets: no DUID (RFC 8415 11.1), and no room to copy it
+	DiscardLongClientID    = "client-id-too-long" // the client-id has over 130 octets: too long for a DUID (RFC 8415 11.1), and for the reply
 	DiscardForeignServerID = "foreign-server-id"
 	DiscardNoQuery         = "no-lq-query"
 	DiscardType            = "message-type"
-	DiscardNotFresh        = "not-up-to-date" // over UDP only: silence makes the requestor ask another server
+	DiscardNotFresh        = "not-up-to-date" // the node may be out of date; UDP only, where silence makes the requestor ask another server
 )
 
-// DiscardError says why a message gets no answer. It wraps ErrDiscard.
+// DiscardError is the error for a message that gets no answer. It holds the reason and wraps ErrDiscard.
 type DiscardError struct {
-	Reason string // one of the Discard constants: a metric's label
-	Err    error  // its cause, if there is one
+	Reason string // one of the Discard constants; used as a metric label
+	Err    error  // the underlying error, or nil
 }
 
-// Error names the reason why a leasequery gets no answer, and its cause.
+// Error returns the reason for discarding the message, and the underlying error if there is one.
 func (e *DiscardError) Error() string {
 	if e.Err != nil {
 		return ErrDiscard.Error() + ": " + e.Reason + ": " + e.Err.Error()
@@ -79,7 +79,7 @@ func (e *DiscardError) Error() string {
 	return ErrDiscard.Error() + ": " + e.Reason
 }
 
-// Unwrap returns ErrDiscard and the cause why a leasequery gets no answer.
+// Unwrap returns ErrDiscard, and the underlying error if there is one.
 func (e *DiscardError) Unwrap() []error {
 	if e.Err != nil {
 		return []error{ErrDiscard, e.Err}

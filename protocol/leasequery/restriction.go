@@ -7,21 +7,21 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// Restriction limits a requestor to bindings that it relays itself: it sees these and no others. An empty Restriction allows the bindings
-// that came through the address from which the requestor asks.
+// Restriction limits a requestor to the bindings that it relays. A binding is visible if it matches any of the fields. An empty Restriction
+// shows the bindings that were relayed through the requestor's source address.
 type Restriction struct {
-	Links     []netip.Prefix // bindings on a link with a prefix in one of these
-	RelayIDs  [][]byte       // bindings whose chain has one of these relay-ids
-	Addresses []netip.Addr   // bindings whose chain has one of these as a relay's link-address or source
+	Links     []netip.Prefix // shows bindings on links that have a prefix inside one of these prefixes
+	RelayIDs  [][]byte       // shows bindings whose relay chain has one of these relay-ids
+	Addresses []netip.Addr   // shows bindings whose relay chain has one of these addresses as a relay's link-address or source
 }
 
-// MatchesIPv4 reports whether the restriction can allow any IPv4 lease. DHCPv4 servers do not store the address of a lease's relay, so
-// only links and relay-ids can.
+// MatchesIPv4 reports whether the restriction can match any IPv4 lease. DHCPv4 servers do not store the address of a lease's relay, so only
+// Links and RelayIDs can match.
 func (r *Restriction) MatchesIPv4() bool {
 	return len(r.RelayIDs) > 0 || slices.ContainsFunc(r.Links, func(p netip.Prefix) bool { return p.Addr().Is4() })
 }
 
-// HoldsLink reports whether the restriction allows everything on a link that has these prefixes.
+// HoldsLink reports whether the restriction shows all bindings on a link that has the given prefixes.
 func (r *Restriction) HoldsLink(prefixes []netip.Prefix) bool { return holdsLink(r.Links, prefixes) }
 
 // restrictor applies a Restriction to the bindings of one answer.
@@ -30,11 +30,11 @@ type restrictor struct {
 	relayIDs  [][]byte
 	addresses []netip.Addr
 
-	link      binding.LinkID // the link that linkSeen is about
-	linkSeen  bool           // whether everything on it may be seen
-	chain     *byte          // the chain that chainSeen is about: a client's bindings mostly share one
+	link      binding.LinkID // the link that was checked last
+	linkSeen  bool           // cached result: whether all bindings on link are visible
+	chain     *byte          // the chain that was checked last; a client's bindings mostly share one
 	chainSeen bool
-	own       [1]netip.Addr // the requestor's own address, where that is what it is restricted to
+	own       [1]netip.Addr // the requestor's source address, used if the Restriction is empty
 }
 
 // of makes x the restrictor for a request and returns it; nil when the requestor may see everything.
@@ -51,14 +51,14 @@ func (x *restrictor) of(r *Requestor, peer netip.Addr) *restrictor {
 	return x
 }
 
-// forget prepares the check of what a requestor may see for the next client. The octets of the previous one may have been overwritten.
+// forget clears the cached chain before the next client, because the previous client's octets may have been overwritten.
 func (x *restrictor) forget() {
 	if x != nil {
 		x.chain = nil
 	}
 }
 
-// renew prepares the check of what a requestor may see for another view, in which a link can have other prefixes.
+// renew clears the cached link before another view is used, in which the link can have other prefixes.
 func (x *restrictor) renew() {
 	if x != nil {
 		x.link, x.linkSeen = 0, false

@@ -6,17 +6,17 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// Result is what the messages of an answer or a subscription have said so far.
+// Result summarizes what an answer or a subscription has sent so far.
 type Result struct {
 	Type        dhcpv6.QueryType
-	Status      dhcpv6.Status // that refused it or ended it; Success without one
-	Text        string        // of that status
+	Status      dhcpv6.Status // the status that refused or ended the query; Success if there was none
+	Text        string        // the message text of Status
 	Bindings    uint64
-	RelayData   bool      // whether clients come with their relay data
-	DataMissing time.Time // of a subscription: when it last got this status; zero if it never did
+	RelayData   bool      // whether relay data is included with the clients
+	DataMissing time.Time // when a subscription last sent DataMissing; zero if it never did
 }
 
-// Result returns what the answer has said so far. It may be called after Close.
+// Result returns a summary of what the answer has sent so far. It may be called after Close.
 func (a *Answer) Result() Result {
 	r := Result{Type: a.kind, Status: a.aborted.status, Text: a.aborted.text, Bindings: a.bindings, RelayData: a.relayData}
 	if a.refused != nil {
@@ -25,12 +25,12 @@ func (a *Answer) Result() Result {
 	return r
 }
 
-// Result returns what the subscription has said so far. It may be called after Close.
+// Result returns a summary of what the subscription has sent so far. It may be called after Close.
 func (s *Subscription) Result() Result {
 	r := s.answer.Result()
 	r.Bindings, r.DataMissing = r.Bindings+s.counted, s.lostAt
 	return r
 }
 
-// Result returns what the newest answer over UDP has said.
+// Result returns a summary of the batch's most recent answer.
 func (b *Batch) Result() Result { return b.answer.Result() }

@@ -9,21 +9,21 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// Limits for logging unknown requestors, and so for how many of them are remembered: about four hundred.
+// Rate limits for logging unknown requestors. They also limit the remembered addresses to about four hundred.
 const (
-	strangerAgain = time.Hour        // until the same one is logged again
-	strangerEvery = 10 * time.Second // for each line, about any of them
-	strangerBurst = 20               // lines at once
+	strangerAgain = time.Hour        // minimum time between two log lines about one address
+	strangerEvery = 10 * time.Second // average time between log lines, over all addresses
+	strangerBurst = 20               // burst size, in log lines
 )
 
-// Strangers logs requestors that ask but are not in the policy: mostly relays that the operator forgot to configure, and nothing else would
-// show them. Make one with NewStrangers. Any number of goroutines may use it.
+// Strangers logs rate-limited warnings about requestors that are not in the policy. These are mostly relays that the operator forgot to
+// configure, which would otherwise go unnoticed. Create one with NewStrangers. It is safe for concurrent use.
 type Strangers struct {
 	log func(from netip.Addr)
 
 	mu    sync.Mutex
 	lines *rate.Limiter
-	named map[netip.Addr]time.Time // when it was named last
+	named map[netip.Addr]time.Time // when each address was last logged
 }
 
 // NewStrangers makes a Strangers, which logs requestors that the policy does not know.
@@ -34,7 +34,7 @@ func NewStrangers(log *slog.Logger) *Strangers {
 	})
 }
 
-// NewWarning makes a Strangers that logs another warning within the same limits, with the address under key.
+// NewWarning is like NewStrangers, with the same rate limits, but logs the given warning. key is the log attribute for the address.
 func NewWarning(log *slog.Logger, warning, key string) *Strangers {
 	return newStrangers(func(from netip.Addr) { log.Warn(warning, key, from.String()) })
 }
@@ -43,8 +43,8 @@ func newStrangers(log func(netip.Addr)) *Strangers {
 	return &Strangers{log: log, lines: rate.NewLimiter(rate.Every(strangerEvery), strangerBurst), named: map[netip.Addr]time.Time{}}
 }
 
-// Asked records that a requestor which the policy does not know has asked from the address, and logs it at most once an hour. It never
-// waits: in a flood it ignores some.
+// Asked logs a warning about a query from an unknown address, at most once an hour for each address. It never blocks, so it skips some
+// addresses during a flood.
 func (s *Strangers) Asked(from netip.Addr) {
 	if !s.mu.TryLock() {
 		return
@@ -63,8 +63,8 @@ func (s *Strangers) Asked(from netip.Addr) {
 	s.log(from)
 }
 
-// Forget allows every unknown requestor to be logged again: after a change of the policy the operator wants to know which are still
-// unknown.
+// Forget clears the list of logged addresses, so that each can be logged again. Call it after the policy changes, to show the operator
+// which requestors are still unknown.
 func (s *Strangers) Forget() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -13,8 +13,8 @@ import (
 // may have got a base time that this node has not reached yet.
 const ahead = 5000
 
-// Subscribe takes an ACTIVELEASEQUERY (RFC 7653 6.2.1) and returns its subscription, which the caller must close. One that is refused has a
-// single message. The error wraps ErrDiscard when the message gets no answer; otherwise it is the context's.
+// Subscribe starts a subscription for an ACTIVELEASEQUERY (RFC 7653 6.2.1). The caller must close the Subscription. A refused subscription
+// sends a single message with the status. The error wraps ErrDiscard if the message gets no answer; any other error comes from ctx.
 func (e *Engine) Subscribe(ctx context.Context, r Request) (*Subscription, error) {
 	if r.Message.Type != dhcpv6.MessageActiveLeasequery {
 		return nil, &DiscardError{Reason: DiscardType}
@@ -82,8 +82,8 @@ func (q *query) parseEverything(o dhcpv6.Options) *refusal {
 	return checkVSS(o)
 }
 
-// begin takes the view at the moment when the subscription is accepted, and finds out where the subscription starts. The error is the
-// context's.
+// begin takes the view at the moment when the subscription is accepted, and finds where the subscription starts. It returns an error only
+// if ctx ends.
 func (s *Subscription) begin(ctx context.Context, r Request, q *query) error {
 	a := &s.answer
 	view, err := s.history.View(ctx)
@@ -114,7 +114,7 @@ func (s *Subscription) begin(ctx context.Context, r Request, q *query) error {
 	return nil
 }
 
-// hideActive hides what subscriptions do not show (RFC 7653 9.3).
+// hideActive hides the options that subscriptions must not show (RFC 7653 9.3).
 func (a *Answer) hideActive(r *Requestor) {
 	hidden := slices.Concat(a.hidden, hiddenOptions(a.engine.config.ActiveSensitive))
 	if r != nil {
@@ -185,7 +185,7 @@ func (s *Subscription) skipTo(view binding.History) {
 // baseTimeAbove returns the first whole second at or after t, as a subscription's base time (RFC 7653 6.3.1).
 func baseTimeAbove(t binding.Time) uint32 { return (t + 999).BaseTime() }
 
-// lose records that the subscription cannot send some changes: the next message says so, with DataMissing.
+// lose records that the subscription cannot send some changes. The next message reports this with DataMissing.
 func (s *Subscription) lose(why lost, format string, args ...any) {
 	s.missing, s.catchingUp = fmt.Sprintf(format, args...), false
 	s.marks, s.next, s.upTo, s.answer.pending = s.marks[:0], 0, 0, false
@@ -194,15 +194,17 @@ func (s *Subscription) lose(why lost, format string, args ...any) {
 	s.answer.engine.config.Metrics.lost(why)
 }
 
-// LoseSight appends the message with the status DataMissing (RFC 7653 8.4.1) because the requestor may now see other leases: if they do not
-// change, no subscription reports them. After it call only Abort, which has the same base time. All changes before that were sent, so the next
-// subscription lacks none. LoseSight needs no view: the node may no longer be up to date. When the subscription was refused or has ended,
-// it appends nothing, and more is false.
+// LoseSight appends a message with the status DataMissing (RFC 7653 8.4.1). Call it when the requestor's rights have changed: the requestor
+// may now see other leases, and a subscription would not report them until they change.
+//
+// Afterwards call only Abort, whose message has the same base time. All changes before that time were sent, so the next subscription misses
+// none. LoseSight needs no view, so it also works on a node that is out of date. If the subscription was refused or has ended, LoseSight
+// appends nothing, and more is false.
 func (s *Subscription) LoseSight(dst []byte) (out []byte, more bool, err error) {
 	if s.closed || s.Failed() {
 		return dst, false, nil
 	}
-	if s.missing == "" { // else the first message would have said so anyway
+	if s.missing == "" { // otherwise DataMissing is already pending
 		s.lose(lostSight, "what this requestor may see has changed")
 	}
 	out, err = s.appendMissing(dst)

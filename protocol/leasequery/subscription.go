@@ -10,51 +10,51 @@ import (
 
 var unspecified = netip.IPv6Unspecified()
 
-// Subscription answers one ACTIVELEASEQUERY (RFC 7653). It is a position in the order of changes, which moves on as messages are made. It
-// has no queue, and no view while it waits: when a requestor is slow, the changes that it missed are sent in their newest state. Only one
-// goroutine at a time may use it; this is also true for Changed, Waiting and Behind.
+// Subscription answers one ACTIVELEASEQUERY (RFC 7653). It keeps a position in the sequence of changes, and advances it as it builds
+// messages. It has no queue, and holds no view while it waits: a slow requestor gets the newest state of the clients that have changed. No
+// method is safe for concurrent use, not even Changed, Waiting and Behind.
 type Subscription struct {
-	answer  Answer // how messages are made, and for whom
+	answer  Answer // builds the messages, and holds the requestor's rights
 	history History
 
-	linkAddress netip.Addr                // of the query, which selects links; the zero Addr without one
+	linkAddress netip.Addr                // the query's link-address; the zero Addr if it has none
 	links       []binding.LinkID          // selected by linkAddress
-	left        map[binding.LinkID]uint64 // selected earlier; ends on them, up to this change, still have to be sent
-	linksAsked  uint64                    // History.LinksChanged when links were asked for
-	asked       []binding.LinkID          // memory to ask for links again
+	left        map[binding.LinkID]uint64 // links that were selected earlier; their ends up to this change must still be sent
+	linksAsked  uint64                    // the value of History.LinksChanged when links was computed
+	asked       []binding.LinkID          // scratch buffer for computing links again
 	relay       uint64                    // hash of the relay-id of the query; 0 without one
 
 	position   uint64       // all changes up to this one were sent
 	seen       binding.Time // all changes before this time were sent
 	newest     uint64       // the newest change in the newest state so far
-	clock      binding.Time // of the newest state so far
+	clock      binding.Time // the Clock of the newest state so far
 	catchingUp bool         // whether CatchUpComplete is still to come
 	target     uint64       // the newest change at the time of acceptance
 	missing    string       // the text for DataMissing in the next message, or ""
 
 	view    binding.History // nil while the subscription waits
-	changed <-chan struct{} // of the feed, from before the view was taken
-	marks   []binding.Mark  // after position, in order
+	changed <-chan struct{} // the feed's Changed channel, fetched before the view was taken
+	marks   []binding.Mark  // the changes after position, in order
 	next    int             // index of the next one in marks
-	upTo    uint64          // for marks from the past: they are complete up to this change
+	upTo    uint64          // if marks holds old changes: the change up to which the list is complete
 	page    [feedPage]binding.Mark
 
 	behind    bool // whether the feed no longer has the changes after position
-	recalling bool // whether this is so, or was a moment ago: the engine then keeps the shared past
+	recalling bool // whether behind is true, or was a moment ago; the engine then keeps its shared list of old changes
 
 	mark    binding.Mark // the change that the current client is about
 	last    lastTold
 	excerpt excerpt
-	whole   int // entries that a client may have to be always read whole
+	whole   int // a client with at most this many entries is always read whole
 
 	started bool // whether the REPLY was sent
 	waiting bool
-	looked  int // of lookAt, by this call
+	looked  int // how much of the budget lookAt the current call has used
 	over    bool
 	closed  bool
 	reached int
-	counted uint64    // bindings that are in the metrics
-	lostAt  time.Time // when it last got DataMissing
+	counted uint64    // bindings that were already added to the metrics
+	lostAt  time.Time // when DataMissing was last sent
 }
 
 // refuse makes the subscription a single status.
@@ -66,10 +66,13 @@ func (s *Subscription) refuse(r *refusal) *Subscription {
 	return s
 }
 
-// Next appends at most one message of the subscription to dst, without a frame. more is false when the subscription has ended; then close
-// its connection after the message. When Next appends nothing, Waiting reports whether there is nothing to send until Changed; otherwise it
-// has only looked through as many changes as one call may. Call Next every second or so even when nothing changes: it ends the subscription
-// when this node can no longer prove that it is up to date. After an error, which is ErrClosed, the subscription has ended.
+// Next appends at most one message of the subscription to dst, without the TCP length prefix. more is false when the subscription has
+// ended; the caller then sends the message and closes the connection. Next returns ErrClosed if the subscription had already ended.
+//
+// If Next appends nothing, check Waiting. If Waiting is true, there is nothing to send until the channel of Changed is closed. If it is
+// false, Next has reached its limit of changes to search in one call, and must be called again.
+//
+// Call Next about once a second even if nothing changes: it ends the subscription when this node cannot prove that it is up to date.
 func (s *Subscription) Next(dst []byte) (out []byte, more bool, err error) {
 	if s.closed || s.over {
 		return dst, false, ErrClosed
@@ -161,9 +164,8 @@ func (s *Subscription) appendMissing(dst []byte) ([]byte, error) {
 	return dhcpv6.StatusCode{Status: dhcpv6.StatusDataMissing, Text: text}.AppendBinary(s.open(dst))
 }
 
-// Idle is Next, but if that finds nothing to send, it appends a LEASEQUERY-DATA without client data, which shows that the connection is
-// alive (RFC 7653 8.4). It also does so when there are more changes to search through; the base time is then that of the last change
-// searched.
+// Idle is like Next, but if there is nothing to send, it appends a keepalive message: a LEASEQUERY-DATA without client data (RFC 7653 8.4).
+// It also does so if more changes remain to be searched. The base time is then the time of the last change searched.
 func (s *Subscription) Idle(dst []byte) (out []byte, more bool, err error) {
 	out, more, err = s.Next(dst)
 	if err != nil || !more || len(out) > len(dst) {
@@ -175,18 +177,19 @@ func (s *Subscription) Idle(dst []byte) (out []byte, more bool, err error) {
 	return out, true, nil
 }
 
-// Waiting reports, after a call of Next, that there is nothing to send until Changed.
+// Waiting reports whether the last call of Next found that all changes were sent. The caller can then wait on the channel of Changed.
 func (s *Subscription) Waiting() bool { return s.waiting }
 
-// Changed returns a channel that is closed when there may be more to send than Next has found. It is nil before the first call of Next.
+// Changed returns a channel that is closed when there may be new changes since the last call of Next. It is nil before the first call of
+// Next.
 func (s *Subscription) Changed() <-chan struct{} { return s.changed }
 
-// Behind reports whether there are many changes to look through: those from before the subscription, or those that a slow requestor has
-// missed.
+// Behind reports whether the subscription has a backlog of changes to search, because it is catching up from its start time or because its
+// requestor reads slowly.
 func (s *Subscription) Behind() bool { return s.catchingUp || s.recalling }
 
-// Pause releases what keeps old state in memory. Call it whenever Next will not be called for a while; the next call continues with the
-// newest state.
+// Pause releases the subscription's view, so that old state can be freed. Call it whenever Next will not be called for a while. The next
+// call of Next continues with the newest state.
 func (s *Subscription) Pause() {
 	if s.view != nil {
 		s.view.Release()
@@ -194,10 +197,10 @@ func (s *Subscription) Pause() {
 	}
 }
 
-// Pinned is how many octets of old state are in memory only because of this subscription: none after Pause.
+// Pinned returns how many octets of old state stay in memory only because of this subscription's view. It is 0 after Pause.
 func (s *Subscription) Pinned() int64 { return s.answer.Pinned() }
 
-// Kept is how many octets of old state are in memory because of the views of this subscription and of newer ones.
+// Kept returns how many octets of old state stay in memory because of this subscription's view and all newer views.
 func (s *Subscription) Kept() int64 { return s.answer.Kept() }
 
 // Abort appends the message that ends the subscription with a status: a LEASEQUERY-REPLY if none was sent, otherwise a LEASEQUERY-DONE (RFC
@@ -207,7 +210,7 @@ func (s *Subscription) Abort(dst []byte, status dhcpv6.Status, text string) ([]b
 		return dst, ErrClosed
 	}
 	a := &s.answer
-	if a.refused == nil { // else it never began, and has the time of its refusal
+	if a.refused == nil { // a refused subscription keeps the time of its refusal
 		a.baseAt = s.baseTime()
 	}
 	if s.started {
@@ -229,7 +232,7 @@ func (s *Subscription) count() {
 	a.clients, a.bindings = 0, 0
 }
 
-// Failed reports that the connection must be closed: the subscription was refused, or has ended.
+// Failed reports whether the subscription was refused or has ended. The caller must then close the connection.
 func (s *Subscription) Failed() bool { return s.over || s.answer.refused != nil }
 
 // Close ends the subscription. A second call does nothing.
