@@ -1,6 +1,6 @@
-// Package leasequerytest has what the tests of leasequery share: State, a simple state in memory that can be asked; Lease and DefineLink,
-// which make the same content for the real store; and functions that write DHCPv6 messages and options by hand.
+// Package leasequerytest provides helpers for tests of leasequery. State is a simple in-memory state to query. Lease and DefineLink build
+// test data for the real store. Other functions encode DHCPv6 messages and options.
 //
-// State keeps its bindings in a slice and searches it from front to back. It is slow and obvious, and shares no code with the real store,
-// so that tests can compare the answers of both. For the same reason the functions of octets.go share no code with package dhcpv6.
+// State keeps its bindings in a slice and searches it linearly. It is slow but easy to verify, and shares no code with the real store, so
+// that tests can compare the answers of both. For the same reason the encoding functions in octets.go share no code with package dhcpv6.
 package leasequerytest

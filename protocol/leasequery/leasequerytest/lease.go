@@ -6,13 +6,13 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// Now is cluster time in most tests: 2026-03-01T12:00:00Z, and half a second.
+// Now is the cluster time in most tests: 2026-03-01T12:00:00.5Z.
 const Now binding.Time = 1772366400500
 
 // NowBase is Now as OPTION_LQ_BASE_TIME: seconds since 2000, rounded down.
 const NowBase = 1772366400 - 946684800
 
-// Prefix reads a prefix, or an address as a prefix of 128 bits, from text in a test. It panics if the text is neither.
+// Prefix parses a prefix, or an address as a /128 prefix. It panics if s is neither.
 func Prefix(s string) netip.Prefix {
 	if p, err := netip.ParsePrefix(s); err == nil {
 		return p
@@ -20,7 +20,7 @@ func Prefix(s string) netip.Prefix {
 	return netip.PrefixFrom(netip.MustParseAddr(s), 128)
 }
 
-// DefineLink makes the input for the real store that defines a link: its name at the source, its prefixes and its relay addresses.
+// DefineLink returns a change for the real store that defines a link with the given name, prefixes and relay addresses.
 func DefineLink(name string, prefixes []string, relays ...string) binding.Change {
 	l := &binding.Link{Label: name, Names: []string{name}}
 	for _, p := range prefixes {
@@ -32,8 +32,8 @@ func DefineLink(name string, prefixes []string, relays ...string) binding.Change
 	return binding.Change{Event: binding.DefineLink, Link: l}
 }
 
-// Lease makes the input for the real store that adds a binding: preferred for 3,600 seconds and valid for 7,200, from a client that spoke
-// to its server 100 seconds before Now.
+// Lease returns a change for the real store that adds a binding. The preferred lifetime is 3,600 seconds, the valid lifetime is 7,200
+// seconds, and the client's last transaction was 100 seconds before Now.
 func Lease(kind binding.Kind, prefix, duid string, chain binding.Chain, options ...[]byte) binding.Change {
 	return binding.Change{Event: binding.Upsert, Binding: binding.Binding{
 		Kind: kind, Prefix: Prefix(prefix), DUID: []byte(duid), IAID: 1, Preferred: 3600, Valid: 7200,
@@ -41,8 +41,8 @@ func Lease(kind binding.Kind, prefix, duid string, chain binding.Chain, options 
 	}}
 }
 
-// Leased returns the address that Lease has added, as it is at Now: 100 seconds later.
+// Leased returns the OPTION_IAADDR that an answer at Now has for an address added with Lease. Both lifetimes are 100 seconds shorter.
 func Leased(a string) []byte { return IAAddr(a, 3500, 7100) }
 
-// Delegated returns the prefix that Lease has added, as it is at Now.
+// Delegated returns the OPTION_IAPREFIX that an answer at Now has for a prefix added with Lease. Both lifetimes are 100 seconds shorter.
 func Delegated(p string) []byte { return IAPrefix(p, 3500, 7100) }

@@ -6,7 +6,8 @@ import (
 	"net/netip"
 )
 
-// What follows writes octets as the RFCs print them, in order, and knows nothing of the project's codec: tests send and expect them.
+// The functions in this file encode messages field by field, as the RFCs show them, without package dhcpv6. Tests use them to build queries
+// and expected answers.
 
 // Message types, from the IANA registry.
 const (
@@ -34,22 +35,22 @@ const (
 // Query types (RFC 5007 4.1.2.1, RFC 5460 5.4.1).
 const QueryByAddress, QueryByClientID, QueryByRelayID, QueryByLink, QueryByRemoteID = 1, 2, 3, 4, 5
 
-// Cat joins octets for a test's message in this order.
+// Cat concatenates byte slices.
 func Cat(parts ...[]byte) []byte { return bytes.Join(parts, nil) }
 
-// U16 is a number in two octets, for a test's message.
+// U16 encodes n in two octets, in network byte order.
 func U16(n int) []byte { return binary.BigEndian.AppendUint16(nil, uint16(n)) }
 
-// U32 is a number in four octets, for a test's message.
+// U32 encodes n in four octets, in network byte order.
 func U32(n uint32) []byte { return binary.BigEndian.AppendUint32(nil, n) }
 
-// Addr is the 16 octets of an address, for a test's message.
+// Addr parses an IP address and returns its 16 octets. It panics if s is invalid.
 func Addr(s string) []byte {
 	a := netip.MustParseAddr(s).As16()
 	return a[:]
 }
 
-// Codes is the value of an option that lists options, for a test's message.
+// Codes encodes a list of option codes, two octets each, as in the value of OPTION_ORO.
 func Codes(list ...int) []byte {
 	var v []byte
 	for _, c := range list {
@@ -58,38 +59,38 @@ func Codes(list ...int) []byte {
 	return v
 }
 
-// Opt returns a DHCPv6 option for a test's message: code, length, value.
+// Opt encodes a DHCPv6 option: the code, the length, and the concatenated values.
 func Opt(code int, value ...[]byte) []byte {
 	v := Cat(value...)
 	return Cat(U16(code), U16(len(v)), v)
 }
 
-// ORO returns an OPTION_ORO for a test's query.
+// ORO encodes an OPTION_ORO that requests the given option codes.
 func ORO(codes ...int) []byte { return Opt(OptORO, Codes(codes...)) }
 
-// IAAddr is an OPTION_IAADDR for a test's message, with its lifetimes in seconds.
+// IAAddr encodes an OPTION_IAADDR. The lifetimes are in seconds.
 func IAAddr(s string, preferred, valid uint32) []byte {
 	return Opt(OptIAAddr, Addr(s), U32(preferred), U32(valid))
 }
 
-// IAPrefix is an OPTION_IAPREFIX for a test's message, with its lifetimes in seconds.
+// IAPrefix encodes an OPTION_IAPREFIX. The lifetimes are in seconds.
 func IAPrefix(s string, preferred, valid uint32) []byte {
 	p := netip.MustParsePrefix(s)
 	return Opt(OptIAPrefix, U32(preferred), U32(valid), []byte{byte(p.Bits())}, Addr(p.Addr().String()))
 }
 
-// Query is an OPTION_LQ_QUERY for a test's query: query type, link-address, query-options.
+// Query encodes an OPTION_LQ_QUERY with the given query type, link-address and query-options.
 func Query(kind int, link string, options ...[]byte) []byte {
 	return Opt(OptQuery, []byte{byte(kind)}, Addr(link), Cat(options...))
 }
 
-// ClientData is the OPTION_CLIENT_DATA that a test expects of a client that spoke so many seconds ago: CLIENTID, bindings, CLT_TIME, the
-// rest.
+// ClientData encodes an OPTION_CLIENT_DATA that contains, in this order: OPTION_CLIENTID with duid, the bindings, OPTION_CLT_TIME with ago
+// (seconds since the last transaction), and the options in rest.
 func ClientData(duid string, ago uint32, bindings []byte, rest ...[]byte) []byte {
 	return Opt(OptClientData, Opt(OptClientID, []byte(duid)), bindings, Opt(OptCLT, U32(ago)), Cat(rest...))
 }
 
-// RelayForw is a RELAY-FORW message that a test sends.
+// RelayForw encodes a RELAY-FORW message with the given hop count, link-address, peer-address and options.
 func RelayForw(hops byte, link, peer string, options ...[]byte) []byte {
 	return Cat([]byte{MsgRelayForw, hops}, Addr(link), Addr(peer), Cat(options...))
 }

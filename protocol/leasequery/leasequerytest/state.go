@@ -11,21 +11,22 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// Link is a link of the state.
+// Link describes one network link of the test state.
 type Link struct {
 	ID       binding.LinkID
 	Prefixes []netip.Prefix
-	Relays   []netip.Addr // relay addresses that the link lists
+	Relays   []netip.Addr // relay addresses that select the link when a query uses them as its link-address
 }
 
-// Binding is an entry of a client on a link.
+// Binding is one binding in the test state, with its client and its link.
 type Binding struct {
 	Link binding.LinkID
-	DUID string // octets
+	DUID string // the client's DUID as raw octets, not as hexadecimal text
 	binding.Entry
 }
 
-// State is a simple leasequery.State for tests. Its methods may be called from any goroutine; a view keeps what was set when it was taken.
+// State is a simple in-memory leasequery.State for tests. It is safe for concurrent use. A view does not see changes made after it was
+// taken.
 type State struct {
 	mu         sync.Mutex
 	links      []Link
@@ -36,20 +37,20 @@ type State struct {
 	open       int // views not released
 }
 
-// New makes a test state with a server DUID and nothing else. Its time is 2024-06-01T00:00:00Z.
+// New returns an empty State with a fixed server DUID. Its time is 2024-06-01T00:00:00Z.
 func New() *State {
 	const june = 1717200000_000
 	return &State{duid: []byte{0, 2, 0, 0, 0x7e, 0xd9, 1}, clock: june, now: june}
 }
 
-// SetLinks replaces the links about which a test asks.
+// SetLinks replaces all links of the state.
 func (s *State) SetLinks(links ...Link) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.links = slices.Clone(links)
 }
 
-// SetBindings replaces the bindings about which a test asks.
+// SetBindings replaces all bindings of the state.
 func (s *State) SetBindings(bindings ...Binding) {
 	sorted := slices.Clone(bindings)
 	slices.SortStableFunc(sorted, compare)
@@ -64,28 +65,29 @@ func compare(a, b Binding) int {
 		a.Prefix.Addr().Compare(b.Prefix.Addr()), cmp.Compare(a.Prefix.Bits(), b.Prefix.Bits()), cmp.Compare(a.State, b.State))
 }
 
-// SetTime sets the test state's closed time and, not before it, cluster time. Views that were taken keep their closed time.
+// SetTime sets the time that View.Clock returns (clock) and the cluster time that Now returns (now). now must not be before clock. Existing
+// views keep their Clock.
 func (s *State) SetTime(clock, now binding.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.clock, s.now = clock, now
 }
 
-// SetError makes the test state's View fail with err; nil ends that.
+// SetError makes every later call of View return err. Pass nil to make View succeed again.
 func (s *State) SetError(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.err = err
 }
 
-// Now is cluster time as the test has set it.
+// Now returns the cluster time, which SetTime sets.
 func (s *State) Now() binding.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.now
 }
 
-// ServerDUID is the test state's server DUID.
+// ServerDUID returns the state's fixed server DUID.
 func (s *State) ServerDUID() []byte { return s.duid }
 
 // OpenViews returns how many views of the test state were not released.
@@ -95,7 +97,7 @@ func (s *State) OpenViews() int {
 	return s.open
 }
 
-// View returns the test state as it is now. The error is the one that was set, or the context's.
+// View returns a snapshot of the state. It fails with the error from SetError, or if ctx has ended.
 func (s *State) View(ctx context.Context) (binding.View, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

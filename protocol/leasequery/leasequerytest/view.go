@@ -7,7 +7,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// View is the test state at one moment.
+// View is a snapshot of a test State. It implements binding.View.
 type View struct {
 	state    *State
 	links    []Link
@@ -18,13 +18,13 @@ type View struct {
 
 var _ binding.View = (*View)(nil)
 
-// Index is always 1: a test's state has no log.
+// Index always returns 1, because the test state has no Raft log.
 func (v *View) Index() uint64 { return 1 }
 
-// Clock is the closed time that the test has set.
+// Clock returns the clock value of State.SetTime at the moment when the view was taken.
 func (v *View) Clock() binding.Time { return v.clock }
 
-// SelectLinks appends those of the test's links that a link-address selects.
+// SelectLinks appends to dst the ids of the links that the link-address a selects.
 func (v *View) SelectLinks(dst []binding.LinkID, a netip.Addr) []binding.LinkID {
 	var out []binding.LinkID
 	for _, l := range v.links {
@@ -44,7 +44,7 @@ func (v *View) SelectLinks(dst []binding.LinkID, a netip.Addr) []binding.LinkID 
 	return append(dst, slices.Compact(out)...)
 }
 
-// LinkHolding returns the test's link whose prefix holds the address, by longest match.
+// LinkHolding returns the link whose prefix contains the address, by longest prefix match.
 func (v *View) LinkHolding(a netip.Addr) (id binding.LinkID, ok bool) {
 	best := -1
 	for _, l := range v.links {
@@ -57,8 +57,8 @@ func (v *View) LinkHolding(a netip.Addr) (id binding.LinkID, ok bool) {
 	return id, ok
 }
 
-// Representative is the lowest address in the prefixes of the test's link that no other link's longer prefix holds: the first of a prefix,
-// or the first behind a prefix that another link has within it.
+// Representative returns the lowest address for which LinkHolding returns this link. That is the first address of one of the link's
+// prefixes, or the first address after a longer prefix of another link inside it.
 func (v *View) Representative(id binding.LinkID) netip.Addr {
 	best := netip.Addr{}
 	for _, p := range v.LinkPrefixes(id) {
@@ -72,8 +72,8 @@ func (v *View) Representative(id binding.LinkID) netip.Addr {
 	return best
 }
 
-// behind is, for Representative of a test's link, the address behind the longest prefix within p that holds a; the zero Addr when there is
-// none.
+// behind returns the first address after the longest prefix that lies inside p and contains a. It returns the zero Addr if there is no such
+// prefix.
 func (v *View) behind(a netip.Addr, p netip.Prefix) netip.Addr {
 	longest := p
 	for _, l := range v.links {
@@ -93,7 +93,7 @@ func (v *View) behind(a netip.Addr, p netip.Prefix) netip.Addr {
 	return netip.AddrFrom16(last).Next()
 }
 
-// LinkPrefixes is the prefixes of the test's link.
+// LinkPrefixes returns the prefixes of a link, or nil if the link is unknown.
 func (v *View) LinkPrefixes(id binding.LinkID) []netip.Prefix {
 	for _, l := range v.links {
 		if l.ID == id {
@@ -103,7 +103,7 @@ func (v *View) LinkPrefixes(id binding.LinkID) []netip.Prefix {
 	return nil
 }
 
-// FindAddress is the test's live binding of exactly this address.
+// FindAddress returns the key and link of the active binding of exactly this address. It ignores delegated prefixes.
 func (v *View) FindAddress(a netip.Addr) (binding.Key, binding.LinkID, bool) {
 	for _, b := range v.bindings {
 		if b.State == binding.Active && b.Kind != binding.PD && b.Prefix.Addr() == a {
@@ -113,7 +113,7 @@ func (v *View) FindAddress(a netip.Addr) (binding.Key, binding.LinkID, bool) {
 	return binding.Key{}, 0, false
 }
 
-// FindDelegated is the test's longest live delegated prefix that contains the address.
+// FindDelegated returns the key and link of the longest active delegated prefix that contains the address.
 func (v *View) FindDelegated(a netip.Addr) (key binding.Key, link binding.LinkID, ok bool) {
 	for _, b := range v.bindings {
 		if b.State == binding.Active && b.Kind == binding.PD && b.Prefix.Contains(a) && (!ok || b.Prefix.Bits() > key.Prefix.Bits()) {
@@ -123,10 +123,10 @@ func (v *View) FindDelegated(a netip.Addr) (key binding.Key, link binding.LinkID
 	return key, link, ok
 }
 
-// Select begins a walk over those of the test's clients that the query selects.
+// Select returns a cursor over the clients that match the query.
 func (v *View) Select(q binding.Query) binding.Cursor { return &cursor{view: v, query: q} }
 
-// Release gives the test state's view back; a second time panics.
+// Release marks the view as released. A second call panics.
 func (v *View) Release() {
 	if v.released {
 		panic("view released twice")
@@ -137,8 +137,8 @@ func (v *View) Release() {
 	v.state.open--
 }
 
-// cursor walks over the bindings of the test state. What it returns is in buffers that the next call overwrites, as the contract of
-// binding.Cursor allows: this reveals code that keeps a slice for longer.
+// cursor iterates over the bindings of the test state. It returns data in buffers that the next call overwrites, as binding.Cursor allows.
+// This reveals code that keeps a slice for too long.
 type cursor struct {
 	view  *View
 	query binding.Query
@@ -147,7 +147,7 @@ type cursor struct {
 	text  []byte // chains and options
 }
 
-// Next fills out with the next of the test's clients.
+// Next fills out with the next matching client, and reports whether there was one.
 func (c *cursor) Next(out *binding.Client) bool {
 	if c.view.released {
 		panic("cursor used after its view was released")
