@@ -1,7 +1,7 @@
-// Package active is what all subscriptions to changes (RFC 7653) at one node share: the settings and limits of who may subscribe, the Hub,
-// which counts subscriptions and wakes them after a change, and their metrics. Package leasequery makes the messages of a subscription, and
-// package bulk has its TCP connection.
+// Package active holds the parts that all subscriptions (active leasequery, RFC 7653) of one node share: the Config with their limits,
+// their Metrics, and the Hub, which counts subscriptions and wakes them after a change. Package leasequery builds the messages of a
+// subscription, and package bulk serves its TCP connection.
 //
-// Nothing is queued for a subscription. The Hub only wakes it; the subscription then reads the newest state itself. So a thousand changes
-// that happen while it is busy cost one wake, one read and one write.
+// Changes are not queued for a subscription. The Hub only wakes the subscription, which then reads the newest state. So a thousand changes
+// that happen while a subscription is busy cost one wake-up, one read and one write.
 package active

@@ -7,45 +7,45 @@ import (
 	"time"
 )
 
-// What bounds how often subscriptions look.
+// Limits on how often subscriptions check for changes.
 const (
-	// pace is the least time between two wakes. The first change after a quiet time wakes at once; of a stream of them each wake brings
-	// what came since the last one. Without it a hundred subscribers at 5,000 changes a second would be half a million looks and writes.
+	// pace is the minimum time between two wake-ups. The first change after a quiet time wakes the subscriptions at once; later changes are
+	// handled in batches. Without it, a hundred subscribers at 5,000 changes a second would cause half a million checks and writes a second.
 	pace = 2 * time.Millisecond
-	// lookEvery is how often they look without a change: a subscription ends when the node can no longer prove that it is up to date, and
-	// sees that by looking.
+	// lookEvery is how often subscriptions are woken when nothing changes. A subscription then checks whether the node can still prove that it
+	// is up to date, and ends if it cannot.
 	lookEvery = time.Second
 )
 
-// Why there is no place for a subscription.
+// Reasons why Hub.Join refuses a subscription: the server's limit or the requestor's limit is reached.
 const (
 	RefusedLimit     = "limit"
 	RefusedRequestor = "requestor-limit"
 )
 
-// Member is one subscription, as the Hub sees it.
+// Member is the interface through which the Hub wakes one subscription.
 type Member interface {
-	// Wake reports that there may be changes. It must not block.
+	// Wake notifies the subscription that there may be changes. It must not block.
 	Wake()
 }
 
-// Share counts the subscriptions of one requestor. The zero Share has none.
+// Share counts the subscriptions of one requestor. The zero value is ready to use.
 type Share struct{ taken int } // guarded by Hub.mu
 
-// Hub wakes the subscriptions of one server, and counts them. Make one with NewHub. Any number of goroutines may use it.
+// Hub counts the subscriptions of one server and wakes them after a change. Create one with NewHub. It is safe for concurrent use.
 type Hub struct {
 	config  Config
 	changed func() <-chan struct{}
 	metrics *Metrics
-	joined  chan struct{} // one token: there is a member, perhaps the first
-	turns   chan struct{} // a token for each member that looks through many old changes
+	joined  chan struct{} // signals Run that a member has joined
+	turns   chan struct{} // semaphore for the members that search many old changes
 
 	mu      sync.Mutex
 	members map[Member]struct{}
 }
 
-// NewHub makes a hub for subscriptions. changed returns a channel that is closed when the next change has been applied: that of
-// binding.Feed. With nil metrics nothing is counted.
+// NewHub returns a Hub. changed must return a channel that is closed when the next change has been applied, as binding.Feed.Changed does.
+// metrics may be nil.
 func NewHub(config Config, changed func() <-chan struct{}, metrics *Metrics) *Hub {
 	if metrics == nil {
 		metrics = NewMetrics(nil)
@@ -57,8 +57,9 @@ func NewHub(config Config, changed func() <-chan struct{}, metrics *Metrics) *Hu
 	}
 }
 
-// Join counts m as one more subscription, of its requestor as well, or returns why there is no room. A limit of 0 for the requestor means
-// the server's. A new member first looks for changes by itself; after that the Hub wakes it.
+// Join adds the subscription m to the Hub and counts it in s, the Share of its requestor. limit is the requestor's maximum number of
+// subscriptions; 0 means Config.MaxSubscriptionsPerRequestor. Join returns "" on success, otherwise RefusedLimit or RefusedRequestor. A new
+// member must check for changes once by itself; after that the Hub wakes it.
 func (h *Hub) Join(m Member, s *Share, limit int) (why string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -81,7 +82,7 @@ func (h *Hub) Join(m Member, s *Share, limit int) (why string) {
 	return ""
 }
 
-// Leave ends the subscription that m began with Join.
+// Leave removes a subscription that Join added. It does nothing if m is not a member.
 func (h *Hub) Leave(m Member, s *Share) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -92,9 +93,11 @@ func (h *Hub) Leave(m Member, s *Share) {
 	}
 }
 
-// Begin waits until m may look through many old changes, in the order of the calls; it returns false when ctx ends first. Only half of the
-// processors do this work at a time. Without this limit a hundred subscriptions that come at once after a failure would keep the node from
-// proving that it is up to date, would end because of that, and would come again. Call End afterwards.
+// Begin waits until the calling subscription may search a backlog of old changes. Callers are served in order. Begin returns false if ctx
+// ends first; otherwise the caller must call End after the search.
+//
+// At most half of the CPUs do this work at a time. Without the limit, a hundred subscriptions that reconnect after a failure would keep the
+// node from proving that it is up to date. The node would then end them, and they would reconnect again.
 func (h *Hub) Begin(ctx context.Context) bool {
 	select {
 	case h.turns <- struct{}{}:
@@ -104,10 +107,10 @@ func (h *Hub) Begin(ctx context.Context) bool {
 	}
 }
 
-// End lets the next subscription begin, after Begin.
+// End releases the slot that Begin acquired, so that the next subscription can search.
 func (h *Hub) End() { <-h.turns }
 
-// Run wakes subscriptions after each change until ctx ends. While there are none it waits for the first.
+// Run wakes all subscriptions after each change, until ctx ends. It sleeps while there are no subscriptions.
 func (h *Hub) Run(ctx context.Context) {
 	for {
 		select {
@@ -128,7 +131,7 @@ func (h *Hub) follow(ctx context.Context) bool {
 	look := time.NewTicker(lookEvery)
 	defer look.Stop()
 	for {
-		changed := h.changed() // taken before they look, so that a change during their work closes it
+		changed := h.changed() // fetched before the wake-up, so that no change during the members' work is missed
 		if h.wake() == 0 {
 			return true
 		}
@@ -157,7 +160,7 @@ func (h *Hub) wake() int {
 	return len(h.members)
 }
 
-// Configure applies other limits to new subscriptions. Those that exist stay.
+// Configure replaces the limits for new subscriptions. Existing subscriptions continue.
 func (h *Hub) Configure(config Config) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

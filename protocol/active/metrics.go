@@ -13,18 +13,19 @@ const (
 	MetricIdle          = "leasehold_active_idle_messages_total"
 )
 
-// Metrics counts subscriptions and what they send. Its fields are for the servers that have subscriptions; read them through the registry.
+// Metrics counts subscriptions and their messages. The server updates the exported fields; other code should read the values through the
+// Prometheus registry.
 type Metrics struct {
 	subscriptions prometheus.Gauge
 	Started       prometheus.Counter
-	Refused       *prometheus.CounterVec // by reason
-	Ended         *prometheus.CounterVec // by reason
+	Refused       *prometheus.CounterVec // refused subscriptions, by reason
+	Ended         *prometheus.CounterVec // ended subscriptions, by reason
 	Messages      prometheus.Counter
 	Writes        prometheus.Counter
 	Idle          prometheus.Counter
 }
 
-// NewMetrics makes the metrics of subscriptions and registers them; with a nil registry they are counted, but not published.
+// NewMetrics creates the metrics of subscriptions and registers them. If registry is nil, they are counted but not published.
 func NewMetrics(registry prometheus.Registerer) *Metrics {
 	counter := func(name, help string) prometheus.Counter {
 		return prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
