@@ -14,7 +14,7 @@ func ParseClientData(value []byte) (ClientData, error) {
 	return d, nil
 }
 
-// AppendBinary appends the whole OPTION_CLIENT_DATA; the error is ErrTooLong.
+// AppendBinary appends OPTION_CLIENT_DATA with its header. It returns ErrTooLong if the value exceeds 65,535 octets.
 func (d ClientData) AppendBinary(dst []byte) ([]byte, error) {
 	return AppendOption(dst, OptionClientData, d.Options)
 }

@@ -8,19 +8,19 @@ import (
 // The flags of OPTION_CLIENT_FQDN (RFC 4704 4.1).
 const (
 	FQDNServerUpdates = 1 << 0 // S: the server does the AAAA update
-	FQDNOverride      = 1 << 1 // O: the server overrode the client's wish
+	FQDNOverride      = 1 << 1 // O: the server overrode the client's preference for the S flag
 	FQDNNoUpdates     = 1 << 2 // N: the server does no updates
 )
 
-// ClientFQDN is the value of OPTION_CLIENT_FQDN (RFC 4704 4): flags, and a name in DNS wire form. A name without a final empty
-// label is partial.
+// ClientFQDN is the value of OPTION_CLIENT_FQDN (RFC 4704 4): flags, and a domain name in DNS wire format. A name that does not end with an
+// empty label is a partial name.
 type ClientFQDN struct {
 	Flags uint8
 	Name  []byte
 }
 
-// NewClientFQDN makes the option of a name in text; without a final dot the name is partial. The error, which wraps ErrValue,
-// names a label that DNS does not allow (RFC 1035 2.3.4: 1 to 63 octets a label, 255 in all).
+// NewClientFQDN builds the option from a domain name in text form. A name without a final dot is a partial name. The error wraps ErrValue
+// if a label is not 1 to 63 octets long, or if the name exceeds 255 octets (RFC 1035 2.3.4).
 func NewClientFQDN(flags uint8, name string) (ClientFQDN, error) {
 	f := ClientFQDN{Flags: flags}
 	full := strings.HasSuffix(name, ".")
@@ -39,7 +39,7 @@ func NewClientFQDN(flags uint8, name string) (ClientFQDN, error) {
 	return f, nil
 }
 
-// ParseClientFQDN reads the value of OPTION_CLIENT_FQDN; the name is not looked into.
+// ParseClientFQDN reads the value of OPTION_CLIENT_FQDN. It does not validate the name.
 func ParseClientFQDN(value []byte) (ClientFQDN, error) {
 	if len(value) < 1 {
 		return ClientFQDN{}, parseError(OptionClientFQDN, 0, ErrLength)
@@ -47,7 +47,7 @@ func ParseClientFQDN(value []byte) (ClientFQDN, error) {
 	return ClientFQDN{Flags: value[0], Name: value[1:]}, nil
 }
 
-// AppendBinary appends the whole OPTION_CLIENT_FQDN; the error is ErrTooLong.
+// AppendBinary appends OPTION_CLIENT_FQDN with its header. It returns ErrTooLong if the value exceeds 65,535 octets.
 func (f ClientFQDN) AppendBinary(dst []byte) ([]byte, error) {
 	if 1+len(f.Name) > maxOptionValue {
 		return dst, ErrTooLong

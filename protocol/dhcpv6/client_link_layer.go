@@ -16,7 +16,7 @@ func ParseClientLinkLayer(value []byte) (ClientLinkLayer, error) {
 	return ClientLinkLayer{Type: binary.BigEndian.Uint16(value), Address: value[2:]}, nil
 }
 
-// AppendBinary appends the whole OPTION_CLIENT_LINKLAYER_ADDR; the error is ErrTooLong.
+// AppendBinary appends OPTION_CLIENT_LINKLAYER_ADDR with its header. It returns ErrTooLong if the value exceeds 65,535 octets.
 func (c ClientLinkLayer) AppendBinary(dst []byte) ([]byte, error) {
 	if 2+len(c.Address) > maxOptionValue {
 		return dst, ErrTooLong

@@ -2,7 +2,7 @@ package dhcpv6
 
 import "encoding/binary"
 
-// CLTTime is the value of OPTION_CLT_TIME (RFC 5007 4.1.2.3): seconds since the client last spoke to its server.
+// CLTTime is the value of OPTION_CLT_TIME (RFC 5007 4.1.2.3): the seconds since the client's last transaction with its DHCP server.
 type CLTTime uint32
 
 // ParseCLTTime reads the value of OPTION_CLT_TIME: 4 octets.

@@ -5,14 +5,14 @@
 // framing over TCP), RFC 7653 (active leasequery), RFC 4704 (host names) and the relay options of RFC 4649, 4580, 4994, 6607, 6939 and
 // 8357.
 //
-// Encoding appends to the caller's buffer and allocates nothing else. Decoding copies nothing: values point into the octets that they were
-// read from. DUIDs are opaque octets (RFC 8415 11), unknown options are kept byte for byte, and options keep their order and repetitions.
-// Errors name the option and its offset.
+// Encoding appends to the caller's buffer and allocates nothing else. Decoding copies nothing: decoded values point into the input buffer.
+// DUIDs are opaque octets (RFC 8415 11), unknown options are kept byte for byte, and options keep their order and repetitions. Errors name
+// the option and its offset.
 //
-// Each option is a type with a Parse function for its value, AppendBinary, which appends the whole option, and Length, which includes the
-// header. ParseMessage only checks that the options fit into the message; the Parse functions of the options check what is inside them. So
-// a message with one malformed option can still be answered.
+// Each option is a type with a Parse function for its value, an AppendBinary method that appends the option with its header, and a Length
+// method that includes the header. ParseMessage only checks that the options fit into the message; each option's Parse function checks its
+// contents. So a message with one malformed option can still be answered.
 //
-// Over TCP, Reader and NextFrame find the messages in a stream, wherever reads split it. OpenFrame and CloseFrame write a frame in place;
-// OpenOption and CloseOption do the same for options, which can be nested.
+// Over TCP, each message is preceded by its length; the two together are a frame. Reader and NextFrame split a stream into frames.
+// OpenFrame and CloseFrame write a frame in place. OpenOption and CloseOption do the same for options, which can be nested.
 package dhcpv6

@@ -6,7 +6,7 @@ type ClientID []byte
 // ParseClientID reads the value of OPTION_CLIENTID: 1 to 130 octets.
 func ParseClientID(value []byte) (ClientID, error) { return parseDUID[ClientID](OptionClientID, value) }
 
-// AppendBinary appends the whole OPTION_CLIENTID; the error is ErrTooLong.
+// AppendBinary appends OPTION_CLIENTID with its header. It returns ErrTooLong if the value exceeds 65,535 octets.
 func (d ClientID) AppendBinary(dst []byte) ([]byte, error) {
 	return AppendOption(dst, OptionClientID, d)
 }
@@ -20,7 +20,7 @@ type ServerID []byte
 // ParseServerID reads the value of OPTION_SERVERID: 1 to 130 octets.
 func ParseServerID(value []byte) (ServerID, error) { return parseDUID[ServerID](OptionServerID, value) }
 
-// AppendBinary appends the whole OPTION_SERVERID; the error is ErrTooLong.
+// AppendBinary appends OPTION_SERVERID with its header. It returns ErrTooLong if the value exceeds 65,535 octets.
 func (d ServerID) AppendBinary(dst []byte) ([]byte, error) {
 	return AppendOption(dst, OptionServerID, d)
 }
@@ -34,7 +34,7 @@ type RelayID []byte
 // ParseRelayID reads the value of OPTION_RELAY_ID: 1 to 130 octets.
 func ParseRelayID(value []byte) (RelayID, error) { return parseDUID[RelayID](OptionRelayID, value) }
 
-// AppendBinary appends the whole OPTION_RELAY_ID; the error is ErrTooLong.
+// AppendBinary appends OPTION_RELAY_ID with its header. It returns ErrTooLong if the value exceeds 65,535 octets.
 func (d RelayID) AppendBinary(dst []byte) ([]byte, error) { return AppendOption(dst, OptionRelayID, d) }
 
 // Length is the length of OPTION_RELAY_ID in octets, header included.

@@ -2,7 +2,7 @@ package dhcpv6
 
 import "iter"
 
-// ERO is the value of OPTION_ERO (RFC 4994 3) as octets: the codes of options that a relay wants back, two octets each.
+// ERO is the encoded value of OPTION_ERO (RFC 4994 3): the codes of the options that a relay asks the server to echo, two octets each.
 type ERO []byte
 
 // ParseERO reads the value of OPTION_ERO: an even number of octets.
@@ -17,7 +17,7 @@ func (e ERO) Codes() iter.Seq[OptionCode] { return ORO(e).Codes() }
 // Has reports whether the OPTION_ERO names the code.
 func (e ERO) Has(code OptionCode) bool { return ORO(e).Has(code) }
 
-// AppendBinary appends the whole OPTION_ERO; the error is ErrTooLong.
+// AppendBinary appends OPTION_ERO with its header. It returns ErrTooLong if the value exceeds 65,535 octets.
 func (e ERO) AppendBinary(dst []byte) ([]byte, error) { return AppendOption(dst, OptionERO, e) }
 
 // Length is the length of OPTION_ERO in octets, header included.

@@ -5,25 +5,25 @@ import (
 	"fmt"
 )
 
-// What can be wrong with octets that are read; each comes in a *ParseError.
+// Causes of parse errors. The Parse functions return them wrapped in a *ParseError.
 var (
-	ErrTruncated = errors.New("cut short")        // a header, or what it announces, is not all there
-	ErrLength    = errors.New("wrong length")     // whole, but not as long as such an option is
-	ErrValue     = errors.New("impossible value") // a field holds what it cannot mean
-	ErrTooDeep   = errors.New("too many relays")  // more than 32 levels
+	ErrTruncated = errors.New("cut short")        // the input ends inside a header, or before the length that a header gives
+	ErrLength    = errors.New("wrong length")     // the option's length is invalid for its code
+	ErrValue     = errors.New("impossible value") // a field has an invalid value
+	ErrTooDeep   = errors.New("too many relays")  // relay messages are nested more than 32 levels deep
 )
 
-// ErrTooLong says that a value, message or frame does not fit into 65,535 octets.
+// ErrTooLong is returned when a value, message or frame does not fit into 65,535 octets.
 var ErrTooLong = errors.New("longer than 65535 octets")
 
-// ParseError says what is wrong with a DHCPv6 message or option that was read.
+// ParseError describes a malformed DHCPv6 message or option.
 type ParseError struct {
-	Option OptionCode // the option that it happened in; 0 for the message's own header, or where no code is left to read
-	Offset int        // octets from the start of what was parsed
-	Err    error      // what is wrong: ErrTruncated, ErrLength, ErrValue or ErrTooDeep
+	Option OptionCode // the malformed option; 0 if the error is in the message header, or if the option code is cut off
+	Offset int        // position of the error, in octets from the start of the input
+	Err    error      // the cause: ErrTruncated, ErrLength, ErrValue or ErrTooDeep
 }
 
-// Error names the DHCPv6 option, the offset and what is wrong there.
+// Error returns the option's name, the offset and the cause.
 func (e *ParseError) Error() string {
 	if e.Option == optionNone {
 		return fmt.Sprintf("dhcpv6: message at offset %d: %v", e.Offset, e.Err)
@@ -31,7 +31,7 @@ func (e *ParseError) Error() string {
 	return fmt.Sprintf("dhcpv6: %v at offset %d: %v", e.Option, e.Offset, e.Err)
 }
 
-// Unwrap returns what is wrong: ErrTruncated, ErrLength, ErrValue or ErrTooDeep.
+// Unwrap returns the cause: ErrTruncated, ErrLength, ErrValue or ErrTooDeep.
 func (e *ParseError) Unwrap() error { return e.Err }
 
 func parseError(code OptionCode, offset int, err error) error {

@@ -5,17 +5,17 @@ import (
 	"errors"
 )
 
-// MaxFrame is the longest message that a frame can hold, in octets.
+// MaxFrame is the maximum length of a message over TCP, in octets, without its length prefix.
 const MaxFrame = 65535
 
 // frameHeaderOctets is the length field in front of each message over TCP (RFC 5460 5.1).
 const frameHeaderOctets = 2
 
-// ErrShortFrame says that a frame is too short for a DHCPv6 message's header. What follows in the stream may not be frames either.
+// ErrShortFrame is returned for a TCP frame that is too short for a DHCPv6 message header. The rest of the stream may then be invalid too.
 var ErrShortFrame = errors.New("frame shorter than 4 octets")
 
-// AppendFrame appends a DHCPv6 message as a frame (RFC 5460 5.1): its length in two octets, then the message. The error is ErrTooLong, with
-// dst unchanged.
+// AppendFrame appends a DHCPv6 message as a frame (RFC 5460 5.1): its length in two octets, then the message. If the message exceeds
+// MaxFrame, it returns dst unchanged and ErrTooLong.
 func AppendFrame(dst []byte, m Message) ([]byte, error) {
 	n := m.Length()
 	if n > MaxFrame {
@@ -24,13 +24,14 @@ func AppendFrame(dst []byte, m Message) ([]byte, error) {
 	return m.AppendBinary(append(dst, byte(n>>8), byte(n)))
 }
 
-// OpenFrame appends the length of a frame whose DHCPv6 message the caller appends next; CloseFrame, given mark, sets it.
+// OpenFrame begins a frame by appending a placeholder for its length. The caller then appends the DHCPv6 message, and passes mark to
+// CloseFrame, which fills in the length.
 func OpenFrame(dst []byte) (out []byte, mark int) {
 	return append(dst, 0, 0), len(dst) + frameHeaderOctets
 }
 
-// CloseFrame sets the length of the frame that OpenFrame began. If its message is too long the error is ErrTooLong, if it is
-// shorter than a message's header ErrShortFrame; dst is then cut back to before the frame.
+// CloseFrame sets the length of the frame that OpenFrame began. It returns ErrTooLong if the message exceeds MaxFrame, and ErrShortFrame if
+// the message is shorter than a message header. In both cases it removes the frame from dst.
 func CloseFrame(dst []byte, mark int) ([]byte, error) {
 	n := len(dst) - mark
 	if n > MaxFrame {
@@ -43,8 +44,8 @@ func CloseFrame(dst []byte, mark int) ([]byte, error) {
 	return dst, nil
 }
 
-// NextFrame takes the first frame, with a DHCPv6 message, from b, a piece of the stream. n is how many octets it takes, with its length
-// field; 0 when b does not hold all of it yet. The error is ErrShortFrame.
+// NextFrame returns the DHCPv6 message in the first frame of b, which holds data from a TCP stream. n is the number of octets consumed,
+// including the length prefix, or 0 if the frame is not complete yet. The only possible error is ErrShortFrame.
 func NextFrame(b []byte) (frame []byte, n int, err error) {
 	if len(b) < frameHeaderOctets {
 		return nil, 0, nil

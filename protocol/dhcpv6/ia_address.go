@@ -10,8 +10,8 @@ import (
 //	IPv6-address, 16 octets; preferred-lifetime, 4; valid-lifetime, 4; options
 type IAAddress struct {
 	Address   netip.Addr
-	Preferred uint32 // seconds; 0xffffffff is infinite
-	Valid     uint32 // seconds; 0xffffffff is infinite
+	Preferred uint32 // preferred lifetime in seconds; 0xffffffff means infinite
+	Valid     uint32 // valid lifetime in seconds; 0xffffffff means infinite
 	Options   Options
 }
 
@@ -30,7 +30,7 @@ func ParseIAAddress(value []byte) (IAAddress, error) {
 	return a, nil
 }
 
-// AppendBinary appends the whole OPTION_IAADDR; the error is ErrTooLong.
+// AppendBinary appends OPTION_IAADDR with its header. It returns ErrTooLong if the value exceeds 65,535 octets.
 func (a IAAddress) AppendBinary(dst []byte) ([]byte, error) {
 	n := iaAddressFixedOctets + len(a.Options)
 	if n > maxOptionValue {

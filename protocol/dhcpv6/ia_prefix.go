@@ -9,14 +9,14 @@ import (
 //
 //	preferred-lifetime, 4 octets; valid-lifetime, 4; prefix-length, 1; IPv6-prefix, 16; options
 type IAPrefix struct {
-	Preferred uint32 // seconds; 0xffffffff is infinite
-	Valid     uint32 // seconds; 0xffffffff is infinite
+	Preferred uint32 // preferred lifetime in seconds; 0xffffffff means infinite
+	Valid     uint32 // valid lifetime in seconds; 0xffffffff means infinite
 	Prefix    netip.Prefix
 	Options   Options
 }
 
-// ParseIAPrefix reads the value of OPTION_IAPREFIX. Bits behind the prefix's length are kept. The error is a *ParseError with offsets from
-// the start of the value.
+// ParseIAPrefix reads the value of OPTION_IAPREFIX. It does not clear the address bits beyond the prefix length. The error is a *ParseError
+// with offsets from the start of the value.
 func ParseIAPrefix(value []byte) (IAPrefix, error) {
 	if len(value) < iaPrefixFixedOctets {
 		return IAPrefix{}, parseError(OptionIAPrefix, len(value), ErrLength)
@@ -35,7 +35,8 @@ func ParseIAPrefix(value []byte) (IAPrefix, error) {
 	return p, nil
 }
 
-// AppendBinary appends the whole OPTION_IAPREFIX; the error is ErrTooLong, or ErrValue where the prefix is not an IPv6 prefix.
+// AppendBinary appends OPTION_IAPREFIX with its header. It returns ErrTooLong if the value exceeds 65,535 octets, and ErrValue if Prefix is
+// not an IPv6 prefix.
 func (p IAPrefix) AppendBinary(dst []byte) ([]byte, error) {
 	n := iaPrefixFixedOctets + len(p.Options)
 	switch {

@@ -16,7 +16,7 @@ func ParseLQClientLink(value []byte) (LQClientLink, error) {
 	return LQClientLink(value), nil
 }
 
-// NewLQClientLink returns an OPTION_LQ_CLIENT_LINK with the link-addresses, at most 4,095 of them: the rest is left out.
+// NewLQClientLink builds an OPTION_LQ_CLIENT_LINK from the link-addresses. Only the first 4,095 fit; any others are dropped.
 func NewLQClientLink(links ...netip.Addr) LQClientLink {
 	var l LQClientLink
 	for _, a := range links[:min(len(links), maxOptionValue/addressOctets)] {
@@ -36,7 +36,7 @@ func (l LQClientLink) Addresses() iter.Seq[netip.Addr] {
 	}
 }
 
-// AppendBinary appends the whole OPTION_LQ_CLIENT_LINK; the error is ErrTooLong.
+// AppendBinary appends OPTION_LQ_CLIENT_LINK with its header. It returns ErrTooLong if the value exceeds 65,535 octets.
 func (l LQClientLink) AppendBinary(dst []byte) ([]byte, error) {
 	return AppendOption(dst, OptionLQClientLink, l)
 }

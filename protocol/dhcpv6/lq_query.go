@@ -7,7 +7,7 @@ import "net/netip"
 //	query-type, 1 octet; link-address, 16 octets; query-options
 type LQQuery struct {
 	Type        QueryType
-	LinkAddress netip.Addr // :: where the query names no link
+	LinkAddress netip.Addr // the link that the query is about, or :: for any link
 	Options     Options
 }
 
@@ -23,7 +23,7 @@ func ParseLQQuery(value []byte) (LQQuery, error) {
 	return q, nil
 }
 
-// AppendBinary appends the whole OPTION_LQ_QUERY; the error is ErrTooLong.
+// AppendBinary appends OPTION_LQ_QUERY with its header. It returns ErrTooLong if the value exceeds 65,535 octets.
 func (q LQQuery) AppendBinary(dst []byte) ([]byte, error) {
 	n := lqQueryFixedOctets + len(q.Options)
 	if n > maxOptionValue {

@@ -2,14 +2,14 @@ package dhcpv6
 
 import "net/netip"
 
-// LQRelayData is the value of OPTION_LQ_RELAY_DATA (RFC 5007 4.1.2.4): where the server received the outermost relay message
-// from, and that message, without what the innermost relay carried.
+// LQRelayData is the value of OPTION_LQ_RELAY_DATA (RFC 5007 4.1.2.4). Peer is the address from which the DHCP server received the
+// outermost relay message. Message is that relay message, without the client's message inside it.
 type LQRelayData struct {
 	Peer    netip.Addr
-	Message []byte // a RELAY-FORW message: ParseRelayChain reads it
+	Message []byte // a RELAY-FORW message; parse it with ParseRelayChain
 }
 
-// ParseLQRelayData reads the value of OPTION_LQ_RELAY_DATA; the message in it is not looked into.
+// ParseLQRelayData reads the value of OPTION_LQ_RELAY_DATA. It does not validate the relay message inside.
 func ParseLQRelayData(value []byte) (LQRelayData, error) {
 	if len(value) < lqRelayDataFixedOctets {
 		return LQRelayData{}, parseError(OptionLQRelayData, len(value), ErrLength)
@@ -17,7 +17,7 @@ func ParseLQRelayData(value []byte) (LQRelayData, error) {
 	return LQRelayData{Peer: netip.AddrFrom16([16]byte(value)), Message: value[lqRelayDataFixedOctets:]}, nil
 }
 
-// AppendBinary appends the whole OPTION_LQ_RELAY_DATA; the error is ErrTooLong.
+// AppendBinary appends OPTION_LQ_RELAY_DATA with its header. It returns ErrTooLong if the value exceeds 65,535 octets.
 func (d LQRelayData) AppendBinary(dst []byte) ([]byte, error) {
 	n := lqRelayDataFixedOctets + len(d.Message)
 	if n > maxOptionValue {

@@ -17,7 +17,7 @@ func (t BaseTime) AppendBinary(dst []byte) ([]byte, error) {
 // Length is the length of OPTION_LQ_BASE_TIME in octets, header included.
 func (t BaseTime) Length() int { return optionHeaderOctets + 4 }
 
-// StartTime is the value of OPTION_LQ_START_TIME (RFC 7653 6.3.2): only changes at or after it are wanted. Units as BaseTime.
+// StartTime is the value of OPTION_LQ_START_TIME (RFC 7653 6.3.2). It asks only for changes at or after this time, in the unit of BaseTime.
 type StartTime uint32
 
 // ParseStartTime reads the value of OPTION_LQ_START_TIME: 4 octets.
@@ -33,7 +33,7 @@ func (t StartTime) AppendBinary(dst []byte) ([]byte, error) {
 // Length is the length of OPTION_LQ_START_TIME in octets, header included.
 func (t StartTime) Length() int { return optionHeaderOctets + 4 }
 
-// EndTime is the value of OPTION_LQ_END_TIME (RFC 7653 6.3.3): only changes at or before it are wanted. Units as BaseTime.
+// EndTime is the value of OPTION_LQ_END_TIME (RFC 7653 6.3.3). It asks only for changes at or before this time, in the unit of BaseTime.
 type EndTime uint32
 
 // ParseEndTime reads the value of OPTION_LQ_END_TIME: 4 octets.

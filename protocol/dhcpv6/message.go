@@ -1,6 +1,6 @@
 package dhcpv6
 
-// TransactionID is the 24-bit number that joins a reply to its query.
+// TransactionID is the 24-bit number that matches a reply to its query.
 type TransactionID [3]byte
 
 // Message is a client/server message (RFC 8415 8):
@@ -12,11 +12,11 @@ type TransactionID [3]byte
 type Message struct {
 	Type          MessageType
 	TransactionID TransactionID
-	Options       Options // aliases what was parsed
+	Options       Options // points into the buffer that was parsed
 }
 
-// ParseMessage reads a DHCPv6 message and checks the framing of its options; what is inside them is left to the options' own parsers. The
-// error is a *ParseError. Relay messages have another form: ParseRelayMessage.
+// ParseMessage reads a DHCPv6 message and checks that its options fit into it. It does not check the contents of the options. The error is
+// a *ParseError. Use ParseRelayMessage for relay messages, which have another format.
 func ParseMessage(b []byte) (Message, error) {
 	if len(b) < messageHeaderOctets {
 		return Message{}, parseError(optionNone, len(b), ErrTruncated)

@@ -18,7 +18,7 @@ const (
 	MessageStartTLS         MessageType = 23 // STARTTLS
 )
 
-// String is the DHCPv6 message type's name as in the RFCs.
+// String returns the message type's name as the RFCs spell it.
 func (t MessageType) String() string {
 	switch t {
 	case MessageReply:

@@ -16,7 +16,7 @@ import (
 // Reading it copies nothing.
 type Options []byte
 
-// Validate checks that o is a whole number of DHCPv6 options; the error is a *ParseError with offsets from the start of o.
+// Validate checks that o consists of complete DHCPv6 options. The error is a *ParseError with offsets from the start of o.
 func (o Options) Validate() error { return o.validate(0) }
 
 func (o Options) validate(base int) error {
@@ -60,7 +60,7 @@ func (o Options) First(code OptionCode) (value []byte, ok bool) {
 	return o[start:end:end], true
 }
 
-// locate is where the value of the first DHCPv6 option with this code lies, o[start:end]; start is 0 where there is none.
+// locate finds the first option with this code. Its value is o[start:end]. start is 0 if there is no such option.
 func (o Options) locate(code OptionCode) (start, end int) {
 	for start = optionHeaderOctets; start <= len(o); start = end + optionHeaderOctets {
 		header := o[start-optionHeaderOctets : start]
@@ -86,7 +86,7 @@ func (o Options) Count(code OptionCode) int {
 	return n
 }
 
-// AppendOption appends one DHCPv6 option. The error is ErrTooLong, with dst unchanged.
+// AppendOption appends one DHCPv6 option. If the value exceeds 65,535 octets, it returns dst unchanged and ErrTooLong.
 func AppendOption(dst []byte, code OptionCode, value []byte) ([]byte, error) {
 	if len(value) > maxOptionValue {
 		return dst, ErrTooLong
@@ -99,14 +99,14 @@ func appendOptionHeader(dst []byte, code OptionCode, length int) []byte {
 	return append(dst, byte(code>>8), byte(code), byte(length>>8), byte(length))
 }
 
-// OpenOption appends the header of a DHCPv6 option whose value the caller appends next; CloseOption, given mark, sets its length. Options
-// nest.
+// OpenOption begins a DHCPv6 option by appending its header. The caller then appends the value, and passes mark to CloseOption, which fills
+// in the length. Calls can be nested.
 func OpenOption(dst []byte, code OptionCode) (out []byte, mark int) {
 	return append(dst, byte(code>>8), byte(code), 0, 0), len(dst) + optionHeaderOctets
 }
 
-// CloseOption sets the length of the DHCPv6 option that OpenOption began. If its value is too long the error is ErrTooLong, and dst is cut
-// back to before the option.
+// CloseOption sets the length of the DHCPv6 option that OpenOption began. If the value exceeds 65,535 octets, it removes the option from
+// dst and returns ErrTooLong.
 func CloseOption(dst []byte, mark int) ([]byte, error) {
 	n := len(dst) - mark
 	if n > maxOptionValue {

@@ -5,7 +5,7 @@ import "fmt"
 // OptionCode is the code of an option.
 type OptionCode uint16
 
-// The options that leasequery carries or answers with.
+// The codes of the options that appear in leasequeries and their answers.
 const (
 	OptionClientID        OptionCode = 1   // OPTION_CLIENTID (RFC 8415 21.2)
 	OptionServerID        OptionCode = 2   // OPTION_SERVERID (RFC 8415 21.3)
@@ -33,7 +33,7 @@ const (
 	OptionRelaySourcePort OptionCode = 135 // OPTION_RELAY_PORT (RFC 8357 4.2)
 )
 
-// String is the DHCPv6 option's name as in the RFCs.
+// String returns the option's name as the RFCs spell it.
 func (c OptionCode) String() string {
 	switch c {
 	case OptionClientID:
@@ -88,10 +88,10 @@ func (c OptionCode) String() string {
 	return fmt.Sprintf("option %d", uint16(c))
 }
 
-// optionNone stands in a ParseError for octets that belong to no option.
+// optionNone is the ParseError.Option of an error outside any option.
 const optionNone OptionCode = 0
 
-// Octets on the wire.
+// Lengths on the wire, in octets.
 const (
 	messageHeaderOctets    = 4  // msg-type and transaction-id
 	relayHeaderOctets      = 34 // msg-type, hop-count, link-address and peer-address

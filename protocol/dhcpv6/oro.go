@@ -48,7 +48,7 @@ func (o ORO) Has(code OptionCode) bool {
 	return false
 }
 
-// AppendBinary appends the whole OPTION_ORO; the error is ErrTooLong.
+// AppendBinary appends OPTION_ORO with its header. It returns ErrTooLong if the value exceeds 65,535 octets.
 func (o ORO) AppendBinary(dst []byte) ([]byte, error) { return AppendOption(dst, OptionORO, o) }
 
 // Length is the length of OPTION_ORO in octets, header included.

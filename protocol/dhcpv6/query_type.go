@@ -2,7 +2,7 @@ package dhcpv6
 
 import "fmt"
 
-// QueryType says what a query looks for.
+// QueryType is the query-type field of OPTION_LQ_QUERY. It selects the key by which bindings are looked up.
 type QueryType uint8
 
 // The query types (RFC 5007 4.1.2.1, RFC 5460 5.3).
@@ -14,7 +14,7 @@ const (
 	QueryByRemoteID    QueryType = 5 // QUERY_BY_REMOTE_ID
 )
 
-// String is the name of the type in OPTION_LQ_QUERY as in the RFCs.
+// String returns the query type's name as the RFCs spell it.
 func (q QueryType) String() string {
 	switch q {
 	case QueryByAddress:

@@ -7,21 +7,21 @@ import (
 )
 
 const (
-	firstBuffer   = 4 << 10                      // what a Reader begins with when it is given nothing
-	maxBuffer     = frameHeaderOctets + MaxFrame // what it grows to at most
-	maxEmptyReads = 100                          // reads without octets or error, one after another, that are borne
+	firstBuffer   = 4 << 10                      // initial buffer size if the caller passes no buffer
+	maxBuffer     = frameHeaderOctets + MaxFrame // maximum size to which the buffer grows
+	maxEmptyReads = 100                          // consecutive reads without data or error that are tolerated
 )
 
-// Reader reads frames from a stream, wherever reads split it.
+// Reader reads length-prefixed DHCPv6 messages (frames) from a stream. A frame may be split over any number of reads.
 type Reader struct {
 	r          io.Reader
 	buf        []byte
-	start, end int   // what is buffered: buf[start:end]
-	err        error // what the stream's last read said, until Next hands it out
+	start, end int   // the buffered data is buf[start:end]
+	err        error // the error of the last read, until Next returns it
 }
 
-// NewReader reads the frames of DHCPv6 messages from r through buf. A short or nil buf is enough to begin with: when a frame does not fit,
-// the buffer grows with the octets that have come, to 65,537 at most, and never to what a frame only announces.
+// NewReader returns a Reader that reads frames from r, with buf as its initial buffer. buf may be short or nil. If a frame does not fit,
+// the buffer grows up to 65,537 octets. It grows only as data arrives, never because of a frame's length prefix alone.
 func NewReader(r io.Reader, buf []byte) *Reader {
 	if len(buf) < frameHeaderOctets+messageHeaderOctets {
 		buf = make([]byte, firstBuffer)
@@ -29,9 +29,9 @@ func NewReader(r io.Reader, buf []byte) *Reader {
 	return &Reader{r: r, buf: buf}
 }
 
-// Next returns the DHCPv6 message in the next frame, without its length; it is valid until the next call. The error is io.EOF between
-// frames, io.ErrUnexpectedEOF inside one, ErrShortFrame, io.ErrNoProgress, or the stream's own. After an error of the stream that can pass,
-// such as a timeout, call Next again; nothing is lost.
+// Next returns the next DHCPv6 message, without its length prefix. The message is valid until the next call. The error is io.EOF if the
+// stream ends between frames, io.ErrUnexpectedEOF if it ends inside a frame, ErrShortFrame, io.ErrNoProgress, or an error from the stream.
+// After a temporary error, such as a timeout, Next can be called again without losing data.
 func (r *Reader) Next() ([]byte, error) {
 	for {
 		frame, n, err := NextFrame(r.buf[r.start:r.end])
@@ -50,8 +50,8 @@ func (r *Reader) Next() ([]byte, error) {
 	}
 }
 
-// Skip passes over the frame that Next has refused with ErrShortFrame, and returns its octets, three at most; without it Next refuses the
-// same frame again. The result is nil when Next has refused none. Errors are those of Next.
+// Skip discards the frame for which Next returned ErrShortFrame, and returns its contents (at most three octets). Without Skip, Next fails
+// on the same frame again. Skip returns nil if the next frame is not too short. It returns the same read errors as Next.
 func (r *Reader) Skip() ([]byte, error) {
 	for {
 		if _, _, err := NextFrame(r.buf[r.start:r.end]); err == nil {
@@ -72,16 +72,16 @@ func (r *Reader) Skip() ([]byte, error) {
 	}
 }
 
-// Buffered returns how many octets were read from the stream and not yet returned as frames with DHCPv6 messages.
+// Buffered returns the number of octets that were read from the stream but not yet returned by Next.
 func (r *Reader) Buffered() int { return r.end - r.start }
 
-// fill reads more octets of the stream of frames after the buffered ones, or sets r.err, or both.
+// fill reads more data from the stream into the buffer, or sets r.err, or both.
 func (r *Reader) fill() {
 	if r.start > 0 {
 		r.end = copy(r.buf, r.buf[r.start:r.end])
 		r.start = 0
 	}
-	if r.end == len(r.buf) { // holds less than one frame, so it is shorter than the longest
+	if r.end == len(r.buf) { // the buffer is full with an incomplete frame, so it is smaller than maxBuffer
 		grown := make([]byte, min(2*len(r.buf), maxBuffer))
 		copy(grown, r.buf)
 		r.buf = grown
@@ -97,7 +97,7 @@ func (r *Reader) fill() {
 	r.err = io.ErrNoProgress
 }
 
-// ending returns the error that has ended the stream as the caller of Next must see it: whether it came between two frames or inside one.
+// ending converts the stream's error for the caller of Next: an EOF inside a frame becomes io.ErrUnexpectedEOF.
 func (r *Reader) ending() error {
 	switch {
 	case !errors.Is(r.err, io.EOF):

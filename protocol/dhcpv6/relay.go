@@ -2,7 +2,7 @@ package dhcpv6
 
 import "net/netip"
 
-// hopCountLimit is how many relays' levels of one message are read. HOP_COUNT_LIMIT is 8 (RFC 8415 7.6); older relays used 32.
+// hopCountLimit is the maximum number of nested relay messages that are parsed. HOP_COUNT_LIMIT is 8 (RFC 8415 7.6); older relays used 32.
 const hopCountLimit = 32
 
 // RelayMessage is a relay agent/server message (RFC 8415 9):
@@ -16,13 +16,13 @@ type RelayMessage struct {
 	HopCount    uint8
 	LinkAddress netip.Addr
 	PeerAddress netip.Addr
-	Options     Options // aliases what was parsed
+	Options     Options // points into the buffer that was parsed
 }
 
 // ParseRelayMessage reads one level of a relayed message and checks the framing of its options. The error is a *ParseError.
 func ParseRelayMessage(b []byte) (RelayMessage, error) { return parseLevel(b, 0) }
 
-// parseLevel is ParseRelayMessage for octets that begin at base: errors count from there.
+// parseLevel is ParseRelayMessage for a message at offset base of a larger one. base is added to the offsets in errors.
 func parseLevel(b []byte, base int) (RelayMessage, error) {
 	if len(b) < relayHeaderOctets {
 		return RelayMessage{}, parseError(optionNone, base+len(b), ErrTruncated)
@@ -61,9 +61,9 @@ func AppendRelayHeader(dst []byte, t MessageType, hops uint8, link, peer netip.A
 	return appendAddress(appendAddress(append(dst, byte(t), hops), link), peer)
 }
 
-// ParseRelayChain takes a relayed message apart: its levels, outermost first, and the octets of the innermost message, which
-// are nil where the innermost level carries none. More than 32 levels are ErrTooDeep. Offsets in errors count from the start
-// of b.
+// ParseRelayChain parses nested relay messages. It returns the relay messages, outermost first, and the message inside the innermost one.
+// inner is nil if the innermost relay message has no OPTION_RELAY_MSG. With more than 32 levels, the error wraps ErrTooDeep. Offsets in
+// errors count from the start of b.
 func ParseRelayChain(b []byte) (levels []RelayMessage, inner []byte, err error) {
 	base := 0
 	for len(levels) < hopCountLimit {
@@ -88,6 +88,6 @@ func ParseRelayChain(b []byte) (levels []RelayMessage, inner []byte, err error) 
 // appendAddress appends an address as DHCPv6 messages have it, in 16 octets: :: for the zero Addr, ::ffff:a.b.c.d for an IPv4 address; a
 // zone is left out.
 func appendAddress(dst []byte, a netip.Addr) []byte {
-	b := a.As16() // of the zero Addr: zeros
+	b := a.As16() // all zeros for the zero Addr
 	return append(dst, b[:]...)
 }

@@ -2,7 +2,7 @@ package dhcpv6
 
 import "encoding/binary"
 
-// RelayPort is the value of OPTION_RELAY_PORT (RFC 8357 4.2): the UDP port that the next relay down sent from; 0 for none.
+// RelayPort is the value of OPTION_RELAY_PORT (RFC 8357 4.2): the UDP source port of the downstream relay, or 0 if there is none.
 type RelayPort uint16
 
 // ParseRelayPort reads the value of OPTION_RELAY_PORT: 2 octets.

@@ -2,13 +2,14 @@ package dhcpv6
 
 import "encoding/binary"
 
-// RemoteID is the value of OPTION_REMOTE_ID (RFC 4649 3): an enterprise number and what that enterprise makes of it.
+// RemoteID is the value of OPTION_REMOTE_ID (RFC 4649 3): a vendor's enterprise number, and an identifier in a format that the vendor
+// defines.
 type RemoteID struct {
 	Enterprise uint32
 	ID         []byte
 }
 
-// ParseRemoteID reads the value of OPTION_REMOTE_ID: 4 octets and at least one more.
+// ParseRemoteID reads the value of OPTION_REMOTE_ID: an enterprise number of 4 octets, and an identifier of at least one octet.
 func ParseRemoteID(value []byte) (RemoteID, error) {
 	if len(value) <= remoteIDFixedOctets {
 		return RemoteID{}, parseError(OptionRemoteID, len(value), ErrLength)
@@ -16,7 +17,7 @@ func ParseRemoteID(value []byte) (RemoteID, error) {
 	return RemoteID{Enterprise: binary.BigEndian.Uint32(value), ID: value[remoteIDFixedOctets:]}, nil
 }
 
-// AppendBinary appends the whole OPTION_REMOTE_ID; the error is ErrTooLong.
+// AppendBinary appends OPTION_REMOTE_ID with its header. It returns ErrTooLong if the value exceeds 65,535 octets.
 func (r RemoteID) AppendBinary(dst []byte) ([]byte, error) {
 	n := remoteIDFixedOctets + len(r.ID)
 	if n > maxOptionValue {

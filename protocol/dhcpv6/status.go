@@ -20,7 +20,7 @@ const (
 	StatusTLSConnectionRefused Status = 15
 )
 
-// String is the name of the code in OPTION_STATUS_CODE as in the RFCs.
+// String returns the status code's name as the RFCs spell it.
 func (s Status) String() string {
 	switch s {
 	case StatusSuccess:

@@ -16,7 +16,7 @@ func ParseStatusCode(value []byte) (StatusCode, error) {
 	return StatusCode{Status: Status(binary.BigEndian.Uint16(value)), Text: string(value[2:])}, nil
 }
 
-// AppendBinary appends the whole OPTION_STATUS_CODE; the error is ErrTooLong.
+// AppendBinary appends OPTION_STATUS_CODE with its header. It returns ErrTooLong if the value exceeds 65,535 octets.
 func (s StatusCode) AppendBinary(dst []byte) ([]byte, error) {
 	if 2+len(s.Text) > maxOptionValue {
 		return dst, ErrTooLong

@@ -1,15 +1,15 @@
 package dhcpv6
 
-// VSS is the value of OPTION_VSS (RFC 6607 3.4): which virtual network a query or client belongs to.
+// VSS is the value of OPTION_VSS (virtual subnet selection, RFC 6607 3.4). It names the VPN that a query or client belongs to.
 type VSS struct {
-	Type uint8 // 0 NVT ASCII VPN identifier, 1 RFC 2685 VPN-ID, 255 global, default
+	Type uint8 // format of Info: 0 is an NVT ASCII VPN identifier, 1 an RFC 2685 VPN-ID, 255 the global default VPN
 	Info []byte
 }
 
-// VSSGlobal is the type of the global, default address space.
+// VSSGlobal is the VSS.Type of the global, default address space.
 const VSSGlobal = 255
 
-// ParseVSS reads the value of OPTION_VSS: 1 octet at least; what it means is left to the reader.
+// ParseVSS reads the value of OPTION_VSS, which must have at least one octet. It does not validate Type or Info.
 func ParseVSS(value []byte) (VSS, error) {
 	if len(value) < 1 {
 		return VSS{}, parseError(OptionVSS, 0, ErrLength)
@@ -17,7 +17,7 @@ func ParseVSS(value []byte) (VSS, error) {
 	return VSS{Type: value[0], Info: value[1:]}, nil
 }
 
-// AppendBinary appends the whole OPTION_VSS; the error is ErrTooLong.
+// AppendBinary appends OPTION_VSS with its header. It returns ErrTooLong if the value exceeds 65,535 octets.
 func (v VSS) AppendBinary(dst []byte) ([]byte, error) {
 	if 1+len(v.Info) > maxOptionValue {
 		return dst, ErrTooLong
