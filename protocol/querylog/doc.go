@@ -1,7 +1,8 @@
-// Package querylog remembers what each requestor has asked one node, and how each query ended. It is in memory, and bounded: at most
-// MaxRequestors source addresses with MaxOutcomes outcomes each, repeats folded. Addresses that the policy does not allow, and those from
-// which people try queries, are kept apart, so that they never displace a relay.
+// Package querylog records the queries that each requestor has sent to one node, and how each query ended. The log is in memory and has a
+// fixed maximum size: MaxRequestors source addresses with MaxOutcomes outcomes each. Repeated outcomes are merged and counted. Addresses
+// that the policy does not allow (strangers) and test queries that a person sends (trials) have separate tables, so that they never evict a
+// relay.
 //
-// Packages bulk and udp write to it once for each query, or for each run of equal datagrams, and never for a lease. Once an address has
-// its place, writing allocates nothing.
+// Packages bulk and udp write to the log once for each query, or for each series of equal datagrams, and never for each lease. Writing
+// allocates no memory once the address has a record.
 package querylog

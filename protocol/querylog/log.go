@@ -11,34 +11,34 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// The bounds of a Log. At a bound, what was written longest ago is forgotten.
+// Size limits of a Log. When a limit is reached, the least recently written entry is evicted.
 const (
-	MaxRequestors = 4096 // source addresses that the policy allows
-	MaxStrangers  = 256  // other source addresses; and as many again that have sent trials
-	MaxOutcomes   = 16   // of one source address
+	MaxRequestors = 4096 // maximum number of source addresses that the policy allows
+	MaxStrangers  = 256  // maximum number of other source addresses; addresses that sent trial queries have a separate limit of the same size
+	MaxOutcomes   = 16   // maximum number of outcomes for one source address
 )
 
-// From says who asked.
+// From identifies the sender of a query.
 type From struct {
 	Address  netip.Addr
-	Names    []string // in the certificate that it showed
-	Stranger bool     // whether the policy does not allow it
+	Names    []string // the names in the sender's TLS certificate
+	Stranger bool     // true if the policy does not allow the sender
 }
 
-// Record is what a Log has of one requestor. One address can have several.
+// Record holds the recent query outcomes of one requestor. Log.Records can return several Records for one address.
 type Record struct {
 	From
-	Outcomes []Outcome // the newest first
+	Outcomes []Outcome // sorted from newest to oldest
 }
 
-// Log is one node's memory of queries. Any number of goroutines may use it. A nil Log remembers nothing.
+// Log records the recent queries to one node. It is safe for concurrent use. A nil Log records nothing.
 type Log struct {
 	since                         time.Time
 	requestors, strangers, trials table
 	answers, failures             atomic.Uint64 // see Totals
 
 	mu      sync.Mutex
-	running map[*Progress]struct{} // as many as the server allows subscriptions
+	running map[*Progress]struct{} // running subscriptions; the server's limit of subscriptions bounds the size
 }
 
 // New makes an empty Log.
@@ -49,14 +49,15 @@ func New() *Log {
 	}
 }
 
-// Since returns when the Log began to remember.
+// Since returns the time when the Log was created.
 func (l *Log) Since() time.Time { return l.since }
 
-// Totals returns how many queries have got their whole answer, and how many were refused or cut off. Strangers, trials and the ends of
-// subscriptions do not count.
+// Totals returns the number of queries that were answered completely, and the number that were refused or cut off. It does not count
+// senders outside the policy, trial queries, or subscriptions that ended.
 func (l *Log) Totals() (answers, failures uint64) { return l.answers.Load(), l.failures.Load() }
 
-// Add remembers an outcome, and keeps nothing that o points to. Datagrams of strangers never wait: in a flood some are left out.
+// Add records the outcome of a query. It copies o, so the caller may reuse it. For a UDP query from outside the policy, Add does not wait
+// for the lock, so some of these outcomes are dropped during a flood.
 func (l *Log) Add(from From, o *Outcome) {
 	if l == nil {
 		return
@@ -79,15 +80,15 @@ func (l *Log) Add(from From, o *Outcome) {
 	}
 	r := t.record(from.Address)
 	if len(from.Names) == 0 {
-		from.Names = r.Names // a failed handshake has none
+		from.Names = r.Names // a failed handshake has no names: keep the known ones
 	}
 	r.From = from
 	r.add(o)
 	t.mu.Unlock()
 }
 
-// Records returns a copy of all that is remembered. If brief is set, it has only the newest of the outcomes that differ in nothing but
-// what was asked for.
+// Records returns a copy of all records, including running subscriptions. If brief is true, outcomes that differ only in the queried value
+// (such as the address or link) are reduced to the newest one.
 func (l *Log) Records(brief bool) (out []Record) {
 	for _, t := range []*table{&l.requestors, &l.strangers, &l.trials} {
 		out = t.appendRecords(out, brief)
@@ -100,7 +101,7 @@ func (l *Log) Records(brief bool) (out []Record) {
 	return out
 }
 
-// table has the records of the addresses that asked last.
+// table is an LRU cache of records by source address.
 type table struct {
 	limit int
 
@@ -109,7 +110,7 @@ type table struct {
 	order     list.List // of *Record, the newest first
 }
 
-// record returns the record of an address. In a full table a new address gets the memory of the oldest. mu is held.
+// record returns the record of an address. If the table is full, a new address reuses the oldest record. mu is held.
 func (t *table) record(a netip.Addr) *Record {
 	e := t.byAddress[a]
 	if e == nil {
@@ -162,14 +163,14 @@ func (r *Record) outdated(i int) bool {
 	return false
 }
 
-// add puts o in front, in the memory of the outcome that it repeats or displaces.
+// add makes o the newest outcome. It reuses the memory of the outcome that o repeats or evicts.
 func (r *Record) add(o *Outcome) {
 	i, first, count := 0, o.Last, max(o.Count, 1)
 	for i < len(r.Outcomes) && !r.Outcomes[i].repeats(o) {
 		i++
 	}
 	switch {
-	case i < len(r.Outcomes) && o.End != Complete && o.Last.Sub(r.Outcomes[i].Last) > time.Hour: // a failure long after the last one begins a new run
+	case i < len(r.Outcomes) && o.End != Complete && o.Last.Sub(r.Outcomes[i].Last) > time.Hour: // a failure after a long pause restarts the count
 	case i < len(r.Outcomes):
 		first, count = r.Outcomes[i].First, count+r.Outcomes[i].Count
 	case i < MaxOutcomes:
@@ -184,8 +185,8 @@ func (r *Record) add(o *Outcome) {
 	newest.Value, newest.First, newest.Count = value, first, count
 }
 
-// spare returns the outcome that is missed least: the oldest that is like a newer one, or else the oldest. So a relay that asks for a
-// hundred links does not displace its one refusal.
+// spare returns the index of the outcome to evict: the oldest that is like a newer one, or else the oldest. So a relay that asks for a
+// hundred links does not evict its only refusal.
 func (r *Record) spare() int {
 	for i := len(r.Outcomes) - 1; i > 0; i-- {
 		if r.outdated(i) {
@@ -195,17 +196,18 @@ func (r *Record) spare() int {
 	return len(r.Outcomes) - 1
 }
 
-// Progress is how far a running subscription has come. Its methods take no lock, and do nothing on a nil Progress.
+// Progress tracks a running subscription: the leases sent, and how long changes have been waiting. Its methods take no lock, and do nothing
+// on a nil Progress.
 type Progress struct {
 	from    From
 	query   Query
 	began   time.Time
 	leases  atomic.Uint64
-	waiting atomic.Int64 // since when changes wait, in Unix nanoseconds; 0: none do
+	waiting atomic.Int64 // since when changes have been waiting, in Unix nanoseconds; 0 if none are
 	missing atomic.Int64 // when it last got DataMissing, in the same unit
 }
 
-// Subscribed remembers a subscription as Running, until Unsubscribed. It keeps q.Value.
+// Subscribed adds a subscription to the log, where it appears as Running until Unsubscribed is called. It does not copy q.Value.
 func (l *Log) Subscribed(from From, q Query) *Progress {
 	if l == nil {
 		return nil
@@ -217,7 +219,7 @@ func (l *Log) Subscribed(from From, q Query) *Progress {
 	return p
 }
 
-// Unsubscribed forgets a running subscription. Its end is for Add.
+// Unsubscribed removes a running subscription from the log. Call Add to record how it ended.
 func (l *Log) Unsubscribed(p *Progress) {
 	if p == nil {
 		return
@@ -227,14 +229,15 @@ func (l *Log) Unsubscribed(p *Progress) {
 	delete(l.running, p)
 }
 
-// Sending records that the subscription has changes to send since the given time, unless it has had some for longer.
+// Sending records that changes have been waiting to be sent since the given time. If changes were already waiting, the earlier time is
+// kept.
 func (p *Progress) Sending(since time.Time) {
 	if p != nil {
 		p.waiting.CompareAndSwap(0, since.UnixNano())
 	}
 }
 
-// Sent records how many leases the subscription has sent, and when it last got DataMissing. all says that no change was left over.
+// Sent records how many leases the subscription has sent, and when it last got DataMissing. all is true if no more changes are waiting.
 func (p *Progress) Sent(leases uint64, dataMissing time.Time, all bool) {
 	if p == nil {
 		return

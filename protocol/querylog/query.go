@@ -9,45 +9,45 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// Kind says how a requestor asked.
+// Kind is the way in which a requestor asked: bulk query, subscription or UDP query.
 type Kind uint8
 
 // The kinds of queries.
 const (
-	Bulk         Kind = iota + 1 // RFC 5460, RFC 6926
-	Subscription                 // RFC 7653
-	UDP                          // RFC 5007, RFC 4388
+	Bulk         Kind = iota + 1 // a query over TCP (RFC 5460, RFC 6926)
+	Subscription                 // an active leasequery (RFC 7653)
+	UDP                          // a query over UDP (RFC 5007, RFC 4388)
 	Connection                   // a TCP connection that ended before a query was read
 )
 
 // End says how a query ended.
 type End uint8
 
-// The ends of queries.
+// The ways in which a query can end.
 const (
-	Complete   End = iota + 1 // the kernel has the whole answer
-	Refused                   // with an error status, or because the requestor is not in the policy
-	Limited                   // refused at a limit
+	Complete   End = iota + 1 // the whole answer was written to the socket
+	Refused                   // refused with an error status, or because the requestor is not in the policy
+	Limited                   // refused because a limit was reached
 	CutOff                    // an answer ended early, or a subscription ended
-	Handshake                 // TLS was not set up
+	Handshake                 // the TLS handshake did not succeed
 	Running                   // a subscription that has not ended
-	Unanswered                // over UDP: silence, because the cluster may have missed a lease
+	Unanswered                // a UDP query got no answer, because the cluster may have missed a lease
 )
 
 // maxValue is how many octets of a query's value are kept: the longest DUID (RFC 8415 11.1).
 const maxValue = 130
 
-// Query is what a requestor asked for.
+// Query describes a requestor's query: its kind, its type and the value that it looks up.
 type Query struct {
 	Kind  Kind
-	Type  dhcpv6.QueryType // 0: none, or none that is known
-	Link  netip.Addr       // of a query by link-address
-	Value []byte           // the address, DUID or remote-id
-	Trial bool             // whether it was sent with a TrialDUID, or with TrialVendorClass
-	IPv4  bool             // whether it is a query of DHCPv4
+	Type  dhcpv6.QueryType // 0 if the query has no type, or an unknown type
+	Link  netip.Addr       // the link-address, in a query by link-address
+	Value []byte           // the address, DUID or remote-id that the query looks up
+	Trial bool             // whether this is a test query, sent with a TrialDUID or with TrialVendorClass
+	IPv4  bool             // whether this is a DHCPv4 query
 }
 
-// Read returns what a LEASEQUERY or ACTIVELEASEQUERY asks for, as far as it can be read. Value points into the message.
+// Read extracts the Query from a LEASEQUERY or ACTIVELEASEQUERY. Fields that cannot be parsed stay zero. Value points into the message.
 func Read(m dhcpv6.Message) Query {
 	q := Query{Kind: Bulk, Trial: IsTrial(m)}
 	if m.Type == dhcpv6.MessageActiveLeasequery {
@@ -80,8 +80,8 @@ func Read(m dhcpv6.Message) Query {
 // trialPrefix begins a DUID-UUID (RFC 6355) whose UUID has version 8, which is for a vendor's own layout (RFC 9562 5.8).
 const trialPrefix = "\x00\x04lhtry\x00\x80\x00\x80"
 
-// TrialDUID returns a new DUID for a person who tries a query. Such a query is answered like any other, but is remembered apart: a typing
-// error must not look like a relay in trouble.
+// TrialDUID returns a new random DUID for a test query that a person sends. Such a query is answered like any other, but is recorded
+// separately, so that a typing error does not look like a relay with a problem.
 func TrialDUID() []byte {
 	duid := make([]byte, 18)
 	rand.Read(duid[copy(duid, trialPrefix):])
@@ -94,24 +94,25 @@ func IsTrial(m dhcpv6.Message) bool {
 	return bytes.HasPrefix(duid, []byte(trialPrefix))
 }
 
-// TrialVendorClass is option 60 of a DHCPv4 query that a person tries; see TrialDUID.
+// TrialVendorClass is the value of option 60 that marks a DHCPv4 query as a test query; see TrialDUID.
 const TrialVendorClass = "leasehold trial"
 
-// Outcome is a query and how it ended. Where repeats are folded, all but First and Count is of the newest.
+// Outcome describes a query and how it ended. If repeated queries were merged into one Outcome, all fields except First and Count describe
+// the newest query.
 type Outcome struct {
 	Query
 	End       End
-	Status    dhcpv6.Status // Success also where none was sent
-	Reason    string        // why it is not complete, for people
-	RelayData bool          // whether the answer had relay data, where leases have some
+	Status    dhcpv6.Status // the status code sent; Success if the answer had none
+	Reason    string        // human-readable reason why the query did not complete
+	RelayData bool          // whether the answer included relay data for the leases that have it
 	Leases    uint64
-	Count     uint64    // 0 counts as 1
-	First     time.Time // when the first one ended; the log sets it
-	Last      time.Time // when it ended; when it began, if it is Running
+	Count     uint64    // the number of merged queries; 0 counts as 1
+	First     time.Time // when the first of the merged queries ended; set by the Log
+	Last      time.Time // when the newest query ended, or when a Running subscription began
 	Took      time.Duration
 
-	Delay       time.Duration // of a Running subscription: for how long changes have been waiting to be sent
-	DataMissing time.Time     // of a Running subscription: when it last got this status (RFC 7653 8.4.1)
+	Delay       time.Duration // how long the changes of a Running subscription have been waiting to be sent
+	DataMissing time.Time     // when a Running subscription last got the status DataMissing (RFC 7653 8.4.1)
 }
 
 // lists reports whether the query is one by which a relay gets all of its leases. Others are about one customer.
@@ -125,7 +126,8 @@ func (o *Outcome) alike(other *Outcome) bool {
 		(!o.lists() || (o.Leases == 0) == (other.Leases == 0))
 }
 
-// repeats reports whether two outcomes are folded into one. Queries about single customers are, or they would displace all others.
+// repeats reports whether two outcomes are merged into one. Queries about different single customers are merged too, or they would evict
+// all other outcomes.
 func (o *Outcome) repeats(other *Outcome) bool {
 	return o.alike(other) && (!o.lists() || o.Link == other.Link && bytes.Equal(o.Value, other.Value))
 }
