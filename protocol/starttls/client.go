@@ -14,24 +14,24 @@ import (
 	"github.com/leasehold/leasehold/internal/keyfile"
 )
 
-// ClientFiles are the files for a requestor's side of TLS, all in PEM.
+// ClientFiles names the PEM files for a requestor's side of TLS.
 type ClientFiles struct {
-	Certificate string // the requestor's certificate, then what leads from it to its root
-	Key         string // its private key
-	CA          string // the authorities whose certificates servers must show; empty: those of the system
-	ServerName  string // the name that they must bear; empty: the host that was asked, by name or address
+	Certificate string // file with the requestor's certificate, followed by any intermediate certificates
+	Key         string // file with the certificate's private key
+	CA          string // file with the CA certificates that verify servers; empty means the system's CAs
+	ServerName  string // the name that a server's certificate must contain; empty means the host name or address that was dialed
 }
 
-// Client is the requestor's side of TLS. Any number of goroutines may use it. Make one with NewClient.
+// Client is the requestor's side of TLS. Create one with NewClient. It is safe for concurrent use.
 type Client struct {
 	files ClientFiles
 
 	mu   sync.Mutex
-	last *tls.Config // of the files when they could be used last
+	last *tls.Config // the configuration from the last successful read of the files
 }
 
-// NewClient reads a requestor's certificate files. The requestor's own certificate is required, because both sides of a connection show one
-// (RFC 7653 9.1). Each handshake reads the files again, so that renewed ones are used without a restart.
+// NewClient reads a requestor's certificate files. A certificate and its key are required, because both sides of a connection present a
+// certificate (RFC 7653 9.1). Each handshake reads the files again, so that renewed files are used without a restart.
 func NewClient(files ClientFiles) (*Client, error) {
 	if files.Certificate == "" || files.Key == "" {
 		return nil, errors.New("TLS: a requestor needs a certificate and its key, because servers ask for it")
@@ -65,7 +65,8 @@ func (f *ClientFiles) read() (*tls.Config, error) {
 	return config, nil
 }
 
-// current returns the configuration that the files have now or, with an error, the last that could be used: they may just be written.
+// current reads the files and returns their configuration. If that fails, for example because they are being rewritten, it returns the last
+// good configuration and the error.
 func (c *Client) current() (*tls.Config, error) {
 	config, err := c.files.read()
 	c.mu.Lock()
@@ -76,8 +77,8 @@ func (c *Client) current() (*tls.Config, error) {
 	return c.last.Clone(), err
 }
 
-// Handshake does the requestor's side of a TLS handshake on socket. server is the server that was asked for, as host:port or host. When ctx
-// ends, the handshake fails and the socket is closed.
+// Handshake performs the client side of a TLS handshake on socket. server is the server that was dialed, as host:port or host. If ctx ends
+// first, the handshake fails and the socket is closed.
 func (c *Client) Handshake(ctx context.Context, socket net.Conn, server string) (*tls.Conn, error) {
 	config, unread := c.current()
 	if config.ServerName = c.files.ServerName; config.ServerName == "" {

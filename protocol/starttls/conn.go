@@ -10,21 +10,21 @@ import (
 	"sync"
 )
 
-// What bounds a Conn.
+// Size limits of a Conn.
 const (
 	// sealAtOnce is how many octets are encrypted before they are given to the kernel: two records.
 	sealAtOnce = 32 << 10
-	// sealedBuffer has room for them encrypted, and for what the reading side sends: answers to key updates, alerts.
+	// sealedBuffer has room for sealAtOnce octets after encryption, and for the messages that the reading side sends: answers to key updates,
+	// and alerts.
 	sealedBuffer = sealAtOnce + 4<<10
 	// maxHandshake is how many octets a requestor's side of the handshake may have. crypto/tls would keep a certificate of 256 KiB.
 	maxHandshake = 32 << 10
 )
 
 var (
-	// ErrTruncated says that the peer closed the TCP connection without close_notify, so that it is unknown whether it had finished (RFC 8446
-	// 6.1).
+	// ErrTruncated is returned when the peer closed the TCP connection without close_notify, so its data may be incomplete (RFC 8446 6.1).
 	ErrTruncated = errors.New("TLS connection closed without close_notify")
-	// ErrProtocol says that the data received is not valid TLS, or that the peer says so about the data that it received.
+	// ErrProtocol is returned when the received data is not valid TLS, or when the peer reports an error with a TLS alert.
 	ErrProtocol = errors.New("invalid TLS data")
 
 	errOverflow    = errors.New("the requestor causes more TLS messages than it reads")
@@ -32,9 +32,9 @@ var (
 	errNoHalfClose = errors.New("the sending side of the socket cannot be closed")
 )
 
-// Conn is a server's TLS connection. The caller may set deadlines of the socket at any time: when a deadline interrupts a Write, the next
-// Write continues it. A *tls.Conn cannot be written to after that. So here it never sees a deadline: it writes into a limited buffer, and
-// Write moves that to the socket. One goroutine may read while another writes.
+// Conn is the server side of a TLS connection. Unlike a *tls.Conn, it stays usable after a write deadline has passed: the next Write
+// continues where the interrupted one stopped. So the caller may set deadlines on the socket at any time. To allow this, crypto/tls writes
+// into a bounded buffer, and Write copies that buffer to the socket. One goroutine may read while another writes.
 type Conn struct {
 	socket  net.Conn
 	tls     *tls.Conn
@@ -43,19 +43,20 @@ type Conn struct {
 	waiting   int  // octets of Write that are encrypted but not completely sent; used by the writer only
 	truncated bool // the socket ended; used by the reader only
 	failed    bool // reading the socket failed; used by the reader only
-	received  int  // octets of the handshake; the reader's
+	received  int  // octets received during the handshake; used by the reader only
 
 	mu      sync.Mutex // crypto/tls writes from both sides: the reading one answers key updates
 	direct  bool       // during the handshake data is sent at once
-	sealed  *[]byte    // data for the kernel, beginning with what it already has; from buffers, nil when empty
-	flushed int        // of sealed, with the kernel
+	sealed  *[]byte    // encrypted data for the socket; from buffers, nil when empty
+	flushed int        // how many octets of sealed were written to the socket
 }
 
-// State returns what the TLS handshake with the requestor agreed on.
+// State returns the negotiated parameters of the TLS connection.
 func (c *Conn) State() tls.ConnectionState { return c.tls.ConnectionState() }
 
-// Read reads what the requestor sends over TLS. io.EOF means close_notify; ErrTruncated, that the socket ended without it. For invalid TLS
-// the error wraps ErrProtocol; other errors are those of the socket. After a deadline has passed, Read can be called again.
+// Read reads decrypted data from the requestor. It returns io.EOF after close_notify, and ErrTruncated if the socket ended without
+// close_notify. For invalid TLS data the error wraps ErrProtocol. Other errors come from the socket. Read can be called again after a
+// deadline has passed.
 func (c *Conn) Read(p []byte) (int, error) {
 	n, err := c.tls.Read(p)
 	switch {
@@ -69,8 +70,9 @@ func (c *Conn) Read(p []byte) (int, error) {
 	return n, fmt.Errorf("%w: %w", ErrProtocol, err)
 }
 
-// Write encrypts the beginning of p and gives it to the kernel; n is how many octets of p were sent, at most sealAtOnce. When the deadline
-// of the socket interrupts it, nothing is lost: call it again with the same p from n on, perhaps with more octets at the end.
+// Write encrypts up to 32 KiB from the start of p and writes it to the socket. n is the number of octets of p that were sent, which can be
+// less than len(p) without an error. If a deadline interrupts Write, no data is lost: call Write again with p[n:], to which more data may
+// be appended.
 func (c *Conn) Write(p []byte) (n int, err error) {
 	if c.waiting == 0 {
 		if err := c.flush(); err != nil {
@@ -87,8 +89,8 @@ func (c *Conn) Write(p []byte) (n int, err error) {
 	return n, nil
 }
 
-// CloseWrite sends close_notify after all encrypted data, and closes the sending side of the socket. Do not call Write afterwards. If a TLS
-// alert was made before, it is the last thing that the requestor gets.
+// CloseWrite sends the remaining encrypted data and close_notify, and closes the sending side of the socket. Do not call Write afterwards.
+// If a TLS alert is pending, the alert is the last message that the requestor receives.
 func (c *Conn) CloseWrite() error {
 	notified := c.tls.CloseWrite()
 	if err := c.flush(); err != nil {

@@ -15,11 +15,12 @@ import (
 // DefaultHandshakeTimeout is how long STARTTLS and the handshake may take.
 const DefaultHandshakeTimeout = 10 * time.Second
 
-// pollEvery is how often the files are looked at.
+// pollEvery is how often Run checks the files for changes.
 const pollEvery = 10 * time.Second
 
-// Credentials is what a server shows and whom it believes. Handshakes take what is the newest when they begin; connections that have
-// theirs behind them end only by a revocation. Any number of goroutines may use it. Make one with Load.
+// Credentials holds the server's certificate and key, and the CAs that verify requestors. Each handshake uses the files that were loaded
+// last. A reload does not affect established connections, unless it revokes their certificate. Create one with Load. It is safe for
+// concurrent use.
 type Credentials struct {
 	log     *slog.Logger
 	metrics *Metrics
@@ -28,13 +29,13 @@ type Credentials struct {
 	accept  func([]*x509.Certificate) error // nil: all authorities of requestors are accepted
 	revoked func(*x509.Certificate) error   // nil: only the CRL file revokes
 	open    watched
-	buffers sync.Pool // of *[]byte: for what Conns have sealed
+	buffers sync.Pool // of *[]byte: the buffers for the encrypted data of Conns
 
 	warnings, caWarnings certificate.EndWarnings
 }
 
-// Load reads the certificate files of the leasequery port. A certificate that has expired is told and taken: requestors will refuse it, and
-// a node is of use in clear. A nil logger discards; nil metrics are counted for nobody.
+// Load reads the certificate files of the leasequery port. An expired certificate is logged, but is not an error: requestors will refuse
+// it, but the node can still answer without TLS. log and metrics may be nil.
 func Load(files Files, log *slog.Logger, metrics *Metrics) (*Credentials, error) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -52,10 +53,11 @@ func Load(files Files, log *slog.Logger, metrics *Metrics) (*Credentials, error)
 	return c, nil
 }
 
-// RequestorAuthorities returns the authorities whose certificates requestors must show now. The caller must not change them.
+// RequestorAuthorities returns the current CA certificates that verify requestors. The caller must not modify them.
 func (c *Credentials) RequestorAuthorities() []*x509.Certificate { return c.store.Current().CA }
 
-// CheckChangedAuthorities makes a reload fail if accept returns an error for the authorities of requestors. Call it before Run and Reload.
+// CheckChangedAuthorities sets a callback that validates the requestors' CA certificates at each reload. If accept returns an error, the
+// reload fails. Call CheckChangedAuthorities before Run and Reload.
 func (c *Credentials) CheckChangedAuthorities(accept func([]*x509.Certificate) error) {
 	c.accept = accept
 }
@@ -67,15 +69,16 @@ func (c *Credentials) check(m *keyfile.Material) error {
 	return c.accept(m.CA)
 }
 
-// showEnds sets the metrics of when the leasequery port's certificates end.
+// showEnds updates the metrics with the expiry times of the certificates.
 func (c *Credentials) showEnds() {
 	m := c.store.Current()
 	c.metrics.notAfter.Set(float64(m.NotAfter.Unix()))
 	c.metrics.caNotAfter.Set(float64(m.CANotAfter.Unix()))
 }
 
-// Run looks at the leasequery port's certificate files every few seconds and takes what has changed, until ctx ends; it returns nil then.
-// What cannot be used is logged and counted once, and the former files go on being used. The log also says when the certificates end soon.
+// Run checks the certificate files every 10 seconds and reloads them if they have changed. It returns nil when ctx ends. If the new files
+// are invalid, Run logs and counts the error once, and the previous files stay in use. Run also logs a warning when a certificate expires
+// soon.
 func (c *Credentials) Run(ctx context.Context) error {
 	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
@@ -90,7 +93,7 @@ func (c *Credentials) Run(ctx context.Context) error {
 	}
 }
 
-// look takes the leasequery port's certificate files if they have changed, and says so.
+// look reloads the certificate files if they have changed, and logs the result.
 func (c *Credentials) look() {
 	changed, err := c.reload()
 	switch {
@@ -101,14 +104,14 @@ func (c *Credentials) look() {
 	}
 }
 
-// Reload takes the leasequery port's certificate files if they have changed. When the new ones cannot be used the former go on being used,
-// and the error says why.
+// Reload loads the certificate files again if they have changed. If the new files are invalid, it returns an error, and the previous files
+// stay in use.
 func (c *Credentials) Reload() error {
 	_, err := c.reload()
 	return err
 }
 
-// reload is Reload, and reports whether the files are others than when they were last read, which it counts.
+// reload is like Reload, and also reports whether the files have changed since they were last read. It counts each change in the metrics.
 func (c *Credentials) reload() (changed bool, err error) {
 	changed, err = c.store.Reload()
 	switch {
@@ -123,7 +126,8 @@ func (c *Credentials) reload() (changed bool, err error) {
 	return changed, err
 }
 
-// config is what one TLS handshake goes by. verify gets the names in the requestor's verified certificate; its error ends the handshake.
+// config returns the configuration for one TLS handshake. verify is called with the names in the requestor's verified certificate; its
+// error fails the handshake.
 func (c *Credentials) config(verify func(names []string) error) *tls.Config {
 	m := c.store.Current()
 	config := profile()

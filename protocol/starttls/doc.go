@@ -1,19 +1,22 @@
-// Package starttls is TLS on the leasequery port, for both sides: STARTTLS of RFC 7653 (6.2.2, 8.2, 9.1) with the profile of RFC 9325 (BCP
-// 195, which replaced RFC 7525). It loads certificate files and loads them again when they change, does the handshake, verifies the other
-// side, and reads the names in its certificate.
+// Package starttls implements TLS on the leasequery port, for servers and requestors: STARTTLS of RFC 7653 (6.2.2, 8.2, 9.1) with the
+// profile of RFC 9325 (BCP 195, which replaced RFC 7525). It loads certificate files, reloads them when they change, performs the
+// handshake, verifies the peer, and reads the names in the peer's certificate.
 //
-//   - TLS 1.3 and 1.2, nothing older. With 1.2 only suites with ECDHE key exchange and AEAD encryption. X25519, P-256 and P-384, and before
-//     them ML-KEM where both sides have it. No compression, renegotiation or early data: crypto/tls has none of them for servers.
-//   - No session tickets. Connections are few and long, so saving a handshake gains little; and a resumed session would still trust a
-//     certificate whose authority has been removed.
-//   - Both sides show a certificate and verify the other's (RFC 7653 9.1: MUST). A requestor's must have the extended key usage client. A
-//     server's must have the extended key usage server, and the name that the requestor asked for. RSA keys need at least 2048 bits, and
-//     SHA-1 signatures are refused.
+//   - Only TLS 1.3 and 1.2 are allowed. TLS 1.2 is limited to cipher suites with ECDHE key exchange and AEAD encryption. Key exchange
+//     prefers ML-KEM if both sides have it, and otherwise uses X25519, P-256 or P-384. There is no compression, renegotiation or early
+//     data: crypto/tls has none of them for servers.
+//   - Session tickets are off. Connections are few and long, so saving a handshake gains little; and a resumed session would still trust a
+//     certificate whose CA has been removed.
+//   - Both sides present a certificate and verify the peer's (RFC 7653 9.1: MUST). A requestor's certificate must have the extended key
+//     usage clientAuth. A server's certificate must have serverAuth, and the name that the requestor dialed. RSA keys need at least 2048
+//     bits, and SHA-1 signatures are refused.
 //   - Names are read only from the subject alternative name, never from the common name.
-//   - No revocation lists. To shut a requestor out, remove its name from the requestor policy, or its authority from the server's bundle.
-//     Both are read again without a restart, and apply from the next handshake on.
+//   - The server refuses a requestor's certificate if a revocation list in Files.CRL has it, or if the callback of
+//     Credentials.RefuseRevoked rejects it. A revocation also ends open connections (Credentials.OnRevoked). The CRL file and the CA bundle
+//     are reloaded without a restart; removing a CA applies from the next handshake on. A Client does not check whether the server's
+//     certificate is revoked.
 //
-// Credentials are the server's files, held in memory and checked for changes every few seconds. A Conn is the server's connection after the
-// handshake. It is made for a sender that writes with short deadlines and continues afterwards, which a *tls.Conn cannot do. A Client is
-// the requestor's side.
+// Credentials holds the server's files in memory, and checks them for changes every few seconds. Conn is the server's connection after the
+// handshake. It lets a sender write with short deadlines and continue afterwards, which a *tls.Conn cannot do. Client is the requestor's
+// side.
 package starttls

@@ -7,8 +7,8 @@ import (
 	"github.com/leasehold/leasehold/internal/certificate"
 )
 
-// warnOfEnds tells the log when the certificate shown to requestors, or the first of their authorities, ends soon: the nodes' certificates
-// are often made on one day, and then no node can answer over TLS from the same moment on.
+// warnOfEnds logs a warning if the server's certificate, or a CA of requestors, expires soon. The nodes' certificates are often issued on
+// the same day, so all nodes would stop answering over TLS at the same moment.
 func (c *Credentials) warnOfEnds(now time.Time) {
 	m := c.store.Current()
 	urgent, stage := c.warnings.Due(m.Chain, now)
@@ -34,5 +34,5 @@ func (c *Credentials) warnOfEnds(now time.Time) {
 	}
 }
 
-// Chain returns the node's certificate, and what leads to its root. It must not be changed.
+// Chain returns the node's certificate, followed by its intermediate certificates. The caller must not modify them.
 func (c *Credentials) Chain() []*x509.Certificate { return c.store.Current().Chain }

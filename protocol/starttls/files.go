@@ -6,12 +6,12 @@ import (
 	"github.com/leasehold/leasehold/internal/keyfile"
 )
 
-// Files is where the server's side of TLS comes from. All are PEM.
+// Files names the PEM files for the server's side of TLS.
 type Files struct {
-	Certificate string // the server's certificate, then what leads from it to its root
-	Key         string // its private key
-	RequestorCA string // the authorities whose certificates requestors must show
-	CRL         string // their revocation lists, also in DER; empty: none
+	Certificate string // file with the server's certificate, followed by any intermediate certificates
+	Key         string // file with the certificate's private key
+	RequestorCA string // file with the CA certificates that verify requestors
+	CRL         string // optional file with the revocation lists of these CAs, in PEM or DER
 }
 
 func (f Files) open(check func(*keyfile.Material) error) (*keyfile.Store, error) {

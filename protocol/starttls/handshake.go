@@ -10,35 +10,36 @@ import (
 	"github.com/leasehold/leasehold/internal/certificate"
 )
 
-// How a handshake ended, as metrics and logs name it.
+// Results of a TLS handshake, as they appear in metrics and logs.
 const (
 	HandshakeOK          = "ok"
-	HandshakeTimeout     = "timeout"     // not complete in time, or the connection had to end
-	HandshakeCertificate = "certificate" // the requestor's does not lead to an authority, has expired, or is not for clients
+	HandshakeTimeout     = "timeout"     // the handshake did not finish in time, or the server had to close the connection
+	HandshakeCertificate = "certificate" // the requestor's certificate is not from a trusted CA, has expired, or is not a client certificate
 	HandshakeRevoked     = "revoked"     // the requestor's certificate is revoked
-	HandshakeStranger    = "stranger"    // no name in it, and no source address, is in the policy
-	HandshakeInjected    = "injected"    // octets had come before STARTTLS was answered
-	HandshakeFailed      = "failed"      // anything else, such as no certificate, an old version, or what is no handshake at all
+	HandshakeStranger    = "stranger"    // neither a name in the certificate nor the source address is in the policy
+	HandshakeInjected    = "injected"    // the requestor sent data before STARTTLS was answered
+	HandshakeFailed      = "failed"      // any other failure, such as no certificate, an old TLS version, or data that is not TLS
 )
 
-// ErrStranger is the error for verify to return when the policy has none of the names in a certificate.
+// ErrStranger is the error that the verify callback of Credentials.Handshake returns if the policy has none of the certificate's names.
 var ErrStranger = errors.New("no requestor in the policy matches the certificate")
 
-// HandshakeError says that a TLS handshake has failed.
+// HandshakeError is the error of a failed TLS handshake on the server's side.
 type HandshakeError struct {
 	Result string // one of the Handshake constants
 	Err    error  // the cause
 }
 
-// Error says that the TLS handshake with a requestor has failed, and why.
+// Error returns a message with the cause of the failed handshake.
 func (e *HandshakeError) Error() string { return fmt.Sprintf("TLS handshake: %v", e.Err) }
 
-// Unwrap returns why the TLS handshake with a requestor has failed.
+// Unwrap returns the cause of the failed handshake.
 func (e *HandshakeError) Unwrap() error { return e.Err }
 
-// Handshake does the server's side of a TLS handshake on socket, whose deadlines the caller has set. verify gets the names in the
-// requestor's verified certificate (Names); if it returns an error, which may wrap ErrStranger, the handshake fails. The error is a
-// *HandshakeError; then the requestor has already got an alert, and nothing more may be sent.
+// Handshake performs the server side of a TLS handshake on socket. The caller must set the socket's deadlines first. verify is called with
+// the names in the requestor's verified certificate (see Names). If verify returns an error, such as ErrStranger, the handshake fails.
+//
+// Any error is a *HandshakeError. The requestor has then already been sent an alert, and the caller must send nothing more.
 func (c *Credentials) Handshake(socket net.Conn, verify func(names []string) error) (*Conn, error) {
 	conn := &Conn{socket: socket, buffers: &c.buffers, direct: true}
 	conn.tls = tls.Server(wire{conn}, c.config(verify))
@@ -54,7 +55,8 @@ func (c *Credentials) Handshake(socket net.Conn, verify func(names []string) err
 	return conn, nil
 }
 
-// Count counts the result of a TLS handshake that was not even started, as one of the Handshake constants.
+// Count adds a handshake result to the metrics. Use it for a connection that failed before Handshake was called. result is one of the
+// Handshake constants.
 func (c *Credentials) Count(result string) { c.metrics.handshakes.WithLabelValues(result).Inc() }
 
 func handshakeResult(err error) string {

@@ -5,14 +5,14 @@ import "fmt"
 // Mode says whether requestors may use TLS on the leasequery port, or must (RFC 7653 9.1).
 type Mode uint8
 
-// The modes.
+// The TLS modes of the leasequery port.
 const (
-	Off      Mode = iota // STARTTLS is refused with TLSConnectionRefused; the connection stays as it is
-	Optional             // requestors that the policy knows by their source address may speak in clear as well
+	Off      Mode = iota // STARTTLS is refused with TLSConnectionRefused; the connection stays open without TLS
+	Optional             // TLS is offered; requestors whose source address is in the policy may also ask without it
 	Required             // a connection that does not begin with STARTTLS is closed
 )
 
-// ParseMode reads the leasequery port's TLS mode as it is written in configurations. The empty string means Off.
+// ParseMode parses a TLS mode from a configuration file: "off", "optional" or "required". The empty string means Off.
 func ParseMode(s string) (Mode, error) {
 	for _, m := range []Mode{Off, Optional, Required} {
 		if s == m.String() {
@@ -25,7 +25,7 @@ func ParseMode(s string) (Mode, error) {
 	return Off, fmt.Errorf("TLS mode %q: want off, optional or required", s)
 }
 
-// String is the leasequery port's TLS mode as it is written in configurations.
+// String returns the mode as a configuration file spells it.
 func (m Mode) String() string {
 	switch m {
 	case Off:

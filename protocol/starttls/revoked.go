@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// watched is the open connections that end when their requestor's certificate is revoked. The zero value is ready for use.
+// watched is the set of open connections that must end when their requestor's certificate is revoked. The zero value is ready for use.
 type watched struct {
 	mu    sync.Mutex
 	conns map[*watch]struct{}
@@ -17,8 +17,8 @@ type watch struct {
 	end   func(why error)
 }
 
-// RefuseRevoked makes handshakes fail if revoked returns an error for the requestor's certificate, as they do for one in Files.CRL. Call
-// it before the first handshake.
+// RefuseRevoked sets a callback that checks requestors' certificates for revocation, in addition to Files.CRL. If revoked returns an error,
+// the handshake fails. Call RefuseRevoked before the first handshake.
 func (c *Credentials) RefuseRevoked(revoked func(*x509.Certificate) error) { c.revoked = revoked }
 
 // checkRevoked returns why the requestor that has shown this chain is refused; nil if it is not revoked.
@@ -29,8 +29,8 @@ func (c *Credentials) checkRevoked(chain []*x509.Certificate) error {
 	return c.revoked(chain[0])
 }
 
-// OnRevoked calls end if the certificate of a connection's requestor is revoked before ctx ends. end must not block, and may be called
-// more than once.
+// OnRevoked registers the callback end, which is called if the requestor's certificate on conn is revoked before ctx ends. end must not
+// block, and may be called more than once.
 func (c *Credentials) OnRevoked(ctx context.Context, conn *Conn, end func(why error)) {
 	w, open := &watch{conn.State().PeerCertificates, end}, &c.open
 	open.mu.Lock()
@@ -44,13 +44,13 @@ func (c *Credentials) OnRevoked(ctx context.Context, conn *Conn, end func(why er
 		defer open.mu.Unlock()
 		delete(open.conns, w)
 	})
-	if err := c.checkRevoked(w.chain); err != nil { // since the handshake looked
+	if err := c.checkRevoked(w.chain); err != nil { // it may have been revoked since the handshake
 		end(err)
 	}
 }
 
-// EndRevoked ends the connections of OnRevoked whose certificates are revoked. Call it when the function of RefuseRevoked has changed its
-// answers; a changed CRL file needs no call.
+// EndRevoked checks all connections that were registered with OnRevoked, and calls the end callback of each one whose certificate is
+// revoked. Call it when the callback of RefuseRevoked may reject more certificates. A reload of the CRL file calls it automatically.
 func (c *Credentials) EndRevoked() {
 	c.open.mu.Lock()
 	defer c.open.mu.Unlock()
