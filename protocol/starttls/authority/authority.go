@@ -24,7 +24,8 @@ type Authority struct {
 	key         *ecdsa.PrivateKey
 }
 
-// New makes a certificate authority with its own certificate, which is valid for the time valid. The caller must keep the returned pair.
+// New creates a certificate authority with a self-signed certificate that is valid for the given duration. The caller must store the
+// returned certificate and key.
 func New(name string, valid time.Duration) (*Authority, Pair, error) {
 	template := newTemplate(name, valid)
 	template.IsCA, template.BasicConstraintsValid, template.MaxPathLenZero = true, true, true
@@ -41,7 +42,7 @@ func New(name string, valid time.Duration) (*Authority, Pair, error) {
 	return a, pair, err
 }
 
-// Parse makes an Authority from a pair that New made, or from that of any certificate authority with an ECDSA key.
+// Parse loads an Authority from its certificate and key. The pair can come from New, or from any certificate authority with an ECDSA key.
 func Parse(p Pair) (*Authority, error) {
 	pair, err := tls.X509KeyPair(p.Certificate, p.Key)
 	if err != nil {
@@ -54,7 +55,7 @@ func Parse(p Pair) (*Authority, error) {
 	return &Authority{certificate: pair.Leaf, key: key}, nil
 }
 
-// NotAfter is when the authority's own certificate expires, and with it all certificates that it has signed.
+// NotAfter returns when the authority's certificate expires. No certificate that it has issued is valid after that time.
 func (a *Authority) NotAfter() time.Time { return a.certificate.NotAfter }
 
 // newTemplate returns the fields that all certificates have in common.

@@ -15,26 +15,27 @@ import (
 	"github.com/leasehold/leasehold/internal/certificate"
 )
 
-// Usage is what a certificate is for.
+// Usage selects the extended key usage of a certificate.
 type Usage uint8
 
-// The usages.
+// The usages of a certificate.
 const (
-	Server    Usage = iota // a node
-	Requestor              // whoever asks it
-	Member                 // who connects and is connected to on the cluster's own ports: nodes, feeders, operators
+	Server    Usage = iota // TLS server: a node's leasequery port
+	Requestor              // TLS client: a requestor
+	Member                 // TLS server and client on the cluster's own ports: nodes, feeders, operators
 )
 
-// ErrNames says that a certificate was asked for without names, or with one that is none.
+// ErrNames is wrapped by the error of Issue if the Order has no names, or an invalid name.
 var ErrNames = errors.New("names of a certificate")
 
-// Order says which certificate to make.
+// Order describes the certificate that Issue creates.
 type Order struct {
 	Usage Usage
-	// Names are DNS names, IP addresses, URIs and mail addresses; one at least. The first is the subject's common name as well, which
-	// nobody looks at but people.
+	// Names are the subject alternative names: DNS names, IP addresses, URIs and mail addresses. At least one is required. The first is also
+	// used as the common name, which is only for display.
 	Names []string
-	// Valid is how long it lasts, from now on; less than nothing makes one that has ended. It ends with the authority at the latest.
+	// Valid is the certificate's lifetime, counted from now. A negative value creates an expired certificate. The certificate never expires
+	// later than the authority's certificate.
 	Valid time.Duration
 }
 
@@ -72,7 +73,7 @@ func (a *Authority) Issue(o Order) (Pair, error) {
 	return sign(template, a.certificate, key, a.key)
 }
 
-// addName puts a name where its kind belongs.
+// addName adds a subject alternative name to the field of c for its kind.
 func addName(c *x509.Certificate, name string) error {
 	switch certificate.KindOf(name) {
 	case certificate.AddressName:
