@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/protocol/active"
 )
 
-// Why a newcomer is closed without an answer.
+// Reasons for closing a new connection without an answer.
 const (
 	refusedStranger  = "stranger"
 	refusedLimit     = "limit"
@@ -22,16 +22,16 @@ const (
 	refusedSocket    = "socket"
 )
 
-// maxLingering is how many connections that made room may wait for their requestors to close: each still has a descriptor.
+// maxLingering is how many evicted connections may wait for their requestors to close them. Each still uses a file descriptor.
 const maxLingering = 32
 
-// requestor counts what one source address has, or whoever showed a certificate of certain names.
+// requestor counts the connections, queries and subscriptions of one source address, or of one set of certificate names.
 type requestor struct {
 	key           requestorKey
 	connections   int                          // guarded by admission.mu
-	queries       atomic.Pointer[tokens]       // of MaxQueriesPerRequestor, handed out in the order they were asked for
-	waiting       atomic.Int32                 // how many wait for one
-	limiter       atomic.Pointer[rate.Limiter] // nil: it has no rate
+	queries       atomic.Pointer[tokens]       // semaphore for MaxQueriesPerRequestor, served in order
+	waiting       atomic.Int32                 // the number of queries that wait for a token
+	limiter       atomic.Pointer[rate.Limiter] // nil if the requestor has no rate limit
 	subscriptions active.Share
 }
 
@@ -41,19 +41,19 @@ type admission struct {
 	closed     bool
 	admitted   uint64
 	conns      map[*conn]struct{}
-	strangers  int                // of conns
-	leaving    map[*conn]struct{} // made room, and have not ended yet
+	strangers  int                // how many of conns are from unknown addresses
+	leaving    map[*conn]struct{} // evicted connections that have not ended yet
 	requestors map[requestorKey]*requestor
-	turned     map[net.Conn]struct{} // of strangers that are being told so
+	turned     map[net.Conn]struct{} // sockets of unknown addresses that are being sent a refusal
 	queue      queue
 }
 
-// admit makes a connection of an accepted socket, or returns why not. With a waiter the connection has no place yet. A stranger, whose entry
-// is nil, may only show a certificate.
+// admit creates a connection for an accepted socket, or returns the reason for refusing it. If it returns a waiter, the connection must
+// wait for a free slot. A connection from an unknown address has no policy entry, and may only present a certificate.
 func (a *admission) admit(s *Server, socket net.Conn, peer netip.AddrPort) (c *conn, w *waiter, why string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	by := s.rules.Load() // under mu, so that Reconfigure sees every waiter that came by older rules
+	by := s.rules.Load() // under mu, so that Reconfigure sees every waiter that was admitted under older rules
 	entry, known := by.policy.Lookup(peer.Addr())
 	switch {
 	case a.closed:
@@ -70,13 +70,13 @@ func (a *admission) admit(s *Server, socket net.Conn, peer netip.AddrPort) (c *c
 		c.cancel()
 		return nil, nil, why
 	}
-	s.serving.Add(1) // under mu: nobody is added once Drain waits
+	s.serving.Add(1) // under mu, so that no connection is added once Drain waits
 	return c, w, ""
 }
 
-// place counts c among the connections of a requestor, or returns why there is no room. Where a limit is reached the longest idle or silent
-// connection makes room: of the same requestor for its own limit, of all for BULK_LQ_MAX_CONNS. A connection in the middle of a message
-// counts as idle, or half a message would hold a place for BULK_LQ_DATA_TIMEOUT. patient says that c can wait. mu is held.
+// place counts c among the connections of a requestor, or returns why there is no room. At a limit, the connection that has been idle or
+// silent for longest is evicted: one of the same requestor for the requestor's limit, any for BULK_LQ_MAX_CONNS. A connection in the middle
+// of a message counts as idle, or half a message would hold a slot for BULK_LQ_DATA_TIMEOUT. patient is true if c can wait. mu is held.
 func (a *admission) place(c *conn, who identity, by *rules, patient bool) (why string) {
 	r := a.requestors[who.key]
 	if r == nil {
@@ -90,7 +90,7 @@ func (a *admission) place(c *conn, who identity, by *rules, patient bool) (why s
 		return refusedLimit
 	}
 	a.requestors[who.key] = r
-	a.forget(c) // as a stranger
+	a.forget(c) // c may have been counted as a stranger
 	c.requestor, c.entry, c.names = r, who.entry, who.names
 	a.enter(c)
 	return ""
@@ -103,7 +103,7 @@ func (a *admission) makeRoom(r *requestor, by *rules, patient bool) bool {
 		var since time.Time
 		for c := range a.conns {
 			if c.requestor == nil || r != nil && c.requestor != r {
-				continue // a stranger's place is no other's
+				continue // closing a stranger frees no slot for a known requestor
 			}
 			at, ok := c.spare(patient)
 			if !ok || longest != nil && (at.After(since) || at.Equal(since) && c.number > longest.number) {
@@ -114,7 +114,7 @@ func (a *admission) makeRoom(r *requestor, by *rules, patient bool) bool {
 		if longest == nil {
 			return false
 		}
-		// Those that made room wait a little for their requestors to close. In a flood of newcomers these would become any number.
+		// Evicted connections wait a little for their requestors to close. Limit their number, or a flood of new connections would leave too many.
 		if longest.evict(len(a.leaving) >= min(by.config.MaxConnections, maxLingering)) || longest.abandon() {
 			a.forget(longest)
 			a.leaving[longest] = struct{}{}
@@ -149,7 +149,7 @@ func (a *admission) forget(c *conn) {
 	}
 }
 
-// close admits no TCP connection from now on, and refuses those that wait.
+// close stops admitting TCP connections, and refuses the waiting ones.
 func (a *admission) close() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -158,18 +158,18 @@ func (a *admission) close() {
 		a.release(i, refusedDraining)
 	}
 	for socket := range a.turned {
-		_ = socket.Close() // its owner sees that it is closed
+		_ = socket.Close() // the goroutine that uses it sees that it is closed
 	}
 }
 
 // Connection is an open TCP connection of a requestor that the policy knows.
 type Connection struct {
 	Address    netip.Addr
-	Names      []string // in the certificate that it showed
+	Names      []string // the names in the requestor's TLS certificate
 	Subscribed bool
 }
 
-// Connections returns the open connections of known requestors, in no order.
+// Connections returns the open connections of known requestors, in no particular order.
 func (s *Server) Connections() (all []Connection) {
 	s.admission.each(func(c *conn) {
 		if c.requestor != nil {

@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// Retire is for the time before a planned stop of the TCP server. Everybody is answered as before, newcomers too, but
-// connections are not kept: one that has been idle for a second is closed (RFC 5460 7.4), one on which answers run right
-// behind the last of them, so that its requestor asks its next query wherever the server's address is then. Subscriptions
-// end with QueryTerminated, and nobody may subscribe any more. It may be called more than once, and from anywhere.
+// Retire prepares the server for a planned stop. The server still accepts connections and answers queries, but does not keep connections
+// open. It closes a connection that has been idle for a second (RFC 5460 7.4), and a busy connection right after its last answer. The
+// requestor then reconnects for its next query, and reaches the node that has the server's address by then. Subscriptions end with
+// QueryTerminated, and new ones are refused. Retire may be called more than once, from any goroutine.
 func (s *Server) Retire() {
 	s.retiring.Store(true)
 	s.admission.each((*conn).retire)
@@ -25,9 +25,9 @@ func (s *Server) idleTimeout() time.Duration {
 	return s.config().IdleTimeout
 }
 
-// Drain stops accepting TCP connections, reads no further query, ends subscriptions with QueryTerminated (RFC 7653 8.4) and
-// waits until every connection is closed. Running answers may go on until ctx ends; then each ends with QueryTerminated (RFC
-// 5460 5.5). It may be called more than once, and from anywhere.
+// Drain stops accepting connections and reading queries, ends subscriptions with QueryTerminated (RFC 7653 8.4), and waits until every
+// connection is closed. Running answers may continue until ctx ends; then each ends with QueryTerminated (RFC 5460 5.5). Drain may be
+// called more than once, from any goroutine.
 func (s *Server) Drain(ctx context.Context) {
 	s.beginDrain()
 	idle := make(chan struct{})
@@ -94,7 +94,7 @@ func (s *Server) isDraining() bool {
 	}
 }
 
-// drain stops the reading of further queries from the TCP connection. What runs goes on; without any the connection ends.
+// drain stops reading queries from the connection. Running answers continue; when none is left, the connection ends.
 func (c *conn) drain() {
 	c.mu.Lock()
 	c.draining = true
@@ -102,12 +102,12 @@ func (c *conn) drain() {
 	c.armRead(time.Now())
 	c.mu.Unlock()
 	signal(c.room)
-	if subscribed { // it would never end by itself
+	if subscribed { // a subscription would never end by itself
 		c.end(endDrain, "the server is shutting down")
 	}
 }
 
-// retire lets the new idle time count for the TCP connection, and ends a subscription, which would not end by itself.
+// retire applies the shorter idle timeout to the connection, and ends its subscription, which would not end by itself.
 func (c *conn) retire() {
 	c.mu.Lock()
 	subscribed := c.subscription != nil

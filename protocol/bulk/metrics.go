@@ -29,7 +29,7 @@ const (
 	metricLabelOfReason = "reason"
 )
 
-// Metrics counts what the TCP server does. Its methods and fields are for the server; read them through the registry.
+// Metrics holds the Prometheus metrics of the TCP server. Read the values through the registry that was passed to NewMetrics.
 type Metrics struct {
 	connections  prometheus.Gauge
 	strangers    prometheus.Gauge
@@ -52,7 +52,7 @@ type Metrics struct {
 	leasesIPv4   *prometheus.CounterVec
 }
 
-// NewMetrics makes the metrics of the TCP server and registers them; with a nil registry they are counted, but not published.
+// NewMetrics creates the metrics of the TCP server and registers them. If registry is nil, they are counted but not published.
 func NewMetrics(registry prometheus.Registerer) *Metrics {
 	gauge := func(name, help string) prometheus.Gauge {
 		return prometheus.NewGauge(prometheus.GaugeOpts{Name: name, Help: help})

@@ -9,16 +9,16 @@ import (
 
 // answer is what a query streams: *leasequery.Answer, or a single message that is made in this package.
 type answer interface {
-	// Next appends one message, without a frame, to dst and reports whether another follows.
+	// Next appends one message to dst, without the TCP length prefix, and reports whether more follow.
 	Next(dst []byte) (out []byte, more bool, err error)
 	// Abort appends the message that ends the answer early with a status: LEASEQUERY-REPLY if none was sent, else
 	// LEASEQUERY-DONE (RFC 5460 7.2).
 	Abort(dst []byte, s dhcpv6.Status, text string) ([]byte, error)
-	// Failed reports that the server could not answer the query: its connection then ends after the status (RFC 5460 7.4).
+	// Failed reports whether the server was unable to answer the query. The connection then ends after the status (RFC 5460 7.4).
 	Failed() bool
-	// Pinned is how many octets of old state are in memory only because of this answer.
+	// Pinned returns how many octets of old state stay in memory only because of this answer.
 	Pinned() int64
-	// Kept is how many octets of old state this answer and all that began later keep in memory together.
+	// Kept returns how many octets of old state stay in memory because of this answer and all that began later.
 	Kept() int64
 	// Close releases the view that the answer reads.
 	Close()
@@ -26,9 +26,9 @@ type answer interface {
 
 // runner is an answer over TCP that can append many messages at once: *leasequery.Answer.
 type runner interface {
-	// ReadClock has the lifetimes of the next messages counted from the current time: sending the earlier ones may have taken long.
+	// ReadClock makes the next messages count lifetimes from the current time, because sending the earlier ones may have taken long.
 	ReadClock()
-	// Run appends messages, as frames, until dst has stop octets, and returns how many. Where it ends before that, Next has the next one.
+	// Run appends framed messages until dst has stop octets, and returns their number. If it stops earlier, call Next for the next message.
 	Run(dst []byte, stop int) (out []byte, messages int)
 }
 
@@ -36,12 +36,12 @@ type runner interface {
 type query struct {
 	id      uint32
 	arrived time.Time
-	begun   time.Time // when it got its view
-	tokens  *tokens   // its requestor's, while it holds one of them
-	joined  bool      // whether it is a subscription, and holds a place among them
+	begun   time.Time // when the answer got its view
+	tokens  *tokens   // the requestor's semaphore, while the query holds a token of it
+	joined  bool      // whether the query is a subscription that has joined the hub
 	answer  answer    // nil until it was begun
 	closed  bool      // whether answer was closed
-	ended   bool      // whether its last message is gathered: from then on its transaction-id is free; guarded by conn.mu
+	ended   bool      // whether its last message is in the send buffer, which frees its transaction-id; guarded by conn.mu
 
 	// For the log of queries.
 	from     querylog.From
@@ -50,7 +50,7 @@ type query struct {
 	progress *querylog.Progress // of a subscription that was accepted
 }
 
-// close releases what an answer over TCP holds, once.
+// close releases the resources of the query's answer, once.
 func (q *query) close() {
 	if q.answer != nil && !q.closed {
 		q.closed = true
@@ -63,7 +63,7 @@ type reply struct{ message []byte }
 
 func (r *reply) Next(dst []byte) ([]byte, bool, error) { return append(dst, r.message...), false, nil }
 
-// Abort sends the message over TCP unchanged: it is the whole answer, and short.
+// Abort appends the prepared message unchanged, because it is short and is the whole answer.
 func (r *reply) Abort(dst []byte, _ dhcpv6.Status, _ string) ([]byte, error) {
 	return append(dst, r.message...), nil
 }

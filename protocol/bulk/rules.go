@@ -12,11 +12,11 @@ import (
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
-// endPolicy ends what runs for a requestor after a change of the policy that no longer allows it.
+// endPolicy is the reason for ending a requestor's answers or subscription when a new policy does not allow them.
 const endPolicy reason = "policy"
 
-// rules say who may ask over TCP, and how much. They never change: Reconfigure replaces them, and each connection compares the pointer to
-// see that.
+// rules holds the policy and the limits of the TCP server. A rules value is immutable: Reconfigure replaces it, and each connection detects
+// this by comparing the pointer.
 type rules struct {
 	config Config
 	policy *leasequery.Policy
@@ -25,13 +25,13 @@ type rules struct {
 // config returns the configuration of bulk leasequery that applies now.
 func (s *Server) config() *Config { return &s.rules.Load().config }
 
-// Reconfigure applies another policy and other limits to the TCP server from now on, also to connections that are open. Of config it
-// applies the limits and times; TLS, Answering, Queries, DrainTimeout, SendBuffer, Active.Enabled and Active.Insecure stay as they were given to
-// New.
+// Reconfigure replaces the server's policy, limits and timeouts, also for open connections. It ignores the fields TLS, Answering, Queries,
+// DrainTimeout, SendBuffer, Active.Enabled and Active.Insecure of config, which keep the values given to New. It is safe for concurrent
+// use.
 //
-// Running answers continue as they began. But when the policy no longer has a requestor, its running answers end with QueryTerminated, and
-// its next query on an idle connection gets NotAllowed. A subscription also ends when its requestor may now see other things than before:
-// with DataMissing, then QueryTerminated, so that the requestor subscribes again and asks for everything. Any goroutine may call Reconfigure.
+// Running answers continue under the old policy. But if a requestor is not in the new policy, its running answers end with QueryTerminated,
+// and its next query on an idle connection gets NotAllowed. If a requestor's rights have changed, its subscriptions end with DataMissing
+// and then QueryTerminated, so that it subscribes again and asks for all bindings.
 func (s *Server) Reconfigure(config Config, policy *leasequery.Policy) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -51,8 +51,8 @@ func (s *Server) Reconfigure(config Config, policy *leasequery.Policy) {
 	s.admission.each(func(c *conn) { c.reconsider(was, now) })
 }
 
-// reconsider ends what the TCP connection may no longer do under the new rules. Queries that begin at the same time are
-// judged by the new rules anyway. admission.mu is held.
+// reconsider ends the connection's answers or subscription if the new rules do not allow them. Queries that begin at the same time are
+// checked against the new rules anyway. admission.mu is held.
 func (c *conn) reconsider(was, now *rules) {
 	if c.requestor == nil {
 		return // an unknown requestor has no running queries
@@ -79,9 +79,8 @@ func (c *conn) isKnown() bool {
 	return known
 }
 
-// judge applies the newest rules to the TCP connection, and reports whether its requestor may ask. The receiver calls it
-// before each message, and again when the query of the message is among the running ones: from then on reconsider sees the
-// query.
+// judge applies the newest rules to the connection, and reports whether its requestor may ask. The receiver calls it before each message,
+// and again after it has added the query to the running ones: from then on reconsider sees the query.
 func (c *conn) judge() (allowed bool) {
 	if r := c.server.rules.Load(); r != c.rules {
 		c.judgeBy(r)
@@ -102,7 +101,7 @@ func (c *conn) judgeBy(r *rules) {
 	c.requestor.limit(who.entry, &r.config)
 }
 
-// notAllowed is the text for a requestor that the policy does not have.
+// notAllowed is the status text for a requestor that is not in the policy.
 const notAllowed = "this requestor is not in the server's configuration"
 
 // bar answers NotAllowed to a requestor that is not in the policy, and stops reading its TCP connection (RFC 5460 7.1).
@@ -114,7 +113,7 @@ func (c *conn) bar(m message) error {
 	return errStop
 }
 
-// barBegun is bar, which refuses a requestor over TCP, for a message whose query is already among the running ones.
+// barBegun is like bar, for a message whose query was already added to the running ones.
 func (c *conn) barBegun(q *query, m message) error {
 	q.refusedWith(dhcpv6.StatusNotAllowed, notAllowed)
 	octets, err := c.server.family.refuse(nil, c.socket, m, dhcpv6.StatusNotAllowed, notAllowed)
@@ -131,8 +130,8 @@ type identity struct {
 	names []string
 }
 
-// identify finds the requestor that asks over TCP from an address and has these names in its verified certificate, if it
-// showed one: first the requestor that the policy has by one of the names, else by the address.
+// identify finds a requestor in the policy: first by the names in its verified certificate, if it presented one, then by its source
+// address.
 func (r *rules) identify(from netip.Addr, names []string) (_ identity, known bool) {
 	if entry, ok := r.policy.LookupNames(names); ok {
 		return identity{requestorKey{names: strings.Join(names, " ")}, entry, names}, true
@@ -149,8 +148,8 @@ type tokens struct {
 	most int64
 }
 
-// limit applies to a requestor over TCP the limits of its stanza, or else of the configuration. When the number of tokens
-// changes, those in use go back to the set that they came from.
+// limit sets the requestor's query limit and rate from its stanza, or else from the configuration. If the query limit changes, tokens that
+// are in use are returned to the old semaphore.
 func (r *requestor) limit(entry *leasequery.Requestor, config *Config) {
 	most := int64(orDefault(entry.MaxQueries, config.MaxQueriesPerRequestor))
 	if t := r.queries.Load(); t == nil || t.most != most {
@@ -163,7 +162,7 @@ func (r *requestor) limit(entry *leasequery.Requestor, config *Config) {
 	case l == nil:
 		r.limiter.Store(rate.NewLimiter(perSecond, burst))
 	case l.Limit() != perSecond || l.Burst() != burst:
-		l.SetLimit(perSecond) // keeps what it has already used
+		l.SetLimit(perSecond) // keeps the limiter's count of used tokens
 		l.SetBurst(burst)
 	}
 }

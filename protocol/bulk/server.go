@@ -16,19 +16,19 @@ import (
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
-// What bounds the accept loop and the end of the server.
+// Delays of the accept loop and of shutdown.
 const (
-	minAcceptPause = 5 * time.Millisecond // after an accept error; doubles up to
+	minAcceptPause = 5 * time.Millisecond // first pause after an accept error; it doubles up to maxAcceptPause
 	maxAcceptPause = time.Second
-	closeGrace     = 5 * time.Second // for QueryTerminated to leave once draining has run out of time
+	closeGrace     = 5 * time.Second // time for sending QueryTerminated after the drain timeout
 )
 
-// ErrRunning says that Run of the TCP server was called a second time.
+// ErrRunning is returned if Server.Run is called a second time.
 var ErrRunning = errors.New("bulk server is already running")
 
-// Server answers bulk leasequery over TCP for one family. Make one with New or NewIPv4.
+// Server answers bulk leasequery over TCP for either DHCPv6 or DHCPv4. Create one with New or NewIPv4.
 type Server struct {
-	rules    atomic.Pointer[rules] // who may ask, and how much
+	rules    atomic.Pointer[rules] // the current policy and limits
 	family   family
 	ipv4     bool
 	accepted func(dst []byte, m dhcpv6.Message) []byte // answers STARTTLS
@@ -45,10 +45,10 @@ type Server struct {
 	admission *admission
 	buffers   sync.Pool    // of *[]byte: send buffers
 	updates   sync.Pool    // of *[]byte: send buffers of subscriptions, which are smaller
-	loans     loans        // larger send buffers for a few
-	unused    atomic.Int64 // octets of send buffers that were given up since memory was returned to the system
+	loans     loans        // larger send buffers, lent to a few fast connections
+	unused    atomic.Int64 // octets of send buffers dropped since memory was last returned to the system
 	serving   sync.WaitGroup
-	ctx       context.Context // ends when no query may go on
+	ctx       context.Context // cancelled when all queries must stop
 	kill      context.CancelFunc
 
 	mu       sync.Mutex
@@ -57,8 +57,8 @@ type Server struct {
 	drained  bool
 }
 
-// New makes a TCP server for DHCPv6 (RFC 5460) that answers the requestors in policy with engine. It starts nothing. A nil logger discards;
-// with nil metrics nothing is counted.
+// New returns a TCP server for DHCPv6 (RFC 5460) that uses engine to answer the requestors in policy. Call Run to start it. log and metrics
+// may be nil.
 func New(config Config, engine *leasequery.Engine, policy *leasequery.Policy, log *slog.Logger, metrics *Metrics) *Server {
 	s := newServer(config, policy, log, metrics)
 	s.family = &ipv6{refusal: engine.Refuse, answer: func(ctx context.Context, r leasequery.Request) (answer, error) {
@@ -81,8 +81,8 @@ func New(config Config, engine *leasequery.Engine, policy *leasequery.Policy, lo
 	return s
 }
 
-// NewIPv4 is New for DHCPv4 (RFC 6926). It can share engine, policy and metrics with a server for DHCPv6. TLS and Active of config do not
-// apply.
+// NewIPv4 is like New, but for DHCPv4 (RFC 6926). The server can share engine, policy and metrics with a DHCPv6 server. It ignores
+// config.TLS and config.Active.
 func NewIPv4(config Config, engine *leasequery.Engine, policy *leasequery.Policy, log *slog.Logger, metrics *Metrics) *Server {
 	config.TLS, config.Active = TLS{}, active.Config{}
 	s := newServer(config, policy, log, metrics)
@@ -115,12 +115,12 @@ func newServer(config Config, policy *leasequery.Policy, log *slog.Logger, metri
 	return s
 }
 
-// Ready is closed once Run accepts TCP connections of requestors.
+// Ready returns a channel that is closed once Run accepts connections.
 func (s *Server) Ready() <-chan struct{} { return s.ready }
 
-// Run accepts TCP connections of requestors from listener, which it closes, until ctx ends or Drain is called. Then running answers may
-// continue for DrainTimeout; those that are left end with QueryTerminated. Run returns nil when every connection is closed. It returns an
-// error if someone else closes the listener; after other errors it tries again, and counts them.
+// Run accepts connections from listener until ctx ends or Drain is called, and then closes the listener. Running answers may continue for
+// DrainTimeout; any that remain end with QueryTerminated. Run returns nil when every connection is closed. It returns an error if other
+// code closes the listener. It counts other accept errors and retries.
 func (s *Server) Run(ctx context.Context, listener net.Listener) error {
 	if err := s.start(listener); err != nil {
 		return err
@@ -158,8 +158,8 @@ func (s *Server) start(listener net.Listener) error {
 	return nil
 }
 
-// accept admits TCP connections of requestors until the server drains. After errors that can pass, such as a lack of file
-// descriptors, it pauses and tries again.
+// accept admits TCP connections until the server drains. After a temporary error, such as a lack of file descriptors, it pauses and
+// retries.
 func (s *Server) accept(listener net.Listener) error {
 	pause := time.Duration(0)
 	for {
@@ -228,7 +228,7 @@ func (s *Server) countRefused(peer netip.AddrPort, why string) {
 }
 
 func (s *Server) admissible(socket net.Conn, peer netip.AddrPort) (*conn, *waiter, string) {
-	if !s.answering() { // first: a node that starts may not have its policy yet
+	if !s.answering() { // checked first, because a starting node may not have its policy yet
 		return nil, nil, refusedStarting
 	}
 	r := s.rules.Load()
@@ -266,7 +266,7 @@ func addressOf(end net.Addr) netip.AddrPort {
 	return netip.AddrPortFrom(ap.Addr().Unmap().WithZone(""), ap.Port())
 }
 
-// lastMessage is the room that a send buffer has for the message with which it becomes full. Only a client with hundreds of bindings needs more; then
+// lastMessage is the extra space in a send buffer for the message that fills it. Only a client with hundreds of bindings needs more; then
 // the buffer grows.
 const lastMessage = 8 << 10
 

@@ -14,33 +14,33 @@ import (
 // refused or has to end: until then Next reports that more follows, and may append nothing.
 type subscription interface {
 	answer
-	// Waiting reports, when Next has appended nothing, that there is nothing to send until something changes. If it is false, call Next again:
-	// it has looked through some changes, and none was for this requestor.
+	// Waiting reports, after Next has appended nothing, whether there is nothing to send until the next change. If it is false, call Next
+	// again: Next has searched some changes, and none was for this requestor.
 	Waiting() bool
-	// Idle is Next, but when that appends nothing it appends the LEASEQUERY-DATA that shows that the connection is alive (RFC 7653 8.4).
+	// Idle is like Next, but if there is nothing to send, it appends a keepalive LEASEQUERY-DATA (RFC 7653 8.4).
 	Idle(dst []byte) (out []byte, more bool, err error)
-	// LoseSight appends the message with the status DataMissing because the requestor may now see other leases. Then call Abort.
+	// LoseSight appends a message with the status DataMissing, because the requestor's rights have changed. Call Abort afterwards.
 	LoseSight(dst []byte) (out []byte, more bool, err error)
-	// Pause releases the view of the state; Next takes the newest.
+	// Pause releases the view of the state. The next call of Next takes a new view.
 	Pause()
 	// Behind reports whether the subscription has many old changes to look through.
 	Behind() bool
 }
 
-// Why a connection ended because of a subscription, beside the reasons of conn.
+// Reasons for ending a connection that has a subscription, in addition to those in conn.go.
 const (
 	endUnsubscribed reason = "unsubscribed" // the requestor closed its sending side, which ends a subscription at once
 	endRefused      reason = "refused"      // the subscription was refused with an error status (RFC 7653 9.3)
 	endStopped      reason = "stopped"      // the subscription could not continue, mostly because the node is no longer up to date
 )
 
-// Why a subscription is refused here, beside the reasons of active's hub.
+// Reasons for refusing a subscription, in addition to those of active.Hub.
 const (
 	refusedOff       = "off"       // active leasequery is not enabled
 	refusedInsecure  = "insecure"  // requested without TLS
 	refusedExclusive = "exclusive" // requested beside another query
 	refusedRetiring  = "retiring"  // the server is about to stop
-	refusedStatus    = "status"    // because of its content: the metric of statuses says why
+	refusedStatus    = "status"    // refused because of the query's content; the metric of statuses has the cause
 )
 
 // offer allows subscriptions over TCP. Call it before Run. changed returns a channel that the next change closes.
@@ -100,7 +100,7 @@ func (c *conn) startSubscription(m message) error {
 		c.leaveHub(q)
 		return err
 	}
-	if c.server.retiring.Load() { // Retire may have looked at this connection before
+	if c.server.retiring.Load() { // Retire may have checked this connection before the subscription began
 		c.retire()
 	}
 	if !c.judge() {
@@ -131,7 +131,7 @@ func (c *conn) refuseQuery(m message) error {
 	return err
 }
 
-// leaveHub ends the counting of q among the subscriptions of the node.
+// leaveHub removes q from the hub, so that it does not count toward the limits of subscriptions.
 func (c *conn) leaveHub(q *query) {
 	if q.joined {
 		q.joined = false
@@ -139,7 +139,7 @@ func (c *conn) leaveHub(q *query) {
 	}
 }
 
-// Wake tells the sender of the TCP connection that the subscription may have changes to send. The hub calls it.
+// Wake notifies the connection's sender that the subscription may have changes to send. The hub calls it.
 func (c *conn) Wake() {
 	c.news.Store(true)
 	signal(c.wake)

@@ -6,25 +6,25 @@ import (
 	"github.com/leasehold/leasehold/protocol/starttls"
 )
 
-// DefaultMaxStrangers is how many connections unknown source addresses may have.
+// DefaultMaxStrangers is the default of TLS.MaxStrangers, the limit of connections from unknown source addresses.
 const DefaultMaxStrangers = 16
 
 // maxSendBufferTLS is the largest Config.SendBuffer with TLS, so that a connection needs at most 256 KiB: besides this buffer and the input
 // there is data that TLS has encrypted, and data that it has not decrypted yet.
 const maxSendBufferTLS = 32 << 10
 
-// TLS says how requestors may use TLS with the server (RFC 7653 9.1). The zero TLS refuses STARTTLS.
+// TLS holds the server's settings for STARTTLS (RFC 7653 9.1). The zero value refuses STARTTLS.
 type TLS struct {
 	Mode starttls.Mode
-	// Credentials has the server's certificate, and the authorities that it trusts; nil only with mode Off. Its Run is called by its owner,
-	// not by the server.
+	// Credentials holds the server's certificate and the CAs that it trusts. It may be nil only if Mode is Off. The server does not call
+	// Credentials.Run; the caller must do that.
 	Credentials *starttls.Credentials
-	// HandshakeTimeout limits the time from STARTTLS to the end of the handshake, and for an unknown source address the time from the start of
-	// its connection. Zero or less: 10 s.
+	// HandshakeTimeout limits the time from STARTTLS to the end of the handshake. For an unknown source address, the time counts from the start
+	// of the connection. Zero or less means 10 s.
 	HandshakeTimeout time.Duration
-	// MaxStrangers is how many connections may be open from source addresses that are not in the policy, until a certificate shows which
-	// requestor it is. Before that they do not count for the other limits. Zero: 16; negative: none, so that certificates can only identify
-	// requestors with known addresses.
+	// MaxStrangers limits the open connections from source addresses that are not in the policy. Such a connection counts toward this limit,
+	// and no other, until its certificate identifies a requestor. Zero means 16. A negative value allows none, so that even a requestor with a
+	// certificate needs a known address.
 	MaxStrangers int
 }
 
