@@ -13,7 +13,7 @@ import (
 const (
 	DefaultMaxHops = 32
 	DefaultHold    = time.Second
-	DefaultPort    = 547 // of DHCPv6 relays and servers (RFC 8415 7.2)
+	DefaultPort    = 547 // the UDP port of DHCPv6 relays and servers (RFC 8415 7.2)
 )
 
 // maxDatagram is the longest message, in octets.
@@ -22,32 +22,33 @@ const maxDatagram = datagram.MaxOctets
 // maxHops is how many nested relay messages are unpacked at most.
 const maxHops = 32
 
-// Config says how queries over UDP are answered.
+// Config holds the settings and limits of the UDP server.
 type Config struct {
-	// MaxHops is how many relays a relayed query may have come through, 1 to 32; others are discarded (RFC 5007 5). 0 is 32.
+	// MaxHops is how many relays a query may have passed through, from 1 to 32. A query with more hops is discarded (RFC 5007 5). 0 means 32.
 	MaxHops int
-	// Hold is how long a query waits while this node cannot prove that it is up to date; after that it gets no answer. 0 means 1 s. Less than
-	// 20 ms means 20 ms, because the proof can take this long.
+	// Hold is how long a query waits while this node cannot prove that it is up to date. After that time the query is dropped. 0 means 1 s. The
+	// minimum is 20 ms, because the proof can take that long.
 	Hold time.Duration
-	// Rate is how many queries a second one source address may send, and Burst how many it may send at once. A Rate of 0 means no limit, a
-	// Burst of 0 the queries of two seconds. A requestor's own stanza overrides both.
+	// Rate is how many queries per second one source address may send, and Burst is how many it may send at once. A Rate of 0 means no limit. A
+	// Burst of 0 means two seconds of Rate. A requestor's stanza in the policy can override both.
 	Rate  float64
 	Burst int
-	// Answering is closed when the server can answer for the first time. Queries that come earlier get no answer. Nil means that it can answer
-	// from the start.
+	// Answering is a channel that the caller closes when the node is first able to answer. Earlier queries get no answer. Nil means that the
+	// server answers from the start.
 	Answering <-chan struct{}
-	// Leader reports whether this node is the leader: only the leader answers queries to a multicast address. Nil means that no node does.
+	// Leader reports whether this node is the cluster's leader. Only the leader answers queries sent to a multicast address. If Leader is nil,
+	// the server never answers them.
 	Leader func() bool
-	// Source is the address from which answers to multicast queries leave; the zero Addr and :: leave the choice to the system.
+	// Source is the source address of answers to multicast queries. With the zero Addr or ::, the system chooses the address.
 	Source netip.Addr
-	// Raw is a raw socket from OpenRaw. The server sends answers through it that need packets of more than 1,280 octets, in fragments, and
-	// closes it. With nil the system fragments, which on Linux only happens above the MTU of its own link. IPsec policies for UDP or its port
-	// do not apply to a raw socket: where there are some, Raw must be nil.
+	// Raw is an optional raw socket from OpenRaw. If an answer needs a packet of more than 1,280 octets, the server fragments it and sends it
+	// through this socket. The server closes the socket. If Raw is nil, the kernel fragments answers, but Linux does so only above the MTU of
+	// the local link. Raw must be nil if IPsec policies match on UDP or its port, because they do not apply to a raw socket.
 	Raw *net.IPConn
-	// Queries remembers what each requestor asked and got. With nil nothing is remembered.
+	// Queries is the log that records each requestor's queries and their outcomes. It may be nil.
 	Queries *querylog.Log
-	// RelayPort is the port that Relay-reply messages go to unless the relay asks for another (RFC 8357). 0 is 547. For DHCPv4 it
-	// is that of all answers, and 0 is 67.
+	// RelayPort is the destination port of Relay-reply messages, unless the relay asks for another port (RFC 8357). 0 means 547. For DHCPv4 it
+	// is the destination port of all answers, and 0 means 67.
 	RelayPort uint16
 }
 

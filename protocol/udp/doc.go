@@ -1,14 +1,14 @@
-// Package udp is the UDP server of leasequery (RFC 5007), for queries that come directly, through relays (RFC 8415 19, RFC 4994, RFC 8357)
-// or to a multicast group. It has the sockets, the relay messages around a query and its answer, a rate limit for each source address, and
-// the fragments of large answers. Package leasequery makes the content of the answers. A server made with NewIPv4 answers
-// DHCPv4 (RFC 4388) in the same way; the interface family has all that differs.
+// Package udp is the UDP server for leasequery (RFC 5007). It answers queries that arrive directly, through relays (RFC 8415 19, RFC 4994,
+// RFC 8357) or at a multicast group. It opens the sockets, unwraps and wraps relay messages, limits the rate of each source address, and
+// fragments large answers. Package leasequery builds the answers. A server created with NewIPv4 answers DHCPv4 (RFC 4388) in the same way.
+// The differences between DHCPv6 and DHCPv4 are behind the interface named family.
 //
-// Each socket has two goroutines. One reads datagrams, many at a time, discards those that get no answer, and puts the rest into a queue of
-// limited size. The other takes everything that is in the queue, gets one view of the state for all of it, and sends the answers, many at a
-// time. A view costs a round trip to the leader, so all queries that arrive while the previous view is made share the next one. In steady
-// state a query allocates nothing. While there is no leader, queries wait in the queue, each only once, for at most Config.Hold. Then they
-// get no answer, which makes a requestor ask another server.
+// Each socket has two goroutines. The first reads datagrams in batches, discards those that get no answer, and puts the rest into a bounded
+// queue. The second takes all queued queries, gets one view of the state for them, and sends the answers in batches. A view costs a round
+// trip to the leader, so all queries that arrive during one round trip share the next view. In steady state a query allocates no memory.
+// While there is no leader, queries wait in the queue for at most Config.Hold, and retransmissions of a waiting query are discarded. After
+// that time they get no answer, which makes the requestor ask another server.
 //
-// A source that is not in the policy gets no answer, and neither does a datagram that is not a query. The server remembers nothing about
-// sources, except in a table of fixed size that limits their rates.
+// A source that is not in the policy gets no answer, and neither does a datagram that is not a query. The server keeps no state about
+// sources, except in a fixed-size table for rate limits.
 package udp

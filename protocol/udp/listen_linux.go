@@ -15,21 +15,21 @@ import (
 )
 
 const (
-	// receiveBuffer is SO_RCVBUF, in octets: room for a burst while a view is waited for.
+	// receiveBuffer is SO_RCVBUF, in octets. It holds a burst of queries while the server waits for a view.
 	receiveBuffer = 4 << 20
-	// ipv6MulticastAll is IPV6_MULTICAST_ALL: 0 keeps away what other sockets of the machine have joined.
+	// ipv6MulticastAll is IPV6_MULTICAST_ALL. Set to 0, it blocks datagrams for groups that only other sockets have joined.
 	ipv6MulticastAll = 29
 )
 
-// Listen opens UDP sockets for queries at an address. They share the address (SO_REUSEPORT), so that the system distributes the requestors
-// over them; sockets = 0 opens one for each processor. Port 0 means any free port. On each of the named interfaces it also joins the
-// multicast groups All_DHCP_Relay_Agents_and_Servers and All_DHCP_Servers, with sockets that receive nothing else. If another program has
-// a socket at any of these addresses, the error wraps syscall.EADDRINUSE.
+// Listen opens the given number of UDP sockets at address; 0 opens one for each CPU. The sockets share the address (SO_REUSEPORT), so that
+// the kernel distributes requestors among them. Port 0 means any free port. On each interface named in multicast, Listen also joins the
+// groups All_DHCP_Relay_Agents_and_Servers and All_DHCP_Servers, with separate sockets. If another program has a socket at any of these
+// addresses, the error wraps syscall.EADDRINUSE.
 func Listen(ctx context.Context, address netip.AddrPort, sockets int, multicast []string) ([]*net.UDPConn, error) {
 	return listen(ctx, address, sockets, multicast, false)
 }
 
-// ListenFreeBind is Listen for an address that the machine may get only later, such as a virtual one (IP_FREEBIND).
+// ListenFreeBind is like Listen, but the machine need not have the address yet (IP_FREEBIND). Use it for a virtual address.
 func ListenFreeBind(ctx context.Context, address netip.AddrPort, sockets int, multicast []string) ([]*net.UDPConn, error) {
 	return listen(ctx, address, sockets, multicast, true)
 }
@@ -73,9 +73,9 @@ func listen(ctx context.Context, address netip.AddrPort, sockets int, multicast 
 	return append(conns, groups...), err
 }
 
-// ListenIPv4 opens the UDP socket for DHCPv4 queries, also at an address that the machine gets only later. It shares its port with nobody:
-// with SO_REUSEADDR or SO_REUSEPORT it could be bound beside a DHCP server, and take its clients' messages. So there is one socket, and the
-// error wraps syscall.EADDRINUSE if another program has the port at this address or at all addresses.
+// ListenIPv4 opens the UDP socket for DHCPv4 queries. The machine need not have the address yet. There is only one socket, and it does not
+// share its port: with SO_REUSEADDR or SO_REUSEPORT it could bind next to a DHCP server and take the messages of that server's clients. The
+// error wraps syscall.EADDRINUSE if another program uses the port at this address or at the wildcard address.
 func ListenIPv4(ctx context.Context, address netip.AddrPort) (*net.UDPConn, error) {
 	l := net.ListenConfig{Control: func(network, address string, raw syscall.RawConn) error {
 		var err error // Go allows broadcasts, and a giaddr may be the broadcast address of a requestor's subnet
@@ -89,8 +89,8 @@ func ListenIPv4(ctx context.Context, address netip.AddrPort) (*net.UDPConn, erro
 	return c.(*net.UDPConn), nil
 }
 
-// OpenRaw opens a raw socket for Config.Raw, by which large answers over UDP leave in fragments. It needs CAP_NET_RAW;
-// without it the error wraps os.ErrPermission.
+// OpenRaw opens the raw socket for Config.Raw, through which the server sends the fragments of large answers. It needs CAP_NET_RAW; without
+// that capability the error wraps os.ErrPermission.
 func OpenRaw(ctx context.Context) (*net.IPConn, error) {
 	c, err := (&net.ListenConfig{}).ListenPacket(ctx, "ip6:"+strconv.Itoa(unix.IPPROTO_RAW), "::")
 	if err != nil {
@@ -99,7 +99,7 @@ func OpenRaw(ctx context.Context) (*net.IPConn, error) {
 	return c.(*net.IPConn), nil
 }
 
-// tune returns what sets the options that a UDP socket for queries must have before it is bound.
+// tune returns the Control function that sets the options of a UDP socket before it is bound.
 func tune(freeBind bool) func(_, _ string, raw syscall.RawConn) error {
 	return func(network, _ string, raw syscall.RawConn) error {
 		var failed error
@@ -129,7 +129,7 @@ func tuneSocket(fd int, network string, freeBind bool) (failed error) {
 		set(unix.IPPROTO_IPV6, ipv6MulticastAll, 0, "IPV6_MULTICAST_ALL", unix.ENOPROTOOPT)
 	}
 	set(unix.SOL_SOCKET, unix.SO_RXQ_OVFL, 1, "SO_RXQ_OVFL", unix.ENOPROTOOPT)
-	if unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, receiveBuffer) != nil { // only root may pass the system's limit
+	if unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, receiveBuffer) != nil { // only root may exceed the system's limit
 		set(unix.SOL_SOCKET, unix.SO_RCVBUF, receiveBuffer, "SO_RCVBUF")
 	}
 	return failed

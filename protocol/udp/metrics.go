@@ -26,26 +26,26 @@ const (
 	MetricAnswersIPv4 = "leasehold_udp_ipv4_answers_total"
 )
 
-// Why a datagram gets no answer, beside the reasons of leasequery.
+// Reasons for discarding a datagram, in addition to the Discard constants of package leasequery.
 const (
-	discardStranger  = "stranger"             // in no requestor's prefixes
+	discardStranger  = "stranger"             // the source address is not in the policy
 	discardStarting  = "starting"             // this node cannot answer yet
 	discardMulticast = "multicast"            // sent to a multicast address, which is not answered here
 	discardNotLeader = "not-leader"           // sent to a multicast address: the leader answers
-	discardRate      = "rate"                 // its source sends too many
+	discardRate      = "rate"                 // the source exceeds its rate limit
 	discardTruncated = "cut-short"            // longer than any message
 	discardType      = leasequery.DiscardType // neither LEASEQUERY nor Relay-forward
-	discardFraming   = "option-framing"       // options that are not whole
-	discardRelayed   = "relayed"              // its requestor's relayed queries are not answered
+	discardFraming   = "option-framing"       // an option is truncated
+	discardRelayed   = "relayed"              // the policy does not allow relayed queries from this requestor
 	discardHops      = "too-many-hops"
-	discardRelay     = "relay-message" // a relay message that is broken, or carries none
-	discardTwice     = "held-already"  // the same query is being held
+	discardRelay     = "relay-message" // a relay message is malformed, or has no message inside
+	discardTwice     = "held-already"  // the same query is already waiting
 	discardOverload  = "overload"      // more than can be answered or held
 	discardTooLarge  = "too-large"     // the answer with the relays' messages around it is longer than a datagram
 
-	discardDraft    = "draft-version"  // of DHCPv4: the query of the drafts before RFC 4388
-	discardNoGiaddr = "no-giaddr"      // of DHCPv4
-	discardGiaddr   = "foreign-giaddr" // of DHCPv4: not in the sender's stanza
+	discardDraft    = "draft-version"  // DHCPv4: the query has the format of the drafts before RFC 4388
+	discardNoGiaddr = "no-giaddr"      // DHCPv4: the query has no giaddr
+	discardGiaddr   = "foreign-giaddr" // DHCPv4: the giaddr is not in the sender's stanza
 )
 
 // reasons is every reason that the UDP server itself has to discard a datagram, so that each has its series from the start.
@@ -56,7 +56,7 @@ func reasons() []string {
 		leasequery.DiscardNotFresh}
 }
 
-// Metrics counts what the UDP server does. All of its fields are for the server; read them through the registry.
+// Metrics holds the Prometheus metrics of the UDP server. Read the values through the registry that was passed to NewMetrics.
 type Metrics struct {
 	received   prometheus.Counter
 	dropped    prometheus.Counter
@@ -112,7 +112,7 @@ func NewMetrics(registry prometheus.Registerer) *Metrics {
 	return m
 }
 
-// withIPv4 returns metrics that count together with m, and have the series that only a server for DHCPv4 needs.
+// withIPv4 returns a copy of m that shares its counters, and adds the series that only a DHCPv4 server needs.
 func (m *Metrics) withIPv4() *Metrics {
 	with := *m
 	with.byReason = maps.Clone(m.byReason)

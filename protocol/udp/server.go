@@ -15,10 +15,10 @@ import (
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
-// ErrRunning says that Run of the UDP server was called a second time.
+// ErrRunning is returned if Server.Run is called a second time.
 var ErrRunning = errors.New("udp server is already running")
 
-// Server answers leasequery over UDP for one family. Make one with New or NewIPv4.
+// Server answers leasequery over UDP for either DHCPv6 or DHCPv4. Create one with New or NewIPv4.
 type Server struct {
 	rules     atomic.Pointer[rules]
 	newFamily func(*answerer) family
@@ -26,14 +26,14 @@ type Server struct {
 	metrics   *Metrics
 	limiter   *limiter
 	strangers *leasequery.Strangers
-	drafts    *leasequery.Strangers // of IPv4 only
-	giaddrs   *leasequery.Strangers // of IPv4 only
+	drafts    *leasequery.Strangers // DHCPv4 only: logs requestors that use the format before RFC 4388
+	giaddrs   *leasequery.Strangers // DHCPv4 only: logs giaddrs that are not in their sender's stanza
 	ready     chan struct{}
 	running   atomic.Bool
 }
 
-// New makes a UDP server for DHCPv6 (RFC 5007) that answers the requestors in policy with engine. It starts nothing. A nil logger discards;
-// with nil metrics nothing is counted.
+// New returns a UDP server for DHCPv6 (RFC 5007) that uses engine to answer the requestors in policy. Call Run to start it. log and metrics
+// may be nil.
 func New(config Config, engine *leasequery.Engine, policy *leasequery.Policy, log *slog.Logger, metrics *Metrics) *Server {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -47,8 +47,8 @@ func New(config Config, engine *leasequery.Engine, policy *leasequery.Policy, lo
 	return s
 }
 
-// NewIPv4 is New for DHCPv4 (RFC 4388, RFC 6148), with a socket from ListenIPv4. It can share engine, policy and metrics with a server for
-// DHCPv6. MaxHops, Leader, Source and Raw of config do not apply.
+// NewIPv4 is like New, but for DHCPv4 (RFC 4388, RFC 6148). Run it with a socket from ListenIPv4. The server can share engine, policy and
+// metrics with a DHCPv6 server. It ignores MaxHops, Leader, Source and Raw of config.
 func NewIPv4(config Config, engine *leasequery.Engine, policy *leasequery.Policy, log *slog.Logger, metrics *Metrics) *Server {
 	config.RelayPort = cmp.Or(config.RelayPort, dhcpv4.ServerPort)
 	s := New(config, engine, policy, log, metrics)
@@ -59,7 +59,7 @@ func NewIPv4(config Config, engine *leasequery.Engine, policy *leasequery.Policy
 	return s
 }
 
-// rules say who may ask over UDP, and how much. They never change: Reconfigure replaces them.
+// rules holds the policy and the limits of the UDP server. A rules value is immutable: Reconfigure replaces it.
 type rules struct {
 	config Config
 	policy *leasequery.Policy
@@ -68,8 +68,8 @@ type rules struct {
 // config returns the configuration of leasequery over UDP that applies now.
 func (s *Server) config() *Config { return &s.rules.Load().config }
 
-// Reconfigure applies another policy to the UDP server from the next datagram on, and of config MaxHops, Hold, Rate and Burst. The rest
-// stays as it was given to New. Any goroutine may call it.
+// Reconfigure replaces the server's policy and the settings MaxHops, Hold, Rate and Burst, from the next datagram on. The other fields of
+// Config keep the values given to New. It is safe for concurrent use.
 func (s *Server) Reconfigure(config Config, policy *leasequery.Policy) {
 	config = config.withDefaults()
 	for {
@@ -83,12 +83,12 @@ func (s *Server) Reconfigure(config Config, policy *leasequery.Policy) {
 	}
 }
 
-// Ready is closed once Run reads queries from its UDP sockets.
+// Ready returns a channel that is closed once Run reads queries from its sockets.
 func (s *Server) Ready() <-chan struct{} { return s.ready }
 
-// Run answers the queries that come to the UDP sockets, until ctx ends; it closes these sockets and Config.Raw. Queries that were read by
-// then are still answered, or wait for at most Config.Hold; then Run returns nil. It returns an error when a socket cannot be read, or when
-// someone else closes it.
+// Run answers the queries that arrive at the sockets until ctx ends. It then answers the queries that it has already read, waiting at most
+// Config.Hold, closes the sockets and Config.Raw, and returns nil. It returns an error if a socket cannot be read, or if other code closes
+// a socket.
 func (s *Server) Run(ctx context.Context, sockets ...*net.UDPConn) error {
 	if s.running.Swap(true) {
 		return ErrRunning
@@ -116,7 +116,7 @@ func (s *Server) Run(ctx context.Context, sockets ...*net.UDPConn) error {
 				mu.Lock()
 				errs = append(errs, err)
 				mu.Unlock()
-				cancel() // the others end as well, so that Run returns the error
+				cancel() // stop the other workers too, so that Run returns the error
 			}
 		})
 		serving.Go(w.answer)
