@@ -1,11 +1,12 @@
-// Package datagram reads and sends many UDP datagrams with one system call (recvmmsg, sendmmsg), each with the local address that
-// it came to or leaves from (RFC 3542 6). A socket is of IPv6 or of IPv4, and so are all of its addresses.
+// Package datagram receives and sends many UDP datagrams with one system call (recvmmsg, sendmmsg). Each datagram carries its local
+// address: the destination of a received datagram, or the source of a sent one (RFC 3542 6). A socket is either IPv6 or IPv4, and all of
+// its addresses have that family.
 package datagram
 
 import "net/netip"
 
 const (
-	// MaxOctets is the longest message in a UDP datagram, in octets (RFC 768: without its header).
+	// MaxOctets is the maximum payload of a UDP datagram, in octets (RFC 768).
 	MaxOctets = 65527
 	// Slots is how many datagrams one system call sends or receives at most.
 	Slots = 64
@@ -13,24 +14,24 @@ const (
 
 // Endpoint is the address and port that a datagram came from or goes to.
 type Endpoint struct {
-	Addr  netip.Addr // without zone
+	Addr  netip.Addr // the IP address, without a zone
 	Port  uint16
 	Scope uint32 // interface index of a link-local address, else 0
 }
 
 // Datagram is a datagram that was received.
 type Datagram struct {
-	Octets    []byte // valid until the next are read
+	Octets    []byte // the payload; valid until the next call of Reader.Read
 	From      Endpoint
-	Local     netip.Addr // the address that it was sent to, or the interface's for a broadcast of IPv4; :: where that is unknown
-	Interface uint32     // index of the interface that it came by; 0 where that is unknown
-	Truncated bool       // not all of it is there
+	Local     netip.Addr // the destination address, or the interface's address for an IPv4 broadcast; :: if unknown
+	Interface uint32     // index of the receiving interface; 0 if unknown
+	Truncated bool       // whether the payload was cut off because it did not fit into the buffer
 }
 
 // Outgoing is a datagram to send.
 type Outgoing struct {
-	Octets    []byte // at least one
+	Octets    []byte // the payload; must not be empty
 	To        Endpoint
-	Local     netip.Addr // the address that it leaves from; :: leaves it to the system
-	Interface uint32     // index of the interface that it leaves by; 0 leaves it to the routes
+	Local     netip.Addr // the source address; with :: the system chooses it
+	Interface uint32     // index of the outgoing interface; with 0 the routing table chooses it
 }

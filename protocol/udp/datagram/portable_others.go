@@ -51,13 +51,13 @@ func NewWriter(conn *net.UDPConn) (*Writer, error) { return &Writer{conn: conn},
 // NewRawWriter is not available on this system: the error is errors.ErrUnsupported.
 func NewRawWriter(*net.IPConn) (*Writer, error) { return nil, errors.ErrUnsupported }
 
-// Add takes a datagram, whose octets must not change until Flush, and reports whether the Writer is full.
+// Add queues a datagram for Flush, and reports whether the Writer is now full. r.Octets must not change until Flush is called.
 func (out *Writer) Add(r Outgoing) (full bool) {
 	out.waiting = append(out.waiting, r)
 	return len(out.waiting) == Slots
 }
 
-// Flush sends the added datagrams. It returns how many datagrams and octets were sent, how many datagrams were lost, and why.
+// Flush sends the queued datagrams. It returns how many datagrams and octets were sent, how many datagrams were lost, and the last error.
 func (out *Writer) Flush() (sent, octets, lost int, err error) {
 	for _, r := range out.waiting {
 		n, failed := out.conn.WriteToUDPAddrPort(r.Octets, netip.AddrPortFrom(r.To.Addr, r.To.Port))

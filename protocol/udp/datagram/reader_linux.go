@@ -34,14 +34,14 @@ type Reader struct {
 	names    [Slots]unix.RawSockaddrInet6
 	vectors  [Slots]unix.Iovec
 	control  [Slots][controlOctets]byte
-	buffer   []byte // MaxOctets octets for each
+	buffer   []byte // MaxOctets octets for each slot
 	receive  func(fd uintptr) bool
 	got      int
 	errno    unix.Errno
 	overflow uint32
 }
 
-// NewReader makes a Reader of many datagrams for a UDP socket, which the caller still has to close.
+// NewReader returns a Reader for a UDP socket. The caller remains responsible for closing the socket.
 func NewReader(conn *net.UDPConn) (*Reader, error) {
 	raw, err := conn.SyscallConn()
 	if err != nil {
@@ -63,8 +63,8 @@ func NewReader(conn *net.UDPConn) (*Reader, error) {
 	return in, nil
 }
 
-// Read waits for datagrams and returns how many came; At returns them. The error wraps os.ErrDeadlineExceeded, net.ErrClosed or an error of
-// the system.
+// Read waits for datagrams and returns how many it has received. Use At to get each one. The error wraps os.ErrDeadlineExceeded,
+// net.ErrClosed or a system call error.
 func (in *Reader) Read() (int, error) {
 	for i := range in.messages {
 		h := &in.messages[i].header
@@ -97,8 +97,8 @@ func (in *Reader) At(i int) Datagram {
 	return d
 }
 
-// Overflow is how many datagrams the kernel had dropped, because the socket's buffer was full, when the newest Datagram came; modulo 2^32.
-// It needs the socket option SO_RXQ_OVFL.
+// Overflow returns the number of datagrams that the kernel has dropped because the socket's buffer was full, modulo 2^32. The value is
+// taken from the datagram that At returned last. It needs the socket option SO_RXQ_OVFL.
 func (in *Reader) Overflow() uint32 { return in.overflow }
 
 // ancillary reads the control messages that came with a datagram.

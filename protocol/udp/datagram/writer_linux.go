@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// sendPatience is how long a Writer waits for a full send buffer. Then it drops the remaining datagrams, which UDP allows.
+// sendPatience is how long a Writer waits for space in a full send buffer. Then it drops the remaining datagrams, which UDP allows.
 const sendPatience = 100 * time.Millisecond
 
 // sendControlOctets is the space for IPV6_PKTINFO.
@@ -23,27 +23,27 @@ type Writer struct {
 	conn     socket
 	raw      syscall.RawConn
 	ipv4     bool
-	n        int // how many there are to send
+	n        int // the number of queued datagrams
 	messages [Slots]mmsghdr
 	names    [Slots]unix.RawSockaddrInet6
 	vectors  [Slots]unix.Iovec
 	control  [Slots][controlOctets]byte
 	transmit func(fd uintptr) bool
-	next     int // the first that has not been sent
+	next     int // index of the first unsent datagram
 	sent     int
 	errno    unix.Errno
 	full     bool // the send buffer was full
 }
 
-// NewWriter makes a Writer of many datagrams for a UDP socket, which the caller still has to close; it sets the socket's
-// write deadline.
+// NewWriter returns a Writer for a UDP socket. The Writer changes the socket's write deadline. The caller remains responsible for closing
+// the socket.
 func NewWriter(conn *net.UDPConn) (*Writer, error) { return newWriter(conn) }
 
-// NewRawWriter makes a Writer that sends whole packets through a raw socket (IPPROTO_RAW), which the caller still has to close. Octets then
-// begin with the IPv6 header, and the port is 0.
+// NewRawWriter returns a Writer that sends whole IP packets through a raw socket (IPPROTO_RAW). Outgoing.Octets must then begin with the
+// IPv6 header, and the port must be 0. The caller remains responsible for closing the socket.
 func NewRawWriter(conn *net.IPConn) (*Writer, error) { return newWriter(conn) }
 
-// socket is what a Writer needs of one.
+// socket has the methods that a Writer needs from a connection.
 type socket interface {
 	syscall.Conn
 	LocalAddr() net.Addr
@@ -77,7 +77,7 @@ func newWriter(conn socket) (*Writer, error) {
 		out.sent, out.errno = int(n), errno
 		if errno == unix.EAGAIN && !out.full {
 			out.full = true
-			// A failure would leave the wait without an end other than the server's own.
+			// If setting the deadline fails, the write waits until the server stops.
 			_ = out.conn.SetWriteDeadline(time.Now().Add(sendPatience))
 		}
 		return errno != unix.EAGAIN && errno != unix.EINTR
@@ -85,7 +85,7 @@ func newWriter(conn socket) (*Writer, error) {
 	return out, nil
 }
 
-// Add takes a datagram, whose octets must not change until Flush, and reports whether the Writer is full.
+// Add queues a datagram for Flush, and reports whether the Writer is now full. r.Octets must not change until Flush is called.
 func (out *Writer) Add(r Outgoing) (full bool) {
 	i := out.n
 	out.n++
@@ -128,7 +128,7 @@ func (out *Writer) Flush() (sent, octets, lost int, err error) {
 			sent += out.sent
 			out.next += out.sent
 		case out.unroute():
-			// again, by whatever interface the routes say
+			// retry, and let the routing table choose the interface
 		default:
 			err = os.NewSyscallError("sendmmsg", out.errno)
 			lost++
@@ -136,7 +136,7 @@ func (out *Writer) Flush() (sent, octets, lost int, err error) {
 		}
 	}
 	out.n = 0
-	clear(out.vectors[:]) // keeps no answer
+	clear(out.vectors[:]) // drop the references to the sent data
 	return sent, octets, lost, err
 }
 
