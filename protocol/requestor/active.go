@@ -7,45 +7,46 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// DefaultMaxBindings is how many bindings a Replica holds at most, unless another limit is given.
+// DefaultMaxBindings is the default limit of bindings in a Replica.
 const DefaultMaxBindings = 16 << 20
 
-// ErrDataMissing says that a server no longer has all changes that a subscription with ActiveQuery.NoTable asked for (RFC 7653 8.4.1).
+// ErrDataMissing is returned by Watch if ActiveQuery.NoTable is set and the server cannot send all requested changes (RFC 7653 8.4.1).
 var ErrDataMissing = errors.New("the server no longer has all changes")
 
-// ActiveQuery is what Watch subscribes to (RFC 7653 6.2.1).
+// ActiveQuery describes the subscription that Watch requests (RFC 7653 6.2.1).
 type ActiveQuery struct {
-	// Query is the filter: any type that a bulk query may have, with the values that it needs, or no type at all for every change. StartTime
-	// is where to continue: a base time from a server of the same cluster; nil means now. EndTime must not be set (RFC 7653 6.3.3). BaseTime
-	// need not be set: base times are always requested.
+	// Query selects the changes. It can have any type of bulk query, or no type to select every change. StartTime is the point to resume from,
+	// and must be a base time from a server of the same cluster; nil means now. EndTime must not be set (RFC 7653 6.3.3). BaseTime need not be
+	// set, because base times are always requested.
 	Query
-	// Full also reports everything that exists already, as if data had been missing from the beginning, before EventCatchUpComplete. With
-	// StartTime the changes since then come first, among them the ends of bindings that Table does not have.
+	// Full makes Watch also report all existing bindings before EventCatchUpComplete, as it does after missing data. If StartTime is set, the
+	// changes since that time come first, including the ends of bindings that are not in Table.
 	Full bool
-	// Recover has the bulk queries that together return everything, for a subscription without a type. RFC 5460 has no query for everything,
-	// so the caller must say what to ask for when data is missing, for example each of its links. Without Recover only known bindings are
-	// looked up again, and EventCatchUpComplete says Partial. A subscription with a type recovers with its own query, and Recover must be
-	// empty.
+	// Recover lists the bulk queries that Watch sends after missing data, if the subscription has no query type. RFC 5460 has no query for all
+	// bindings, so the caller must list queries that together cover them, for example one for each link. If Recover is empty, Watch only looks
+	// up the bindings that it already knows, and sets Partial in EventCatchUpComplete. A subscription with a query type recovers with its own
+	// query, and Recover must then be empty.
 	Recover []Query
-	// Strict makes the recovery fail, and start again later, when a server answers NotConfigured to one of its bulk queries. Without Strict
-	// this counts as an answer: no client is there, and the known bindings there have ended.
+	// Strict makes a recovery fail, and be retried later, if a server answers one of its bulk queries with NotConfigured. Without Strict, that
+	// status counts as an empty answer, so the known bindings for that query have ended.
 	Strict bool
-	// Found, if not nil, is called with each readable client in the bulk answers of a recovery, even if the subscription has already reported
-	// the same or something newer, so that there is no event. by says which query of Recover it answers, counted from 1; it is 0 without
-	// Recover. Found is called like the handler, before the event if there is one; if it returns an error, Watch ends and returns this error.
+	// Found is an optional callback for each readable client in the bulk answers of a recovery. It is called even if there is no event for the
+	// client, because the subscription has already reported the same or newer data. by is the position of the query in Recover, counted from 1,
+	// or 0 if Recover is empty. Like the handler, Found is never called concurrently. It is called before the client's event. If it returns an
+	// error, Watch ends and returns that error.
 	Found func(by int, c *Client) error
-	// Table stores the bindings of the subscription, so that Watch can find out which have ended while data was missing. It may be read at any
-	// time. With nil Watch makes one.
+	// Table stores the subscription's bindings, so that Watch can find out which of them ended while data was missing. The caller may read it
+	// at any time. If Table is nil, Watch creates one.
 	Table *Replica
-	// NoTable makes Watch store no bindings, for a caller that keeps only some of them. Watch then cannot recover missing data, and ends
-	// with ErrDataMissing instead. It does not go with Full.
+	// NoTable makes Watch store no bindings, for a caller that keeps only some of them. Watch then cannot recover missing data, and returns
+	// ErrDataMissing instead. NoTable cannot be combined with Full.
 	NoTable bool
 }
 
 // everything reports whether the subscription at a server has no filter.
 func (q *ActiveQuery) everything() bool { return q.Type == 0 }
 
-// check reports whether q is a subscription that a server can be asked for; the error wraps ErrQuery.
+// check validates the subscription. The error wraps ErrQuery.
 func (q *ActiveQuery) check(clientID []byte) error {
 	switch {
 	case q.EndTime != nil:
@@ -95,7 +96,7 @@ func (q *ActiveQuery) message(id dhcpv6.TransactionID, clientID []byte, start *u
 	return dhcpv6.Message{Type: dhcpv6.MessageActiveLeasequery, TransactionID: id, Options: out}, nil
 }
 
-// recovery returns the bulk queries that ask a server for everything that the subscription is about.
+// recovery returns the bulk queries that fetch all bindings that the subscription covers.
 func (q *ActiveQuery) recovery() []Query {
 	queries := q.Recover
 	if !q.everything() {

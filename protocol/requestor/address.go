@@ -10,8 +10,9 @@ import (
 // ServerPort is where servers listen for leasequeries, over UDP and over TCP (RFC 8415 7.2, RFC 5460 5.1).
 const ServerPort = "547"
 
-// ServerAddress returns a server as host:port. It accepts a name or an IP address, an IPv6 address with or without brackets, each with or
-// without a port; the default is ServerPort. All functions that take servers use it. The error wraps ErrQuery.
+// ServerAddress normalizes a server's address to host:port. The host can be a name or an IP address, and the port defaults to ServerPort.
+// An IPv6 address needs brackets only if a port follows. All functions of this package accept servers in this syntax. The error wraps
+// ErrQuery.
 func ServerAddress(given string) (string, error) {
 	s := strings.TrimSpace(given)
 	bare := s

@@ -8,36 +8,37 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// Client is what one message says about a client on a link: OPTION_CLIENT_DATA (RFC 5007 4.1.2.2). Several messages can describe the same
-// client, at least one for each of its relay chains: a binding that one message does not have may be in another, and has not ended. The
-// slices point into the message and are valid until the function that received the Client returns.
+// Client holds the data of one client on one link, from the OPTION_CLIENT_DATA of one message (RFC 5007 4.1.2.2). Several messages can
+// describe the same client, at least one for each of its relay chains. So a binding that is absent from one message has not necessarily
+// ended. The slices point into the message, and are valid only until the callback that received the Client returns.
 type Client struct {
-	DUID            []byte // OPTION_CLIENTID
-	LastTransaction uint32 // OPTION_CLT_TIME: seconds since the client last spoke to its server
+	DUID            []byte // the client's DUID, from OPTION_CLIENTID
+	LastTransaction uint32 // seconds since the client's last transaction with its DHCP server, from OPTION_CLT_TIME
 	Addresses       []Address
 	Prefixes        []Prefix
-	Options         []Option // what else the server says of the client, in the order it came
-	HasRelay        bool     // whether OPTION_LQ_RELAY_DATA came
+	Options         []Option // all other options in OPTION_CLIENT_DATA, in the order received
+	HasRelay        bool     // whether the message had OPTION_LQ_RELAY_DATA, which fills Relay
 	Relay           Relay
 	HasBaseTime     bool   // whether the message had OPTION_LQ_BASE_TIME
 	BaseTime        uint32 // seconds since 2000-01-01T00:00:00Z, modulo 2^32 (RFC 7653 6.3.1)
-	// Flaw says what about the client cannot be read, with Config.Tolerant. It is either the relay data, and then HasRelay is false, or the
-	// whole client, and then Unreadable is true.
+	// Flaw is the parse error that Config.Tolerant has allowed, or nil. If only the relay data is malformed, HasRelay is false. If the client
+	// data is malformed, Unreadable is true.
 	Flaw error
-	// Unreadable says that only the DUID is known, if even that could be read. The client may have any bindings.
+	// Unreadable is true if the client data could not be parsed. The client's bindings are then unknown, and DUID is set only if it could be
+	// read.
 	Unreadable bool
 
-	levels   []Option // what Relay's levels share
+	levels   []Option // backing array for the options of all Relay.Levels
 	tolerant bool
 }
 
-// Address is a leased address: OPTION_IAADDR. Lifetimes are the remaining seconds; 0xffffffff means that it never ends.
+// Address is a leased address, from OPTION_IAADDR. The lifetimes are the remaining seconds; 0xffffffff means infinite.
 type Address struct {
 	Address          netip.Addr
 	Preferred, Valid uint32
 }
 
-// Prefix is a delegated prefix: OPTION_IAPREFIX. Lifetimes are the remaining seconds; 0xffffffff means that it never ends.
+// Prefix is a delegated prefix, from OPTION_IAPREFIX. The lifetimes are the remaining seconds; 0xffffffff means infinite.
 type Prefix struct {
 	Prefix           netip.Prefix
 	Preferred, Valid uint32
@@ -51,8 +52,8 @@ type Option struct {
 
 // Relay is the relay chain that the client's message came through: OPTION_LQ_RELAY_DATA (RFC 5007 4.1.2.4).
 type Relay struct {
-	Peer   netip.Addr // who sent the outermost message to the server; :: when the server does not know
-	Levels []Level    // outermost first
+	Peer   netip.Addr // the address that sent the outermost relay message to the DHCP server; :: if unknown
+	Levels []Level    // the nested Relay-forward messages, outermost first
 }
 
 // Level is one Relay-forward message of a chain.
@@ -66,7 +67,7 @@ type Level struct {
 // maxLevels limits how deep a server may nest relay messages: HOP_COUNT_LIMIT of RFC 3315 5.5.
 const maxLevels = 32
 
-// reset empties c, a client of a server's answer, and keeps its memory.
+// reset empties c, and keeps its memory for reuse.
 func (c *Client) reset() {
 	*c = Client{
 		Addresses: c.Addresses[:0],
@@ -78,7 +79,7 @@ func (c *Client) reset() {
 	}
 }
 
-// markUnreadable makes c a client of a server's answer of which only the DUID can be read, or not even that.
+// markUnreadable marks c as unreadable, and sets its DUID if value has a valid one.
 func (c *Client) markUnreadable(value dhcpv6.Options, why error) {
 	has, base := c.HasBaseTime, c.BaseTime
 	c.reset()
@@ -91,8 +92,8 @@ func (c *Client) markUnreadable(value dhcpv6.Options, why error) {
 // errSecond says that a query has got two LEASEQUERY-REPLY messages.
 var errSecond = errors.New("a second LEASEQUERY-REPLY")
 
-// parseAnswer is parseMessage for a message that came in a server's answer. flaw says what is wrong with the framing of its
-// options; first reports whether it is the LEASEQUERY-REPLY with which the answer begins.
+// parseAnswer is like parseMessage, and also checks the message's place in the answer. flaw is the error in the framing of its options, if
+// any. first is true for the message that begins the answer.
 func (c *Client) parseAnswer(m dhcpv6.Message, flaw error, first bool) (found bool, err error) {
 	if flaw == nil && m.Type == dhcpv6.MessageLeasequeryReply && !first {
 		flaw = errSecond
@@ -100,7 +101,7 @@ func (c *Client) parseAnswer(m dhcpv6.Message, flaw error, first bool) (found bo
 	if flaw == nil {
 		return c.parseMessage(m)
 	}
-	if _, status := m.Options.First(dhcpv6.OptionStatusCode); status || !c.tolerant { // a second one may say anything about the answer
+	if _, status := m.Options.First(dhcpv6.OptionStatusCode); status || !c.tolerant { // the malformed part may hold another status
 		return false, flaw
 	}
 	c.reset()
@@ -244,5 +245,5 @@ func (b *baseTime) parse(m dhcpv6.Message) error {
 	return nil
 }
 
-// after reports whether the base time b of a server is later than other, as far as this is known modulo 2^32.
+// after reports whether b is known and later than other, comparing modulo 2^32.
 func (b baseTime) after(other uint32) bool { return b.known && int32(b.seconds-other) > 0 }

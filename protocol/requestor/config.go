@@ -11,8 +11,8 @@ import (
 
 // Defaults of Config.
 const (
-	// DefaultDialTimeout leaves time for the connection requests that are sent at 0, 1 and 3 s, when a virtual address may have
-	// moved to another node in between.
+	// DefaultDialTimeout is long enough for the TCP SYN packets that are sent at 0, 1 and 3 s. A virtual address may move to another node
+	// during that time.
 	DefaultDialTimeout = 4 * time.Second
 	DefaultDataTimeout = 300 * time.Second // BULK_LQ_DATA_TIMEOUT (RFC 5460 5.6)
 	DefaultUserTimeout = 5 * time.Second
@@ -26,74 +26,73 @@ const (
 	DefaultSilence = 120 * time.Second
 )
 
-// Config says how servers are asked. A field that is zero or negative gets its default.
+// Config holds the requestor's identity, timeouts, retries and callbacks. A field that is zero or negative gets its default.
 type Config struct {
 	// ClientID is the requestor's own DUID, sent in every query (RFC 5007 4.1.1: MUST); 1 to 130 octets. It has no default.
 	ClientID []byte
 	// DialTimeout limits the time to make one connection, and to look up one name.
 	DialTimeout time.Duration
-	// DataTimeout is BULK_LQ_DATA_TIMEOUT of RFC 5460 5.6: how long a server may read nothing or send nothing.
+	// DataTimeout is BULK_LQ_DATA_TIMEOUT of RFC 5460 5.6: how long the requestor waits for a server to accept a query or to send more data.
 	DataTimeout time.Duration
-	// FirstAnswer, if not 0, is how long a server may take for its first message to a query or subscription. After that the attempt ends with
-	// ErrUnanswered: some servers accept more connections than they answer on. With 0 only DataTimeout and Silence count.
+	// FirstAnswer, if not 0, is the timeout for a server's first message after a query or subscription. When it expires, the attempt fails with
+	// ErrUnanswered. This detects servers that accept more connections than they serve. With 0, only DataTimeout and Silence apply.
 	FirstAnswer time.Duration
-	// UserTimeout is TCP_USER_TIMEOUT: how long a server's host may acknowledge nothing, neither the query nor the keepalive probes that are
-	// sent every second while nothing comes. Within this time a host that is gone is noticed, before or during its answer. It does not help
-	// when the host works but the server hangs: see Patience.
+	// UserTimeout is TCP_USER_TIMEOUT: how long the query or the keepalive probes may stay unacknowledged. Probes are sent every second while
+	// no data arrives. This timeout detects a dead host, before or during its answer. It does not detect a server process that hangs on a
+	// working host: see Patience.
 	UserTimeout time.Duration
-	// Silence is ACTIVE_LQ_RCV_TIMEOUT of RFC 7653 6.4: how long a server that Watch has subscribed to may send no complete message. Servers
-	// send an empty one every 60 s; do not set less than 120 s (SHOULD NOT).
+	// Silence is ACTIVE_LQ_RCV_TIMEOUT of RFC 7653 6.4: how long Watch waits for the next complete message before it gives up on the server.
+	// Servers send a keepalive message every 60 s. The RFC says that this timeout SHOULD NOT be less than 120 s.
 	Silence time.Duration
-	// Patience is how long QueryAny waits for a silent server before it asks the next one as well. It still waits for the silent one, for
-	// DataTimeout, and the first complete answer counts.
+	// Patience is how long QueryAny waits for a silent server before it also asks the next server. It keeps waiting for the silent server, up
+	// to DataTimeout, and uses the first complete answer.
 	Patience time.Duration
 	// TLS makes every connection use TLS (RFC 7653 8.2). The server's certificate must contain the server's name or address, as it was given.
 	// Nil means no TLS.
 	TLS *starttls.Client
-	// ReceiveBuffer is SO_RCVBUF in octets; 0 leaves it to the system.
+	// ReceiveBuffer is SO_RCVBUF in octets; 0 means the system's default.
 	ReceiveBuffer int
 	// Rounds is how many times QueryAny asks all of its servers.
 	Rounds int
-	// Keep, if not nil, keeps connections open for the next query. With nil each query makes its own connection.
+	// Keep is an optional pool that keeps connections open for the next query. If it is nil, each query opens a new connection.
 	Keep *Connections
-	// SourcePort is the UDP port from which QueryUDP asks and at which it listens, if it is free; 0 means any free one. All servers answer a
-	// query from ClientPort, which needs root or CAP_NET_BIND_SERVICE. Some servers answer only to that port, whatever port the query came
-	// from.
+	// SourcePort is the local UDP port of QueryUDP. If it is 0 or cannot be opened, any free port is used. ClientPort works with all servers,
+	// but needs root or CAP_NET_BIND_SERVICE. Some servers send their answers only to ClientPort, whatever port the query came from.
 	SourcePort int
 	// Tries is LQ_MAX_RC of RFC 5007 4.1.4: how many times QueryUDP sends a query to one server.
 	Tries int
-	// MinBackoff is how long QueryAny waits before its second round. Each further wait is twice as long, up to MaxBackoff, and all vary by up
-	// to a tenth (RFC 8415 15). RFC 5460 5.5 requires at least a short wait. Watch waits in the same way between its rounds, and its default
-	// for MaxBackoff is ACTIVE_LQ_IDLE_TIMEOUT (60 s). For QueryUDP the two are LQ_TIMEOUT and LQ_MAX_RT of RFC 5007 4.1.4.
+	// MinBackoff is how long QueryAny waits before its second round; RFC 5460 5.5 requires at least a short wait. Each further wait is twice as
+	// long, up to MaxBackoff, with a jitter of 10 % (RFC 8415 15). Watch waits in the same way between its rounds, but its default for
+	// MaxBackoff is ACTIVE_LQ_IDLE_TIMEOUT (60 s). For QueryUDP, MinBackoff is LQ_TIMEOUT and MaxBackoff is LQ_MAX_RT (RFC 5007 4.1.4).
 	MinBackoff, MaxBackoff time.Duration
 	// SpoolMemory is how many octets of an answer QueryAny keeps in memory; the rest goes to a temporary file.
 	SpoolMemory int
-	// SpoolDir is the folder for that file; empty means the system's folder for temporary files.
+	// SpoolDir is the folder for the temporary file of an answer that exceeds SpoolMemory. Empty means the system's temporary folder.
 	SpoolDir string
-	// Stream makes QueryAny hand over clients as they come. An answer that breaks off after its first client is then an error, because another
-	// server would begin again from the start.
+	// Stream makes QueryAny pass each client to its callback on arrival, instead of after the complete answer. If an answer is interrupted
+	// after its first client, QueryAny then fails, because another server would repeat the answer from the start.
 	Stream bool
-	// Tolerant accepts an answer in which a client, or its relay data, cannot be read, and returns that client with its Flaw. Without it such
-	// an answer ends with ErrProtocol. It is for servers that make some of their messages wrong: their other messages are still useful (RFC
-	// 5007 4.3.3).
+	// Tolerant accepts an answer in which a client or its relay data is malformed, and reports that client with Client.Flaw set. Without
+	// Tolerant such an answer fails with ErrProtocol. Use it for servers that send some malformed messages, because their other messages are
+	// still useful (RFC 5007 4.3.3).
 	Tolerant bool
-	// Server is called with the server's DUID for every valid LEASEQUERY-REPLY, before anything else of the answer is reported. If it returns
-	// an error, the attempt ends. The octets belong to the message. Several goroutines may call it. Nil accepts any server.
+	// Server is an optional callback that checks the server's DUID. It is called for every valid LEASEQUERY-REPLY, before any client of the
+	// answer is reported. If it returns an error, the attempt fails. duid points into the message, so copy it to keep it. Several goroutines
+	// may call Server at once. Nil accepts any server.
 	Server func(duid []byte) error
-	// Discarded is called for every message that was discarded, with the reason: it answers another query or requestor, does not say which
-	// server it is from (RFC 5007 4.2.2), or is no answer at all. The query still waits for the right one. Several goroutines may call it; it
-	// may be nil.
+	// Discarded is an optional callback for every discarded message, with the reason. A message is discarded if it belongs to another query or
+	// requestor, has no server-id (RFC 5007 4.2.2), or is not an answer. The query keeps waiting for a valid message. Several goroutines may
+	// call Discarded at once.
 	Discarded func(server string, why error)
-	// Report is called for every attempt that fails. It is also called when a server is silent and the next one is asked as well; Err then
-	// wraps ErrSilent. Watch also calls it for every subscription that ends. It is called from within QueryAny or Watch, one call at a time;
-	// it may be nil.
+	// Report is an optional callback for every failed attempt. It is also called when a server is silent and the next server is asked too;
+	// Attempt.Err then wraps ErrSilent. Watch also calls it for every subscription that ends. QueryAny and Watch make one call at a time.
 	Report func(Attempt)
-	// Dial, if not nil, makes the connections instead of the network. Names are then not looked up.
+	// Dial, if not nil, replaces the default TCP dialer. Host names are then passed to it without a lookup.
 	Dial func(ctx context.Context, server string) (net.Conn, error)
-	// Lookup, if not nil, finds the addresses of a host name instead of the system.
+	// Lookup, if not nil, replaces the system's resolver for host names.
 	Lookup func(ctx context.Context, host string) ([]netip.Addr, error)
 
-	asked string // the server as it was given, where its name has been looked up since
+	asked string // the server as the caller gave it, before its name was resolved
 }
 
 // withDefaults returns the settings of a requestor, with a default for each field that is zero or negative.

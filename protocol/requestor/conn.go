@@ -13,10 +13,10 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// readBuffer holds the largest frame and what comes with it.
+// readBuffer is the size of the read buffer: enough for the largest frame and the data that follows it.
 const readBuffer = 128 << 10
 
-// Conn is a requestor's TCP connection to one server. It carries one query at a time: most servers answer several side by side, but some
+// Conn is a requestor's TCP connection to one server. It runs one query at a time: most servers can answer several concurrently, but some
 // lose queries that arrive together. It is not safe for concurrent use.
 type Conn struct {
 	server string
@@ -32,7 +32,8 @@ type Conn struct {
 	until  time.Time // when the expected message must be complete; zero: each read has DataTimeout
 }
 
-// Dial connects to a server over TCP; ServerAddress says how to write it. With Config.TLS its errors may wrap ErrTLSRefused or ErrTLS.
+// Dial connects to a server over TCP. See ServerAddress for the syntax of server. If Config.TLS is set, the error may wrap ErrTLSRefused or
+// ErrTLS.
 func Dial(ctx context.Context, server string, config Config) (*Conn, error) {
 	if config.Dial == nil {
 		var err error
@@ -71,7 +72,7 @@ func (c *Conn) Close() error {
 	return nil
 }
 
-// timedReader gives each read DataTimeout: it gives up a server that sends nothing for so long.
+// timedReader sets a deadline for each read, so that a server that sends nothing for DataTimeout causes an error.
 type timedReader struct{ conn *Conn }
 
 func (r timedReader) Read(p []byte) (int, error) {
@@ -90,10 +91,11 @@ func (r timedReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Query sends q and calls each with every client of the answer as it comes; the Client is valid until each returns. Query returns nil when
-// the answer was complete, even if it was empty. Errors are *StatusError, or wrap ErrIncomplete, ErrStalled, ErrTLS, ErrProtocol, ErrQuery,
-// ErrBroken or the context's error. After any of them except *StatusError and ErrQuery the connection can no longer be used. An error from
-// each ends the query and is returned.
+// Query sends q and calls the callback each for every client of the answer, as it arrives. The Client is valid only during the call. If the
+// callback returns an error, Query stops and returns that error. Query returns nil if the answer was complete, even if it was empty.
+//
+// Other errors are a *StatusError, or wrap ErrIncomplete, ErrStalled, ErrTLS, ErrProtocol, ErrQuery, ErrBroken or the context's error. The
+// connection stays usable only after a *StatusError or ErrQuery.
 func (c *Conn) Query(ctx context.Context, q Query, each func(*Client) error) error {
 	a, err := c.ask(ctx, q)
 	if err != nil {
@@ -153,16 +155,16 @@ func (c *Conn) send(ctx context.Context, m dhcpv6.Message) (err error) {
 	return nil
 }
 
-// interruptible closes the socket to the server under a blocked read or write when ctx ends.
+// interruptible closes the socket when ctx ends, to interrupt a blocked read or write.
 func (c *Conn) interruptible(ctx context.Context) (stop func()) {
 	f := context.AfterFunc(ctx, func() {
-		// Only the error of Close is lost; the context's is reported.
+		// Ignore the error of Close: the context's error is reported.
 		_ = c.socket.Close()
 	})
 	return func() { f() }
 }
 
-// broke marks the connection to the server as unusable, and returns what has happened to it.
+// broke marks the connection as unusable, and wraps err in the matching error of this package.
 func (c *Conn) broke(ctx context.Context, err error) error {
 	c.broken = true
 	switch {
@@ -184,16 +186,16 @@ func (c *Conn) broke(ctx context.Context, err error) error {
 	return fmt.Errorf("query to %s: %w: %w", c.server, ErrIncomplete, err)
 }
 
-// Keepalive of a requestor's connections: a requestor only receives, so without probes it would never notice that its server is gone. A
-// probe every second shows at once that an address has moved, because the new owner resets the connection. When no host answers any longer,
-// TCP_USER_TIMEOUT decides, or the number of probes where that does not exist.
+// TCP keepalive settings. A requestor only receives, so without probes it would never notice that its server is gone. With a probe every
+// second, it notices at once when the address has moved, because the new host resets the connection. If no host answers, the connection
+// ends after TCP_USER_TIMEOUT, or after keepAliveCount probes on systems without that option.
 const (
 	keepAliveIdle     = time.Second
 	keepAliveInterval = time.Second
 	keepAliveCount    = 4
 )
 
-// Dialer returns the dialer for the connections of a Config: with its timeout, receive buffer and TCP_USER_TIMEOUT, and with keepalive.
+// Dialer returns a net.Dialer with the Config's dial timeout, receive buffer and TCP_USER_TIMEOUT, and with TCP keepalive enabled.
 func (c Config) Dialer() net.Dialer {
 	c = c.withDefaults()
 	return net.Dialer{

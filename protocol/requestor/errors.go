@@ -11,30 +11,31 @@ import (
 
 // Errors that callers may want to distinguish.
 var (
-	// ErrIncomplete says that the connection ended before the answer was complete (RFC 5460 6.3.1).
+	// ErrIncomplete means that the connection ended before the answer was complete (RFC 5460 6.3.1).
 	ErrIncomplete = errors.New("answer incomplete")
-	// ErrTurnedAway says that the server accepted a connection and closed it without an answer. It is also an ErrIncomplete.
+	// ErrTurnedAway means that the server accepted a connection and closed it without an answer. An error that wraps it also wraps
+	// ErrIncomplete.
 	ErrTurnedAway = errors.New("server closed the connection without an answer; perhaps it is still starting, does not allow this host, or " +
 		"allows fewer connections or queries")
-	// ErrProtocol says that the server sent something that an answer must not contain. The connection can no longer be used.
+	// ErrProtocol means that the server's answer is malformed or violates the protocol. The connection is then unusable.
 	ErrProtocol = errors.New("malformed answer")
-	// ErrStalled says that the server sent nothing for Config.DataTimeout (BULK_LQ_DATA_TIMEOUT, RFC 5460 6.3).
+	// ErrStalled means that the server sent nothing for Config.DataTimeout (BULK_LQ_DATA_TIMEOUT, RFC 5460 6.3).
 	ErrStalled = errors.New("server sent nothing")
-	// ErrUnanswered says that the server accepted a connection and sent nothing on it for Config.FirstAnswer, or no answer to STARTTLS.
+	// ErrUnanswered means that the server accepted a connection, but sent nothing within Config.FirstAnswer, or did not answer STARTTLS.
 	ErrUnanswered = errors.New("server accepted the connection, but does not answer on it; perhaps it serves only a few connections at once")
-	// ErrSilent says that the server has sent nothing for Config.Patience, so that another is asked as well, if there is one.
+	// ErrSilent means that the server has sent nothing for Config.Patience. The next server, if there is one, is then asked too.
 	ErrSilent = errors.New("server is silent")
-	// ErrQuery says that a Query lacks what its type needs, or that there is no server to ask it.
+	// ErrQuery means that a query cannot be sent: it is invalid or lacks a value that its type needs, or no valid server was given.
 	ErrQuery = errors.New("query cannot be sent")
-	// ErrBroken says that an earlier query left the connection unusable.
+	// ErrBroken means that an earlier query left the connection unusable.
 	ErrBroken = errors.New("connection is broken")
 )
 
-// StatusError is an answer that ended with an error status (RFC 8415 21.13).
+// StatusError is returned when the server ends its answer with an error status (RFC 8415 21.13).
 type StatusError struct {
 	Status dhcpv6.Status
-	Text   string // what the server says about it, in UTF-8
-	// Partial says that clients had come before the error: the status was in LEASEQUERY-DONE rather than in LEASEQUERY-REPLY.
+	Text   string // the server's status message, in UTF-8
+	// Partial is true if clients were received before the error: the status was in LEASEQUERY-DONE, not in LEASEQUERY-REPLY.
 	Partial bool
 }
 
@@ -47,7 +48,7 @@ func (e *StatusError) Error() string {
 	if e.Text == "" {
 		return s
 	}
-	if strings.ContainsFunc(e.Text, func(r rune) bool { return !strconv.IsGraphic(r) }) { // it would act on the terminal of whoever prints it
+	if strings.ContainsFunc(e.Text, func(r rune) bool { return !strconv.IsGraphic(r) }) { // control characters could affect a terminal
 		return s + ": " + strconv.QuoteToGraphic(e.Text)
 	}
 	return s + ": " + e.Text
@@ -55,13 +56,13 @@ func (e *StatusError) Error() string {
 
 // Attempt is one failed try to get an answer from one server.
 type Attempt struct {
-	Server string // as given to QueryAny; with the address, when a name was given
+	Server string // the server as given to QueryAny; a host name is shown together with its address
 	Err    error
 }
 
-// AttemptsError says that no server gave a complete answer. It unwraps to the error of each attempt.
+// AttemptsError is returned when no server gave a complete answer. It wraps the error of each attempt.
 type AttemptsError struct {
-	Attempts []Attempt // in the order in which they failed
+	Attempts []Attempt // the failed attempts, in the order in which they failed
 }
 
 // last returns the last attempt at each server, in the order in which they first failed, and how many there were.
@@ -102,8 +103,8 @@ func (e *AttemptsError) Unwrap() []error {
 	return errs
 }
 
-// Refused reports whether the last attempt at every server ended with an error status. Then all servers could be reached, but refused the
-// query or were not able to answer it.
+// Refused reports whether the last attempt at every server ended with an error status. If so, all servers were reachable, but they refused
+// the query or could not answer it.
 func (e *AttemptsError) Refused() bool {
 	last, _ := e.last()
 	for _, a := range last {

@@ -5,20 +5,20 @@ import (
 	"fmt"
 )
 
-// EventKind says what an Event reports.
+// EventKind is the type of an Event that Watch reports.
 type EventKind uint8
 
 // The events of Watch.
 const (
 	EventSubscribed      EventKind = iota + 1 // a server has accepted the subscription
-	EventChange                               // a client with its bindings; those that have ended have lifetimes of 0
+	EventChange                               // a client has changed; bindings that have ended have lifetimes of 0
 	EventCatchUpComplete                      // all earlier changes were reported
-	EventDataMissing                          // the server no longer has all changes; Watch starts a bulk query by itself
+	EventDataMissing                          // the server cannot send all changes; Watch recovers them with a bulk query
 	EventIdle                                 // nothing has changed, and the server is alive
-	EventTerminated                           // the subscription at this server has ended; it continues at another
+	EventTerminated                           // the subscription at this server has ended; Watch continues at another server
 )
 
-// String returns the name of an event of a subscription in JSON.
+// String returns the name of the event kind, as it appears in JSON.
 func (k EventKind) String() string {
 	switch k {
 	case EventSubscribed:
@@ -37,26 +37,27 @@ func (k EventKind) String() string {
 	return fmt.Sprintf("event %d", uint8(k))
 }
 
-// Event is one thing that Watch reports. It is valid, with everything that it points to, until the handler returns.
+// Event is one notification from Watch. The Event and all data that it points to are valid only until the handler returns.
 type Event struct {
 	Kind   EventKind
-	Server string  // as given to Watch; with the address, when a name was given
-	Client *Client // of EventChange
-	// Recovered says that the change was found by the bulk query after missing data, or that EventCatchUpComplete ends this recovery.
+	Server string  // the server as given to Watch; a host name is shown together with its address
+	Client *Client // the changed client; set only for EventChange
+	// Recovered is true for a change that a recovery has found, and for the EventCatchUpComplete that ends the recovery. A recovery is the bulk
+	// query that Watch sends after missing data.
 	Recovered bool
-	// FoundBy says which query of ActiveQuery.Recover has found a recovered change, counted from 1; otherwise it is 0.
+	// FoundBy is the position in ActiveQuery.Recover, counted from 1, of the query that found a recovered change. Otherwise it is 0.
 	FoundBy int
-	// Partial says of EventCatchUpComplete that unknown clients may be missing: see ActiveQuery.Recover.
+	// Partial is true for an EventCatchUpComplete if clients that Watch did not know before may still be missing: see ActiveQuery.Recover.
 	Partial bool
-	// HasBaseTime and BaseTime are OPTION_LQ_BASE_TIME of the message: seconds since 2000-01-01T00:00:00Z in the server's time,
-	// modulo 2^32.
+	// HasBaseTime is true if the message had OPTION_LQ_BASE_TIME. BaseTime is then its value: seconds since 2000-01-01T00:00:00Z by the
+	// server's clock, modulo 2^32.
 	HasBaseTime bool
 	BaseTime    uint32
-	// HasResume and Resume are the base time from which a later Watch misses nothing, once this event has been processed. It does not move
-	// while a server catches up, and while missing data is not recovered (RFC 7653 8.4.1).
+	// HasResume is true if Resume is set. Resume is a base time: once this event has been processed, a later Watch can use it as StartTime
+	// without missing a change. Resume does not advance during catch-up, or until missing data is recovered (RFC 7653 8.4.1).
 	HasResume bool
 	Resume    uint32
-	Err       error // why a subscription has ended: EventTerminated
+	Err       error // why the subscription has ended; set only for EventTerminated
 }
 
 // The shape of an event in `leasehold watch --json`. Programs outside the project read it.
@@ -75,8 +76,8 @@ type jsonEvent struct {
 //	{"event":"idle","base_time":849123456}
 //	{"event":"terminated","base_time":849123456,"server":"[::1]:547","reason":"…"}
 //
-// Changes that the bulk query after missing data found, and the catch-up-complete behind them, have "recovered":true. base_time of
-// terminated is where to go on; it is left out where none is known.
+// Changes that a recovery has found, and the catch-up-complete event that follows them, have "recovered":true. In a terminated event,
+// base_time is the time to resume from; it is omitted if that time is unknown.
 func (e *Event) AppendJSON(dst []byte) ([]byte, error) {
 	j := jsonEvent{Event: e.Kind.String(), Recovered: e.Recovered, Partial: e.Partial}
 	if e.HasBaseTime {

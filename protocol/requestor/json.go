@@ -56,7 +56,7 @@ type jsonLevel struct {
 //	 "options":[{"code":39,"data":"hex"}],
 //	 "relay":{"peer":"2001:db8::2","levels":[{"hop_count":0,"link":"…","peer":"…","options":[{"code":18,"data":"hex"}]}]}}
 //
-// Lists are never null; relay is there only when the server gave it. An infinite lifetime is 4294967295.
+// Lists are never null. "relay" is present only if the server sent relay data. An infinite lifetime is 4294967295.
 func (c *Client) AppendJSON(dst []byte) ([]byte, error) {
 	j := jsonClient{
 		DUID:            binding.FormatDUID(c.DUID),

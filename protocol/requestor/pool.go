@@ -7,17 +7,18 @@ import (
 	"sync"
 )
 
-// Connections keeps connections to servers open between queries. Many servers allow few connections, and RFC 5460 allows several queries
-// one after another on each. Set it as Config.Keep of all queries that share the connections, and close it after the last. Several
-// goroutines may use it: a connection carries one query at a time, and when none is free another is made. The zero value is ready to use.
+// Connections is a pool that keeps connections to servers open between queries. Many servers allow only a few connections, and RFC 5460
+// allows consecutive queries on one connection. Set the pool as Config.Keep for all queries that should share it, and close it after the
+// last query. It is safe for concurrent use: a connection runs one query at a time, and a new one is opened if none is free. The zero value
+// is ready to use.
 type Connections struct {
 	mu     sync.Mutex
-	idle   map[string]*Conn // by address, one each
+	idle   map[string]*Conn // at most one idle connection for each address
 	single map[string]bool  // addresses of servers that do not answer a second query
 }
 
-// Reach makes sure that there is a connection to the server, so that the next query need not wait for one. The error says why there is
-// none.
+// Reach opens a connection to the server unless the pool already has an idle one, so that the next query need not wait for it. It returns
+// an error if the server cannot be reached.
 func (k *Connections) Reach(ctx context.Context, server string, config Config) error {
 	config = config.withDefaults()
 	all, err := newServers([]string{server}, config)
@@ -39,7 +40,7 @@ func (k *Connections) Reach(ctx context.Context, server string, config Config) e
 	return errors.Join(errs...)
 }
 
-// Close closes the connections to servers that no query uses. Later queries may open others.
+// Close closes the idle connections. The pool stays usable: later queries open new connections.
 func (k *Connections) Close() error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -51,7 +52,8 @@ func (k *Connections) Close() error {
 	return errors.Join(errs...)
 }
 
-// connect returns a connection to t, and whether a query was already sent on it, which is never so for a subscription. k may be nil.
+// connect returns a connection to t, and whether a query was already sent on it. A subscription always gets an unused connection. k may be
+// nil.
 func (k *Connections) connect(ctx context.Context, t *target, config Config, heard func(), subscription bool) (c *Conn, used bool, err error) {
 	config.asked = t.asked
 	if c = k.take(t.address, subscription); c != nil {
@@ -62,7 +64,8 @@ func (k *Connections) connect(ctx context.Context, t *target, config Config, hea
 	return c, false, err
 }
 
-// take returns the idle connection to an address, or nil. With unused it must be one without any earlier query.
+// take removes the idle connection to an address from the pool and returns it, or nil. If unused is true, it takes only a connection that
+// has had no query.
 func (k *Connections) take(address string, unused bool) *Conn {
 	if k == nil {
 		return nil
@@ -77,7 +80,7 @@ func (k *Connections) take(address string, unused bool) *Conn {
 	return c
 }
 
-// give takes back a connection to a server that no query uses any longer.
+// give returns a connection to the pool after a query, or closes it if it cannot be kept.
 func (k *Connections) give(c *Conn) {
 	if k != nil && !c.broken {
 		k.mu.Lock()

@@ -13,8 +13,8 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// ClientPort is the UDP port at which clients of DHCPv6 listen (RFC 8415 7.2). ISC dhcpd, dhcpkit and others answer a leasequery there,
-// whatever port it came from.
+// ClientPort is the UDP port of DHCPv6 clients (RFC 8415 7.2). ISC dhcpd, dhcpkit and other servers send the answer to a leasequery to this
+// port, whatever port the query came from.
 const ClientPort = 546
 
 // maxDatagram is the buffer size for any answer over UDP, in octets.
@@ -35,13 +35,13 @@ type ports struct {
 type port struct {
 	config Config
 	conn   *net.UDPConn
-	taken  error // why it is not Config.SourcePort; nil if it is
+	taken  error // why Config.SourcePort could not be opened; nil if the socket uses it
 
 	mu    sync.Mutex
 	asked map[dhcpv6.TransactionID]*datagrams // includes queries that have ended: their late answers are not an error
 }
 
-// to is the port that a server is asked from, and where to send.
+// to returns the local socket for queries to a server, and the server's address.
 func (p *ports) to(ctx context.Context, server string) (*port, netip.AddrPort, error) {
 	// Connecting sends nothing: it finds the address that the system would ask from.
 	c, err := (&net.Dialer{}).DialContext(ctx, "udp6", server)
@@ -52,7 +52,7 @@ func (p *ports) to(ctx context.Context, server string) (*port, netip.AddrPort, e
 	if err := c.Close(); err != nil {
 		return nil, to, fmt.Errorf("ask %s: %w", server, err)
 	}
-	if from.IsLinkLocalUnicast() && from.Zone() == "" { // towards a multicast group; the system does not say of which interface
+	if from.IsLinkLocalUnicast() && from.Zone() == "" { // the server is a multicast group, and the system does not report the interface
 		from = netip.IPv6Unspecified()
 	}
 	p.mu.Lock()
@@ -115,7 +115,7 @@ func (p *port) listen() {
 		switch {
 		case errors.Is(err, net.ErrClosed):
 			return
-		case err != nil: // of a datagram that was sent
+		case err != nil: // the error is about a datagram that was sent earlier
 			p.undelivered()
 		default:
 			p.take(b[:n], from)
@@ -151,7 +151,7 @@ func (p *port) send(b []byte, to netip.AddrPort) error {
 	return err
 }
 
-// undelivered tells the queries concerned that their datagrams did not arrive at the server.
+// undelivered notifies the affected queries that their datagrams did not reach the server.
 func (p *port) undelivered() {
 	for _, u := range undelivered(p.conn) {
 		p.mu.Lock()
@@ -170,7 +170,8 @@ type failure struct {
 	why error
 }
 
-// silence returns a possible reason why no answer was received although the server has answered, or an empty text.
+// silence returns a hint for a timeout error: why the server's answer may have gone to another port. It returns "" if there is no such
+// reason.
 func (p *port) silence() string {
 	here := p.conn.LocalAddr().(*net.UDPAddr).Port
 	switch {

@@ -8,23 +8,23 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// Query is what a requestor asks a server (RFC 5007 4.1.2.1, RFC 5460 5.3). Type says which of the values below it needs.
+// Query describes a leasequery (RFC 5007 4.1.2.1, RFC 5460 5.3). Type determines which of the other fields must be set.
 type Query struct {
 	Type dhcpv6.QueryType
 	// LinkAddress restricts the answer to one link, or is :: (or the zero Addr) for every link. QUERY_BY_LINK_ADDRESS needs it.
 	LinkAddress netip.Addr
-	Address     netip.Addr      // QUERY_BY_ADDRESS
-	ClientID    []byte          // QUERY_BY_CLIENTID: the client's DUID
-	RelayID     []byte          // QUERY_BY_RELAY_ID: the relay's DUID
-	RemoteID    dhcpv6.RemoteID // QUERY_BY_REMOTE_ID
+	Address     netip.Addr      // the address to look up with QUERY_BY_ADDRESS
+	ClientID    []byte          // the client's DUID, for QUERY_BY_CLIENTID
+	RelayID     []byte          // the relay's DUID, for QUERY_BY_RELAY_ID
+	RemoteID    dhcpv6.RemoteID // the remote-id to look up with QUERY_BY_REMOTE_ID
 	// RelayData asks for OPTION_LQ_RELAY_DATA with each client.
 	RelayData bool
 	// BaseTime asks for OPTION_LQ_BASE_TIME in each message.
 	BaseTime bool
-	// Options are client options to ask for besides (RFC 5007 4.1.2.3), and others: the OPTION_ORO inside OPTION_LQ_QUERY.
+	// Options lists more options to request, such as client options (RFC 5007 4.1.2.3). They are sent in the OPTION_ORO inside OPTION_LQ_QUERY.
 	Options []dhcpv6.OptionCode
-	// StartTime and EndTime, where not nil, restrict the answer to what changed between them, both included: seconds since
-	// 2000-01-01T00:00:00Z in the server's time (RFC 7653 6.3.2, 6.3.3).
+	// StartTime and EndTime, if not nil, restrict the answer to changes between these times, inclusive. They are seconds since
+	// 2000-01-01T00:00:00Z by the server's clock (RFC 7653 6.3.2, 6.3.3).
 	StartTime, EndTime *uint32
 }
 
@@ -47,8 +47,8 @@ func (q *Query) message(id dhcpv6.TransactionID, clientID []byte) (dhcpv6.Messag
 		return dhcpv6.Message{}, fmt.Errorf("%w: %w", ErrQuery, err)
 	}
 	if q.BaseTime {
-		// It is an option of the message, not of each client (RFC 7653 9.3, RFC 5007 4.1.2.1). It stands in both places, because some servers
-		// look only inside OPTION_LQ_QUERY.
+		// The base time is an option of the message, not of each client (RFC 7653 9.3, RFC 5007 4.1.2.1). It is requested both here and inside
+		// OPTION_LQ_QUERY, because some servers look only there.
 		if options, err = dhcpv6.NewORO(dhcpv6.OptionLQBaseTime).AppendBinary(options); err != nil {
 			return dhcpv6.Message{}, fmt.Errorf("%w: %w", ErrQuery, err)
 		}
@@ -100,7 +100,7 @@ func (q *Query) options() (dhcpv6.Options, error) {
 	return q.appendORO(out)
 }
 
-// appendORO appends, for the server, OPTION_ORO, if the query requests any options.
+// appendORO appends OPTION_ORO if the query requests any options.
 func (q *Query) appendORO(out []byte) ([]byte, error) {
 	codes := slices.Clone(q.Options)
 	if q.RelayData {

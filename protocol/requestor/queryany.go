@@ -8,14 +8,15 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// QueryAny asks the servers in turn until one of them has answered completely, then calls each with every client of that answer.
+// QueryAny asks the servers in turn until one has answered completely. It then calls the callback each for every client of that answer.
 //
-// When a server cannot be reached, its connection ends early, or it ends with an error status, the next one is asked, from the start. When
-// a server sends nothing for Config.Patience, the next one is asked as well: the first complete answer counts, and the others are dropped.
-// After the last server there is a pause and another round, without the servers that have refused the query for what it asks. A name stands
-// for all of its addresses, in turn. Without a complete answer the error is *AttemptsError, or wraps the context's, or ErrQuery.
+// If a server cannot be reached, closes the connection early, or answers with an error status, QueryAny sends the query to the next server.
+// If a server sends nothing for Config.Patience, QueryAny also asks the next server, uses the first complete answer, and drops the others.
+// After the last server it pauses and begins another round, skipping the servers that have rejected the query itself. All addresses of a
+// host name are tried in turn. If no answer is complete, the error is an *AttemptsError, or wraps the context's error or ErrQuery.
 //
-// With Config.Stream clients are handed over as they come; an answer that breaks off after its first client is then an error at once.
+// With Config.Stream, clients are passed to the callback as they arrive. An answer that is interrupted after its first client then makes
+// QueryAny fail at once.
 func QueryAny(ctx context.Context, servers []string, config Config, q Query, each func(*Client) error) error {
 	config = config.withDefaults()
 	if _, err := q.message(dhcpv6.TransactionID{}, config.ClientID); err != nil {
@@ -37,12 +38,13 @@ func QueryAny(ctx context.Context, servers []string, config Config, q Query, eac
 	})
 }
 
-// Exchange asks one server, at an address and port, and returns nil when its answer is complete. It calls heard whenever the server sends
-// something, and found with each message for the caller, of 4 to 65,535 octets. It returns the error of found.
+// Exchange is the function with which Race sends a query to one server, given as address and port. It must call heard whenever the server
+// sends data, and found with each message of the answer (4 to 65,535 octets). It returns nil when the answer is complete. If found returns
+// an error, Exchange must return that error.
 type Exchange func(ctx context.Context, server string, heard func(), found func(message []byte) error) error
 
-// Race is QueryAny for another protocol, such as DHCPv4: ask talks to the servers, and each gets the messages of the answer that counts. A
-// message is valid during the call.
+// Race is like QueryAny, but for another protocol, such as DHCPv4. It calls ask to query each server, and passes the messages of the first
+// complete answer to the callback each. A message is valid only during the call.
 func Race(ctx context.Context, servers []string, config Config, ask Exchange, each func(message []byte) error) error {
 	return hedge(ctx, servers, config.withDefaults(), func(ctx context.Context, a *attempt) error {
 		return ask(ctx, a.target.address, a.markAlive, func(message []byte) error {
@@ -60,7 +62,7 @@ func hedge(ctx context.Context, servers []string, config Config, ask asker, repl
 	return r.run(ctx)
 }
 
-// refusal reports whether the server refused the query for what it asks, so that asking again gets the same answer.
+// refusal reports whether the server rejected the query itself, so that a retry would get the same answer.
 func refusal(err error) bool {
 	s, ok := errors.AsType[*StatusError](err)
 	return ok && !s.Partial && s.Status != dhcpv6.StatusQueryTerminated && s.Status != dhcpv6.StatusUnspecFail

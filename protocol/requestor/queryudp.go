@@ -12,10 +12,12 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// QueryUDP asks servers over UDP (RFC 5007 4.3.2), by address or by client-id, and calls each with every client of the first answer. When a
-// server has not answered within LQ_TIMEOUT (Config.MinBackoff), or refuses, the next one is asked as well; the earlier ones are still
-// asked, up to LQ_MAX_RC times (Config.Tries). If the answer is a list of links (OPTION_LQ_CLIENT_LINK), a query for each link follows,
-// first to the server that sent the list. Without an answer the error is *AttemptsError, or wraps the context's, or ErrQuery.
+// QueryUDP sends a query by address or by client-id over UDP (RFC 5007 4.3.2), and calls the callback each for every client of the first
+// answer. If a server refuses the query, or does not answer within LQ_TIMEOUT (Config.MinBackoff), QueryUDP also asks the next server. It
+// keeps retransmitting to silent servers, up to LQ_MAX_RC times (Config.Tries).
+//
+// If the answer is a list of links (OPTION_LQ_CLIENT_LINK), QueryUDP sends a query for each link, first to the server that sent the list.
+// If no server answers, the error is an *AttemptsError, or wraps the context's error or ErrQuery.
 func QueryUDP(ctx context.Context, servers []string, config Config, q Query, each func(*Client) error) error {
 	config = config.withDefaults()
 	config.Dial = nil // UDP has no connections
@@ -71,7 +73,7 @@ type broadcast struct {
 	ports   ports
 }
 
-// query asks until one server has answered, and hands over the client of its answer, or returns the links in it.
+// query asks until one server has answered. It passes the answer's clients to each, or returns the links that the answer lists.
 func (b *broadcast) query(ctx context.Context, q Query, each func(*Client) error) ([]netip.Addr, error) {
 	message, err := q.newDatagram(b.config.ClientID)
 	if err != nil {
@@ -104,8 +106,8 @@ func (b *broadcast) query(ctx context.Context, q Query, each func(*Client) error
 	return nil, nil
 }
 
-// handOver gives the client of a server's answer to the caller, if it has one. only says that the answer has no other: relay data beside
-// several clients may be of any of them.
+// handOver passes the client in m, if there is one, to each. only is true if the answer has no other client. Otherwise relay data outside
+// the client data is ignored, because it may belong to any of the clients.
 func (b *broadcast) handOver(m dhcpv6.Message, only bool, each func(*Client) error) error {
 	c := Client{tolerant: b.config.Tolerant}
 	found, err := c.parseMessage(m)

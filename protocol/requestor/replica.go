@@ -10,22 +10,22 @@ import (
 	"sync"
 )
 
-// Forever is the end time of a binding that never ends.
+// Forever is the value of Holding.ValidUntil or Holding.PreferredUntil for an infinite lifetime.
 const Forever = math.MaxInt64
 
 // infinite is the lifetime of a binding that never ends (RFC 8415 7.7).
 const infinite = math.MaxUint32
 
-// ErrTableFull says that a server reports more bindings than a Replica may hold.
+// ErrTableFull is returned when a server reports more bindings than a Replica may hold.
 var ErrTableFull = errors.New("more bindings than the table may hold")
 
 // Holding is one binding in a Replica. Times are seconds since 2000-01-01T00:00:00Z in the server's time.
 type Holding struct {
-	Prefix          netip.Prefix // an address has all of its 128 bits
+	Prefix          netip.Prefix // the delegated prefix, or the address as a /128
 	Delegated       bool         // whether it is a delegated prefix rather than an address
-	DUID            string       // its client: the octets
-	ValidUntil      int64        // Forever if it never ends
-	PreferredUntil  int64        // Forever if it never ends; 0 if it had ended when the binding was reported
+	DUID            string       // the client's DUID as raw octets
+	ValidUntil      int64        // end of the valid lifetime, or Forever
+	PreferredUntil  int64        // end of the preferred lifetime, or Forever; 0 if it had already ended when the binding was reported
 	LastTransaction int64
 }
 
@@ -59,16 +59,16 @@ type record struct {
 	duid      string
 	valid     int64
 	preferred int64
-	last      int64 // transaction
+	last      int64 // time of the last transaction
 	base      uint32
 	about     uint64 // a hash of the client's options and relay chain
-	gap       uint32 // during which it was reported
+	gap       uint32 // the value of Replica.gap when the binding was reported
 	live      bool   // reported by the subscription rather than by a bulk query
-	ended     bool   // kept while a gap is open only
+	ended     bool   // the binding has ended; such a record is kept only while a gap is open
 }
 
-// Replica is a table of the bindings that a subscription has reported, with the newest report of each address and prefix. Watch fills one;
-// you can fill another from the events of Watch with Apply. Several goroutines may use it.
+// Replica is a table of the bindings that a subscription has reported, with the newest data for each address and prefix. Watch maintains
+// one. To maintain another, pass the events of Watch to Apply. It is safe for concurrent use.
 type Replica struct {
 	mu    sync.Mutex
 	limit int
@@ -76,24 +76,24 @@ type Replica struct {
 	seed  maphash.Seed
 	base  baseTime
 	gap   uint32           // how many times data was missing
-	open  bool             // it is, and not recovered yet
-	late  map[place]record // ends in this gap of leases that the table has as another client's, from before it
+	open  bool             // whether data is missing and not recovered yet
+	late  map[place]record // ends reported in this gap for leases that the table had for another client before the gap
 }
 
-// NewReplica makes an empty table of what servers have told, for at most limit bindings; 0 means DefaultMaxBindings.
+// NewReplica returns an empty Replica that holds at most limit bindings; 0 means DefaultMaxBindings.
 func NewReplica(limit int) *Replica {
 	return &Replica{limit: orDefault(limit, DefaultMaxBindings), words: map[place]record{}, seed: maphash.MakeSeed()}
 }
 
-// Base returns the base time of the newest message of the subscription, if there was one.
+// Base returns the base time of the subscription's newest message. ok is false if no base time has been received.
 func (r *Replica) Base() (base uint32, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.base.seconds, r.base.known
 }
 
-// Holdings returns every binding whose end was not reported: addresses first, each in order. It includes those whose ValidUntil has passed,
-// until the server reports their end.
+// Holdings returns all bindings that were not reported as ended: first the addresses, then the prefixes, both sorted. A binding whose
+// ValidUntil has passed is included until the server reports its end.
 func (r *Replica) Holdings() []Holding {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -115,8 +115,8 @@ func (r *Replica) Holdings() []Holding {
 	return out
 }
 
-// Apply updates the table of what servers told from an event of Watch; pass it every event. The error is ErrTableFull; the
-// bindings of the event before that point are kept.
+// Apply updates the table with an event from Watch. Pass it every event. It returns ErrTableFull if the table reaches its limit; the
+// bindings of the event that were already stored remain.
 func (r *Replica) Apply(e *Event) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -137,7 +137,7 @@ func (r *Replica) applyMessage(c *Client) error {
 		old, known := r.words[p]
 		switch {
 		case w.ended && known && !old.ended && old.duid != w.duid:
-			// Another client has it by now: the end came late. But what was said before the gap may be wrong, and an older bulk answer must not
+			// The end came late: another client has the binding by now. But data from before the gap may be wrong, and an older bulk answer must not
 			// bring back the lease that has ended.
 			if r.open && old.gap != r.gap {
 				r.late[p] = w
@@ -159,13 +159,13 @@ func (r *Replica) put(p place, w record, known bool, duid string) error {
 		return ErrTableFull
 	}
 	if known && duid == w.duid {
-		w.duid = duid // the same octets once
+		w.duid = duid // share the string's memory
 	}
 	r.words[p] = w
 	return nil
 }
 
-// baseOf is the base time that the times of a client in a server's answer count from.
+// baseOf returns the base time from which the client's lifetimes count.
 func (r *Replica) baseOf(c *Client) uint32 {
 	if c.HasBaseTime {
 		return c.BaseTime

@@ -17,11 +17,11 @@ import (
 
 // Errors of TLS.
 var (
-	// ErrTLSRefused says that the server does not offer TLS: it answered STARTTLS with a status, which is then in a *StatusError, closed the
-	// connection, or sent nothing (RFC 7653 8.2).
+	// ErrTLSRefused means that the server does not offer TLS (RFC 7653 8.2). The server answered STARTTLS with an error status, closed the
+	// connection, or sent nothing. If it sent a status, the error also wraps a *StatusError.
 	ErrTLSRefused = errors.New("server refuses TLS")
-	// ErrTLS says that the TLS handshake failed: one side does not accept the other's certificate, or they have no version or suite in common.
-	// With TLS 1.3 a server's refusal comes only with its first answer.
+	// ErrTLS means that the TLS handshake failed: one side rejected the other's certificate, or they have no TLS version or cipher suite in
+	// common. With TLS 1.3, a rejection by the server is seen only when its first answer is read.
 	ErrTLS = errors.New("no TLS connection")
 )
 
@@ -29,8 +29,8 @@ var (
 const maxReply = 1 << 10
 
 // StartTLS starts TLS on a connection on which nothing was sent yet (RFC 7653 8.2). server is host:port, and the server's certificate must
-// contain this host. Errors wrap ErrTLSRefused, ErrTLS or ErrProtocol, or are the context's; then the socket is closed. Dial does all of
-// this by itself.
+// contain this host. The error wraps ErrTLSRefused, ErrTLS, ErrProtocol or the context's error; after an error the socket is closed. Dial
+// calls StartTLS itself if Config.TLS is set.
 func StartTLS(ctx context.Context, socket net.Conn, server string, client *starttls.Client) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, starttls.DefaultHandshakeTimeout)
 	defer cancel()

@@ -12,24 +12,24 @@ import (
 const (
 	// activeIdle is ACTIVE_LQ_IDLE_TIMEOUT (RFC 7653 6.4): retries should not be more frequent in the long run (8.1).
 	activeIdle = 60 * time.Second
-	// steady is how many times Config.MinBackoff a subscription must have lasted before its end begins a new outage, in which other
-	// servers are asked at once.
+	// steady defines a stable subscription: one that has lasted steady times Config.MinBackoff. When a stable subscription ends, other servers
+	// are asked at once.
 	steady = 10
 )
 
-// Watch subscribes to q at one of the servers (RFC 7653 8) and reports everything to handler, until ctx ends. When a subscription ends, for
-// whatever reason, or no message has come for Config.Silence, Watch continues at the next server, from the newest base time that it has
-// reported: changes in that second are reported again, and none is skipped. All servers must belong to one cluster, with one clock. Watch
-// asks the next server at once; after a round through all of them it pauses (RFC 8415 15).
+// Watch subscribes to q at one of the servers (RFC 7653 8) and passes every event to handler, until ctx ends. If the subscription ends for
+// any reason, or no message arrives for Config.Silence, Watch subscribes at the next server. It resumes from the newest base time that it
+// has reported, so changes in that second are reported again, and none is skipped. All servers must belong to one cluster, with one clock.
+// Watch tries the next server at once, and pauses after it has tried them all (RFC 8415 15).
 //
-// After EventDataMissing a bulk query on a second connection to the same server returns what is missing, while further changes are still
-// reported. Known bindings that neither this query nor a change has mentioned are reported as ended; then comes EventCatchUpComplete. Watch
-// can only report the end of bindings that it has reported itself, or that are in q.Table. A caller that keeps a table over several calls
-// of Watch must therefore remove, at that EventCatchUpComplete, the bindings that this call has never reported.
+// After EventDataMissing, Watch fetches the missing bindings with a bulk query on a second connection to the same server, and meanwhile
+// keeps reporting changes. It reports known bindings as ended if neither the bulk answer nor a change contains them, and then reports
+// EventCatchUpComplete. Watch knows only the bindings that it has reported itself, or that are in q.Table. So a caller that keeps its own
+// table over several calls of Watch must, at that EventCatchUpComplete, remove the bindings that the current call has not reported.
 //
-// The error wraps the context's; or it is *AttemptsError when every server refuses the subscription or TLS (RFC 7653 8.6.1); or it wraps
-// ErrQuery, ErrTableFull or ErrDataMissing, or is the handler's own. handler is called for one event at a time, though not always by the same goroutine.
-// While it runs, the server has to wait.
+// Watch returns an *AttemptsError if every server refuses the subscription or TLS (RFC 7653 8.6.1). Any other error comes from handler, or
+// wraps the context's error, ErrQuery, ErrTableFull or ErrDataMissing. handler is called for one event at a time, but not always from the
+// same goroutine. While handler runs, the server has to wait.
 func Watch(ctx context.Context, servers []string, config Config, q ActiveQuery, handler func(*Event) error) error {
 	config.MaxBackoff = orDefault(config.MaxBackoff, activeIdle)
 	config = config.withDefaults()
@@ -61,14 +61,14 @@ type watcher struct {
 	handler func(*Event) error
 	servers []*server
 	table   *Replica
-	failed  []Attempt // the last at each server since one accepted the subscription
+	failed  []Attempt // the last failed attempt at each server since a subscription was last accepted
 
 	mu      sync.Mutex // one event at a time
 	from    baseTime   // START_TIME of the next subscription
-	heard   time.Time  // when a server told of it; zero for the caller's own
+	heard   time.Time  // when a server sent from; zero if the caller gave it
 	resume  baseTime   // Event.Resume
-	missing bool       // data is, and not recovered yet
-	full    bool       // everything is, and no server has been asked yet
+	missing bool       // whether data is missing and not recovered yet
+	full    bool       // whether ActiveQuery.Full is set and no server has been asked yet
 	gap     uint32     // how many times data was missing
 	since   uint32     // base time since which the subscription has reported everything
 }
@@ -103,8 +103,8 @@ func (w *watcher) pauses() *backoff {
 	return &backoff{irt: w.config.MinBackoff, mrt: w.config.MaxBackoff}
 }
 
-// round asks each server once for a subscription, except the one just lost. again is the server whose good subscription has ended: the next
-// round begins at once, after it.
+// round asks each server once for a subscription, except the server lost. It returns early when a stable subscription ends: again is then
+// its server, and the next round begins at once with the following server.
 func (w *watcher) round(ctx context.Context, lost *target) (again *target, err error) {
 	for _, s := range slices.Clone(w.servers) {
 		if !s.askable() {
@@ -141,7 +141,8 @@ func (w *watcher) turn(s *server) {
 	w.servers = append(slices.Clone(w.servers[n:]), w.servers[:n]...)
 }
 
-// try subscribes at one address, until the subscription ends. steady reports that it was a good one. An error ends everything.
+// try subscribes at one address, and returns when the subscription ends. lasting reports whether it was stable (see steady). An error ends
+// Watch.
 func (w *watcher) try(ctx context.Context, t *target) (lasting bool, err error) {
 	s := &subscription{watcher: w, target: t}
 	why := s.run(ctx)
@@ -177,7 +178,7 @@ func (w *watcher) forget(server string) {
 	w.failed = slices.DeleteFunc(w.failed, func(a Attempt) bool { return a.Server == server })
 }
 
-// accepted is called when a server has accepted the subscription: the servers that did not may be asked again later.
+// accepted is called when a server has accepted the subscription. Servers that refused it earlier may then be asked again.
 func (w *watcher) accepted() {
 	w.failed = nil
 	for _, s := range w.servers {
@@ -187,7 +188,7 @@ func (w *watcher) accepted() {
 	}
 }
 
-// tell gives an event of the subscription to the handler. The caller holds mu, or nothing else runs.
+// tell passes an event to the handler. The caller holds mu, or no other goroutine is running.
 func (w *watcher) tell(e *Event) error {
 	if w.query.NoTable && e.Kind == EventDataMissing {
 		return &sinkError{ErrDataMissing}
@@ -212,8 +213,8 @@ func (w *watcher) advance(base uint32) {
 	}
 }
 
-// ahead reports whether the clock of a server that has just told base is behind that of the server that told from. It would leave out what it
-// has recorded since then.
+// ahead reports whether w.from is ahead of the clock of the server that has just sent base. That server would omit the changes that it
+// records until its clock reaches w.from.
 func (w *watcher) ahead(base uint32) bool {
 	from := w.from.seconds
 	if !w.heard.IsZero() {
