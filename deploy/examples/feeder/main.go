@@ -23,7 +23,8 @@ type server struct {
 	memory uint64 // from feed.NewMemory; take a new value whenever the server may have lost leases, as after a restart
 }
 
-// Run sends all leases of the example's DHCP server as a resync.
+// Run sends all leases of the example's DHCP server as a resync. It is called when the feeder starts, and again when the cluster has lost
+// the session.
 func (s *server) Run(ctx context.Context, sink feed.Sink) error {
 	if err := feed.BeginStatement(ctx, sink, feed.Statement{Memory: s.memory}); err != nil { // Links: true if it lists links, too
 		return err
