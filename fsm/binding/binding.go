@@ -6,11 +6,11 @@ import (
 	"net/netip"
 )
 
-// Limits on what one binding may carry. They bound memory and the size of a log entry.
+// Size limits of one binding. They limit the use of memory and the size of a log entry.
 const (
 	MaxDUID     = 130   // octets (RFC 8415 11.1: 2 of type, 128 of identifier)
 	MaxOptions  = 4096  // octets of client options kept with a binding
-	MaxLinkName = 255   // octets of a link's name at its source
+	MaxLinkName = 255   // octets of the name that a source gives to a link
 	MaxChain    = 16384 // octets of an encoded relay chain; a longer one is left out
 	MaxHops     = 32    // relays in a chain (RFC 8415 7.6: HOP_COUNT_LIMIT is 8; older relays used 32)
 )
@@ -18,10 +18,10 @@ const (
 // ErrInvalid is wrapped by every error about a binding, link or change that may not be stored.
 var ErrInvalid = errors.New("invalid")
 
-// LinkID numbers a link in the replicated link table, in the order of the log. 0 is no link.
+// LinkID is the number of a link in the replicated link table. Numbers are assigned in the order of the log. 0 means no link.
 type LinkID uint32
 
-// Key names a binding: no two live bindings have one key. Addresses and delegated prefixes are separate name spaces.
+// Key identifies a binding: no two active bindings have the same key. Addresses and delegated prefixes are separate name spaces.
 type Key struct {
 	Prefix    netip.Prefix // an IPv6 prefix without host bits; /128 for an address, /32 for an IPv4 address
 	Delegated bool         // whether this is a delegated prefix
@@ -35,25 +35,26 @@ func (k Key) String() string {
 	return k.Prefix.Addr().String()
 }
 
-// Binding is a lease: what a source says of one address or delegated prefix. Its slices may alias a buffer of the code that made it.
+// Binding is a lease of one address or delegated prefix, as a source reports it. Its slices may point into a buffer of the code that
+// created it.
 type Binding struct {
 	Kind            Kind
 	Prefix          netip.Prefix // /128 for NA and TA; an IPv4 address with /32: see Lease4
 	DUID            []byte       // 1 to MaxDUID opaque octets
 	IAID            uint32
-	Preferred       uint32 // seconds granted at LastTransaction; Infinity never ends
-	Valid           uint32 // seconds granted at LastTransaction, at least 1; Infinity never ends
+	Preferred       uint32 // preferred lifetime in seconds, counted from LastTransaction; may be Infinity
+	Valid           uint32 // valid lifetime in seconds, counted from LastTransaction; at least 1, may be Infinity
 	LastTransaction Time   // when the client last spoke to its server, in cluster time (RFC 5007 4.3.4)
-	Stamp           uint32 // the same time in seconds, modulo 2^32, as the source's own clock shows it; 0: not known
+	Stamp           uint32 // time of the last transaction by the source's clock, in seconds modulo 2^32; 0 if unknown
 	LinkName        []byte // the source's name for the link; empty when it has none
-	Chain           Chain  // the relay chain it came through; empty when it came unrelayed or that is unknown
+	Chain           Chain  // the relays that forwarded the client's message; empty if there were none, or if they are unknown
 	Options         []byte // client options as DHCPv6 code, length, value triples, in order
 }
 
-// Key is the address or delegated prefix that names the binding.
+// Key returns the address or delegated prefix that identifies the binding.
 func (b *Binding) Key() Key { return Key{Prefix: b.Prefix, Delegated: b.Kind == PD} }
 
-// Validate returns why the binding must not be stored: an error that wraps ErrInvalid and names the field, or nil.
+// Validate checks that the binding may be stored. The error wraps ErrInvalid and names the field.
 func (b *Binding) Validate() error {
 	if err := validateKey(b.Kind, b.Prefix); err != nil {
 		return err

@@ -2,18 +2,18 @@ package binding
 
 import "fmt"
 
-// Event says what a source reports by a change: a lease, its end, or a link.
+// Event is the type of a Change: a lease, the end of a lease, or the definition or removal of a link.
 type Event uint8
 
 // The events that a source reports.
 const (
-	Upsert     Event = iota + 1 // the client has the binding, as given
-	End                         // the client no longer has it
-	DefineLink                  // the source's configuration has this link, as given
+	Upsert     Event = iota + 1 // the client has this binding: insert or update it
+	End                         // the client no longer has the binding
+	DefineLink                  // the source's configuration has this link: add or update it
 	RemoveLink                  // the source's configuration no longer has the link with this label
 )
 
-// String is the event that a source reports, in lower case.
+// String returns the name of the event in lower case.
 func (e Event) String() string {
 	switch e {
 	case Upsert:
@@ -30,18 +30,20 @@ func (e Event) String() string {
 
 // Change is one report of a source (a DHCP server): a lease, the end of one, or the definition or removal of a link.
 //
-// Upsert reads the whole Binding. End reads Kind, Prefix, LastTransaction (when it ended) and, to match, DUID and IAID: it
-// ends the binding only if both are equal, except that an End without DUID ends the binding of any client that has the key (Kea blanks the DUID of
-// a declined lease). Reason says why it ended. DefineLink reads Link; RemoveLink reads Link.Label.
+// The event decides which fields are read:
+//   - Upsert reads the whole Binding.
+//   - End reads Reason, and these fields of Binding: Kind, Prefix, LastTransaction (the time of the end), DUID and IAID. The stored binding
+//     ends only if DUID and IAID both match. An End without a DUID matches any client, because Kea clears the DUID of a declined lease.
+//   - DefineLink reads Link.
+//   - RemoveLink reads Link.Label.
 type Change struct {
 	Event   Event
-	Reason  State // of an End: Expired, Released, Declined or Deleted
+	Reason  State // why the binding ended, for an End: Expired, Released, Declined or Deleted
 	Binding Binding
 	Link    *Link
 }
 
-// Validate returns why the change that a source reports must not go into the log: an error that wraps ErrInvalid and names the field, or
-// nil.
+// Validate checks that the change may be written to the log. The error wraps ErrInvalid and names the field.
 func (c *Change) Validate() error {
 	switch c.Event {
 	case Upsert:

@@ -2,19 +2,18 @@ package binding
 
 import "fmt"
 
-// Age says whether a source's report is newer than what the cluster has of the same address or prefix, by last transaction time (RFC
-// 5007 4.3.4).
+// Age says whether a source's report is older or newer than the stored binding of the same address or prefix. It compares the times of the
+// last transactions (RFC 5007 4.3.4).
 type Age uint8
 
-// What news can be, beside what is known.
+// The possible ages of a report, compared with the stored binding.
 const (
 	Older Age = iota
 	Equal
 	Newer
 )
 
-// CompareAge says whether a report with the transaction time t is older than, as old as or newer than what the cluster has, whose
-// transaction time is the second parameter.
+// CompareAge compares t, the transaction time of a report, with known, the transaction time of the stored binding.
 func CompareAge(t, known Time) Age {
 	switch {
 	case t < known:
@@ -25,20 +24,20 @@ func CompareAge(t, known Time) Age {
 	return Equal
 }
 
-// News is everything that decides whether a source's report of a lease takes effect over what is known.
+// News holds the facts that decide whether a source's report replaces the stored binding of the same address or prefix.
 type News struct {
 	Event      Event // Upsert or End
-	SameSource bool  // whether the source that owns what is known reports it
-	Age        Age   // by last transaction time
-	Ended      bool  // whether what is known is an end rather than a binding in force
-	Expiry     bool  // whether it is an End because the valid lifetime has run out
-	Swept      bool  // whether it is an end because the owner's full statement no longer had it
-	Higher     bool  // whether the reporting source's name sorts after the owner's: settles a tie between sources
+	SameSource bool  // whether the report comes from the source that owns the stored binding
+	Age        Age   // age of the report compared with the stored binding, by last transaction time
+	Ended      bool  // whether the stored binding has ended
+	Expiry     bool  // whether the report is an End because the valid lifetime has run out
+	Swept      bool  // whether the stored binding has ended because its owner's resync did not list it
+	Higher     bool  // whether the reporting source's name sorts after the owner's; this breaks a tie between sources
 }
 
-// Wins reports whether a source's report of an address or prefix takes effect over what is known of it, by this table:
+// Wins reports whether the report replaces the stored binding. Each row of the table is a case of "report / stored binding":
 //
-//	               same source   another source, by age of its news
+//	               same source   another source, by age of its report
 //	                             older    equal                          newer
 //	upsert / live  takes effect  ignored  the higher source name wins    takes effect
 //	upsert / ended takes effect  ignored  ignored: at a tie the end wins takes effect
@@ -47,10 +46,10 @@ type News struct {
 //	expiry / live  takes effect  ignored, of any age
 //	end / ended    ignored       ignored  ignored                        ignored
 //
-// Within a source its own order is the truth, whatever its clock does; between sources the newest last transaction is (RFC
-// 5007 4.3.4). A sweep and an expiry say only that one source is silent, nothing of the client: a sweep never blocks another report, and
-// an expiry ends nothing that the client was given elsewhere since. An end must also match the client and IAID of what is known; the
-// caller checks that first.
+// Within one source, the order of its reports decides, regardless of its clock. Between sources, the newest last transaction decides (RFC
+// 5007 4.3.4). A sweep or an expiry only shows that one source has not heard from the client. So a swept binding never blocks another
+// report, and an expiry does not end a lease that another source owns. An end must also match the client and IAID of the stored binding;
+// the caller checks this first.
 func (n News) Wins() bool {
 	switch {
 	case n.Event == End && (n.Ended || n.Expiry && !n.SameSource):
@@ -68,14 +67,14 @@ func (n News) Wins() bool {
 // ConflictKind is how two sources disagree about an address.
 type ConflictKind uint8
 
-// How what lost differs from what is known.
+// The ways in which the losing report can differ from the stored binding.
 const (
-	ClientKind   ConflictKind = iota + 1 // another client has it, or another identity association
-	LifetimeKind                         // its lease would end later
-	EndedKind                            // it has ended
+	ClientKind   ConflictKind = iota + 1 // the address belongs to another client, or to another identity association
+	LifetimeKind                         // the losing lease would expire later than the stored one
+	EndedKind                            // the stored binding has ended
 )
 
-// String is the kind of conflict between two sources, in lower case.
+// String returns the name of the kind of conflict in lower case.
 func (k ConflictKind) String() string {
 	switch k {
 	case ClientKind:
@@ -88,22 +87,22 @@ func (k ConflictKind) String() string {
 	return fmt.Sprintf("ConflictKind(%d)", uint8(k))
 }
 
-// Claim is what a source says of an address or delegated prefix.
+// Claim is one side of a Conflict: the lease that one source reports for an address or delegated prefix.
 type Claim struct {
 	Source          string
-	Agent           string // which of the agents that share the source; empty when it is not known
+	Agent           string // the agent that sent the report (several may share a source); empty if unknown
 	DUID            []byte
 	IAID            uint32
-	Valid           uint32 // seconds granted at LastTransaction
-	LastTransaction Time   // of an end: when it ended
-	State           State  // Active, or why it ended
+	Valid           uint32 // valid lifetime in seconds, counted from LastTransaction
+	LastTransaction Time   // the client's last transaction; for an ended lease, the time of the end
+	State           State  // Active, or the reason why the lease ended
 }
 
-// Conflict is a lease that a source has stated without effect, because of what another source says.
+// Conflict describes a reported lease that had no effect, because the report of another source won.
 type Conflict struct {
 	Key         Key
 	Kind        ConflictKind
 	Lost, Won   Claim
-	Tie         bool // whether both are of one time: then the end won, or the higher source name; else the newer transaction
-	First, Last Time // when it was stated without effect, the first and the newest time; cluster time
+	Tie         bool // whether both claims have the same time, so that the end or the higher source name won
+	First, Last Time // cluster times of the first and of the latest losing report
 }

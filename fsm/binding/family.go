@@ -5,17 +5,17 @@ import (
 	"net/netip"
 )
 
-// Family says whether a binding, a link or a source is of DHCPv6 or of DHCPv4.
+// Family is the address family of a binding, a link or a source: IPv6 or IPv4.
 //
-// An IPv4 address is always a netip.Addr for which Is4 is true. An IPv4-mapped IPv6 address is of neither family: it cannot be stored, and
-// finds nothing. So no address in a DHCPv6 message leads to an IPv4 lease.
+// An IPv4 address is always a netip.Addr for which Is4 is true. An IPv4-mapped IPv6 address belongs to neither family: it cannot be stored,
+// and a query for it finds nothing. So no address in a DHCPv6 message leads to an IPv4 lease.
 type Family uint8
 
 // The families. The zero value is IPv6.
 const (
 	IPv6      Family = iota
 	IPv4             // see Lease4
-	AnyFamily        // both: in a Query for everything or by links
+	AnyFamily        // both families; for a Query with ByEverything or ByLinkAddress
 )
 
 // FamilyOf returns the family of the address of a binding or link.
@@ -26,7 +26,7 @@ func FamilyOf(a netip.Addr) Family {
 	return IPv6
 }
 
-// String is "IPv6", "IPv4" or "any".
+// String returns "IPv6", "IPv4" or "any".
 func (f Family) String() string {
 	switch f {
 	case IPv6:

@@ -55,8 +55,9 @@ func ParseHex(s string) ([]byte, error) {
 	return nil, fmt.Errorf("hex octets %q: an odd number of digits", s)
 }
 
-// withoutZeros reads a DUID that was written without leading zeros. If another octet has a leading zero, a digit is probably missing. What is
-// shorter than a DUID, or begins otherwise, may be text, such as the name of a port (RFC 8415 11).
+// withoutZeros parses a DUID whose octets are written without leading zeros. It refuses input in which some octet has a leading zero,
+// because then a digit is probably missing. It also refuses input that is too short for a DUID or does not begin with a DUID type (RFC 8415
+// 11): such input may be text, such as the name of a port.
 func withoutZeros(parts []string) ([]byte, bool) {
 	if len(parts) < shortestDUID || parts[0] != "0" || len(parts[1]) != 1 || parts[1] < "1" || parts[1] > "4" {
 		return nil, false
@@ -72,10 +73,10 @@ func withoutZeros(parts []string) ([]byte, bool) {
 	return out, true
 }
 
-// shortestDUID is how many octets a DUID has at least: a type, an enterprise number and one more.
+// shortestDUID is the minimum length of a DUID in octets: a type, an enterprise number and one more octet.
 const shortestDUID = 2 + 4 + 1
 
-// separators are what may stand between two octets, the same between all.
+// separators are the characters allowed between two octets. One text must use the same separator throughout.
 const separators = ":- "
 
 // AppendHex appends the octets of a DUID in any form that ParseHex reads, except those with dots or without leading zeros. It does not

@@ -2,7 +2,7 @@ package binding
 
 import "fmt"
 
-// Kind says what sort of identity association a binding belongs to. The order of its values is the order in an answer.
+// Kind is the type of identity association that a binding belongs to. Answers list bindings in the order of these values.
 type Kind uint8
 
 // The kinds of binding.
@@ -12,7 +12,7 @@ const (
 	PD             // IA_PD, a delegated prefix (RFC 8415 21.21)
 )
 
-// String is the name of the binding's kind as in the RFCs: IA_NA, IA_TA or IA_PD.
+// String returns the name that the RFCs use: IA_NA, IA_TA or IA_PD.
 func (k Kind) String() string {
 	switch k {
 	case NA:
@@ -25,24 +25,25 @@ func (k Kind) String() string {
 	return fmt.Sprintf("Kind(%d)", uint8(k))
 }
 
-// State says whether a binding is in force and, if it is not, why it ended.
+// State says whether a binding is active, or else why it ended.
 type State uint8
 
-// The states of a binding. All but Active are ends, kept for a while as history for active leasequery (RFC 7653).
+// The states of a binding. In all states but Active the binding has ended. Ended bindings are kept for a while for active leasequery (RFC
+// 7653).
 const (
-	Active     State = iota // in force: the only state that a plain query shows
+	Active     State = iota // the lease is valid; an ordinary query returns only this state
 	Expired                 // its valid lifetime has run out
-	Released                // the client gave it back (RFC 8415 18.2.7)
-	Declined                // the client found it in use (RFC 8415 18.2.8)
-	Deleted                 // an operator, or the source for another reason, removed it
-	Reassigned              // another client has it now
-	Swept                   // a full resync of its source no longer had it
-	Moved                   // the client still has it, on another link or behind another relay chain
+	Released                // the client released the lease (RFC 8415 18.2.7)
+	Declined                // the client found the address in use (RFC 8415 18.2.8)
+	Deleted                 // an operator deleted the lease, or the source removed it for another reason
+	Reassigned              // the address or prefix was given to another client
+	Swept                   // a resync of the source did not list the lease
+	Moved                   // the client still has the lease, but on another link or behind another relay chain
 )
 
 var stateNames = [...]string{"active", "expired", "released", "declined", "deleted", "reassigned", "swept", "moved"}
 
-// String is the state of a binding in lower case.
+// String returns the name of the state in lower case.
 func (s State) String() string {
 	if int(s) < len(stateNames) {
 		return stateNames[s]

@@ -8,7 +8,7 @@ import (
 	"net/netip"
 )
 
-// Lease4 is what a DHCPv4 lease has beside its times and its link. It is stored as a Binding:
+// Lease4 holds the fields of a DHCPv4 lease, except its times and its link. It is stored as a Binding:
 //
 //	Kind, Prefix  NA, the address with length 32
 //	DUID          see AppendDUID4; the IAID is 0
@@ -27,7 +27,7 @@ type Lease4 struct {
 	RelayAgentInfo  []byte // the value of option 82 (RFC 3046): its sub-options, as the server has them
 }
 
-// Limits of a Lease4, in octets. With them every answer fits into one packet.
+// Size limits of the fields of a Lease4, in octets. They ensure that every answer fits into one packet.
 const (
 	MaxHardwareAddress = 16  // the size of chaddr
 	MaxOption4         = 255 // client-id, host name and vendor class, each
@@ -51,8 +51,9 @@ const (
 	duid4ClientID = 0xfffe
 )
 
-// AppendDUID4 appends what stands for a DHCPv4 client in place of a DUID: ff ff, htype and chaddr; without chaddr, ff fe and the SHA-256 of the
-// client-id; without both, nothing. A DHCPv6 client can send the same octets: only the address tells the family of a binding.
+// AppendDUID4 appends the id that a DHCPv4 client has in place of a DUID: ff ff, htype and chaddr. Without a chaddr, the id is ff fe and
+// the SHA-256 of the client-id. If both are missing, nothing is appended. A DHCPv6 client can send the same octets as its DUID, so only the
+// address shows the family of a binding.
 func AppendDUID4(dst []byte, hardwareType uint8, hardwareAddress, clientID []byte) []byte {
 	switch {
 	case len(hardwareAddress) > 0:
@@ -64,7 +65,8 @@ func AppendDUID4(dst []byte, hardwareType uint8, hardwareAddress, clientID []byt
 	return dst
 }
 
-// Fill sets the kind, prefix, DUID and options of b. It appends their octets to buffer, and returns that.
+// Fill sets the kind, prefix, DUID and options of b from the lease. It appends the DUID and the options to buffer, and returns the extended
+// buffer.
 func (l *Lease4) Fill(b *Binding, buffer []byte) []byte {
 	start := len(buffer)
 	buffer = AppendDUID4(buffer, l.HardwareType, l.HardwareAddress, l.ClientID)
@@ -75,7 +77,7 @@ func (l *Lease4) Fill(b *Binding, buffer []byte) []byte {
 	return buffer
 }
 
-// AppendOptions appends the lease's options as Binding.Options has them.
+// AppendOptions appends the lease's options in the format of Binding.Options.
 func (l *Lease4) AppendOptions(dst []byte) []byte {
 	if id := l.ClientID; len(id) > 1 && id[0] == l.HardwareType && string(id[1:]) == string(l.HardwareAddress) {
 		dst = binary.BigEndian.AppendUint32(dst, option4ClientID<<16)
@@ -94,8 +96,8 @@ func appendOption(dst []byte, code uint16, value []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(dst, uint32(code)<<16|uint32(len(value))), value...)
 }
 
-// ReadLease4 returns the lease that the address, DUID and options of an IPv4 Binding or Entry stand for. It uses their octets.
-// Without the DUID the lease has no hardware address, and no client-id that is made of that.
+// ReadLease4 decodes a Lease4 from the address, DUID and options of an IPv4 Binding or Entry. The result points into duid and options. If
+// duid is nil, the lease has no hardware address, and a client-id that consists of the hardware address is missing too.
 func ReadLease4(address netip.Addr, duid, options []byte) Lease4 {
 	l := Lease4{Address: address}
 	if len(duid) > 3 && binary.BigEndian.Uint16(duid) == duid4Hardware {
@@ -118,7 +120,8 @@ func ReadLease4(address netip.Addr, duid, options []byte) Lease4 {
 	return l
 }
 
-// SubOptions iterates over the sub-options in the value of option 82 (RFC 3046 2.0), without allocating; it stops where they break off.
+// SubOptions iterates over the sub-options in the value of option 82 (RFC 3046 2.0), without allocating. It stops at a truncated
+// sub-option.
 func SubOptions(info []byte) iter.Seq2[uint8, []byte] {
 	return func(yield func(uint8, []byte) bool) {
 		for len(info) >= 2 {
@@ -133,7 +136,7 @@ func SubOptions(info []byte) iter.Seq2[uint8, []byte] {
 
 // SubOption returns the first sub-option with this code in the value of option 82; nil if there is none.
 func SubOption(info []byte, code uint8) []byte {
-	for at := 0; at+2 <= len(info); { // without the iterator: a walk by relay-id asks this of each lease
+	for at := 0; at+2 <= len(info); { // avoids the iterator for speed: a query by relay-id calls this for each lease
 		end := at + 2 + int(info[at+1])
 		if end <= len(info) && info[at] == code {
 			return info[at+2 : end]
@@ -143,7 +146,8 @@ func SubOption(info []byte, code uint8) []byte {
 	return nil
 }
 
-// ID returns what a Query with ByClientID, ByRemoteID or ByRelayID compares its value with; nil if the lease has none.
+// ID returns the lease's client-id, remote-id or relay-id, as selected by by, for comparison with Query.Value. It returns nil if the lease
+// has none.
 func (l *Lease4) ID(by By) []byte {
 	if by == ByClientID {
 		return l.ClientID
@@ -151,7 +155,8 @@ func (l *Lease4) ID(by By) []byte {
 	return subOptionFor(by, l.RelayAgentInfo)
 }
 
-// ReadID4 is ReadLease4 and Lease4.ID in one, without the rest of the lease: a walk by relay-id asks it of each lease.
+// ReadID4 returns the same as ReadLease4 followed by Lease4.ID, but faster: it does not decode the rest of the lease. A query by relay-id
+// calls it for each lease.
 func ReadID4(duid, options []byte, by By) []byte {
 	if by == ByClientID {
 		return ReadLease4(netip.Addr{}, duid, options).ClientID
@@ -177,8 +182,8 @@ func subOptionFor(by By, info []byte) []byte {
 	return nil
 }
 
-// Validate returns why the lease must not be stored: an error that wraps ErrInvalid and names the field, or nil. Option 82 may have any
-// content: it is returned as it came.
+// Validate checks that the lease may be stored. The error wraps ErrInvalid and names the field. The content of option 82 is not checked,
+// because answers return it unchanged.
 func (l *Lease4) Validate() error {
 	if err := validateAddress4(l.Address); err != nil {
 		return err

@@ -13,23 +13,22 @@ const (
 	MaxLinkPools    = 1024
 )
 
-// Link is what a source's configuration says of one link (Kea: a subnet, or a whole shared network). The set of its prefixes
-// is its identity: sources that define the same set share one link. Its prefixes and addresses are all of one family; an IPv4 link
-// is one subnet.
+// Link is the definition of one link in a source's configuration (Kea: a subnet, or a whole shared network). A link is identified by its
+// set of prefixes: sources that define the same set share one link. All its prefixes and addresses have the same family. An IPv4 link is
+// one subnet.
 type Link struct {
-	Label    string         // what the source calls it, unique in that source; what operators see
-	Names    []string       // the names by which the source's bindings refer to it (Kea: subnet ids)
-	Prefixes []netip.Prefix // at least one, without host bits
+	Label    string         // the name that operators see; unique within the source
+	Names    []string       // the values of Binding.LinkName that refer to this link (Kea: subnet ids)
+	Prefixes []netip.Prefix // the link's prefixes: at least one, without host bits
 	Relays   []netip.Addr   // addresses that relays on this link use as link-address
-	Pools    []netip.Prefix // what prefixes are delegated from to clients on this link, without host bits (Kea: pd-pools); IPv4: the addresses that are leased
+	Pools    []netip.Prefix // pools of delegated prefixes (Kea: pd-pools) or of IPv4 addresses, without host bits
 
-	// Complete says that no lease on the link has its address, or its relay's link-address, outside Prefixes and Relays. One that
-	// has, and names the link, has the name from before it meant this link: it belongs elsewhere.
+	// Complete means that Prefixes and Relays cover the address, or the relay's link-address, of every lease on the link. If a lease names
+	// this link but is not covered, its link name is out of date, and the lease is put on another link.
 	Complete bool
 }
 
-// Validate returns why a link that a source reports in a Change must not be stored: an error that wraps ErrInvalid and names the field, or
-// nil.
+// Validate checks that the link definition may be stored. The error wraps ErrInvalid and names the field.
 func (l *Link) Validate() error {
 	switch {
 	case l.Label == "" || len(l.Label) > MaxLinkName:
@@ -67,7 +66,7 @@ func (l *Link) Validate() error {
 	return nil
 }
 
-// Family is that of the link's first prefix.
+// Family returns the family of the link's first prefix, or IPv6 if the link has no prefix.
 func (l *Link) Family() Family {
 	if len(l.Prefixes) == 0 {
 		return IPv6

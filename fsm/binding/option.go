@@ -6,8 +6,8 @@ import (
 	"iter"
 )
 
-// Options iterates over the DHCPv6 options that a binding or a level of its relay chain has (RFC 8415 21.1: code, length, value), without
-// allocating; it stops where they break off.
+// Options iterates over encoded DHCPv6 options (RFC 8415 21.1: code, length, value), such as Binding.Options or Level.Options. It does not
+// allocate, and stops at a truncated option.
 func Options(b []byte) iter.Seq2[uint16, []byte] {
 	return func(yield func(uint16, []byte) bool) {
 		for len(b) >= 4 {
@@ -20,7 +20,7 @@ func Options(b []byte) iter.Seq2[uint16, []byte] {
 	}
 }
 
-// validateOptions returns an error that says where the options of a binding or of its relay chain are not whole.
+// validateOptions returns an error with the offset of the first truncated option in b, or nil if all options are complete.
 func validateOptions(b []byte) error {
 	for off := 0; off < len(b); {
 		if len(b)-off < 4 {

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// AppendRange appends the fewest prefixes that together have the IPv4 addresses from first to last, in order: a range as Link.Pools has it. It
-// appends nothing if last is before first, or if one of them is not IPv4.
+// AppendRange converts the range of IPv4 addresses from first to last into the fewest prefixes, as Link.Pools needs it, and appends them in
+// order. It appends nothing if last is before first, or if one of them is not IPv4.
 func AppendRange(dst []netip.Prefix, first, last netip.Addr) []netip.Prefix {
 	if !first.Is4() || !last.Is4() {
 		return dst
@@ -26,7 +26,8 @@ func AppendRange(dst []netip.Prefix, first, last netip.Addr) []netip.Prefix {
 	return dst
 }
 
-// AppendPool appends a pool as people write it: a prefix, or a range of IPv4 addresses such as "192.0.2.10 - 192.0.2.99".
+// AppendPool parses a pool and appends its prefixes to dst. The pool is a prefix, or a range of IPv4 addresses such as "192.0.2.10 -
+// 192.0.2.99".
 func AppendPool(dst []netip.Prefix, pool string) ([]netip.Prefix, error) {
 	from, to, isRange := strings.Cut(pool, "-")
 	if !isRange {
@@ -44,7 +45,7 @@ func AppendPool(dst []netip.Prefix, pool string) ([]netip.Prefix, error) {
 	return AppendRange(dst, first, last), nil
 }
 
-// FormatPools writes the sorted pools of a link as AppendPool reads them. IPv4 prefixes that touch or overlap become one range.
+// FormatPools formats the sorted pools of a link in the syntax of AppendPool. Adjacent or overlapping IPv4 prefixes become one range.
 func FormatPools(pools []netip.Prefix) (list []string) {
 	for i := 0; i < len(pools); {
 		if !pools[i].Addr().Is4() {
@@ -68,29 +69,30 @@ func lastAddress(p netip.Prefix) netip.Addr {
 	return netip.AddrFrom4(a)
 }
 
-// Vacancy is what the cluster knows of an IPv4 address that has no lease in force (RFC 4388 6.4).
+// Vacancy is the status of an IPv4 address that has no active lease. It decides the answer to a query for the address (RFC 4388 6.4).
 type Vacancy uint8
 
 // The cases of an address without a lease.
 const (
-	InDoubt  Vacancy = iota // a server may have leased it, and the cluster would not know: there is no answer
-	Unpooled                // it is in no pool, and may be a static address: DHCPLEASEUNKNOWN
-	Free                    // it is in a pool, and its server has not leased it: DHCPLEASEUNASSIGNED
+	InDoubt  Vacancy = iota // a server may have leased the address without the cluster knowing: no answer is sent
+	Unpooled                // the address is in no pool, and may be static: DHCPLEASEUNKNOWN
+	Free                    // the address is in a pool, and its server has not leased it: DHCPLEASEUNASSIGNED
 )
 
-// Pool is addresses that a DHCPv4 server leases on a link.
+// Pool is a block of addresses that a DHCPv4 server leases on a link.
 type Pool struct {
 	Link   LinkID
 	Prefix netip.Prefix
 }
 
-// View4 is a View that knows what DHCPv4 leasequery needs for a negative answer. In its methods, now is cluster time.
+// View4 is a View with the methods that DHCPv4 leasequery needs for negative answers. Their parameter now is cluster time.
 type View4 interface {
 	View
-	// Stated4 reports whether an IPv4 source has ended a full statement. Until then the cluster cannot say that a client has no lease.
+	// Stated4 reports whether any IPv4 source has completed a resync. Until then the cluster cannot answer that a client has no lease.
 	Stated4() bool
-	// Vacancy returns what is known of an IPv4 address, if it has no lease in force.
+	// Vacancy returns the status of an IPv4 address, assuming that it has no active lease.
 	Vacancy(a netip.Addr, now Time) Vacancy
-	// AppendPools appends the addresses whose Vacancy is Free, whether they have a lease or not: sorted by address, and each once.
+	// AppendPools appends the pools in which an address without a lease is Free. They include leased addresses, are sorted by address, and
+	// do not overlap.
 	AppendPools(dst []Pool, now Time) []Pool
 }

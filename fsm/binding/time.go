@@ -2,17 +2,17 @@ package binding
 
 import "time"
 
-// Time is cluster time in milliseconds since 1970-01-01T00:00:00Z. It is stamped by the leader into each log entry and never
-// runs backward; no node's wall clock is a Time.
+// Time is cluster time in milliseconds since 1970-01-01T00:00:00Z. The leader writes it into each log entry, and it never runs backward. It
+// is not the wall clock of any node.
 type Time int64
 
-// Infinity is the lifetime that never ages, in seconds (RFC 8415 7.7: 0xffffffff).
+// Infinity is the value of a lifetime that never runs out (RFC 8415 7.7: 0xffffffff).
 const Infinity uint32 = 0xffffffff
 
 // leasequeryEpoch is 2000-01-01T00:00:00Z in seconds since 1970: the origin of absolute times in RFC 7653 6.3.1.
 const leasequeryEpoch = 946684800
 
-// Seconds is the cluster time t in whole seconds since 1970, rounded down.
+// Seconds returns t in whole seconds since 1970, rounded down.
 func (t Time) Seconds() int64 {
 	s := int64(t) / 1000
 	if int64(t)%1000 < 0 {
@@ -21,20 +21,20 @@ func (t Time) Seconds() int64 {
 	return s
 }
 
-// BaseTime is the cluster time t as RFC 7653 6.3.1 writes it: seconds since 2000-01-01T00:00:00Z, rounded down, modulo 2^32.
+// BaseTime returns t in the format of RFC 7653 6.3.1: seconds since 2000-01-01T00:00:00Z, rounded down, modulo 2^32.
 func (t Time) BaseTime() uint32 { return uint32(t.Seconds() - leasequeryEpoch) }
 
-// Add is the cluster time t later by d, which may be negative. Precision is one millisecond.
+// Add returns t+d, with a precision of one millisecond. d may be negative.
 func (t Time) Add(d time.Duration) Time { return t + Time(d.Milliseconds()) }
 
-// Sub is the duration from the cluster time u to t.
+// Sub returns the duration t-u.
 func (t Time) Sub(u Time) time.Duration { return time.Duration(t-u) * time.Millisecond }
 
-// FromWall is the wall-clock instant w as cluster time.
+// FromWall converts the wall-clock time w to a Time.
 func FromWall(w time.Time) Time { return Time(w.UnixMilli()) }
 
-// Remaining is what is left, in seconds, of a binding's lifetime granted at the transaction time lt, at the time now. Infinity stays
-// Infinity, a lifetime that has run out is 0, and a transaction that seems to lie in the future has its full lifetime left.
+// Remaining returns how many seconds of a lifetime are left at now, if the lifetime began at the transaction time lt. Infinity stays
+// Infinity. The result is 0 if the lifetime has run out, and the full lifetime if lt is in the future.
 func Remaining(lifetime uint32, lt, now Time) uint32 {
 	if lifetime == Infinity {
 		return Infinity
@@ -49,7 +49,7 @@ func Remaining(lifetime uint32, lt, now Time) uint32 {
 	return lifetime - uint32(elapsed)
 }
 
-// Expiry is the time at which a binding's lifetime in seconds, granted at lt, has run out; ok is false when it never does.
+// Expiry returns the time at which a lifetime, in seconds, runs out if it began at lt. ok is false if the lifetime is Infinity.
 func Expiry(lifetime uint32, lt Time) (at Time, ok bool) {
 	if lifetime == Infinity {
 		return 0, false
