@@ -1,6 +1,6 @@
 // Package watch reports the changes that the state machine of a node applies, in the order of the log, to readers on that node: the
 // subscriptions of active leasequery.
 //
-// The state machine writes each change to a feed, and any number of readers follow, each at its own position. Nothing waits for a slow
-// reader: one that falls too far behind is told so, and reads the rest from the state itself.
+// The state machine writes each change to a Feed. Any number of readers follow the feed, each at its own position. The writer never waits
+// for a slow reader. If a reader falls too far behind, Feed.After reports this, and the reader gets the missing changes from the store.
 package watch

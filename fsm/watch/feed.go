@@ -7,33 +7,33 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// DefaultSize is how many changes a Feed keeps unless it is told otherwise: a minute of 4,000 changes a second, in 4 MiB.
+// DefaultSize is the default number of changes that a Feed keeps: one minute at 4,000 changes a second, in 4 MiB.
 const DefaultSize = 1 << 18
 
-// firstSize is how many changes a Feed has room for at first. It grows with what comes.
+// firstSize is the initial capacity of a Feed's ring buffer. The buffer grows as changes arrive.
 const firstSize = 1 << 10
 
-// stretch is how many changes are copied to a reader before the writer may have its turn: some microseconds.
+// stretch is the maximum number of changes that a reader copies while it holds the lock. This takes a few microseconds.
 const stretch = 1 << 12
 
-// Feed keeps the newest changes in a ring: a binding.Feed. One goroutine writes, any may read. Publish and After hold one lock, for
-// a copy of a batch and of a stretch of the ring: neither waits for more than that of the other.
+// Feed keeps the newest changes in a ring buffer, and implements binding.Feed. One goroutine writes; any goroutine may read. Publish and
+// After share one mutex, and hold it only to copy one batch or a limited part of the buffer. So neither blocks the other for long.
 type Feed struct {
 	size int // how many changes are kept at most
 
 	mu    sync.RWMutex
 	ring  []binding.Mark
-	begin int    // where the oldest is
-	kept  int    // how many there are
-	since uint64 // every change after this number is there
+	begin int    // index of the oldest change in ring
+	kept  int    // number of changes in ring
+	since uint64 // ring has every change with a higher number
 
 	wait    sync.Mutex
-	changed chan struct{} // nil: nobody has asked
+	changed chan struct{} // nil if no reader has called Changed since the last change
 }
 
 var _ binding.Feed = (*Feed)(nil)
 
-// New is a feed for the changes of a state that has none yet. It keeps the newest size of them; 0 is DefaultSize.
+// New returns an empty feed that keeps the newest size changes. A size of 0 means DefaultSize.
 func New(size int) *Feed {
 	if size <= 0 {
 		size = DefaultSize
@@ -41,11 +41,11 @@ func New(size int) *Feed {
 	return &Feed{size: size, ring: make([]binding.Mark, min(size, firstSize))}
 }
 
-// Size returns how many applied changes the feed keeps for its readers at most.
+// Size returns the maximum number of changes that the feed keeps.
 func (f *Feed) Size() int { return f.size }
 
-// Publish adds changes that the state machine has applied, which are the next in order. A view taken from now on must show them. If lost is
-// not 0, changes up to that number are missing before them, and what was kept goes. Readers that wait are woken if there is anything new.
+// Publish appends the changes that the state machine has just applied, and wakes waiting readers if there is anything new. The changes must
+// already be visible in new views. If lost is not 0, the changes up to that number are missing, and the feed drops its older changes.
 func (f *Feed) Publish(marks []binding.Mark, lost uint64) {
 	if len(marks) == 0 && lost == 0 {
 		return
@@ -59,7 +59,7 @@ func (f *Feed) Publish(marks []binding.Mark, lost uint64) {
 	f.wake()
 }
 
-// Restart empties the feed of applied changes: the state is another one now, whose newest change has the given number.
+// Restart empties the feed after the state was replaced, as by a snapshot. newest is the number of the newest change in the new state.
 func (f *Feed) Restart(newest uint64) {
 	f.mu.Lock()
 	f.begin, f.kept, f.since = 0, 0, newest
@@ -67,7 +67,7 @@ func (f *Feed) Restart(newest uint64) {
 	f.wake()
 }
 
-// add puts applied changes after the newest in the feed; the oldest go where there is no room.
+// add appends changes to the ring buffer. If the buffer is full, it drops the oldest changes.
 func (f *Feed) add(marks []binding.Mark) {
 	if over := len(marks) - f.size; over > 0 {
 		f.begin, f.kept, f.since = 0, 0, marks[over-1].Change
@@ -103,14 +103,14 @@ func (f *Feed) grow(n int) {
 // at is the i-th applied change in the feed, from the oldest.
 func (f *Feed) at(i int) binding.Mark { return f.ring[(f.begin+i)%len(f.ring)] }
 
-// After appends to dst, up to its capacity, the applied changes that follow the number after, in order. ok is false when the feed does not
-// reach so far back.
+// After appends to dst, up to its capacity, the changes with a number above after, in order. ok is false if the feed does not reach back
+// that far.
 func (f *Feed) After(after uint64, dst []binding.Mark) (marks []binding.Mark, ok bool) {
 	marks = dst
 	for {
 		before := len(marks)
 		if marks, ok = f.after(after, marks); !ok {
-			return marks, before > len(dst) // what was read before the writer overtook is whole
+			return marks, before > len(dst) // the changes copied before the writer overtook this reader have no gap
 		}
 		if len(marks)-before < stretch || len(marks) == cap(marks) {
 			return marks, true
@@ -119,7 +119,7 @@ func (f *Feed) After(after uint64, dst []binding.Mark) (marks []binding.Mark, ok
 	}
 }
 
-// after is After for so few changes that the state machine does not wait long for the lock.
+// after is one step of After. It copies at most stretch changes, so that the writer does not wait long for the lock.
 func (f *Feed) after(after uint64, dst []binding.Mark) ([]binding.Mark, bool) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
@@ -134,8 +134,8 @@ func (f *Feed) after(after uint64, dst []binding.Mark) ([]binding.Mark, bool) {
 	return append(dst, f.ring[:n-first]...), true
 }
 
-// Changed is closed when the state machine's next changes are in the feed. Ask for it before looking: a reader that looks first may wait
-// for what is there already.
+// Changed returns a channel that is closed when the next changes are in the feed. Call it before After; otherwise a change between the two
+// calls does not wake the reader.
 func (f *Feed) Changed() <-chan struct{} {
 	f.wait.Lock()
 	defer f.wait.Unlock()
