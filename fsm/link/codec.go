@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// ErrCorrupt is wrapped by every error about octets that are no table of links.
+// ErrCorrupt is wrapped by every error about a malformed encoding of the link table.
 var ErrCorrupt = errors.New("corrupt table of links")
 
 // The binary form of a table. Numbers are unsigned varints; a text is its length and its octets; lists begin with their length. IPv4
@@ -28,7 +28,7 @@ var ErrCorrupt = errors.New("corrupt table of links")
 //	  definitions a list, by label:
 //	    label     text
 //	    link      number
-//	    stated    1 octet: whether it was stated since the source's newest BeginSweep
+//	    stated    1 octet: whether the source has sent it since its last BeginSweep
 //	    names     a list of texts, sorted
 //	    relays    a list of 16 octets, sorted
 //	    complete  version 2: 1 octet
@@ -44,7 +44,7 @@ const (
 	deferredVersion = 3
 )
 
-// AppendBinary appends the binary form of the table of links. Equal tables have equal octets.
+// AppendBinary appends the encoding of the link table to dst. Equal tables have equal encodings.
 func (t *Table) AppendBinary(dst []byte) []byte {
 	dst = slices.Grow(dst, t.links.n*(octetsOfPrefix+6)) // nearly all links of a large table have one prefix
 	version := byte(provenVersion)
@@ -129,8 +129,8 @@ func appendText(dst []byte, s string) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(s))), s...)
 }
 
-// ParseTable reads the table of links that AppendBinary wrote, counts of records included. It allocates in proportion to b. An error wraps
-// ErrCorrupt and names the link or source.
+// ParseTable decodes a link table that AppendBinary wrote, including its counts of client records. Its memory use is proportional to the
+// length of b. The error wraps ErrCorrupt and names the link or source.
 func ParseTable(b []byte) (*Table, error) {
 	r := reader{rest: b, whole: len(b)}
 	t := New()
@@ -159,7 +159,7 @@ func ParseTable(b []byte) (*Table, error) {
 		r.definitions(t, name)
 	}
 	if v == deferredVersion {
-		t.DeferMoves() // only now: reading the definitions changes no link
+		t.DeferMoves() // called last, so that reading the definitions does not count as a change of links
 		r.former(t)
 	}
 	if len(r.rest) > 0 {
@@ -171,7 +171,7 @@ func ParseTable(b []byte) (*Table, error) {
 	return t, nil
 }
 
-// link reads one link of the table, which comes after the link numbered before, and is its number.
+// link decodes one link, adds it to the table and returns its number. before is the number of the previous link.
 func (r *reader) link(t *Table, before binding.LinkID) binding.LinkID {
 	step, records := r.uvarint(), r.uvarint()
 	prefixes := r.prefixes()

@@ -12,7 +12,7 @@ import (
 type source struct {
 	definitions map[string]*definition   // by label
 	names       map[string][]*definition // by name: the definitions that have it, by label; the first decides
-	leaving     []*definition            // replaced while the source states its links again: see leave
+	leaving     []*definition            // definitions that were replaced during a resync of the links: see leave
 	leavingAt   map[binding.LinkID]int   // index in leaving, by link
 }
 
@@ -20,37 +20,38 @@ func newSource() *source {
 	return &source{definitions: map[string]*definition{}, names: map[string][]*definition{}, leavingAt: map[binding.LinkID]int{}}
 }
 
-// definition is what a source says of a link. Apart from stated it never changes.
+// definition is one source's definition of a link. Only the field stated ever changes.
 type definition struct {
 	label  string
 	link   binding.LinkID
 	names  []string     // sorted
 	relays []netip.Addr // sorted
 	extent
-	stated bool // whether it was stated since the source's newest BeginSweep
+	stated bool // whether the source has sent the definition since its last BeginSweep
 }
 
-// reference is a definition and whose it is.
+// reference is a definition with the name of its source.
 type reference struct {
 	source     string
 	definition *definition
 }
 
-// Effect says what a changed definition of a link may mean for bindings: which of them may belong on another link now. Its lists are
-// sorted and without duplicates.
+// Effect describes a change of link definitions, so that the caller can find the bindings that may have to move to another link. Its lists
+// are sorted and have no duplicates.
 type Effect struct {
-	Source   string         // whose names they are
-	Names    []string       // names that mean another link than before, or a link where they meant none
-	Prefixes []netip.Prefix // prefixes that another configured link has than before, or that none has now
-	Relays   []netip.Addr   // link-addresses that other links list as a relay's than before
-	Pools    []netip.Prefix // pools of delegated prefixes that a link has got or lost
-	Changed  bool           // whether anything changed at all, a label that moves nothing included
+	Source   string         // the source whose definitions changed
+	Names    []string       // the source's link names whose meaning has changed
+	Prefixes []netip.Prefix // prefixes whose configured link has changed or is gone
+	Relays   []netip.Addr   // relay addresses that were added to a link or removed from one
+	Pools    []netip.Prefix // pools that were added to a link or removed from one
+	Changed  bool           // whether anything changed, even if it is only a label and no binding moves
 }
 
 // None reports whether nothing in the table of links has changed.
 func (e Effect) None() bool { return !e.Changed }
 
-// Define puts a valid definition in place of the one that the source has with its label, if any. It keeps nothing of l.
+// Define adds the valid link definition l for the source name. It replaces the source's definition with the same label, if there is one. It
+// keeps no reference to l.
 func (t *Table) Define(name string, l *binding.Link) Effect {
 	prefixes := canonical(l.Prefixes, comparePrefixes)
 	next := &definition{
@@ -80,7 +81,7 @@ func (t *Table) Remove(name, label string) Effect {
 	return Effect{Source: name}
 }
 
-// definition is what the source says of the link with this label; nil for nothing.
+// definition returns the source's definition with this label, or nil.
 func (t *Table) definition(name, label string) *definition {
 	if s := t.sources[name]; s != nil {
 		return s.definitions[label]
@@ -127,7 +128,7 @@ func (t *Table) replace(name string, old, next *definition) Effect {
 	return e.canonical()
 }
 
-// meaning is what a name stands for.
+// meaning is the link that a source's link name refers to.
 type meaning struct {
 	link     binding.LinkID // 0 for none
 	complete bool           // see binding.Link
@@ -189,7 +190,7 @@ func referenceOrder(a, b reference) int {
 	return cmp.Or(cmp.Compare(a.source, b.source), cmp.Compare(a.definition.label, b.definition.label))
 }
 
-// canonical is what a definition has changed in the table of links, with its lists sorted and without duplicates.
+// canonical returns e with its lists sorted and without duplicates.
 func (e Effect) canonical() Effect {
 	e.Names = canonical(e.Names, cmp.Compare[string])
 	e.Prefixes = canonical(e.Prefixes, comparePrefixes)

@@ -8,12 +8,12 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// Links is the table of links at one moment. It never changes and may be read from any goroutine.
+// Links is an immutable snapshot of the link table. It may be read from any goroutine.
 type Links struct {
 	chunks     []*chunk            // what is known of each link, by number
 	n          int                 // links in use
 	configured prefixLinks         // the configured links by prefix
-	others     prefixLinks         // those that no source defines, by prefix
+	others     prefixLinks         // the links that no source defines, by prefix
 	relays     prefixMap[linkList] // by relay address: the configured links that list it
 	moving     bool                // whether bindings may still be on former links: see review.go
 	former     prefixMap[linkList] // by prefix: links that its link-addresses selected before the changes that are being reviewed
@@ -36,7 +36,7 @@ type record struct {
 	set    *set         // nil for a link of one prefix that no source defines
 }
 
-// set is what a link has beside its first prefix. It never changes.
+// set holds the properties of a link other than its first prefix. It never changes.
 type set struct {
 	identity []byte
 	prefixes []netip.Prefix
@@ -85,7 +85,7 @@ func (l *Links) record(id binding.LinkID) *record {
 	return &l.chunks[at].records[int(id)%chunkLinks]
 }
 
-// Len returns how many links all sources have defined.
+// Len returns the number of links, both configured and made up.
 func (l *Links) Len() int { return l.n }
 
 // All iterates over the links in the order of their numbers.
@@ -104,9 +104,10 @@ func (l *Links) All() iter.Seq[binding.LinkID] {
 	}
 }
 
-// Select appends to dst, sorted and without duplicates, the links that a query's link-address selects: those that list it as a
-// relay address, and every one that holds it by the longest prefix: two DHCP servers may serve one subnet, but only one of them has it
-// in a shared network. While bindings move after a change of links, it also selects those that it selected before.
+// Select appends to dst, sorted and without duplicates, the links that the link-address of a query selects. A link is selected if it lists
+// the address as a relay address, or if its prefix is the longest match. Several links can have that prefix: two DHCP servers may serve one
+// subnet, and only one of them has it in a shared network. While bindings move after a change of links, the links that the address selected
+// before the change are included.
 func (l *Links) Select(dst []binding.LinkID, a netip.Addr) []binding.LinkID {
 	if !a.IsValid() {
 		return dst
@@ -133,14 +134,14 @@ func (l *Links) holding(dst []binding.LinkID, k prefixKey) []binding.LinkID {
 	return dst
 }
 
-// Holding is the link that holds the address: the configured link with the longest prefix, else, among the others, the one with
-// the longest. Where two have the same prefix it is the one with the lower canonical prefix set.
+// Holding returns the link whose prefix is the longest match for the address. Configured links take precedence over all other links. If two
+// links have the same prefix, the one with the lower Identity is returned.
 func (l *Links) Holding(a netip.Addr) (binding.LinkID, bool) {
 	_, id, ok := l.holder(a)
 	return id, ok
 }
 
-// Prefixes is the link's prefixes, sorted by address and length; nil for an unknown link. The caller must not change them.
+// Prefixes returns the link's prefixes, sorted by address and length, or nil for an unknown link. The caller must not change them.
 func (l *Links) Prefixes(id binding.LinkID) []netip.Prefix {
 	r := l.record(id)
 	switch {
@@ -152,7 +153,7 @@ func (l *Links) Prefixes(id binding.LinkID) []netip.Prefix {
 	return r.set.prefixes
 }
 
-// Relays is the addresses that relays on the link use as link-address, sorted. The caller must not change them.
+// Relays returns the addresses that relays on the link use as link-address, sorted. The caller must not change them.
 func (l *Links) Relays(id binding.LinkID) []netip.Addr {
 	if r := l.record(id); r.set != nil {
 		return r.set.relays
@@ -160,7 +161,7 @@ func (l *Links) Relays(id binding.LinkID) []netip.Addr {
 	return nil
 }
 
-// Pools is the link's pools of delegated prefixes or of IPv4 addresses, sorted. The caller must not change them.
+// Pools returns the link's pools of delegated prefixes or of IPv4 addresses, sorted. The caller must not change them.
 func (l *Links) Pools(id binding.LinkID) []netip.Prefix {
 	if r := l.record(id); r.set != nil {
 		return r.set.pools
@@ -168,8 +169,7 @@ func (l *Links) Pools(id binding.LinkID) []netip.Prefix {
 	return nil
 }
 
-// Labels is what sources call the link, as "source/label", sorted; none for a link that no source defines. The caller must not
-// change them.
+// Labels returns the link's labels as "source/label", sorted. A link that no source defines has none. The caller must not change them.
 func (l *Links) Labels(id binding.LinkID) []string {
 	if r := l.record(id); r.set != nil {
 		return r.set.labels
@@ -180,8 +180,9 @@ func (l *Links) Labels(id binding.LinkID) []string {
 // Configured reports whether a source defines the link.
 func (l *Links) Configured(id binding.LinkID) bool { return l.record(id).configured() }
 
-// Identity is the canonical octets of the link's prefix set: for each prefix, sorted, 16 octets of address and one of length;
-// an IPv4 prefix is IPv4-mapped. It is the same on every node, whatever the link's number. The caller must not change it.
+// Identity returns the canonical encoding of the link's prefix set: for each prefix, in sorted order, 16 octets of address and one of
+// length. IPv4 prefixes are IPv4-mapped. The result is the same on every node, and does not depend on the link's number. The caller must
+// not change it.
 func (l *Links) Identity(id binding.LinkID) []byte {
 	if r := l.record(id); r.set != nil {
 		return r.set.identity
@@ -200,9 +201,9 @@ func (l *Links) appendIdentity(dst []byte, id binding.LinkID) []byte {
 	return appendPrefix(dst, r.prefix)
 }
 
-// Representative is the lowest address in the link's prefixes that no other link's longer prefix holds, so that a query for it
-// selects this link. A link whose prefixes are all held by others is represented by its lowest relay address, else by the
-// lowest address of its first prefix. It is the zero Addr for an unknown link.
+// Representative returns an address that selects this link in a query: the lowest address in its prefixes that is not inside a longer
+// prefix of another link. If other links cover all its prefixes, it returns the link's lowest relay address, or else the lowest address of
+// its first prefix. It returns the zero Addr for an unknown link.
 func (l *Links) Representative(id binding.LinkID) netip.Addr {
 	r := l.record(id)
 	if !r.used() {
@@ -226,7 +227,8 @@ func (l *Links) Representative(id binding.LinkID) netip.Addr {
 	return r.prefix.Addr()
 }
 
-// lowest is the lowest address that p, a prefix of the link, makes the link hold; the zero Addr for none.
+// lowest returns the lowest address in p, a prefix of the link id, for which Holding returns this link. It returns the zero Addr if there
+// is none.
 func (l *Links) lowest(id binding.LinkID, p netip.Prefix) netip.Addr {
 	for a := p.Addr(); p.Contains(a); {
 		q, holder, _ := l.holder(a)
@@ -241,7 +243,7 @@ func (l *Links) lowest(id binding.LinkID, p netip.Prefix) netip.Addr {
 	return netip.Addr{}
 }
 
-// holder is the link that holds the address, with the prefix by which it does.
+// holder is like Holding, but also returns the matching prefix.
 func (l *Links) holder(a netip.Addr) (prefixKey, binding.LinkID, bool) {
 	k := addrKey(a)
 	if p, id, ok := l.configured.longest(k); ok {

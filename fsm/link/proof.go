@@ -7,7 +7,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// extent is what a definition says beside prefixes, names and relays; see binding.Link.
+// extent holds the fields Pools and Complete of a link definition; see binding.Link.
 type extent struct {
 	pools    []netip.Prefix // sorted
 	complete bool
@@ -17,8 +17,8 @@ func (x extent) equal(y extent) bool {
 	return x.complete == y.complete && slices.Equal(x.pools, y.pools)
 }
 
-// PreferProof makes Home ask what a binding proves before it asks for the name that its source gives to the link. From then on
-// definitions have pools, and the bindings that are there are to be looked at again: see Review.
+// PreferProof switches on the rule of format level 6: Home looks at a binding's address, relay and pool before the link name that its
+// source sends. From then on, definitions keep their pools. PreferProof also starts a review of all stored bindings: see Review.
 func (t *Table) PreferProof() {
 	if !t.proven {
 		t.proven, t.homes = true, nil
@@ -26,8 +26,8 @@ func (t *Table) PreferProof() {
 	}
 }
 
-// proof is the configured link on which a binding is by its own facts, whatever its source calls it; 0 when they prove nothing.
-// Where several links fit, the named one does if it is among them.
+// proof returns the configured link that the binding's address, relay or pool points to, or 0 if there is none. If several links fit, it
+// prefers the link that the source names.
 func (t *Table) proof(f Facts, named binding.LinkID) binding.LinkID {
 	if !f.Delegated {
 		t.fit = t.configured.holders(t.fit[:0], keyOf(f.Prefix))
@@ -50,7 +50,7 @@ func (t *Table) proof(f Facts, named binding.LinkID) binding.LinkID {
 	case 1:
 		return t.fit[0]
 	}
-	// A relay that serves several links: the pool tells which.
+	// The relay serves several links, so the pool decides.
 	both := t.pooled[:0]
 	for _, id := range t.pooled {
 		if slices.Contains(t.fit, id) {
@@ -63,8 +63,8 @@ func (t *Table) proof(f Facts, named binding.LinkID) binding.LinkID {
 	return choose(t.fit, named)
 }
 
-// provesNamed reports whether a delegated prefix came through a relay that its named link lists, and no pool speaks for another link. Then proof
-// need not go through all links of that relay, which may have thousands.
+// provesNamed reports whether the named link lists the relay of a delegated prefix, and no pool points to another link. Then proof can skip
+// the other links of this relay, of which there may be thousands.
 func (t *Table) provesNamed(f Facts, named binding.LinkID) bool {
 	if _, lists := slices.BinarySearchFunc(t.links.Relays(named), f.LinkAddress, netip.Addr.Compare); !lists {
 		return false
@@ -75,7 +75,7 @@ func (t *Table) provesNamed(f Facts, named binding.LinkID) bool {
 	})
 }
 
-// choose is, of the links on which a binding fits, the one that its source names, else the first; 0 for none.
+// choose returns named if it is in links, else the first link, or 0 if links is empty.
 func choose(links []binding.LinkID, named binding.LinkID) binding.LinkID {
 	switch {
 	case len(links) == 0:
@@ -86,12 +86,13 @@ func choose(links []binding.LinkID, named binding.LinkID) binding.LinkID {
 	return links[0]
 }
 
-// disproved reports whether a binding that no configured link holds has the name of its link from before it meant this one.
+// disproved reports whether the link name of a binding is out of date, given that no configured link fits the binding. See
+// binding.Link.Complete.
 func (m meaning) disproved(f Facts) bool {
 	return m.complete && (!f.Delegated || f.LinkAddress.IsValid())
 }
 
-// Having is every link that has exactly this prefix, in no order that matters.
+// Having returns all links that have exactly this prefix, in no particular order.
 func (t *Table) Having(p netip.Prefix) []binding.LinkID {
 	return append(slices.Clone(t.configured.claimants(keyOf(p))), t.others.claimants(keyOf(p))...)
 }

@@ -9,11 +9,12 @@ import (
 
 // A review looks at all bindings, a part at a time, and moves those that belong on another link.
 //
-// After DeferMoves it is the only thing that moves bindings when a definition changes. Until it has ended, bindings may be on a link that their
-// link-address no longer selects. A relay that asks then must not get less than before the change and after it. So during a review a
-// link-address also selects the links that it selected before.
+// After DeferMoves, only a review moves bindings when a definition changes. Until the review ends, bindings may be on a link that their
+// link-address no longer selects. A relay that queries meanwhile must still get these bindings. So during a review, a link-address also
+// selects the links that it selected before the change.
 
-// DeferMoves makes Select include the former links of a link-address while a review is due, from now on (format level 7).
+// DeferMoves switches on the rule of format level 7: while a review is due, Select also returns the links that a link-address selected
+// before the change.
 func (t *Table) DeferMoves() {
 	if !t.deferred {
 		t.deferred = true
@@ -21,8 +22,8 @@ func (t *Table) DeferMoves() {
 	}
 }
 
-// ReviewAgain has every binding looked at: one of them may belong on another link. After DeferMoves a review that is under way comes to its
-// end first, so that frequent changes cannot keep it from the last bindings.
+// ReviewAgain requests a review of all bindings, because some may belong on another link. After DeferMoves, a running review is finished
+// first. Otherwise frequent changes could keep the review from ever reaching the last bindings.
 func (t *Table) ReviewAgain() {
 	if t.deferred && t.review > 0 {
 		t.again = true
@@ -32,10 +33,10 @@ func (t *Table) ReviewAgain() {
 	t.setReviewing(true)
 }
 
-// Review is the place from which on bindings are still to be looked at, because they may belong on another link; false when all have been.
+// Review returns the position in the store at which the review of the bindings' links continues. due is false if no review is pending.
 func (t *Table) Review() (from uint64, due bool) { return t.review, t.reviewing }
 
-// Reviewed notes how far bindings have been looked at: up to a place, or all.
+// Reviewed records the progress of the review. If more is true, the review continues at the position next. Otherwise it is complete.
 func (t *Table) Reviewed(next uint64, more bool) {
 	if more {
 		t.review = next
@@ -46,7 +47,7 @@ func (t *Table) Reviewed(next uint64, more bool) {
 	t.review, t.again = 0, false
 }
 
-// Moving reports whether bindings may still be on other links than they belong on, because links have changed. It is false before DeferMoves.
+// Moving reports whether some bindings may still be on the wrong link after a change of links. It is always false before DeferMoves.
 func (l *Links) Moving() bool { return l.moving }
 
 // setReviewing notes whether a review is due. At its end the former links are forgotten.
@@ -97,8 +98,8 @@ func (t *Table) removeFormer(id binding.LinkID) {
 	delete(t.former, id)
 }
 
-// appendFormer appends the links that the link-address k selected before the changes that are being reviewed. Links that no source defines
-// need no note: if one has a prefix within a configured link's, its bindings are about to leave it.
+// appendFormer appends the links that the link-address k selected before the changes under review. Links that no source defines need no
+// entry in former: if such a link has a prefix inside a configured link, its bindings are about to move.
 func (l *Links) appendFormer(dst []binding.LinkID, k prefixKey) []binding.LinkID {
 	configured, _, _ := l.configured.longest(k)
 	for _, length := range l.others.longer[k.family] {

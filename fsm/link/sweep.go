@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// BeginSweep begins a full restatement of the links that a source defines: those not defined again by EndSweep are removed by it.
+// BeginSweep begins a resync of a source's link definitions. EndSweep removes the definitions that the source has not sent again by then.
 func (t *Table) BeginSweep(name string) {
 	if s := t.sources[name]; s != nil {
 		for _, d := range s.definitions {
@@ -14,7 +14,7 @@ func (t *Table) BeginSweep(name string) {
 	}
 }
 
-// EndSweep removes the source's definitions of links that were not stated since the newest BeginSweep.
+// EndSweep removes the link definitions that the source has not sent since its last BeginSweep.
 func (t *Table) EndSweep(name string) Effect {
 	s := t.sources[name]
 	if s == nil {
@@ -44,8 +44,8 @@ func (t *Table) EndSweep(name string) Effect {
 	return e.canonical()
 }
 
-// leave keeps the link that a label stood for until now configured until the source has stated all its links: they may have got
-// other labels, each that of the one before it, and without this their bindings would move away and back.
+// leave keeps the old link of a label configured until the source has sent all its links. The labels may only have shifted from one link to
+// the next. Without leave, the bindings of such links would move away and back.
 func (t *Table) leave(e *Effect, name string, s *source, old, next *definition) {
 	if !t.proven || old.stated || old.link == next.link {
 		return
@@ -57,7 +57,7 @@ func (t *Table) leave(e *Effect, name string, s *source, old, next *definition) 
 		s.addLeaving(d)
 		return
 	}
-	// Of a statement that never came to its end.
+	// The link is left over from a resync that never ended.
 	t.forget(e, name, s, s.leaving[at])
 	s.leaving[at] = d
 }

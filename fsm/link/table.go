@@ -9,9 +9,9 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// Table is the table of links and of the sources' definitions of them. It is for one goroutine.
+// Table holds the links, and each source's definitions of them. It is not safe for concurrent use; readers use Snapshot.
 type Table struct {
-	links   Links  // the newest state; what a snapshot shares is copied before it changes
+	links   Links  // the newest state; parts that a snapshot shares are copied before they change
 	taken   *Links // the snapshot of the newest state, until the next change
 	epoch   uint64 // counts snapshots: a chunk of an earlier epoch is shared with one
 	sharing bool   // whether the list of chunks is shared with a snapshot
@@ -21,16 +21,16 @@ type Table struct {
 
 	proven    bool   // see PreferProof
 	reviewing bool   // see Review
-	review    uint64 // likewise
+	review    uint64 // the position that Review returns
 	again     bool   // whether another review follows this one
 	deferred  bool   // see DeferMoves
 	pools     claims // pools of delegated prefixes of links that a source defines
 	pool      prefixLinks
-	fit       []binding.LinkID // room for proof
-	pooled    []binding.LinkID // likewise
+	fit       []binding.LinkID // scratch buffer of proof
+	pooled    []binding.LinkID // scratch buffer of proof
 
-	changes uint64 // counts changes of what readers see of a link
-	homes   homes  // as long as changes stays the same
+	changes uint64 // see Changes
+	homes   homes  // cache of home; valid while changes stays the same
 
 	records tally                             // by link number: client records on the link
 	numbers numbers                           // link numbers in use
@@ -40,7 +40,7 @@ type Table struct {
 	former  map[binding.LinkID][]netip.Prefix // links.former, by link
 }
 
-// New is an empty table of links.
+// New returns an empty link table.
 func New() *Table {
 	t := &Table{
 		sets:    map[string]binding.LinkID{},
@@ -56,8 +56,7 @@ func New() *Table {
 	return t
 }
 
-// Snapshot is the table of links as it is now, for readers. It is cheap: what it shares with the table is copied only where the table
-// changes later.
+// Snapshot returns the current state of the table, for readers. It is cheap, because the table is copied on write.
 func (t *Table) Snapshot() *Links {
 	if t.taken == nil {
 		links := t.links
@@ -68,20 +67,21 @@ func (t *Table) Snapshot() *Links {
 	return t.taken
 }
 
-// Changes counts the links that came, changed or went. It is of this table alone: a table that is read from a snapshot begins at any
-// number.
+// Changes returns a counter that grows whenever a link is added, changed or removed. The counter is local to this table: after ParseTable
+// it starts at an arbitrary value.
 func (t *Table) Changes() uint64 { return t.changes }
 
-// Len returns how many links the table can look addresses up in.
+// Len returns the number of links, both configured and made up.
 func (t *Table) Len() int { return t.links.n }
 
 // Configured reports whether a source defines the link.
 func (t *Table) Configured(id binding.LinkID) bool { return t.links.Configured(id) }
 
-// Acquire notes that a client record came to the link.
+// Acquire increments the link's reference count, when a client record is added to the link.
 func (t *Table) Acquire(id binding.LinkID) { *t.records.at(id)++ }
 
-// Release notes that a client record left the link. A link without records and without a definition goes away.
+// Release decrements the link's reference count, when a client record leaves the link. A link without records and without a definition is
+// removed.
 func (t *Table) Release(id binding.LinkID) {
 	n := t.records.at(id)
 	if *n == 0 {
@@ -108,7 +108,7 @@ func (t *Table) drop(id binding.LinkID) {
 	t.numbers.release(id)
 }
 
-// setRecord writes what readers see of a link; an empty record takes the link away.
+// setRecord stores the record of a link, copying on write. An empty record removes the link.
 func (t *Table) setRecord(id binding.LinkID, r record) {
 	t.taken = nil
 	t.changes++
