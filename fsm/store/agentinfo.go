@@ -8,16 +8,17 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// Option 82 says where a customer is, and many reports of his lease lack it: a renewal by unicast passes the relay by, and the partner of an
-// ISC dhcpd never gets it. So while a client has an address, the option stays until a report brings a newer one, in whatever order reports come.
+// Option 82 shows where a customer is connected, but many reports of a lease lack it: a unicast renewal bypasses the relay, and the
+// failover partner of an ISC dhcpd never receives it. So while a client keeps its address, the store keeps the option until a report has a
+// newer one. The order in which the reports arrive does not matter.
 
 // lease4 reads the options of an IPv4 lease.
 func lease4(duid, options []byte) binding.Lease4 {
 	return binding.ReadLease4(netip.Addr{}, duid, options)
 }
 
-// infoTime is the time of the transaction from which an IPv4 lease has its option 82, in seconds. If that is not the lease's last one, it is
-// stored in place of the preferred lifetime, which IPv4 does not have.
+// infoTime returns the time, in seconds, of the transaction that brought an IPv4 lease's option 82. If this is not the lease's last
+// transaction, the time is stored in the field preferred, which IPv4 does not use.
 func (e *entry) infoTime() uint32 {
 	if e.keptInfo() {
 		return e.preferred
@@ -33,8 +34,8 @@ func (e *entry) lastsUntil(t binding.Time) bool {
 	return !ends || expiry >= t
 }
 
-// keepInfo gives the reported lease e the option 82 of old, if it has none. old is what is known of the same address and client: in force, or
-// it only seemed to run out, because its renewal is reported late. The new options are valid until the next call.
+// keepInfo copies option 82 from old to the reported lease e, if e has none. old is the stored entry of the same address and client. It
+// must be active, or have expired only because its renewal was reported late. The new options are valid until the next call.
 func (s *Store) keepInfo(duid []byte, e, old *entry) {
 	if old.ended() && old.state != binding.Expired || !old.lastsUntil(e.lt) {
 		return
@@ -52,7 +53,7 @@ func (s *Store) keepInfo(duid []byte, e, old *entry) {
 	}
 }
 
-// supplyInfo gives the lease in force k the option 82 of e, a report of the same lease that has lost against it, if k has none or an older one.
+// supplyInfo copies option 82 to the active lease k from e, a losing report of the same lease, if k has no option 82 or an older one.
 func (s *Store) supplyInfo(k *known, e *entry) outcome {
 	at := move{k.place, k.duid, k.entry.order()}
 	old, ok := s.entryAt(at) // its reporters may have changed

@@ -9,12 +9,11 @@ import (
 	"github.com/leasehold/leasehold/internal/prefetch"
 )
 
-// Changes walks over the IPv6 clients with a change behind a given one, in the one order of answers: link, then client. It is what
-// catching up (RFC 7653 8.4) and bulk with times read. A client comes whole, its ends included, also one that has nothing but
-// ends left. Pages in which nothing changed are passed over.
+// Changes iterates over the IPv6 clients that have changed after a given change, in the order of answers: by link, then by client. It
+// serves catching up (RFC 7653 8.4) and bulk queries with a time range. Each client is returned with all its entries, including ended ones,
+// even if it has no active binding. Pages without changes are skipped.
 //
-// The order is not that of the changes: until a walk has come to its end, a reader that wants to go on from where it was
-// interrupted has to begin again behind the change that the walk began behind.
+// The clients are not in the order of their changes. So a reader that is interrupted must start again from the same change number.
 type Changes struct {
 	cursor Cursor
 	after  uint64
@@ -22,21 +21,21 @@ type Changes struct {
 	begun  bool
 }
 
-// Changes begins a walk over all that changed behind the change with the number after; 0 is before all. Numbers grow in the
-// order of the log; ChangeAt gives the one to begin at for a time.
+// Changes returns an iterator over the clients that have changed after the change with the number after; 0 selects all. Change numbers grow
+// in the order of the log. ChangeAt converts a time to a change number.
 func (v *View) Changes(after uint64) *Changes {
 	return &Changes{cursor: Cursor{st: v.state}, after: after}
 }
 
-// ChangeAt is a number for View.Changes, behind which lie all changes made at the closed time t or later, and none made before.
+// ChangeAt converts the cluster time t to a change number for View.Changes. Exactly the changes made at t or later have higher numbers.
 func ChangeAt(t binding.Time) uint64 {
 	return binding.ChangesFrom(t)
 }
 
-// Newest is the number of the newest change of the client in the store that Next filled in last.
+// Newest returns the number of the newest change of the client that Next returned last.
 func (c *Changes) Newest() uint64 { return c.newest }
 
-// Next fills out with the next client in the store that has changed; false at the end.
+// Next fills out with the next client that has changed. It returns false at the end.
 func (c *Changes) Next(out *binding.Client) bool {
 	p := &c.cursor.path
 	st := c.cursor.st
@@ -79,7 +78,7 @@ func (c *Changes) newestOf(lh uint64, duid []byte) (newest uint64) {
 	return newest
 }
 
-// nextChanged leads to the first record of the next page in which something may have changed behind after.
+// nextChanged moves p to the first record of the next page that may have a change with a number above after.
 func (p *path) nextChanged(after uint64) bool {
 	d := p.depth - 1
 	for {
@@ -102,9 +101,9 @@ func (p *path) nextChanged(after uint64) bool {
 	}
 }
 
-// BeginHistory lets the history begin at t, or at the store's clock if that is later, and the clock and the numbers of changes go on
-// from there: whoever asks for changes of before is told that history does not reach so far (RFC 7653 8.4.1). It is for a store
-// that is cut off from what readers have seen since, and never part of applying an entry.
+// BeginHistory restarts the history at t, or at the store's clock if that is later. The clock and the change numbers continue from there. A
+// reader that asks for earlier changes learns that the history does not reach back so far (RFC 7653 8.4.1). It is for a store that has lost
+// changes which readers may have seen. It is never called to apply a log entry.
 func (s *Store) BeginHistory(t binding.Time) {
 	s.begin(s.index, t)
 	defer s.mu.Unlock()
@@ -114,12 +113,12 @@ func (s *Store) BeginHistory(t binding.Time) {
 
 var _ binding.Tracker = (*View)(nil)
 
-// LinksChanged grows whenever a query's link-address may select other links than before. It counts on this node alone, but goes on
-// when a snapshot has taken the store's place.
+// LinksChanged returns a counter that grows whenever a query's link-address may select other links than before. The counter is local to
+// this node, and keeps growing when the store is replaced from a snapshot.
 func (v *View) LinksChanged() uint64 { return v.linksChanged }
 
-// At fills out with the IPv6 client, ends included, that has an entry with exactly the change m. It allocates nothing but what out
-// has too little room for.
+// At fills out with the IPv6 client that has an entry whose last change is m, including the client's ended bindings. It returns false if
+// there is none. It allocates only if out is too small.
 func (v *View) At(m binding.Mark, out *binding.Client) bool {
 	c := Cursor{st: v.state}
 	p := &c.path
@@ -152,9 +151,9 @@ func (r record) has(change uint64) bool {
 	return false
 }
 
-// Since fills c with those entries of the client c.DUID, at the place of m, that changed after m; with all entries if m.Change is 0. It
-// reads only pages of the store in which something has changed since: each change gives an entry of the client a new mark, except the
-// removal of an old end. alone is false if another client at the same place was seen.
+// Since fills c with the entries of the client c.DUID at m.Place that changed after m, or with all its entries if m.Change is 0. It reads
+// only pages that have changed since m. This is enough, because every change gives an entry a new mark, except the pruning of an old end.
+// alone is false if Since saw another client at the same place.
 func (v *View) Since(m binding.Mark, c *binding.Client) (alone bool) {
 	w := Cursor{st: v.state}
 	p := &w.path
@@ -182,18 +181,18 @@ func (v *View) Since(m binding.Mark, c *binding.Client) (alone bool) {
 	return alone
 }
 
-// Keeps reports whether an end of the client c.DUID at the place, from an earlier view, is still in the store.
+// Keeps reports whether this view still has end, an ended binding of the client c.DUID at place that was read from an earlier view.
 func (v *View) Keeps(place uint64, c *binding.Client, end *binding.Entry) bool {
 	var p path
 	o := order{kind: end.Kind, octets: end.Prefix.Addr().As16(), bits: uint8(end.Prefix.Bits()), mark: end.Change}
 	return p.locate(v.clients.root, v.clients.height, place, c.DUID, &o) && p.record().has(end.Change)
 }
 
-// Oldest appends to dst, up to its capacity, marks behind the number after: that of every end that is kept, and the newest of what every
-// client has in force behind each relay chain; the oldest of all these, in order. None appended means that there is none.
+// Oldest appends to dst, up to its capacity, the oldest marks with a change number above after, in order. Each stored end has a mark. The
+// active bindings of a client have one mark for each relay chain: the newest. If nothing is appended, there are no such marks.
 //
-// There is no index in the order of changes, so it walks over every page in which something changed behind after, whatever the
-// capacity: a reader that catches up from far should ask for many thousands at once.
+// No index is sorted by change. So Oldest reads every page with a newer change, regardless of the capacity of dst. A reader that is far
+// behind should ask for many thousands of marks at once.
 func (v *View) Oldest(after uint64, dst []binding.Mark) []binding.Mark {
 	from := len(dst)
 	o := oldest{after: after, marks: dst[from:from:cap(dst)]}
@@ -219,7 +218,7 @@ func (v *View) Oldest(after uint64, dst []binding.Mark) []binding.Mark {
 	return dst[:from+len(o.marks)]
 }
 
-// oldest gathers the oldest marks. When they are as many as there is room for they are a heap, the newest on top.
+// oldest collects the oldest marks. When the slice is full, it becomes a heap with the newest mark on top.
 type oldest struct {
 	after uint64
 	marks []binding.Mark
@@ -252,8 +251,8 @@ func (o *oldest) look(lh uint64, r record) {
 	}
 }
 
-// client takes the newest mark behind a relay chain of the client. A chain that comes again behind another gives more than one, which
-// does no harm: at the older ones there is nothing to be told.
+// client adds the newest mark of the current client and relay chain. If a chain appears again after another chain, it gets several marks.
+// This does no harm: the older marks lead to no message.
 func (o *oldest) client() {
 	if o.live > 0 {
 		o.add(o.live)
@@ -281,7 +280,7 @@ func (o *oldest) add(change uint64) {
 	}
 }
 
-// sink moves the i-th of the marks gathered from the store's changes down to where none newer is below it.
+// sink moves the i-th mark down the heap until no newer mark is below it.
 func (o *oldest) sink(i int) {
 	for {
 		top := i

@@ -10,8 +10,8 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// disputes is what sources have said that lost against other sources, beside the store: it decides nothing, is in no snapshot, and
-// begins empty. The writer alone changes it, with the mutex held; it may look at rows without.
+// disputes is the table of reports that lost against other sources. It affects no decision, is not part of a snapshot, and starts empty.
+// Only the writer changes it, with the mutex held. The writer may read rows without the mutex.
 type disputes struct {
 	mu      sync.Mutex
 	limit   int // rows
@@ -19,23 +19,23 @@ type disputes struct {
 	order   []disputeKey // of rows, the oldest first; some may be gone
 	total   [binding.EndedKind + 1]uint64
 	dropped uint64
-	since   binding.Time // from when on it has everything; 0: from the beginning
+	since   binding.Time // the table is complete since this time; 0 means since the beginning
 }
 
 // maxDisputes bounds the table: about a megabyte.
 const maxDisputes = 4096
 
-// disputeKey names a row: what a source last said of an address without effect.
+// disputeKey identifies a row: the last losing report of one source and agent for an address.
 type disputeKey struct {
 	address address
 	source  uint16
 	agent   string // which of the source's agents; empty: not known
 }
 
-// dispute is what a source said without effect, and what was known.
+// dispute is a losing report, and the stored entry that it lost against.
 type dispute struct {
 	lost, won claim
-	gen       uint8 // the resync of the source in which it said so
+	gen       uint8 // generation of the losing report
 	kind      binding.ConflictKind
 	first     binding.Time
 	last      binding.Time
@@ -68,7 +68,7 @@ func (c *claim) expiry() binding.Time {
 // lifetimeSlack is by how much a lease may outlast another, in milliseconds, without the two being in conflict.
 const lifetimeSlack = 60_000
 
-// disagrees tells how the lease that one source claims differs from that of the source that won; ok is false when it does not.
+// disagrees returns how the losing lease c differs from the winner. ok is false if they do not conflict.
 func (c *claim) disagrees(won *claim) (kind binding.ConflictKind, ok bool) {
 	switch {
 	case won.state != binding.Active:
@@ -81,7 +81,7 @@ func (c *claim) disagrees(won *claim) (kind binding.ConflictKind, ok bool) {
 	return 0, false
 }
 
-// dispute notes that the lease lost had no effect, or no longer has, against what is known.
+// dispute records a conflict: the lease lost was ignored or replaced, in favour of the entry won.
 func (s *Store) dispute(lostDUID []byte, lost *entry, wonDUID []byte, won *entry) {
 	x, y := claimOf(lostDUID, lost), claimOf(wonDUID, won)
 	kind, ok := x.disagrees(&y)
@@ -94,7 +94,7 @@ func (s *Store) dispute(lostDUID []byte, lost *entry, wonDUID []byte, won *entry
 	s.disputes.add(disputeKey{lost.address(), lost.source, x.agent}, dispute{lost: x, won: y, gen: lost.gen, kind: kind, first: s.clock, last: s.clock})
 }
 
-// agentOf is the agent that was the last to state the entry; empty when it is not known.
+// agentOf returns the agent that last sent the entry, or "" if it is unknown.
 func (s *Store) agentOf(e *entry) string {
 	if of := s.sourceAt(e.source).of(e.gen); of != nil {
 		return of.Agent
@@ -102,7 +102,7 @@ func (s *Store) agentOf(e *entry) string {
 	return ""
 }
 
-// settled forgets what the agent that states e said of its address without effect: it has said something else since.
+// settled removes the conflict of e's agent for e's address, because the agent has sent a newer report.
 func (s *Store) settled(e *entry) {
 	d := &s.disputes
 	if len(d.rows) == 0 {
@@ -143,14 +143,14 @@ func (d *disputes) add(k disputeKey, row dispute) {
 	}
 }
 
-// follow makes the table of conflicts d, of a restored store, take the place of another: it has what is said from the clock on.
+// follow makes d, the table of a restored store, take over the counters of old. d is complete only from the time clock on.
 func (d *disputes) follow(old *disputes, clock binding.Time) {
 	old.mu.Lock()
 	defer old.mu.Unlock()
 	d.total, d.dropped, d.limit, d.since = old.total, old.dropped, old.limit, clock
 }
 
-// compact removes settled conflicts between sources from the list that tells which are the oldest.
+// compact removes the keys of settled conflicts from d.order.
 func (d *disputes) compact() {
 	seen := make(map[disputeKey]bool, len(d.rows))
 	kept := make([]disputeKey, 0, 2*d.limit)
@@ -163,15 +163,15 @@ func (d *disputes) compact() {
 	d.order = kept
 }
 
-// Conflicts is the bindings about which sources disagree, as a store knows them.
+// Conflicts lists the bindings about which sources disagree, as far as one store has seen.
 type Conflicts struct {
-	Rows    []binding.Conflict // by address, then length, then the name of the source that lost
-	Since   binding.Time       // what was said before and not again is not in Rows; 0: everything is
-	Dropped uint64             // rows that had to make room for others, since the node began
+	Rows    []binding.Conflict // sorted by address, prefix length, and name of the losing source
+	Since   binding.Time       // conflicts last reported before this time are not in Rows; 0 if Rows is complete
+	Dropped uint64             // rows dropped because the table was full, since the node started
 	Total   map[binding.ConflictKind]uint64
 }
 
-// ConflictTotals counts the disagreements of each kind that were noted since the node began.
+// ConflictTotals returns the number of conflicts since the node started, by kind.
 func (s *Store) ConflictTotals() map[binding.ConflictKind]uint64 {
 	d := &s.disputes
 	d.mu.Lock()
@@ -183,7 +183,7 @@ func (s *Store) ConflictTotals() map[binding.ConflictKind]uint64 {
 	return out
 }
 
-// Conflicts gives what still matters of what lost. It may be called from any goroutine.
+// Conflicts returns the conflicts that are still unresolved. It may be called from any goroutine.
 func (s *Store) Conflicts() Conflicts {
 	d := &s.disputes
 	d.mu.Lock()
@@ -216,7 +216,7 @@ func compareDisputes(x, y disputeKey) int {
 // conflict is a noted conflict between sources as it stands in the view; ok is false when it is settled.
 func (v *View) conflict(a *address, d *dispute) (c binding.Conflict, ok bool) {
 	if d.lost.expiry() <= v.clock || v.resyncs[d.lost.source-1].complete(d) {
-		return c, false // it has run out, or its source has stated everything since, without it
+		return c, false // the losing lease has expired, or a later resync of its source did not list it
 	}
 	won, kind := d.won, d.kind
 	if live, is := v.claim(a); is {
@@ -228,7 +228,7 @@ func (v *View) conflict(a *address, d *dispute) (c binding.Conflict, ok bool) {
 			won.agent = d.won.agent
 		}
 	} else if won.state == binding.Active {
-		won.state, kind = binding.Deleted, binding.EndedKind // the one that won is gone, and this one has not come again
+		won.state, kind = binding.Deleted, binding.EndedKind // the winning lease is gone, and the losing lease was not sent again
 	}
 	return binding.Conflict{
 		Key: binding.Key{Prefix: a.prefix(), Delegated: a.delegated}, Kind: kind, First: d.first, Last: d.last,
@@ -240,7 +240,7 @@ func (v *View) side(c *claim) binding.Claim {
 	return binding.Claim{Source: v.SourceName(c.source), Agent: c.agent, DUID: c.duid, IAID: c.iaid, Valid: c.valid, LastTransaction: c.lt, State: c.state}
 }
 
-// claim is the binding in force for the address, against which a conflict between sources is looked at again.
+// claim returns the active binding of the address, so that a recorded conflict can be checked against it.
 func (v *View) claim(a *address) (c claim, ok bool) {
 	var client binding.Client
 	key := binding.Key{Prefix: a.prefix(), Delegated: a.delegated}

@@ -7,13 +7,13 @@ import (
 	"github.com/leasehold/leasehold/internal/prefetch"
 )
 
-// Cursor walks over the clients that a query selects. It allocates nothing from client to client.
+// Cursor iterates over the clients that a query selects. It does not allocate for each client.
 type Cursor struct {
 	st      *state
 	query   binding.Query
 	address address
 	byDUID  bool                                 // whether the walk is by the index of DUIDs
-	duid    []byte                               // then: the one that is wanted
+	duid    []byte                               // with byDUID: the DUID to look for
 	room    [3 + binding.MaxHardwareAddress]byte // for duid
 	byID4   bool                                 // whether the query's value is an id in the options of an IPv4 lease
 	path    path                                 // the record where the walk goes on
@@ -24,25 +24,25 @@ type Cursor struct {
 	place   uint64 // by index: the place that path is in
 	inPlace bool
 	link    int    // of query.Links: all before have been passed
-	page    page   // that taken counts for
+	page    page   // the page that taken refers to
 	taken   int    // clients taken from page
-	ahead   []byte // what is still to be fetched of the page behind it
-	share   int    // octets of that for each client
+	ahead   []byte // the part of the next page that is not prefetched yet
+	share   int    // octets of ahead to prefetch for each client
 }
 
 var _ binding.Cursor = (*Cursor)(nil)
 
-// Select begins a walk over the clients in the store that the query selects. The query's slices must stay as they are until its end.
+// Select returns a cursor over the clients that match the query. The caller must not change the query's slices while it uses the cursor.
 func (v *View) Select(q binding.Query) binding.Cursor { return v.Walk(q) }
 
-// Walk is Select with the store's own type of cursor.
+// Walk is like Select, but returns the concrete type *Cursor.
 func (v *View) Walk(q binding.Query) *Cursor {
 	c := new(Cursor)
 	v.walk(c, q)
 	return c
 }
 
-// Reselect is Select with a cursor of the store that is no longer needed, so that a walk costs no memory.
+// Reselect is like Select, but reuses old, a cursor that the caller no longer needs. This avoids an allocation.
 func (v *View) Reselect(old binding.Cursor, q binding.Query) binding.Cursor {
 	c, ours := old.(*Cursor)
 	if !ours {
@@ -89,8 +89,8 @@ func (c *Cursor) byClient(duid []byte) {
 	c.by(c.st.duids, c.st.hash.of(duid))
 }
 
-// goOnByMAC makes a walk by the client-id of IPv4, which has come to the end of the index of ids, go on with the client whose hardware address
-// that client-id is. It is false for other walks.
+// goOnByMAC continues an IPv4 query by client-id after the index of ids is exhausted: it looks up the client whose hardware address equals
+// the client-id. It returns false for other queries.
 func (c *Cursor) goOnByMAC() bool {
 	id := c.query.Value
 	if !c.byID4 || c.byDUID || c.query.By != binding.ByClientID || len(id) < 2 || len(id) > 1+binding.MaxHardwareAddress {
@@ -101,7 +101,7 @@ func (c *Cursor) goOnByMAC() bool {
 	return true
 }
 
-// Next fills out with the next client in the store and all of its entries on that link; false at the end.
+// Next fills out with the next client and all its entries on one link. It returns false at the end.
 func (c *Cursor) Next(out *binding.Client) bool {
 	for c.lead() {
 		if c.fill(out) {
@@ -111,8 +111,8 @@ func (c *Cursor) Next(out *binding.Client) bool {
 	return false
 }
 
-// lead leads to the record of the next client in the store that is of the query's family; false at the end. A link has one family, so a
-// walk passes the links of the other at once.
+// lead moves the cursor to the record of the next client of the query's family. It returns false at the end. A link has one family, so
+// links of the other family are skipped in one step.
 func (c *Cursor) lead() bool {
 	if c.index.root != nil {
 		for ; c.nextInIndex(); c.inPlace = false {
@@ -164,7 +164,7 @@ func (c *Cursor) nextOnLinks() bool {
 	}
 }
 
-// passTo passes those of the query's links that come before id in the store; false if none is left.
+// passTo skips the query's links with a number below id. It returns false if no link is left.
 func (c *Cursor) passTo(id binding.LinkID) bool {
 	links := c.query.Links
 	if c.link < len(links) && links[c.link] < id {
@@ -226,7 +226,7 @@ func (c *Cursor) nextPlace() (uint64, bool) {
 	return 0, false
 }
 
-// passPlace passes a pair of the index whose place the walk has been at. AppendPlain may have gone far ahead without the index.
+// passPlace skips an index pair whose place the cursor has already visited. AppendPlain may have moved far ahead without the index.
 func (c *Cursor) passPlace() {
 	l, at := c.pairs.leaf, pairOf(c.thing, c.place)
 	if !c.byDUID && l.p[l.n-1].less(at) {
@@ -260,7 +260,7 @@ func (c *Cursor) goTo(lh uint64) {
 	p.seek(c.st.clients.root, c.st.clients.height, &key{place: lh})
 }
 
-// fill takes the records of the client at path apart, moves on behind it, and reports whether the client matches the query.
+// fill decodes the records of the client at c.path into out, moves to the next client, and reports whether the client matches the query.
 func (c *Cursor) fill(out *binding.Client) (matched bool) {
 	c.planFetch()
 	c.taken, c.ahead = c.taken+1, fetchPart(c.ahead, c.share)

@@ -10,18 +10,18 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// In DHCPv4 leasequery "no lease" cuts a customer off, and the cluster knows only what agents have reported. So an IPv4 source is in doubt
-// unless the leader vouches for it, again and again. Whatever stops the reports, or the leader, lets that run out.
+// In DHCPv4 leasequery, the answer "no lease" cuts a customer off, and the cluster knows only the leases that agents have reported. So an
+// IPv4 source is in doubt unless the leader keeps vouching for it. If the reports stop, or the leader fails, the last vouch times out.
 
-// VouchFor is how long a source is not in doubt after the leader has vouched for it.
+// VouchFor is how long an IPv4 source counts as up to date after the leader has vouched for it. Afterwards the source is in doubt.
 const VouchFor = 5 * time.Second
 
-// trust is whether the cluster has all leases of an IPv4 source.
+// trust holds the facts that decide whether the cluster has all leases of an IPv4 source.
 type trust struct {
-	vouched   binding.Time // until when; 0: it never was; never: a command has stated everything, and no agent is expected
-	lostUntil binding.Time // until when leases may run that the server has lost, and the cluster never had
+	vouched   binding.Time // end of the last vouch; 0 if there was none; never if a command made the resync, and no agent is expected
+	lostUntil binding.Time // until when leases may be valid that the server has lost, and the cluster never had
 	longest   uint32       // the longest finite lease time that the source has reported, in seconds
-	recalled  bool         // whether the newest full statement has repeated a lease that was reported while the leader vouched
+	recalled  bool         // whether the newest resync repeated a lease that was reported while the leader vouched
 }
 
 func (t *trust) holds(now binding.Time) bool { return t.lostUntil <= now && now < t.vouched }
@@ -32,8 +32,8 @@ func (t *trust) granted(valid uint32) {
 	}
 }
 
-// Vouch notes that the agents of the sources with these numbers, which are sorted, keep the cluster up to date. All other sources that agents
-// feed are in doubt from now on.
+// Vouch records that the agents of the listed sources are up to date. numbers holds the source numbers, sorted. All other IPv4 sources that
+// depend on an agent are in doubt from now on.
 func (s *Store) Vouch(index uint64, clock binding.Time, numbers []uint16) {
 	s.begin(index, clock)
 	defer s.mu.Unlock()
@@ -48,7 +48,7 @@ func (s *Store) Vouch(index uint64, clock binding.Time, numbers []uint16) {
 	}
 }
 
-// judgeTrust decides what the end of the full statement st means for the doubt about its source. It is called after judge.
+// judgeTrust updates the trust in a source at the end of its resync st. It is called after judge.
 func (s *Store) judgeTrust(src *source, st *statement, end StatementEnd) {
 	t := &src.trust
 	switch {
@@ -61,9 +61,9 @@ func (s *Store) judgeTrust(src *source, st *statement, end StatementEnd) {
 	}
 }
 
-// mayHaveLost reports whether a server may have lost its leases while its agent did not run. Then neither it nor the cluster knows those that it
-// gave meanwhile. That is so if st, the first statement of a new session, has nothing from the time before: neither the memory, nor a lease, nor
-// older data. If the age of the data is not known, leases must also be missing.
+// mayHaveLost reports whether a server may have lost its leases while its agent was not running. Then neither the server nor the cluster
+// knows the leases given out in that time. This is assumed if st, the first resync of a new session, shows no link to the time before: not
+// the same Memory, no repeated lease, and no older data. If the age of the data is unknown, leases must also be missing.
 func (s *Store) mayHaveLost(src *source, st *statement, end StatementEnd) bool {
 	if st.All || src.trust.recalled {
 		return false
@@ -71,7 +71,7 @@ func (s *Store) mayHaveLost(src *source, st *statement, end StatementEnd) bool {
 	missing := false
 	for i := range src.statements {
 		switch x := &src.statements[i]; {
-		case x.began < src.trust.vouched && (x.Epoch == st.Epoch || x.Memory == st.Memory && st.Memory != 0): // a later one may have broken off
+		case x.began < src.trust.vouched && (x.Epoch == st.Epoch || x.Memory == st.Memory && st.Memory != 0): // a later resync may have been aborted
 			return false
 		case x.lost && src.stated[x.gen] > 0:
 			missing = true
@@ -83,7 +83,7 @@ func (s *Store) mayHaveLost(src *source, st *statement, end StatementEnd) bool {
 	return missing
 }
 
-// trusted is what a view knows of its IPv4 sources, in the form in which answers need it. It is made when it is needed first.
+// trusted is the trust in a view's IPv4 sources, in the form that answers need. It is built on first use.
 type trusted struct {
 	once     sync.Once
 	byName   map[string]*trust
@@ -116,10 +116,10 @@ func (t *trusted) holds(source string, now binding.Time) bool {
 
 var _ binding.View4 = (*View)(nil)
 
-// Stated4 reports whether an IPv4 source has ended a full statement.
+// Stated4 reports whether any IPv4 source has completed a resync.
 func (v *View) Stated4() bool { return v.trust().stated }
 
-// Vacancy returns what is known of an IPv4 address, if it has no lease in force. The first that applies:
+// Vacancy returns the status of an IPv4 address, assuming that it has no active lease. The first matching rule applies:
 //
 //	it is in a pool of a source that is not in doubt           Free: servers that share a pool share its leases
 //	it is in a pool of a source in doubt                       InDoubt
@@ -144,7 +144,8 @@ func (v *View) Vacancy(a netip.Addr, now binding.Time) binding.Vacancy {
 	return binding.Unpooled
 }
 
-// AppendPools appends the addresses whose Vacancy is Free, whether they have a lease or not: sorted by address, and each once.
+// AppendPools appends the pools in which an address without a lease is Free. They include leased addresses, are sorted by address, and do
+// not overlap.
 func (v *View) AppendPools(dst []binding.Pool, now binding.Time) []binding.Pool {
 	t, from := v.trust(), len(dst)
 	for id := range v.links.All() {

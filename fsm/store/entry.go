@@ -7,12 +7,12 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// entry is one binding, or one end of a binding, taken apart. Its slices alias the record that it came from.
+// entry is one active or ended binding, decoded. Its slices point into the record that it came from.
 type entry struct {
 	kind      binding.Kind
 	state     binding.State
 	bits      uint8
-	gen       uint8 // the generation of its source's resync that last stated it
+	gen       uint8 // generation of the source's resync that last sent the binding
 	octets    [16]byte
 	source    uint16
 	iaid      uint32
@@ -20,12 +20,12 @@ type entry struct {
 	valid     uint32
 	stamp     uint32
 	lt        binding.Time
-	mark      uint64       // the change that made it as it is
-	own       bool         // of an end that no source reported: lt is the client's last transaction
-	replaced  bool         // of a lease in force: its client has got another since it was last stated; see replaceMissing
-	kept      bool         // of an end: it is kept for keepRelaysFor at least, for its relay chain
-	until     binding.Time // of an end: kept at least until then, however short the history
-	second    second       // of a lease in force
+	mark      uint64       // number of the entry's last change
+	own       bool         // for an end: the store ended the binding itself, and lt is the client's last transaction
+	replaced  bool         // for an active lease: its client has got another lease since this one was last sent; see replaceMissing
+	kept      bool         // for an end: it is kept for at least keepRelaysFor, because of its relay chain
+	until     binding.Time // for an end: it is kept at least until this time, even if the history is shorter
+	second    second       // for an active lease: its second reporter
 	chain     []byte
 	name      []byte
 	options   []byte
@@ -59,14 +59,14 @@ const (
 
 func addressOctets(bits uint8) int { return (int(bits) + 7) / 8 }
 
-// A mark numbers a change: the closed time in milliseconds above, a count within the millisecond below. Marks grow in the
-// order of the log, so that one number serves both the order and the time of changes.
+// markTime returns the cluster time of a mark. A mark is a change number: its high bits are the cluster time in milliseconds, and its low
+// bits count within the millisecond. So one number gives both the order and the time of changes.
 func markTime(mark uint64) binding.Time { return binding.ChangeTime(mark) }
 
 // ended reports whether the entry in the store is the end of a binding.
 func (e *entry) ended() bool { return e.state != binding.Active }
 
-// told is when what the entry in the store says was so, for news to be weighed against: the last transaction, or when it ended.
+// told returns the time that a new report is compared with: the last transaction of an active binding, or the time of an end.
 func (e *entry) told() binding.Time {
 	if e.own {
 		return markTime(e.mark)
@@ -74,12 +74,12 @@ func (e *entry) told() binding.Time {
 	return e.lt
 }
 
-// ender is who caused an end: the session that reported it or, if the store itself ended the lease (own), the server that stated the lease
-// last. It is stored in place of the preferred lifetime, which an end does not need. The generation is no substitute: its number may be
-// reused while the end is still kept.
+// ender identifies the cause of an end: the session that reported it or, if the store itself ended the lease (own), the server that last
+// sent the lease. It is stored in place of the preferred lifetime, which an end does not need. The generation is no substitute: its number
+// may be reused while the end is still kept.
 func (e *entry) ender() uint32 { return e.preferred }
 
-// moved reports whether the entry in the store is an exit: the binding goes on elsewhere.
+// moved reports whether the entry is the end that stays behind when a binding moves to another link or relay chain.
 func (e *entry) moved() bool { return e.state == binding.Moved }
 
 func (e *entry) hasSecond() bool { return e.second.source != 0 && !e.ended() }
@@ -95,7 +95,7 @@ func (e *entry) address() address {
 	return address{octets: e.octets, bits: e.bits, delegated: e.delegated()}
 }
 
-// due is when something must be done about an entry in the store: a binding expires, an end is forgotten.
+// due returns when the entry needs maintenance: when an active binding expires, or when an end is pruned.
 func (e *entry) due(history binding.Time) binding.Time {
 	return dueOf(e.state, e.valid, e.lt, e.mark, e.until, history, e.kept)
 }
@@ -121,7 +121,7 @@ type order struct {
 	mark   uint64 // 0 of a binding in force
 }
 
-// behindAll is behind every entry of a client.
+// behindAll sorts after every entry of a client.
 var behindAll = order{kind: binding.PD + 1}
 
 func (e *entry) order() order {
@@ -171,7 +171,7 @@ func (p packed) lt() binding.Time     { return get48(p[24:]) }
 func (p packed) mark() uint64         { return binary.LittleEndian.Uint64(p[30:]) }
 func (p packed) setGen(g uint8)       { p[5] = g }
 
-// restate notes that the entry was stated again, in a generation. So it has not been replaced.
+// restate records that the entry was sent again in the generation gen, and clears its flag replaced.
 func (p packed) restate(gen uint8) {
 	p[0] &^= packedReplaced
 	p.setGen(gen)

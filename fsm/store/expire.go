@@ -6,9 +6,9 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// Maintain ends the bindings whose valid lifetime has run out by the clock, removes what a full resync no longer had, and
-// forgets the ends that are older than the history, and moves what a changed link may have moved. It touches at most limit entries
-// and reports whether more is due.
+// Maintain does the work of one tick. It ends expired bindings, sweeps the bindings that a resync did not list, prunes ends that are older
+// than the history, and moves bindings after a change of links. limit bounds the number of entries that it changes. more reports whether
+// work is left.
 func (s *Store) Maintain(index uint64, clock binding.Time, limit int) (c Counts, more bool) {
 	s.begin(index, clock)
 	defer s.mu.Unlock()
@@ -25,7 +25,7 @@ func (s *Store) Maintain(index uint64, clock binding.Time, limit int) (c Counts,
 			left -= s.sweep(src, left, &c)
 		}
 	}
-	if s.level >= boundedLevel { // nothing else moves bindings, so sweeps must not keep it waiting
+	if s.level >= boundedLevel { // only the review moves bindings, so it gets a budget that sweeps cannot use up
 		left = min(limit, reviewLimit)
 	}
 	s.review(left)
@@ -39,8 +39,8 @@ func (s *Store) Maintain(index uint64, clock binding.Time, limit int) (c Counts,
 	return c, more
 }
 
-// nextDue finds the first entry that is due, in the order of the tree whatever its pages, so that the outcome is the same on
-// every node. On its way it makes exact what the nodes say of pages in which nothing is due.
+// nextDue finds the first entry that is due. It searches in key order, which does not depend on the page layout, so the result is the same
+// on every node. On the way, it recomputes the bounds of pages in which nothing is due.
 func (s *Store) nextDue() (move, bool) {
 	var p path
 	for s.clients.seekDue(&p, s.clock) {
@@ -58,7 +58,7 @@ func (s *Store) nextDue() (move, bool) {
 	return move{}, false
 }
 
-// settleDue does what is due for one entry.
+// settleDue expires an active binding, or prunes an end.
 func (s *Store) settleDue(d move, c *Counts) {
 	if d.order.mark != 0 {
 		if s.drop(d.place, d.duid, &d.order) {
@@ -73,7 +73,7 @@ func (s *Store) settleDue(d move, c *Counts) {
 	}
 }
 
-// finishAt ends a binding for a reason of the cluster's own.
+// finishAt ends a binding for a reason that no source reported, such as an expiry or a sweep.
 func (s *Store) finishAt(m move, reason binding.State) bool {
 	e, ok := s.entryAt(m)
 	if !ok || e.ended() {

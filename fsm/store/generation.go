@@ -6,19 +6,19 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// maxSilent is how many statements of sessions are remembered that nothing is left of.
+// maxSilent is the maximum number of remembered resyncs that have no bindings left.
 const maxSilent = 32
 
 const (
-	mergeRoom  = 48 // with fewer spare generations a sweep begins to merge old ones, long before they are needed
-	forgetRoom = 20 // so many a full statement leaves spare, for an operator who has leases forgotten
+	mergeRoom  = 48 // with fewer free generations than this, a sweep begins to merge old ones, long before they are needed
+	forgetRoom = 20 // free generations that a resync leaves for Forget
 )
 
-// makeRoom makes sure that there are free numbers of generations for another full statement of the source, for what separate needs, and
-// spare more. If few are left, all but the newest statements are forgotten, and what is left of them becomes one generation. A source needs that
-// whose agents begin again and again, and never come to an end.
+// makeRoom ensures that enough generation numbers are free: for another resync of the source, for separate, and spare more. If few are
+// left, it forgets all but the newest resyncs, and merges their bindings into one generation. This happens if a source's agents begin many
+// resyncs and never end them.
 //
-// From level 7 on a sweep merges, a part at a time. makeRoom returns false if statements have come faster than that.
+// From level 7 on, a sweep does the merge, a part at a time. makeRoom returns false if resyncs begin faster than the sweep can merge.
 func (s *Store) makeRoom(src *source, spare int) bool {
 	src.tidy()
 	if s.level < boundedLevel {
@@ -38,10 +38,10 @@ func (s *Store) makeRoom(src *source, spare int) bool {
 		src.sentences[gen].merge = n > 0 && uint8(gen) != src.gen && src.of(uint8(gen)) == nil
 	}
 	src.sweeping = true
-	return src.spare() > spare // one for several
+	return src.spare() > spare // the spare one is for the method several
 }
 
-// spare is how many numbers of generations stay free when another full statement of the source begins.
+// spare returns how many generation numbers stay free if another resync of the source begins.
 func (src *source) spare() int {
 	sessions, free := map[uint64]bool{}, 0
 	for i := range src.statements {
@@ -55,12 +55,12 @@ func (src *source) spare() int {
 	return free - len(sessions) - 2
 }
 
-// free reports whether neither a binding nor a full statement of the source has this number of a generation.
+// free reports whether no binding and no resync of the source uses this generation number.
 func (src *source) free(gen uint8) bool {
 	return src.stated[gen] == 0 && gen != src.gen && src.of(gen) == nil
 }
 
-// generation is a free number for the source's next full statement. makeRoom has made sure that there is one.
+// generation returns a free generation number for the source's next resync. makeRoom has ensured that there is one.
 func (src *source) generation() uint8 {
 	for gen := range src.stated {
 		if g := uint8(gen); src.free(g) {
@@ -71,7 +71,7 @@ func (src *source) generation() uint8 {
 	return src.gen
 }
 
-// clear makes a generation's number ready for another full statement of the source.
+// clear resets the state of a generation number, so that another resync can use it.
 func (src *source) clear(gen uint8) {
 	for i := range src.statements {
 		if seen := src.statements[i].seen; seen != nil {
@@ -83,8 +83,8 @@ func (src *source) clear(gen uint8) {
 	}
 }
 
-// tidy forgets full statements of a source of which nothing is left: all but the newest of each session, and of those the oldest if there
-// are many. A session whose statement is forgotten is one that has made none.
+// tidy forgets resyncs that have no bindings left. It keeps the newest resync of each session, up to maxSilent of them. A session whose
+// resync is forgotten counts as having made none.
 func (src *source) tidy() {
 	empty := 0
 	for i := len(src.statements) - 1; i >= 0; i-- {
@@ -98,10 +98,11 @@ func (src *source) tidy() {
 	}
 }
 
-// severalAgents is the agent of what several have stated, each something else: what none of them lists has not ended by that.
+// severalAgents is the agent name for bindings of which several agents have sent different versions. Such a binding does not end just
+// because one agent's resync omits it.
 const severalAgents = "\x00"
 
-// several is the generation of bindings that several agents of the source have stated, each something else.
+// several returns the generation for bindings of which several agents have sent different versions.
 func (src *source) several() uint8 {
 	for i := len(src.statements) - 1; i >= 0; i-- {
 		if src.statements[i].Agent == severalAgents {
@@ -114,7 +115,7 @@ func (src *source) several() uint8 {
 	return gen
 }
 
-// maxMerged is how many of the newest statements are left as they are when others are merged.
+// maxMerged is the number of newest resyncs that a merge leaves untouched.
 const maxMerged = 16
 
 // merge is how makeRoom merges generations up to level 6: at once, in a walk over everything.
@@ -145,7 +146,7 @@ func (s *Store) merge(src *source) {
 	src.statements = slices.Insert(src.statements, 0, statement{Statement: Statement{Agent: severalAgents}, gen: uint8(into)})
 }
 
-// regenerated gives the record's entries of the source that are of an old generation another one.
+// regenerated moves the source's entries in the record at p from the generations in old to the generation into.
 func (s *Store) regenerated(src *source, p *path, old []bool, into uint8) {
 	for e := range p.record().all {
 		if e.source() == src.number && old[e.gen()] {

@@ -8,10 +8,10 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// hasher maps octets to the 32 bits that the indexes keep of them. Equal hashes of different things are resolved by looking
-// at the records, so any function will do; tests use one of few values.
+// hasher computes the 32-bit hashes that the indexes store. Collisions are resolved by checking the records, so any hash function works.
+// Tests use one with few values.
 type hasher struct {
-	values uint32 // how many different values there are; 0 is all
+	values uint32 // number of different hash values; 0 means no limit
 }
 
 func (h hasher) of(b []byte) uint32 {
@@ -57,7 +57,7 @@ func (a *address) hash(h hasher) uint32 {
 	return h.of(b[:])
 }
 
-// place is a client's position in the tree: link above, hash of its DUID below.
+// place returns a client's position in the tree: the link in the high 32 bits, the hash of the DUID in the low 32 bits.
 func place(link binding.LinkID, duidHash uint32) uint64 { return uint64(link)<<32 | uint64(duidHash) }
 
 func placeLink(lh uint64) binding.LinkID { return binding.LinkID(lh >> 32) }

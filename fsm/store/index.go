@@ -2,8 +2,8 @@ package store
 
 import "math/bits"
 
-// pair is an entry of a secondary index: the hash of a thing, and the place of a client that has it. Who has a thing exactly
-// is found by looking at the records at that place.
+// pair is an entry of a secondary index: the hash of a search key (thing), and the place of a client that has this key. Hashes can collide,
+// so a lookup checks the records at that place.
 type pair struct {
 	thing uint32
 	link  uint32
@@ -44,15 +44,15 @@ type pairInner struct {
 	leaves [fan]*pairLeaf
 }
 
-// pairTree is a B+-tree of pairs: a bag, in which a pair may occur more than once.
+// pairTree is a B+-tree of pairs. The same pair may occur more than once.
 type pairTree struct {
 	root   *pairInner
 	height int
 	epochs *epochs
 
-	waiting []pair      // to be put in: see postpone
-	sorted  []pair      // room to sort them
-	ahead   pairTouches // of them
+	waiting []pair      // pairs to be inserted later: see postpone
+	sorted  []pair      // scratch buffer for sorting waiting
+	ahead   pairTouches // prefetch state for waiting
 }
 
 func newPairTree(e *epochs) *pairTree { return &pairTree{root: e.newPair(), height: 1, epochs: e} }
@@ -66,7 +66,7 @@ type pairPath struct {
 	i     int
 }
 
-// find is the first child, in the tree of an index, that may hold a pair not before k: the last one whose bound is before k.
+// find returns the first child that may hold k or a greater pair: the last child whose lower bound is less than k.
 func (n *pairInner) find(k pair) int {
 	if n.n < 2 {
 		return 0
@@ -90,8 +90,7 @@ func lowerPair(ps []pair, k pair) int {
 	return from
 }
 
-// seek leads to the leaf of the index in whose range k lies, and there to the first pair that is not before k; p.i may lie one behind the
-// last.
+// seek moves p to the leaf whose range contains k, and there to the first pair that is not less than k. p.i may be one past the last pair.
 func (p *pairPath) seek(root *pairInner, height int, k pair) {
 	p.depth = height
 	n := root
@@ -110,7 +109,7 @@ func (p *pairPath) seek(root *pairInner, height int, k pair) {
 	}
 }
 
-// settle moves on to the next leaf of the index while p is behind its leaf's last pair; false at the end.
+// settle moves p to the next leaf if it is past the last pair of its leaf. It returns false at the end of the index.
 func (p *pairPath) settle() bool {
 	for p.leaf != nil && p.i >= p.leaf.n {
 		d := p.depth - 1
@@ -132,7 +131,7 @@ func (p *pairPath) settle() bool {
 
 func (p *pairPath) pair() pair { return p.leaf.p[p.i] }
 
-// seekThing leads p to where the index has a pair of the thing, or would be; it reports whether there is one.
+// seekThing moves p to the first pair with the hash thing, or to its insert position, and reports whether such a pair exists.
 func (t *pairTree) seekThing(p *pairPath, thing uint32) bool {
 	p.seek(t.root, t.height, pair{thing: thing})
 	if p.leaf != nil && p.i < p.leaf.n {
@@ -142,8 +141,8 @@ func (t *pairTree) seekThing(p *pairPath, thing uint32) bool {
 	return q.settle() && q.pair().thing == thing
 }
 
-// leadsTo reports whether p, which was sought for a pair before k and has none before k behind it, is the way to k in the index as well: no
-// child further on has a bound before k.
+// leadsTo reports whether p is also the path to k: no later child has a lower bound less than k. p must come from a search for a smaller
+// pair, with no pair between p and k.
 func (p *pairPath) leadsTo(k pair) bool {
 	for d := range p.depth {
 		if n, i := p.nodes[d], p.at[d]+1; i < n.n && n.keys[i].less(k) {
@@ -153,7 +152,7 @@ func (p *pairPath) leadsTo(k pair) bool {
 	return true
 }
 
-// own makes everything along the path in the index changeable: what a view sees is copied.
+// own makes the nodes on the path writable, by copying those that a view shares.
 func (t *pairTree) own(p *pairPath) {
 	for d := range p.depth {
 		n := p.nodes[d]
@@ -190,7 +189,7 @@ func (t *pairTree) insert(k pair) {
 	t.insertAt(&p, k)
 }
 
-// insertFrom is insert for a pair of a thing that the index does not have yet, from where seekThing led to.
+// insertFrom is like insert for a pair whose hash is not in the index yet. It reuses the path from seekThing.
 func (t *pairTree) insertFrom(p *pairPath, k pair) {
 	if !p.leadsTo(k) {
 		p.seek(t.root, t.height, k)
@@ -222,7 +221,7 @@ func (t *pairTree) insertAt(p *pairPath, k pair) {
 		return
 	}
 	d := p.depth - 1
-	if p.i == l.n && p.at[d] == p.nodes[d].n-1 { // pairs that come in order leave full leaves
+	if p.i == l.n && p.at[d] == p.nodes[d].n-1 { // so that inserts in sorted order produce full leaves
 		right := t.epochs.newLeaf()
 		right.n, right.p[0] = 1, k
 		t.insertChild(p, d, k, nil, right)

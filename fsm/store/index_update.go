@@ -1,11 +1,11 @@
 package store
 
-// window is how many neighbouring leaves, or pages, share what is too much for one of them before one more is made. With
-// three, leaves that fill up in random order are about 85 % full, instead of 69 % when each is split by itself.
+// window is the number of neighbouring leaves, or pages, over which an overflow is spread before a new one is added. With three, leaves
+// that fill up in random order are about 85 % full, instead of 69 % when each is split alone.
 const window = 3
 
-// spread divides the pairs of the index's full leaf at p, one more pair, and those of its neighbours evenly over these leaves, and over one
-// more if they are all but full. The path is owned; it is no longer valid.
+// spread inserts k when the leaf at p is full. It distributes the pairs of this leaf and its neighbours evenly, and adds a leaf if they are
+// nearly full. The path must be writable (see own), and is invalid afterwards.
 func (t *pairTree) spread(p *pairPath, k pair) {
 	d := p.depth - 1
 	n := p.nodes[d]

@@ -32,8 +32,8 @@ func (s *Store) homeBeside(e *entry, anchor binding.LinkID) binding.LinkID {
 	return s.links.Home(f)
 }
 
-// PreferProof makes the link that a lease proves go before the one that its source names, from now on (see link.Table.Home).
-// Maintain moves the bindings that are there already, a bit at a time.
+// PreferProof switches on a rule of format level 6: a lease's address, relay and pool decide its link before the link name that its source
+// sends (see link.Table.Home). Maintain moves the stored bindings, a part at a time.
 //
 // Deprecated: use SetLevel(6), which also switches on the rules of the levels below.
 func (s *Store) PreferProof() {
@@ -95,8 +95,8 @@ type move struct {
 	order order
 }
 
-// follow brings the delegated prefixes that hang on a client's address leases to where they belong now, after e, an entry of
-// the client, has come, changed or gone.
+// follow moves the client's unrelayed delegated prefixes to the link of its addresses, after the client's entry e was added, changed or
+// removed.
 func (s *Store) follow(duid []byte, e *entry) {
 	if !e.anchors() {
 		return
@@ -115,7 +115,7 @@ func (s *Store) follow(duid []byte, e *entry) {
 	if len(moves) == 0 {
 		return
 	}
-	anchor := s.anchor(e.source, duid, h) // not once for each: a client may have had thousands of addresses and prefixes
+	anchor := s.anchor(e.source, duid, h) // computed once: a client may have had thousands of addresses and prefixes
 	for _, m := range moves {
 		if old, ok := s.entryAt(m); ok {
 			s.moveTo(s.homeBeside(&old, anchor), m, &old)
@@ -152,6 +152,6 @@ func (s *Store) moveTo(home binding.LinkID, m move, old *entry) {
 	e.mark = s.nextMark(lh)
 	s.insert(lh, m.duid, &e)
 	if doomed {
-		src.swept = position{} // it may have moved to where the sweep has been
+		src.swept = position{} // restart the sweep: the binding may have moved to a place that it has already passed
 	}
 }

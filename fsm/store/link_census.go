@@ -7,26 +7,25 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// census counts, for bindings in force, what decides the link of a binding: which links the bindings of one relay's
-// link-address are on, those of one block of addresses, and those of one name that a source has for a link. With it a changed
-// link definition finds the few links whose bindings may have to move, and a query the links of a link-address. For a query about the past it
-// also counts the ends of what came through a relay's link-address.
+// census counts the active bindings on each link by the facts that decide their link: the relay's link-address, the address block, and the
+// source's link name. A changed link definition uses it to find the few links whose bindings may have to move. A query uses it to find the
+// links of a link-address. For queries about the past, it also counts ended bindings by link-address.
 //
-// The counts are the writer's. That a link-address or a block of addresses has bindings on a link is also a record without
-// entries in the tree of places, which views see: at the upper half of the address, under a DUID of spot octets.
+// Only the writer uses the counts. For views, each pair of a link-address or address block and a link is also stored in the tree of places,
+// as a record without entries: see spot.key.
 type census struct {
 	spots map[spot]uint32
 	names map[string]map[binding.LinkID]uint32 // by number of the source (two octets) and name. Leases with a name that no configured link has may be on many links
 	key   []byte
 
-	changes uint64 // of which links the bindings of a relay's link-address are on
+	changes uint64 // counts the changes of the set of links that a link-address has bindings on
 }
 
 // spot is an address, or block of addresses, that has bindings on a link.
 type spot struct {
 	octets  [16]byte
 	link    binding.LinkID
-	relayed bool // a relay's link-address; else the block that an unrelayed address or prefix begins in
+	relayed bool // true for a relay's link-address; false for the block of an unrelayed address or prefix
 	ended   bool // it counts ends instead, for queries about the past; only of a relay's link-address
 }
 
@@ -52,7 +51,8 @@ func spotOf(link binding.LinkID, e *entry) (p spot) {
 	return p
 }
 
-// A spot's record is at the upper half of its address, with the rest of it as DUID: how it is meant, lower half, link.
+// spotOctets is the length of the DUID in a spot's record. The record's place is the upper half of the address. Its DUID holds the type of
+// the spot, the lower half of the address, and the link.
 const spotOctets = 1 + 8 + 4
 
 func (p *spot) key() (lh uint64, duid [spotOctets]byte) {
@@ -161,29 +161,29 @@ func (c *census) unmark(places *tree, s *spot) {
 }
 
 const (
-	// crowd is from how many entries on it is remembered who of them counts. Few addresses ever have so many: those that change
-	// hands again and again within the time for which ends are kept.
+	// crowd is the number of entries of one address from which the store caches its holder. Few addresses have so many: only those that
+	// change clients often within the time for which ends are kept.
 	crowd = 16
-	// maxCrowded bounds for how many addresses that is remembered.
+	// maxCrowded is the maximum number of addresses in that cache.
 	maxCrowded = 1 << 16
 )
 
-// holder leads to what is known of an address that many clients had: the entry in force (mark 0), or the newest end. Without
-// duid it has to be looked for.
+// holder points to the relevant entry of an address that many clients had: the active entry (mark 0), or the newest end. If duid is nil,
+// the entry must be searched for.
 type holder struct {
 	place uint64
 	duid  []byte
 	mark  uint64
 }
 
-// holders says of crowded addresses, by hash, what known would find. It decides nothing: whatever it says is looked at, and who
-// has the address may be asked without it. So it is in no snapshot, and need not be the same on all nodes.
+// holders caches the result of Store.known for crowded addresses, by hash. Every hit is verified, and a lookup also works without the
+// cache. So it is not part of a snapshot, and may differ between nodes.
 type holders map[uint32]holder
 
-// entered follows an entry that was put into the store.
+// entered updates the cache after an entry was added to the store.
 func (h holders) entered(thing uint32, lh uint64, duid []byte, e *entry) {
 	if _, ok := h[thing]; !ok || e.moved() {
-		return // an exit says nothing of the address
+		return // a moved entry does not show who has the address
 	}
 	at := holder{place: lh, duid: bytes.Clone(duid)}
 	if e.ended() {
@@ -192,7 +192,7 @@ func (h holders) entered(thing uint32, lh uint64, duid []byte, e *entry) {
 	h[thing] = at
 }
 
-// left follows an entry that was taken out of the store.
+// left updates the cache after an entry was removed from the store.
 func (h holders) left(thing uint32, lh uint64, duid []byte, e *entry) {
 	at, ok := h[thing]
 	if !ok || at.place != lh || !bytes.Equal(at.duid, duid) {

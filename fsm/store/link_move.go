@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/link"
 )
 
-// rehomed moves what a changed link definition moves, and reports whether it changed anything.
+// rehomed moves the bindings that a changed link definition affects, and returns whether the definition changed.
 func (s *Store) rehomed(effect link.Effect) outcome {
 	if effect.None() {
 		return unchanged
@@ -19,8 +19,8 @@ func (s *Store) rehomed(effect link.Effect) outcome {
 	return changed
 }
 
-// rehome looks at the bindings on every link whose bindings may be touched by the effect, and moves those that belong
-// elsewhere now. That work has no bound, so from level 7 on it is left to a review.
+// rehome examines the bindings on every link that the effect may concern, and moves those that belong on another link. This work has no
+// limit, so from level 7 on rehome only requests a review.
 func (s *Store) rehome(effect link.Effect) {
 	if effect.None() {
 		return
@@ -67,7 +67,7 @@ func (s *Store) rehome(effect link.Effect) {
 	}
 }
 
-// linksIn adds to links those on which the store has bindings because of an address in the prefix.
+// linksIn adds to links every link that has bindings with a link-address, or an unrelayed address, in the prefix within.
 func linksIn(links map[binding.LinkID]struct{}, root *inner, height int, within netip.Prefix) {
 	if within.Bits() > blockBits { // unrelayed bindings are counted at the beginning of their block
 		block, _ := within.Addr().Prefix(blockBits)
@@ -89,8 +89,8 @@ func linksIn(links map[binding.LinkID]struct{}, root *inner, height int, within 
 	})
 }
 
-// eachSpot calls f with the spots whose first half is not below that of from, until f returns false: by this half, then first those that are not
-// relayed.
+// eachSpot calls f with the spots whose upper 64 bits are at least those of from, until f returns false. The spots are sorted by these
+// bits, unrelayed spots first.
 func eachSpot(root *inner, height int, from netip.Addr, f func(*spot, netip.Addr) bool) {
 	first := from.As16()
 	var p path
@@ -118,8 +118,8 @@ func (s *Store) reviewAtOnce() {
 	}
 }
 
-// review looks at the bindings that link.Table.Review says are still to be looked at, and moves those that belong elsewhere. It
-// ends between two places in the order of the tree, and tells how many of limit it used.
+// review continues the review of links (see link.Table.Review), and moves the bindings that belong on another link. It stops only between
+// two places in the tree, and returns how much of limit it used.
 func (s *Store) review(limit int) int {
 	from, due := s.links.Review()
 	if !due || limit <= 0 {
@@ -151,8 +151,8 @@ func (s *Store) review(limit int) int {
 // maxMoves bounds the moves that are gathered before they are made.
 const maxMoves = 1024
 
-// rehomeLink moves those bindings on a link that belong elsewhere which are on the link of their client's address, or those
-// which are not.
+// rehomeLink moves the misplaced bindings of a link. If anchored is true it handles only unrelayed delegated prefixes, otherwise only the
+// other bindings.
 func (s *Store) rehomeLink(id binding.LinkID, anchored bool) {
 	at := position{place: place(id, 0)}
 	for more := true; more; {
@@ -184,8 +184,8 @@ func (s *Store) misplaced(lh uint64, r record, p packed) bool {
 	return true
 }
 
-// walk calls f with every entry behind at, in order, until f returns false; at is then the entry that f was called with last.
-// It reports whether there may be more.
+// walk calls f with every entry after the position at, in order, until f returns false. It then sets at to the last entry passed to f, and
+// reports that there may be more.
 func (s *Store) walk(at *position, f func(lh uint64, r record, e packed) bool) bool {
 	var p path
 	if !s.clients.seek(&p, &key{place: at.place, duid: at.duid, order: &at.order}) {

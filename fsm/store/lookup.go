@@ -8,15 +8,15 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// known is what the store knows of an address: the binding in force, or else its newest end.
+// known is the stored entry of an address: the active binding, or else its newest end.
 type known struct {
 	place uint64
 	duid  []byte // a copy
 	entry entry  // a copy, its octet strings included
 }
 
-// findLive leads p to the record of the client that holds the address in force, and returns the offset of the entry in it;
-// -1 if the client does not hold it there.
+// findLive moves p to the client's record with the active binding of the address, and returns the entry's offset in the record. It returns
+// -1 if the client has no such binding at this place.
 func (s *Store) findLive(p *path, lh uint64, duid []byte, a *address) int {
 	o := order{kind: binding.NA, octets: a.octets, bits: a.bits}
 	if a.delegated {
@@ -85,7 +85,7 @@ func (a *address) kinds() (first, last binding.Kind) {
 	return binding.NA, binding.TA
 }
 
-// known looks an address up: the binding in force, or the newest end that is not an exit.
+// known looks up an address. It returns the active binding, or else the newest end whose state is not Moved.
 func (s *Store) known(a *address) (k known, ok bool) {
 	thing := a.hash(s.hash)
 	if at, is := s.crowded[thing]; is && at.duid != nil {
@@ -113,7 +113,7 @@ func (s *Store) known(a *address) (k known, ok bool) {
 	return k, ok
 }
 
-// knownAt looks at the clients of one place for who has the address; it is true when the binding in force was found.
+// knownAt searches the clients at one place for the address. It returns true if it finds the active binding.
 func (s *Store) knownAt(lh uint64, a *address, k *known, ok *bool) (live bool) {
 	var p path
 	for at := (key{place: lh}); s.clients.seek(&p, &at) && p.settle() && p.place() == lh; {
@@ -126,7 +126,7 @@ func (s *Store) knownAt(lh uint64, a *address, k *known, ok *bool) (live bool) {
 	return false
 }
 
-// knownOf looks at one client for whether it has the address; it is true when the binding in force was found. It keeps duid.
+// knownOf searches one client for the address. It returns true if it finds the active binding. k keeps a reference to duid.
 func (s *Store) knownOf(lh uint64, duid []byte, a *address, k *known, ok *bool) (live bool) {
 	first, last := a.kinds()
 	for kind := first; kind <= last; kind++ {
@@ -189,7 +189,7 @@ func (st *state) clientHolds(p *path, lh uint64, duid []byte, a *address) bool {
 	return false
 }
 
-// takeOnly is take for a query that wants only the entries for its address: of a client with many records it reads those that can have one.
+// takeOnly is like take, for a query with Only. Of a client with many records, it reads only those that can hold the address.
 func (c *Cursor) takeOnly(out *binding.Client) (matched bool) {
 	p, root, height := &c.path, c.st.clients.root, c.st.clients.height
 	lh, duid := p.place(), p.record().duid()

@@ -9,9 +9,8 @@ import (
 	"github.com/leasehold/leasehold/internal/prefetch"
 )
 
-// touches is the ways down the trees that a batch is going to take. What is not in the processor's caches is fetched for many
-// changes side by side before they are applied, one after the other: that is several times faster, because a miss that others
-// do not wait for costs a fraction of one that they do.
+// touches holds the tree paths that a batch of changes will need. Their memory is prefetched for many changes at once, before the changes
+// are applied one by one. This is several times faster, because the cache misses overlap.
 type touches struct {
 	places []uint64
 	ways   []way // to what is at places
@@ -24,10 +23,10 @@ type touches struct {
 	links uint64 // how often the link table had changed
 }
 
-// hint is what touching found out about a change. Others may have been applied since, so whatever it says is looked at again.
+// hint is the result of the prefetch for one change. Other changes may have been applied since, so a hint is verified before use.
 type hint struct {
-	place   uint64 // where its client is, as long as the link table stays as it was; 0 if that is still to be found
-	way     int    // to there, in touches.ways
+	place   uint64 // the client's place, valid while the link table is unchanged; 0 if it is not known yet
+	way     int    // index in touches.ways of the path to that place
 	unknown int    // if no record had its address: the number of that address in touches.index, from 1; else 0
 }
 
@@ -37,12 +36,12 @@ type way struct {
 	i  uint16
 }
 
-// touchAhead is how many changes are touched together: more would drive one another out of the processor's second cache, which
-// holds about a megabyte, before they are applied.
+// touchAhead is the number of changes that are prefetched together. More would evict each other from the processor's L2 cache, about a
+// megabyte, before they are applied.
 const touchAhead = 96
 
-// touch walks down the store's trees for some changes of a batch at once, level by level. Most are renewals. That is seen from the client's
-// record, which has to be fetched anyway, and spares the index of addresses.
+// touch prefetches the tree paths for several changes at once, level by level. Most changes are renewals. The client's record, which is
+// needed anyway, shows this, so renewals skip the address index.
 func (s *Store) touch(src *source, changes []binding.Change) {
 	t := &s.touched
 	t.links = s.links.Changes()
@@ -224,21 +223,21 @@ func (s *Store) again(p *path, touched *hint, lh uint64, duid []byte) (found, su
 	return true, p.i+1 < n && p.page.place(p.i+1) != lh && p.record().isOf(duid)
 }
 
-// marks is the changes that were made since they were taken last, in order. It is the writer's.
+// marks holds the changes since the last call of TakeMarks, in order. Only the writer uses it.
 type marks struct {
 	limit int // how many are kept at most; 0: none is
 	made  []binding.Mark
-	lost  uint64 // the number of the newest that was thrown away
+	lost  uint64 // number of the newest change that was dropped
 }
 
-// keepMarks is up to which size the list is used again: a changed link may have moved millions of bindings in one entry.
+// keepMarks is the largest capacity at which the list is reused. A changed link may move millions of bindings in one log entry.
 const keepMarks = 1 << 17
 
-// CollectMarks makes the store note its changes, at most limit of them, for TakeMarks. It belongs to the writer.
+// CollectMarks makes the store record its changes for TakeMarks, at most limit at a time. Only the writer may call it.
 func (s *Store) CollectMarks(limit int) { s.marks = marks{limit: limit} }
 
-// TakeMarks is the changes made since the call before, in order; they hold until the next write. lost is not 0 if there were more
-// than the limit: then those up to that number are missing. It belongs to the writer.
+// TakeMarks returns the changes since the previous call, in order. The slice is valid until the next write. If there were more changes than
+// the limit of CollectMarks, lost is not 0, and the changes up to that number are missing. Only the writer may call it.
 func (s *Store) TakeMarks() (made []binding.Mark, lost uint64) {
 	m := &s.marks
 	made, lost = m.made, m.lost
@@ -249,7 +248,7 @@ func (s *Store) TakeMarks() (made []binding.Mark, lost uint64) {
 	return made, lost
 }
 
-// Change is the number of the newest change. It belongs to the writer.
+// Change returns the number of the newest change. Only the writer may call it.
 func (s *Store) Change() uint64 { return s.mark }
 
 // nextMark numbers the next change, which is of a client at the place.
@@ -265,14 +264,14 @@ func (s *Store) nextMark(lh uint64) uint64 {
 	return s.mark
 }
 
-// Continue makes the store, freshly restored, take the place of another: LinksChanged goes on growing, marks are collected as
-// before, and what sources have said in vain is counted on, from none. It belongs to the writer.
+// Continue prepares a freshly restored store to replace old. LinksChanged keeps growing, marks are collected with the same limit, and the
+// conflict counters carry over. The list of conflicts starts empty. Only the writer may call it.
 func (s *Store) Continue(old *Store) {
 	s.linksBefore = old.linksChanged() + 1
 	s.CollectMarks(old.marks.limit)
 	s.disputes.follow(&old.disputes, s.clock)
 }
 
-// linksChanged counts what may make a link-address select other links: links that came, changed or went, and link-addresses of
-// relays whose bindings came to a link or left it.
+// linksChanged counts the events that may make a link-address select other links: a link is added, changed or removed, or a link gets its
+// first or loses its last binding with that link-address.
 func (s *Store) linksChanged() uint64 { return s.linksBefore + s.links.Changes() + s.census.changes }

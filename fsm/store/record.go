@@ -8,7 +8,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// record is a client on a link, or a stretch of one that has too many entries for a single record:
+// record holds the entries of a client on a link. A client with too many entries has several records. The encoding is:
 //
 //	0 entries   2   offset of the first entry
 //	2 count     2   number of entries
@@ -50,7 +50,7 @@ func (r record) family() binding.Family {
 
 func (r record) isOf(duid []byte) bool { return string(r.duid()) == string(duid) }
 
-// compare puts the client's record in the store before (-1), at (0) or behind (1) a key of the same place.
+// compare returns whether the record sorts before (negative), at (0) or after (positive) a key with the same place.
 func (r record) compare(k *key) int {
 	if c := bytes.Compare(r.duid(), k.duid); c != 0 {
 		return c
@@ -116,7 +116,7 @@ func (r record) appendEntries(dst []entry) []entry {
 	return dst
 }
 
-// take takes the records of the client at path apart, moves on behind it, and reports whether one of its entries matches the query.
+// take decodes the records of the client at c.path into out, moves to the next client, and reports whether an entry matches the query.
 func (c *Cursor) take(out *binding.Client) (matched bool) {
 	p := &c.path
 	lh, r := p.place(), p.record()
@@ -136,8 +136,7 @@ func (c *Cursor) take(out *binding.Client) (matched bool) {
 	return matched
 }
 
-// unpack appends the entries of one of the client's records and reports whether one that is in force, or ended if the query wants that,
-// matches it.
+// unpack appends the entries of one record to out, and reports whether one matches the query. Ended entries match only with Query.Ended.
 func (c *Cursor) unpack(r record, out *binding.Client) (matched bool) {
 	b := r.first()
 	var chain []byte

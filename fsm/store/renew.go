@@ -6,8 +6,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// renew is the news that a client has a binding that it is known to have, on the same link. The entry in force is at offset
-// off of the record at p.
+// renew applies a report of a binding that the client already has on the same link. The active entry is at offset off of the record at p.
 func (s *Store) renew(src *source, p *path, off int, duid []byte, e *entry) outcome {
 	lh := p.place()
 	old := p.record().unpack(packed(p.record()[off:]))
@@ -76,18 +75,18 @@ func (s *Store) renew(src *source, p *path, off int, duid []byte, e *entry) outc
 // clockSlack is by how many milliseconds the times of one transaction may differ, if servers and cluster only have slightly different clocks.
 const clockSlack = 60_000
 
-// runsLonger reports whether a lease that is listed again, unchanged, lasts longer than the store took it to: cluster time was behind when it
-// was stated before, and has stepped forward since.
+// runsLonger reports whether an unchanged lease that is sent again lasts longer than the stored one. This happens if cluster time was
+// behind at the first report, and has jumped forward since.
 func (s *Store) runsLonger(old, e *entry) bool { return s.judges && e.lt > old.lt+clockSlack }
 
-// stillRuns reports whether a lease that ended only because its time had run out still runs by what its source says now of the same transaction.
-// An end that came early, which has until set, has another reason.
+// stillRuns reports whether the expired lease old is still valid according to e, its source's new report of the same transaction. A lease
+// that ended early, and so has until set, does not qualify.
 func (s *Store) stillRuns(old, e *entry) bool {
 	return old.source == e.source && old.state == binding.Expired && old.until == 0 && e.due(s.history) > s.clock
 }
 
-// restate replaces a binding in force by what its client's server, or another source, says now. What was known of it behind
-// another relay chain becomes an exit.
+// restate replaces the active binding old with the reported version e. If the relay chain differs, old stays as an end with the state
+// Moved.
 func (s *Store) restate(lh uint64, duid []byte, old entry, e *entry, sameChain bool) {
 	s.links.Acquire(placeLink(lh))
 	o := old.order()

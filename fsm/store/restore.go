@@ -17,7 +17,7 @@ import (
 	"github.com/leasehold/leasehold/internal/hugepages"
 )
 
-// ErrSnapshot is wrapped by every error about a snapshot that is not one, is of another version, or contradicts itself.
+// ErrSnapshot is wrapped by every error about a snapshot that is malformed, inconsistent, or of an unknown version.
 var ErrSnapshot = errors.New("invalid store snapshot")
 
 // maxSourceName bounds the name of a source in a snapshot.
@@ -31,14 +31,14 @@ type restorer struct {
 	buf     []byte
 	builder treeBuilder
 	pairs   [4][]bucketed // for the indexes of addresses, DUIDs, relay-ids and remote-ids, by part
-	last    record        // a copy of the last
+	last    record        // a copy of the last record
 	lastAt  uint64        // its place
 	records uint64
-	used    chan []byte // octets of parts that were taken
+	used    chan []byte // buffers of finished parts, for reuse
 }
 
-// Restore reads a snapshot that View.WriteTo wrote into a new store. It verifies the form of everything, not a checksum,
-// which is the envelope's. Errors about the content wrap ErrSnapshot.
+// Restore builds a new store from a snapshot that View.WriteTo wrote. It validates the structure of all data; the checksums are in the
+// blocks of package fsm. Errors about the content wrap ErrSnapshot.
 func Restore(r io.Reader) (*Store, error) { return restore(r, hasher{}) }
 
 func restore(r io.Reader, h hasher) (*Store, error) {
@@ -109,13 +109,13 @@ func (x *restorer) header() error {
 	return nil
 }
 
-// piece reads a part of the snapshot that comes behind its length.
+// piece reads a length, and then that many octets of the snapshot.
 func (x *restorer) piece(what string) ([]byte, error) {
 	size := binary.LittleEndian.Uint32(x.next(4))
 	if x.err != nil {
 		return nil, x.err
 	}
-	var piece bytes.Buffer // grows with what really comes
+	var piece bytes.Buffer // grows with the data that arrives, so a wrong length allocates nothing
 	if _, err := io.CopyN(&piece, x.r, int64(size)); err != nil {
 		return nil, fmt.Errorf("%w: %s cut short: %w", ErrSnapshot, what, err)
 	}
@@ -157,7 +157,7 @@ func (x *restorer) parts() error {
 	workers := runtime.GOMAXPROCS(0)
 	stop, todo, queue := make(chan struct{}), make(chan *part), make(chan *part, workers)
 	x.used = make(chan []byte, 2*workers)
-	links := x.s.links.Snapshot() // the table makes it when it is asked first
+	links := x.s.links.Snapshot() // taken here, because the first call changes the table
 	built := make([]*partBuilder, workers)
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -247,7 +247,7 @@ func (r record) validate(sources int) error {
 		return fmt.Errorf("%w: record with %d entries from offset %d, want %d", ErrSnapshot, r.entries(), first, off)
 	}
 	var last order
-	chain := uint8(0) // that was right; the entries of a client mostly have the same
+	chain := uint8(0) // number of the last chain that was found valid; a client's entries mostly share one
 	for i := range r.entries() {
 		n, err := r.validateEntry(off, sources, &chain)
 		if err != nil {

@@ -13,14 +13,14 @@ import (
 
 // part is a piece of the snapshot's records on its way into the store. Several are prepared in parallel, and then taken in order.
 type part struct {
-	octets  []byte // whole records, each behind its size and place
-	err     error  // what there was instead of the record behind these
-	records uint64 // those that are right
+	octets  []byte // complete records, each preceded by its size and place
+	err     error  // the error that occurred after these records
+	records uint64 // number of valid records
 	done    chan struct{}
 
 	pages   []child
 	pairs   [4]bucketed
-	first   record // of octets, which the part has to itself
+	first   record // the first record; points into octets
 	firstAt uint64
 	last    record
 	lastAt  uint64

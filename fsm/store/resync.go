@@ -6,34 +6,35 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// Statement is a full statement of a source: one list of all that a DHCP server has, made by one session of its agent.
+// Statement describes a resync: a complete list of a DHCP server's leases, sent by one session of an agent.
 type Statement struct {
-	Epoch  uint64 // the session; 0: not known
-	Agent  string // which of the agents that share the source; empty: not known
-	Memory uint64 // what the server remembers: the same number as long as it has forgotten nothing; 0: not known
-	Links  bool   // whether the source's links are stated too
-	All    bool   // whether it is the word of somebody who knows everything of the source, whoever stated the rest
-	Once   bool   // whether a command makes it, after which no agent is expected; from format level 9 on
-	IPv4   bool   // whether it is known to be of a DHCPv4 server, even if it lists nothing; from format level 9 on
+	Epoch  uint64 // epoch of the session; 0 if unknown
+	Agent  string // name of the agent, as several may share a source; empty if unknown
+	Memory uint64 // a number that stays the same while the server has lost no leases; 0 if unknown
+	Links  bool   // whether the resync includes the source's link definitions
+	All    bool   // whether the list is complete for the whole source: all other leases end, whichever agent sent them
+	Once   bool   // whether a one-time command sends it, so that no agent is expected; from format level 9 on
+	IPv4   bool   // whether the server is known to be DHCPv4, even if the list is empty; from format level 9 on
 }
 
-// statement is a full statement, and what its session has reported since. Each binding has a generation: the statement in which it was
-// reported last. Generations without a statement belong to sessions that have made none, or are older than JudgeSilence.
+// statement is a resync, together with all that its session has reported since. Each binding has a generation, which identifies the
+// statement that reported it last. Generations without a statement belong to sessions that have made no resync, or are older than format
+// level 6.
 //
-// A binding that a statement lacks has ended only if the server had it and has lost nothing since (see judge). So the store remembers who
-// reported each binding last.
+// A binding that a resync omits has ended only if the server had it and has lost no leases since (see judge). So the store remembers which
+// statement reported each binding last.
 type statement struct {
 	Statement
 	gen   uint8
 	began binding.Time // by cluster time
 	last  uint64       // the number of the store's last change when it began
 	open  bool         // between its begin and its end
-	lost  bool         // its agent has made another statement since, which lacks what is left of this one and cannot say that it ended
-	seen  *[256]proof  // while it is open: what it has repeated, by the generation in which that was stated before
+	lost  bool         // a later resync of the same agent omitted the remaining bindings of this one, but did not prove that they ended
+	seen  *[256]proof  // while it is open: the bindings that it has repeated, by their previous generation
 }
 
-// proof is what an open statement has repeated of an earlier generation: stamp is that of the newest transaction which it repeated
-// unchanged.
+// proof summarizes the bindings of an earlier generation that an open resync has repeated. stamp is the time of the newest transaction that
+// it repeated unchanged.
 type proof struct {
 	any    bool
 	back   bool   // the statement had an older version of a known lease: so the server may also have lost other leases of that time
@@ -41,15 +42,15 @@ type proof struct {
 	stamp  uint32 // seconds modulo 2^32
 }
 
-// covers reports whether a source's full statement proves that a lease with a transaction of the given time has ended: its server surely
-// knew that lease, and has given it up since.
+// covers reports whether the resync proves that an omitted lease with this stamp has ended: the server certainly had the lease, and has
+// removed it since.
 func (p proof) covers(stamp uint32) bool {
 	d := int32(stamp - p.stamp)
 	return p.any && (d < 0 || d == 0 && !p.back)
 }
 
-// JudgeSilence makes the end of a full statement end only what its server is known to have given up. Before, it ended everything that
-// the statement lacked.
+// JudgeSilence switches on a rule of format level 6: a resync ends only the leases that its server is known to have removed. Without this
+// rule, a resync ends every lease that it does not list.
 //
 // Deprecated: use SetLevel(6), which also switches on the rules of the levels below.
 func (s *Store) JudgeSilence() {
@@ -62,17 +63,17 @@ func (s *Store) JudgeSilence() {
 	s.current = nil
 	s.judges = true
 	for _, src := range s.sources {
-		if src.resyncing = false; !src.sweeping { // a resync that is under way comes to nothing
+		if src.resyncing = false; !src.sweeping { // a running resync is cancelled
 			continue
 		}
-		src.sentences = new([256]sentence) // its sweep goes on as it began
+		src.sentences = new([256]sentence) // a running sweep continues by the old rule
 		for gen := range src.sentences {
 			src.sentences[gen].all = uint8(gen) != src.gen
 		}
 	}
 }
 
-// of is the source's full statement of a generation; nil if none is known.
+// of returns the source's resync with the generation gen, or nil.
 func (src *source) of(gen uint8) *statement {
 	if i := slices.IndexFunc(src.statements, func(x statement) bool { return x.gen == gen }); i >= 0 {
 		return &src.statements[i]
@@ -80,7 +81,7 @@ func (src *source) of(gen uint8) *statement {
 	return nil
 }
 
-// complete reports whether the agent whose lease lost the conflict d has made a full statement since.
+// complete reports whether the agent whose lease lost the conflict d has completed a resync since.
 func (src *source) complete(d *dispute) bool {
 	if d.lost.agent == "" {
 		return src.gen != d.gen && !src.resyncing
@@ -88,7 +89,7 @@ func (src *source) complete(d *dispute) bool {
 	return slices.ContainsFunc(src.statements, func(x statement) bool { return x.Agent == d.lost.agent && !x.open && x.began > d.last })
 }
 
-// newest is the newest full statement of a session of the source; nil if it has made none.
+// newest returns the newest resync of the session with this epoch, or nil.
 func (src *source) newest(epoch uint64) *statement {
 	for i := len(src.statements) - 1; i >= 0; i-- {
 		if src.statements[i].Epoch == epoch {
@@ -101,7 +102,7 @@ func (src *source) newest(epoch uint64) *statement {
 // sessionOf identifies a session in 32 bits, short enough for each end to keep.
 func sessionOf(epoch uint64) uint32 { return uint32(epoch ^ epoch>>32) }
 
-// speak makes the session of a source the one whose changes are applied now.
+// speak sets the current session of the source: the session whose changes are applied next.
 func (s *Store) speak(src *source, epoch uint64) {
 	src.speaker, src.speaks, src.session = nil, src.gen, sessionOf(epoch)
 	if !s.judges {
@@ -121,7 +122,8 @@ func (s *Store) speak(src *source, epoch uint64) {
 // transaction counts. A session that has made no statement yet may belong to any server, and may repeat old leases: an agent reads Kea's
 // lease file before it asks Kea.
 //
-// Who lists everything (All) knows all that was reported before the statement began. What others have reported since may be newer.
+// A complete list (All) overrides everything that was reported before it began. Reports that other sessions have sent since then may be
+// newer.
 func (src *source) rival(old *entry) bool {
 	st := src.speaker
 	switch {
@@ -137,7 +139,7 @@ func (src *source) rival(old *entry) bool {
 	}
 	switch of := src.of(old.gen); {
 	case of == nil:
-		return true // it is not known whose it is
+		return true // the reporter of the lease is unknown
 	case of.All:
 		return false
 	default:
@@ -145,7 +147,7 @@ func (src *source) rival(old *entry) bool {
 	}
 }
 
-// listedByAgents reports whether agents have made full statements of the source, and not only a person or a script with a complete list.
+// listedByAgents reports whether agents have made resyncs of the source. Complete lists (All) of an operator or a script do not count.
 func (src *source) listedByAgents() bool {
 	if len(src.statements) == 0 {
 		return src.lastResync > 0 // it was made before JudgeSilence
@@ -153,8 +155,8 @@ func (src *source) listedByAgents() bool {
 	return slices.ContainsFunc(src.statements, func(x statement) bool { return !x.All })
 }
 
-// follows reports whether a known lease, or end, was reported before the complete list began that is under way. The time of a lease's change does
-// not tell: it may only have moved to another link since.
+// follows reports whether the stored entry old was reported before the running complete list began. For an active lease, the time of its
+// last change does not show this: the lease may only have moved to another link since.
 func (x *statement) follows(old *entry) bool {
 	if old.ended() {
 		return markTime(old.mark) <= x.began
@@ -162,11 +164,11 @@ func (x *statement) follows(old *entry) bool {
 	return x.seen == nil || x.seen[old.gen].before
 }
 
-// precedes reports whether a known lease may have been given after the statement began. It was not if the store knew it by then. Else its time tells,
-// but not exactly: servers write whole seconds, and on a busy machine the begin arrives late.
+// precedes reports whether the stored lease old may have been granted after the resync began. It was not if the store already had it then.
+// Otherwise its time decides, with some slack: servers write whole seconds, and on a busy machine the begin arrives late.
 func (x *statement) precedes(old *entry) bool { return old.mark > x.last && old.lt >= x.began-ageSlack }
 
-// repeat notes that the source's full statement under way has repeated a binding of an earlier generation.
+// repeat records that the running resync has repeated a binding of an earlier generation.
 func (src *source) repeat(old *entry, e *entry) {
 	if src.speaker == nil || src.speaker.seen == nil || old.gen == src.speaks {
 		return
@@ -177,8 +179,8 @@ func (src *source) repeat(old *entry, e *entry) {
 		p.back = true
 	case d == 0:
 		src.trust.recalled = src.trust.recalled || markTime(old.mark) < src.trust.vouched
-		// What this session was told after its earlier statement the server may have given after it had lost the rest. An earlier session has
-		// seen no server begin again without making a statement.
+		// A lease that this session reported after its previous resync proves nothing: the server may have granted it after losing the
+		// others. This does not apply to an earlier session, which would have made a resync at any restart of the server.
 		if of := src.of(old.gen); of != nil && of.Epoch == src.speaker.Epoch && of.precedes(old) {
 			return
 		}
@@ -188,8 +190,8 @@ func (src *source) repeat(old *entry, e *entry) {
 	}
 }
 
-// outdated notes that the source's full statement under way has a binding too, as it was before the client spoke to another server. So the
-// statement does not lack it. But it is not this server that has it as it is now, so its silence will not end it either.
+// outdated records that the running resync lists an older version of a binding: the client has talked to another server since. So the
+// binding is not missing. But this server does not have the current version, so its later resyncs must not end the binding either.
 func (src *source) outdated(p packed, old, e *entry) {
 	if src.speaker == nil || src.speaker.seen == nil || src.speaker.All { // it was reported since a complete list began, so that does not end it
 		return
@@ -200,15 +202,15 @@ func (src *source) outdated(p packed, old, e *entry) {
 	src.stated[p.gen()]++
 }
 
-// restate makes the binding one that the source's session which speaks was the last to state.
+// restate moves the binding to the generation of the current session.
 func (src *source) restate(p packed) {
 	src.stated[p.gen()]--
 	p.restate(src.speaks)
 	src.stated[src.speaks]++
 }
 
-// BeginStatement begins a full statement of a source. One that the same session has begun before and not ended counts for nothing;
-// those of others go on.
+// BeginStatement begins a resync (statement) of the source name. It cancels an unfinished resync of the same session. Resyncs of other
+// sessions continue.
 func (s *Store) BeginStatement(index uint64, clock binding.Time, name string, st Statement) {
 	s.begin(index, clock)
 	defer s.mu.Unlock()
@@ -219,9 +221,9 @@ func (s *Store) BeginStatement(index uint64, clock binding.Time, name string, st
 	if src.trust.recalled = false; !st.Once && src.trust.vouched == never {
 		src.trust.vouched = s.clock // an agent takes over from a command
 	}
-	src.statements = slices.Clone(src.statements) // views have what was
+	src.statements = slices.Clone(src.statements) // views share the old slice
 	if !s.makeRoom(src, forgetRoom) {
-		// This statement counts for nothing, and its session as one that has made none: the server may have another memory by now.
+		// Ignore this resync, and treat its session as having made none: the server may have another Memory by now.
 		src.statements = slices.DeleteFunc(src.statements, func(x statement) bool { return x.Epoch == st.Epoch })
 		src.resyncing = src.underWay()
 		return
@@ -241,8 +243,8 @@ func (s *Store) BeginStatement(index uint64, clock binding.Time, name string, st
 	}
 }
 
-// separate gives all sessions, except those in done, a new generation. So what they report from now on can be told from what they reported
-// before, also for bindings that the new statement has repeated meanwhile.
+// separate gives a new generation to all sessions except those in done. This distinguishes their future reports from their earlier ones,
+// also for bindings that the new resync repeats meanwhile.
 func (src *source) separate(done map[uint64]bool) {
 	if src.stated[src.gen] > 0 {
 		src.gen = src.generation()
@@ -260,21 +262,21 @@ func (src *source) separate(done map[uint64]bool) {
 	}
 }
 
-// EndStatement ends the session's full statement. What it lacks and is judged to have ended is removed by Maintain, a bit at a time;
-// links not stated are removed at once. now is what the server's clock shows, in seconds modulo 2^32; 0: not known. It reports whether there
-// was one.
+// EndStatement ends the resync of the session with this epoch, and reports whether the session had an open resync. Omitted bindings that
+// are known to have ended are removed by Maintain, a part at a time. Omitted links are removed at once. now is the DHCP server's clock in
+// seconds modulo 2^32, or 0 if it is unknown.
 func (s *Store) EndStatement(index uint64, clock binding.Time, name string, epoch uint64, now uint32) bool {
 	return s.EndStatementWith(index, clock, name, epoch, StatementEnd{Now: now})
 }
 
-// StatementEnd is what a source says of its server at the end of a full statement.
+// StatementEnd holds the facts about the DHCP server that a source sends at the end of a resync.
 type StatementEnd struct {
 	Now     uint32 // the server's clock, in seconds modulo 2^32; 0: not known
 	Dated   bool   // whether DataAge is known; from format level 9 on
-	DataAge uint32 // for how many seconds the server has had its data at least
+	DataAge uint32 // minimum age of the server's lease data, in seconds
 }
 
-// EndStatementWith is EndStatement with all that a source can say.
+// EndStatementWith is like EndStatement, but takes a whole StatementEnd.
 func (s *Store) EndStatementWith(index uint64, clock binding.Time, name string, epoch uint64, end StatementEnd) bool {
 	s.begin(index, clock)
 	defer s.mu.Unlock()
@@ -294,7 +296,7 @@ func (s *Store) EndStatementWith(index uint64, clock binding.Time, name string, 
 	st.open, st.seen = false, nil
 	src.resyncing = src.underWay()
 	src.lastResync = s.clock
-	src.sweeping, src.swept = true, position{} // first: what it ends is not moved
+	src.sweeping, src.swept = true, position{} // set before links change, so that bindings which the sweep will end are not moved
 	if st.Links && !src.restatesLinks(st.began) {
 		s.rehome(s.links.EndSweep(name))
 		s.reviewAtOnce()
@@ -303,16 +305,15 @@ func (s *Store) EndStatementWith(index uint64, clock binding.Time, name string, 
 	return true
 }
 
-// underWay reports whether a full statement of the source is open. One that was never ended no longer counts once the same agent has ended
-// a later one.
+// underWay reports whether a resync of the source is open. An unfinished resync does not count once the same agent has ended a later one.
 func (src *source) underWay() bool {
 	return slices.ContainsFunc(src.statements, func(x statement) bool {
 		return x.open && !slices.ContainsFunc(src.statements, func(y statement) bool { return !y.open && y.Agent == x.Agent && y.began > x.began })
 	})
 }
 
-// restatesLinks reports whether another full statement, which began at the time since or later, is still listing the source's links. Then
-// old links are removed when that one ends: the links that were listed before it began no longer count.
+// restatesLinks reports whether another resync, which began at the time since or later, is still sending the source's links. If so, old
+// links are removed at the end of that resync, because its begin reset the record of which links were sent.
 func (src *source) restatesLinks(since binding.Time) bool {
 	return slices.ContainsFunc(src.statements, func(x statement) bool { return x.open && x.Links && x.began >= since })
 }

@@ -73,7 +73,7 @@ func (s *Store) appendStatements(b []byte) []byte {
 	return b
 }
 
-// appendProofs appends to a snapshot what a source's full statements have proved, for each generation of which there is anything to say.
+// appendProofs appends the proofs or sentences of a source to a snapshot. It omits generations whose value is zero.
 func appendProofs(b []byte, of func(gen int) sentence) []byte {
 	at, n := len(b), uint16(0)
 	b = append(b, 0, 0)

@@ -9,25 +9,25 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// Comparison is what the newest full statement of an agent lacked of what the source has. It is for operators, beside the replicated state:
-// a node that has restarted knows it after the agent's next full statement.
+// Comparison counts the stored bindings of a source that an agent's newest resync did not list. It is information for operators, and is not
+// replicated: after a restart, a node has it again after the agent's next resync.
 type Comparison struct {
 	Agent   string
-	Missing uint64       // bindings that its server had, and may have lost: they are kept until they run out
-	Until   binding.Time // when the last of them does, by cluster time; 0: some never do
-	Others  []Others     // by agent
+	Missing uint64       // bindings that the agent's server had and may have lost; they are kept until they expire
+	Until   binding.Time // cluster time at which the last missing binding expires; 0 if one never expires
+	Others  []Others     // bindings that only other agents have sent, sorted by agent
 }
 
-// Others is how many bindings another agent of the source has stated that this one's server does not have.
+// Others counts the bindings that another agent of the source has sent, and that the compared agent's server does not have.
 type Others struct {
 	Agent    string
 	Bindings uint64
 }
 
-// comparison is a Comparison in the making, while a sweep walks over everything.
+// comparison collects the counts for a Comparison during a sweep.
 type comparison struct {
 	agent  string
-	before binding.Time // what is newer may have come while the statement was made, or be on its way from one server to the other
+	before binding.Time // newer bindings are not counted: they may have come during the resync, or not yet have reached the partner server
 	by     [256]struct {
 		bindings uint64
 		until    binding.Time
@@ -61,7 +61,7 @@ func (src *source) compareAgain(c comparison) {
 	src.compared = again
 }
 
-// compareAll keeps what the agents' newest full statements lacked, as the sweep that has just ended found it.
+// compareAll stores the comparisons of the sweep that has just ended.
 func (src *source) compareAll() {
 	for _, c := range src.compared {
 		src.compare(c)
@@ -98,7 +98,7 @@ func (src *source) compare(c *comparison) {
 	})
 }
 
-// Comparisons is what the newest full statement of each agent of the source lacked, by agent. It may be called from any goroutine.
+// Comparisons returns the Comparison of each agent of the source, sorted by agent. It may be called from any goroutine.
 func (s *Store) Comparisons(source string) []Comparison {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -109,12 +109,12 @@ func (s *Store) Comparisons(source string) []Comparison {
 	return slices.SortedFunc(maps.Values(src.agents), func(a, b Comparison) int { return cmp.Compare(a.Agent, b.Agent) })
 }
 
-// Overdue counts, by source, the bindings that ran out at the time by or earlier, and that Maintain has not ended yet. It reads only pages in
-// which something is due.
+// Overdue counts, by source, the bindings that expired at or before the time by, and that Maintain has not ended yet. It reads only pages
+// in which something is due.
 //
-// It leaves out bindings whose clients had gone. renewed says until when the cluster knew which leases of a source were renewed. A client that
-// had not renewed by then, although four fifths of the valid lifetime were over (RFC 8415 section 14.2), had gone. But what ran out at the time
-// left or earlier counts in any case: a leader had not ended it, because it was waiting for renewals itself.
+// It does not count the bindings of clients that have left. renewed returns the time until which the cluster received a source's renewals.
+// A client has left if it had not renewed by that time, although four fifths of the valid lifetime were over (RFC 8415 section 14.2). But a
+// binding that expired at or before the time left always counts: an earlier leader had kept it, because it too was waiting for renewals.
 func (v *View) Overdue(by, left binding.Time, renewed func(source string) binding.Time) map[string]uint64 {
 	bySource, from := map[uint16]uint64{}, map[uint16]binding.Time{}
 	v.clients.root.overdue(v.clients.height, by, v.history, func(e packed) {
@@ -136,9 +136,9 @@ func (v *View) Overdue(by, left binding.Time, renewed func(source string) bindin
 	return out
 }
 
-// Stating reports whether the session of a source is in the middle of a full statement that began less than within ago. (A statement may
-// never end.) Before JudgeSilence the store does not know which session makes a statement, or when it began; then any open statement of the
-// source counts.
+// Stating reports whether a session of the source has an open resync that is younger than within. The age limit is needed because a resync
+// may never end. Below format level 6, the store knows neither the session nor the start time of a resync, so any open resync of the source
+// counts.
 func (v *View) Stating(name string, epoch uint64, within time.Duration) bool {
 	i := slices.IndexFunc(v.resyncs, func(x source) bool { return x.name == name })
 	if i < 0 {
@@ -149,12 +149,13 @@ func (v *View) Stating(name string, epoch uint64, within time.Duration) bool {
 	return st != nil && st.open && v.clock.Sub(st.began) < within || len(src.statements) == 0 && src.resyncing
 }
 
-// HasBegun reports whether the session of a source has begun a full statement.
+// HasBegun reports whether the source's session with this epoch has begun a resync.
 func (v *View) HasBegun(name string, epoch uint64) bool {
 	return slices.ContainsFunc(v.resyncs, func(x source) bool { return x.name == name && x.newest(epoch) != nil })
 }
 
-// Agents returns the names of the agents that have made full statements of a source, as far as these are known. A name may come twice.
+// Agents returns the names of the agents whose resyncs of the source the store remembers, except resyncs with Statement.All. The list may
+// contain duplicates.
 func (v *View) Agents(name string) (agents []string) {
 	i := slices.IndexFunc(v.resyncs, func(x source) bool { return x.name == name })
 	if i < 0 {
@@ -190,17 +191,17 @@ func (n *inner) overdue(height int, by, history binding.Time, visit func(packed)
 	}
 }
 
-// sentence is what becomes of the bindings of a generation that a sweep finds.
+// sentence says what a sweep does with the bindings of one generation.
 type sentence struct {
-	all    bool   // they end
-	forget bool   // because an operator says so
-	merge  bool   // those that stay join the generation of several agents: see makeRoom
-	proof  proof  // else those that it covers do
-	now    uint32 // the server's clock at the end of the statement, as in a stamp; 0: not known
+	all    bool   // all bindings end
+	forget bool   // they end at an operator's request
+	merge  bool   // bindings that stay move to the generation of several agents: see makeRoom
+	proof  proof  // without all: the bindings that this proof covers end
+	now    uint32 // the server's clock at the end of the resync, as in a stamp; 0 if unknown
 }
 
-// ends reports whether a binding ends that has the given stamp and lifetime. If it has run out by the server's clock, the server lists it no
-// longer for that reason. But somebody may have set that clock forward, so the binding is left to run out by cluster time.
+// ends reports whether the sweep ends a binding with this stamp and valid lifetime. A binding that has expired by the server's clock is
+// omitted for that reason. But the clock may have been set forward, so the binding stays until it expires by cluster time.
 func (x *sentence) ends(stamp, valid uint32) bool {
 	const rounding = 10 // seconds: how exactly an agent knows its server's clock
 	if x.now != 0 && stamp != 0 && valid != binding.Infinity && int64(int32(x.now-stamp))+rounding >= int64(valid) {
@@ -209,8 +210,8 @@ func (x *sentence) ends(stamp, valid uint32) bool {
 	return x.all || x.proof.covers(stamp)
 }
 
-// judge decides, at the end of the statement st, about the bindings that existed when it began and that nobody has reported since. The
-// first rule that applies counts. If the binding was reported last
+// judge decides, at the end of the resync st, about the bindings that existed at its begin and were not reported since. The first matching
+// rule applies. If the binding was reported last
 //
 //	by anybody, and st lists everything (All)         it ends
 //	with the same Memory as st                        it ends: the server had it, and has lost nothing since
@@ -219,8 +220,8 @@ func (x *sentence) ends(stamp, valid uint32) bool {
 //	by this agent, and st has no Memory               it ends if st repeats, unchanged, a binding that was reported together with it and is as new or
 //	                                                  newer; otherwise it stays, and counts as missing
 //
-// A binding that stays is kept until it runs out, its end is reported, or the client gets another lease, or another client gets this one. So is
-// one that has run out by the server's clock (now), unless st lists everything.
+// A binding that stays is kept until it expires, its end is reported, its client gets another lease, or another client gets its address. A
+// binding that has expired by the server's clock (now) also stays, unless st lists everything.
 func (s *Store) judge(src *source, st *statement, now uint32) {
 	if src.sentences == nil {
 		src.sentences = new([256]sentence)
@@ -228,7 +229,7 @@ func (s *Store) judge(src *source, st *statement, now uint32) {
 	for gen, n := range src.stated {
 		of, x, seen := src.of(uint8(gen)), &src.sentences[gen], st.seen[gen]
 		switch {
-		case n == 0 || !seen.before: // it is of this statement, or was said since by somebody else
+		case n == 0 || !seen.before: // the generation is empty, belongs to this resync, or was reported after its begin
 		case st.All:
 			*x = sentence{all: true}
 		case of != nil && of.Memory == st.Memory && st.Memory != 0 && !of.lost:

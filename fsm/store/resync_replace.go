@@ -10,10 +10,10 @@ import (
 // transaction may also have renewed the missing leases, and the server may report this later. So they end like expired leases: such a
 // report then only has to be newer than the client's last transaction, not newer than the end.
 //
-// Only the end of a full statement shows which leases the server lacks. Until then, the client's older leases are only noted as replaced. A
-// report of such a lease that takes effect removes the note; the sweep ends those that still have it and are missing.
+// Only the end of a resync shows which leases the server lacks. Until then, the client's older leases are only marked as replaced. A report
+// of such a lease that takes effect clears the mark. The sweep ends the leases that are still marked and are missing.
 func (s *Store) replaceMissing(src *source, home binding.LinkID, duid []byte, e *entry) {
-	if !s.judges || e.iaid == 0 { // a feed that does not know IAIDs states 0, as leasequery does: e may be of another identity association
+	if !s.judges || e.iaid == 0 { // a feeder that does not know IAIDs sends 0, as leasequery does, so e may belong to another identity association
 		return
 	}
 	undecided := src.undecided()
@@ -51,9 +51,9 @@ func (e *entry) succeeds(old packed) bool {
 	return old.lt() <= e.lt-halfSecond && (old.stamp() != e.stamp || e.stamp == 0)
 }
 
-// apart reports whether the new lease e, on the link home, may be of another device than an old lease with the same DUID, which has the relay
-// chain and is on the link. It may if both came through different link-addresses or, without them, are on different links. A link that was
-// made up for a delegated prefix does not tell where its client is.
+// apart reports whether the new lease e, on the link home, may belong to another device than an old lease with the same DUID. chain and
+// link are those of the old lease. This is possible if the leases have different link-addresses or, without link-addresses, different
+// links. A link that was made up for a delegated prefix does not show where its client is.
 func (s *Store) apart(e *entry, home binding.LinkID, chain binding.Chain, link binding.LinkID) bool {
 	was, wasRelayed := chain.LinkAddress()
 	if is, isRelayed := binding.Chain(e.chain).LinkAddress(); wasRelayed && isRelayed {
@@ -68,15 +68,14 @@ func (s *Store) outlasts(e *entry, old packed) bool {
 	return e.due(s.history)-halfSecond > old.due(s.history)
 }
 
-// hasListed reports whether the leases of a generation were listed by the statement whose changes are applied. A statement has several
-// generations if others began meanwhile.
+// hasListed reports whether the current session's resync listed the leases of the generation gen. A resync has several generations if other
+// resyncs began meanwhile.
 func (src *source) hasListed(gen uint8) bool {
 	of, st := src.of(gen), src.speaker
 	return of != nil && st != nil && of.Epoch == st.Epoch && of.began == st.began && of.Memory == st.Memory
 }
 
-// undecided reports whether the session whose changes are applied has yet to tell what its server has: it is in a full statement, or before
-// its first one.
+// undecided reports whether the current session has yet to send all leases of its server: it is in a resync, or before its first one.
 func (src *source) undecided() bool {
 	if src.speaker == nil {
 		return src.listed
@@ -90,7 +89,7 @@ func (src *source) lacks(gen uint8) bool {
 	return of != nil && of.lost
 }
 
-// noteReplaced notes that the client of a lease in force has got another. That is no change for relays.
+// noteReplaced marks an active lease as replaced, because its client has got another lease. Relays see no change.
 func (s *Store) noteReplaced(m move) {
 	var p path
 	if !s.locate(&p, m.place, m.duid, &m.order) {

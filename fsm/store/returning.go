@@ -15,13 +15,13 @@ import (
 // keepRelaysFor is how long the end of a relayed lease is kept at least, for its client's return: twice Kea's default hold-reclaimed-time.
 const keepRelaysFor = binding.Time(2 * time.Hour / time.Millisecond)
 
-// keptForRelays reports whether an end would be forgotten by now but for its relay chain. Such an end stands in the way of no other lease.
+// keptForRelays reports whether an end is still stored only because of its relay chain. Such an end blocks no other lease.
 func (s *Store) keptForRelays(e *entry) bool {
 	return e.kept && max(markTime(e.mark)+s.history, e.until) <= s.clock
 }
 
-// keepsRelays reports whether the reported lease e, which belongs on the link home, is to get the relay chain of old: what is known of the
-// same address and client, on the link where. The IAID must be the same, and the link.
+// keepsRelays reports whether the reported lease e, which belongs on the link home, inherits the relay chain of old. old is the stored
+// entry of the same address and client, on the link where. IAID and link must be the same.
 func (s *Store) keepsRelays(duid []byte, e *entry, home binding.LinkID, old *entry, where binding.LinkID) bool {
 	if len(e.chain) > 0 || len(old.chain) == 0 || s.level < boundedLevel || !sameIA(e, old) {
 		return false
@@ -32,8 +32,8 @@ func (s *Store) keepsRelays(duid []byte, e *entry, home binding.LinkID, old *ent
 	return sameLink && !s.hasMoved(duid, e, old.chain)
 }
 
-// hasMoved reports whether the client got another lease in the transaction of e, through other relays than chain. Then e is answered with
-// those, as every lease without relays is.
+// hasMoved reports whether the client got another lease in the same transaction as e, through other relays than chain. Answers then use
+// those relays for e, as for every lease without relay data.
 func (s *Store) hasMoved(duid []byte, e *entry, chain []byte) (moved bool) {
 	s.eachRecord(duid, s.hash.of(duid), order{}, func(p *path) bool {
 		r := p.record()
@@ -45,9 +45,9 @@ func (s *Store) hasMoved(duid []byte, e *entry, chain []byte) (moved bool) {
 	return moved
 }
 
-// returnsAtOnce reports whether the lease e may have been given right after the reported end old. Servers write whole seconds, so it may seem
-// older than the end. Within a session its order decides; this is for an agent that has restarted in between. The other server of a pair may
-// only be late.
+// returnsAtOnce reports whether the lease e may have been granted right after the reported end old. Servers write whole seconds, so the
+// lease may seem older than the end. Within a session the order of reports decides; this rule is for an agent that restarted in between. It
+// does not apply to the other server of a pair, whose report may just be late.
 func (s *Store) returnsAtOnce(src *source, old, e *entry) bool {
 	if s.level < boundedLevel || !old.ended() || old.own || old.source != e.source || int32(e.stamp-old.stamp) < 0 || e.lt <= old.lt-1000-halfSecond {
 		return false

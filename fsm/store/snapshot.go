@@ -34,7 +34,7 @@ import (
 //	end          2   size 0
 //	records      8   how many
 //
-// Equal stores have equal snapshots: a client's record is divided in one way only, whatever way it took in the pages.
+// Equal stores have equal snapshots: a large client is always split into records by the same rule, regardless of how the pages hold it.
 const (
 	snapshotMagic  = "LHSTORE\x01"
 	judgingMagic   = "LHSTORE\x02"
@@ -58,11 +58,11 @@ type snapshotWriter struct {
 	chunk   []entry
 }
 
-// ErrStale is returned by WriteTo for a view that View took, not Snapshot, after the store was written to.
+// ErrStale is returned by WriteTo if the view came from Store.View instead of Store.Snapshot, and the store has changed since.
 var ErrStale = errors.New("view has no link table: take it by Snapshot")
 
-// WriteTo streams a snapshot of the view. Restore reads it. A view that View took can be written only until the next write
-// to the store; one that Snapshot took always.
+// WriteTo writes a snapshot of the view, which Restore can read. A view from Store.Snapshot can be written at any time. A view from
+// Store.View can be written only until the store changes; then the error wraps ErrStale.
 func (v *View) WriteTo(w io.Writer) (int64, error) {
 	table := v.linkTable()
 	if table == nil {
@@ -189,7 +189,7 @@ func (s *snapshotWriter) record(lh uint64, r record) {
 	s.flush(snapshotBuffer)
 }
 
-// readPosition reads what appendSource wrote of how far a sweep has got, but for the DUID.
+// readPosition decodes the position of a sweep as appendSource wrote it, except for the DUID.
 func readPosition(b []byte) (at position) {
 	at.place = binary.LittleEndian.Uint64(b)
 	at.order.kind = binding.Kind(b[8])
@@ -199,9 +199,9 @@ func readPosition(b []byte) (at position) {
 	return at
 }
 
-// Hash is a hash over the bindings in force, the links they are on, the sources that own them and the definitions of links.
-// It does not depend on the order in which the news came, on numbers, or on history: two states with the same hash give the
-// same answers, up to their order. It reads every record.
+// Hash returns a hash over the active bindings, their links, the sources that own them, and the link definitions. It does not depend on the
+// order of reports, on the numbers of links and sources, or on ended bindings. Two states with the same hash give the same answers,
+// possibly in another order. Hash reads every record.
 func (v *View) Hash() [32]byte {
 	var sum [4]uint64
 	var buf []byte

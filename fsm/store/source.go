@@ -7,7 +7,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// source is what the store keeps of a source of bindings.
+// source is the store's state for one source of bindings.
 type source struct {
 	name       string
 	number     uint16
@@ -19,40 +19,40 @@ type source struct {
 	gen        uint8  // counts its resyncs
 	resyncing  bool
 	sweeping   bool
-	links      bool // whether the resync states the links, too
+	links      bool // whether the resync includes the links
 	lastResync binding.Time
 	swept      position
 
 	stated     *[256]uint32   // bindings in force, and those that it is the second reporter of, by generation
 	statements []statement    // in the order of their begins; replaced, never changed, while a view may have them
 	sentences  *[256]sentence // what the sweep does, by generation; nil: it ends all that is not of gen
-	speaker    *statement     // of the session whose changes are applied; nil: it has made none
-	speaks     uint8          // the generation of what it says
-	listed     bool           // whether the source's agents make full statements; only set while speaker is nil
-	session    uint32         // whose changes are applied, folded for ends to keep it
-	compared   []*comparison  // what the sweep has seen so far, by agent: of a pair, both may have ended a statement
+	speaker    *statement     // newest resync of the current session (see speak); nil if it has made none
+	speaks     uint8          // generation of the current session's reports
+	listed     bool           // whether the source's agents make resyncs; only set while speaker is nil
+	session    uint32         // the current session in 32 bits, for ends to store: see sessionOf
+	compared   []*comparison  // counts of the running sweep, by agent: both agents of a pair may have ended a resync
 	agents     map[string]Comparison
 }
 
-// position is where a sweep has got to: every entry up to it was looked at.
+// position is the progress of a sweep: every entry up to it has been examined.
 type position struct {
 	place uint64
 	duid  []byte
 	order order
 }
 
-// Source is one source of bindings, as a view shows it.
+// Source is the status of one source of bindings.
 type Source struct {
 	Name       string
-	Number     uint16 // what Entry.Source says
-	Bindings   uint64 // bindings in force that it owns
-	Resyncing  bool   // between BeginResync and EndResync
-	Sweeping   bool   // after EndResync, until all that the resync no longer had is gone
+	Number     uint16 // the source's number, as in binding.Entry.Source
+	Bindings   uint64 // number of active bindings that the source owns
+	Resyncing  bool   // whether a resync has begun and not yet ended
+	Sweeping   bool   // whether a sweep is ending the bindings that the resync did not list
 	LastResync binding.Time
 
 	Family    binding.Family
-	Vouched   binding.Time // IPv4: the source is in doubt from then on, unless the leader vouches for it again; 0: it always was
-	LostUntil binding.Time // IPv4: and it is in doubt until then, because its server may have lost leases that the cluster never had
+	Vouched   binding.Time // IPv4 only: the source is in doubt after this time, unless the leader vouches again; 0 if it never vouched
+	LostUntil binding.Time // IPv4 only: the source is in doubt until this time, because its server may have lost leases that the cluster never had
 }
 
 // source finds a source by name, or numbers a new one; nil when there are no more numbers.
@@ -71,8 +71,8 @@ func (s *Store) source(name string) *source {
 
 func (s *Store) sourceAt(number uint16) *source { return s.sources[number-1] }
 
-// adopt gives a source the family of what it reports, and is false if it has bindings or links of the other. Otherwise the lease file of the
-// wrong server would be a full statement without any of the source's leases.
+// adopt sets the family of a source to f. It returns false if the source has bindings or links of the other family. Without this check, the
+// lease file of the wrong server would be a resync that ends all leases of the source.
 func (s *Store) adopt(src *source, f binding.Family) bool {
 	switch {
 	case f == src.family || f == binding.AnyFamily:
@@ -98,7 +98,7 @@ func (s *Store) Family(name string) binding.Family {
 	return binding.AnyFamily
 }
 
-// Sources is every source that has ever reported, by number.
+// Sources returns every source that has ever reported, sorted by number.
 func (s *Store) Sources() []Source {
 	out := make([]Source, len(s.sources))
 	for i, src := range s.sources {
@@ -107,7 +107,7 @@ func (s *Store) Sources() []Source {
 	return out
 }
 
-// Sweeping names the sources whose sweep has work left, sorted.
+// Sweeping returns the sorted names of the sources whose sweep has work left.
 func (s *Store) Sweeping() []string {
 	var out []string
 	for _, src := range s.sources {
@@ -119,9 +119,9 @@ func (s *Store) Sweeping() []string {
 	return out
 }
 
-// BeginResync begins a full resync of a source: what the source does not state again until EndResync goes. A resync that was
-// begun before and not ended, or not swept to its end, counts for nothing. With links, the source states its links as well. After
-// JudgeSilence it is a statement of which nothing more is known.
+// BeginResync begins a resync of the source name. Bindings that the source does not send again before EndResync are swept. It cancels an
+// earlier resync that has not ended, or whose sweep has not finished. If links is true, the source also sends all its links. From format
+// level 6 on, it calls BeginStatement without agent, epoch or memory.
 func (s *Store) BeginResync(index uint64, clock binding.Time, name string, links bool) {
 	if s.judges {
 		s.BeginStatement(index, clock, name, Statement{Links: links})
@@ -144,8 +144,8 @@ func (s *Store) BeginResync(index uint64, clock binding.Time, name string, links
 	}
 }
 
-// EndResync ends a full resync. What was not stated is now removed by Maintain, a bit at a time; links not stated are
-// removed at once. Without a resync begun it does nothing.
+// EndResync ends the resync of the source name. Maintain then removes the bindings that were not sent, a part at a time. Links that were
+// not sent are removed at once. It does nothing if no resync is open.
 func (s *Store) EndResync(index uint64, clock binding.Time, name string) {
 	if s.judges {
 		s.EndStatement(index, clock, name, 0, 0)
@@ -166,7 +166,7 @@ func (s *Store) EndResync(index uint64, clock binding.Time, name string) {
 	src.sweeping, src.swept = true, position{}
 }
 
-// regenerate makes room for the next generations: all that the source owns becomes of generation 0, in which the source then goes on.
+// regenerate frees all generation numbers: it moves all bindings of the source to generation 0, which becomes the current one.
 func (s *Store) regenerate(src *source) {
 	var p path
 	if s.clients.seek(&p, &key{}) {

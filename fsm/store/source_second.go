@@ -8,9 +8,9 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// second is a second reporter of a lease in force: another source than its owner, or another agent of the same source, that has the same
-// address or prefix for the same client and IAID. If the owner gives the lease up without the client's word, it passes to the second reporter
-// and does not end. From format level 7 on.
+// second is the second reporter of an active lease: another source than its owner, or another agent of the same source, that has the same
+// address or prefix for the same client and IAID. If the owner drops the lease although the client has not ended it, the lease passes to
+// the second reporter. From format level 7 on.
 type second struct {
 	source  uint16 // 0: there is none
 	gen     uint8  // the generation of that source in which it reported the lease; counted in source.stated like a binding
@@ -59,7 +59,7 @@ func (s *Store) agent(source uint16, gen uint8) string {
 	return ""
 }
 
-// besides reports whether x is surely another reporter than that of e, and its lease has not run out.
+// besides reports whether x is certainly not the reporter of e, and x's version of the lease has not expired.
 func (s *Store) besides(x *second, e *entry) bool {
 	switch {
 	case x.source == 0 || x.source == e.source && x.gen == e.gen || x.expiry() <= s.clock:
@@ -71,8 +71,8 @@ func (s *Store) besides(x *second, e *entry) bool {
 	return agent != "" && agent != s.agent(e.source, e.gen)
 }
 
-// secondOf is the second reporter of a lease after two reports of it have met: owner is the one that takes effect. known was the second
-// reporter until now. There is room for one. Another source goes before another agent, because it also outlasts the owner's whole source.
+// secondOf chooses the second reporter of a lease from two reports: owner wins, and other loses. known is the previous second reporter. An
+// entry has room for only one. Another source is preferred to another agent, because it survives the removal of the owner's whole source.
 func (s *Store) secondOf(owner, other *entry, known second) second {
 	if s.level < boundedLevel {
 		return second{}
@@ -87,8 +87,8 @@ func (s *Store) secondOf(owner, other *entry, known second) second {
 	return x
 }
 
-// noteLoser notes a report that had no effect on the lease in force k. If it is of the same lease, its reporter becomes the second one. If it is
-// an end, or another lease, its reporter is the second one no longer.
+// noteLoser updates the second reporter of the active lease k after the report e has lost against it. If e is the same lease, its reporter
+// becomes the second reporter. If e is an end or another lease, its reporter stops being the second reporter.
 func (s *Store) noteLoser(k *known, e *entry, sameLease bool) {
 	x := k.entry.second
 	switch {
@@ -120,8 +120,8 @@ func (s *Store) replaceSecond(p *path, off int, duid []byte, old *entry, x secon
 	}
 }
 
-// pass gives a lease that the sweep of its source would end to its second reporter, and reports whether there is one. Another agent of the
-// same source gets it only if an operator has the owner's leases forgotten: a pair's servers delete the same leases.
+// pass hands a lease that the sweep would end to its second reporter, and reports whether it did so. Another agent of the same source gets
+// the lease only after Forget, because both servers of a pair delete the same leases.
 func (s *Store) pass(src *source, m move) bool {
 	old, ok := s.entryAt(m)
 	x := &old.second
@@ -150,10 +150,10 @@ func (s *Store) pass(src *source, m move) bool {
 	return true
 }
 
-// Passed counts the bindings of a source that did not end with its sweeps, because others had reported them too.
+// Passed counts the bindings of a source that a sweep did not end, because another source or agent had also reported them.
 type Passed struct {
-	Sources uint64 // those that other sources own now
-	Agents  uint64 // those that stay with the source, for another of its agents
+	Sources uint64 // bindings that passed to another source
+	Agents  uint64 // bindings that passed to another agent of the same source
 }
 
 // Passed returns the counts of a source since this store was made or restored. It may be called from any goroutine.

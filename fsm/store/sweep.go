@@ -9,7 +9,7 @@ import (
 // sweepShare is how many entries a sweep looks at for each one that a call of Maintain may touch.
 const sweepShare = 16
 
-// sweep removes bindings of the source that its newest full statements lack and have ended, and tells how many of limit it used.
+// sweep ends the source's bindings that its newest resyncs omitted and that are known to have ended. It returns how much of limit it used.
 func (s *Store) sweep(src *source, limit int, c *Counts) int {
 	var stale, replaced, relabelled []move
 	looked := 0
@@ -35,7 +35,7 @@ func (s *Store) sweep(src *source, limit int, c *Counts) int {
 	before := s.sums.live
 	for _, m := range stale {
 		if !s.pass(src, m) {
-			s.finishAt(m, binding.Swept) // and with an address the prefixes that were on its link
+			s.finishAt(m, binding.Swept) // ending an address also ends the omitted prefixes that followed it to its link
 		}
 	}
 	for _, m := range replaced {
@@ -63,8 +63,8 @@ func (src *source) relabels(r record, e packed) bool {
 		x.source == src.number && (src.sentences[x.gen].merge || src.over(x.gen, e.stamp(), e.valid()))
 }
 
-// relabel does what a sweep does to a binding that stays: it merges old generations, and takes the source away as second reporter of what it
-// no longer has.
+// relabel updates a binding that survives the sweep. It merges old generations, and removes the source as second reporter of a lease that
+// the source no longer has.
 func (src *source) relabel(e *entry) {
 	if e.source == src.number && src.sentences[e.gen].merge {
 		e.gen = src.several()
@@ -78,7 +78,7 @@ func (src *source) relabel(e *entry) {
 	}
 }
 
-// stateAfterSweep is what the sweep under way makes of a binding in force: Swept, Expired (see replaceMissing), or still Active.
+// stateAfterSweep returns the state that the running sweep gives an active binding: Swept, Expired (see replaceMissing), or Active.
 func (src *source) stateAfterSweep(gen uint8, stamp, valid uint32, replaced bool) binding.State {
 	switch {
 	case src.over(gen, stamp, valid):

@@ -9,10 +9,10 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// maxEarly bounds how long the end of a binding is kept that ended before its lifetime ran out.
+// maxEarly is the longest time for which the end of a binding is kept because it came before the binding's expiry.
 const maxEarly = binding.Time(24 * time.Hour / time.Millisecond)
 
-// end is a source's news that a client no longer has a binding.
+// end applies a source's report that a client no longer has a binding.
 func (s *Store) end(src *source, c *binding.Change) outcome {
 	b := &c.Binding
 	a := addressOf(b.Key())
@@ -40,21 +40,22 @@ func (s *Store) end(src *source, c *binding.Change) outcome {
 	return changed
 }
 
-// KeepLastTransaction makes ends that no source reports keep the client's last transaction from now on. Before, they had the time
-// of the end in its place.
+// KeepLastTransaction switches on the rule of format level 3: an end that no source reported keeps the time of the client's last
+// transaction. Without this rule, it has the time of the end instead.
 //
 // Deprecated: use SetLevel(3), which also switches on the rules of the levels below.
 func (s *Store) KeepLastTransaction() { s.keepLast = true }
 
-// ReviveSwept makes what a sweep has ended anybody's to state from now on. Before, a sweep stood in the way of what other sources
-// had said before it.
+// ReviveSwept switches on the rule of format level 4: any source may send a swept lease again. Without this rule, a swept lease blocks the
+// reports of other sources that are older than the sweep.
 //
 // Deprecated: use SetLevel(4), which also switches on the rules of the levels below.
 func (s *Store) ReviveSwept() { s.revive = true }
 
-// TakeExpiryForSilence makes an expiry, whoever finds it, no word of the client from now on: it ends only what its own source owns, and
-// news of other sources is weighed against the client's last transaction. Before, it was weighed as news of its own time. And what a
-// sweep is about to end does not go on to another link any more, where the sweep might have been.
+// TakeExpiryForSilence switches on the rules of format level 5. An expiry does not count as a transaction of the client, even if a source
+// reports it. It ends only a lease that the reporting source owns. Reports of other sources are compared with the client's last
+// transaction, not with the time of the expiry. Also, a binding that a sweep is about to end is not moved to another link, which the sweep
+// may have passed.
 //
 // Deprecated: use SetLevel(5), which also switches on the rules of the levels below.
 func (s *Store) TakeExpiryForSilence() { s.silent = true }
@@ -74,8 +75,8 @@ func (s *Store) finish(lh uint64, duid []byte, live *entry, reason binding.State
 	s.finishAs(lh, duid, live, &e, reason)
 }
 
-// finishBy is finish for an end that a source reports: the end is that source's, who may not be the one that owned the
-// binding. What comes later is weighed against the end.
+// finishBy is finish for an end that a source reports. The end belongs to that source, even if another source owned the binding. Later
+// reports are compared with the end.
 func (s *Store) finishBy(source uint16, lh uint64, duid []byte, live *entry, reason binding.State, at binding.Time) {
 	e := *live
 	e.lt, e.source = at, source
@@ -105,7 +106,7 @@ func (s *Store) finishAs(lh uint64, duid []byte, live, e *entry, reason binding.
 	s.drop(lh, duid, &o)
 }
 
-// supersede drops the client's ends of e's binding behind e's relay chain: what e says is newer.
+// supersede drops the client's ends with the same address and relay chain as e, because e is newer.
 func (s *Store) supersede(lh uint64, duid []byte, e *entry) {
 	if s.sums.ended == 0 {
 		return
@@ -126,14 +127,14 @@ func (s *Store) supersede(lh uint64, duid []byte, e *entry) {
 	}
 }
 
-// Forget says what of a source an operator ends. The zero value is all that it has, its links too.
+// Forget selects the bindings of a source that an operator wants to end. The zero value selects all its bindings, and its links too.
 type Forget struct {
-	Missing bool   // only what its servers had and may have lost: what their newest full statements lack
-	Agent   string // only what this agent was the last to state; empty: whoever was
+	Missing bool   // only missing bindings: the servers had them and may have lost them, and their newest resyncs omit them
+	Agent   string // only bindings that this agent sent last; empty means any agent
 }
 
-// Forget ends bindings of a source because a person knows that they have ended. They are removed by Maintain, a bit at a time. What is
-// stated later stays. From format level 7 on, a lease that another source or agent has reported too passes to that one.
+// Forget ends bindings of a source at an operator's request. Maintain removes them, a part at a time. Bindings that are sent later stay.
+// From format level 7 on, a lease that another source or agent has also reported passes to that reporter.
 func (s *Store) Forget(index uint64, clock binding.Time, name string, what Forget) {
 	s.begin(index, clock)
 	defer s.mu.Unlock()
@@ -156,11 +157,11 @@ func (s *Store) Forget(index uint64, clock binding.Time, name string, what Forge
 		}
 		doomed = append(doomed, uint8(gen))
 	}
-	src.separate(map[uint64]bool{}) // the empty set: also separate what several agents have stated, which has no epoch
+	src.separate(map[uint64]bool{}) // the empty set also separates the generation of several agents, which has no epoch
 	for _, gen := range doomed {
 		src.sentences[gen] = sentence{all: true, forget: s.level >= boundedLevel}
 	}
-	src.sweeping, src.swept = true, position{} // first: what it ends is not moved
+	src.sweeping, src.swept = true, position{} // set before links change, so that bindings which the sweep will end are not moved
 	if what.Agent == "" {
 		src.trust.lostUntil = 0
 	}

@@ -10,9 +10,9 @@ type tree struct {
 	history binding.Time
 	epochs  *epochs
 	scratch []byte // as large as the largest page
-	items   []item // of spread
-	old     []page // of spread
-	copied  []byte // of spread
+	items   []item // scratch buffer of spread
+	old     []page // scratch buffer of spread
+	copied  []byte // scratch buffer of spread
 }
 
 const largestPage = 1<<16 - 1
@@ -30,8 +30,8 @@ type path struct {
 	i     int // may be one behind the page's last record
 }
 
-// seek leads to the page in whose range k lies, and there to the first record that is not before k; p.i may lie one behind the last. It is
-// false if the tree is empty.
+// seek moves p to the page whose range contains k, and there to the first record that is not less than k. p.i may be one past the last
+// record. It returns false if the tree is empty.
 func (p *path) seek(root *inner, height int, k *key) bool {
 	p.depth = height
 	n := root
@@ -52,7 +52,7 @@ func (p *path) seek(root *inner, height int, k *key) bool {
 	return true
 }
 
-// settle moves on to the next page while p is behind the last of its page's records; false at the end of the tree.
+// settle moves p to the next page if it is past the last record of its page. It returns false at the end of the tree.
 func (p *path) settle() bool {
 	for p.page != nil && p.i >= p.page.count() {
 		if !p.nextPage() {
@@ -80,7 +80,7 @@ func (p *path) nextPage() bool {
 	return true
 }
 
-// following is the page behind p's, for a walk to fetch it early; nil if that is below another node.
+// following returns the next page, for prefetching. It returns nil if that page has another parent node.
 func (p *path) following() page {
 	if n, i := p.nodes[p.depth-1], p.at[p.depth-1]+1; i < n.n {
 		return n.pages[i]
@@ -100,7 +100,7 @@ func (p *path) place() uint64  { return p.page.place(p.i) }
 // seek leads p to the record with the key k, as path.seek does.
 func (t *tree) seek(p *path, k *key) bool { return p.seek(t.root, t.height, k) }
 
-// own makes the page and nodes along the path changeable: what a view sees is copied.
+// own makes the page and the nodes on the path writable, by copying those that a view shares.
 func (t *tree) own(p *path) {
 	for d := range p.depth {
 		n := p.nodes[d]
@@ -127,7 +127,7 @@ func (t *tree) own(p *path) {
 	}
 }
 
-// note widens the bounds along an owned path by something due, or changed, in a client's record.
+// note widens the bounds on a writable path to include a record's due time and newest change.
 func (t *tree) note(p *path, due binding.Time, newest uint64) {
 	if due < p.page.due() {
 		p.page.setDue(due)
@@ -156,8 +156,7 @@ func (t *tree) tighten(p *path) {
 	}
 }
 
-// insert puts a client's record into the store's tree at p, to which seek has led for its key. p is no longer valid if the page had no room
-// (false).
+// insert inserts a record at p, which seek has positioned for its key. It returns false if the page had no room; p is then invalid.
 func (t *tree) insert(p *path, lh uint64, rec record) bool {
 	due, newest := rec.bounds(t.history)
 	if p.page == nil {
@@ -173,8 +172,7 @@ func (t *tree) insert(p *path, lh uint64, rec record) bool {
 	return false
 }
 
-// replace puts another client's record of the same key, or one that keeps the order, in the place of the one at p. p is no longer valid if
-// the page had no room (false).
+// replace replaces the record at p with rec, which must keep the sort order. It returns false if the page had no room; p is then invalid.
 func (t *tree) replace(p *path, rec record) bool {
 	t.own(p)
 	if (len(p.page) == pageSize || !fits(len(rec))) && p.page.replace(p.i, rec, t.scratch) {

@@ -13,15 +13,15 @@ type treeBuilder struct {
 	nodes []*inner
 }
 
-// fill is how full a page, or a leaf of pairs, is made that is built from sorted input: there will be changes.
+// The fill levels of pages, leaves and nodes that are built from sorted input. They leave room for later changes.
 const (
 	fillPage = pageRoom - pageRoom/16
 	fillLeaf = pairLeafSize - 4
 	fillNode = fan - 4
 )
 
-// full is how full neighbouring pages, or leaves, are together when one more is made beside them. Nearer to the brim, each
-// insert would move records about.
+// The average fill levels of neighbouring pages, or leaves, at which a new one is added. With higher levels, each insert would move records
+// between pages.
 const (
 	fullPage = pageRoom * 15 / 16
 	fullLeaf = pairLeafSize * 15 / 16

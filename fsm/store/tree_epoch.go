@@ -7,10 +7,10 @@ import (
 	"github.com/leasehold/leasehold/internal/slab"
 )
 
-// epochs decides which nodes a write may change in place. Time is cut into epochs: a new one begins with each view taken of a
-// new state. A node knows the epoch in which it was made; views see it if that is not after their own. So a write may change
-// a node in place if it is newer than the newest view still held, and must copy it otherwise. The node that a copy replaces
-// goes to that newest view's list and is used again once no view can see it.
+// epochs implements copy-on-write for the trees. A new epoch begins whenever a view of a new state is taken. Each node records the epoch in
+// which it was created, and is visible to the views of that epoch and later ones. So a write may change a node in place if the node is
+// newer than the newest open view; otherwise it must copy the node. The replaced node goes to that view's list, and is reused once no view
+// can see it.
 type epochs struct {
 	now    uint64 // the epoch of nodes made now
 	pinned uint64 // the epoch of the newest view held, 0 for none
@@ -27,17 +27,17 @@ type memory struct {
 	huge   *hugepages.Pages // while the store is restored
 }
 
-// pin is one state that readers hold. Readers of one moment share it.
+// pin keeps one state alive for its views. All views of the same state share one pin.
 type pin struct {
 	epoch   uint64
 	refs    atomic.Int64
 	bytes   atomic.Int64 // of the nodes in retired
-	retired nodes        // replaced since; seen by this view, and by none newer
+	retired nodes        // nodes replaced since; visible to this state, but to no newer one
 
-	newer atomic.Pointer[pin] // the next one that is held; for readers, who do not see pins
+	newer atomic.Pointer[pin] // the next newer pin; for readers, which cannot access epochs.pins
 }
 
-// nodes is a heap of nodes out of use, by sort.
+// nodes holds unused nodes, by type.
 type nodes struct {
 	pages  []page
 	inners []*inner
@@ -45,7 +45,8 @@ type nodes struct {
 	pairs  []*pairInner
 }
 
-// maxFree bounds, for each sort, the nodes kept for use again; the rest goes back to its pool, or to the garbage collector.
+// maxFree is the maximum number of nodes of each type that are kept for reuse. Further nodes go back to their pool, or to the garbage
+// collector.
 const maxFree = 4096
 
 func newEpochs() epochs { return epochs{now: 1, memory: &memory{}} }
@@ -53,7 +54,7 @@ func newEpochs() epochs { return epochs{now: 1, memory: &memory{}} }
 // shared reports whether a view sees a page or node of the store's trees that was made in the given epoch.
 func (e *epochs) shared(epoch uint64) bool { return epoch <= e.pinned }
 
-// pinNow begins a new epoch, for a new view, and returns the pin on the one that ends: the store's pages stay as they are then.
+// pinNow pins the current state for a new view, and begins a new epoch.
 func (e *epochs) pinNow() *pin {
 	p := &pin{epoch: e.now}
 	if n := len(e.pins); n > 0 {
@@ -65,7 +66,7 @@ func (e *epochs) pinNow() *pin {
 	return p
 }
 
-// collect takes back the store's pages and nodes that released views held. What an older view still sees moves on to that view.
+// collect reclaims the pages and nodes of released views. Those that an older view can still see pass to that view.
 func (e *epochs) collect() {
 	for i := len(e.pins) - 1; i >= 0; i-- {
 		p := e.pins[i]
@@ -155,7 +156,7 @@ func (p *pin) retirePair(n *pairInner) {
 
 func (e *epochs) newest() *pin { return e.pins[len(e.pins)-1] }
 
-// dropPage, and its like below, put a page or node out of use that the store's current state no longer has.
+// dropPage retires a page that the current state no longer uses. The functions below do the same for the other types of node.
 func (e *epochs) dropPage(n page) {
 	if e.shared(n.epoch()) {
 		e.newest().retirePage(n)

@@ -14,12 +14,12 @@ const (
 	innerBytes = 40 + fan*56
 )
 
-// inner is a node above pages, or above other inner nodes. For each child it has a lower bound of the child's keys, and the
-// child's earliest due and newest change, which are bounds too: nothing is due before, nothing changed after.
+// inner is a tree node above pages or other inner nodes. For each child it stores three bounds: the lowest key, the earliest due time, and
+// the newest change.
 type inner struct {
 	epoch  uint64
 	n      int
-	rests  []rest // of the lower bounds; nil when the places alone part the children
+	rests  []rest // further parts of the lower bounds; nil if the places alone separate the children
 	place  [fan]uint64
 	due    [fan]binding.Time
 	newest [fan]uint64
@@ -27,7 +27,7 @@ type inner struct {
 	pages  [fan]page
 }
 
-// rest is what a lower bound has beside its place, where a place runs over several pages.
+// rest is the part of a lower bound after the place. It is needed if one place spans several pages.
 type rest struct {
 	duid  string
 	order *order

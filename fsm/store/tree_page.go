@@ -53,7 +53,7 @@ func fits(size int) bool             { return size+slotSize+pageHeader <= pageSi
 
 func (p page) offset(i int) int { return int(binary.LittleEndian.Uint16(p.slot(i)[8:])) }
 
-// record is the i-th client's record in this page of the store. It is changed in place by whoever may change the page.
+// record returns the i-th record of the page, without copying it. The writer may change it in place if the page is writable.
 func (p page) record(i int) record {
 	s := p.slot(i)
 	off, size := int(binary.LittleEndian.Uint16(s[8:])), int(binary.LittleEndian.Uint16(s[10:]))

@@ -10,8 +10,8 @@ func (it *item) need() int { return len(it.rec) + slotSize }
 
 const pageRoom = pageSize - pageHeader
 
-// spread divides the clients' records in the page at p, together with one more record, or with that record instead of the one at p, and
-// with its neighbours, evenly over these pages, and over one more if they are all but full.
+// spread inserts the record add, or replaces the record at p with it, when the page has no room. It distributes the records of this page
+// and its neighbours evenly, and adds a page if they are nearly full.
 func (t *tree) spread(p *path, add item, replace bool) {
 	d := p.depth - 1
 	n := p.nodes[d]
@@ -99,8 +99,8 @@ func (t *tree) last(p *path) bool {
 	return true
 }
 
-// cut is how many of the clients' records the next page takes: as many as come closest to target octets and have room, but one that needs a
-// page of its own stands alone.
+// cut returns how many records go into the next page: as many as fit and come closest to target octets. A record that needs an oversized
+// page is alone in it.
 func cut(items []item, target int) int {
 	n, size := 0, 0
 	for n < len(items) && fits(len(items[n].rec)) {
@@ -166,7 +166,7 @@ func (t *tree) refresh(p *path, pg page) {
 	}
 }
 
-// parting is the shortest lower bound of the records in the page right that lies behind those in left.
+// parting returns the shortest lower bound that separates the records of the page right from those of the page left.
 func parting(left, right page) (uint64, rest) {
 	lh := right.place(0)
 	if left == nil {
