@@ -1,3 +1,3 @@
-// Package adminv1 is the contract between an operator and any node of a cluster, generated from admin.proto, where it is written
-// down.
+// Package adminv1 is the gRPC API that operators use to administer and monitor a cluster, through any node. It is generated from the .proto
+// files in this folder, which document it.
 package adminv1
