@@ -6,8 +6,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// Nearly every change is a lease, and the generated code needs more time for each than the cluster needs to store it. So this code encodes and reads
-// leases by hand: with the same octets, but without allocating an object for each.
+// Nearly every change is a lease, and the generated code takes longer to encode or decode a lease than the cluster takes to store it. So
+// this hand-written code encodes and decodes leases. It produces the same octets, but does not allocate an object for each lease.
 
 // Tags of the fields, each one octet: the field's number and the type of its value.
 const (
@@ -33,10 +33,11 @@ const (
 	tagRelayOptions = 4<<3 | byte(protowire.BytesType)
 )
 
-// UpsertSize is how many octets AppendUpsert appends.
+// UpsertSize returns the number of octets that AppendUpsert appends.
 func UpsertSize(l *Lease) int { return sizeMessage(leaseSize(l)) }
 
-// AppendUpsert appends the encoding of a Change that states the lease, the same octets as proto.Marshal makes. The link name must be UTF-8.
+// AppendUpsert appends the encoding of a Change with the lease as its upsert. The octets are the same as from proto.Marshal. The link name
+// must be UTF-8.
 func AppendUpsert(dst []byte, l *Lease) []byte {
 	dst = binary.AppendUvarint(append(dst, tagUpsert), uint64(leaseSize(l)))
 	dst = appendNumber(dst, tagKind, uint64(l.Kind))
@@ -76,7 +77,7 @@ func relaySize(r *RelayLevel) int {
 
 func sizeMessage(n int) int { return 1 + protowire.SizeBytes(n) }
 
-// What is zero or empty is not written.
+// sizeNumber and the functions below omit zero and empty values, as proto3 does.
 func sizeNumber(v uint64) int {
 	if v == 0 {
 		return 0

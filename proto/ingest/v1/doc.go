@@ -1,3 +1,3 @@
-// Package ingestv1 is the contract between a feeder, beside a DHCPv6 server, and any node of a cluster, generated from ingest.proto, where it is written
-// down.
+// Package ingestv1 is the gRPC API through which a feeder, which runs beside a DHCP server, sends leases to any node of a cluster. Most of
+// it is generated from ingest.proto, which documents it.
 package ingestv1

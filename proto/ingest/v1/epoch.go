@@ -1,21 +1,23 @@
 package ingestv1
 
-// The lowest 16 bits of an epoch say what feeds. Epochs are otherwise random: one of other feeders in 32,768 looks like one of these.
+// The lowest 16 bits of an epoch identify the type of feeder. Other feeders choose all bits at random, so 1 in 32,768 of their epochs looks
+// like that of a command or an agent.
 const (
 	feederBits   = 0xffff
 	commandEpoch = 0xffff
 	agentEpoch   = 0xfffe
 )
 
-// CommandEpoch makes of a random number the epoch of a command that feeds a source and then ends, such as `leasehold feed isc-dhcp --once`:
-// nobody is to miss it later, as one misses an agent.
+// CommandEpoch turns a random number into the epoch of a command that feeds a source once and exits, such as `leasehold feed isc-dhcp
+// --once`. The cluster does not report such a feeder as missing afterwards.
 func CommandEpoch(random uint64) uint64 { return random | commandEpoch }
 
-// OfCommand reports whether an epoch is one of CommandEpoch.
+// OfCommand reports whether the epoch has the form that CommandEpoch returns.
 func OfCommand(epoch uint64) bool { return epoch&feederBits == commandEpoch }
 
-// AgentEpoch makes of a random number the epoch of an agent that feeds a source for good: operators are told when it is gone.
+// AgentEpoch turns a random number into the epoch of an agent that feeds a source continuously. The cluster warns operators when such an
+// agent is gone.
 func AgentEpoch(random uint64) uint64 { return random&^feederBits | agentEpoch }
 
-// OfAgent reports whether an epoch is one of AgentEpoch.
+// OfAgent reports whether the epoch has the form that AgentEpoch returns.
 func OfAgent(epoch uint64) bool { return epoch&feederBits == agentEpoch }

@@ -24,10 +24,11 @@ const (
 	tag4VendorClass     = 11<<3 | byte(protowire.BytesType)
 )
 
-// Upsert4Size is how many octets AppendUpsert4 appends.
+// Upsert4Size returns the number of octets that AppendUpsert4 appends.
 func Upsert4Size(l *Lease4) int { return sizeMessage(lease4Size(l)) }
 
-// AppendUpsert4 appends the encoding of a Change that states the lease, the same octets as proto.Marshal makes. The link name must be UTF-8.
+// AppendUpsert4 appends the encoding of a Change with the lease as its upsert4. The octets are the same as from proto.Marshal. The link
+// name must be UTF-8.
 func AppendUpsert4(dst []byte, l *Lease4) []byte {
 	dst = binary.AppendUvarint(append(dst, tagUpsert4), uint64(lease4Size(l)))
 	dst = appendOctets(dst, tag4Address, l.Address)
@@ -49,7 +50,7 @@ func lease4Size(l *Lease4) int {
 		sizeOctets(len(l.RelayAgentInfo)) + sizeOctets(len(l.HostName)) + sizeOctets(len(l.VendorClass))
 }
 
-// Read4 is Read for a Change that states a Lease4.
+// Read4 is like Read, but for a Change that contains a Lease4.
 func (r *LeaseReader) Read4(change []byte) *Lease4 {
 	w := wire{rest: change}
 	if w.octet() != tagUpsert4 {
@@ -84,7 +85,7 @@ func (r *LeaseReader) read4(lease []byte) bool {
 			l.Stamp = w.fixed()
 		case tag4LinkName:
 			b := w.octets()
-			if l.LinkName = name; name != string(b) { // often that of the lease before: no new string
+			if l.LinkName = name; name != string(b) { // reuse the previous lease's name if it is equal, to avoid an allocation
 				l.LinkName = string(b)
 			}
 			if !utf8.Valid(b) {

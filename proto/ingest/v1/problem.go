@@ -1,8 +1,8 @@
 package ingestv1
 
-// The codes of the problems that agents report. The leader adds others, which it sees itself.
+// The problem codes that agents report. The leader adds further codes for problems that it detects itself.
 const (
-	ProblemUnreadable  = "unreadable"    // something keeps the source from its server
-	ProblemNoRelayData = "no-relay-data" // the server does not record relays
-	ProblemNotice      = "notice"        // anything else that people should know
+	ProblemUnreadable  = "unreadable"    // the agent cannot read its DHCP server
+	ProblemNoRelayData = "no-relay-data" // the DHCP server does not store relay data
+	ProblemNotice      = "notice"        // any other notice for operators
 )

@@ -7,18 +7,19 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// maxRelays is how many relays a lease may have that this reader accepts: as many as a cluster stores. The reader keeps room for them.
+// maxRelays is the longest relay chain that this reader accepts, and equals the limit of the cluster. The reader reuses memory for that
+// many relays.
 const maxRelays = 32
 
-// LeaseReader reads leases from encoded changes, all into one message.
+// LeaseReader decodes leases from encoded changes. It reuses one message for all leases, to avoid allocations.
 type LeaseReader struct {
 	lease  Lease
 	lease4 Lease4
-	relays []*RelayLevel // as many as a lease had so far, up to maxRelays
+	relays []*RelayLevel // reused; grows to the longest chain so far, up to maxRelays
 }
 
-// Read reads an encoded Change that states a lease. The lease uses the octets of the change, and is valid until the next Read. The result is nil for
-// any other change, and for one with fields that this version does not write: use proto.Unmarshal for these.
+// Read decodes an encoded Change that contains a Lease. The result points into change, and is valid until the next Read. Read returns nil
+// for any other change, and for a change with fields that this version does not write; use proto.Unmarshal for these.
 func (r *LeaseReader) Read(change []byte) *Lease {
 	w := wire{rest: change}
 	if w.octet() != tagUpsert {
@@ -63,7 +64,7 @@ func (r *LeaseReader) read(lease []byte) bool {
 			l.Stamp = w.fixed()
 		case tagLinkName:
 			b := w.octets()
-			if l.LinkName = name; name != string(b) { // often that of the lease before: no new string
+			if l.LinkName = name; name != string(b) { // reuse the previous lease's name if it is equal, to avoid an allocation
 				l.LinkName = string(b)
 			}
 			if !utf8.Valid(b) {
