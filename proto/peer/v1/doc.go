@@ -1,3 +1,2 @@
-// Package peerv1 is the contract between the nodes of one cluster, generated from peer.proto, where it is written
-// down.
+// Package peerv1 is the gRPC API between the nodes of one cluster. It is generated from peer.proto, which documents it.
 package peerv1
