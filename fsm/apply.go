@@ -9,25 +9,25 @@ import (
 	"github.com/leasehold/leasehold/fsm/store"
 )
 
-// Result is what applying a log entry did. It is the same on every node.
+// Result is the outcome of applying one log entry. It is the same on every node.
 type Result struct {
 	Index        uint64
-	Clock        binding.Time // the closed time after the entry
+	Clock        binding.Time // cluster time after the entry
 	Counts       store.Counts
-	Duplicate    bool   // its batch was applied before: done, and nothing done now
-	Expected     uint64 // not 0: its batch is not the next of its session; this one is
-	UnknownEpoch bool   // its batch is not the first of an epoch that is not remembered: begin a new epoch, with a resync
-	Superseded   bool   // the end of a resync after which another began, or that never began: it swept nothing
-	Void         bool   // then: because the format level was raised to StatementLevel after its begin; make another
-	More         bool   // a tick has left something that is due
-	Err          error  // why it was refused, wrapping ErrTooManySources, ErrSettled or ErrOutdated
+	Duplicate    bool   // the batch had been applied before, and was skipped
+	Expected     uint64 // if not 0, the batch was out of order, and this sequence number is expected next
+	UnknownEpoch bool   // the epoch is unknown, and this is not its first batch: begin a new epoch with a resync
+	Superseded   bool   // the entry ends a resync that was replaced by a newer one, or never began: nothing is swept
+	Void         bool   // Superseded because the format level rose to StatementLevel during the resync: repeat it
+	More         bool   // a tick reached its limit, and more work is due
+	Err          error  // why the entry was refused; wraps ErrTooManySources, ErrSettled or ErrOutdated
 }
 
 // Apply applies one entry of the log. It returns a Result.
 func (f *FSM) Apply(log *raft.Log) any { return f.ApplyBatch([]*raft.Log{log})[0] }
 
-// ApplyBatch applies entries of the log in order. It returns one Result for each: those that are not commands, such as changes
-// of the cluster's members, only count as applied.
+// ApplyBatch applies log entries in order, and returns one Result for each. Entries that are not commands, such as membership changes, only
+// advance the applied index.
 func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 	out := make([]any, len(logs))
 	for i, l := range logs {
@@ -40,7 +40,7 @@ func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 	return out
 }
 
-// publish wakes all who wait for the log entries up to the index, which are applied now.
+// publish wakes the callers that wait for a log entry up to index, and calls Config.Applied.
 func (f *FSM) publish(index uint64) {
 	f.waiters.advance(index)
 	if f.config.Applied != nil {
@@ -49,7 +49,7 @@ func (f *FSM) publish(index uint64) {
 }
 
 func (f *FSM) applyLog(l *raft.Log) Result {
-	if l.Index <= f.applied { // the state has it: see Restore
+	if l.Index <= f.applied { // the restored snapshot already contains this entry: see Restore
 		return Result{Index: l.Index, Clock: f.Clock()}
 	}
 	if l.Term != f.term && f.level.Load() >= ipv4Level { // agents may have leases from the time without a leader
@@ -133,7 +133,8 @@ func (f *FSM) applyChanges(e opened, r *Result) error {
 	return nil
 }
 
-// admit returns the source of a feeder's batch that is to be applied now. For any other batch it returns nil, and r says why.
+// admit checks the sequence number of a feeder's batch. It returns the source if the batch must be applied. Otherwise it returns nil, and
+// sets the reason in r.
 func (f *FSM) admit(session wireSession, r *Result) *source {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -174,7 +175,7 @@ func (f *FSM) applyResync(e opened, r *Result) error {
 		s.BeginResync(r.Index, r.Clock, src.name, st.Links)
 	case judges:
 		r.Superseded = !s.EndStatementWith(r.Index, r.Clock, src.name, session.epoch, end)
-		r.Void = r.Superseded && src.resync == session.epoch // which only a begin before that level leaves behind
+		r.Void = r.Superseded && src.resync == session.epoch // only a resync that began below StatementLevel sets src.resync
 		f.maintained.Store(0)
 	case src.resync != session.epoch:
 		r.Superseded = true

@@ -18,7 +18,7 @@ import (
 //	12 cluster    16  the cluster's UUID; zero before the cluster was founded
 //	28 index       8  of the newest applied entry
 //	36 term        8  of that entry
-//	44 clock       8  closed time, milliseconds since 1970
+//	44 clock       8  cluster time, milliseconds since 1970
 //	52 crc         4  CRC-32C over the 52 octets before
 //
 // A block:

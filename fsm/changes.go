@@ -8,8 +8,8 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// Change is a change on its way into the log. Its time is an age: Apply makes it a LastTransaction, so that the clock of the
-// source does not matter.
+// Change is a change that is about to be written to the log. It carries an age instead of a time. Apply converts the age to
+// LastTransaction, so the clock of the source does not matter.
 type Change struct {
 	binding.Change
 	AgeMS int64 // milliseconds from LastTransaction to the moment the entry is proposed; LastTransaction itself is not read
@@ -48,14 +48,15 @@ const (
 	allSame = sameDUID | sameName | sameChain | sameOptions
 )
 
-// eventExtent is how a link's definition begins that has pools or is complete.
+// eventExtent is the event code of a link definition that has pools or is complete.
 const eventExtent = binding.RemoveLink + 1
 
-// TakesPools reports whether links may be proposed with Pools and Complete. Before, they are defined without.
+// TakesPools reports whether the format level allows link definitions with Pools and Complete. Until it does, links must be proposed
+// without these fields.
 func (f *FSM) TakesPools() bool { return f.Level() >= provenLevel }
 
-// AppendChanges appends a log entry with changes of one source, 1 to MaxChanges. The error wraps binding.ErrInvalid and names the change;
-// dst is as it was then.
+// AppendChanges appends a log entry with 1 to MaxChanges changes of one source. The error wraps binding.ErrInvalid and names the invalid
+// change. After an error, dst is returned unchanged.
 func AppendChanges(dst []byte, s Session, changes []Change) ([]byte, error) {
 	from := len(dst)
 	out, err := appendSessionEntry(dst, TypeChanges, s)
@@ -171,9 +172,9 @@ func appendLink(dst []byte, l *binding.Link) []byte {
 	return dst
 }
 
-// changes reads the changes in a log entry, which follow the session, into dst, whose room is used again. The changes' octets alias the
-// payload. Their LastTransaction is the clock minus their age; a time in the future becomes the clock, so that a source cannot, by a wrong
-// age, outrank all others forever.
+// changes decodes the changes that follow the session in a log entry. It reuses the memory of dst, and the slices in the changes point into
+// the payload. LastTransaction is set to clock minus the age, but never later than clock: otherwise a source with a wrong age could win
+// every conflict forever.
 func (c *cursor) changes(dst []binding.Change, clock binding.Time) ([]binding.Change, error) {
 	dst = dst[:0]
 	n := int(min(c.uvarint("number of changes"), MaxChanges+1))
@@ -258,8 +259,7 @@ func (c *cursor) change(ch *binding.Change, clock binding.Time, before *repeated
 	b.LinkName, b.Chain, b.Options = before.name, before.chain, before.options
 }
 
-// ago is when a change took place that a source reports as so many milliseconds old: never after the clock of the log entry, and never
-// before 0.
+// ago returns clock minus age, which is in milliseconds. The result is never after clock, and never before 0.
 func ago(clock binding.Time, age int64) binding.Time {
 	if age < 0 {
 		return clock

@@ -11,23 +11,23 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// Checkpoint is a state machine's rolling hash of the entries that it has applied, up to and with the one at an index.
+// Checkpoint is the rolling hash over all log entries that a state machine has applied, up to and including Index.
 type Checkpoint struct {
-	Index uint64 // of a checkpoint entry, or of the entry that raised the level from which on entries are hashed; 0: none yet
+	Index uint64 // log index of a checkpoint entry, or of the level entry that started the hashing; 0 if there is none yet
 	Hash  uint64
 }
 
-// String is the checkpoint's log index, and its hash in hexadecimal.
+// String returns the checkpoint's log index, and its hash in hexadecimal.
 func (c Checkpoint) String() string { return fmt.Sprintf("%d:%016x", c.Index, c.Hash) }
 
-// ErrDiverged is wrapped by errors about a state machine that has applied other entries than a majority of the voters.
+// ErrDiverged is wrapped by the error of a state machine whose applied log entries differ from those of a majority of the voters.
 var ErrDiverged = errors.New("diverged from the cluster")
 
-// DivergedError says that a state machine has applied other log entries than a majority of the voters. It does not say which entry up to
-// the index is the first that differs.
+// DivergedError reports that the log entries applied on this node differ from those applied by a majority of the voters. It does not
+// identify the first entry that differs.
 type DivergedError struct {
-	Own    Checkpoint // of this node
-	Agreed Checkpoint // of a majority of the voters
+	Own    Checkpoint // the checkpoint of this node
+	Agreed Checkpoint // the checkpoint of a majority of the voters
 }
 
 // Error names the checkpoint at which this node's state differs, and both hashes.
@@ -40,11 +40,12 @@ func (e *DivergedError) Error() string {
 		ErrDiverged, e.Agreed.Index, e.Own.Hash, e.Agreed.Hash)
 }
 
-// Unwrap returns ErrDiverged: this node's state differs from that of the others.
+// Unwrap returns ErrDiverged.
 func (e *DivergedError) Unwrap() error { return ErrDiverged }
 
-// Check compares the checkpoint of a state machine that has applied the agreed one's entry with it. It is nil, or a
-// *DivergedError. An agreed checkpoint older than c says nothing: what it has to say c says too.
+// Check compares c, the checkpoint of this node, with the checkpoint that a majority agreed on. The node must have applied the log up to
+// agreed.Index. Check returns a *DivergedError if they differ. It returns nil if agreed is older than c: the hash of c covers the same
+// entries, so a later check finds any difference.
 func (c Checkpoint) Check(agreed Checkpoint) error {
 	if c.Index > agreed.Index || c == agreed {
 		return nil
@@ -52,23 +53,24 @@ func (c Checkpoint) Check(agreed Checkpoint) error {
 	return &DivergedError{Own: c, Agreed: agreed}
 }
 
-// AppendCheckpoint appends a log entry that says what a majority of the voters has at the newest checkpoint. Every state machine compares
-// it with its own and remembers its hash at this entry for the next. The level must be active.
+// AppendCheckpoint appends a log entry with the newest checkpoint of a majority of the voters. Each state machine compares this checkpoint
+// with its own, and then saves its current hash as the next checkpoint. The entry needs format level 2 or higher.
 func AppendCheckpoint(dst []byte, agreed Checkpoint) []byte {
 	dst = binary.AppendUvarint(appendEntryHeader(dst, TypeCheckpoint), agreed.Index)
 	return binary.BigEndian.AppendUint64(dst, agreed.Hash)
 }
 
-// Checkpoint is the newest checkpoint: it stays the same until the next checkpoint entry, so that nodes can be compared while
-// entries are applied. due reports whether another is worth an entry: for what was applied since, or for what this one has that
-// none confirms yet.
+// Checkpoint returns the newest checkpoint. It stays the same until the next checkpoint entry, so nodes can be compared while they apply
+// entries. due reports whether the leader should propose another checkpoint entry: enough was applied since this checkpoint, or this
+// checkpoint covers enough entries and is not confirmed yet.
 func (f *FSM) Checkpoint() (c Checkpoint, due bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.mark, f.mark.Index != 0 && (f.covered >= enoughNews || f.news.Load() >= enoughNews)
 }
 
-// applyCheckpoint compares this node's checkpoint with that in the log. A state machine that differs reports that and goes on: what it applies is no longer shown.
+// applyCheckpoint compares this node's checkpoint with the one in the log entry. If they differ, the state machine reports it and keeps
+// applying entries, but the node stops serving its state.
 func (f *FSM) applyCheckpoint(e opened, r *Result) error {
 	c := newCursor(e.payload)
 	agreed := Checkpoint{Index: c.uvarint("index of the checkpoint"), Hash: c.uint64("hash")}
@@ -101,11 +103,11 @@ func (f *FSM) remember(c Checkpoint) {
 	f.covered = f.news.Swap(0)
 }
 
-// A checkpoint is worth an entry when what was applied weighs so much: one entry of any kind, or as many ticks, of which an idle
-// cluster has one a second.
+// enoughNews is the total weight of applied entries at which a checkpoint is due. It equals 64 ticks, or one entry of any other type. An
+// idle cluster has one tick a second.
 const enoughNews = 64
 
-// weight is what an applied log entry counts for when it is decided whether the next checkpoint is due.
+// weight returns how much an applied log entry counts toward the next checkpoint.
 func weight(t Type) uint64 {
 	if t == TypeTick {
 		return 1
@@ -113,9 +115,9 @@ func weight(t Type) uint64 {
 	return enoughNews
 }
 
-// chained is the rolling hash over the log after a command, from the one before it: over the index, the term and the length, 8 octets each,
-// big endian, and the header of the entry, whose checksum was verified and stands for the payload. What is no command is not in it: Raft
-// shows its own entries to no state machine, and those of the membership not to one that is rebuilt after a lost quorum.
+// chained returns the rolling hash after the command l. It hashes the previous hash, the index, the term and the length (8 octets each, big
+// endian), and the entry's header. The verified checksum in the header stands for the payload. Only commands are hashed: Raft never passes
+// its internal entries to a state machine, and it omits membership entries when a state is rebuilt after a lost quorum.
 func chained(before uint64, l *raft.Log) uint64 {
 	var room [4*8 + entryHeader]byte
 	b := binary.BigEndian.AppendUint64(room[:0], before)

@@ -9,18 +9,18 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// DocumentLevel is the format level from which on documents may be proposed.
+// DocumentLevel is the lowest format level at which documents may be proposed.
 const DocumentLevel = documentLevel
 
 // Limits on a document.
 const (
-	MaxDocument = 2 << 20 // octets of its data
-	MaxAuthor   = 255     // octets
+	MaxDocument = 2 << 20 // octets of Document.Data
+	MaxAuthor   = 255     // octets of Document.Author
 
 	maxDocumentEntry = entryHeader + 3*binary.MaxVarintLen64 + 1 + MaxAuthor + MaxDocument
 )
 
-// ErrOutdated is why a document is refused that was not made from the newest version.
+// ErrOutdated is the error for a document change that is not based on the newest version.
 var ErrOutdated = errors.New("the document has changed meanwhile")
 
 // DocumentKind says what a document is for.
@@ -28,30 +28,31 @@ type DocumentKind uint8
 
 // The kinds of document. Their numbers are in logs and snapshots, and never change.
 const (
-	DocumentPolicy      DocumentKind = iota // who may ask, and what they see
-	DocumentRevocations                     // certificates that are refused
-	DocumentKinds                           // how many kinds there are
+	DocumentPolicy      DocumentKind = iota // which requestors may query, and which data they get
+	DocumentRevocations                     // the list of revoked certificates
+	DocumentKinds                           // the number of kinds
 )
 
-// Document is something that operators decide for the whole cluster. The state machine keeps it without understanding it, so that
-// checking it is no part of applying the log.
+// Document is versioned data that operators set for the whole cluster, such as the policy. The state machine stores the data without
+// parsing it, so applying the log does not depend on how a document is validated.
 type Document struct {
-	Version uint64       // counts its changes; 0: it was never set
-	Author  string       // who changed it last
-	Time    binding.Time // cluster time of that change
-	Data    []byte       // shared: must not be changed
+	Version uint64       // grows by 1 with each change; 0 if the document was never set
+	Author  string       // author of the last change
+	Time    binding.Time // cluster time of the last change
+	Data    []byte       // the content; it is shared, so the caller must not change it
 }
 
 // documents are the newest documents. They are replaced as a whole, so readers need no lock.
 type documents struct {
 	byKind   [DocumentKinds]Document
-	replaced chan struct{} // closed when there are newer ones
+	replaced chan struct{} // closed when a document changes
 }
 
 // Document returns the newest document of a kind that has been applied.
 func (f *FSM) Document(kind DocumentKind) Document { return f.documents.Load().byKind[kind] }
 
-// DocumentsChanged is closed at the next change of any document: take it, look, then wait.
+// DocumentsChanged returns a channel that is closed at the next change of any document. Call it before reading a document, so that no
+// change is missed.
 func (f *FSM) DocumentsChanged() <-chan struct{} { return f.documents.Load().replaced }
 
 func (f *FSM) setDocuments(byKind [DocumentKinds]Document) {
@@ -60,8 +61,8 @@ func (f *FSM) setDocuments(byKind [DocumentKinds]Document) {
 	}
 }
 
-// AppendDocument appends a log entry that replaces a document. It takes effect only if d.Version is the next one, else its Result
-// has ErrOutdated. d.Time is not read. The error wraps binding.ErrInvalid.
+// AppendDocument appends a log entry that replaces a document. The entry takes effect only if d.Version is the current version plus 1;
+// otherwise its Result has ErrOutdated. d.Time is ignored. The returned error wraps binding.ErrInvalid.
 //
 // The payload: the kind, 1 octet; the version, a varint; author and data, each after its length, a varint.
 func AppendDocument(dst []byte, kind DocumentKind, d Document) ([]byte, error) {

@@ -16,7 +16,7 @@ const (
 	MaxSource  = 255       // octets of a source's name
 )
 
-// ErrCorrupt is wrapped by every error about octets that are not what this package writes.
+// ErrCorrupt is wrapped by every error about a damaged or malformed log entry or snapshot.
 var ErrCorrupt = errors.New("corrupt")
 
 // ErrVersion is wrapped by errors about entries and snapshots of a format that this version does not know.
@@ -28,15 +28,15 @@ type Type uint8
 // The types of entry. Their numbers are in every log and never change.
 const (
 	TypeChanges     Type = 1  // changes of one source
-	TypeResyncBegin Type = 2  // a source begins to state everything it has
-	TypeResyncEnd   Type = 3  // it has stated everything
-	TypeTick        Type = 4  // time goes on; what is due expires
+	TypeResyncBegin Type = 2  // a source begins a resync
+	TypeResyncEnd   Type = 3  // a source has sent all leases of its resync
+	TypeTick        Type = 4  // advances cluster time, and expires and sweeps bindings
 	TypeSettings    Type = 5  // settings of the cluster
-	TypeLevel       Type = 6  // the format level is raised; came with level 2
-	TypeCheckpoint  Type = 7  // what a majority of the voters has applied; came with level 2
-	TypeForget      Type = 8  // an operator ends bindings of a source; came with level 6
-	TypeDocument    Type = 9  // an operator replaces a document; came with level 8
-	TypeVouch       Type = 10 // the leader names the IPv4 sources whose agents are up to date; came with level 9
+	TypeLevel       Type = 6  // raises the format level; since level 2
+	TypeCheckpoint  Type = 7  // the rolling hash of a majority of the voters; since level 2
+	TypeForget      Type = 8  // an operator ends bindings of a source; since level 6
+	TypeDocument    Type = 9  // an operator replaces a document; since level 8
+	TypeVouch       Type = 10 // the leader lists the IPv4 sources whose agents are up to date; since level 9
 )
 
 var typeNames = [...]string{"", "changes", "resync-begin", "resync-end", "tick", "settings", "level", "checkpoint", "forget", "document", "vouch"}
@@ -73,7 +73,8 @@ const (
 	flagIgnorable = 1
 )
 
-// maxClock is the last cluster time that is believed, in the year 2527: the store numbers changes in what is left of 64 bits.
+// maxClock is the highest valid cluster time, in the year 2527. It has 44 bits, because a change number needs the other 20 bits as a
+// counter.
 const maxClock binding.Time = 1<<44 - 1
 
 // castagnoli is read-only.
@@ -147,10 +148,10 @@ func open(entry, room []byte) (opened, error) {
 	return e, err
 }
 
-// EntryError is why a node cannot apply an entry of its log, and stops.
+// EntryError reports a log entry that the node cannot apply. The node stops after this error.
 type EntryError struct {
-	Index uint64 // of the entry in the log
-	Type  Type   // as far as it could be read
+	Index uint64 // log index of the entry
+	Type  Type   // type of the entry; 0 if it could not be read
 	Err   error  // wraps ErrCorrupt, or ErrVersion if a newer version could apply it
 }
 
@@ -159,5 +160,5 @@ func (e *EntryError) Error() string {
 	return fmt.Sprintf("log entry %d (%v): %v: not applied, because this node would then differ from the others", e.Index, e.Type, e.Err)
 }
 
-// Unwrap returns why a log entry cannot be applied.
+// Unwrap returns Err, the cause.
 func (e *EntryError) Unwrap() error { return e.Err }

@@ -7,17 +7,19 @@ import (
 	"github.com/leasehold/leasehold/fsm/store"
 )
 
-// StatementLevel is the level from which on full statements say who makes them, and sources can be forgotten.
+// StatementLevel is the lowest format level at which a resync (statement) names its agent, and at which AppendForget may be used.
 const StatementLevel = provenLevel
 
-// PassLevel is the level from which on a lease that another source or agent also has is not ended by forgetting its owner.
+// PassLevel is the lowest format level at which forgetting a source or agent does not end a lease that another source or agent has also
+// reported. The lease passes to that second reporter.
 const PassLevel = boundedLevel
 
-// The payload of a forget entry is the source's name and an agent's, each text after its length, and flags: 1 only what is missing.
+// The payload of a forget entry is the source's name and the agent's name, each after its length, and one octet of flags. The flag
+// forgetMissing limits the entry to missing leases.
 const forgetMissing = 1
 
-// AppendForget appends a log entry that ends bindings of a source because an operator says so: see store.Forget. It may be proposed from
-// level StatementLevel on. The error wraps binding.ErrInvalid.
+// AppendForget appends a log entry that ends bindings of a source at an operator's request: see store.Forget. The entry needs format level
+// StatementLevel or higher. The error wraps binding.ErrInvalid.
 func AppendForget(dst []byte, source string, what store.Forget) ([]byte, error) {
 	if source == "" || len(source) > MaxSource || len(what.Agent) > MaxSource {
 		return dst, fmt.Errorf("%w: names of %d and %d octets, want 1 to %d", binding.ErrInvalid, len(source), len(what.Agent), MaxSource)
@@ -45,7 +47,7 @@ func (f *FSM) applyForget(e opened, r *Result) error {
 	s.Forget(r.Index, r.Clock, name, what)
 	if what == (store.Forget{}) {
 		f.mu.Lock()
-		delete(f.sources, name) // an agent that still runs is told so, and starts again
+		delete(f.sources, name) // an agent that still runs gets UnknownEpoch, and starts a new session
 		f.mu.Unlock()
 	}
 	f.maintained.Store(0)

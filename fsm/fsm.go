@@ -15,51 +15,50 @@ import (
 	"github.com/leasehold/leasehold/fsm/watch"
 )
 
-// Config is what a state machine needs: a logger, and functions that it calls. Nothing in it decides what an entry does.
+// Config holds the logger, the callbacks and the feed size of a state machine. No field affects the result of applying an entry.
 type Config struct {
-	Logger *slog.Logger // nil: silent
-	// Applied is called on Raft's goroutine after every batch of entries and after a restore, with the newest applied index and
-	// the closed time; it may be nil.
+	Logger *slog.Logger // nil disables logging
+	// Applied is called on Raft's goroutine after every batch of entries and after a restore, with the newest applied index and the cluster
+	// time. It may be nil.
 	Applied func(index uint64, clock binding.Time)
 	// Halt is called for an entry that cannot be applied, with an *EntryError. It must stop the process and not return; if it
 	// does return, or is nil, the state machine panics.
 	Halt func(error)
-	// Diverged is called, on Raft's goroutine, for a checkpoint that this state machine does not agree with, with a
-	// *DivergedError, each time. When it returns nothing may be served from the state machine; without it the state
-	// machine panics.
+	// Diverged is called on Raft's goroutine, with a *DivergedError, for each checkpoint entry that differs from this node's checkpoint.
+	// After it returns, the node must not serve any data from the state machine. If Diverged is nil, the state machine panics instead.
 	Diverged func(error)
-	// FeedSize is how many of the newest changes Feed keeps; 0 is watch.DefaultSize. It decides only from where readers on this
-	// node read what came before.
+	// FeedSize is the number of recent changes that Feed keeps; 0 means watch.DefaultSize. It affects only readers on this node: they read
+	// older changes from the store.
 	FeedSize int
 }
 
-// FSM is the state machine. Raft calls Apply, ApplyBatch, Snapshot and Restore from one goroutine; all other methods may be
-// called from any.
+// FSM is the state machine. Raft calls Apply, ApplyBatch, Snapshot and Restore from one goroutine. All other methods may be called from any
+// goroutine.
 type FSM struct {
 	config Config
-	store  atomic.Pointer[store.Store] // another one after Restore
+	store  atomic.Pointer[store.Store] // replaced by Restore
 	feed   *watch.Feed
 
-	// Of Raft's goroutine alone.
+	// Only Raft's goroutine uses these fields.
 	term     uint64
 	applied  uint64           // index of the newest entry in the state
 	changes  []binding.Change // reused by every entry
-	unpacked []byte           // the same, for the payload of compressed changes
-	chain    uint64           // the rolling hash of the commands applied; 0 at a level without
+	unpacked []byte           // reused buffer for the payload of compressed changes
+	chain    uint64           // the rolling hash of the applied commands; 0 at format level 1
 
-	mu       sync.Mutex // held to write what follows, and to read it elsewhere than on Raft's goroutine
+	mu       sync.Mutex // guards the next four fields; Raft's goroutine may read them without it
 	settings Settings
 	sources  sources
-	mark     Checkpoint // the newest
-	covered  uint64     // the weight of what was applied between it and the one before
+	mark     Checkpoint // the newest checkpoint
+	covered  uint64     // weight of the entries between the newest checkpoint and the previous one
 
 	documents  atomic.Pointer[documents]
 	level      atomic.Uint32
-	news       atomic.Uint64 // the weight of what was applied since the newest checkpoint
+	news       atomic.Uint64 // weight of the entries applied since the newest checkpoint
 	changed    atomic.Uint64 // see Changed
 	clock      atomic.Int64
-	maintained atomic.Int64 // the clock of the newest tick that did all that was due; 0 while something is left
-	ended      atomic.Int64 // the clock of the newest tick that was to end leases
+	maintained atomic.Int64 // time of the newest tick that finished all due work; 0 while work is left
+	ended      atomic.Int64 // time of the newest tick that was allowed to end leases
 	waiters    waiters
 }
 
@@ -87,93 +86,93 @@ func (f *FSM) Applied() uint64 {
 	return f.waiters.applied
 }
 
-// Wait returns nil once the entry with the index, or a later one, has been applied: a View taken then shows it. If ctx ends
-// first the error wraps its cause.
+// Wait blocks until the log entry with this index, or a later one, has been applied. A View taken afterwards contains the entry. If ctx
+// ends first, the error wraps its cause.
 func (f *FSM) Wait(ctx context.Context, index uint64) error { return f.waiters.wait(ctx, index) }
 
-// View is the state after the newest applied entry. Release must be called on it.
+// View returns the state after the newest applied entry. The caller must call Release on it.
 func (f *FSM) View() *store.View { return f.store.Load().View() }
 
-// Feed reports the changes that are applied here. Entries that Raft hands over together are reported together, when all are
-// applied, so a view may show changes before the feed has them, never after.
+// Feed returns the feed of the changes that this node applies. The changes of a batch of log entries are published together, after the
+// whole batch is applied. So a change may appear in a view before it appears in the feed, but never the other way round.
 func (f *FSM) Feed() *watch.Feed { return f.feed }
 
-// Clock is the closed time: the state machine's clock after the newest applied entry (RFC 7653 BASE_TIME); 0 before the first.
+// Clock returns the cluster time after the newest applied entry (RFC 7653 BASE_TIME), or 0 before the first entry.
 func (f *FSM) Clock() binding.Time { return binding.Time(f.clock.Load()) }
 
-// Settings are the cluster's settings; zero before it was founded.
+// Settings returns the cluster's settings, or the zero value before the cluster is founded.
 func (f *FSM) Settings() Settings {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.settings.clone()
 }
 
-// Session is the newest applied batch of a source's epoch; known is false for an epoch that the state machine does not
-// remember.
+// Session returns the sequence number of the newest applied batch in a source's epoch. known is false if the state machine does not
+// remember the epoch.
 func (f *FSM) Session(name string, epoch uint64) (applied uint64, known bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.sources.applied(name, epoch)
 }
 
-// MaintenanceDue reports whether a tick is due: a second of cluster time has passed since everything due was done, or something
-// was left to do.
+// MaintenanceDue reports whether a tick is due: work is left over, or one second of cluster time has passed since a tick finished all work.
 func (f *FSM) MaintenanceDue() bool {
 	done := f.maintained.Load()
 	return done == 0 || f.clock.Load() >= done+maintainEvery
 }
 
-// Ended is the cluster time at which a leader last ended what had run out. A leader that waits for renewals ends nothing, though cluster time goes
-// on. 0: it is not known.
+// Ended returns the cluster time at which a leader last ended expired leases, or 0 if it is unknown. It can be behind Clock: while a leader
+// waits for renewals, cluster time advances but no lease ends.
 func (f *FSM) Ended() binding.Time { return binding.Time(f.ended.Load()) }
 
-// maintainEvery is after how many milliseconds of cluster time it is worth looking whether something is due.
+// maintainEvery is the interval between checks for due work, in milliseconds of cluster time.
 const maintainEvery = 1000
 
-// Changed counts the changes that have taken effect since the node began, ends included. It is no part of the replicated state.
+// Changed returns the number of changes, including ends, that have taken effect since the node started. The counter is not replicated.
 func (f *FSM) Changed() uint64 { return f.changed.Load() }
 
-// Conflicts is the bindings about which sources disagree, as far as this state machine has seen it: it is no part of the replicated
-// state, and starts again with Restore.
+// Conflicts returns the bindings about which sources disagree, as far as this node has seen. The list is not replicated, and Restore clears
+// it.
 func (f *FSM) Conflicts() store.Conflicts { return f.store.Load().Conflicts() }
 
-// ConflictTotals counts the disagreements between sources of each kind that this state machine noted since the node began.
+// ConflictTotals returns the number of conflicts between sources since the node started, by kind.
 func (f *FSM) ConflictTotals() map[binding.ConflictKind]uint64 {
 	return f.store.Load().ConflictTotals()
 }
 
-// Comparisons is what the newest full statement of each agent of the source lacked, as this node has seen it: it is no part of the replicated
-// state.
+// Comparisons returns, for each agent of the source, counts of the stored bindings that its newest resync did not list. The counts are not
+// replicated.
 func (f *FSM) Comparisons(source string) []store.Comparison {
 	return f.store.Load().Comparisons(source)
 }
 
-// Passed is how many bindings of a source have passed to other sources or agents that also had them, instead of ending. It counts what this node has
-// applied since it started or restored a snapshot: it is no part of the replicated state.
+// Passed returns how many bindings of a source did not end, but passed to another source or agent that had also reported them. The counts
+// are not replicated, and begin at 0 when the node starts or restores a snapshot.
 func (f *FSM) Passed(source string) store.Passed { return f.store.Load().Passed(source) }
 
-// SourceState is what the state machine knows of a source.
+// SourceState is the status of one source in the state machine.
 type SourceState struct {
 	Name       string
-	Bindings   uint64       // bindings in force that it owns
-	Resyncing  bool         // between the begin and the end of a full resync
-	Sweeping   bool         // what the resync no longer had is being removed
-	LastBatch  binding.Time // the clock of its newest batch
-	LastResync binding.Time // the clock at which its newest complete resync ended; 0 for never
-	Epochs     []EpochState // oldest first, by their newest batch
+	Bindings   uint64       // number of active bindings that the source owns
+	Resyncing  bool         // whether a resync has begun and not yet ended
+	Sweeping   bool         // whether a sweep is ending the bindings that the resync did not list
+	LastBatch  binding.Time // cluster time of the source's newest batch
+	LastResync binding.Time // cluster time at which the newest complete resync ended; 0 for never
+	Epochs     []EpochState // the remembered epochs, the least recently active first
 
 	Family    binding.Family
-	Vouched   binding.Time // of an IPv4 source: see store.Source
-	LostUntil binding.Time // likewise
+	Vouched   binding.Time // IPv4 only: until when the leader vouches for the source; see store.Source
+	LostUntil binding.Time // IPv4 only: until when leases that the server has lost may be valid; see store.Source
 }
 
-// EpochState is how far one run of a source's feeder has got.
+// EpochState is the progress of one epoch (one run of a source's feeder).
 type EpochState struct {
 	Epoch   uint64
-	Applied uint64 // sequence of its newest applied batch
+	Applied uint64 // sequence number of the newest applied batch
 }
 
-// Sources is every source that has reported, by name. After `leasehold sources forget --all` a source is listed until its leases have ended.
+// Sources returns every source that has reported, sorted by name. After `leasehold sources forget --all` a source is listed until its
+// leases have ended.
 func (f *FSM) Sources() []SourceState {
 	v := f.View()
 	defer v.Release()

@@ -7,19 +7,19 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A level is a version of everything that the nodes of a cluster write for one another: which types of entry there are, and how
-// a snapshot is written. A log begins at FirstLevel; an entry of its own raises it, once every member reads the next. What a
-// level brings is written only while the level is active, so that a binary that does not know it can take part until then.
+// A format level is a version of all data that the nodes of a cluster exchange: the types of log entry, and the snapshot format. A log
+// begins at FirstLevel. A level entry raises the level once every member supports the next one. Nodes use the features of a level only when
+// it is active, so an older binary can stay in the cluster until then.
 //
-// A new level is one more number here and a row in snapshotVersions, which says how a snapshot is written at it. Whoever
-// proposes a type of entry that came with a level looks at FSM.Level first.
+// To add a level, add a constant here and its snapshot version to snapshotVersions. Code that proposes a newer type of entry must check
+// FSM.Level first.
 const (
 	FirstLevel    uint32 = 1 // changes, resyncs, ticks and settings
 	hashedLevel   uint32 = 2 // applied entries are hashed, checkpoints compare the hashes; levels can be raised
 	lastLevel     uint32 = 3 // ends that no source reports keep the client's last transaction
-	sweptLevel    uint32 = 4 // what a sweep has ended any source may state again
-	silentLevel   uint32 = 5 // an expiry is no news of the client
-	provenLevel   uint32 = 6 // what a lease proves goes before what its source says, and silence of a server ends only what it knew
+	sweptLevel    uint32 = 4 // any source may send a swept lease again
+	silentLevel   uint32 = 5 // an expiry does not count as a transaction of the client
+	provenLevel   uint32 = 6 // a lease's address, relay or pool outranks its link name; a resync ends only leases that its server had
 	boundedLevel  uint32 = 7 // bindings move to other links a part at a time; leases keep their relays, and a second reporter
 	documentLevel uint32 = 8 // the cluster keeps documents: its policy, and revoked certificates
 	ipv4Level     uint32 = 9 // IPv4 leases and links; the leader vouches for their sources
@@ -29,14 +29,14 @@ const (
 // snapshotVersions is the version of the snapshots that are written at each level.
 var snapshotVersions = [MaxLevel + 1]uint16{FirstLevel: 1, hashedLevel: 2, lastLevel: 3, sweptLevel: 3, silentLevel: 3, provenLevel: 4, boundedLevel: 5, documentLevel: 6, ipv4Level: 7}
 
-// Level is the level that is active: what the log has raised it to.
+// Level returns the active format level: the highest level that a log entry has set.
 func (f *FSM) Level() uint32 { return f.level.Load() }
 
-// MaxLevel is the highest level that this state machine reads.
+// MaxLevel returns the highest format level that this state machine supports.
 func (f *FSM) MaxLevel() uint32 { return MaxLevel }
 
-// AppendLevel appends a log entry that raises the active format level. It may be proposed only when every member of the cluster reads the
-// level: others stop at it.
+// AppendLevel appends a log entry that raises the active format level. Propose it only if every member of the cluster supports the level:
+// any other member stops at this entry.
 func AppendLevel(dst []byte, level uint32) []byte {
 	return binary.AppendUvarint(appendEntryHeader(dst, TypeLevel), uint64(level))
 }
@@ -55,18 +55,18 @@ func (f *FSM) applyLevel(e opened, r *Result) error {
 		return fmt.Errorf("%w: the cluster changes to format level %d, this version reads levels up to %d: %s", ErrVersion, level, MaxLevel, runNewer)
 	}
 	if f.level.Swap(max(f.level.Load(), uint32(level))) < provenLevel && level >= uint64(provenLevel) {
-		f.ended.Store(int64(f.sources.fed())) // as on a node that has it from a snapshot
+		f.ended.Store(int64(f.sources.fed())) // the same value as on a node that restores a snapshot of a lower level
 	}
 	f.store.Load().Advance(r.Index, r.Clock)
 	f.store.Load().SetLevel(f.Level())
-	f.maintained.Store(0) // it may have left the store something to do
+	f.maintained.Store(0) // the new level may have given the store work to do
 	return nil
 }
 
-// runNewer is what to do about entries and snapshots of a format that is not known here.
+// runNewer is the advice in errors about an entry or snapshot of an unknown format.
 const runNewer = "run the newer version on this node, too"
 
-// follow takes an applied command into the rolling hash, if the level has one.
+// follow adds an applied command to the rolling hash, from format level 2 on.
 func (f *FSM) follow(l *raft.Log, kind Type) {
 	if f.level.Load() < hashedLevel {
 		return

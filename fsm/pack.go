@@ -7,16 +7,16 @@ import (
 	"github.com/klauspost/compress/s2"
 )
 
-// PackedLevel is the format level from which on log entries may be proposed compressed: see AppendPacked.
+// PackedLevel is the lowest format level at which compressed log entries may be proposed: see AppendPacked.
 const PackedLevel = provenLevel
 
 // flagPacked says that the payload of a log entry is compressed: a block of S2 (an extension of Snappy), which begins with the uncompressed length, a
 // varint. It came with level 6.
 const flagPacked = 2
 
-// AppendPacked appends a log entry that another Append function has made, with its payload compressed. In a batch of leases, relays, clients and
-// times repeat each other, so it shrinks to two fifths, and every node sends, receives and stores that much less. An entry that would not become
-// shorter stays as it is.
+// AppendPacked appends a copy of entry, which another Append function has built, with a compressed payload. A batch of leases repeats
+// relays, clients and times, so it shrinks to two fifths. This saves network traffic and disk space on every node. If compression would not
+// make the entry shorter, it is copied unchanged.
 func AppendPacked(dst, entry []byte) []byte {
 	from := len(dst)
 	dst = append(dst, entry[:entryHeader]...)
@@ -27,7 +27,7 @@ func AppendPacked(dst, entry []byte) []byte {
 		return append(dst, payload...)
 	}
 	dst[from+offFlags] |= flagPacked
-	return append(dst, packed...) // where it is already
+	return append(dst, packed...) // packed is already at this position in dst
 }
 
 // unpack decompresses the payload of a log entry into room, or into new memory if that is too small. The error wraps ErrCorrupt.

@@ -10,15 +10,15 @@ import (
 	"github.com/leasehold/leasehold/fsm/store"
 )
 
-// Session says which batch of which source a log entry is. A source numbers its batches from 1 within an epoch, which it chose at
-// random; what is sent again keeps its number and is applied once.
+// Session identifies the batch in a log entry by source, epoch and sequence number. A feeder chooses its epoch at random, and numbers its
+// batches from 1. A batch that is sent again keeps its number, and is applied only once.
 type Session struct {
-	Source   string // 1 to MaxSource octets of UTF-8
-	Epoch    uint64 // not 0
-	Sequence uint64 // from 1
+	Source   string // name of the source: 1 to MaxSource octets of UTF-8
+	Epoch    uint64 // identifies one run of the feeder; not 0
+	Sequence uint64 // number of the batch within the epoch, from 1
 }
 
-// Validate returns why no log entry may carry this session of a feeder: an error that wraps binding.ErrInvalid and names the field, or nil.
+// Validate checks that the session may be written to a log entry. The error wraps binding.ErrInvalid and names the field.
 func (s Session) Validate() error {
 	switch {
 	case s.Source == "" || len(s.Source) > MaxSource:
@@ -40,7 +40,7 @@ func appendSession(dst []byte, s Session) []byte {
 	return binary.AppendUvarint(dst, s.Sequence)
 }
 
-// wireSession is a Session whose source is still octets of the entry.
+// wireSession is a decoded Session whose source name still points into the log entry.
 type wireSession struct {
 	source          []byte
 	epoch, sequence uint64
@@ -58,8 +58,8 @@ func (c *cursor) session() wireSession {
 	return s
 }
 
-// AppendResyncBegin appends a log entry by which a source begins to state everything it has; with links, also the links it defines. The
-// error wraps binding.ErrInvalid.
+// AppendResyncBegin appends a log entry that begins a resync, in which a source sends all its leases. If links is true, the source also
+// sends all its link definitions. The error wraps binding.ErrInvalid.
 func AppendResyncBegin(dst []byte, s Session, links bool) ([]byte, error) {
 	dst, err := appendSessionEntry(dst, TypeResyncBegin, s)
 	if err != nil {
@@ -71,8 +71,12 @@ func AppendResyncBegin(dst []byte, s Session, links bool) ([]byte, error) {
 	return append(dst, 0), nil
 }
 
-// The payload of a resync's begin is a session and flags: 1 the links are stated, 2 it is all, 4 the agent, text after its length, and the
-// server's memory, 8 octets, follow. The last two came with level 6. With level 9 came: 8 a command makes it, 16 IPv4.
+// The payload of a resync-begin entry is a session and one octet of flags:
+//   - 1: the resync includes the links
+//   - 2: Statement.All (since level 6)
+//   - 4: the agent's name, after its length, and the server's memory, 8 octets, follow (since level 6)
+//   - 8: Statement.Once (since level 9)
+//   - 16: Statement.IPv4 (since level 9)
 const (
 	beginLinks = 1 << iota
 	beginAll
@@ -81,8 +85,8 @@ const (
 	beginIPv4
 )
 
-// AppendStatementBegin appends a log entry as AppendResyncBegin does, with what is known of the agent and its server; Epoch is the
-// session's. It may be proposed from level StatementLevel on, with Once or IPv4 from IPv4Level on. The error wraps binding.ErrInvalid.
+// AppendStatementBegin is like AppendResyncBegin, but the entry also describes the agent and its server. st.Epoch is ignored in favour of
+// s.Epoch. The entry needs format level StatementLevel, or IPv4Level if st.Once or st.IPv4 is set. The error wraps binding.ErrInvalid.
 func AppendStatementBegin(dst []byte, s Session, st store.Statement) ([]byte, error) {
 	if len(st.Agent) > MaxSource {
 		return dst, fmt.Errorf("%w: agent name of %d octets, want at most %d", binding.ErrInvalid, len(st.Agent), MaxSource)
@@ -120,19 +124,19 @@ func (c *cursor) statement(epoch uint64, level uint32) store.Statement {
 	return st
 }
 
-// AppendResyncEnd appends a log entry by which a source says that it has stated everything. The error wraps binding.ErrInvalid.
+// AppendResyncEnd appends a log entry that ends a resync: the source has sent all its leases. The error wraps binding.ErrInvalid.
 func AppendResyncEnd(dst []byte, s Session) ([]byte, error) {
 	return appendSessionEntry(dst, TypeResyncEnd, s)
 }
 
-// AppendStatementEnd appends a log entry as AppendResyncEnd does, and behind the session the time that the server's clock shows: 4 octets, in
-// seconds modulo 2^32; 0: not known. It may be proposed from level StatementLevel on. The error wraps binding.ErrInvalid.
+// AppendStatementEnd is like AppendResyncEnd, but adds now after the session, in 4 octets. now is the DHCP server's clock in seconds modulo
+// 2^32, or 0 if it is unknown. The entry needs format level StatementLevel. The error wraps binding.ErrInvalid.
 func AppendStatementEnd(dst []byte, s Session, now uint32) ([]byte, error) {
 	return AppendStatementEndWith(dst, s, store.StatementEnd{Now: now})
 }
 
-// AppendStatementEndWith is AppendStatementEnd with all that a source can say. The age of the server's data, if it is known, follows in 4 octets;
-// then the entry may be proposed from IPv4Level on.
+// AppendStatementEndWith is like AppendStatementEnd, but takes a whole store.StatementEnd. If end.Dated is set, the age of the server's
+// data follows in 4 octets, and the entry needs format level IPv4Level.
 func AppendStatementEndWith(dst []byte, s Session, end store.StatementEnd) ([]byte, error) {
 	dst, err := AppendResyncEnd(dst, s)
 	if err != nil {
@@ -151,10 +155,10 @@ func appendSessionEntry(dst []byte, t Type, s Session) ([]byte, error) {
 	return appendSession(appendEntryHeader(dst, t), s), nil
 }
 
-// AppendTick appends a log entry that only lets time go on and does what is due by then: it touches at most limit bindings.
+// AppendTick appends a tick: a log entry that advances cluster time, and does due work such as expiry on at most limit bindings.
 func AppendTick(dst []byte, limit uint32) []byte {
 	return binary.AppendUvarint(appendEntryHeader(dst, TypeTick), uint64(min(limit, maxTick)))
 }
 
-// maxTick is the most bindings that one tick touches: what a node does without a pause.
+// maxTick is the maximum number of bindings that one tick processes. A node applies a tick without a pause.
 const maxTick = 1 << 20

@@ -12,28 +12,28 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// Settings are the cluster's own, replicated settings: everything that Apply and answers read and that must be the same on every
-// node.
+// Settings holds the replicated settings of the cluster: the values that must be the same on every node, because Apply or the answers
+// depend on them.
 type Settings struct {
 	ClusterID  string        // a UUID in lower case (RFC 9562 4); set once, when the cluster is founded
-	ServerDUID []byte        // what SERVERID says (RFC 8415 11), 3 to 130 octets; set once
+	ServerDUID []byte        // the DUID in OPTION_SERVERID of answers (RFC 8415 11), 3 to 130 octets; set once
 	CatchUp    time.Duration // for how long ends and the order of changes are kept for active leasequery; whole milliseconds, 1 s to 24 h
 }
 
-// The bounds of Settings.CatchUp, and what it is before the cluster is founded.
+// The minimum and maximum of Settings.CatchUp, and the value that applies until the cluster is founded.
 const (
 	MinCatchUp     = time.Second
 	MaxCatchUp     = 24 * time.Hour
 	DefaultCatchUp = 600 * time.Second
 )
 
-// ErrSettled is why an entry that would change the cluster's id or server DUID is refused.
+// ErrSettled is the error for a settings entry that would change the cluster's id or server DUID.
 var ErrSettled = errors.New("it cannot change after the cluster was created")
 
-// minServerDUID is the shortest DUID that we make or take: two octets of type and at least one more.
+// minServerDUID is the minimum length of a server DUID: two octets of type and one more.
 const minServerDUID = 3
 
-// Validate returns why the cluster's settings must not go into the log: an error that wraps binding.ErrInvalid and names the field, or nil.
+// Validate checks that the settings may be written to the log. The error wraps binding.ErrInvalid and names the field.
 func (s Settings) Validate() error {
 	if _, err := parseUUID(s.ClusterID); err != nil {
 		return fmt.Errorf("cluster id: %w", err)
@@ -47,8 +47,8 @@ func (s Settings) Validate() error {
 	return nil
 }
 
-// AppendSettings appends a log entry with the cluster's settings. The first one in a log founds the cluster; later ones may change only
-// what is not set once. The error wraps binding.ErrInvalid.
+// AppendSettings appends a log entry with the cluster's settings. The first such entry in a log founds the cluster. Later entries cannot
+// change ClusterID or ServerDUID. The error wraps binding.ErrInvalid.
 func AppendSettings(dst []byte, s Settings) ([]byte, error) {
 	if err := s.Validate(); err != nil {
 		return dst, fmt.Errorf("settings entry: %w", err)
@@ -80,7 +80,7 @@ func parseSettings(b []byte) (Settings, error) {
 	return s, nil
 }
 
-// change is the cluster's settings after a log entry that changes them to next, or why it is refused.
+// change returns next if it may replace s. Otherwise it returns s and an error that wraps ErrSettled.
 func (s Settings) change(next Settings) (Settings, error) {
 	switch {
 	case s.ClusterID == "":

@@ -12,17 +12,17 @@ import (
 	"github.com/leasehold/leasehold/fsm/store"
 )
 
-// snapshot is the state after one entry, to be written out while the state machine goes on.
+// snapshot is the state after one log entry. It is written out while the state machine keeps applying entries.
 type snapshot struct {
 	header    header
 	settings  []byte
 	sources   []byte
-	chain     []byte     // empty at a level without
-	documents *documents // nil at a level without
+	chain     []byte     // the encoded rolling hash; empty at format level 1
+	documents *documents // nil below DocumentLevel
 	view      *store.View
 }
 
-// Snapshot takes the state as it is: a view of the store, and copies of the settings and sessions, which are small.
+// Snapshot captures the current state for Raft: a view of the store, and copies of the settings and sessions, which are small.
 func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
 	s := &snapshot{view: f.store.Load().Snapshot(), sources: f.sources.append(nil)}
 	s.header = header{level: f.Level(), index: s.view.Index(), term: f.term, clock: f.Clock()}
@@ -45,7 +45,7 @@ func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
 // Persist writes the snapshot of the state to sink.
 func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 	if err := s.write(sink); err != nil {
-		// The sink's own failure to go away tells nothing that the first error does not.
+		// An error from Cancel would add nothing to the write error.
 		_ = sink.Cancel()
 		return fmt.Errorf("write snapshot of log entry %d: %w", s.header.index, err)
 	}
@@ -85,16 +85,16 @@ func (s *snapshot) write(w io.Writer) error {
 // Release releases the snapshot's view of the store.
 func (s *snapshot) Release() { s.view.Release() }
 
-// Restore replaces the state by that of a snapshot. It first reads and verifies the whole snapshot, so after an error the state is
-// unchanged. Views taken before stay valid.
+// Restore replaces the state with a snapshot. It first reads and verifies the whole snapshot, so after an error the state is unchanged.
+// Views taken earlier stay valid.
 //
-// A snapshot that is older than the state is refused. After installing it, Raft would apply all later entries again, but the log may no
-// longer have them; and readers that have seen a later index would see the past.
+// Restore refuses a snapshot that is older than the state. Raft would have to apply all later entries again, but the log may no longer have
+// them. Also, readers that have seen a later index would get older data.
 func (f *FSM) Restore(from io.ReadCloser) error {
 	defer from.Close()
 	r, err := readSnapshot(from)
 	if err != nil {
-		if damage := from.Close(); damage != nil { // so what seems to be wrong with it may not be
+		if damage := from.Close(); damage != nil { // Close reports a damaged file, which is then the real cause
 			err = damage
 		}
 		return fmt.Errorf("snapshot: %w", err)
@@ -184,7 +184,7 @@ func readSnapshot(from io.Reader) (restored, error) {
 			return restored{}, fmt.Errorf("documents: %w", err)
 		}
 	}
-	if h.level < provenLevel { // the header has the time of the newest entry, which may come from a leader that ended nothing, or from Succeed
+	if h.level < provenLevel { // the header's clock is no substitute: it may come from a leader that ended no leases, or from Succeed
 		r.ended = r.sources.fed()
 	}
 	return r, b.close()

@@ -10,16 +10,16 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// Limits on what is remembered of sources.
+// Limits on the sources and epochs that the state machine remembers.
 const (
-	MaxSources = 1024 // sources of a cluster
-	MaxEpochs  = 8    // epochs of a source: of one more, that whose newest batch is the oldest in the log is forgotten
+	MaxSources = 1024 // maximum number of sources in a cluster
+	MaxEpochs  = 8    // epochs remembered for each source; a further epoch replaces the least recently active one
 )
 
-// ErrTooManySources is why a batch of a new source is refused when the cluster has MaxSources.
+// ErrTooManySources is the error for a batch of a new source when the cluster already has MaxSources sources.
 var ErrTooManySources = errors.New("too many sources")
 
-// source is what is remembered of a source's sessions.
+// source holds the state of a source's sessions.
 type source struct {
 	name   string
 	epochs []epoch      // in the order of their newest batches in the log
@@ -27,13 +27,13 @@ type source struct {
 	last   binding.Time // the clock of its newest batch
 }
 
-// epoch is how far one run of a source's feeder has got.
+// epoch is the progress of one run of a source's feeder.
 type epoch struct {
 	epoch   uint64
 	applied uint64 // sequence of the newest applied batch
 }
 
-// sources is what is remembered of all sources. It belongs to the state machine's goroutine.
+// sources holds the session state of all sources, by name. Only the state machine's goroutine changes it.
 type sources map[string]*source
 
 // fed returns when any source sent its newest batch; 0: never.
@@ -46,7 +46,7 @@ func (s sources) fed() (newest binding.Time) {
 
 // verdict says whether a feeder's batch is to be applied, or why not.
 type verdict struct {
-	source    *source // whose batch it is; nil unless it is to be applied
+	source    *source // the source of the batch; nil if the batch must not be applied
 	duplicate bool
 	expected  uint64
 	unknown   bool

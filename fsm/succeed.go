@@ -6,26 +6,25 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// Succession is where a state that was cut off from what came after it goes on.
+// Succession describes the point from which a state continues after FSM.Succeed.
 type Succession struct {
-	Index        uint64       // the newest log entry in the state
-	Term         uint64       // the term of that entry
-	HistorySince binding.Time // where its history begins, and its clock goes on
+	Index        uint64       // index of the newest log entry in the state
+	Term         uint64       // term of the newest log entry in the state
+	HistorySince binding.Time // the new start of the history, and the new cluster time
 }
 
-// Succeed makes the state that of a cluster that goes on from it although what came after it is lost: one restored from an old
-// snapshot, or from the log of a survivor. Others may know of what is lost; to none of them it may seem that nothing was:
+// Succeed prepares the state to continue after its later log entries were lost, as when a cluster is restored from an old snapshot or from
+// the log of a surviving node. Subscribers and feeders may have seen the lost entries, so they must notice the loss:
 //
-//   - Subscribers hold base times up to now. The history begins after all of them, so that each is told that it is missing
-//     something and reads everything again (RFC 7653 8.4.1). now is the wall clock in milliseconds since 1970; the state's own clock
-//     counts if it is later. BASE_TIME is whole seconds, so the history begins with the next second. The closed time goes on
-//     from there: it never runs behind the history.
-//   - Feeders hold sequences after those that the state knows. All epochs are forgotten, so that each feeder is told that its own
-//     is unknown and starts again with everything that it has.
+//   - Subscribers may hold base times up to now. The history restarts after now, so each subscriber gets DataMissing and reads everything
+//     again (RFC 7653 8.4.1). now is the wall clock in milliseconds since 1970; the state's own clock is used if it is later. BASE_TIME has
+//     whole seconds, so the history begins at the next second. Cluster time continues from there.
+//   - Feeders may hold higher sequence numbers than the state. All epochs are forgotten, so each feeder learns that its epoch is unknown,
+//     and starts again with a resync.
 //
-// clusterID, unless it is empty, is the cluster's id from now on, a UUID in lower case; an error wraps binding.ErrInvalid.
+// If clusterID is not empty, it becomes the cluster's id. It must be a UUID in lower case; otherwise the error wraps binding.ErrInvalid.
 //
-// It is done offline, to a state that no log will be applied to, and belongs to Raft's goroutine like Apply.
+// Call Succeed offline, on a state to which no more log entries will be applied. It must not run concurrently with Apply.
 func (f *FSM) Succeed(now binding.Time, clusterID string) (Succession, error) {
 	if clusterID != "" {
 		if _, err := parseUUID(clusterID); err != nil {

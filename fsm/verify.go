@@ -7,19 +7,19 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// SnapshotInfo is what a snapshot says of itself.
+// SnapshotInfo holds the header fields and the size of a snapshot.
 type SnapshotInfo struct {
-	ClusterID string       // a UUID; empty in a snapshot of before the cluster was founded
-	Level     uint32       // the format level that it was written at
-	Index     uint64       // the newest log entry in it
-	Term      uint64       // the term of that entry
-	Clock     binding.Time // the closed time
-	Size      uint64       // octets
+	ClusterID string       // a UUID; empty if the snapshot was taken before the cluster was founded
+	Level     uint32       // the format level at which the snapshot was written
+	Index     uint64       // index of the newest log entry in the snapshot
+	Term      uint64       // term of the newest log entry in the snapshot
+	Clock     binding.Time // cluster time of the snapshot
+	Size      uint64       // size of the snapshot in octets
 }
 
-// VerifySnapshot reads a snapshot to its end and verifies that it is whole: every checksum, the order and number of the blocks, and that
-// nothing follows. It holds one block at a time and does not read what the blocks say; Restore does. Errors wrap ErrCorrupt, or
-// ErrVersion for a snapshot that a newer version wrote, or are the reader's.
+// VerifySnapshot reads a whole snapshot and checks its integrity: every checksum, the order and number of the blocks, and that no data
+// follows them. It keeps one block in memory at a time. Unlike Restore, it does not decode the content of the blocks. The error wraps
+// ErrCorrupt, ErrVersion (a newer version wrote the snapshot), or an error of r.
 func VerifySnapshot(r io.Reader) (SnapshotInfo, error) {
 	b, h, err := newBlockReader(r)
 	if err != nil {

@@ -8,11 +8,11 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// IPv4Level is the level from which on IPv4 leases and links may be proposed, and entries of AppendVouch.
+// IPv4Level is the lowest format level at which IPv4 leases, IPv4 links and the entries of AppendVouch may be proposed.
 const IPv4Level = ipv4Level
 
-// AppendVouch appends a log entry that names, by number, all IPv4 sources whose agents keep the cluster up to date now: see store.Store.Vouch.
-// Its payload is the numbers in order, each a varint. A new term of Raft counts as such an entry without any.
+// AppendVouch appends a log entry that lists, by number, all IPv4 sources whose agents are up to date: see store.Store.Vouch. The payload
+// is the sorted numbers, each a varint. A new Raft term has the same effect as an entry with an empty list.
 func AppendVouch(dst []byte, sources []uint16) []byte {
 	dst = appendEntryHeader(dst, TypeVouch)
 	for _, number := range slices.Sorted(slices.Values(sources)) {

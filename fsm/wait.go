@@ -17,10 +17,10 @@ type waiters struct {
 type waiter struct {
 	index uint64
 	done  chan struct{} // closed when the index was applied
-	at    int           // in the heap; -1 once out of it
+	at    int           // index in the heap; -1 after removal
 }
 
-// advance wakes the callers that wait until the state machine has applied the log entry index, or for an earlier one.
+// advance records index as applied, and wakes the callers that wait for this index or a lower one.
 func (w *waiters) advance(index uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -62,20 +62,20 @@ type waiterHeap []*waiter
 func (h waiterHeap) Len() int           { return len(h) }
 func (h waiterHeap) Less(i, j int) bool { return h[i].index < h[j].index }
 
-// Swap exchanges two of those that wait for the state machine to apply a log entry.
+// Swap exchanges two waiters and updates their indexes, for heap.Interface.
 func (h waiterHeap) Swap(i, j int) {
 	h[i], h[j] = h[j], h[i]
 	h[i].at, h[j].at = i, j
 }
 
-// Push adds one that waits for the state machine to apply a log entry; heap.Push calls it.
+// Push appends a waiter, for heap.Interface.
 func (h *waiterHeap) Push(x any) {
 	w := x.(*waiter)
 	w.at = len(*h)
 	*h = append(*h, w)
 }
 
-// Pop takes the last of those that wait for the state machine to apply a log entry; heap.Pop calls it.
+// Pop removes and returns the last waiter, for heap.Interface.
 func (h *waiterHeap) Pop() any {
 	last := (*h)[len(*h)-1]
 	(*h)[len(*h)-1] = nil
