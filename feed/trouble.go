@@ -2,59 +2,35 @@ package feed
 
 import (
 	"log/slog"
-	"sync"
+
+	"github.com/leasehold/leasehold/feed/internal/problem"
 )
 
-// Troubles is what keeps a source from its server, by what it is about: a file, a socket. It may be used by several goroutines.
+// Troubles collects the errors that stop a source from reading its server, one for each subject, such as a file or a socket. It is safe for
+// concurrent use.
 type Troubles struct {
 	log *slog.Logger
-
-	mu     sync.Mutex
-	abouts []string // those that there were, in order
-	texts  map[string]string
+	set problem.Set
 }
 
-// NewTroubles makes the list of what keeps a source from its DHCP server; it is empty. What is new, and what is over, is
-// logged, with what it is about.
-func NewTroubles(log *slog.Logger) *Troubles { return &Troubles{log: log, texts: map[string]string{}} }
+// NewTroubles returns an empty Troubles. It logs to log when an error begins, changes or ends, and names the subject.
+func NewTroubles(log *slog.Logger) *Troubles { return &Troubles{log: log} }
 
-// Set notes trouble of the source about something; nil: there is none, or it is over.
+// Set stores err as the current error of the subject about. A nil err clears it.
 func (t *Troubles) Set(about string, err error) {
-	text := ""
-	if err != nil {
-		text = err.Error()
-	}
-	t.mu.Lock()
-	before, known := t.texts[about]
-	if !known {
-		t.abouts = append(t.abouts, about)
-	}
-	t.texts[about] = text
-	t.mu.Unlock()
-	switch {
-	case text == before:
-	case err != nil:
-		t.log.Warn("trouble with "+about, "error", err)
-	default:
-		t.log.Info("trouble is over: " + about)
-	}
+	t.set.Report(t.log, problem.Problem{About: about, Code: problem.Fault}, err)
 }
 
-// Has reports whether there is trouble of the source about something now.
+// Has reports whether the subject about has an error at present.
 func (t *Troubles) Has(about string) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.texts[about] != ""
+	return t.set.Has(problem.Problem{About: about, Code: problem.Fault})
 }
 
-// String is the source's first trouble that there is, for Condition.Trouble; empty: none.
+// String returns the text of one current error, for Condition.Trouble, or "" if there is none. Of several subjects with errors, it chooses the
+// subject that was passed to Set first.
 func (t *Troubles) String() string {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, about := range t.abouts {
-		if text := t.texts[about]; text != "" {
-			return text
-		}
+	if all := t.set.List(); len(all) > 0 {
+		return all[0].Text
 	}
 	return ""
 }
