@@ -26,8 +26,12 @@ func (c causes) Unwrap() (out []error) {
 	return out
 }
 
-// plain is what a node, or the network, said when the agent's session failed: what gRPC writes around it helps nobody who
-// reads a command's last line.
+// gRPC gives the errors below no type, so they are recognized by their texts, and only here.
+
+// isNotGRPC reports whether the peer did not answer as a gRPC server does.
+func isNotGRPC(err error) bool { return strings.Contains(err.Error(), "error reading server preface") }
+
+// plain removes the prefixes that gRPC adds to the text of an error. The operator needs only the message of the node or of the network.
 func plain(text string) string {
 	before, status, found := strings.Cut(text, "rpc error: ")
 	if !found {

@@ -61,6 +61,8 @@ type onceSink struct {
 	source Reporter
 }
 
+var _ statementSink = (*onceSink)(nil)
+
 // BeginStatement begins the only full statement of a source, unless something keeps the source from its server.
 func (s *onceSink) BeginStatement(ctx context.Context, st Statement) error {
 	if trouble := s.source.Condition().Trouble; trouble != "" {

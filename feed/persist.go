@@ -61,7 +61,7 @@ func (p *PersistentSource) Run(ctx context.Context, sink Sink) error {
 		again := errors.Is(err, errAgain)
 		if !again {
 			p.set(err.Error())
-			if s, ok := sink.(interface{ sourceFailed() }); ok {
+			if s, ok := sink.(failureSink); ok {
 				s.sourceFailed()
 			}
 		}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"google.golang.org/grpc"
@@ -61,7 +60,7 @@ func (s *session) run(ctx context.Context, address string) error {
 		return fmt.Errorf("close the connection to %s: %w", address, errClose)
 	}
 	if err != nil {
-		if strings.Contains(err.Error(), "error reading server preface") {
+		if isNotGRPC(err) {
 			address += " (is it a node's grpc.listen?)"
 		}
 		return fmt.Errorf("feed %s: %w", address, err)

@@ -46,6 +46,24 @@ func (p *bufferPool) Put(b *[]byte) {
 	}
 }
 
+// The optional methods of a Sink. Sink is released and cannot grow, so they are found by type assertion. A wrapper around a sink hides each
+// method that it does not forward.
+type (
+	statementSink interface {
+		BeginStatement(ctx context.Context, s Statement) error
+	}
+	dataAgeSink interface{ DataSince(oldest int64) }
+	clockSink   interface{ ClockSetForward() }
+	failureSink interface{ sourceFailed() }
+)
+
+var (
+	_ statementSink = (*sink)(nil)
+	_ dataAgeSink   = (*sink)(nil)
+	_ clockSink     = (*sink)(nil)
+	_ failureSink   = (*sink)(nil)
+)
+
 // sink cuts what a source states into batches.
 type sink struct {
 	config   Config

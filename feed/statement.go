@@ -44,9 +44,7 @@ func NewMemory() uint64 { return randomEpoch() }
 // BeginStatement begins a full statement, as Sink.BeginResync does, and passes on its description. Only the sinks of this package use the
 // description; for another sink it begins a resync.
 func BeginStatement(ctx context.Context, sink Sink, s Statement) error {
-	if to, ok := sink.(interface {
-		BeginStatement(ctx context.Context, s Statement) error
-	}); ok {
+	if to, ok := sink.(statementSink); ok {
 		return to.BeginStatement(ctx, s)
 	}
 	return sink.BeginResync(ctx, s.Links)
@@ -75,7 +73,7 @@ func (s *sink) BeginStatement(ctx context.Context, st Statement) error {
 // lease that has ended: seconds since 1970 by the server's clock; 0 for an empty file. By that the cluster knows whether the file was lost while no
 // agent ran, with leases that clients still use. Only the sinks of this package use it.
 func DataSince(sink Sink, oldest int64) {
-	if to, ok := sink.(interface{ DataSince(oldest int64) }); ok {
+	if to, ok := sink.(dataAgeSink); ok {
 		to.DataSince(oldest)
 	}
 }
@@ -87,7 +85,7 @@ func (s *sink) DataSince(oldest int64) { s.oldest = &oldest }
 // the sink notices this by itself. Until all leases from before have run out, no lease ends because a full statement lacks it. Only the
 // sinks of this package use that.
 func ClockSetForward(sink Sink) {
-	if to, ok := sink.(interface{ ClockSetForward() }); ok {
+	if to, ok := sink.(clockSink); ok {
 		to.ClockSetForward()
 	}
 }
