@@ -46,7 +46,7 @@ type follower struct {
 func (f *follower) run(ctx context.Context) (err error) {
 	f.remember()
 	f.source.known.heard = false // events since the last Run may be lost
-	defer func() { f.source.troubles.Set(stateFile, f.source.known.memory.close()) }()
+	defer func() { f.source.note(stateFile, f.source.known.memory.close()) }()
 	defer f.release()
 	ctx, cancel := context.WithCancel(ctx)
 	var group sync.WaitGroup
@@ -80,11 +80,11 @@ func (f *follower) remember() {
 		return
 	}
 	if k.memory != nil {
-		f.source.troubles.Set(stateFile, k.memory.rewrite(k.held))
+		f.source.note(stateFile, k.memory.rewrite(k.held))
 		return
 	}
 	m, held, err := openJournal(f.source.config.State)
-	f.source.troubles.Set(stateFile, err)
+	f.source.note(stateFile, err)
 	if m != nil {
 		k.memory = m
 		maps.DeleteFunc(held, func(a netip.Addr, _ lease) bool { return a.Is4() != f.source.config.IPv4 }) // another agent has used the file before
@@ -114,14 +114,14 @@ func (f *follower) listen(ctx context.Context, events chan delivery) {
 	for ctx.Err() == nil {
 		l, err := listen(f.source.config.Socket, f.source.badEvent)
 		if err == nil {
-			f.source.troubles.Set(eventSocket, nil)
+			f.source.note(eventSocket, nil)
 			l.out = events
 			err = l.serve(ctx)
 		}
 		if err == nil {
 			return
 		}
-		f.source.troubles.Set(eventSocket, err)
+		f.source.note(eventSocket, err)
 		if retry.PauseFor(ctx, poll) != nil {
 			return
 		}
@@ -179,11 +179,11 @@ func (f *follower) checkFile(ctx context.Context) error {
 	path := f.source.config.Leases
 	info, err := os.Stat(path)
 	if err != nil {
-		f.source.troubles.Set(leaseFile, openError(err))
+		f.source.note(leaseFile, openError(err))
 		return nil
 	}
 	if f.candidate == nil && f.believed != nil && f.believed.isSettled(info, f.asked) {
-		f.source.troubles.Set(leaseFile, nil)
+		f.source.note(leaseFile, nil)
 		return nil
 	}
 	now := time.Now()
@@ -191,13 +191,13 @@ func (f *follower) checkFile(ctx context.Context) error {
 	f.writes.tell(writers)
 	c, err := readFile(path)
 	if err != nil {
-		f.source.troubles.Set(leaseFile, openError(err))
+		f.source.note(leaseFile, openError(err))
 		return nil
 	}
 	if f.candidate == nil && f.believed != nil && f.believed.same(c) {
 		f.asked = now
 		writers.copied() // it makes no difference who wrote the same text again
-		f.source.troubles.Set(leaseFile, nil)
+		f.source.note(leaseFile, nil)
 		return nil
 	}
 	if f.candidate == nil || !f.candidate.same(c) {
@@ -234,7 +234,7 @@ func (f *follower) checkFile(ctx context.Context) error {
 	if lacks != nil {
 		f.again = poll
 		if now.Sub(f.waiting) > patience {
-			f.source.troubles.Set(leaseFile, fmt.Errorf("lease file %s: %w", path, lacks))
+			f.source.note(leaseFile, fmt.Errorf("lease file %s: %w", path, lacks))
 		}
 		return nil
 	}
@@ -251,7 +251,7 @@ func (f *follower) acceptBusyFile(ctx context.Context, c *content) error {
 
 // acceptFile takes what the lease file says; whole tells that it is surely all that dnsmasq wrote.
 func (f *follower) acceptFile(ctx context.Context, c *content, whole bool) error {
-	f.source.troubles.Set(leaseFile, nil)
+	f.source.note(leaseFile, nil)
 	parse := parseLine
 	if f.source.config.IPv4 {
 		parse = parseLine4

@@ -158,6 +158,6 @@ func (f *follower) links() (links []binding.Link, known bool) {
 		return links, len(links) > 0
 	}
 	read, err := ReadConfig(f.source.config.Config)
-	f.source.troubles.Set(confFile, err)
+	f.source.note(confFile, err)
 	return slices.Concat(links, read), err == nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/doorbell"
 	"github.com/leasehold/leasehold/feed/internal/loglimit"
+	"github.com/leasehold/leasehold/feed/internal/problem"
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
@@ -53,7 +54,7 @@ type Source struct {
 	file       fs.FileInfo     // which lease file was believed last; likewise
 	complained map[string]bool // the lines that could not be used when the lease file was last believed
 
-	troubles   *feed.Troubles
+	problems   problem.Set
 	complaints *rate.Limiter // of bad input that is logged
 
 	mu     sync.Mutex
@@ -62,12 +63,12 @@ type Source struct {
 
 var _ feed.Reporter = (*Source)(nil)
 
-// What trouble can be about.
-const (
-	leaseFile   = "dnsmasq's lease file"
-	eventSocket = "the socket for dnsmasq's events"
-	confFile    = "dnsmasq's configuration, which has the links"
-	stateFile   = "the state file"
+// The problems that the source can have. The lease file alone decides which leases exist, so only its problem means that leases are missed.
+var (
+	leaseFile   = problem.Problem{About: "dnsmasq's lease file", Code: problem.Unreachable, MissesLeases: true}
+	confFile    = problem.Problem{About: "dnsmasq's configuration, which has the links", Code: problem.Fault}
+	eventSocket = problem.Problem{About: "the socket for dnsmasq's events", Code: problem.Fault}
+	stateFile   = problem.Problem{About: "the state file", Code: problem.Fault}
 )
 
 // Totals count since the program began.
@@ -101,10 +102,10 @@ func New(config Config) (*Source, error) {
 	}
 	config.Resync = cmp.Or(config.Resync, DefaultResync)
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
-	s := &Source{config: config, complained: map[string]bool{}, troubles: feed.NewTroubles(config.Logger),
-		complaints: loglimit.New()}
+	s := &Source{config: config, complained: map[string]bool{}, complaints: loglimit.New()}
+	s.problems.Declare(leaseFile, confFile, eventSocket, stateFile)
 	s.newBell = func() bell { return doorbell.New(config.Leases, config.Logger) }
-	s.known = newLeaseTable(func(err error) { s.troubles.Set(stateFile, err) })
+	s.known = newLeaseTable(func(err error) { s.note(stateFile, err) })
 	return s, nil
 }
 
@@ -112,8 +113,13 @@ func New(config Config) (*Source, error) {
 // is ours.
 func (s *Source) Condition() feed.Condition {
 	t := s.Totals()
-	return feed.Condition{Refused: t.Refused + t.BadEvents, Measured: true, Trouble: s.troubles.String(), Away: s.troubles.Has(leaseFile)}
+	c := feed.Condition{Refused: t.Refused + t.BadEvents, Measured: true}
+	c.Trouble, c.Notice, c.NoRelayData, c.Away = s.problems.List().Summary(s.config.IPv4)
+	return c
 }
+
+// note stores p with the text of err, or ends p if err is nil, and logs a change.
+func (s *Source) note(p problem.Problem, err error) { s.problems.Report(s.config.Logger, p, err) }
 
 // Totals counts what was read of dnsmasq's lease file until now; it may be called at any time from any goroutine.
 func (s *Source) Totals() Totals {
