@@ -53,7 +53,7 @@ func (f *follower) goBack() {
 	f.named, _ = os.Stat(f.source.config.Leases) // an error leaves nil: then any file that appears there is a new one
 	f.take(a.file, info)
 	f.astray, f.known = true, a.known
-	f.source.notices.Set(leaseFile, astrayError{f.source.config.Leases})
+	f.source.note(replacedFile, astrayError{f.source.config.Leases})
 }
 
 // replaced reports whether dhcpd, or somebody else, has replaced the lease file that the agent reads. If that file had lost its name before
@@ -78,7 +78,7 @@ func (f *follower) setAside(size int64) {
 	}
 	s.aside = append(s.aside, aside{f.file, size, f.known})
 	f.file, f.astray = nil, false
-	s.notices.Set(leaseFile, nil)
+	s.note(replacedFile, nil)
 }
 
 // closeAside closes the lease files that were replaced.

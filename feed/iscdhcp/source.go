@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/doorbell"
 	"github.com/leasehold/leasehold/feed/internal/loglimit"
+	"github.com/leasehold/leasehold/feed/internal/problem"
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
@@ -60,26 +60,26 @@ type Source struct {
 	grants grants // of IPv4
 
 	family atomic.Int32 // an ingestv1.Family
-	unread atomic.Bool  // whether the last look at the lease file failed
 
-	troubles   *feed.Troubles
-	pair       *feed.Troubles // shown before the notices
-	notices    *feed.Troubles // that do not keep it from dhcpd
-	advice     *feed.Troubles // shown behind the notices
-	complaints *rate.Limiter  // of bad input that is logged
+	problems   problem.Set
+	complaints *rate.Limiter // of bad input that is logged
 
 	mu     sync.Mutex
 	totals Totals
 }
 
-// What trouble can be about.
-const (
-	leaseFile    = "dhcpd's lease file"
-	confFile     = "dhcpd's configuration, which has the links"
-	fixedHost    = "hosts with a fixed address or prefix"
-	failoverPair = "dhcpd's failover pair"
-	cache        = "dhcpd's cache of leases"
+// The problems that the source can have.
+var (
+	leaseFile    = problem.Problem{About: aboutLeaseFile, Code: problem.Unreachable, MissesLeases: true}
+	unreadFile   = problem.Problem{About: aboutLeaseFile, Code: problem.Lagging, MissesLeases: true} // the last read failed; see unsettled
+	replacedFile = problem.Problem{About: aboutLeaseFile, Code: problem.Notice}                      // see aside
+	confFile     = problem.Problem{About: "dhcpd's configuration, which has the links", Code: problem.Fault}
+	failoverPair = problem.Problem{About: "dhcpd's failover pair", Code: problem.Notice, MissesLeases: true} // only for IPv4
+	fixedHost    = problem.Problem{About: "hosts with a fixed address or prefix", Code: problem.Notice}
+	cache        = problem.Problem{About: "dhcpd's cache of leases", Code: problem.Notice}
 )
+
+const aboutLeaseFile = "dhcpd's lease file"
 
 var _ feed.Reporter = (*Source)(nil)
 
@@ -115,22 +115,21 @@ func New(config Config) (*Source, error) {
 	}
 	config.Resync = cmp.Or(config.Resync, DefaultResync)
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
-	s := &Source{config: config, troubles: feed.NewTroubles(config.Logger), notices: feed.NewTroubles(config.Logger),
-		pair: feed.NewTroubles(config.Logger), grants: grants{}, advice: feed.NewTroubles(config.Logger), complaints: loglimit.New()}
-	s.notices.Set(leaseFile, nil) // set first, so that it comes before other notices
+	s := &Source{config: config, grants: grants{}, complaints: loglimit.New()}
+	s.problems.Declare(leaseFile, confFile, failoverPair, replacedFile, fixedHost, cache)
 	s.newBell = func() bell { return doorbell.New(config.Leases, config.Logger) }
 	return s, nil
 }
 
 // Condition is what keeps the source from the files, and how many records it refused. dhcpd runs on this machine: its clock is ours.
 func (s *Source) Condition() feed.Condition {
-	notice := strings.Trim(s.notices.String()+"; "+s.advice.String(), "; ")
-	away := s.troubles.Has(leaseFile)
-	if s.IPv4() {
-		notice, away = strings.Trim(s.pair.String()+"; "+notice, "; "), away || s.unread.Load() || s.pair.Has(failoverPair)
-	}
-	return feed.Condition{Refused: s.Totals().Refused, Measured: true, Trouble: s.troubles.String(), Notice: notice, Away: away}
+	c := feed.Condition{Refused: s.Totals().Refused, Measured: true}
+	c.Trouble, c.Notice, c.NoRelayData, c.Away = s.problems.List().Summary(s.IPv4())
+	return c
 }
+
+// note stores p with the text of err, or ends p if err is nil, and logs a change.
+func (s *Source) note(p problem.Problem, err error) { s.problems.Report(s.config.Logger, p, err) }
 
 // Totals counts what was read of dhcpd's lease file until now; it may be called at any time from any goroutine.
 func (s *Source) Totals() Totals {
@@ -171,6 +170,7 @@ func (s *Source) Run(ctx context.Context, sink feed.Sink) error {
 	err := f.run(ctx, b)
 	if errors.Is(context.Cause(ctx), feed.ErrOtherFamily) { // the cluster has the other family for this source: somebody may put the right file in place
 		s.family.Store(0)
+		s.problems.Put(failoverPair.With(""))
 	}
 	if closing := errors.Join(f.close(), b.Close()); err == nil && closing != nil {
 		return fmt.Errorf("stop following dhcpd: %w", closing)

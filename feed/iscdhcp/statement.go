@@ -129,12 +129,12 @@ func (f *follower) links() (links []binding.Link, known bool) {
 		return links, len(links) > 0
 	}
 	read, err := readConfigOf(f.source.config.Config, f.source.familyNow())
-	f.source.troubles.Set(confFile, err)
+	f.source.note(confFile, err)
 	if err != nil {
 		return nil, false
 	}
-	f.source.notices.Set(fixedHost, read.fixed.unseen())
-	f.source.advice.Set(cache, read.cache.notice())
+	f.source.note(fixedHost, read.fixed.unseen())
+	f.source.note(cache, read.cache.notice())
 	skipped := read.skipped[:min(len(read.skipped), loglimit.Burst)]
 	if text := fmt.Sprint(skipped); text != f.source.skipped {
 		f.source.skipped = text

@@ -53,9 +53,9 @@ func (e *incompleteError) Unwrap() error { return e.lacks }
 
 // tell notes how the last look at dhcpd's lease file went: a file that is being written is no trouble at first.
 func (f *follower) tell(err error) {
-	f.source.unread.Store(err != nil)
+	f.source.problems.Put(unreadFile.WithError(err))
 	if f.parser != nil && f.source.IPv4() {
-		f.source.pair.Set(failoverPair, f.parser.pairs.cutOff())
+		f.source.note(failoverPair, f.parser.pairs.cutOff())
 	}
 	var incomplete *incompleteError
 	switch {
@@ -67,7 +67,7 @@ func (f *follower) tell(err error) {
 	case time.Since(f.waiting) < unsettled:
 		return
 	}
-	f.source.troubles.Set(leaseFile, err)
+	f.source.note(leaseFile, err)
 }
 
 // wholeness is what the records of a file say of whether it is whole.
