@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/feed"
@@ -171,11 +170,10 @@ func (s *Source) reach(ctx context.Context) error {
 		}
 		errs = append(errs, err)
 	}
-	err := fmt.Errorf("%s: %w", noneReached, errors.Join(errs...))
-	if ctx.Err() == nil {
-		if news := s.troubles.set(reaching, err); news != "" {
-			s.config.Logger.Warn(noneReached, "error", strings.TrimPrefix(news, noneReached+": "))
-		}
+	causes := errors.Join(errs...)
+	err := fmt.Errorf("%s: %w", noneReached, causes)
+	if ctx.Err() == nil && s.troubles.set(reaching, err) {
+		s.config.Logger.Warn(noneReached, "error", oneLine(causes))
 	}
 	return err
 }

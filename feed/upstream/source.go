@@ -65,7 +65,8 @@ func New(config Config) (*Source, error) {
 
 // Condition is how the copying from the upstream server goes now; it may be called at any time from any goroutine.
 func (s *Source) Condition() feed.Condition {
-	c := feed.Condition{Refused: s.refused.Load(), Trouble: s.troubles.String(), Away: s.troubles.has(reaching)}
+	c := feed.Condition{Refused: s.refused.Load()}
+	c.Trouble, c.Notice, c.NoRelayData, c.Away = s.troubles.shown().Summary(false)
 	c.Skew, c.Measured = s.clock.skew()
 	return c
 }

@@ -1,72 +1,61 @@
 package upstream
 
 import (
+	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
-	"sync"
+
+	"github.com/leasehold/leasehold/feed/internal/problem"
 )
 
-// What trouble can be about, beside a query by its name.
+// The subjects of problems. The name of a query is a subject too.
 const (
-	reaching    = "" // the server
+	reaching    = "the upstream server"
 	subscribing = "subscriptions"
 	reading     = "answers"
 )
 
-// maxTroubles is how many troubles are told; there are as many as there are queries.
+// maxTroubles limits how many problems Condition shows: each query can have one.
 const maxTroubles = 3
 
-// troubles is what keeps the source from its server, by what it is about. It may be used by several goroutines.
-type troubles struct {
-	mu  sync.Mutex
-	all map[string]string
+// troubles holds the problems of the source, by subject. It is safe for concurrent use.
+type troubles struct{ all problem.Set }
+
+// set stores err as the problem of a subject, or ends the problem if err is nil. It reports whether the subject had no problem before. A
+// changed text is not new: it may differ only in the local port.
+func (t *troubles) set(about string, err error) (isNew bool) {
+	p := problem.Problem{About: about, Code: problem.Fault, MissesLeases: true}
+	switch about {
+	case reaching:
+		p.Code = problem.Unreachable
+	case subscribing:
+		p.MissesLeases = false // queries are used instead
+	case reading:
+	default:
+		if err != nil {
+			err = fmt.Errorf("%s: %w", about, err)
+		}
+	}
+	return t.all.Put(p.With(oneLine(err))) == "" && err != nil
 }
 
-// set notes trouble with the upstream server, or with nil that it is over. news is its text, as one line, if there was no trouble of this kind: the next
-// text may differ only in the port that this machine took.
-func (t *troubles) set(about string, err error) (news string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+// shown returns the first maxTroubles problems, and the number of the others. An unreachable server comes first; the rest is sorted by subject.
+func (t *troubles) shown() problem.List {
+	all := t.all.List()
+	slices.SortFunc(all, func(a, b problem.Problem) int {
+		return cmp.Or(cmp.Compare(a.Code, b.Code), cmp.Compare(a.About, b.About))
+	})
+	if more := len(all) - maxTroubles; more > 0 {
+		all = append(all[:maxTroubles], all[maxTroubles].With(fmt.Sprintf("and %d more", more)))
+	}
+	return all
+}
+
+// oneLine returns the text of err, which may have a line for each server, as one line. It returns "" for nil.
+func oneLine(err error) string {
 	if err == nil {
-		delete(t.all, about)
 		return ""
 	}
-	if t.all == nil {
-		t.all = map[string]string{}
-	}
-	text := strings.ReplaceAll(err.Error(), "\n", "; ") // of several servers
-	if _, known := t.all[about]; !known {
-		news = text
-	}
-	t.all[about] = text
-	return news
-}
-
-// has reports whether there is trouble of this kind with the upstream server now.
-func (t *troubles) has(about string) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.all[about] != ""
-}
-
-// String tells people of the troubles with the upstream server; it is empty when there are none.
-func (t *troubles) String() string {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	var out []string
-	for _, about := range slices.Sorted(maps.Keys(t.all)) {
-		if len(out) == maxTroubles {
-			out = append(out, fmt.Sprintf("and %d more", len(t.all)-maxTroubles))
-			break
-		}
-		switch about {
-		case reaching, subscribing, reading:
-			out = append(out, t.all[about])
-		default:
-			out = append(out, about+": "+t.all[about])
-		}
-	}
-	return strings.Join(out, "; ")
+	return strings.ReplaceAll(err.Error(), "\n", "; ")
 }
