@@ -10,6 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/leasehold/leasehold/feed/internal/problem"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/errtest"
@@ -247,7 +248,7 @@ func (m *modelRun) compare() {
 // quiet is a way that says nothing of itself.
 type quiet struct{ record.LeaseReader }
 
-func (quiet) Trouble() string { return "" }
+func (quiet) Problems() problem.List { return nil }
 
 // TestWhateverOrderTheFinalStateIsKeas lets pushes on several connections, lines of the file, pages and answers arrive in any order
 // that may happen. With the file the end is Kea's without further ado; with pages after one more statement, because Kea does not push

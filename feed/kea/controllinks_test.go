@@ -173,8 +173,8 @@ func TestKeaThatRecordsNoRelays(t *testing.T) {
 		if got := strings.Count(log.String(), "store-extended-info"); got != want {
 			t.Errorf("%s: told %d times, want %d:\n%s", config, got, want, log.String())
 		}
-		if got := strings.Count(s.Notice(), "store-extended-info"); got != want {
-			t.Errorf("%s: notice %q", config, s.Notice())
+		if got := strings.Count(s.Notice, "store-extended-info"); got != want {
+			t.Errorf("%s: notice %q", config, s.Notice)
 		}
 	}
 }

@@ -61,7 +61,7 @@ func TestWalkOfAPair(t *testing.T) {
 	primary.addMany(0, 300)
 	b := &book{}
 	w, _ := follow(t, pages.PageReaderConfig{Control: newTestControl(t, control.ControlConfig{URL: urls[1]}), Page: 100, Lag: time.Millisecond}, b)
-	waittest.Until(t, "trouble: the standby is not there", func() bool { return w.Trouble() != "" })
+	waittest.Until(t, "trouble: the standby is not there", func() bool { return w.Problems().Trouble() != "" })
 	standby.start()
 	waittest.Until(t, "a statement begins", func() bool { return get(b, func() int { return b.begins }) > 0 })
 	if !get(b, func() bool { return b.partial || b.begins > 1 }) {

@@ -194,8 +194,8 @@ func TestFollowerInAFolderThatCannotBeListed(t *testing.T) {
 				if err := g.play(t.Context(), f, newAudit(k)); err != nil {
 					t.Error(err)
 				}
-				if f.Trouble() != "" || (pace == 0 && f.Counts().Gaps == 0) {
-					t.Errorf("trouble %q, %+v", f.Trouble(), f.Counts())
+				if f.Problems().Trouble() != "" || (pace == 0 && f.Counts().Gaps == 0) {
+					t.Errorf("trouble %q, %+v", f.Problems().Trouble(), f.Counts())
 				}
 			})
 		}

@@ -233,12 +233,12 @@ func TestFollowerWaitsForKea(t *testing.T) {
 	f, w := watch(t, path, nil)
 	errtest.Must(t, os.MkdirAll(folder, 0o700))
 	appendText(t, path, sampleHeader[:20])
-	waittest.Until(t, "that there is no header", func() bool { return strings.Contains(f.Trouble(), "has no first line yet") })
+	waittest.Until(t, "that there is no header", func() bool { return strings.Contains(f.Problems().Trouble(), "has no first line yet") })
 	appendText(t, path, sampleHeader[20:]+sampleRow(nil)[:30])
 	w.await(t, "an empty statement", func() bool { return w.ends == 1 && len(w.leases) == 0 })
 	appendText(t, path, sampleRow(nil)[30:])
 	w.await(t, "the lease", func() bool { return len(w.leases) == 1 && w.events == 1 })
-	waittest.Until(t, "that there is no trouble", func() bool { return f.Trouble() == "" })
+	waittest.Until(t, "that there is no trouble", func() bool { return f.Problems().Trouble() == "" })
 	if len(w.reports) > 0 {
 		t.Errorf("reports %v", w.reports)
 	}
@@ -386,7 +386,7 @@ func TestFollowerOfAFileThatIsEmptied(t *testing.T) {
 	w.await(t, "the first statement", func() bool { return w.ends == 1 })
 	errtest.Must(t, os.Truncate(path, 0))
 	w.await(t, "the doubt", func() bool { return len(w.doubts) == 1 })
-	waittest.Until(t, "that there is no header", func() bool { return strings.Contains(f.Trouble(), "has no first line yet") })
+	waittest.Until(t, "that there is no header", func() bool { return strings.Contains(f.Problems().Trouble(), "has no first line yet") })
 	for i := range 3 {
 		if _, err := kea.WriteString(sampleRow(map[string]string{"address": fmt.Sprintf("2001:db8::%d", i+2)})); err != nil {
 			t.Fatal(err)
@@ -408,7 +408,7 @@ func TestFollowerOfWhatIsNoLeaseFile(t *testing.T) {
 	if err := g.play(t.Context(), f, newAudit(newServer(path))); !errors.Is(err, context.Canceled) {
 		t.Errorf("ended with %v", err)
 	}
-	if !strings.Contains(f.Trouble(), path+":1: ") || g.now.Sub(begun) < leasefile.LongestRest {
-		t.Errorf("trouble %q after %v", f.Trouble(), g.now.Sub(begun))
+	if !strings.Contains(f.Problems().Trouble(), path+":1: ") || g.now.Sub(begun) < leasefile.LongestRest {
+		t.Errorf("trouble %q after %v", f.Problems().Trouble(), g.now.Sub(begun))
 	}
 }

@@ -161,8 +161,8 @@ func TestKeaConfigurationIsReadAgain(t *testing.T) {
 				}
 				return nil
 			})
-			if err != nil || (w.Trouble() != "") != step.trouble || (w.Notice() != "") != step.notice {
-				t.Errorf("%s, step %d: trouble %q, notice %q, error %v", name, i, w.Trouble(), w.Notice(), err)
+			if err != nil || (w.Problems().Trouble() != "") != step.trouble || (w.Problems().Notice() != "") != step.notice {
+				t.Errorf("%s, step %d: trouble %q, notice %q, error %v", name, i, w.Problems().Trouble(), w.Problems().Notice(), err)
 			}
 			if again, _ := w.look(t.Context()); again {
 				t.Errorf("%s, step %d: a statement is due although nothing changed", name, i)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/internal/problem"
 	"github.com/leasehold/leasehold/feed/kea/internal/keaconfig"
 	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
@@ -72,7 +73,10 @@ func (m *Memfile) Totals() leasefile.Totals {
 var _ feed.Reporter = (*Memfile)(nil)
 
 // Condition is that of the newest run over Kea's lease file; it may be called at any time from any goroutine.
-func (m *Memfile) Condition() feed.Condition { return feed.Condition{Notice: m.strays.notice()} }
+func (m *Memfile) Condition() (c feed.Condition) {
+	c.Trouble, c.Notice, c.NoRelayData, c.Away = problem.List{}.Add(strayLeases.With(m.strays.notice())).Summary(m.family.Get() == scan.IPv4)
+	return c
+}
 
 // Run states the links and all leases in force of Kea's files as one full statement, and returns. If a line cannot be used, or a lease may have
 // run out only by this machine's clock, it states them one by one instead, so that no missing lease ends. Its errors are about files that

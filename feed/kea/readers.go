@@ -3,9 +3,10 @@ package kea
 import (
 	"context"
 	"log/slog"
-	"sync"
+	"slices"
 	"time"
 
+	"github.com/leasehold/leasehold/feed/internal/problem"
 	"github.com/leasehold/leasehold/feed/internal/retry"
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/keaconfig"
@@ -23,9 +24,7 @@ type readerRun struct {
 	glances chan struct{} // capacity 1: Kea may have ended or begun
 	chunks  chan record.Chunk
 
-	mu      sync.Mutex
-	failure string
-	stale   bool // it has failed, and not ended a statement since
+	failures problem.Set // readerFailed and readerStale
 }
 
 func newReaderRun(file, standby bool) *readerRun {
@@ -70,32 +69,21 @@ func (s *Server) newReaders() (ways []*readerRun) {
 	return ways
 }
 
-// trouble is why this way to Kea's leases does not get on.
-func (w *readerRun) trouble() string {
-	w.mu.Lock()
-	failure := w.failure
-	w.mu.Unlock()
-	if failure != "" {
-		return failure
+// problems returns the current problems of the run and of its reader.
+func (w *readerRun) problems() problem.List {
+	l := w.failures.List()
+	if file, ok := w.way.(*fileReader); ok && slices.ContainsFunc(l, func(p problem.Problem) bool { return p.Code == readerFailed.Code }) {
+		return l.Add(file.notices()...) // its other problems are out of date while it does not run
 	}
-	return w.way.Trouble()
+	return l.Add(w.way.Problems()...)
 }
 
-// fail notes why this way to Kea's leases does not get on, until the next statement begins; news: it is not what was noted before.
-func (w *readerRun) fail(text string) (news bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	news, w.failure, w.stale = text != w.failure, text, w.stale || text != ""
-	return news
-}
-
-// missing reports whether this way may have missed leases that Kea has given.
-func (w *readerRun) missing() bool {
-	w.mu.Lock()
-	stale := w.stale
-	w.mu.Unlock()
-	x, ok := w.way.(interface{ Missing() bool })
-	return stale || ok && x.Missing()
+// fail stores why Read has failed; an empty text ends the failure. It reports whether the text differs from the previous one.
+func (w *readerRun) fail(text string) (changed bool) {
+	if text != "" {
+		w.failures.Put(readerStale)
+	}
+	return w.failures.Put(readerFailed.With(text)) != text
 }
 
 // want asks for a full statement of Kea's leases.
@@ -144,10 +132,8 @@ func (w *readerRun) out(ctx context.Context, c record.Chunk) error {
 		if c.Begin != nil { // an attempt that fails again before that is the same failure
 			w.fail("")
 		}
-		if c.End {
-			w.mu.Lock()
-			w.stale = w.failure != ""
-			w.mu.Unlock()
+		if c.End && !w.failures.Has(readerFailed) {
+			w.failures.Put(readerStale.With(""))
 		}
 		return nil
 	case <-ctx.Done():

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -164,31 +163,7 @@ func (s *Server) Condition() feed.Condition {
 			c.PairState = *state
 		}
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, w := range s.readers {
-		if trouble := w.trouble(); !strings.Contains(c.Trouble, trouble) { // a Kea that is away is the trouble of each
-			c.Trouble = scan.Join(c.Trouble, trouble)
-		}
-		if x, ok := w.way.(interface{ Notice() string }); ok && c.Notice == "" { // the notice is the same for each way to one Kea
-			c.Notice = x.Notice()
-			c.NoRelayData = c.Notice == control.NoRelays || c.Notice == control.NoOption82
-		}
-		if x, ok := w.way.(interface{ Away() bool }); ok && x.Away() {
-			c.Away = true
-		}
-	}
-	c.Away = c.Away || s.IPv4() && s.missing()
-	if s.unpushed.Load() {
-		c.Trouble = scan.Join(c.Trouble, ErrNoUpdates.Error())
-	}
-	c.Notice = scan.Join(c.Notice, s.strays.notice())
-	if foreign := s.foreigners.trouble(s.family.Get()); s.counter.read().Pushed == 0 {
-		c.Trouble = scan.Join(c.Trouble, foreign)
-	} else {
-		c.Notice = scan.Join(c.Notice, foreign) // only a notice: the right server pushes too
-	}
-	c.Notice = scan.Join(c.Notice, s.senders.notice())
+	c.Trouble, c.Notice, c.NoRelayData, c.Away = s.problems().Summary(s.IPv4())
 	return c
 }
 

@@ -20,6 +20,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leasehold/leasehold/feed/internal/problem"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/internal/errtest"
@@ -446,7 +447,12 @@ func TestEarlyAnswers(t *testing.T) {
 // stuck is a way that does not get on.
 type stuck string
 
-func (s stuck) Trouble() string { return string(s) }
+func (s stuck) Problems() (l problem.List) {
+	for text := range strings.SplitSeq(string(s), "; ") {
+		l = l.Add(problem.Problem{Code: problem.Fault, Text: text})
+	}
+	return l
+}
 
 func (stuck) Read(context.Context, <-chan struct{}, func(context.Context, record.Chunk) error) error {
 	return nil

@@ -76,13 +76,3 @@ func (p *pump) beginStatement(ctx context.Context, st feed.Statement) error {
 	st.Family = ingestv1.Family(p.family.Get())
 	return feed.BeginStatement(ctx, p.sink, st)
 }
-
-// missing reports whether Kea, or its HA partner, may have given leases that the cluster will not get soon. The caller holds mu.
-func (s *Server) missing() bool {
-	for _, w := range s.readers {
-		if w.missing() {
-			return true
-		}
-	}
-	return s.config.Control != nil && s.config.Control.MayMiss() || s.config.Leases == "" && s.lostPushes.Load() != s.mendedPushes.Load()
-}

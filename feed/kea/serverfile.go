@@ -3,13 +3,15 @@ package kea
 import (
 	"context"
 	"crypto/sha256"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/leasehold/leasehold/feed/internal/problem"
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/keaconfig"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
-	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
 
 // fileReader is the way by the lease file of a Kea that can be asked how it is: what the file has is not stated while Kea's HA partner
@@ -31,43 +33,33 @@ type fileReader struct {
 	left       time.Time          // when reconfigured last said that Kea writes another one
 	configured [sha256.Size]byte  // hash of Kea's configuration file, with what it includes, or of why it cannot be read
 
-	mu      sync.Mutex
-	fault   string // why Kea did not answer
-	refusal string // why there are no links
-	notice  string // see LinkReader.Notice
-	guessed bool   // Kea does not say in which folder its lease file is
+	found   problem.Set // the problems of the command API and of Kea's configuration
+	guessed atomic.Bool // Kea does not say in which folder its lease file is
 }
 
 var _ record.LeaseReader = (*fileReader)(nil)
 
 func newFileReader(f record.LeaseReader, kea *control.Control, links control.LinkReader, glances <-chan struct{}) *fileReader {
 	w := &fileReader{follower: f, links: links, glances: glances}
+	w.found.Declare(noAnswer, control.NoLinks, pushesOffNotice, control.NoRelayData)
 	if kea != nil {
 		w.vigil = control.NewHAMonitor(kea)
 	}
 	return w
 }
 
-func (w *fileReader) Trouble() string {
-	w.mu.Lock()
-	fault := scan.Join(w.fault, w.refusal)
-	w.mu.Unlock()
+// Problems returns the current problems of the lease file, of Kea's command API and of Kea's configuration. It is safe for concurrent use.
+func (w *fileReader) Problems() problem.List {
+	l := w.follower.Problems()
 	if w.evidence != nil {
-		fault = scan.Join(w.evidence.trouble(), fault)
+		l = l.Add(deadFile.With(w.evidence.trouble()))
 	}
-	return scan.Join(w.follower.Trouble(), fault)
+	return l.Add(w.found.List()...)
 }
 
-// Missing reports whether Kea may write leases that are not read.
-func (w *fileReader) Missing() bool {
-	return w.follower.Trouble() != "" || w.evidence != nil && w.evidence.trouble() != ""
-}
-
-// Notice says what operators should change in this Kea's configuration, although its leases can be fed; empty: nothing.
-func (w *fileReader) Notice() string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.notice
+// notices returns only the notices about Kea's configuration.
+func (w *fileReader) notices() problem.List {
+	return slices.DeleteFunc(w.found.List(), func(p problem.Problem) bool { return p.Code == problem.Fault })
 }
 
 // Read follows the lease file, and watches Kea.
@@ -113,12 +105,13 @@ func (w *fileReader) introduce(ctx context.Context, b *record.ResyncStart) {
 		w.asking.Unlock()
 	}
 	links, known, err := w.links.Read(ctx)
-	w.mu.Lock()
-	w.refusal, w.notice, w.guessed = w.links.Refusal, w.links.Notice(), !w.links.Database.NamesFolder()
-	if w.pushed && w.links.NoUpdates { // only a notice: the file has every change
-		w.notice = scan.Join(ErrNoUpdates.Error(), w.notice)
+	w.links.Report(&w.found)
+	w.guessed.Store(!w.links.Database.NamesFolder())
+	var off error
+	if w.pushed && w.links.NoUpdates {
+		off = ErrNoUpdates
 	}
-	w.mu.Unlock()
+	w.found.Put(pushesOffNotice.WithError(off))
 	if err == nil {
 		b.Links, b.Linked, b.Reserved = links, known, w.links.Reserved
 		return
@@ -143,16 +136,13 @@ func (w *fileReader) look(ctx context.Context) (again, soon bool) {
 	if ctx.Err() != nil {
 		return false, true
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.note != nil && (err != nil || w.fault != "") {
+	if before := w.found.Put(noAnswer.WithError(err)); w.note != nil && (err != nil || before != "") {
 		w.note(err)
 	}
 	if err != nil {
-		w.fault = err.Error()
 		return false, true
 	}
-	w.fault, w.vigil.Away = "", false
+	w.vigil.Away = false
 	if news != "" && w.evidence != nil {
 		w.evidence.loaded()
 	}
@@ -165,10 +155,7 @@ func (w *fileReader) examine(ctx context.Context) (again bool) {
 	if w.evidence == nil {
 		return false
 	}
-	w.mu.Lock()
-	guessed := w.guessed
-	w.mu.Unlock()
-	if w.evidence.due(ctx, w.links.Control, guessed) {
+	if w.evidence.due(ctx, w.links.Control, w.guessed.Load()) {
 		w.compare()
 	}
 	return w.links.Control.ConfigChanged(ctx)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leasehold/leasehold/feed/internal/problem"
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/internal/errtest"
@@ -27,7 +28,7 @@ func (s script) Read(ctx context.Context, _ <-chan struct{}, out func(context.Co
 	return nil
 }
 
-func (s script) Trouble() string { return "" }
+func (s script) Problems() problem.List { return nil }
 
 // TestFileOfAServerThatIsBehind: what the file of a Kea that was away has is older than what its partner stated meanwhile; what is
 // written into it from now on is not.

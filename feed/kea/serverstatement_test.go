@@ -440,11 +440,11 @@ func TestWayThatFailsBeginsAgain(t *testing.T) {
 		done := make(chan struct{})
 		go func() { defer close(done); w.run(t.Context(), slog.New(slog.DiscardHandler)) }()
 		synctest.Wait()
-		if w.trouble() != os.ErrPermission.Error() {
-			t.Errorf("trouble %q", w.trouble())
+		if w.problems().Trouble() != os.ErrPermission.Error() {
+			t.Errorf("trouble %q", w.problems().Trouble())
 		}
-		if c := <-w.chunks; c.Begin == nil || w.trouble() != "" {
-			t.Errorf("%+v, trouble %q", c, w.trouble())
+		if c := <-w.chunks; c.Begin == nil || w.problems().Trouble() != "" {
+			t.Errorf("%+v, trouble %q", c, w.problems().Trouble())
 		}
 		<-done
 	})

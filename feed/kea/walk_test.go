@@ -210,14 +210,14 @@ func TestWalkBeginsAnewWhenKeaRestarts(t *testing.T) {
 	// Between statements: away, and back with other leases and another subnet.
 	ends := get(b, func() int { return b.ends })
 	k.stop()
-	waittest.Until(t, "trouble tells that Kea is away", func() bool { return strings.Contains(w.Trouble(), k.socket) })
+	waittest.Until(t, "trouble tells that Kea is away", func() bool { return strings.Contains(w.Problems().Trouble(), k.socket) })
 	k.configure(map[string]any{"subnet6": []any{map[string]any{"id": 7, "subnet": "2001:db8:1::/64"}}})
 	k.start()
 	b.complete(t, ends+1)
 	waittest.Until(t, "the new link is told", func() bool {
 		return get(b, func() bool { return !b.open && len(b.links) == 1 && b.links[0].Label == "subnet 7" })
 	})
-	waittest.Until(t, "no trouble", func() bool { return w.Trouble() == "" })
+	waittest.Until(t, "no trouble", func() bool { return w.Problems().Trouble() == "" })
 	// Read anew without a restart.
 	k.configure(map[string]any{"subnet6": []any{map[string]any{"id": 8, "subnet": "2001:db8:1::/64"}}})
 	waittest.Until(t, "the configuration is old enough to tell", func() bool {
@@ -235,12 +235,12 @@ func TestWalkWaitsForKea(t *testing.T) {
 	k := newKea(t, nil)
 	b := &book{}
 	w, _ := follow(t, pages.PageReaderConfig{Control: k.asks()}, b)
-	waittest.Until(t, "trouble", func() bool { return strings.Contains(w.Trouble(), "is Kea running") })
+	waittest.Until(t, "trouble", func() bool { return strings.Contains(w.Problems().Trouble(), "is Kea running") })
 	k.start()
 	if got := b.complete(t, 1); len(got) != 0 {
 		t.Errorf("leases %v", got)
 	}
-	if text := w.Trouble(); text != "" {
+	if text := w.Problems().Trouble(); text != "" {
 		t.Errorf("trouble %q", text)
 	}
 }
@@ -265,7 +265,7 @@ func TestWalkWithoutTheHook(t *testing.T) {
 	if !strings.Contains(line, "cannot read Kea's leases") || !strings.Contains(line, "Kea lacks the hook lease_cmds: add") {
 		t.Errorf("logged: %s", line)
 	}
-	waittest.Until(t, "trouble names the hook", func() bool { return strings.Contains(w.Trouble(), "libdhcp_lease_cmds.so") })
+	waittest.Until(t, "trouble names the hook", func() bool { return strings.Contains(w.Problems().Trouble(), "libdhcp_lease_cmds.so") })
 	if get(b, func() int { return b.ends }) != 0 {
 		t.Error("a statement ended")
 	}

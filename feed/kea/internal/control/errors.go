@@ -85,7 +85,7 @@ func newCommandError(command string, status int, r reply) *CommandError {
 		e.Hint = "this address does not allow the command: the HA hook's listener refuses it (restrict-commands); use one of Kea's own control-sockets, of the type unix, http or https"
 	case errors.Is(e, ErrUnauthorized):
 		e.Hint = "set user and password file as in authentication.clients of Kea's control socket, or basic-auth-user of the HA peer"
-	case strings.Contains(r.text, notForwarded):
+	case isNotForwarded(r.text):
 		e.Hint = "add Kea's unix socket as control-sockets.dhcp6 to the control agent's configuration"
 	case status == http.StatusNotFound, status == http.StatusMethodNotAllowed:
 		e.Hint = "is this the address of Kea's command API?"
@@ -111,9 +111,9 @@ func NetworkHint(err error) string {
 		return "set server_name to a name in this certificate (Kea itself does not check names)"
 	case errors.As(err, &unknown):
 		return "set ca to the authority that issued Kea's certificate"
-	case errors.As(err, &notTLS), strings.Contains(err.Error(), "first record does not look like a TLS handshake"):
+	case errors.As(err, &notTLS), isNotTLS(err):
 		return "the server does not use TLS: is it http://?"
-	case strings.Contains(err.Error(), "tls: certificate required"), strings.Contains(err.Error(), "tls: handshake failure"):
+	case needsCertificate(err):
 		return "Kea requires a client certificate: set certificate and key"
 	case dialling && (errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ECONNREFUSED)):
 		return `is Kea running, and is this the address of its command API ("control-socket" of its "Dhcp6", since 3.0 "control-sockets")?`
@@ -121,7 +121,7 @@ func NetworkHint(err error) string {
 		return "only Kea's user may connect to the socket: run the agent as that user, _kea on Debian"
 	case errors.Is(err, io.EOF):
 		return "closed without an answer: is it https://?"
-	case strings.Contains(err.Error(), "malformed HTTP"):
+	case isNotHTTP(err):
 		return "is this the address of Kea's command API?"
 	}
 	return ""

@@ -29,7 +29,7 @@ func (c *Control) Identify(ctx context.Context) error {
 	}
 	first := cmp.Or(known, c.Prefer.Get(), scan.IPv6)
 	is, err := c.probe(ctx, first)
-	if e, ok := errors.AsType[*CommandError](err); ok && (strings.Contains(e.Text, notForwarded) || strings.Contains(e.Text, "unsupported service")) {
+	if e, ok := errors.AsType[*CommandError](err); ok && (isNotForwarded(e.Text) || isOtherService(e.Text)) {
 		if other, errOther := c.probe(ctx, first.Other()); errOther == nil {
 			is, err = other, nil
 		}
@@ -44,9 +44,6 @@ func (c *Control) Identify(ctx context.Context) error {
 	c.identified.Store(process)
 	return nil
 }
-
-// notForwarded is what a control agent says of a server for which it is not configured.
-const notForwarded = "forwarding socket is not configured"
 
 // probe returns which server answers when the one of a family is asked. Both have the commands of lease_cmds for both families, but each has only
 // its own statistics. The listener of the HA hook may forbid these: it then also forbids the other family's pages.

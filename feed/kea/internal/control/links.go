@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"time"
 
+	"github.com/leasehold/leasehold/feed/internal/problem"
 	"github.com/leasehold/leasehold/feed/kea/internal/keaconfig"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -31,9 +32,9 @@ type LinkReader struct {
 	NoUpdates bool                   // as of the last read: see ErrNoUpdates
 
 	Refusal string // why the last read could not tell them; empty: it could, or was not to
+	Notice  string // the text of NoRelayData, as of the last read; empty: Kea stores relay data
 	said    string // what was logged last
 	warned  string // of which parts
-	notice  string // that Kea does not record relays; it was logged
 	Last    struct {
 		links   []binding.Link
 		of      Health
@@ -113,14 +114,29 @@ func (s *LinkReader) Read(ctx context.Context) (links []binding.Link, known bool
 	return links, true, nil
 }
 
-// NoRelays is the notice for operators whose Kea does not record relays.
-const NoRelays = `Kea does not store relay data: only queries by relay-id and remote-id find no leases (set "store-extended-info": true in its "Dhcp6")`
+// The notices for a DHCPv6 server and for a DHCPv4 server that do not store relay data.
+const (
+	noRelays   = `Kea does not store relay data: only queries by relay-id and remote-id find no leases (set "store-extended-info": true in its "Dhcp6")`
+	noOption82 = `Kea does not store option 82: answers lack it, and queries by relay-id and remote-id find no leases (set "store-extended-info": true in its "Dhcp4")`
+)
 
-// NoOption82 is NoRelays for the DHCPv4 server.
-const NoOption82 = `Kea does not store option 82: answers lack it, and queries by relay-id and remote-id find no leases (set "store-extended-info": true in its "Dhcp4")`
+// The subjects of problems that several readers of one Kea can find.
+const (
+	AboutAPI    = "Kea's command API"
+	AboutPushes = "Kea's pushes"
+)
 
-// Notice says what operators should change in Kea's configuration, as of the last read, although its leases can be fed; empty: nothing.
-func (s *LinkReader) Notice() string { return s.notice }
+// The problems that a LinkReader finds in Kea's configuration.
+var (
+	NoLinks     = problem.Problem{About: "Kea's subnets", Code: problem.Fault}
+	NoRelayData = problem.Problem{About: "Kea's relay data", Code: problem.NoRelayData}
+)
+
+// Report stores in set the problems that the last read found, and ends those that it did not find.
+func (s *LinkReader) Report(set *problem.Set) {
+	set.Put(NoLinks.With(s.Refusal))
+	set.Put(NoRelayData.With(s.Notice))
+}
 
 // recordsRelays matches a configuration that has Kea record relays: all, or those of a network or a subnet.
 var recordsRelays = regexp.MustCompile(`"store-extended-info"\s*:\s*true`)
@@ -146,16 +162,16 @@ func (s *LinkReader) Take(text *keaconfig.FlatConfig) ([]binding.Link, error) {
 			s.Logger.Warn("cannot use all of Kea's configuration", "place", w.Place, "reason", w.Reason)
 		}
 	}
-	notice := NoRelays
+	notice := noRelays
 	if text.Server() == scan.IPv4 {
-		notice = NoOption82
+		notice = noOption82
 	}
 	if recordsRelays.Match(text.Text) {
 		notice = ""
-	} else if s.notice == "" {
+	} else if s.Notice == "" {
 		s.Logger.Warn(notice)
 	}
-	s.notice = notice
+	s.Notice = notice
 	s.Database, s.Reserved, s.NoUpdates = keaconfig.ReadDatabase(text), keaconfig.ReadReservations(text), sendsNoUpdates.Match(text.Text)
 	return links, nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/doorbell"
 	"github.com/leasehold/leasehold/feed/internal/loglimit"
+	"github.com/leasehold/leasehold/feed/internal/problem"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
@@ -59,8 +60,9 @@ type Follower struct {
 	Rows    int           // of a chunk, at most
 	limit   *rate.Limiter // of the bad lines that are logged
 
+	problems problem.Set
+
 	mu    sync.Mutex
-	said  string // the trouble
 	count FollowCounts
 }
 
@@ -90,12 +92,11 @@ type Bell interface {
 	Close() error
 }
 
-// Trouble is what keeps the follower from Kea's lease file now.
-func (f *Follower) Trouble() string {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.said
-}
+// unreadable is the only problem that a Follower can have.
+var unreadable = problem.Problem{About: "Kea's lease file", Code: problem.Fault, MissesLeases: true}
+
+// Problems returns why the follower cannot read Kea's lease file at present. It is safe for concurrent use.
+func (f *Follower) Problems() problem.List { return f.problems.List() }
 
 // Counts is what the follower has done with Kea's lease file. It may be called at any time from any goroutine.
 func (f *Follower) Counts() FollowCounts {
@@ -113,19 +114,12 @@ func (f *Follower) tally(add func(*FollowCounts)) {
 	add(&f.count)
 }
 
-// complain sets what keeps the follower from Kea's lease file, and logs when it is another.
+// complain stores why the follower cannot read Kea's lease file, or with nil that it can, and logs a change.
 func (f *Follower) complain(err error) {
-	text := ""
-	if err != nil {
-		text = err.Error()
-	}
-	f.mu.Lock()
-	before := f.said
-	f.said = text
-	f.mu.Unlock()
-	switch {
-	case text == before:
-	case text == "":
+	p := unreadable.WithError(err)
+	switch before := f.problems.Put(p); {
+	case p.Text == before:
+	case err == nil:
 		f.Config.Logger.Info("following Kea's lease file again", "file", f.Config.Path)
 	default:
 		f.Config.Logger.Warn("cannot follow Kea's lease file; retrying", "error", err)

@@ -8,22 +8,6 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
 
-// Missing reports whether Kea may have given leases that the cluster does not have. Addresses of IPv4 must not count as free then.
-func (w *PageReader) Missing() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.missing || w.fault != "" || w.pushes.silent()
-}
-
-func (w *PageReader) setMissing(missing bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.missing = missing
-}
-
-// noGrants is the notice for operators whose Kea cannot be asked whether it has given leases.
-const noGrants = "Kea's statistics do not show when it gives a lease, so no address counts as free: add --leases or --push"
-
 // grantCount is what Kea's statistics and the pushes came to at one time.
 type grantCount struct {
 	granted  int64  // -1: the statistics could not be read
@@ -51,9 +35,7 @@ func (w *PageReader) countGrants(ctx context.Context) (c grantCount, err error) 
 // grantTimer fires when Kea is to be asked whether it has given leases of IPv4 that have not arrived. It is nil for IPv6, and once the
 // answer was yes.
 func (w *PageReader) grantTimer() <-chan time.Time {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.Config.Control.Family.Get() != scan.IPv4 || w.missing || w.grants.granted < 0 {
+	if w.Config.Control.Family.Get() != scan.IPv4 || w.problems.Has(oldList) || w.grants.granted < 0 {
 		return nil
 	}
 	return time.After(min(w.Config.Poll, control.FastPoll))
@@ -65,14 +47,14 @@ func (w *PageReader) lookForGrants(ctx context.Context) (due bool) {
 	now, err := w.countGrants(ctx)
 	switch {
 	case w.listsOnly():
-		w.setMissing(err != nil || now.granted != w.grants.granted || now.assigned != w.grants.assigned)
+		w.putIf(err != nil || now.granted != w.grants.granted || now.assigned != w.grants.assigned, oldList)
 	case err != nil: // the look at Kea's health reports that
 	case now.pushed != w.grants.pushed || now.granted <= w.grants.granted:
 		w.grants = now
 	case !w.grants.late: // the push may be on its way
 		w.grants.late = true
 	default:
-		w.setMissing(true)
+		w.problems.Put(oldList)
 		return !w.pushes.silent() // else there is a list every minute already
 	}
 	return false
@@ -91,8 +73,7 @@ func (w *PageReader) noteGrants(ctx context.Context, links int) {
 		}
 	}
 	if w.blind() {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		w.missing, w.notice = true, scan.Join(noGrants, w.notice)
+		w.problems.Put(oldList)
 	}
+	w.putIf(w.blind(), noGrants)
 }

@@ -68,9 +68,11 @@ func list(t *testing.T, w *PageReader) {
 		return nil
 	})
 	if err != nil {
-		t.Fatal(err, w.Trouble())
+		t.Fatal(err, w.Problems().Trouble())
 	}
 }
+
+func missing(w *PageReader) bool { return len(w.Problems().MissingLeases()) > 0 }
 
 func TestGrantWithoutPush(t *testing.T) {
 	k := &countingKea{}
@@ -80,8 +82,8 @@ func TestGrantWithoutPush(t *testing.T) {
 		if w.grantTimer() == nil {
 			t.Fatalf("%s: Kea is not asked", what)
 		}
-		if due := w.lookForGrants(t.Context()); due != want || w.Missing() != want {
-			t.Fatalf("%s: due %v, missing %v", what, due, w.Missing())
+		if due := w.lookForGrants(t.Context()); due != want || missing(w) != want {
+			t.Fatalf("%s: due %v, missing %v", what, due, missing(w))
 		}
 	}
 	look("idle", false)
@@ -100,21 +102,21 @@ func TestGrantWithoutPush(t *testing.T) {
 func TestGrantOfThePartner(t *testing.T) {
 	k := &countingKea{}
 	w := k.listed(t, nil)
-	if w.lookForGrants(t.Context()); w.Missing() {
+	if w.lookForGrants(t.Context()); missing(w) {
 		t.Error("an idle Kea misses leases")
 	}
 	k.assigned.Add(1)
-	if w.lookForGrants(t.Context()); !w.Missing() {
+	if w.lookForGrants(t.Context()); !missing(w) {
 		t.Error("the partner's lease is not noticed")
 	}
 }
 
 func TestGrantsWithoutStatistics(t *testing.T) {
 	k := &countingKea{forbidden: true}
-	if w := k.listed(t, nil); !w.Missing() || !strings.Contains(w.Notice(), noGrants) {
-		t.Errorf("lists alone: missing %v, %q", w.Missing(), w.Notice())
+	if w := k.listed(t, nil); !missing(w) || !strings.Contains(w.Problems().Notice(), noGrants.Text) {
+		t.Errorf("lists alone: missing %v, %q", missing(w), w.Problems().Notice())
 	}
-	if w := k.listed(t, k.pushed.Load); w.Missing() {
+	if w := k.listed(t, k.pushed.Load); missing(w) {
 		t.Error("with pushes, leases are missing")
 	}
 }

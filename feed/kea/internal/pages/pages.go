@@ -12,7 +12,6 @@ import (
 	"github.com/leasehold/leasehold/feed/internal/retry"
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
-	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
 
 // maxChunk is how many rows of a page are passed on at once, so that what is pushed meanwhile does not wait for long.
@@ -50,14 +49,10 @@ type faultError struct{ err error }
 func (e *faultError) Error() string { return e.err.Error() }
 func (e *faultError) Unwrap() error { return e.err }
 
-// recordFault keeps why the last attempt failed although Kea answered.
+// recordFault stores the error of the last attempt as a problem if it is a *faultError. Any other result ends that problem.
 func (w *PageReader) recordFault(err error) {
-	var fault *faultError
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.fault = ""; errors.As(err, &fault) {
-		w.fault = err.Error()
-	}
+	_, is := errors.AsType[*faultError](err)
+	w.putIf(is, badList.WithError(err))
 }
 
 // greet adds to the begin of a statement what Kea says of itself and of its links.
@@ -69,12 +64,9 @@ func (w *PageReader) greet(ctx context.Context, begin *record.ResyncStart) (err 
 	if err == nil {
 		begin.Links, begin.Linked, err = w.Subnets.Of(ctx, w.vigil.Last)
 		begin.Reserved = w.Subnets.Reserved
-		w.mu.Lock()
-		w.refusal, w.notice = w.Subnets.Refusal, w.Subnets.Notice()
-		if w.unpushed = w.Config.Pushes != nil && w.Subnets.NoUpdates; w.unpushed {
-			w.refusal = scan.Join(w.refusal, control.ErrNoUpdates.Error())
-		}
-		w.mu.Unlock()
+		w.unpushed = w.Config.Pushes != nil && w.Subnets.NoUpdates
+		w.putIf(w.unpushed, pushesOff)
+		w.Subnets.Report(&w.problems)
 	}
 	return err
 }
@@ -104,9 +96,7 @@ func (w *PageReader) attempt(ctx context.Context, out func(context.Context, reco
 	if err := out(ctx, record.Chunk{Begin: begin}); err != nil {
 		return err
 	}
-	w.mu.Lock()
-	w.away = false
-	w.mu.Unlock()
+	w.putIf(false, recovering)
 	switch {
 	case begin.Behind:
 		w.Config.Logger.Info("Kea does not have the newer leases of its HA partner yet; reading its leases later", "reason", w.vigil.Lacking)
@@ -136,7 +126,7 @@ func (w *PageReader) attempt(ctx context.Context, out func(context.Context, reco
 			return err
 		}
 		w.ended = remembered
-		w.setMissing(w.blind())
+		w.putIf(w.blind(), oldList)
 	}
 	if w.vigil.Paired() {
 		if err := (&secondRead{PageReader: w, stated: stated, partial: begin.Partial, sql: begin.SQL, out: out}).run(ctx); err != nil {

@@ -2,10 +2,6 @@ package pages
 
 import "sync"
 
-// noPushes is the notice for operators whose Kea gives leases and does not push them.
-const noPushes = "Kea gives leases, but no push has come for them, so they arrive up to a minute late: " +
-	`check that "peers" of Kea's HA hook has this agent as backup, and that Kea can reach it`
-
 // pushWatch notices that Kea's pushes do not arrive: Kea has given leases since the last one.
 type pushWatch struct {
 	pushes func() uint64 // how many have come; nil: none are expected

@@ -6,13 +6,12 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
-	"sync"
 	"time"
 
+	"github.com/leasehold/leasehold/feed/internal/problem"
 	"github.com/leasehold/leasehold/feed/internal/retry"
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
-	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
 
 // What a PageReaderConfig without a value means.
@@ -62,14 +61,8 @@ type PageReader struct {
 	grants  grantCount // see noteGrants
 	read    time.Time  // when Read last returned
 
-	mu       sync.Mutex
-	failure  string // of the last attempt to ask Kea
-	away     bool   // Kea could not be asked, and no statement has begun since
-	missing  bool   // see Missing; it ends with a statement
-	fault    string // of the last statement
-	refusal  string // why there are no links
-	notice   string // see LinkReader.Notice
-	unpushed bool   // Kea's configuration turns off the pushes that are expected
+	unpushed bool // Kea's configuration turns off the pushes that are expected; only for the goroutine of Read
+	problems problem.Set
 }
 
 var _ record.LeaseReader = (*PageReader)(nil)
@@ -100,54 +93,12 @@ func NewPageReader(config PageReaderConfig) *PageReader {
 		config.Report = func(*control.RecordError) {}
 	}
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
-	return &PageReader{
+	w := &PageReader{
 		Config: config, vigil: control.NewHAMonitor(config.Control), pushes: pushWatch{pushes: config.Pushes},
 		Subnets: control.LinkReader{Control: config.Control, File: config.KeaConfig, Family: &config.Control.Family, Logger: config.Logger},
 	}
-}
-
-// Trouble is why Kea cannot be asked now, or empty.
-func (w *PageReader) Trouble() string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return scan.Join(cmp.Or(w.failure, w.fault), w.refusal)
-}
-
-// Away tells whether Kea could not be asked, and no statement has begun since.
-func (w *PageReader) Away() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.away
-}
-
-// Notice says what operators should change in this Kea's configuration, although its leases can be fed; empty: nothing.
-func (w *PageReader) Notice() string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if !w.unpushed && w.pushes.silent() {
-		return scan.Join(noPushes, w.notice)
-	}
-	return w.notice
-}
-
-// Note keeps how the last attempt to ask Kea went, and logs when that changes.
-func (w *PageReader) Note(err error) {
-	now := ""
-	if err != nil {
-		now = err.Error()
-	}
-	w.mu.Lock()
-	before := w.failure
-	w.failure, w.away, w.missing = now, w.away || err != nil, w.missing || err != nil
-	w.mu.Unlock()
-	switch {
-	case now != "" && before == "" && errors.Is(err, control.ErrUnsupported): // Kea answers, and the error says which hook it lacks
-		w.Config.Logger.Warn("cannot read Kea's leases; retrying", "error", err)
-	case now != "" && before == "":
-		w.Config.Logger.Warn("cannot reach Kea; retrying", "error", err)
-	case now == "" && before != "":
-		w.Config.Logger.Info("Kea answers again")
-	}
+	w.problems.Declare(unreachable, badList, control.NoLinks, pushesOff, noGrants, control.NoRelayData)
+	return w
 }
 
 // Read reads all of Kea's pages again and again until ctx ends, or once; each time is a full statement.
@@ -161,7 +112,7 @@ func (w *PageReader) Read(ctx context.Context, ring <-chan struct{}, out func(co
 	defer func() { w.read = time.Now() }()
 	for {
 		if w.level = slog.LevelInfo; reason == scheduled {
-			w.level = slog.LevelDebug
+			w.level, reason = slog.LevelDebug, "the schedule"
 		}
 		began := time.Now()
 		if err := w.Statement(ctx, reason, out); err != nil || w.Config.Once {
@@ -190,8 +141,8 @@ func (w *PageReader) introduce(ctx context.Context) {
 	log.Info("connected to Kea", "lease_cmds", slices.Contains(names, w.Config.Control.Spell("lease6-get-page")), "ha", slices.Contains(names, "ha-heartbeat"))
 }
 
-// scheduled is the reason of a statement that nothing asks for.
-const scheduled = "the schedule"
+// scheduled is the empty reason: only the schedule requests the resync.
+const scheduled = ""
 
 // idleFactor is how many times as long as Kea was busy with a statement it is left alone after it, where PageReaderConfig.Sooner is set: a hundredth of
 // its time is for pages.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/cespare/xxhash/v2"
+	"github.com/leasehold/leasehold/feed/internal/problem"
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
@@ -17,8 +18,8 @@ type LeaseReader interface {
 	// not heal. A failure that may pass is tried again, and is the trouble of the way meanwhile. It begins with a full statement;
 	// a receive on ring asks for another soon. out waits while the cluster is slow; its error is the end of ctx.
 	Read(ctx context.Context, ring <-chan struct{}, out func(context.Context, Chunk) error) error
-	// trouble is what keeps it from Kea now, for people; empty: nothing. It may be called at any time from any goroutine.
-	Trouble() string
+	// Problems returns the current problems of the reader. It is safe for concurrent use.
+	Problems() problem.List
 }
 
 // Chunk is a piece of what a way says. Only one of its parts is there, except that the begin of a statement may bring links.

@@ -85,11 +85,3 @@ func NewFieldError(field string, err error, value []byte) error {
 
 // ErrConfig is wrapped by every error about a Config that cannot work.
 var ErrConfig = errors.New("kea source configuration")
-
-// Join puts a semicolon between two texts for people, where both are there.
-func Join(a, b string) string {
-	if a == "" || b == "" {
-		return a + b
-	}
-	return a + "; " + b
-}

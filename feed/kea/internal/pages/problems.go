@@ -1,0 +1,67 @@
+package pages
+
+import (
+	"errors"
+
+	"github.com/leasehold/leasehold/feed/internal/problem"
+	"github.com/leasehold/leasehold/feed/kea/internal/control"
+)
+
+// The problems that a PageReader finds itself. Its LinkReader finds those of Kea's configuration.
+var (
+	// The last command failed.
+	unreachable = problem.Problem{About: control.AboutAPI, Code: problem.Unreachable, MissesLeases: true}
+	// A command failed, and no resync has begun since.
+	recovering = problem.Problem{About: control.AboutAPI, Code: problem.Recovering, MissesLeases: true, Text: "Kea was unreachable"}
+	// The last resync failed although Kea answered.
+	badList = problem.Problem{About: aboutList, Code: problem.Fault, MissesLeases: true}
+	// Only the end of the next resync ends this problem.
+	oldList = problem.Problem{About: aboutList, Code: problem.Lagging, MissesLeases: true, Text: "Kea may have given leases since its last list"}
+	// Only for IPv4.
+	noGrants = problem.Problem{About: "Kea's statistics", Code: problem.Notice, MissesLeases: true,
+		Text: "Kea's statistics do not show when it gives a lease, so no address counts as free: add --leases or --push"}
+	// The leases are read every minute instead.
+	pushesOff = problem.Problem{About: control.AboutPushes, Code: problem.Fault, Text: control.ErrNoUpdates.Error()}
+	// See pushWatch.
+	noPushes = problem.Problem{About: control.AboutPushes, Code: problem.Notice, MissesLeases: true,
+		Text: "Kea gives leases, but no push has come for them, so they arrive up to a minute late: " +
+			`check that "peers" of Kea's HA hook has this agent as backup, and that Kea can reach it`}
+)
+
+const aboutList = "Kea's list of leases"
+
+// Problems returns the current problems of the reader and of Kea's configuration. It is safe for concurrent use.
+func (w *PageReader) Problems() (l problem.List) {
+	if w.pushes.silent() {
+		p := noPushes
+		if w.problems.Has(pushesOff) { // that problem already names the cause
+			p.Code = problem.Lagging
+		}
+		l = l.Add(p)
+	}
+	return l.Add(w.problems.List()...)
+}
+
+// putIf stores p if exists is true, and ends p otherwise.
+func (w *PageReader) putIf(exists bool, p problem.Problem) {
+	if !exists {
+		p.Text = ""
+	}
+	w.problems.Put(p)
+}
+
+// Note records the result of the last command to Kea. It logs when commands begin to fail, and when they work again.
+func (w *PageReader) Note(err error) {
+	if err != nil {
+		w.problems.Put(recovering)
+		w.problems.Put(oldList)
+	}
+	switch failed := w.problems.Put(unreachable.WithError(err)) != ""; {
+	case !failed && errors.Is(err, control.ErrUnsupported): // Kea answers, and the error says which hook it lacks
+		w.Config.Logger.Warn("cannot read Kea's leases; retrying", "error", err)
+	case !failed && err != nil:
+		w.Config.Logger.Warn("cannot reach Kea; retrying", "error", err)
+	case failed && err == nil:
+		w.Config.Logger.Info("Kea answers again")
+	}
+}
