@@ -20,22 +20,23 @@ import (
 
 // Errors that end Run.
 var (
-	// ErrGaveUp is wrapped when nothing was acknowledged for Config.GiveUp; it stands beside the last error of each node that was asked.
+	// ErrGaveUp is wrapped when the cluster has acknowledged nothing for Config.GiveUp. The error also wraps the last error of each node that was
+	// tried.
 	ErrGaveUp = errors.New("no node of the cluster accepted anything")
-	// ErrRefused is wrapped when the cluster refuses the session itself: its source name, or a resync's begin or end.
+	// ErrRefused is wrapped when the cluster refuses more than a single change: the source's name, or the begin or end of a resync.
 	ErrRefused = errors.New("the cluster refuses the feed")
 )
 
-// errEpochLost is wrapped when the cluster no longer knows the session, and the source must begin anew.
+// errEpochLost is wrapped when the cluster has forgotten the session, and the source must start again.
 var errEpochLost = errors.New("the cluster no longer has this session")
 
-// oftenLost is how soon after another a lost session is worth a warning.
+// oftenLost: a session that is lost within this time after the previous one is logged as a warning.
 const oftenLost = 10 * time.Minute
 
-// errClockSet is why a full statement has no end: it may lack leases that only seem to have run out.
+// errClockSet is why a resync is not ended: it may lack leases that only seem to have expired.
 var errClockSet = errors.New("somebody set the clock of this machine or of the DHCP server while all leases were sent")
 
-// Agent feeds a cluster with what a source states.
+// Agent sends the changes of one Source to a cluster.
 type Agent struct {
 	config Config
 	source Source
@@ -46,15 +47,15 @@ type Agent struct {
 	clock  *clockCheck
 	family sourceFamily
 
-	complaints *rate.Limiter // of refused changes that are logged
+	complaints *rate.Limiter // limits the log lines about refused changes
 
 	at      int       // index of the address in use
-	failed  int       // sessions that failed since the cluster last took what there was
+	failed  int       // sessions that have failed since the cluster last accepted everything
 	failing time.Time // when the first of these failed
 	causes  causes    // why they failed
 }
 
-// New makes an agent, which feeds the cluster with what a source states; it starts nothing. The error wraps ErrConfig.
+// New returns an agent that sends the changes of source to the cluster. It starts nothing. The error wraps ErrConfig.
 func New(config Config, source Source) (*Agent, error) {
 	config, err := config.complete()
 	if err != nil {
@@ -64,15 +65,15 @@ func New(config Config, source Source) (*Agent, error) {
 		outage: outageLog{advice: config.Advice}, complaints: loglimit.New()}, nil
 }
 
-// log is the log of what concerns the source.
+// log returns the logger, with the source's name as an attribute.
 func (a *Agent) log() *slog.Logger { return a.config.Logger.With("source", a.config.Source) }
 
-// Totals is what the agent has done so far. It may be called at any time from any goroutine.
+// Totals returns the agent's counters. It is safe for concurrent use.
 func (a *Agent) Totals() Totals { return a.totals.read(a.now()) }
 
-// Run feeds until the source has said everything and the cluster has acknowledged it: nil. Otherwise the error is the source's, or
-// the end of ctx, or wraps ErrGaveUp, ErrRefused or ErrNeedsUpgrade. Run is called once. When ctx ends, what the source has stated by then is still
-// sent, for Config.Linger at most.
+// Run sends the source's changes to the cluster. It returns nil when the source has finished and the cluster has acknowledged everything.
+// Otherwise it returns the source's error, the cause of the end of ctx, or an error that wraps ErrGaveUp, ErrRefused or ErrNeedsUpgrade. Call Run
+// only once. When ctx ends, the pending changes are still sent, for at most Config.Linger.
 func (a *Agent) Run(ctx context.Context) error {
 	a.totals.start(a.now())
 	a.outage.begin(a.now())
@@ -95,7 +96,7 @@ func (a *Agent) Run(ctx context.Context) error {
 		case !errors.Is(err, errEpochLost):
 			return err
 		}
-		if now := a.now(); now.Sub(lost) >= oftenLost { // nobody has to do anything. The other nodes may be lost
+		if now := a.now(); now.Sub(lost) >= oftenLost { // the operator need not act. The other nodes may be lost
 			lost = now
 			a.log().Info("starting the source again", "error", plain(err.Error()))
 			continue
@@ -140,7 +141,8 @@ func (a *Agent) deliver(ctx context.Context, w *window, epoch uint64) error {
 	}
 }
 
-// awaitUpgrade follows a session with a cluster that does not take IPv4: nil to run the next one. The changes stay in the window.
+// awaitUpgrade waits after a session with a cluster that does not support IPv4. It returns nil if the next session is to start. The changes stay
+// in the window.
 func (a *Agent) awaitUpgrade(ctx context.Context, epoch uint64) error {
 	if ingestv1.OfCommand(epoch) {
 		return ErrNeedsUpgrade
@@ -149,7 +151,7 @@ func (a *Agent) awaitUpgrade(ctx context.Context, epoch uint64) error {
 	return a.pause(ctx, ErrNeedsUpgrade)
 }
 
-// recover decides what follows the end of a session: nil to run the next one.
+// recover handles the error that ended a session. It returns nil if the next session is to start.
 func (a *Agent) recover(ctx context.Context, w *window, err error, welcomed bool) error {
 	code := status.Code(err)
 	switch {
@@ -175,7 +177,7 @@ func (a *Agent) recover(ctx context.Context, w *window, err error, welcomed bool
 	return a.pause(ctx, err)
 }
 
-// refuse reports a change of the source that will not reach the cluster.
+// refuse counts and logs a change that will not reach the cluster.
 func (a *Agent) refuse(c *ingestv1.Change, err error) {
 	var refused uint64
 	a.totals.add(func(t *Totals) { t.Refused++; refused = t.Refused })
@@ -184,8 +186,8 @@ func (a *Agent) refuse(c *ingestv1.Change, err error) {
 	}
 }
 
-// pause moves to the next address of the cluster and, when all had their turn, waits: longer each round, at random between
-// half and all of it, so that many agents do not come back at once.
+// pause selects the next address of the cluster. After each round over all addresses it waits, with exponential backoff. The wait is randomly
+// shortened by up to half, so that many agents do not reconnect at once.
 func (a *Agent) pause(ctx context.Context, last error) error {
 	if a.failed == 0 {
 		a.failing, a.causes = a.now(), make(causes, len(a.config.Cluster))

@@ -2,10 +2,10 @@ package feed
 
 import "strings"
 
-// causes is why each address failed last, in the order of Config.Cluster; nil for one that was not asked.
+// causes has the last error of each address, in the order of Config.Cluster; nil for an address that was not tried.
 type causes []error
 
-// Error has a line for each address of the cluster that the agent could not feed, without the marks of gRPC.
+// Error returns one line for each address that has failed, without the prefixes of gRPC.
 func (c causes) Error() string {
 	var lines []string
 	for _, err := range c {
@@ -16,7 +16,7 @@ func (c causes) Error() string {
 	return strings.Join(lines, "\n")
 }
 
-// Unwrap is the errors of the cluster's addresses as they came.
+// Unwrap returns the original errors of the addresses.
 func (c causes) Unwrap() (out []error) {
 	for _, err := range c {
 		if err != nil {

@@ -15,44 +15,44 @@ import (
 
 // Limits of the contract (proto/ingest/v1, message Changes).
 const (
-	MaxBatchChanges = 1024      // changes in a batch
-	MaxBatchOctets  = 192 << 10 // octets of a batch's changes, encoded
-	maxSourceName   = 255       // octets of a source's name
+	MaxBatchChanges = 1024      // the most changes in a batch
+	MaxBatchOctets  = 192 << 10 // the most octets of a batch's encoded changes
+	maxSourceName   = 255       // the most octets of a source's name
 )
 
-// ErrConfig is wrapped by every error about a configuration that cannot work.
+// ErrConfig is wrapped by every error about an invalid configuration.
 var ErrConfig = errors.New("feed configuration")
 
-// Config says what an Agent feeds, whom, and within which bounds. A field left zero takes its value from DefaultConfig.
+// Config has the source's name, the cluster's addresses and the limits of an Agent. A zero field takes its value from DefaultConfig.
 type Config struct {
 	Source      string            // name of the DHCP server, or of a pair that shares its leases; 1 to 255 octets
 	Cluster     []string          // gRPC addresses of nodes, host:port; tried in this order
 	DialOptions []grpc.DialOption // must hold transport credentials
-	Instance    string            // which of the agents that share the source; default: the host's name
-	Logger      *slog.Logger      // nil: none
-	Progress    Progress          // nil: none
-	Metrics     *Metrics          // nil: none
-	Advice      string            // what the log advises while no node accepts the feed
+	Instance    string            // name of this agent among the agents of one source; default: the host's name
+	Logger      *slog.Logger      // nil: nothing is logged
+	Progress    Progress          // is notified of acknowledged leases; may be nil
+	Metrics     *Metrics          // exports the agent's metrics; may be nil
+	Advice      string            // advice for the operator, which is logged while no node accepts the feed
 
-	BatchChanges int // changes in a batch, 1 to MaxBatchChanges
-	BatchOctets  int // octets of a batch's changes, up to MaxBatchOctets; a single larger change goes alone
-	MaxPending   int // octets kept unacknowledged, sent or not; the source waits at this bound
+	BatchChanges int // the most changes in a batch, 1 to MaxBatchChanges
+	BatchOctets  int // the most octets of a batch's changes, up to MaxBatchOctets; a larger change is sent in its own batch
+	MaxPending   int // the most octets of unacknowledged batches, sent or not; at this limit the source waits
 
-	AnswerTimeout time.Duration // a node that owes an answer for so long is left for the next
+	AnswerTimeout time.Duration // if a node does not answer within this time, the agent tries the next node
 	BackoffMin    time.Duration // wait before the second round over all addresses; doubles each round, jittered
-	BackoffMax    time.Duration // longest wait
-	Linger        time.Duration // when ctx ends: how long what was stated may still be sent
-	ReportEvery   time.Duration // how often the agent reports to the cluster; that of an IPv4 source at least every second
-	GiveUp        time.Duration // Run ends with an error when nothing was acknowledged for so long; 0: never
+	BackoffMax    time.Duration // the longest wait between two rounds
+	Linger        time.Duration // how long pending changes may still be sent after ctx has ended
+	ReportEvery   time.Duration // interval of the agent's reports to the cluster; at most a second for an IPv4 source
+	GiveUp        time.Duration // Run returns ErrGaveUp when nothing was acknowledged for this time; 0: never
 
-	Epoch func() uint64 // makes a session's number, never 0; nil: random
+	Epoch func() uint64 // returns the number of a new epoch, never 0; nil: a random number
 
-	// Certificate returns when the agent's certificate or its authority ends, and the certificate's lifetime, for its reports. nil: it has none.
+	// Certificate returns when the agent's certificate or its CA expires, and the certificate's lifetime. The agent reports both to the cluster.
+	// It is nil if the agent has no certificate.
 	Certificate func() (end time.Time, lifetime time.Duration)
 }
 
-// DefaultConfig is the configuration of an agent that zero fields are taken from; Source, Cluster and DialOptions have no
-// default.
+// DefaultConfig returns the values that zero fields of a Config get. Source, Cluster and DialOptions have no default.
 func DefaultConfig() Config {
 	return Config{
 		Logger:        slog.New(slog.DiscardHandler),
@@ -78,7 +78,7 @@ func randomEpoch() uint64 {
 	}
 }
 
-// complete fills in what an agent's configuration leaves open and checks it; the error wraps ErrConfig and names the field.
+// complete fills in the defaults and checks the configuration. The error wraps ErrConfig and names the field.
 func (c Config) complete() (Config, error) {
 	d := DefaultConfig()
 	if c.Instance == "" {
@@ -109,8 +109,7 @@ func (c Config) complete() (Config, error) {
 	return c, c.check()
 }
 
-// hostname is the host's name, which an agent has as its Config.Instance unless another is given; "unnamed" where it has
-// none.
+// hostname returns the default of Config.Instance: the host's name, or "unnamed" if it has none.
 func hostname() string {
 	if name, err := os.Hostname(); err == nil && name != "" {
 		return name

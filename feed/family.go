@@ -13,23 +13,24 @@ import (
 )
 
 var (
-	// ErrOtherFamily is wrapped when a source states leases or links of one address family, and has stated the other before, or the cluster
-	// has the other under its name. Its full statement gets no end, so that no lease is removed.
+	// ErrOtherFamily is wrapped when a source sends leases or links of the wrong address family: it has sent the other family before, or the
+	// cluster stores the other family under its name. The current resync is not ended, so that no lease is removed.
 	ErrOtherFamily = errors.New("a source is either IPv6 or IPv4")
-	// ErrNeedsUpgrade is wrapped when a command (ingestv1.CommandEpoch) has IPv4 for a cluster that does not take it. An agent waits.
+	// ErrNeedsUpgrade is wrapped when a one-time command (ingestv1.CommandEpoch) has IPv4 leases for a cluster that does not support IPv4. A
+	// long-running agent waits for the upgrade instead.
 	ErrNeedsUpgrade = errors.New(ingestv1.NeedsUpgrade)
 )
 
-// errGreetAgain ends a session that began before the source was known to be IPv4. The next one asks whether the cluster takes that.
+// errGreetAgain ends a session that began before the source was known to be IPv4. The next session asks whether the cluster supports IPv4.
 var errGreetAgain = errors.New("the source is IPv4")
 
-// sourceFamily is the address family of an agent's source. The first statement or change that has one sets it for good.
+// sourceFamily is the address family of an agent's source. The first resync or change that has a family sets it permanently.
 type sourceFamily struct{ value atomic.Int32 }
 
 func (f *sourceFamily) get() ingestv1.Family { return ingestv1.Family(f.value.Load()) }
 func (f *sourceFamily) ipv4() bool           { return f.get() == ingestv1.Family_FAMILY_IPV4 }
 
-// claim notes the family of what the source states, which may have none. The error wraps ErrOtherFamily.
+// claim records the family of a resync or a change, which may be unspecified. The error wraps ErrOtherFamily.
 func (f *sourceFamily) claim(family ingestv1.Family) error {
 	switch had := f.get(); {
 	case family == had || family == ingestv1.Family_FAMILY_UNSPECIFIED:

@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Names of the metrics. Each has the label source; times are in seconds, instants since 1970.
+// Names of the metrics. Each has the label source. Durations are in seconds, and timestamps in seconds since 1970.
 const (
 	MetricConnected  = "leasehold_feed_connected"
 	MetricReady      = "leasehold_feed_ready"
@@ -24,7 +24,7 @@ const (
 	MetricResyncs    = "leasehold_feed_resyncs_total"
 )
 
-// describeMetrics is what Prometheus sees of an agent: names, what they mean, and labels beside source.
+// describeMetrics returns the Prometheus descriptions of an agent's metrics, by name.
 func describeMetrics() map[string]*prometheus.Desc {
 	out := map[string]*prometheus.Desc{}
 	for _, m := range []struct{ name, help, label string }{
@@ -51,14 +51,14 @@ func describeMetrics() map[string]*prometheus.Desc {
 	return out
 }
 
-// Metrics shows agents to Prometheus: of each source, the agent that was run last.
+// Metrics is the Prometheus collector for agents. For each source name it exports the agent that was started last.
 type Metrics struct {
 	descs  map[string]*prometheus.Desc
 	mu     sync.Mutex
 	agents map[string]*Agent
 }
 
-// NewMetrics registers the metrics of any number of agents (Config.Metrics); with a nil registry nobody reads them.
+// NewMetrics returns a collector that any number of agents can share (Config.Metrics), and registers it with r unless r is nil.
 func NewMetrics(r prometheus.Registerer) *Metrics {
 	m := &Metrics{descs: describeMetrics(), agents: map[string]*Agent{}}
 	if r != nil {
@@ -67,21 +67,21 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 	return m
 }
 
-// follow shows an agent from now on.
+// follow adds an agent to the collector.
 func (m *Metrics) follow(a *Agent) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.agents[a.config.Source] = a
 }
 
-// Describe lists the metrics of agents.
+// Describe sends the descriptions of the agents' metrics. It implements prometheus.Collector.
 func (m *Metrics) Describe(out chan<- *prometheus.Desc) {
 	for _, d := range m.descs {
 		out <- d
 	}
 }
 
-// Collect reads the counters of every agent that feeds a cluster.
+// Collect sends the current metrics of every agent. It implements prometheus.Collector.
 func (m *Metrics) Collect(out chan<- prometheus.Metric) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -9,8 +9,8 @@ import (
 )
 
 // CheckMount returns an error if the lease file at path is mounted without its folder, as by `docker run -v FILE:FILE` or a subPath of
-// Kubernetes. Such a mount keeps the file that was there when it was made, so it is of no use for a server that replaces its file, as Kea
-// and dhcpd do. CheckMount returns nil if it cannot find that out.
+// Kubernetes. Such a mount keeps showing the old file after the server has replaced it, which Kea and dhcpd do regularly. CheckMount returns nil
+// if it cannot determine how the file is mounted.
 func CheckMount(path string) error {
 	file, err := filepath.Abs(path)
 	if err == nil {
@@ -21,7 +21,7 @@ func CheckMount(path string) error {
 		info, err = os.Stat(file)
 	}
 	if err != nil || !info.Mode().IsRegular() {
-		return nil // whoever opens it reports why it cannot be read
+		return nil // the source reports the error when it opens the file
 	}
 	mounts, err := os.ReadFile("/proc/self/mountinfo")
 	stat, ok := info.Sys().(*syscall.Stat_t)
@@ -32,13 +32,13 @@ func CheckMount(path string) error {
 	return nil
 }
 
-// mountEscapes are those of the paths in mountinfo.
+// mountEscapes decodes the escapes in the paths of mountinfo.
 var mountEscapes = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
 
 // mountedAlone reports whether a file is a mount point, by the text of mountinfo (proc(5)). A file that is mounted on itself, as by systemd's
 // ReadOnlyPaths, is not alone: that mount follows the file when it is renamed.
 func mountedAlone(mountinfo, file string) bool {
-	var mounted, below string // device and path in it: of the file, and of its name in the folder
+	var mounted, below string // device and path of the mounted file, and of the file that the mount hides
 	deepest := ""
 	for line := range strings.Lines(mountinfo) {
 		fields := strings.Fields(line)

@@ -7,21 +7,21 @@ import (
 	"time"
 )
 
-// troublePoll is how often the condition of a source that runs once is looked at.
+// troublePoll is how often Once checks the source's condition.
 const troublePoll = 50 * time.Millisecond
 
-// errStated ends the run of a source that has stated everything once.
+// errStated stops a source after its first resync.
 var errStated = errors.New("everything was stated")
 
-// onceSource is a source that follows its server, until it has stated everything once.
+// onceSource runs a source until the end of its first resync.
 type onceSource struct{ Reporter }
 
-// Once makes a source that reads a DHCP server's files once. Its Run returns nil when s has completed a full statement, and an error when
-// something keeps s from its server. The statement is the first one that s makes when it begins to follow its server, so it ends no more than
-// that: a file that was read once does not prove that the leases that it lacks have ended.
+// Once returns a source that reads a DHCP server's files once. Its Run returns nil when s has completed a resync, and an error as soon as s
+// reports Condition.Trouble. The resync is the same as the first one of a long-running agent, and ends no more leases: a file that was read once
+// does not prove that the leases that it lacks have ended.
 func Once(s Reporter) Reporter { return onceSource{s} }
 
-// Run states everything once. See Source.
+// Run sends one resync. See Source.
 func (o onceSource) Run(ctx context.Context, sink Sink) error {
 	inner, cancel := context.WithCancelCause(ctx)
 	var watching sync.WaitGroup
@@ -39,7 +39,7 @@ func (o onceSource) Run(ctx context.Context, sink Sink) error {
 	return err
 }
 
-// watch ends the run of a source with the first trouble that keeps it from its DHCP server.
+// watch cancels the run as soon as the source reports Condition.Trouble.
 func (o onceSource) watch(ctx context.Context, cancel context.CancelCauseFunc) {
 	ticker := time.NewTicker(troublePoll)
 	defer ticker.Stop()
@@ -63,7 +63,7 @@ type onceSink struct {
 
 var _ statementSink = (*onceSink)(nil)
 
-// BeginStatement begins the only full statement of a source, unless something keeps the source from its server.
+// BeginStatement begins the source's only resync, or returns Condition.Trouble as an error.
 func (s *onceSink) BeginStatement(ctx context.Context, st Statement) error {
 	if trouble := s.source.Condition().Trouble; trouble != "" {
 		return errors.New(trouble)
@@ -71,7 +71,7 @@ func (s *onceSink) BeginStatement(ctx context.Context, st Statement) error {
 	return BeginStatement(ctx, s.Sink, st)
 }
 
-// EndResync ends the only full statement of a source, and so the run.
+// EndResync ends the source's only resync, and returns errStated to stop the source.
 func (s *onceSink) EndResync(ctx context.Context) error {
 	if err := s.Sink.EndResync(ctx); err != nil {
 		return err

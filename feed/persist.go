@@ -11,14 +11,13 @@ import (
 	"github.com/leasehold/leasehold/feed/internal/retry"
 )
 
-// How long a source that failed waits until it begins again: the first time, and at most.
+// The first and the longest pause before a failed source is restarted.
 const (
 	persistMin = time.Second
 	persistMax = time.Minute
 )
 
-// PersistentSource is a source that begins again: when the one inside fails (a file that is not there yet, a server that is being
-// installed), and when it is asked to.
+// PersistentSource wraps a source and restarts it: after a failure (for example, the lease file does not exist yet), and when Again is called.
 type PersistentSource struct {
 	source Source
 	log    *slog.Logger
@@ -30,18 +29,18 @@ type PersistentSource struct {
 
 var _ Reporter = (*PersistentSource)(nil)
 
-// errAgain is why a run is broken off that did not fail.
+// errAgain cancels a run because Again was called.
 var errAgain = errors.New("a resync was requested")
 
-// Persistent makes a source of another one. While that one has failed and waits, the failure is its trouble. It ends when the source
-// inside has said everything, or with the context of Run. A nil logger is silent.
+// Persistent wraps source in a PersistentSource. During the pause after a failure, the error is its Condition.Trouble. Its Run returns when the
+// wrapped source has finished without an error, or when the context ends. A nil logger logs nothing.
 func Persistent(source Source, log *slog.Logger) *PersistentSource {
 	log = cmp.Or(log, slog.New(slog.DiscardHandler))
 	return &PersistentSource{source: source, log: log, again: make(chan struct{}, 1)}
 }
 
-// Again has the source state everything again: its run is broken off, and begins anew without a wait. It may be called at any time
-// from any goroutine; between runs it counts for the next.
+// Again requests a resync: it cancels the run of the wrapped source, which restarts at once. A call between two runs applies to the next run.
+// Again is safe for concurrent use.
 func (p *PersistentSource) Again() {
 	select {
 	case p.again <- struct{}{}:
@@ -49,7 +48,7 @@ func (p *PersistentSource) Again() {
 	}
 }
 
-// Run runs the source inside, again and again until it succeeds.
+// Run runs the wrapped source, and restarts it until it returns nil or ctx ends.
 func (p *PersistentSource) Run(ctx context.Context, sink Sink) error {
 	for wait := persistMin; ; wait = min(2*wait, persistMax) {
 		p.set("")
@@ -65,7 +64,7 @@ func (p *PersistentSource) Run(ctx context.Context, sink Sink) error {
 				s.sourceFailed()
 			}
 		}
-		if err := sink.Flush(ctx); err != nil { // what was stated is not to wait for the next beginning
+		if err := sink.Flush(ctx); err != nil { // pending changes must not wait for the restart
 			return err
 		}
 		if time.Since(began) > persistMax || again {
@@ -81,7 +80,7 @@ func (p *PersistentSource) Run(ctx context.Context, sink Sink) error {
 	}
 }
 
-// once runs the source inside once. The error wraps errAgain when it was broken off for that.
+// once runs the wrapped source once. The error wraps errAgain if Again has canceled the run.
 func (p *PersistentSource) once(ctx context.Context, sink Sink) error {
 	inner, cancel := context.WithCancelCause(ctx)
 	var watching sync.WaitGroup
@@ -101,7 +100,7 @@ func (p *PersistentSource) once(ctx context.Context, sink Sink) error {
 	return err
 }
 
-// rest waits after a failure of the source inside, unless that is asked to begin again. Its error is the end of ctx.
+// rest waits for d after a failure, or until Again is called. It returns an error only when ctx ends.
 func (p *PersistentSource) rest(ctx context.Context, d time.Duration) error {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -120,7 +119,7 @@ func (p *PersistentSource) set(trouble string) {
 	p.trouble = trouble
 }
 
-// Condition is that of the source inside, with the failure as its trouble while it waits.
+// Condition returns the condition of the wrapped source. During the pause after a failure, Trouble is the error, and Away is true.
 func (p *PersistentSource) Condition() (c Condition) {
 	if r, ok := p.source.(Reporter); ok {
 		c = r.Condition()

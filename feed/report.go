@@ -11,26 +11,28 @@ import (
 // lookEvery is how often a source is asked for its condition.
 const lookEvery = time.Second
 
-// An IPv4 source is asked more often, and reports once in reportLooks4 looks. The cluster doubts it after a few seconds without a report.
+// An IPv4 source is asked more often, and a report is sent at every reportLooks4-th time. The cluster doubts the source after a few seconds
+// without a report.
 const (
 	lookEvery4   = lookEvery / reportLooks4
 	reportLooks4 = 5
 )
 
-// maxTrouble bounds the trouble in a report, in octets.
+// maxTrouble limits each text in a report, in octets.
 const maxTrouble = 1024
 
-// Status is where the agent stands now. It may be called at any time from any goroutine.
+// Status returns the agent's current state. It is safe for concurrent use.
 func (a *Agent) Status() Status { return a.status.read(a.now()) }
 
-// Reasons is why the agent is not ready, for people: it has no session, or the cluster has not acknowledged a whole resync of this
-// epoch, or the source is kept from its server. None: it is ready.
+// Reasons returns why the agent is not ready, as texts for the operator: it has no session, the cluster has not acknowledged a complete resync in
+// this epoch, or the source cannot read its server. The agent is ready if the list is empty.
 func (a *Agent) Reasons() []string { return a.status.reasons() }
 
-// ReadinessChanged is closed at the next change of what Reasons says. A source's trouble is noticed within a second.
+// ReadinessChanged returns a channel that is closed when the result of Reasons next changes. A change of the source's Condition.Trouble is
+// noticed within a second.
 func (a *Agent) ReadinessChanged() <-chan struct{} { return a.status.watch() }
 
-// condition is what the source says of itself.
+// condition returns the source's condition; it is zero for a source that is no Reporter.
 func (a *Agent) condition() Condition {
 	if r, ok := a.source.(Reporter); ok {
 		return r.Condition()
@@ -38,8 +40,8 @@ func (a *Agent) condition() Condition {
 	return Condition{}
 }
 
-// observe looks at the source's condition, and asks for a report now and then, until ctx ends. Only it asks the source: one that
-// takes its time to tell holds nobody up.
+// observe polls the source's condition and requests reports, until ctx ends. It has its own goroutine, so that a slow Condition method blocks
+// nothing else.
 func (a *Agent) observe(ctx context.Context) {
 	look := time.NewTicker(min(lookEvery, a.config.ReportEvery))
 	defer look.Stop()
@@ -70,7 +72,7 @@ func (a *Agent) observe(ctx context.Context) {
 	}
 }
 
-// report is what the agent says of itself to the cluster now.
+// report builds the agent's report for the cluster.
 func (a *Agent) report() *ingestv1.Report {
 	now, s := a.now(), a.Status()
 	away := s.Condition.Away || a.family.ipv4() && a.status.isBehind()
@@ -91,7 +93,7 @@ func (a *Agent) report() *ingestv1.Report {
 	return out
 }
 
-// problems is the trouble and the notice, each with its code.
+// problems returns Trouble and Notice with their codes for the report.
 func (c Condition) problems() (out []*ingestv1.Problem) {
 	add := func(is bool, code, text string) {
 		if is {
@@ -105,7 +107,7 @@ func (c Condition) problems() (out []*ingestv1.Problem) {
 	return out
 }
 
-// ageOf is how long ago an instant was, in milliseconds, for the agent's report to the cluster; nil for one that never was.
+// ageOf returns the age of t in milliseconds, or nil if t is zero.
 func ageOf(t, now time.Time) *uint64 {
 	if t.IsZero() {
 		return nil
@@ -116,7 +118,7 @@ func ageOf(t, now time.Time) *uint64 {
 
 func milliseconds(d time.Duration) uint64 { return uint64(max(0, d.Milliseconds())) }
 
-// clip is text for the agent's report, of at most so many octets that may be sent: a string on the wire is UTF-8.
+// clip cuts s to a number of octets, and removes invalid UTF-8, which protobuf strings must not have.
 func clip(s string, octets int) string {
 	if len(s) > octets {
 		s = s[:octets]

@@ -13,18 +13,19 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// errSilent is why a node is left that owes an answer.
+// errSilent ends a session when the node does not answer within Config.AnswerTimeout.
 var errSilent = errors.New("no answer in time")
 
 // answerWindow is how many octets of answers a node may send before the agent has read them.
 const answerWindow = 64 << 10
 
-// dialOptions are those of every session. Without a fixed window, gRPC pings the node after each acknowledgement, to estimate the bandwidth.
+// dialOptions returns the gRPC options of every session. Without a fixed window, gRPC pings the node after each acknowledgement, to estimate the
+// bandwidth.
 func dialOptions() []grpc.DialOption {
 	return []grpc.DialOption{grpc.WithDisableRetry(), grpc.WithStaticStreamWindowSize(answerWindow)}
 }
 
-// session is one stream to one node: it sends what the window gives and takes the answers.
+// session is one stream to one node. It sends the batches of the window and receives the answers.
 type session struct {
 	config Config
 	window *window
@@ -35,10 +36,10 @@ type session struct {
 	watch  *watchdog
 	node   string // the address
 
-	welcomed bool // whether the node took the session
-	ipv4     bool // whether the node has welcomed it as one of IPv4
-	reports  bool // whether reports are taken
-	acked    bool // whether it acknowledged anything, by its welcome or later
+	welcomed bool // whether the node has accepted the session
+	ipv4     bool // whether the session was opened for an IPv4 source
+	reports  bool // whether the node accepts reports
+	acked    bool // whether the node has acknowledged anything, in its welcome or later
 }
 
 // run feeds the node at the address until everything is acknowledged (nil) or the stream breaks. The error is a gRPC status, or
@@ -100,7 +101,7 @@ func (s *session) feed(ctx context.Context, cancel context.CancelCauseFunc, conn
 	return errReceive // a failed send only says that the stream is over
 }
 
-// handshake says hello to a node and takes its welcome.
+// handshake sends the hello message and receives the node's welcome.
 func (s *session) handshake() error {
 	family := s.agent.family.get()
 	hello := &ingestv1.FeedRequest{Request: &ingestv1.FeedRequest_Hello{
@@ -145,8 +146,8 @@ func (s *session) recordAck(done tally, ack *ingestv1.Ack) {
 	}
 }
 
-// send sends what the window gives until all is acknowledged, and then closes the sending side. answered is read only to know
-// that the receiver has ended: its error is put back.
+// send sends the batches of the window until all are acknowledged, and then closes the sending side. It reads answered only to learn that the
+// receiver has ended, and puts the error back.
 func (s *session) send(ctx context.Context, answered chan error) error {
 	signal(s.agent.status.due)
 	for {
@@ -192,8 +193,7 @@ func (s *session) send(ctx context.Context, answered chan error) error {
 	}
 }
 
-// closeSend closes the sending side of the stream to the node, behind a last report. A stream that is broken says so when it
-// is received from.
+// closeSend sends a last report, and closes the sending side of the stream. If the stream is broken, the receiver gets the error.
 func (s *session) closeSend() error {
 	s.watch.look()
 	signal(s.agent.status.due)
@@ -216,7 +216,7 @@ func (s *session) report() error {
 	return s.stream.SendMsg(&ingestv1.FeedRequest{Request: &ingestv1.FeedRequest_Report{Report: s.agent.report()}})
 }
 
-// receive takes the node's answers until the stream ends. It is nil when it ended because everything is acknowledged.
+// receive handles the node's answers until the stream ends. It returns nil if the stream ended after everything was acknowledged.
 func (s *session) receive() error {
 	answer := new(ingestv1.FeedResponse)
 	for {
@@ -236,7 +236,7 @@ func (s *session) receive() error {
 	}
 }
 
-// take acts on one answer of the node: an acknowledgement, or the wish to have batches again.
+// take handles one answer of the node: an acknowledgement, or a request to send batches again.
 func (s *session) take(answer *ingestv1.FeedResponse) error {
 	switch r := answer.GetResponse().(type) {
 	case *ingestv1.FeedResponse_Ack:

@@ -16,11 +16,11 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// errTooLarge is why a change is refused that no batch could hold.
+// errTooLarge is why a change is refused that is larger than a batch may be.
 var errTooLarge = errors.New("too large for a batch")
 
-// bufferPool keeps the octets of acknowledged batches for the next ones. It is the mem.BufferPool of their buffers, so that a body
-// comes back only when neither the window nor gRPC needs it any more.
+// bufferPool reuses the buffers of acknowledged batches. It is their mem.BufferPool, so a buffer returns only when neither the window nor gRPC
+// needs it.
 type bufferPool struct {
 	octets int
 	pool   sync.Pool
@@ -28,7 +28,7 @@ type bufferPool struct {
 
 func newBufferPool(octets int) *bufferPool { return &bufferPool{octets: octets} }
 
-// Get is an empty body with room for a batch; the length asked for is not needed.
+// Get returns an empty buffer with room for a batch. It ignores the requested length.
 func (p *bufferPool) Get(int) *[]byte {
 	if b, ok := p.pool.Get().(*[]byte); ok {
 		return b
@@ -37,8 +37,7 @@ func (p *bufferPool) Get(int) *[]byte {
 	return &b
 }
 
-// Put takes back the body of a batch that was sent. One that a single large change has grown is left to the garbage
-// collector.
+// Put takes back the buffer of a batch. A buffer that a large change has grown is left to the garbage collector.
 func (p *bufferPool) Put(b *[]byte) {
 	if cap(*b) <= 2*p.octets {
 		*b = (*b)[:0]
@@ -64,18 +63,18 @@ var (
 	_ failureSink   = (*sink)(nil)
 )
 
-// sink cuts what a source states into batches.
+// sink encodes the changes of a source and groups them into batches.
 type sink struct {
 	config   Config
 	window   *window
 	bodies   *bufferPool
 	now      func() time.Time
 	refused  func(c *ingestv1.Change, err error)
-	stated   func(at time.Time) // told of changes that are on their way
+	stated   func(at time.Time) // called for each batch of changes
 	expected bool
 	clock    *clockCheck // nil: none, in tests
 	family   *sourceFamily
-	failed   func() // told that the source has failed, and will begin again
+	failed   func() // called when the source has failed and will be restarted
 
 	body  *[]byte // the batch being filled; nil before its first change
 	taken time.Time
@@ -84,23 +83,23 @@ type sink struct {
 
 	statement Statement // the newest
 	oldest    *int64    // see DataSince; nil: not known
-	mixed     error     // why the full statement under way must not end: the source had a change of the other family
-	trusting  bool      // whether the full statement under way may end the leases that it lacks because no clock was set forward
+	mixed     error     // why the current resync must not end: the source has sent a change of the other family
+	trusting  bool      // whether the current resync relies on the clock not having been set, to end the leases that it lacks
 }
 
-// Expect begins the stage of progress in which leases are acknowledged. A source says how many there will be.
+// Expect begins the progress stage that counts acknowledged leases, with their expected number.
 func (s *sink) Expect(changes int64) {
 	s.expected = true
 	s.config.Progress.Stage("feed "+s.config.Source, "leases", changes)
 }
 
-// BeginResync begins a full statement of a server of whose memory nothing is known.
+// BeginResync begins a resync without a Statement.Memory.
 func (s *sink) BeginResync(ctx context.Context, links bool) error {
 	return s.BeginStatement(ctx, Statement{Links: links})
 }
 
-// EndResync sends the end of a resync behind what was stated before. The error is errClockSet if a clock was set since the resync began:
-// then the source must begin again.
+// EndResync sends the end of a resync, after the pending changes. It returns errClockSet if a clock was set since the resync began: then the
+// source must start again.
 func (s *sink) EndResync(ctx context.Context) error {
 	if err := s.Flush(ctx); err != nil {
 		return err
@@ -117,7 +116,7 @@ func (s *sink) EndResync(ctx context.Context) error {
 	return s.window.push(ctx, &batch{content: resyncEnd, body: mem.SliceBuffer(s.statement.encodeEnd(now, oldest)), taken: now, tally: tally{resyncs: 1}})
 }
 
-// Now is when the batch being filled was begun.
+// Now returns when the current batch was begun.
 func (s *sink) Now() time.Time {
 	if !s.open {
 		s.taken, s.open = s.now(), true
@@ -141,7 +140,7 @@ func (s *sink) Change(ctx context.Context, c *ingestv1.Change) error {
 	case lease4 != nil && utf8.ValidString(lease4.LinkName):
 		s.clock.granted(lease4.Valid)
 		size = ingestv1.Upsert4Size(lease4)
-	default: // of a name that is no UTF-8, the generated code says what is wrong
+	default: // the generated code returns the error for a name that is not UTF-8
 		lease, lease4, size = nil, nil, proto.Size(c)
 	}
 	need := protowire.SizeTag(fieldChanges) + protowire.SizeBytes(size)
@@ -192,8 +191,8 @@ func (s *sink) Flush(ctx context.Context) error {
 	return s.window.push(ctx, b)
 }
 
-// takeBody is the body of the batch that was filled. A small one is copied: it may stay for as long as the cluster is away, with
-// thousands like it, and is not to hold the room of a full one.
+// takeBody returns the body of the current batch. A small body is copied: thousands of them may wait while the cluster is unreachable, and each
+// would otherwise hold a full-size buffer.
 func (s *sink) takeBody() mem.Buffer {
 	if 2*len(*s.body) < cap(*s.body) {
 		small := bytes.Clone(*s.body)
@@ -205,7 +204,7 @@ func (s *sink) takeBody() mem.Buffer {
 	return full
 }
 
-// Receipt flushes and gives what tells of the acknowledgement.
+// Receipt flushes, and returns a channel that is closed when all earlier changes are acknowledged.
 func (s *sink) Receipt(ctx context.Context) (<-chan struct{}, error) {
 	if err := s.Flush(ctx); err != nil {
 		return nil, err
@@ -213,5 +212,5 @@ func (s *sink) Receipt(ctx context.Context) (<-chan struct{}, error) {
 	return s.window.receipt(), nil
 }
 
-// sourceFailed notes that the cluster may lack leases until the end of the next full statement.
+// sourceFailed records that the cluster may lack leases until the end of the next resync.
 func (s *sink) sourceFailed() { s.failed() }

@@ -7,70 +7,70 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// Source states what a DHCP server has.
+// Source reads the leases of a DHCP server and sends them to a Sink.
 type Source interface {
-	// Run states everything to the sink as one resync: BeginResync, the links if it knows them, every lease, EndResync. A source
-	// that follows its server then goes on stating changes until ctx ends; a source that has said everything returns nil.
+	// Run first sends one resync to the sink: BeginResync, the links if it knows them, every lease, EndResync. A source that follows its server
+	// then sends changes until ctx ends. A source that has finished returns nil.
 	//
-	// Run is called anew, with another sink, when the cluster no longer knows the session: it then begins again. It never runs
-	// twice at a time. An error of the sink is to be returned as it is.
+	// When the cluster has forgotten the session, the agent calls Run again with a new sink. Two calls never overlap. Run must return an error of
+	// the sink unchanged.
 	Run(ctx context.Context, sink Sink) error
 }
 
-// Sink takes what a source states, in order. It is used by one goroutine. Its calls wait while too much is unacknowledged; their
-// errors are the end of ctx, or wrap ErrOtherFamily.
+// Sink receives the changes of a source, in order. Only one goroutine may use it. Its methods block while too much is unacknowledged. They return
+// an error when ctx ends, or an error that wraps ErrOtherFamily.
 type Sink interface {
-	// Expect tells how many changes the next resync will have, for progress. A source that does not know does not call it.
+	// Expect announces how many changes the next resync will have, for the progress display. The call is optional.
 	Expect(changes int64)
-	// BeginResync begins a full statement of what the source has; links tells whether that includes its links. BeginStatement of this
-	// package says more: which leases have ended when the statement lacks them.
+	// BeginResync begins a resync; links is true if the resync includes the source's links. The function BeginStatement does the same, and also
+	// specifies which leases end if the resync lacks them.
 	BeginResync(ctx context.Context, links bool) error
-	// EndResync ends it. What was not stated since its begin, and is known to have ended, goes: see Statement.
+	// EndResync ends the resync. The cluster removes the leases that the resync lacks, if they are known to have ended: see Statement.
 	EndResync(ctx context.Context) error
-	// Now is the instant from which the ages of the next change count: age = Now - the time that the source gives.
+	// Now returns the reference time for the ages in the next change: age = Now - the time of the event.
 	Now() time.Time
-	// Change states one change. It is encoded before Change returns: c and all it holds may be used again. A change that cannot
-	// be sent is reported and counted as refused, which is no error here.
+	// Change sends one change. It encodes c before it returns, so the caller may reuse c and its contents. A change that cannot be sent is logged
+	// and counted as refused; Change returns no error for it.
 	Change(ctx context.Context, c *ingestv1.Change) error
-	// Flush sends what was stated so far without waiting for a batch to fill: for a source that has nothing more to say for now.
+	// Flush sends the pending changes without waiting for a full batch. A source calls it when it has no more changes at the moment.
 	Flush(ctx context.Context) error
-	// Receipt flushes. The channel is closed when the cluster has acknowledged everything that was stated before: it survives then
-	// whatever a minority of the nodes suffers. While the cluster is away, and when Run is to begin anew, it is not closed; whoever
-	// waits for it waits for ctx too.
+	// Receipt flushes, and returns a channel that is closed when the cluster has acknowledged all earlier changes. These then survive the failure
+	// of any minority of the nodes. The channel stays open while the cluster is unreachable, and for ever if the agent restarts Run, so the
+	// caller must also wait for ctx.
 	Receipt(ctx context.Context) (<-chan struct{}, error)
 }
 
-// Condition is what a source knows about itself and its server.
+// Condition is the state of a source and of its DHCP server.
 type Condition struct {
-	Refused  uint64        // records of the server that could not be used, since the program began
+	Refused  uint64        // number of the server's records that could not be used, since the program started
 	Skew     time.Duration // the server's clock minus this machine's
-	Measured bool          // whether Skew was measured: false when the server does not tell its time
-	Trouble  string        // what keeps the source from its server now, for people; empty: nothing
-	Away     bool          // whether the source may miss what its server grants now: later there may be much news
+	Measured bool          // whether Skew is valid; false if the server does not report its time
+	Trouble  string        // why the source cannot read its server at present, for the operator; empty: no trouble
+	Away     bool          // whether the source may be missing the server's new leases; many changes may follow later
 
-	Notice      string // what people should know of a source that works, shown behind the trouble; empty: nothing
-	NoRelayData bool   // the notice says that the server does not record relays
-	Stopped     bool   // the notice says that the server seems to have stopped
+	Notice      string // a remark for the operator about a source that works, shown after Trouble; empty: none
+	NoRelayData bool   // whether Notice includes that the server does not store relay data
+	Stopped     bool   // whether Notice includes that the server seems to have stopped
 
 	PairState string // the server's state in its high-availability pair, as the server names it; empty: none, or not known
 }
 
-// Reporter is a Source that knows its condition.
+// Reporter is a Source that can report its Condition.
 type Reporter interface {
 	Source
-	// Condition is the newest; it may be called at any time from any goroutine, and does not wait for the server.
+	// Condition returns the latest known state. It is safe for concurrent use, and does not wait for the server.
 	Condition() Condition
 }
 
-// Progress is told of long work, for people to watch. Its methods may be called from several goroutines.
+// Progress receives the progress of long work, for example to draw a progress bar. Its methods may be called from several goroutines.
 type Progress interface {
-	// Stage begins a stage of the work: what is done, to what, and how many of those there are; below 0 when that is not known.
+	// Stage begins a stage of the work, with its name, the unit that is counted, and the total. A negative total is unknown.
 	Stage(name, unit string, total int64)
-	// Add tells that n more were done.
+	// Add reports that n more units are done.
 	Add(n int64)
 }
 
-// silent is the Progress of nobody.
+// silent is a Progress that does nothing.
 type silent struct{}
 
 func (silent) Stage(string, string, int64) {}

@@ -14,26 +14,26 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// Statement describes a full statement: a list of all leases of a server. It says which leases have ended because the list lacks them. A
-// server may have lost a lease that its client still uses, and a lease that the cluster ends too early costs the client its routes.
+// Statement describes a resync: a list of all leases of a server. It determines which leases end because the list lacks them. This needs care: a
+// server may have lost a lease that its client still uses, and if the cluster ends a lease too early, the client loses its routes.
 type Statement struct {
-	Links bool // whether the source's links are stated too
+	Links bool // whether the resync includes the source's links
 
-	// Family is that of the server, if the source knows it. Otherwise the first change tells it.
+	// Family is the server's address family, if the source knows it. Otherwise the first change sets the family.
 	Family ingestv1.Family
 
-	// Memory identifies the data that the server has now; it comes from NewMemory. Use the same number for as long as the server has
-	// certainly lost no data, and a new one when it may have: it was restarted, or its lease file was replaced. If a lease was stated with
-	// this memory, and a later full statement with the same memory lacks it, the lease has ended. 0: not known. Then a missing lease has
-	// ended only if the statement repeats another lease, unchanged, that is at least as new.
+	// Memory identifies the server's current lease data; it comes from NewMemory. Use the same number for as long as the server has certainly
+	// lost no data. Use a new number when it may have lost some: it was restarted, or its lease file was replaced. If a lease was sent with this
+	// memory, and a later resync with the same memory lacks it, the lease has ended. 0 means unknown: then a missing lease has ended only if the
+	// resync repeats another lease, unchanged, that is at least as new.
 	Memory uint64
 
-	// All says that the statement is complete for the whole source, whichever agent stated the leases before: every other lease of the
-	// source ends.
+	// All means that the resync is complete for the whole source: every other lease of the source ends, whichever agent has sent it.
 	All bool
 
-	// Clock says that Lease.Stamp is the time by the server's clock, which is ahead of this machine's by Skew. A lease that has run out by
-	// that clock does not end because the statement lacks it: somebody may have set the clock forward. It runs out by cluster time.
+	// Clock means that Lease.Stamp is a time by the server's clock, which is ahead of this machine's clock by Skew. A lease that has expired by
+	// the server's clock does not end because the resync lacks it, since that clock may have been set forward. The lease expires by cluster time
+	// instead.
 	Clock bool
 	Skew  time.Duration
 }
@@ -41,8 +41,8 @@ type Statement struct {
 // NewMemory returns a random number for Statement.Memory, never 0.
 func NewMemory() uint64 { return randomEpoch() }
 
-// BeginStatement begins a full statement, as Sink.BeginResync does, and passes on its description. Only the sinks of this package use the
-// description; for another sink it begins a resync.
+// BeginStatement begins a resync, as Sink.BeginResync does, and passes its description s to the sink. If the sink has no method BeginStatement,
+// it calls Sink.BeginResync, and only s.Links is used.
 func BeginStatement(ctx context.Context, sink Sink, s Statement) error {
 	if to, ok := sink.(statementSink); ok {
 		return to.BeginStatement(ctx, s)
@@ -50,7 +50,7 @@ func BeginStatement(ctx context.Context, sink Sink, s Statement) error {
 	return sink.BeginResync(ctx, s.Links)
 }
 
-// BeginStatement sends the begin of a full statement behind what was stated before.
+// BeginStatement sends the begin of a resync, after the pending changes.
 func (s *sink) BeginStatement(ctx context.Context, st Statement) error {
 	if err := s.Flush(ctx); err != nil {
 		return err
@@ -69,21 +69,21 @@ func (s *sink) BeginStatement(ctx context.Context, st Statement) error {
 	return s.window.push(ctx, &batch{content: resyncBegin, body: mem.SliceBuffer(st.encode()), taken: s.now()})
 }
 
-// DataSince tells a sink, before the end of a full statement of IPv4, the time of the oldest transaction in the server's lease file, also of a
-// lease that has ended: seconds since 1970 by the server's clock; 0 for an empty file. By that the cluster knows whether the file was lost while no
-// agent ran, with leases that clients still use. Only the sinks of this package use it.
+// DataSince passes the time of the oldest transaction in the server's lease file to the sink, including transactions of ended leases. Call it
+// before the end of an IPv4 resync. oldest is in seconds since 1970 by the server's clock, or 0 for an empty file. The cluster uses it to detect
+// that the file was lost while no agent ran, with leases that clients still use. It does nothing if the sink has no method DataSince.
 func DataSince(sink Sink, oldest int64) {
 	if to, ok := sink.(dataAgeSink); ok {
 		to.DataSince(oldest)
 	}
 }
 
-// DataSince notes the time for the next end of a full statement.
+// DataSince stores the time for the end of the next resync.
 func (s *sink) DataSince(oldest int64) { s.oldest = &oldest }
 
-// ClockSetForward tells a sink that somebody has set the clock of the source's DHCP server forward, if that is not this machine's clock:
-// the sink notices this by itself. Until all leases from before have run out, no lease ends because a full statement lacks it. Only the
-// sinks of this package use that.
+// ClockSetForward notifies the sink that the DHCP server's clock was set forward. It is needed only if the server runs on another machine: the
+// sink watches this machine's clock itself. Until all earlier leases have expired, no lease ends because a resync lacks it. It does nothing if
+// the sink has no method ClockSetForward.
 func ClockSetForward(sink Sink) {
 	if to, ok := sink.(clockSink); ok {
 		to.ClockSetForward()
@@ -93,17 +93,17 @@ func ClockSetForward(sink Sink) {
 // ClockSetForward notes that the clock of the source's DHCP server was set forward.
 func (s *sink) ClockSetForward() { s.clock.setForward() }
 
-// clockCheck notices when somebody has set this machine's clock forward. Then leases only seem to have run out, also to a DHCP server on this
-// machine. So leases that a full statement lacks must not end: the cluster keeps them until they run out by cluster time.
+// clockCheck detects that this machine's clock was set forward. Leases then only seem to have expired, also to a DHCP server on this machine. So
+// leases that a resync lacks must not end: the cluster keeps them until they expire by cluster time.
 //
-// The same counts when the clock is set back: it may have been ahead before this agent began, and the server has given up leases by it.
+// The same applies when the clock is set back: it may have been ahead before this agent started, and the server may have dropped leases then.
 type clockCheck struct {
 	mu      sync.Mutex
 	wall    func() time.Time
-	running func() time.Duration // the time since the agent began, by a clock that nobody can set
+	running func() time.Duration // the monotonic time since the agent started
 	ahead   time.Duration        // wall minus running, when look was called last
-	longest time.Duration        // the longest lifetime of a lease that was stated
-	until   time.Duration        // by running: then no lease is left from before the clock was set forward
+	longest time.Duration        // the longest lifetime of a lease that was sent
+	until   time.Duration        // the value of running at which all leases from before the clock step have expired
 }
 
 func newClockCheck() *clockCheck {
@@ -113,10 +113,10 @@ func newClockCheck() *clockCheck {
 	return c
 }
 
-// lead is how far the clock is ahead of one that nobody can set: the same for ever, unless somebody sets it.
+// lead returns the wall clock minus the monotonic clock. It changes only when the clock is set.
 func (c *clockCheck) lead() time.Duration { return time.Duration(c.wall().UnixNano()) - c.running() }
 
-// look notes whether the clock was set since the last call. It is called all the time: a clock may be set forward and back again.
+// look checks whether the clock was set since the last call. It is called often, because a clock may be set forward and back again.
 func (c *clockCheck) look() {
 	const least = 5 * time.Second
 	c.mu.Lock()
@@ -144,13 +144,13 @@ func (c *clockCheck) setForward() {
 	}
 }
 
-// doubt begins the time in which leases may only seem to have run out. The caller holds mu.
+// doubt begins the period in which leases may only seem to have expired. The caller holds mu.
 func (c *clockCheck) doubt() {
 	const usual = 24 * time.Hour // the longest lifetime, while none is known
 	c.until = c.running() + cmp.Or(c.longest, usual)
 }
 
-// doubtful reports whether a full statement may lack leases that only seem to have run out.
+// doubtful reports whether a resync may lack leases that only seem to have expired.
 func (c *clockCheck) doubtful() bool {
 	if c == nil {
 		return false
@@ -161,7 +161,7 @@ func (c *clockCheck) doubtful() bool {
 	return c.running() < c.until
 }
 
-// encodeEnd is the message ResyncEnd, which ends a source's full statement at the time now. oldest is from DataSince; nil: not known.
+// encodeEnd encodes the message ResyncEnd for the time now. oldest is from DataSince, or nil if unknown.
 func (st *Statement) encodeEnd(now time.Time, oldest *int64) (body []byte) {
 	if st.Clock && !st.All {
 		body = protowire.AppendTag(body, fieldEndNow, protowire.Fixed32Type)
@@ -177,7 +177,7 @@ func (st *Statement) encodeEnd(now time.Time, oldest *int64) (body []byte) {
 	return body
 }
 
-// encode is the message ResyncBegin, which begins a source's full statement.
+// encode encodes the message ResyncBegin.
 func (st *Statement) encode() (body []byte) {
 	if st.Links {
 		body = protowire.AppendTag(body, fieldBeginLinks, protowire.VarintType)

@@ -6,16 +6,16 @@ import (
 	"time"
 )
 
-// Status is where an agent stands, for people and for metrics.
+// Status is the state of an agent, for the operator and for metrics.
 type Status struct {
-	Node       string        // address of the node that has the session; empty: none has
-	Lag        time.Duration // age of the oldest change that is not acknowledged; 0 when all are
-	LastChange time.Time     // when the source stated its newest change; zero: never
-	LastResync time.Time     // when the end of a resync was acknowledged last; zero: never
-	Condition  Condition     // what the source said of itself within the last second; zero for one that is no Reporter
+	Node       string        // address of the node that has the session; empty: there is no session
+	Lag        time.Duration // age of the oldest unacknowledged change; 0 if there is none
+	LastChange time.Time     // when the source sent its newest change; zero: never
+	LastResync time.Time     // when the cluster last acknowledged the end of a resync; zero: never
+	Condition  Condition     // the source's condition, at most a second old; zero if the source is no Reporter
 }
 
-// agentStatus keeps Status for several goroutines, and tells of changes.
+// agentStatus holds the data of Status for several goroutines, and notifies watchers of changes.
 type agentStatus struct {
 	mu         sync.Mutex
 	window     *window // of the present epoch; nil before the first and after the last
@@ -26,13 +26,13 @@ type agentStatus struct {
 	behind     bool   // whether the source has failed since a resync was acknowledged
 	lastChange time.Time
 	lastResync time.Time
-	condition  Condition // as it was looked at last
+	condition  Condition // the source's condition at the last poll
 	changed    chan struct{}
 
 	due chan struct{} // capacity 1: signalled when a report is to be sent
 }
 
-// notify wakes those who watch the agent's status; the lock is held.
+// notify wakes the watchers of the status. The caller holds mu.
 func (s *agentStatus) notify() {
 	if s.changed != nil {
 		close(s.changed)
@@ -87,7 +87,7 @@ func (s *agentStatus) connected(node string) {
 func (s *agentStatus) disconnected(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	known := s.node == "" && s.lost != "" // what fails next, every moment, is told to those who ask
+	known := s.node == "" && s.lost != "" // repeated failures do not wake the watchers
 	s.node = ""
 	if err != nil {
 		s.lost = plain(err.Error())
@@ -97,14 +97,14 @@ func (s *agentStatus) disconnected(err error) {
 	}
 }
 
-// stated tells that the source has stated changes.
+// stated records the time of the source's newest change.
 func (s *agentStatus) stated(at time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.lastChange = at
 }
 
-// acknowledged tells what the cluster has acknowledged.
+// acknowledged records that the cluster has acknowledged a resync, if t has one.
 func (s *agentStatus) acknowledged(t tally, now time.Time) {
 	if t.resyncs == 0 {
 		return
@@ -126,14 +126,14 @@ func (s *agentStatus) fellBehind() {
 	s.behind = true
 }
 
-// isBehind reports whether the source has not stated everything since it failed.
+// isBehind reports whether the source has failed, and no resync was acknowledged since.
 func (s *agentStatus) isBehind() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.behind
 }
 
-// look keeps the condition of the source, and tells those who watch, and the session, when its trouble has changed.
+// look stores the source's condition. If Trouble, Notice or Away has changed, it wakes the watchers and requests a report.
 func (s *agentStatus) look(c Condition) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -155,7 +155,7 @@ func (s *agentStatus) read(now time.Time) Status {
 	return out
 }
 
-// reasons is why the agent is not ready, for Agent.Reasons.
+// reasons returns why the agent is not ready, for Agent.Reasons.
 func (s *agentStatus) reasons() (out []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

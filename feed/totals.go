@@ -7,7 +7,7 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// Totals is what an Agent has done so far.
+// Totals has the counters of an Agent.
 type Totals struct {
 	Leases  uint64 // leases acknowledged, in the present epoch
 	Ends    uint64 // ends of leases acknowledged, in the present epoch
@@ -15,27 +15,27 @@ type Totals struct {
 	Resyncs uint64 // ends of resyncs acknowledged, since Run began
 	Refused uint64 // changes that could not be sent, or that the cluster refused
 
-	Batches  uint64 // batches sent, those sent again included
-	Octets   uint64 // octets of these
-	Sessions uint64 // streams that a node welcomed
-	Epochs   uint64 // times that the source was asked to begin; above 1 the cluster had lost the session
-	Rewinds  uint64 // times that a node asked to send again
+	Batches  uint64 // batches sent, including retransmissions
+	Octets   uint64 // octets of the batches sent
+	Sessions uint64 // sessions that a node has accepted
+	Epochs   uint64 // starts of the source; more than 1 means that the cluster has lost a session
+	Rewinds  uint64 // requests of a node to send batches again
 
-	Counts   Counts        // what the acknowledgements said that the changes came to
+	Counts   Counts        // results of the changes, from the acknowledgements
 	Index    uint64        // log index of the newest acknowledgement
-	Duration time.Duration // since Run began; when Run has ended: until then
+	Duration time.Duration // time from the start of Run until now, or until Run ended
 }
 
-// Counts is what changes came to in the cluster, as far as its acknowledgements arrived: what was acknowledged by the welcome of a
-// resumed session is not in it.
+// Counts has the results of changes in the cluster, as its acknowledgements report them. It lacks the changes that were acknowledged only by the
+// welcome message of a resumed session.
 type Counts struct {
-	Changed   uint64 // stored or ended
-	Unchanged uint64 // equal to what was stored
-	Ignored   uint64 // older than what another source had said, or an end that matched nothing
-	Swept     uint64 // removed by the end of a resync
+	Changed   uint64 // changes that stored or ended a lease
+	Unchanged uint64 // changes equal to what was stored
+	Ignored   uint64 // changes older than the report of another source, and ends that matched no lease
+	Swept     uint64 // leases removed by the end of a resync
 }
 
-// Rate is how many leases of the agent the cluster has acknowledged a second.
+// Rate returns the number of acknowledged leases per second.
 func (t Totals) Rate() float64 {
 	if t.Duration <= 0 {
 		return 0
