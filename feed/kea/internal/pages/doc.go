@@ -1,3 +1,3 @@
-// Package pages reads all leases of a running Kea with its command lease6-get-page, again and again, and reports what has changed. It uses
-// the connection of package control.
+// Package pages repeatedly reads all leases of a running Kea with the command lease6-get-page or lease4-get-page, and reports each list as a
+// resync. It uses the connection of package control.
 package pages

@@ -8,7 +8,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
 
-// grantCount is what Kea's statistics and the pushes came to at one time.
+// grantCount is a sample of Kea's statistics and of the number of pushes.
 type grantCount struct {
 	granted  int64  // -1: the statistics could not be read
 	assigned int64  // only where a partner's leases come by lists: Kea does not count those as granted
@@ -16,7 +16,7 @@ type grantCount struct {
 	late     bool   // at the last look Kea had granted more, and no push had come
 }
 
-// listsOnly reports whether nothing but lists brings leases.
+// listsOnly reports whether the source learns of leases only from Kea's lists, without pushes.
 func (w *PageReader) listsOnly() bool { return w.Config.Pushes == nil || w.unpushed }
 
 // blind reports whether Kea can give a lease of IPv4 without the agent noticing it before the next list.
@@ -41,8 +41,8 @@ func (w *PageReader) grantTimer() <-chan time.Time {
 	return time.After(min(w.Config.Poll, control.FastPoll))
 }
 
-// lookForGrants notes whether Kea has given leases that neither the last list nor a push has brought. The next list ends that; due says
-// that it is to begin now.
+// lookForGrants checks whether Kea has given leases that neither the last list nor a push has brought, and stores that as the problem oldList.
+// due means that the next resync is to begin at once.
 func (w *PageReader) lookForGrants(ctx context.Context) (due bool) {
 	now, err := w.countGrants(ctx)
 	switch {
@@ -60,8 +60,8 @@ func (w *PageReader) lookForGrants(ctx context.Context) (due bool) {
 	return false
 }
 
-// noteGrants is called before a list of a Kea with so many links. If it does not tell its statistics, or they are too many to read every few
-// seconds, it is not asked for them again until the next list.
+// noteGrants samples Kea's statistics before a resync; links is the number of Kea's links. If Kea does not return the statistics, or they are too
+// many to read every few seconds, they are not requested again until the next resync.
 func (w *PageReader) noteGrants(ctx context.Context, links int) {
 	if w.Config.Once || w.Config.Control.Family.Get() != scan.IPv4 {
 		return

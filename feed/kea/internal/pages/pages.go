@@ -17,8 +17,7 @@ import (
 // maxChunk is how many rows of a page are passed on at once, so that what is pushed meanwhile does not wait for long.
 const maxChunk = 500
 
-// Statement makes one full statement of Kea's pages: it begins again until it has got to its end. The error is the end of
-// ctx, or out's.
+// Statement makes one resync from Kea's pages, and retries until it is complete. It returns an error when ctx ends or out fails.
 func (w *PageReader) Statement(ctx context.Context, reason string, out func(context.Context, record.Chunk) error) error {
 	for wait := w.Config.Retry; ; wait = min(2*wait, lastRetry) {
 		w.Config.Logger.Log(ctx, w.level, "reading Kea's leases", "reason", reason)
@@ -43,7 +42,7 @@ func (w *PageReader) Statement(ctx context.Context, reason string, out func(cont
 	}
 }
 
-// faultError is why a statement cannot go on although Kea answers.
+// faultError is why a resync cannot continue although Kea answers.
 type faultError struct{ err error }
 
 func (e *faultError) Error() string { return e.err.Error() }
@@ -55,7 +54,7 @@ func (w *PageReader) recordFault(err error) {
 	w.putIf(is, badList.WithError(err))
 }
 
-// greet adds to the begin of a statement what Kea says of itself and of its links.
+// greet checks Kea's status and family, and adds its links to the begin of a resync.
 func (w *PageReader) greet(ctx context.Context, begin *record.ResyncStart) (err error) {
 	_, err = w.vigil.Check(ctx)
 	if _, refused := errors.AsType[*control.CommandError](err); err == nil || refused { // a control agent may not have the server that was asked
@@ -71,7 +70,7 @@ func (w *PageReader) greet(ctx context.Context, begin *record.ResyncStart) (err 
 	return err
 }
 
-// attempt tries once to state all of Kea's pages. The error wraps errRestart, is a *faultError, the end of ctx, or out's.
+// attempt tries once to send all of Kea's pages. The error wraps errRestart, is a *faultError, or comes from ctx or out.
 func (w *PageReader) attempt(ctx context.Context, out func(context.Context, record.Chunk) error) error {
 	began := time.Now()
 	begin := &record.ResyncStart{}
@@ -83,7 +82,7 @@ func (w *PageReader) attempt(ctx context.Context, out func(context.Context, reco
 	load := func() uint64 { return w.Config.Control.LoadMemory(ctx, begin.Links) }
 	known := w.Config.Memory.Begin(begin, w.vigil.Last, load)
 	kind := w.Subnets.Database.Kind
-	own := kind == "memfile" || kind == "" && (begin.Linked || w.Subnets.Database.Subnets) // from another database leases may go without Kea, which goes on counting them
+	own := kind == "memfile" || kind == "" && (begin.Linked || w.Subnets.Database.Subnets) // an SQL database may lose leases, and Kea's statistics still count them
 	begin.SQL = !own
 	remembered := begin.Memory
 	w.Config.Ledger.remember(remembered, known && own)
@@ -138,8 +137,8 @@ func (w *PageReader) attempt(ctx context.Context, out func(context.Context, reco
 	return nil
 }
 
-// finish ends a statement whose pages were read, unless it would end leases that Kea has only lost. known says that the cluster may have
-// leases that it would end. The errors are those of attempt.
+// finish ends a resync whose pages were read, unless that would end leases that Kea has only lost. known means that the cluster may have leases
+// that the resync would end. It returns the same errors as attempt.
 func (w *PageReader) finish(ctx context.Context, proof *proof, t pageTally, newest *newestLease, known bool, out func(context.Context, record.Chunk) error) error {
 	lacks, ended, err := proof.check(ctx, t)
 	if err != nil {
@@ -157,7 +156,7 @@ func (w *PageReader) finish(ctx context.Context, proof *proof, t pageTally, newe
 	}
 	proof.settle(lacks != "")
 	if lacks != "" {
-		if w.Config.Memory.Doubt(); known { // then this statement would end what is only lost
+		if w.Config.Memory.Doubt(); known { // this resync would end leases that are only lost
 			w.Config.Logger.Warn("Kea may have lost leases; keeping those that it does not list", "reason", lacks)
 			return fmt.Errorf("%w: %s", errRestart, lacks)
 		}
@@ -170,12 +169,12 @@ func (w *PageReader) finish(ctx context.Context, proof *proof, t pageTally, newe
 	return out(ctx, record.Chunk{End: true})
 }
 
-// provable returns the memory for a statement of a Kea whose database may lose leases while Kea runs on. Usually that is 0: then a missing
-// lease ends only if the statement repeats another one that is as new. A failover loses the newest leases, and a replica that has a lease
-// has all older ones.
+// provable returns the memory for a resync of a Kea whose database may lose leases while Kea keeps running. Usually it is 0: then a missing lease
+// ends only if the resync repeats another lease that is as new. A failover loses the newest leases, and a replica that has a lease has all older
+// ones.
 //
-// But the newest leases that an earlier session stated may have been given after a failover, and would then prove too much. The same is
-// true for leases from before Kea loaded its leases again. In these cases the memory is a new one, so that no missing lease ends.
+// But the newest leases that an earlier session sent may have been given after a failover, and then do not prove that. The same is true for
+// leases from before Kea loaded its leases again. In these cases the memory is a new one, so that no missing lease ends.
 func (w *PageReader) provable(remembered uint64) uint64 {
 	if remembered == w.ended {
 		return 0
@@ -183,14 +182,14 @@ func (w *PageReader) provable(remembered uint64) uint64 {
 	return feed.NewMemory()
 }
 
-// pageTally is what a statement came to.
+// pageTally has the counters of one resync.
 type pageTally struct {
 	pages, leases, bad int
 	Listed             int           // leases that Kea counts as assigned, or that cannot be read
-	busy, slowest      time.Duration // that Kea was, with all and with one of them
+	busy, slowest      time.Duration // the time that Kea took for all pages, and for the slowest one
 }
 
-// Pages reads Kea's leases page by page over its control channel, and states them all.
+// Pages reads Kea's leases page by page, and passes them all to out.
 func (w *PageReader) Pages(ctx context.Context, out func(context.Context, record.Chunk) error) (t pageTally, err error) {
 	cursor, circle, pause, limit := control.FirstPage, NewCycleDetector(), w.pacer(), w.Config.Page
 	for {
@@ -239,7 +238,7 @@ func (w *PageReader) Pages(ctx context.Context, out func(context.Context, record
 	}
 }
 
-// pacer gives the pauses between the pages of one statement, so that Kea has time for its clients.
+// pacer returns the function that computes the pauses between the pages of a resync, so that Kea has time for its clients.
 func (w *PageReader) pacer() func(context.Context, time.Duration) time.Duration {
 	if w.Config.Pause != nil {
 		return func(_ context.Context, took time.Duration) time.Duration { return w.Config.Pause(took) }
@@ -248,7 +247,7 @@ func (w *PageReader) pacer() func(context.Context, time.Duration) time.Duration 
 	return p.Pause
 }
 
-// unchanged looks whether Kea still is the one with which the statement began. The error wraps errRestart, or is the end of ctx.
+// unchanged checks that Kea's state is the same as when the resync began. The error wraps errRestart, or comes from ctx.
 func (w *PageReader) unchanged(ctx context.Context, partial bool) error {
 	news := ""
 	_, err := w.retry(ctx, func() (err error) {
@@ -273,10 +272,10 @@ type cycleDetector struct {
 	steps, most int
 }
 
-// NewCycleDetector notices a Kea that sends its reader in a circle.
+// NewCycleDetector returns a detector for page cursors that repeat.
 func NewCycleDetector() *cycleDetector { return &cycleDetector{most: 1} }
 
-// Advance takes the cursor of Kea's next page; false: it has been there.
+// Advance records the cursor of Kea's next page. It returns false if the cursor has occurred before.
 func (c *cycleDetector) Advance(last, next string) bool {
 	if next == last || next == c.mark {
 		return false

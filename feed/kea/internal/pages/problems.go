@@ -15,14 +15,14 @@ var (
 	recovering = problem.Problem{About: control.AboutAPI, Code: problem.Recovering, MissesLeases: true, Text: "Kea was unreachable"}
 	// The last resync failed although Kea answered.
 	badList = problem.Problem{About: aboutList, Code: problem.Fault, MissesLeases: true}
-	// Only the end of the next resync ends this problem.
+	// Kea may have given leases that no list or push has brought. The end of the next resync ends this problem.
 	oldList = problem.Problem{About: aboutList, Code: problem.Lagging, MissesLeases: true, Text: "Kea may have given leases since its last list"}
-	// Only for IPv4.
+	// An IPv4 source without pushes cannot read Kea's statistics.
 	noGrants = problem.Problem{About: "Kea's statistics", Code: problem.Notice, MissesLeases: true,
 		Text: "Kea's statistics do not show when it gives a lease, so no address counts as free: add --leases or --push"}
-	// The leases are read every minute instead.
+	// Kea's configuration turns off the expected pushes. The leases are read every minute instead.
 	pushesOff = problem.Problem{About: control.AboutPushes, Code: problem.Fault, Text: control.ErrNoUpdates.Error()}
-	// See pushWatch.
+	// Kea has given leases since the last push: see pushWatch.
 	noPushes = problem.Problem{About: control.AboutPushes, Code: problem.Notice, MissesLeases: true,
 		Text: "Kea gives leases, but no push has come for them, so they arrive up to a minute late: " +
 			`check that "peers" of Kea's HA hook has this agent as backup, and that Kea can reach it`}

@@ -4,11 +4,11 @@ import "sync"
 
 // pushWatch notices that Kea's pushes do not arrive: Kea has given leases since the last one.
 type pushWatch struct {
-	pushes func() uint64 // how many have come; nil: none are expected
+	pushes func() uint64 // returns the number of pushes so far; nil: none are expected
 
 	mu      sync.Mutex
 	known   bool
-	pushed  uint64 // when granted was read
+	pushed  uint64 // the number of pushes when granted was read
 	granted int64
 	more    bool // Kea has granted more since
 }
@@ -21,7 +21,7 @@ func (w *pushWatch) count() uint64 {
 	return w.pushes()
 }
 
-// note takes a count, and how many leases Kea had granted after it.
+// note records a number of pushes, and the number of leases that Kea had granted just after that.
 func (w *pushWatch) note(pushed uint64, granted int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -14,49 +14,48 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 )
 
-// What a PageReaderConfig without a value means.
+// Defaults of PageReaderConfig, and the limits of the retry backoff.
 const (
-	defaultPage  = 200              // leases: Kea answers no client while it makes a page, some 10 ms for so many
-	defaultEvery = time.Hour        // between full statements that nothing asks for
-	defaultStale = time.Minute      // in which one client in thirty renews, by Kea's usual lifetimes
-	firstRetry   = time.Second / 4  // after a failure
-	lastRetry    = 10 * time.Second // Kea is back soon, or somebody is working on it
+	defaultPage  = 200              // leases: Kea answers no client while it builds a page, about 10 ms for this size
+	defaultEvery = time.Hour        // between scheduled resyncs
+	defaultStale = time.Minute      // with Kea's usual lifetimes, one client in thirty renews in this time
+	firstRetry   = time.Second / 4  // the first pause after a failure
+	lastRetry    = 10 * time.Second // the longest pause: Kea is back soon, or the operator is working on it
 )
 
 // PageReaderConfig says how Kea's pages are read.
 type PageReaderConfig struct {
 	Control   *control.Control
-	KeaConfig string                            // Kea's configuration file: links come from it where Kea does not tell them; empty: none
+	KeaConfig string                            // Kea's configuration file, for the links if Kea does not return them; may be empty
 	Page      int                               // leases of a page; 0: defaultPage
-	Every     time.Duration                     // between full statements that nothing asks for; 0: defaultEvery; a tenth of it is left to chance
-	Sooner    bool                              // every is the longest: sooner, down to DefaultPoll, where a statement costs Kea little
-	Poll      time.Duration                     // between looks at Kea's health, when nothing else suggests one; 0: idlePoll
-	Glances   <-chan struct{}                   // a receive tells that Kea may have ended or begun; nil: nobody tells
-	Once      bool                              // read makes one statement, and returns: somebody else keeps the schedule and looks at Kea
-	Lag       time.Duration                     // until Kea has what its HA partner did; 0: LagAsk
-	Stale     time.Duration                     // after which a statement that the cluster has not acknowledged is too old to be put right; 0: defaultStale
-	Retry     time.Duration                     // after a failure, doubled with each up to lastRetry; 0: firstRetry
-	Pause     func(time.Duration) time.Duration // between pages, by how long the last one took; nil: as pagePace says
-	Memory    *control.Memory                   // outlives the walk; nil: it does not
-	Ledger    *Ledger                           // outlives the walk; nil: it does not
-	Pushes    func() uint64                     // how many pushes have come, if only they bring changes between two statements; else nil
-	Report    func(*control.RecordError)        // told of each lease that cannot be read; nil: nobody
+	Every     time.Duration                     // interval of scheduled resyncs, with 10 % jitter; 0: defaultEvery
+	Sooner    bool                              // shorten Every, down to DefaultPoll, if a resync costs Kea little
+	Poll      time.Duration                     // interval of the checks of Kea's status; 0: control.IdlePoll
+	Glances   <-chan struct{}                   // signals that Kea may have stopped or started; may be nil
+	Once      bool                              // Read returns after one resync; the caller schedules resyncs and polls Kea
+	Lag       time.Duration                     // time until Kea has the changes of its HA partner; 0: LagAsk
+	Stale     time.Duration                     // age at which an unacknowledged resync is too old to be corrected; 0: defaultStale
+	Retry     time.Duration                     // first pause after a failure, doubled up to lastRetry; 0: firstRetry
+	Pause     func(time.Duration) time.Duration // returns the pause after a page that took this long; nil: PagePace decides
+	Memory    *control.Memory                   // shared with later readers; nil: a new one
+	Ledger    *Ledger                           // shared with later readers; nil: a new one
+	Pushes    func() uint64                     // returns the number of pushes; nil unless only pushes bring changes between resyncs
+	Report    func(*control.RecordError)        // called for each lease that cannot be read; may be nil
 	Logger    *slog.Logger                      // nil: none
 }
 
-// PageReader is the way by lease6-get-page. It makes full statements only: at the beginning, when asked to, from time to time, and when
-// something happened that only one mends: Kea was away, has been restarted or has read its configuration anew, or has got from its
-// HA partner what it had lacked.
+// PageReader reads Kea's leases with lease6-get-page. It makes only resyncs: at the start, on request, on a schedule, and after events that need
+// one. Such events are that Kea was unreachable, was restarted, has reloaded its configuration, or has got missing leases from its HA partner.
 //
-// A statement is not a snapshot: a lease that changes behind the cursor is told as it was, one that ends there is told all the same,
-// and one that begins there is missed. The push of Kea's HA hook tells these things; without it the next statement does.
+// A resync is not a snapshot. If a lease changes or ends after its page was read, the resync has the old state, and a new lease on such a page is
+// missed. The pushes of Kea's HA hook report these changes; without pushes, the next resync does.
 type PageReader struct {
 	Config  PageReaderConfig
 	vigil   *control.HAMonitor
 	Subnets control.LinkReader
-	level   slog.Level    // of what is logged of a statement
-	Cost    time.Duration // that Kea was busy with the pages of the last one
-	ended   uint64        // the value of Kea's memory when this reader last completed a statement
+	level   slog.Level    // log level of the messages about a resync
+	Cost    time.Duration // how long Kea was busy with the pages of the last resync
+	ended   uint64        // the value of Kea's memory when this reader last completed a resync
 	pushes  pushWatch
 	grants  grantCount // see noteGrants
 	read    time.Time  // when Read last returned
@@ -101,10 +100,10 @@ func NewPageReader(config PageReaderConfig) *PageReader {
 	return w
 }
 
-// Read reads all of Kea's pages again and again until ctx ends, or once; each time is a full statement.
+// Read makes resyncs until ctx ends, or one resync with PageReaderConfig.Once.
 func (w *PageReader) Read(ctx context.Context, ring <-chan struct{}, out func(context.Context, record.Chunk) error) error {
 	reason := "the beginning"
-	if time.Since(w.read) < 2*control.DefaultPoll { // somebody has Kea asked every minute
+	if time.Since(w.read) < 2*control.DefaultPoll { // the caller requests a resync every minute
 		reason = scheduled
 	} else {
 		w.introduce(ctx)
@@ -125,7 +124,7 @@ func (w *PageReader) Read(ctx context.Context, ring <-chan struct{}, out func(co
 	}
 }
 
-// introduce logs which Kea it is whose pages are read. What fails here and matters will fail again, and be told then.
+// introduce logs Kea's address, version and hooks. It ignores errors: those that matter occur again in the resync, and are logged there.
 func (w *PageReader) introduce(ctx context.Context) {
 	_ = w.Config.Control.Identify(ctx)
 	version, err := w.Config.Control.Version(ctx)
@@ -144,11 +143,11 @@ func (w *PageReader) introduce(ctx context.Context) {
 // scheduled is the empty reason: only the schedule requests the resync.
 const scheduled = ""
 
-// idleFactor is how many times as long as Kea was busy with a statement it is left alone after it, where PageReaderConfig.Sooner is set: a hundredth of
-// its time is for pages.
+// idleFactor: with PageReaderConfig.Sooner, the interval between resyncs is this many times as long as Kea was busy with the last one. So Kea
+// spends a hundredth of its time on pages.
 const idleFactor = 100
 
-// Interval is the time between the beginnings of two statements of Kea's pages.
+// Interval returns the time between the starts of two resyncs.
 func (w *PageReader) Interval() time.Duration {
 	if w.unpushed || w.pushes.silent() { // only this goroutine writes unpushed
 		return min(control.DefaultPoll, w.Config.Every)
@@ -159,8 +158,8 @@ func (w *PageReader) Interval() time.Duration {
 	return w.Config.Every
 }
 
-// await waits until Kea's pages must be read again, and returns why. began is when the last statement began. If that statement had to wait
-// long for the cluster, it is old by now, and the next one is due immediately. The error is the end of ctx.
+// await waits until the next resync is due, and returns why. began is when the last resync began. If that resync has waited long for the cluster,
+// its data is old, and the next one is due immediately. await returns an error only when ctx ends.
 func (w *PageReader) await(ctx context.Context, ring <-chan struct{}, began time.Time) (reason string, err error) {
 	due := time.NewTimer(retry.Jittered(w.Interval() - time.Since(began)))
 	defer due.Stop()
@@ -199,10 +198,10 @@ func (w *PageReader) await(ctx context.Context, ring <-chan struct{}, began time
 	}
 }
 
-// errRestart is why a statement is begun again: Kea is not what it was.
+// errRestart is why a resync starts again: Kea's state has changed while the pages were read.
 var errRestart = errors.New("what was read from Kea cannot be used")
 
-// retry asks Kea until it works. failed tells whether it did not at once. The error is the end of ctx.
+// retry calls try until it succeeds. failed is true if the first attempt failed. retry returns an error only when ctx ends.
 func (w *PageReader) retry(ctx context.Context, try func() error) (failed bool, err error) {
 	for wait := w.Config.Retry; ; wait = min(2*wait, lastRetry) {
 		err := try()
@@ -220,4 +219,5 @@ func (w *PageReader) retry(ctx context.Context, try func() error) (failed bool, 
 	}
 }
 
-const LagAsk = 2 * time.Second // until a lease is asked for that Kea may only just get from its partner
+// LagAsk is the delay before a lease is looked up that Kea may be about to get from its HA partner.
+const LagAsk = 2 * time.Second
