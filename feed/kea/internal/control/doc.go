@@ -1,4 +1,4 @@
-// Package control asks a running Kea by its command API, over its unix socket, HTTP or HTTPS: for the state of its HA pair, for its clock,
-// and whether it may have lost data since it was asked before. LinkReader reads the links of its subnets. The package also reads the
-// certificates for HTTPS, and decides when to ask again. Package pages reads the leases.
+// Package control is the client of Kea's command API, over a unix socket, HTTP or HTTPS. It gets the state of Kea's HA pair and Kea's clock, and
+// detects whether Kea may have lost data since the last command. LinkReader reads the links of Kea's subnets. The package also loads the
+// certificates for HTTPS, and sets the polling interval. Package pages reads the leases.
 package control

@@ -13,14 +13,14 @@ import (
 	"syscall"
 )
 
-// Why a command was not done; a *CommandError is one of them.
+// Reasons why Kea refuses a command. Compare a *CommandError with them by errors.Is.
 var (
 	ErrUnsupported  = errors.New("Kea does not have this command")
 	ErrForbidden    = errors.New("the command is forbidden")
 	ErrUnauthorized = errors.New("user or password is not accepted")
 )
 
-// ErrReply is wrapped when an answer is not one of Kea's.
+// ErrReply is wrapped when an answer does not have Kea's format.
 var ErrReply = errors.New("not an answer from Kea")
 
 const statusOK = http.StatusOK
@@ -32,16 +32,16 @@ const (
 	ResultEmpty       = 3
 )
 
-// CommandError tells that Kea, or what stands before it, did not do a command.
+// CommandError means that Kea, or a proxy or control agent in front of it, has refused a command or failed to execute it.
 type CommandError struct {
 	Command string
-	Status  int    // of HTTP; 0 without
+	Status  int    // HTTP status; 0 on a unix socket
 	Result  int    // Kea's result code
-	Text    string // what was said about it
-	Hint    string // what people may do about it; may be empty
+	Text    string // the text of the answer
+	Hint    string // advice for the operator; may be empty
 }
 
-// Error is the command to Kea, what was answered, and what to do.
+// Error returns the command, the answer and the advice.
 func (e *CommandError) Error() string {
 	s := e.Command + ": "
 	if e.Status != 0 && e.Status != statusOK {
@@ -58,7 +58,7 @@ func (e *CommandError) Error() string {
 	return s
 }
 
-// Is tells whether Kea's refusal is ErrUnsupported, ErrForbidden or ErrUnauthorized.
+// Is reports whether the answer means ErrUnsupported, ErrForbidden or ErrUnauthorized.
 func (e *CommandError) Is(target error) bool {
 	switch target {
 	case ErrUnsupported:
@@ -93,13 +93,13 @@ func newCommandError(command string, status int, r reply) *CommandError {
 	return e
 }
 
-// hookHint tells how a hook of Kea is loaded.
+// hookHint returns advice on how to load a hook library in Kea.
 func hookHint(hook string) string {
 	return fmt.Sprintf(`Kea lacks the hook %s: add {"library": "/usr/lib/x86_64-linux-gnu/kea/hooks/libdhcp_%[1]s.so"} to "hooks-libraries" of its "Dhcp6", `+
 		"with the path of your system, and restart it", hook)
 }
 
-// NetworkHint tells what people may do when Kea does not answer; it may be empty.
+// NetworkHint returns advice for the operator about a connection error; it may be empty.
 func NetworkHint(err error) string {
 	var name x509.HostnameError
 	var unknown x509.UnknownAuthorityError

@@ -13,11 +13,11 @@ import (
 // Spell is scan.Family.Spell for the server that is asked.
 func (c *Control) Spell(text string) string { return c.Family.Get().Spell(text) }
 
-// Identify learns whether the DHCPv6 or the DHCPv4 server answers, once for each of Kea's processes. It is an error if the source is of the
-// other one: that server would list no leases, and the cluster would take its addresses for free.
+// Identify learns whether the DHCPv6 or the DHCPv4 server answers, once for each Kea process. It returns an error if the source has the other
+// family: that server would list no leases, and the cluster would treat the source's addresses as free.
 //
-// A control agent may stand before both. It is asked for the source's family, or else for that of Prefer, and for the other one only if it is
-// not configured for the first: a server that is down says nothing of which is meant.
+// A control agent may be in front of both servers. It is asked for the source's family, or else for Prefer. It is asked for the other family only
+// if it is not configured for the first: a server that is down does not show which one the operator means.
 func (c *Control) Identify(ctx context.Context) error {
 	process := int64(-1)
 	if h := c.Last.Load(); h != nil && h.Process {
@@ -45,8 +45,9 @@ func (c *Control) Identify(ctx context.Context) error {
 	return nil
 }
 
-// probe returns which server answers when the one of a family is asked. Both have the commands of lease_cmds for both families, but each has only
-// its own statistics. The listener of the HA hook may forbid these: it then also forbids the other family's pages.
+// probe sends a command to the server of one family, and returns the family of the server that answers. Both servers have the commands of
+// lease_cmds for both families, but each has only its own statistics. The listener of the HA hook may forbid statistics; it then also forbids the
+// other family's pages.
 func (c *Control) probe(ctx context.Context, asked scan.Family) (scan.Family, error) {
 	other := asked.Other()
 	name := other.Spell("pkt6-received")
@@ -68,8 +69,8 @@ func (c *Control) probe(ctx context.Context, asked scan.Family) (scan.Family, er
 	return asked, nil
 }
 
-// MayMiss reports whether Kea's HA partner may give leases of which this Kea does not hear, as of its last answer. In the state partner-down
-// it takes the partner for dead, and so does the agent.
+// MayMiss reports whether Kea's HA partner may give leases that this Kea does not get, as of Kea's last answer. In the state partner-down, Kea
+// assumes that the partner is dead, and so does the agent.
 func (c *Control) MayMiss() bool {
 	h := c.Last.Load()
 	return h != nil && !h.Informed() && h.PairState() != "partner-down" && h.PairState() != "partner-in-maintenance"

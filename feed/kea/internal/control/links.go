@@ -14,11 +14,11 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// configRest is how long Kea is not asked for its configuration again, times as long as it took, as long as it says that it has not read
-// it anew: while it writes thousands of subnets down it answers nobody, and with pages alone there is a statement every minute.
+// configRest: unless Kea reloads, its configuration is cached for this many times as long as config-get took. Kea answers no client while it
+// returns thousands of subnets, and with the command API alone there is a resync every minute.
 const configRest = 600
 
-// LinkReader is where the links of Kea come from: what Kea itself says, or its configuration file where it says nothing.
+// LinkReader gets Kea's links from the command API, or from the configuration file if the API does not return them.
 type LinkReader struct {
 	Control *Control // nil: none
 	File    string   // empty: none
@@ -26,15 +26,15 @@ type LinkReader struct {
 	Family  *scan.SourceFamily // of the source; nil: that of the configuration
 	Leases  string             // the lease file that is followed; empty: none
 
-	Database keaconfig.Database // as of the last read; what read could not learn it does not say
+	Database keaconfig.Database // as of the last read; fields that could not be learned are zero
 
 	Reserved  keaconfig.Reservations // as of the last read
 	NoUpdates bool                   // as of the last read: see ErrNoUpdates
 
-	Refusal string // why the last read could not tell them; empty: it could, or was not to
+	Refusal string // why the last read could not get the links; empty: it got them, or has no input for them
 	Notice  string // the text of NoRelayData, as of the last read; empty: Kea stores relay data
-	said    string // what was logged last
-	warned  string // of which parts
+	said    string // the last message of logChanges
+	warned  string // the last logged warnings about skipped parts
 	Last    struct {
 		links   []binding.Link
 		of      Health
@@ -44,7 +44,7 @@ type LinkReader struct {
 	}
 }
 
-// Of gives the links of Kea's subnets as Read does, for a Kea that has just said how it is.
+// Of returns the links as Read does, but from a cache if Kea's fresh status h shows no change.
 func (s *LinkReader) Of(ctx context.Context, h Health) (links []binding.Link, known bool, err error) {
 	l := &s.Last
 	changes := s.Control.watch.count()
@@ -69,9 +69,9 @@ func (s *LinkReader) logChanges(level slog.Level, message string, args ...any) {
 	}
 }
 
-// Read gives the links of Kea's subnets; known is false when nobody tells them. An error is one that time may heal: Kea, or
-// whoever stands before it, did not answer as it does. That Kea does not let its configuration be read, or that the file
-// cannot be, is logged. If Kea also has subnets in a database, known is false, and links are those of the file.
+// Read returns the links of Kea's subnets; known is false if no input has them. An error is temporary: Kea, or a proxy in front of it, did not
+// answer properly. If Kea refuses to return its configuration, or the file cannot be read, Read only logs that. If Kea also has subnets in a
+// database, known is false, and links are those of the file.
 func (s *LinkReader) Read(ctx context.Context) (links []binding.Link, known bool, err error) {
 	s.Refusal = ""
 	if s.Control != nil {
@@ -147,7 +147,7 @@ var ErrNoUpdates = errors.New(`Kea pushes no leases, because its HA hook has "se
 
 var sendsNoUpdates = regexp.MustCompile(`"send-lease-updates"\s*:\s*false`)
 
-// Take reads what Kea's configuration says of links, and tells of what is passed over.
+// Take reads the links from Kea's configuration, and logs the parts that are skipped.
 func (s *LinkReader) Take(text *keaconfig.FlatConfig) ([]binding.Link, error) {
 	if s.Family != nil {
 		text.Want = s.Family.Get()
