@@ -1,3 +1,3 @@
-// Package record reads a lease as Kea writes it, in a row of its lease file or in the JSON of its commands, and makes the message for the
-// cluster. Packages leasefile and pages get the rows; this one opens no file.
+// Package record parses a lease in Kea's formats, a row of the lease file or the JSON of a command, and converts it to the message for the
+// cluster. It opens no file: packages leasefile and pages fetch the data.
 package record

@@ -11,50 +11,52 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// LeaseReader is one way to read what Kea has, as often as it is asked to: the lease file, or lease6-get-page. Whatever it says goes, in
-// its order, to one place: the server that joins the ways.
+// LeaseReader reads Kea's leases from one input: the lease file, or lease6-get-page. It passes its chunks, in order, to the Server, which
+// combines the inputs.
 type LeaseReader interface {
-	// read gives full statements and, if this way can, what changed between them, until ctx ends or something is wrong that time does
-	// not heal. A failure that may pass is tried again, and is the trouble of the way meanwhile. It begins with a full statement;
-	// a receive on ring asks for another soon. out waits while the cluster is slow; its error is the end of ctx.
+	// Read passes resyncs to out, and the changes between them if the input has any. It returns when ctx ends, or at a permanent error. It
+	// retries after a temporary error, which Problems reports meanwhile. It begins with a resync; a signal on ring requests another one soon. out
+	// blocks while the cluster is slow, and returns an error only when ctx ends.
 	Read(ctx context.Context, ring <-chan struct{}, out func(context.Context, Chunk) error) error
 	// Problems returns the current problems of the reader. It is safe for concurrent use.
 	Problems() problem.List
 }
 
-// Chunk is a piece of what a way says. Only one of its parts is there, except that the begin of a statement may bring links.
+// Chunk is one message of a LeaseReader. Only one of its parts is set, except that the begin of a resync may include links.
 type Chunk struct {
-	Begin *ResyncStart // a full statement begins
+	Begin *ResyncStart // a resync begins
 	Rows  []Row        // leases, also ended ones; they own their octets
-	// events tells what rows are: true, what happened, in Kea's order (lines of the lease file); false, how leases were when they were
-	// looked at (the survey of a lease file, a page).
+	// Events is true if Rows are changes in Kea's order (new lines of the lease file). It is false if Rows are a snapshot (the contents of a
+	// lease file, or a page).
 	Events bool
-	Asked  time.Time // rows are not older than this: Kea had written, or was asked, later
+	Asked  time.Time // Rows are at least as new as this time
 	Gone   bool      // rows are leases that Kea had and no longer has: only the addresses, and the last transactions
-	End    bool      // the full statement ends: what it did not have Kea does not have
+	End    bool      // the resync ends: Kea has no leases beyond those in it
 	Oldest int64     // with the End of a lease file: see feed.DataSince
-	// receipt is given what is closed when the cluster has acknowledged everything that was said before. Its capacity is 1.
+	// Receipt, which has capacity 1, is sent a channel that is closed when the cluster has acknowledged all earlier chunks.
 	Receipt chan<- (<-chan struct{})
-	// Rewritten tells, with a doubt, that somebody has written the lease file anew: what follows as events may be older than what was told.
+	// Rewritten, with Doubt, means that the lease file was overwritten: the next events may be older than the earlier ones.
 	Rewritten bool
-	Doubt     string // why only a full statement from Kea's memory can tell what is so, for people: a line that nobody can read
+	Doubt     string // why a resync from the command API is needed, for the log: for example, an unreadable line
 }
 
-// ResyncStart is what is known when a full statement begins.
+// ResyncStart is what is known when a resync begins.
 type ResyncStart struct {
 	Links    []binding.Link            // of Kea's configuration
-	Linked   bool                      // whether links is known
+	Linked   bool                      // whether Links has all links
 	Reserved map[netip.Prefix][]string // see keaconfig.Reservations
 	Memory   uint64                    // see feed.Statement
-	// since is when Kea may have begun without its leases, if memory is new: what came later is no proof that it still has what was before.
+	// Since, with a new Memory, is when Kea may have started without its leases. Later leases do not prove that Kea still has the earlier ones.
 	Since   time.Time
 	Loaded  time.Time // when Kea had surely loaded its leases; zero: not known
-	Partial bool      // Kea does not have everything itself now (its HA partner has more): what is missing is not gone, and no end follows
-	SQL     bool      // Kea's leases are in an SQL database, which may lose the newest while Kea runs on, or Kea has lost some in this way. So a lease that Kea does not find may be lost, and need not have ended
-	Behind  bool      // what Kea has is older than what its HA partner has stated: rows of a partial statement that are no events are not stated
+	Partial bool      // Kea's HA partner has more leases: missing leases have not ended, and no End follows
+	// SQL means that Kea's leases are in an SQL database, which may lose the newest ones while Kea keeps running, or that Kea has lost some in
+	// this way. So a lease that Kea does not find may be lost, and need not have ended.
+	SQL    bool
+	Behind bool // Kea's leases are older than its HA partner's: of a partial resync, only events are sent
 }
 
-// Clone is a row of Kea that owns its octets.
+// Clone returns a deep copy of the row.
 func (r *Row) Clone() Row {
 	c := *r
 	c.DUID, c.Hostname, c.Subnet = bytes.Clone(r.DUID), bytes.Clone(r.Hostname), bytes.Clone(r.Subnet)
@@ -69,8 +71,8 @@ func (r *Row) Clone() Row {
 	return c
 }
 
-// NewestFirst puts delegated prefixes of one network, which a list in the order of addresses has side by side, in the order of their last
-// transactions, the newest first: it is the one that the cluster is to have, and gets no other before it.
+// NewestFirst sorts delegated prefixes of the same network by their last transactions, the newest first. They are adjacent in a list that is
+// sorted by address. The cluster is to get the newest one, and no other before it.
 func NewestFirst(rows []Row) {
 	for i := range rows {
 		for ; i > 0 && rows[i].Kind == binding.PD && rows[i].Prefix.Masked() == rows[i-1].Prefix.Masked() && rows[i].Transaction() > rows[i-1].Transaction(); i-- {
@@ -79,10 +81,10 @@ func NewestFirst(rows []Row) {
 	}
 }
 
-// ContentEnded is the content of what is not a lease in force, whatever ended it.
+// ContentEnded is the result of ContentOf for every row that is not a valid lease.
 const ContentEnded = 1
 
-// ContentOf is a hash, the same for rows of Kea that say the same.
+// ContentOf returns a hash that is equal for rows with the same content.
 func ContentOf(r *Row) uint64 {
 	if !r.Leased() {
 		return ContentEnded
