@@ -19,9 +19,9 @@ import (
 
 // Times of a follower.
 const (
-	FollowPoll     = time.Second           // how often a file is looked at of which the kernel does not tell
-	statementPause = 50 * time.Millisecond // between two full statements, at least
-	LongestRest    = 5 * time.Second       // between two attempts at one, unless something happens to the files
+	FollowPoll     = time.Second           // polling interval for a file whose changes the kernel does not report
+	statementPause = 50 * time.Millisecond // the shortest pause between two resyncs
+	LongestRest    = 5 * time.Second       // the longest pause between two attempts at a resync, unless the files change
 	TailRows       = 512                   // rows of a chunk, at most
 )
 
@@ -29,36 +29,34 @@ const (
 type FollowConfig struct {
 	Path   string
 	Logger *slog.Logger          // nil: none
-	Report func(*scan.LineError) // told of each line that is left out or loses a field, once; nil: nobody
+	Report func(*scan.LineError) // called once for each line that is skipped or loses a field; may be nil
 	Family *scan.SourceFamily    // nil: that of the first file
-	Past   *Past                 // of the run before; nil: each run is the first
+	Past   *Past                 // what the previous run knew; nil: each run starts without it
 }
 
-// Follower is the way by Kea's lease file: what is in it, and then each line as Kea appends it.
+// Follower reads Kea's lease file: first its contents, and then each line that Kea appends.
 //
-// It begins with a full statement of the file set, and the first line of the lease file that the statement does not have is the
-// first that it tells as an event: nothing is missing between the two and nothing is in both, also when Kea rotates meanwhile. After
-// a rotation it goes on in the new file if that is the direct successor. When it is not, or is not known to be (more than one
-// rotation since it was looked at, one and lease6-write, a file that an operator replaced, truncated or wrote anew), a full statement
-// tells what is so.
+// It begins with a resync of the file set. Its first event is the first line that the resync does not have, so no line is missed or sent twice,
+// even if Kea rotates the file meanwhile. After a rotation it continues in the new file, if that is known to be the direct successor. Otherwise
+// it makes a resync: after more than one rotation since the last read, after a rotation and lease6-write, and after the operator has replaced,
+// truncated or rewritten the file.
 //
-// Where it has read to is not kept for the next start. A start must state everything in any case: what happened while nobody read
-// may have been compacted away with all traces of the leases that ended, and a position in a file does not tell what the cluster
-// has got. A full statement costs seconds and cannot be wrong.
+// The read position is not saved for the next start, which needs a resync in any case. Kea may have compacted away the leases that ended
+// meanwhile, and a position in a file does not show what the cluster has received. A resync costs seconds and cannot be wrong.
 //
-// A full statement after lease6-write has what the files say, and Kea would load: a lease that ended between the last LFC and that
-// command is there again, as .2 has it and nothing tells of its end.
+// A resync after lease6-write has the leases that Kea would load from the files. So a lease that ended between the last LFC and that command
+// appears again, because the file .2 has it and no line records its end.
 //
-// It tells of a line that nobody can read as a doubt, with each statement anew as long as Kea has not compacted it away, because
-// Kea's memory knows the lease and the file does not. Everything that keeps it from the file (not there yet, no permission, no
-// header) is trouble that may pass.
+// An unreadable line is reported as Chunk.Doubt, at each resync until Kea has compacted it away, because Kea's memory has the lease and the file
+// does not. If the file cannot be read (it does not exist yet, permission is denied, it has no header), Problems reports that, and the follower
+// retries.
 type Follower struct {
 	Config  FollowConfig
 	Disk    disk
 	Clock   func() time.Time
 	NewBell func() Bell
-	Rows    int           // of a chunk, at most
-	limit   *rate.Limiter // of the bad lines that are logged
+	Rows    int           // the most rows in a chunk
+	limit   *rate.Limiter // limits the log lines about bad lines
 
 	problems problem.Set
 
@@ -66,13 +64,13 @@ type Follower struct {
 	count FollowCounts
 }
 
-// FollowCounts is what a follower has done since it was made.
+// FollowCounts has the counters of a Follower, since it was created.
 type FollowCounts struct {
-	Statements uint64 // full statements that ended
-	Lines      uint64 // that were told as events
+	Statements uint64 // completed resyncs
+	Lines      uint64 // lines that were reported as events
 	Refused    uint64 // lines that were left out
-	Rotations  uint64 // that were followed
-	Gaps       uint64 // after which only a full statement told what is so
+	Rotations  uint64 // rotations that were followed
+	Gaps       uint64 // times that lines may have been missed, so that a resync was needed
 }
 
 // NewFollower makes a Follower of Kea's lease file; it starts nothing.
@@ -98,7 +96,7 @@ var unreadable = problem.Problem{About: "Kea's lease file", Code: problem.Fault,
 // Problems returns why the follower cannot read Kea's lease file at present. It is safe for concurrent use.
 func (f *Follower) Problems() problem.List { return f.problems.List() }
 
-// Counts is what the follower has done with Kea's lease file. It may be called at any time from any goroutine.
+// Counts returns the follower's counters. It is safe for concurrent use.
 func (f *Follower) Counts() FollowCounts {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -126,7 +124,7 @@ func (f *Follower) complain(err error) {
 	}
 }
 
-// badLine tells of a line of Kea's lease file that cannot be used.
+// badLine counts, reports and logs a line of Kea's lease file that cannot be used.
 func (f *Follower) badLine(e *scan.LineError) {
 	if !e.Kept {
 		f.tally(func(c *FollowCounts) { c.Refused++ })
@@ -140,7 +138,7 @@ func (f *Follower) badLine(e *scan.LineError) {
 	}
 }
 
-// Read follows Kea's lease file, as a record.LeaseReader does. Its only errors are the end of ctx and what out gives.
+// Read follows Kea's lease file; see record.LeaseReader. It returns an error only when ctx ends or out fails.
 func (f *Follower) Read(ctx context.Context, ring <-chan struct{}, out func(context.Context, record.Chunk) error) (err error) {
 	b := f.NewBell()
 	s := &FollowRun{Follower: f, Ctx: ctx, due: true, tells: true, pause: statementPause, Lines: scan.NewLines()}
@@ -181,7 +179,7 @@ func (f *Follower) Read(ctx context.Context, ring <-chan struct{}, out func(cont
 	}
 }
 
-// outError is an error of the one who takes the chunks.
+// outError wraps an error of the callback that receives the chunks.
 type outError struct{ err error }
 
 func (e *outError) Error() string { return e.err.Error() }
