@@ -6,7 +6,7 @@ import (
 	"net/netip"
 )
 
-// What can be wrong with a line; a LineError wraps one of these, or the error of whoever read the field.
+// Errors in a line of a lease file. A LineError wraps one of these, or the error of the field's parser.
 var (
 	ErrColumns  = errors.New("wrong number of columns")
 	ErrTooLong  = errors.New("line too long")
@@ -21,7 +21,7 @@ var (
 	ErrTorn     = errors.New("last line is not complete")
 )
 
-// LineError tells what is wrong with a line of a lease file.
+// LineError describes what is wrong with a line of a lease file.
 type LineError struct {
 	File  string
 	Line  int    // from 1, the header included
@@ -30,7 +30,7 @@ type LineError struct {
 	Err   error
 }
 
-// Error is the place in Kea's lease file, then what is wrong there.
+// Error returns the file, the line and the field, followed by the cause.
 func (e *LineError) Error() string {
 	if e.Field == "" {
 		return fmt.Sprintf("%s:%d: %v", e.File, e.Line, e.Err)
@@ -38,7 +38,7 @@ func (e *LineError) Error() string {
 	return fmt.Sprintf("%s:%d: field %s: %v", e.File, e.Line, e.Field, e.Err)
 }
 
-// Outcome says, for the log, what happens to the line, and what to do if only Kea's operator can correct it.
+// Outcome returns the log message: what happens to the line, and what to do if only Kea's operator can correct it.
 func (e *LineError) Outcome() string {
 	switch {
 	case errors.Is(e.Err, ErrShared):
@@ -49,7 +49,7 @@ func (e *LineError) Outcome() string {
 	return "cannot use a line of the lease file; skipping it"
 }
 
-// ErrorShared tells that two prefixes that Kea delegates are one network.
+// ErrorShared returns the error for two delegated prefixes that are the same network.
 func ErrorShared(a, b netip.Prefix) error {
 	return fmt.Errorf("%w: %v and %v are both %v", ErrShared, a, b, b.Masked())
 }
@@ -57,7 +57,7 @@ func ErrorShared(a, b netip.Prefix) error {
 // Unwrap returns what is wrong in Kea's lease file, without the place.
 func (e *LineError) Unwrap() error { return e.Err }
 
-// FieldError is a LineError that does not know its place yet. The field is empty when it is the record as a whole.
+// FieldError is a LineError without a file and a line number. Field is empty if the error is about the whole record.
 type FieldError struct {
 	Field string
 	Err   error
@@ -83,5 +83,5 @@ func NewFieldError(field string, err error, value []byte) error {
 	return &FieldError{field, fmt.Errorf("%w: %q", err, value)}
 }
 
-// ErrConfig is wrapped by every error about a Config that cannot work.
+// ErrConfig is wrapped by every error about an invalid configuration of a source.
 var ErrConfig = errors.New("kea source configuration")
