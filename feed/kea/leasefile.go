@@ -13,8 +13,8 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 )
 
-// CheckLeases looks whether Kea writes the lease file that is to be followed, as its configuration file says. The error wraps ErrOrphan
-// when it does not, and names both files; it is another one when the configuration cannot be read.
+// CheckLeases reads Kea's configuration file to check that Kea writes the lease file at the path leases. If Kea does not, the error wraps
+// ErrOrphan and names both files. Any other error means that the configuration cannot be read.
 func CheckLeases(leases, keaConfig string) error {
 	text, err := keaconfig.OpenConfig(keaConfig)
 	if err != nil {
@@ -24,7 +24,7 @@ func CheckLeases(leases, keaConfig string) error {
 	return keaconfig.ReadDatabase(text).Follows(leases)
 }
 
-// ErrNoUpdates says that Kea's configuration turns off the pushes that a source waits for.
+// ErrNoUpdates means that the source expects pushes, but Kea's configuration turns them off.
 var ErrNoUpdates = control.ErrNoUpdates
 
 // CheckPush returns ErrNoUpdates if Kea's configuration turns off pushes. It asks Kea, and reads the configuration file if Kea does not
@@ -41,12 +41,12 @@ func CheckPush(ctx context.Context, kea *Control, keaConfig string) error {
 	return nil
 }
 
-// pushedPause is between two questions for all leases where Kea also pushes each lease, and pushes may get lost.
+// pushedPause is the time between two reads of all leases from a Kea that also pushes each lease. They are needed because pushes may be lost.
 const pushedPause = 5 * time.Minute
 
-// orphan returns an error when Kea does not write the file, by its own word or by its configuration. If Kea can be asked, it is asked for
-// everything then, at each attempt to follow the file: the cluster has its leases while people look for the right one. A Kea that pushes is
-// asked less often.
+// orphan returns an error if Kea's status or configuration shows that Kea does not write the lease file. If the command API is configured, orphan
+// then requests all leases from it, at each attempt to follow the file. So the cluster has the leases while the operator looks for the right
+// file. A Kea that pushes is asked less often.
 func (w *fileReader) orphan(ctx context.Context, out func(context.Context, record.Chunk) error) error {
 	d, told := w.links.Database, ""
 	if w.vigil != nil {
@@ -63,13 +63,13 @@ func (w *fileReader) orphan(ctx context.Context, out func(context.Context, recor
 		return nil
 	}
 	if told == "" && w.followed && !w.begun(d) {
-		return nil // people have changed the configuration, and Kea has not begun with it yet
+		return nil // the configuration file was changed, but Kea has not loaded it yet
 	}
 	if w.vigil == nil || w.pushed && !w.links.NoUpdates && err.Error() == w.orphaned && time.Since(w.asked) < pushedPause {
 		return err
 	}
 	w.asked = time.Now()
-	ask := record.Chunk{End: true} // Kea is asked after each statement of the file, also without a log line
+	ask := record.Chunk{End: true} // Kea is asked after each resync of the file, also without a log line
 	if err.Error() != w.orphaned {
 		w.orphaned = err.Error()
 		ask = record.Chunk{Doubt: w.orphaned}
@@ -80,8 +80,8 @@ func (w *fileReader) orphan(ctx context.Context, out func(context.Context, recor
 	return err
 }
 
-// reconfigured reports whether Kea's configuration file has changed since the last call, or says that Kea has begun to write another lease
-// file: where Kea does not tell when it reads its configuration, nothing else does.
+// reconfigured reports whether Kea's configuration file has changed since the last call, or shows that Kea has begun to write another lease file.
+// It is for a Kea that does not report when it reloads its configuration.
 func (w *fileReader) reconfigured() bool {
 	text, err := keaconfig.OpenConfig(w.links.File)
 	before := w.configured
@@ -99,19 +99,20 @@ func (w *fileReader) reconfigured() bool {
 		w.left = time.Time{}
 		return false
 	}
-	if time.Since(w.left) < unwritten { // Kea itself may say otherwise: then this is said again only after a while
+	if time.Since(w.left) < unwritten { // Kea's status may contradict the file, so do not repeat this at each call
 		return false
 	}
 	w.left = time.Now()
 	return true
 }
 
-// unwritten is how long Kea does not write its lease file before it counts as left behind. It is longer than the pause between two attempts
-// to follow the file, so that one of them sees each write.
+// unwritten is the time without a write after which the lease file counts as abandoned by Kea. It is longer than the pause between two attempts
+// to follow the file, so that one attempt sees each write.
 const unwritten = 5 * time.Minute
 
-// begun reports whether Kea uses a database that is not the lease file that is followed. If that is another file, it is there then. If it is
-// none, only the old file can tell: a Kea that was not restarted yet goes on writing it. Where Kea can be asked, nobody needs the file.
+// begun reports whether Kea has begun to use the database d instead of the followed lease file. If d is another file, that file then exists. If d
+// is no file, only the age of the old file shows it: Kea writes that file until it is restarted. With the command API the file is not needed, so
+// the result is then true.
 func (w *fileReader) begun(d keaconfig.Database) bool {
 	if other := d.Other(w.links.Leases); other != "" {
 		return !keaconfig.Absent(other)

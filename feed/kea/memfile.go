@@ -18,31 +18,33 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// Config says what a Memfile reads.
+// Config has the files and options of a Memfile.
 type Config struct {
-	Files      []string              // lease files, each with what LFC has set aside of it; of an address that several have, the last file's is used
-	KeaConfig  string                // Kea's configuration file, whose subnets become links; empty: links are not stated
-	IPv4       bool                  // the files must be of the DHCPv4 server; without it, the first one tells
+	// Files are the lease files. Each is read with the files that Kea's lease file cleanup (LFC) has set aside. If several have a lease of the
+	// same address, the last file counts.
+	Files      []string
+	KeaConfig  string                // Kea's configuration file, whose subnets become links; empty: no links are sent
+	IPv4       bool                  // the files must be of the DHCPv4 server; if false, the first file sets the family
 	ShiftTimes bool                  // replay the files as if their newest transaction were now
-	Logger     *slog.Logger          // nil: none
-	Progress   feed.Progress         // of reading; nil: none
-	Report     func(*scan.LineError) // told of each line that is left out or loses a field; nil: the first hundred are logged
+	Logger     *slog.Logger          // nil: nothing is logged
+	Progress   feed.Progress         // is notified of the octets read; may be nil
+	Report     func(*scan.LineError) // called for each line that is skipped or loses a field; nil: the first hundred are logged
 }
 
 // Memfile is a feed.Source that reads Kea's lease files once.
 //
-// A lease that has run out by now is not stated: the end of the resync then ends it in the cluster as well. But if it had not run out when Kea
-// wrote its newest lease, this machine's clock may only be ahead; then no lease ends.
+// It does not send expired leases, so the end of the resync ends them in the cluster too. But if such a lease had not expired when Kea wrote its
+// newest lease, this machine's clock may be ahead. In that case no lease ends.
 type Memfile struct {
 	config Config
 	family scan.SourceFamily
 
 	mu     sync.Mutex
 	totals leasefile.Totals
-	strays strays // Run's, but for notice
+	strays strays // only Run uses it, except for strays.notice
 }
 
-// NewMemfile makes a source that reads Kea's lease file once; it opens nothing. The error wraps ErrConfig.
+// NewMemfile returns a source that reads Kea's lease files once. It opens nothing. The error wraps ErrConfig.
 func NewMemfile(config Config) (*Memfile, error) {
 	if len(config.Files) == 0 {
 		return nil, fmt.Errorf("%w: no lease file", scan.ErrConfig)
@@ -63,7 +65,7 @@ type noProgress struct{}
 func (noProgress) Stage(string, string, int64) {}
 func (noProgress) Add(int64)                   {}
 
-// Totals is what the newest run found in Kea's lease file; it may be called from any goroutine.
+// Totals returns the counters of the latest run. It is safe for concurrent use.
 func (m *Memfile) Totals() leasefile.Totals {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -72,18 +74,18 @@ func (m *Memfile) Totals() leasefile.Totals {
 
 var _ feed.Reporter = (*Memfile)(nil)
 
-// Condition is that of the newest run over Kea's lease file; it may be called at any time from any goroutine.
+// Condition returns the notice of the latest run, if it had one. It is safe for concurrent use.
 func (m *Memfile) Condition() (c feed.Condition) {
 	c.Trouble, c.Notice, c.NoRelayData, c.Away = problem.List{}.Add(strayLeases.With(m.strays.notice())).Summary(m.family.Get() == scan.IPv4)
 	return c
 }
 
-// Run states the links and all leases in force of Kea's files as one full statement, and returns. If a line cannot be used, or a lease may have
-// run out only by this machine's clock, it states them one by one instead, so that no missing lease ends. Its errors are about files that
-// cannot be read at all: they name the file, and a *ConfigError the place in Kea's configuration.
+// Run sends the links and all valid leases of Kea's files as one resync, and returns. If a line cannot be used, or a lease may have expired only
+// by this machine's clock, Run sends the leases as single changes instead, so that no missing lease ends. Run returns an error for a file that
+// cannot be read at all. The error names the file; a *ConfigError also names the place in Kea's configuration.
 //
-// An agent may feed the same source. What it reported before the cluster began the statement ends if the statement lacks it. So the files
-// count as they are after that, and are read again if Kea has written to them.
+// An agent may feed the same source at the same time. A lease that it has sent before the resync began ends if the resync lacks it. So Run reads
+// the files again if Kea has written to them before the cluster acknowledged the begin.
 func (m *Memfile) Run(ctx context.Context, sink feed.Sink) (err error) {
 	m.family.Claim(leasefile.FamilyOf(m.config.Files[0]))
 	var links []binding.Link
@@ -104,7 +106,7 @@ func (m *Memfile) Run(ctx context.Context, sink feed.Sink) (err error) {
 		return err
 	}
 	if p.complete() && p.Doubtful() == 0 && alone == nil {
-		// All: who runs this command says that the source has no other leases.
+		// All: by running this command, the operator declares that the source has no other leases.
 		if err := feed.BeginStatement(ctx, sink, feed.Statement{Links: linked, All: true, Family: ingestv1.Family(m.family.Get())}); err != nil {
 			return err
 		}
@@ -155,7 +157,7 @@ func (m *Memfile) Run(ctx context.Context, sink feed.Sink) (err error) {
 	return nil
 }
 
-// read reads Kea's lease files. The run is to be closed, also after an error; it may be nil then.
+// read reads Kea's lease files. The caller must close the run, also after an error; the run may then be nil.
 func (m *Memfile) read(ctx context.Context, sink feed.Sink) (*memfileRun, error) {
 	files, err := m.open(ctx)
 	if err != nil {
@@ -165,7 +167,7 @@ func (m *Memfile) read(ctx context.Context, sink feed.Sink) (*memfileRun, error)
 	if err != nil {
 		return p, err
 	}
-	if p.now = sink.Now(); !m.config.ShiftTimes { // shifted, Kea's newest lease is of now
+	if p.now = sink.Now(); !m.config.ShiftTimes { // with shifted times, Kea's newest lease has the current time
 		p.Judge(p.now.Unix())
 	}
 	if err := p.find(); err != nil {
@@ -175,7 +177,7 @@ func (m *Memfile) read(ctx context.Context, sink feed.Sink) (*memfileRun, error)
 	return p, nil
 }
 
-// acknowledged waits until the cluster has everything that was stated.
+// acknowledged waits until the cluster has acknowledged everything that was sent.
 func acknowledged(ctx context.Context, sink feed.Sink) error {
 	stated, err := sink.Receipt(ctx)
 	if err != nil {
@@ -189,7 +191,7 @@ func acknowledged(ctx context.Context, sink feed.Sink) error {
 	}
 }
 
-// links reads Kea's configuration and reports what in it is passed over; whole tells whether it has all of Kea's subnets.
+// links reads Kea's configuration, and logs the parts that are skipped. whole is true if the file has all of Kea's subnets.
 func (m *Memfile) links() (links []binding.Link, whole bool, reserved keaconfig.Reservations, err error) {
 	text, err := keaconfig.OpenConfig(m.config.KeaConfig)
 	if err != nil {
@@ -226,7 +228,7 @@ func (m *Memfile) open(ctx context.Context) ([]leasefile.LeaseFile, error) {
 	return files, nil
 }
 
-// shift is what to add to all times of Kea's lease file, so that old leases can be replayed, in whole seconds.
+// shift returns the seconds to add to all times of Kea's lease file, so that old leases can be replayed.
 func (m *Memfile) shift(newest int64, now time.Time) int64 {
 	if !m.config.ShiftTimes || newest == 0 {
 		return 0

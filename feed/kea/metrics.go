@@ -19,14 +19,14 @@ const (
 	MetricPossibleGaps   = "leasehold_feed_kea_gaps_total"
 )
 
-// serverMetric is a number of ServerTotals that is shown.
+// serverMetric exports one counter of ServerTotals.
 type serverMetric struct {
 	name, help string
 	value      func(*ServerTotals) uint64
 	desc       *prometheus.Desc
 }
 
-// serverMetrics is what Prometheus sees of a Kea source, a Server. What feed shows of every source is not among it.
+// serverMetrics returns the metrics that are specific to a Server. Package feed exports those that every source has.
 func serverMetrics() []serverMetric {
 	all := []serverMetric{
 		{name: MetricPushRequests, help: "Requests to the listener for pushes, also those that could not be read.", value: func(t *ServerTotals) uint64 { return t.Requests }},
@@ -45,7 +45,7 @@ func serverMetrics() []serverMetric {
 	return all
 }
 
-// Metrics shows Servers to Prometheus.
+// Metrics is the Prometheus collector for the counters of Servers.
 type Metrics struct {
 	metrics []serverMetric
 
@@ -53,7 +53,7 @@ type Metrics struct {
 	servers map[string]*Server
 }
 
-// NewMetrics registers the metrics of any number of Kea sources (Server); with a nil registry nobody reads them.
+// NewMetrics returns a collector for any number of Servers, and registers it with r unless r is nil.
 func NewMetrics(r prometheus.Registerer) *Metrics {
 	m := &Metrics{metrics: serverMetrics(), servers: map[string]*Server{}}
 	if r != nil {
@@ -62,21 +62,21 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 	return m
 }
 
-// Follow shows the metrics of a Server, a Kea source, under the source's name from now on.
+// Follow adds s to the collector, with source as the value of the label source. It replaces an earlier Server of that name.
 func (m *Metrics) Follow(source string, s *Server) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.servers[source] = s
 }
 
-// Describe lists the metrics of followed Keas.
+// Describe sends the descriptions of the Servers' metrics. It implements prometheus.Collector.
 func (m *Metrics) Describe(out chan<- *prometheus.Desc) {
 	for _, shown := range m.metrics {
 		out <- shown.desc
 	}
 }
 
-// Collect reads the counters of every followed Kea.
+// Collect sends the current counters of every Server. It implements prometheus.Collector.
 func (m *Metrics) Collect(out chan<- prometheus.Metric) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -7,16 +7,17 @@ import (
 
 // The problems that this package finds. The readers in its internal packages declare theirs.
 var (
-	// Of a readerRun: Read has returned an error, and no resync has begun since; or none has ended since.
+	// The problems of a readerRun. After Read has returned an error, readerFailed lasts until a resync begins, and readerStale until it ends.
 	readerFailed = problem.Problem{About: aboutReading, Code: problem.Fault, MissesLeases: true}
 	readerStale  = problem.Problem{About: aboutReading, Code: problem.Lagging, MissesLeases: true, Text: "no resync has ended since reading failed"}
 
-	// Of a fileReader. Without the command API and without pushes, the lease file still has every change.
+	// The problems of a fileReader. Only deadFile means that leases are missed: the file has every change, also without the command API and
+	// pushes.
 	deadFile        = problem.Problem{About: "Kea's lease file", Code: problem.Fault, MissesLeases: true}
 	noAnswer        = problem.Problem{About: control.AboutAPI, Code: problem.Fault}
 	pushesOffNotice = problem.Problem{About: control.AboutPushes, Code: problem.Notice}
 
-	// Of a Server.
+	// The problems of a Server.
 	pushesOff     = problem.Problem{About: control.AboutPushes, Code: problem.Fault, Text: control.ErrNoUpdates.Error()}
 	pushesLost    = problem.Problem{About: control.AboutPushes, Code: problem.Lagging, MissesLeases: true, Text: "a push was lost since the last resync"}
 	foreignPushes = problem.Problem{About: "pushes of Kea's other server", Code: problem.Fault}

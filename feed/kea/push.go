@@ -15,20 +15,20 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// Bounds of the listener for pushes. Kea gives up after 10 s.
+// Timeouts and limits of the listener for pushes. Kea's own timeout is 10 s.
 const (
-	pushHold      = 9500 * time.Millisecond // that a push is held until the cluster has acknowledged it
-	pushHoldShort = 250 * time.Millisecond  // and while the cluster acknowledges nothing
-	pushHeader    = 10 * time.Second        // to send a request's header
-	pushRead      = 30 * time.Second        // to send a request
-	pushWrite     = 60 * time.Second        // to hold it, and to take its answer
-	pushIdle      = time.Hour               // between requests: Kea keeps its connections, and a closed one may cost it an update
-	pushConns     = 256                     // connections
-	pushDrain     = 2 * time.Second         // that requests under way have when the program ends
+	pushHold      = 9500 * time.Millisecond // the longest wait for the cluster's acknowledgement of a push
+	pushHoldShort = 250 * time.Millisecond  // replaces pushHold while the cluster acknowledges nothing
+	pushHeader    = 10 * time.Second        // timeout for reading a request's header
+	pushRead      = 30 * time.Second        // timeout for reading a request
+	pushWrite     = 60 * time.Second        // timeout for handling a request and writing its answer
+	pushIdle      = time.Hour               // idle timeout: Kea keeps its connections, and may lose an update when one is closed
+	pushConns     = 256                     // the most open connections
+	pushDrain     = 2 * time.Second         // time for running requests to finish at shutdown
 )
 
-// Serve is the backup peer to Kea's HA hook, until ctx ends: nil then, and at once when there is no listener. An error is the
-// listener's. It is run once, beside Run.
+// Serve receives the pushes of Kea's HA hook, as its backup peer. It returns nil when ctx ends, and at once if ServerConfig.Push is nil. It
+// returns an error if the listener fails. Call it once, concurrently with Run.
 func (s *Server) Serve(ctx context.Context) error {
 	if s.config.Push == nil {
 		return nil
@@ -72,8 +72,7 @@ func (s *Server) Serve(ctx context.Context) error {
 	return err
 }
 
-// introduce tells at the start what Kea's pushes do not tell, where nothing else does at once: nobody should have to find
-// out.
+// introduce logs at the start which changes Kea does not push, unless the lease file supplies them at once.
 func (s *Server) introduce() {
 	s.readFamily()
 	lacks := s.family.Get().Spell("Kea pushes neither changes by operators (lease6-add, lease6-update, lease6-del, lease6-wipe) nor leases that it removes by itself")
@@ -86,7 +85,7 @@ func (s *Server) introduce() {
 	}
 }
 
-// errorWriter logs what net/http has to say, which anybody who connects can cause.
+// errorWriter logs the errors of net/http with a rate limit, because any client can cause them.
 type errorWriter struct {
 	log   *slog.Logger
 	limit *rate.Limiter
@@ -102,7 +101,7 @@ func (w *errorWriter) Write(text []byte) (int, error) {
 	return len(text), nil
 }
 
-// admitted tells whether Kea's push came with the right user and password, in a time that does not tell how far they are.
+// admitted reports whether a push has the right user and password. It compares them in constant time.
 func (h *pushHandler) admitted(r *http.Request) bool {
 	if h.server.config.PushUser == "" {
 		return true

@@ -12,16 +12,16 @@ import (
 	"github.com/leasehold/leasehold/internal/keyfile"
 )
 
-// PushFiles are what a listener for pushes shows, and whom it trusts. All are PEM.
+// PushFiles has the paths of the PEM files for TLS on the listener for pushes.
 type PushFiles struct {
-	Certificate string // the listener's certificate, with what leads from it to its root
-	Key         string
-	ClientCA    string // the authorities whose certificates Kea must show; empty: none is asked for
+	Certificate string // the listener's certificate, with its intermediate certificates
+	Key         string // the private key of Certificate
+	ClientCA    string // the CAs that may issue Kea's client certificate; empty: none is required
 }
 
-// TLS makes the configuration of the listener for Kea's pushes. The files are read for each connection, so that renewed ones
-// are used without a restart; while they cannot be used, being written perhaps, the last good ones are. The error wraps
-// ErrConfig and names the file.
+// TLS returns the TLS configuration of the listener for Kea's pushes. The files are read again for each connection, so renewed certificates are
+// used without a restart. While the files are invalid, for example during a write, the last valid contents are used. The error wraps ErrConfig
+// and names the file.
 func (f PushFiles) TLS(log *slog.Logger) (*tls.Config, error) {
 	log = cmp.Or(log, slog.New(slog.DiscardHandler))
 	last, err := f.read()

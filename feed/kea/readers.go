@@ -15,13 +15,13 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 )
 
-// readerRun is a way of the present run.
+// readerRun runs one reader, of the lease file or of the command API, during one call of Server.Run.
 type readerRun struct {
 	way     record.LeaseReader
-	file    bool // the lease file's
-	standby bool // makes a statement only when it is asked for: after each of the lease file's
+	file    bool // whether it reads the lease file
+	standby bool // it makes a resync only on request: after each resync of the lease file
 	ring    chan struct{}
-	glances chan struct{} // capacity 1: Kea may have ended or begun
+	glances chan struct{} // capacity 1: Kea may have stopped or started
 	chunks  chan record.Chunk
 
 	failures problem.Set // readerFailed and readerStale
@@ -31,7 +31,7 @@ func newReaderRun(file, standby bool) *readerRun {
 	return &readerRun{file: file, standby: standby, ring: make(chan struct{}, 1), glances: make(chan struct{}, 1), chunks: make(chan record.Chunk)}
 }
 
-// newReaders makes the ways to Kea's leases that the configuration has: the lease file before pages.
+// newReaders creates the configured readers: first that of the lease file, then that of the command API.
 func (s *Server) newReaders() (ways []*readerRun) {
 	add := func(make func(glances <-chan struct{}) record.LeaseReader, file bool) {
 		w := newReaderRun(file, len(ways) > 0)
@@ -41,7 +41,7 @@ func (s *Server) newReaders() (ways []*readerRun) {
 	if s.config.Leases != "" {
 		links := control.LinkReader{Control: s.config.Control, File: s.config.KeaConfig, Family: s.family, Logger: s.log, Leases: s.config.Leases}
 		if s.config.Control != nil {
-			links.Logger = slog.New(slog.DiscardHandler) // the pages are read for each statement, too, and tell the same
+			links.Logger = slog.New(slog.DiscardHandler) // the page reader runs at each resync too, and logs the same
 		}
 		add(func(glances <-chan struct{}) record.LeaseReader {
 			w := newFileReader(leasefile.NewFollower(leasefile.FollowConfig{Path: keaconfig.BehindLinks(s.config.Leases), Logger: s.log, Report: s.badLine, Past: &s.followed, Family: s.family}),
@@ -58,7 +58,7 @@ func (s *Server) newReaders() (ways []*readerRun) {
 			}
 			reader := pages.NewPageReader(pages.PageReaderConfig{Control: s.config.Control, KeaConfig: s.config.KeaConfig, Page: s.config.Page, Every: s.config.Resync, Sooner: s.sooner,
 				Glances: glances, Once: s.config.Leases != "", Memory: &s.listed, Ledger: &s.inForce, Pushes: pushes, Report: s.badRecord, Logger: s.log})
-			if len(ways) > 0 { // this reader asks Kea only now and then, and both are to log a Kea that is away once
+			if len(ways) > 0 { // the page reader rarely asks Kea, and an unreachable Kea must be logged only once
 				file := ways[0].way.(*fileReader)
 				file.note, file.compare = reader.Note, func() { ways[1].want() }
 				file.evidence = &fileEvidence{path: s.config.Leases, log: s.log, now: s.config.now, granted: -1, compared: s.config.now()}
@@ -86,7 +86,7 @@ func (w *readerRun) fail(text string) (changed bool) {
 	return w.failures.Put(readerFailed.With(text)) != text
 }
 
-// want asks for a full statement of Kea's leases.
+// want requests a resync from the reader.
 func (w *readerRun) want() {
 	select {
 	case w.ring <- struct{}{}:
@@ -94,8 +94,7 @@ func (w *readerRun) want() {
 	}
 }
 
-// run reads Kea's leases, one way, until ctx ends, and begins again after a failure. A way that stands by makes one
-// statement whenever it is asked for.
+// run runs the reader until ctx ends, and restarts it after a failure. A standby reader makes one resync for each request.
 func (w *readerRun) run(ctx context.Context, log *slog.Logger) {
 	const first, last = time.Second, time.Minute
 	for wait := first; ; wait = min(2*wait, last) {
@@ -141,7 +140,7 @@ func (w *readerRun) out(ctx context.Context, c record.Chunk) error {
 	}
 }
 
-// pollSoon has the ways look at Kea soon: something tells that it may have ended or begun.
+// pollSoon makes the readers check Kea's status soon, because Kea may have stopped or started.
 func (s *Server) pollSoon() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -10,7 +10,8 @@ import (
 //go:embed testdata/kea-3.3/kea-leases6.csv testdata/kea-3.3/kea.conf
 var recordedFiles embed.FS
 
-// WriteRecorded writes the lease file of a real Kea 3.3, and the configuration that it had, into a folder: for demonstrations.
+// WriteRecorded writes a recorded lease file of a real Kea 3.3 and its configuration into folder, and returns their paths. It is for
+// demonstrations.
 func WriteRecorded(folder string) (leases, config string, err error) {
 	leases, config = filepath.Join(folder, "kea-leases6.csv"), filepath.Join(folder, "kea.conf")
 	for _, file := range []string{leases, config} {

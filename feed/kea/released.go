@@ -1,6 +1,6 @@
 package kea
 
-// What this package has always exported, and has its place in a package of its own now.
+// Released names whose code is in the internal packages.
 
 import (
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
@@ -11,13 +11,13 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// ErrConfig is wrapped by every error about a Config that cannot work.
+// ErrConfig is wrapped by every error about an invalid configuration of a source.
 var ErrConfig = scan.ErrConfig
 
-// LineError tells what is wrong with a line of a lease file.
+// LineError describes what is wrong with a line of a lease file.
 type LineError = scan.LineError
 
-// What can be wrong with a line; a LineError wraps one of these, or the error of whoever read the field.
+// Errors in a line of a lease file. A LineError wraps one of these, or the error of the field's parser.
 var (
 	ErrAddress  = scan.ErrAddress
 	ErrColumns  = scan.ErrColumns
@@ -32,77 +32,77 @@ var (
 	ErrTorn     = scan.ErrTorn
 )
 
-// ConfigError tells what is wrong with a Kea configuration, and where.
+// ConfigError describes an error in Kea's configuration, and its place.
 type ConfigError = keaconfig.ConfigError
 
-// ErrMeaning is wrapped when a configuration is well-formed and means nothing: a subnet without prefix, two of one id.
+// ErrMeaning is wrapped when a configuration has valid syntax but invalid content, such as a subnet without a prefix, or two subnets with the
+// same id.
 var ErrMeaning = keaconfig.ErrMeaning
 
-// ErrOrphan is wrapped when Kea does not write the lease file that the source follows: what stands in it is of the past.
+// ErrOrphan is wrapped when Kea does not write the lease file that the source follows, so the file is out of date.
 var ErrOrphan = keaconfig.ErrOrphan
 
-// Errors of a configuration that is not JSON yet.
+// Errors in the comments and include directives of a configuration, which are Kea's extensions of JSON.
 var (
 	ErrComment = keaconfig.ErrComment
 	ErrInclude = keaconfig.ErrInclude
 )
 
-// Place is a place in a file, from line 1 and column 1; columns count octets.
+// Place is a position in a file. Lines and columns count from 1; columns count octets.
 type Place = keaconfig.Place
 
-// ReadConfig reads the links that a Kea configuration file describes. A shared network is one link of the prefixes of all its
-// subnets, labelled "shared-network NAME"; any other subnet is one, labelled "subnet ID". A link's names are its subnets' ids, by
-// which leases refer to it, and its relays the addresses under relay, of the network and of its subnets. Its pools are its subnets'
-// pd-pools: delegated prefixes are not on the link and so are none of its prefixes. It is complete unless a relay may be known by an
-// interface-id alone. Everything else is passed over. The error is a *ConfigError, or that of opening the file.
+// ReadConfig reads the links that a Kea configuration file describes. A shared network is one link with the prefixes of all its subnets, labelled
+// "shared-network NAME". Any other subnet is a link labelled "subnet ID". The error is a *ConfigError, or the error of opening the file.
 //
-// A subnet without id, which Kea before 3.0 numbers itself, gives a link without that name, and a Warning. A link that the
-// cluster does not take, because it is larger than a link may be, is left out, with a Warning.
+// A link's names are the ids of its subnets, by which leases refer to it. Its relays are the addresses under "relay" in the network and in its
+// subnets. Its pools are the pd-pools of its subnets; they are not among its prefixes, because delegated prefixes are not on the link. A link is
+// complete unless Kea may identify a relay by an interface-id alone. The rest of the configuration is ignored.
 //
-// Of the DHCPv4 server each subnet is a link, also in a shared network, with its pools and without relays. The code is in package
-// keaconfig; this name is for programs of others.
+// A subnet without an id, which Kea before 3.0 numbers itself, gives a link without that name, and a Warning. A link that exceeds the cluster's
+// size limits is left out, with a Warning.
+//
+// For the DHCPv4 server, each subnet is a link with its pools and without relays, also in a shared network.
 func ReadConfig(path string) ([]binding.Link, []Warning, error) { return keaconfig.ReadConfig(path) }
 
-// Warning tells of a part of a configuration that is passed over.
+// Warning describes a part of a configuration that is skipped.
 type Warning = keaconfig.Warning
 
-// ErrMissing tells that a lease in JSON lacks a member that no lease can do without.
+// ErrMissing means that a lease in JSON lacks a required member.
 var ErrMissing = record.ErrMissing
 
-// CommandError tells that Kea, or what stands before it, did not do a command.
+// CommandError means that Kea, or a proxy or control agent in front of it, has refused a command or failed to execute it.
 type CommandError = control.CommandError
 
-// Control asks Kea by its command API. Any number of goroutines may use it.
+// Control is a client of Kea's command API. It is safe for concurrent use.
 type Control = control.Control
 
-// ControlConfig says where Kea's command API is.
+// ControlConfig has the address, credentials and timeout for Kea's command API.
 type ControlConfig = control.ControlConfig
 
-// DefaultTimeout bounds the time that one command takes.
+// DefaultTimeout is the default time limit for one command.
 const DefaultTimeout = control.DefaultTimeout
 
-// ErrReply is wrapped when an answer is not one of Kea's.
+// ErrReply is wrapped when an answer does not have Kea's format.
 var ErrReply = control.ErrReply
 
-// NewControl makes a Control, which asks a running Kea; it opens nothing. The error wraps ErrConfig. The code is in package
-// control; this name is for programs of others.
+// NewControl returns a client of Kea's command API. It opens no connection. The error wraps ErrConfig.
 func NewControl(config ControlConfig) (*Control, error) { return control.NewControl(config) }
 
-// RecordError tells what is wrong with a lease in JSON.
+// RecordError describes what is wrong with a lease in JSON.
 type RecordError = control.RecordError
 
-// Why a command was not done; a *CommandError is one of them.
+// Reasons why Kea refuses a command. Compare a *CommandError with them by errors.Is.
 var (
 	ErrForbidden    = control.ErrForbidden
 	ErrUnauthorized = control.ErrUnauthorized
 	ErrUnsupported  = control.ErrUnsupported
 )
 
-// DefaultPoll is how often everything is read again with pages alone, which report no changes between.
+// DefaultPoll is the default interval between resyncs if the source has only the command API, which reports no changes in between.
 const DefaultPoll = control.DefaultPoll
 
-// ErrRotating is wrapped when the files of a set kept changing while they were opened.
+// ErrRotating is wrapped when Kea kept rotating its lease files while they were being opened.
 var ErrRotating = leasefile.ErrRotating
 
-// Totals is what the newest run of a Memfile found.
+// Totals has the counters of the latest run of a Memfile.
 type Totals = leasefile.Totals

@@ -21,45 +21,42 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
 
-// ServerConfig says how a Server comes by the leases of one Kea, or of an HA pair: at least one of Leases, Control and Push is there.
+// ServerConfig specifies how a Server gets the leases of one Kea, or of an HA pair. At least one of Leases, Control and Push must be set.
 type ServerConfig struct {
-	Leases    string           // the lease file, which is followed; empty: none
-	KeaConfig string           // Kea's configuration file: its subnets become links where Control does not tell them; empty: none
-	Control   *control.Control // Kea's command API; nil: none
+	Leases    string           // path of the lease file to follow; may be empty
+	KeaConfig string           // Kea's configuration file, whose subnets become links if Control does not return them; may be empty
+	Control   *control.Control // client of Kea's command API; may be nil
 
-	// IPv4 says that it is Kea's DHCPv4 server. Without it, the lease file, Kea itself, the configuration file or the first push tell
-	// which it is. A control agent that stands before both servers is asked for the DHCPv6 server, unless a file is of the other.
+	// IPv4 selects Kea's DHCPv4 server. If it is false, the family is learned from the lease file, the command API, the configuration file or the
+	// first push. A control agent in front of both servers is asked for the DHCPv6 server, unless one of the files is of the DHCPv4 server.
 	IPv4 bool
 
-	Push         net.Listener // where Kea's HA hook sends what changes; nil: none. Serve closes it
-	PushUser     string       // of basic authentication; empty: none is asked for
-	PushPassword string
-	PushTLS      *tls.Config // nil: in clear; see PushFiles
-	// PushEarly answers a push when it is kept, not when the cluster has it. Kea has one request in flight on a connection, so that it
-	// pushes faster then, and keeps less itself. It is for wait-backup-ack false, where nobody waits for the answer: what an agent that
-	// crashes has not passed on, its first full statement makes good. So it needs Leases or Control.
+	Push         net.Listener // listener for the pushes of Kea's HA hook; may be nil. Serve closes it
+	PushUser     string       // user for HTTP basic authentication of pushes; empty: no authentication
+	PushPassword string       // password of PushUser
+	PushTLS      *tls.Config  // TLS for pushes, see PushFiles; nil: plain HTTP
+	// PushEarly answers a push as soon as it is queued, before the cluster has acknowledged it. Kea has only one request in flight on a
+	// connection, so it then pushes faster and queues less. Use it with wait-backup-ack false, where no client waits for the answer. If the agent
+	// crashes, its first resync replaces the queued pushes, so PushEarly needs Leases or Control.
 	PushEarly bool
 
-	// Resync is between full statements that nothing asks for. 0: DefaultPoll with pages alone, DefaultResync with a lease file; with pages
-	// and pushes between the two, as long as it takes for Kea to be busy with pages for a hundredth of its time.
+	// Resync is the interval between scheduled resyncs. If it is 0, the interval is DefaultPoll with Control alone, and DefaultResync with a
+	// lease file. With Control and Push it lies between the two, so that Kea spends a hundredth of its time on listing leases.
 	Resync time.Duration
-	Page   int          // leases asked for at once; 0: 200
-	Logger *slog.Logger // nil: none
+	Page   int          // leases per page of the command API; 0: 200
+	Logger *slog.Logger // nil: nothing is logged
 
 	now func() time.Time
 }
 
-// How often everything is stated again when nothing else asks for it.
-const (
-	DefaultResync = time.Hour // when changes are told too
-)
+// DefaultResync is the default interval between scheduled resyncs, for a source that also learns of changes in between.
+const DefaultResync = time.Hour
 
-// Server is a feed.Source that joins all ways by which Kea tells its leases: the pushes of its HA hook, to which it is a backup peer;
-// the lease file, followed; and pages of its command API. Where there is a lease file it gives the full statements, and the pages
-// help out when it has a line that nobody can read.
+// Server is a feed.Source that follows a running Kea. It combines up to three inputs: the pushes of Kea's HA hook, which it receives as a backup
+// peer; the lease file; and the pages of Kea's command API. Resyncs come from the command API if it is configured, and otherwise from the lease
+// file. The command API also supplies the leases of lines that cannot be read.
 //
-// Two methods are to be run beside each other: Serve once, for as long as the program runs, and Run by the agent. Between two runs
-// pushes are kept.
+// Two methods run concurrently: the program calls Serve once, and the agent calls Run. Pushes that arrive between two calls of Run are queued.
 type Server struct {
 	config                   ServerConfig
 	family                   *scan.SourceFamily
@@ -71,30 +68,30 @@ type Server struct {
 	written                  clock // Kea's clock, as its lease file and its lists show it; some may be old, because an operator has added them
 	steps                    clockSteps
 	counter                  serverCounter
-	complaints               *rate.Limiter // of bad input that is logged
+	complaints               *rate.Limiter // limits the log lines about bad input
 	arbiter                  *arbiter
 	lookup                   *leaseLookup
-	strays                   strays          // the pump's, but for notice
-	foreigners               foreigners      // of the listener for pushes
-	senders                  senders         // who pushes to the same listener
-	large                    chan struct{}   // a place for each long request that is being taken
-	listed                   control.Memory  // of Kea's own lists
+	strays                   strays          // only the pump uses it, except for strays.notice
+	foreigners               foreigners      // servers of the other family that push to this agent
+	senders                  senders         // the hosts that push to this agent
+	large                    chan struct{}   // semaphore for long requests
+	listed                   control.Memory  // the memory of the resyncs from the command API
 	inForce                  pages.Ledger    // what Kea's next list should have
 	followed                 leasefile.Past  // what earlier runs knew of the lease file
-	memory                   uint64          // of the newest statement that had one; only Run uses it
+	memory                   uint64          // memory of the latest resync that had one; only Run uses it
 	sql                      bool            // see record.ResyncStart; only Run uses it
 	ahead                    *time.Duration  // skew when checkClock was called last; only Run uses it
 	subnets                  map[string]bool // the ids that links or leases have had; only Run uses it
 	subnetAdded              bool            // a lease has added one; only Run uses it
 	unpushed                 atomic.Bool     // with pushes alone: Kea's configuration file turns them off
-	lostPushes, mendedPushes atomic.Uint64   // how often a push was missed, and that number when the last complete statement began
-	pending                  []*pendingPush  // what was stated and is not known to be acknowledged, in order; Run's
+	lostPushes, mendedPushes atomic.Uint64   // number of lost pushes, and its value when the last complete resync began
+	pending                  []*pendingPush  // pushes that were sent and are not acknowledged, in order; only Run uses it
 
 	mu      sync.Mutex
 	readers []*readerRun // of the present run
 }
 
-// NewServer makes the live source of Kea's leases; it starts nothing and opens nothing. The error wraps ErrConfig.
+// NewServer returns a source that follows a running Kea. It starts nothing and opens nothing. The error wraps ErrConfig.
 func NewServer(config ServerConfig) (*Server, error) {
 	if config.Leases == "" && config.Control == nil && config.Push == nil {
 		return nil, fmt.Errorf("%w: neither a lease file, nor Kea's command API, nor a listener for pushes", scan.ErrConfig)
@@ -132,7 +129,7 @@ func NewServer(config ServerConfig) (*Server, error) {
 
 var _ feed.Reporter = (*Server)(nil)
 
-// Run states what Kea has and what changes, until ctx ends. See feed.Source.
+// Run sends Kea's leases and then their changes, until ctx ends. See feed.Source.
 func (s *Server) Run(ctx context.Context, sink feed.Sink) error {
 	s.readFamily()
 	ctx, cancel := context.WithCancel(ctx)
@@ -153,7 +150,7 @@ func (s *Server) Run(ctx context.Context, sink feed.Sink) error {
 	return p.run(ctx)
 }
 
-// Condition is how the following of Kea goes now; it may be called at any time from any goroutine.
+// Condition returns the current state of the source and of Kea. It is safe for concurrent use.
 func (s *Server) Condition() feed.Condition {
 	s.steps.look(s.config.now()) // the agent asks every few seconds, also while the pump waits for the cluster
 	c := feed.Condition{Refused: s.counter.read().Refused}
@@ -167,21 +164,21 @@ func (s *Server) Condition() feed.Condition {
 	return c
 }
 
-// warnLimited warns of what others cause, such as who connects in place of Kea, within limits.
+// warnLimited logs a warning with a rate limit. It is for events that any peer can cause.
 func (s *Server) warnLimited(message string, args ...any) {
 	if s.complaints.AllowN(s.config.now(), 1) {
 		s.log.Warn(message, args...)
 	}
 }
 
-// pushMissed notes that a push of Kea was missed: a full statement makes it good.
+// pushMissed records that a push was lost, so that a resync follows.
 func (s *Server) pushMissed() {
 	s.lostPushes.Add(1)
 	s.breaker.miss()
 	s.queue.wake()
 }
 
-// skew is Kea's clock minus ours: as Kea says, else as its pushes tell.
+// skew returns Kea's clock minus this machine's clock: as the command API reports it, or else as estimated from the pushes.
 func (s *Server) skew() (time.Duration, bool) {
 	if s.config.Control != nil {
 		if d, ok := s.config.Control.Skew(); ok {
@@ -195,7 +192,7 @@ func (s *Server) skew() (time.Duration, bool) {
 	return d, ok
 }
 
-// significantSkew is the skew that is worth correcting: a smaller one cannot be told from how Kea rounds.
+// significantSkew returns the skew, or 0 if it is so small that it may come from Kea's rounding.
 func (s *Server) significantSkew() time.Duration {
 	const least = 2 * time.Second
 	if d, ok := s.skew(); ok && d.Abs() > least {

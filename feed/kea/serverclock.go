@@ -8,16 +8,16 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 )
 
-// clock measures Kea's clock by what it pushes: the last transaction of a lease that is pushed was just now, so the freshest of many
-// tells the time, to the second. What Kea has kept back for a while looks as if its clock were slow; therefore a slower time is
-// believed only when nothing else has come for a whole span. A time that is ahead of all others is believed when a second push tells
-// it too: leases would be taken for over, and one bad record must not do that to others.
+// clock estimates Kea's clock from its pushes. The last transaction of a pushed lease has just happened, so the newest of many gives Kea's time,
+// to the second. A push that Kea has delayed makes its clock look slow, so an earlier time is accepted only after a whole clockSpan without a
+// later one. A time ahead of all others is accepted only when a second push confirms it: otherwise one bad record would make other leases look
+// expired.
 type clock struct {
 	mu            sync.Mutex
-	began         time.Time // of the span
+	began         time.Time // start of the current span
 	now, before   time.Duration
 	some, earlier bool          // whether now, and before, are known
-	ahead         time.Duration // what a push told that nobody has confirmed
+	ahead         time.Duration // the skew of a push that no second push has confirmed
 	alone         bool          // whether there is such a push
 }
 
@@ -48,7 +48,7 @@ func (c *clock) note(cltt int64, arrived time.Time) {
 	c.now = max(c.now, d)
 }
 
-// most is Kea's clock minus ours as far as it is believed, or that the clocks agree as long as nothing is.
+// most returns the accepted skew, or 0 while none is known.
 func (c *clock) most() time.Duration {
 	switch {
 	case c.some && c.earlier:
@@ -66,11 +66,11 @@ func (c *clock) skew() (time.Duration, bool) {
 	return c.most(), c.some || c.earlier
 }
 
-// clockSteps notices when somebody sets a clock. Kea then deletes leases that only seem to have run out, and may write the same line for them
-// as for released ones.
+// clockSteps detects that a clock was set. Kea then deletes leases that only seem to have expired, and may write the same line for them as for
+// released leases.
 type clockSteps struct {
 	mu    sync.Mutex
-	lead  func() time.Duration // how far this machine's clock is ahead of one that nobody can set; nil before the first look
+	lead  func() time.Duration // the wall clock minus the monotonic clock; nil before the first look
 	ahead time.Duration        // lead, when look was called last
 	last  int64                // when a clock was set last, in seconds since 1970 by the new time; 0: never
 }
@@ -100,7 +100,7 @@ func (c *clockSteps) note(now time.Time) {
 	c.last = now.Unix()
 }
 
-// doubtful tells whether Kea may have deleted the lease in this row only because a clock was set since the client last spoke to Kea.
+// doubtful reports whether Kea may have deleted the lease in this row only because a clock was set after the client's last transaction.
 func (c *clockSteps) doubtful(r *record.Row) bool {
 	if r.Valid > 0 || r.State != record.StateDefault && r.State != record.StateReclaimed {
 		return false
@@ -110,7 +110,7 @@ func (c *clockSteps) doubtful(r *record.Row) bool {
 	return c.last > 0 && r.Transaction() <= c.last
 }
 
-// checkClock tells the sink if Kea's clock, perhaps that of another machine, was set since the last call.
+// checkClock notifies the sink if Kea's clock, which may be on another machine, was set since the last call.
 func (p *pump) checkClock() {
 	ahead, known := p.skew()
 	if !known {
@@ -133,19 +133,19 @@ func newestOf(rows []record.Row) (at int64) {
 	return at
 }
 
-// ServerTotals is what a Server has done since it was made.
+// ServerTotals has the counters of a Server, since it was created.
 type ServerTotals struct {
-	Requests uint64 // of peers, also those that could not be read
-	Unread   uint64 // of these, requests that could not be read
+	Requests uint64 // requests to the listener for pushes, including unreadable ones
+	Unread   uint64 // requests that could not be read
 	Turned   uint64 // connections that were closed because there were too many
-	Pushed   uint64 // leases and ends that arrived in them
-	Refused  uint64 // leases that could not be used, by whatever way they came
-	Degraded uint64 // leases stated without relay data or name, which cannot be used
+	Pushed   uint64 // leases and ends that arrived in pushes
+	Refused  uint64 // leases that could not be used, from any input
+	Degraded uint64 // leases that were sent without their relay data or name, because these were invalid
 	Late     uint64 // requests answered with an error because the cluster did not acknowledge in time
-	LeftOut  uint64 // pieces of news left out because newer ones were known
-	Asked    uint64 // leases that Kea was asked for because nobody could tell which news was the newest
-	Resyncs  uint64 // full statements that ended
-	Gaps     uint64 // times that something may have been missed
+	LeftOut  uint64 // reports about a lease that were skipped because a newer one was known
+	Asked    uint64 // leases that were looked up in Kea because it was unclear which report was the newest
+	Resyncs  uint64 // completed resyncs
+	Gaps     uint64 // times that changes may have been missed
 }
 
 // serverCounter keeps ServerTotals for several goroutines.
@@ -166,5 +166,5 @@ func (l *serverCounter) read() ServerTotals {
 	return l.totals
 }
 
-// Totals is what was done with Kea's leases so far; it may be called at any time from any goroutine.
+// Totals returns the Server's counters. It is safe for concurrent use.
 func (s *Server) Totals() ServerTotals { return s.counter.read() }

@@ -13,11 +13,11 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// IPv4 reports whether the source is known to be of Kea's DHCPv4 server. It may be called at any time from any goroutine.
+// IPv4 reports whether the source is known to follow Kea's DHCPv4 server. It is safe for concurrent use.
 func (s *Server) IPv4() bool { return s.family.Get() == scan.IPv4 }
 
-// readFamily learns the source's family from the header of the lease file, if it is not known. The configuration file only counts where
-// nothing else will tell: it may be the wrong one, and must then cost no more than the links.
+// readFamily learns the source's family from the header of the lease file, if the family is not known. The configuration file decides only if
+// there is no other input: it may be the wrong file, and that mistake must cost only the links.
 func (s *Server) readFamily() {
 	if s.family.Get() != 0 {
 		return
@@ -36,7 +36,8 @@ func (s *Server) readFamily() {
 	}
 }
 
-// isForeign reports whether a command is of Kea's other server. If nothing else tells the source's family, the first lease does.
+// isForeign reports whether a command comes from Kea's server of the other family. If the source's family is still unknown, the first lease sets
+// it.
 func (s *Server) isForeign(ctx context.Context, r *request) bool {
 	family := r.family()
 	if family == 0 {
@@ -54,8 +55,8 @@ func (s *Server) isForeign(ctx context.Context, r *request) bool {
 	return s.family.Get() == family.Other()
 }
 
-// reconsider forgets the family, and all leases, if the run has ended because the cluster has the other family for this source. Somebody may put
-// the right file in place, or start the right server. Where pushes have told the family, they came from the wrong one.
+// reconsider forgets the family and all leases if the run has ended because the cluster stores the other family for this source. The operator may
+// then put the right file in place, or start the right server. If pushes alone have set the family, they came from the wrong server.
 func (s *Server) reconsider(cause error) {
 	if !errors.Is(cause, feed.ErrOtherFamily) || s.config.IPv4 {
 		return
@@ -71,7 +72,7 @@ func (s *Server) reconsider(cause error) {
 	s.pending, s.inForce, s.arbiter = nil, pages.Ledger{}, newArbiter(s.config.Leases != "", s.config.Control != nil)
 }
 
-// beginStatement begins a full statement of the source's family.
+// beginStatement begins a resync, with the source's family.
 func (p *pump) beginStatement(ctx context.Context, st feed.Statement) error {
 	st.Family = ingestv1.Family(p.family.Get())
 	return feed.BeginStatement(ctx, p.sink, st)

@@ -14,23 +14,23 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 )
 
-// fileReader is the way by the lease file of a Kea that can be asked how it is: what the file has is not stated while Kea's HA partner
-// has newer leases, and links come from Kea itself.
+// fileReader follows Kea's lease file, and adds what the command API and the configuration show. It supplies the links, and does not send the
+// file's leases while Kea's HA partner has newer ones.
 type fileReader struct {
 	follower record.LeaseReader
 	links    control.LinkReader
-	glances  <-chan struct{} // a receive tells that Kea may have ended or begun
+	glances  <-chan struct{} // signals that Kea may have stopped or started
 	pushed   bool            // whether Kea also pushes each lease
 	evidence *fileEvidence   // nil: Kea cannot be asked for its leases
 	compare  func()          // asks Kea for its leases
-	note     func(error)     // is told when Kea does not answer, and when it answers again; nil: nobody is
+	note     func(error)     // called when Kea does not answer, and when it answers again; may be nil
 
 	asking     sync.Mutex         // held while Kea is asked, which may take long
 	vigil      *control.HAMonitor // nil: Kea cannot be asked
-	orphaned   string             // why Kea does not write the file, as it was told last
-	asked      time.Time          // when Kea was asked for everything because of that
+	orphaned   string             // the last reported reason why Kea does not write the file
+	asked      time.Time          // when all leases were last requested for that reason
 	followed   bool               // whether it has ever been the file that Kea writes
-	left       time.Time          // when reconfigured last said that Kea writes another one
+	left       time.Time          // when reconfigured last reported that Kea writes another file
 	configured [sha256.Size]byte  // hash of Kea's configuration file, with what it includes, or of why it cannot be read
 
 	found   problem.Set // the problems of the command API and of Kea's configuration
@@ -66,7 +66,7 @@ func (w *fileReader) notices() problem.List {
 func (w *fileReader) Read(ctx context.Context, ring <-chan struct{}, out func(context.Context, record.Chunk) error) error {
 	inner := make(chan struct{}, 1)
 	ctx, cancel := context.WithCancel(ctx)
-	w.reconfigured() // what changes from now on may be missing in the first statement
+	w.reconfigured() // what changes from now on may be missing in the first resync
 	var group sync.WaitGroup
 	group.Go(func() { w.watch(ctx, ring, inner) })
 	defer group.Wait()
@@ -96,7 +96,7 @@ func (w *fileReader) Read(ctx context.Context, ring <-chan struct{}, out func(co
 	})
 }
 
-// introduce adds to the begin of a statement what Kea says of itself.
+// introduce adds Kea's HA state and its links to the begin of a resync.
 func (w *fileReader) introduce(ctx context.Context, b *record.ResyncStart) {
 	if w.vigil != nil {
 		w.look(ctx)
@@ -123,8 +123,8 @@ func (w *fileReader) introduce(ctx context.Context, b *record.ResyncStart) {
 	}
 }
 
-// look asks Kea how it is; again tells that a full statement is due, soon that Kea is to be asked again soon: it does not answer, or is
-// behind.
+// look checks Kea's status. again means that a resync is due. soon means that the next check is to come soon, because Kea does not answer or is
+// behind its HA partner.
 func (w *fileReader) look(ctx context.Context) (again, soon bool) {
 	if w.vigil == nil {
 		return w.reconfigured(), false
@@ -150,7 +150,7 @@ func (w *fileReader) look(ctx context.Context) (again, soon bool) {
 	return news != "" || was || silent && w.reconfigured(), w.vigil.Behind
 }
 
-// examine asks a Kea that answers for what its status does not show. again says that a full statement is due.
+// examine checks for changes that Kea's status does not show: a dead lease file, and a new configuration. again means that a resync is due.
 func (w *fileReader) examine(ctx context.Context) (again bool) {
 	if w.evidence == nil {
 		return false
@@ -161,7 +161,7 @@ func (w *fileReader) examine(ctx context.Context) (again bool) {
 	return w.links.Control.ConfigChanged(ctx)
 }
 
-// watch passes on the rings for the reader of the lease file, and rings when Kea has something new.
+// watch forwards resync requests from ring to inner. It also polls Kea, and requests a resync when Kea's state needs one.
 func (w *fileReader) watch(ctx context.Context, ring <-chan struct{}, inner chan<- struct{}) {
 	pace := control.NewPollTimer(control.IdlePoll)
 	defer pace.Stop()
