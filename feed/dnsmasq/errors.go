@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/feed/text"
 )
 
-// What can be wrong with a line or an event.
+// Errors in a line of the lease file, in the file as a whole, or in an event.
 var (
 	ErrFields  = errors.New("wrong number of fields")
 	ErrNumber  = errors.New("not a number in range")
@@ -27,19 +27,19 @@ var (
 	errNoFile     = errors.New("it is not a regular file, and dnsmasq's leases cannot be read from a pipe (write them into a file)")
 )
 
-// LineError tells what is wrong with a line of the lease file.
+// LineError describes what is wrong with a line of the lease file.
 type LineError struct {
 	File string
-	Line int // from 1
+	Line int // line number, from 1
 	Err  error
 
 	text string // the line, or its beginning
 }
 
-// Error is the place in dnsmasq's lease file, then what is wrong there.
+// Error returns the file and the line number, followed by the cause.
 func (e *LineError) Error() string { return fmt.Sprintf("%s:%d: %v", e.File, e.Line, e.Err) }
 
-// Unwrap returns what is wrong in dnsmasq's lease file, without the place.
+// Unwrap returns the cause, without the file and the line number.
 func (e *LineError) Unwrap() error { return e.Err }
 
 // openError adds advice for the operator to an error of opening the lease file.

@@ -31,12 +31,13 @@ const answerOK = "ok"
 // ErrEvent is wrapped when the agent has refused an event.
 var ErrEvent = errors.New("event refused")
 
-// SendEvent tells the agent that listens at a unix socket of an event: args are the arguments that dnsmasq gave its dhcp-script
-// (add, old or del; the DUID or MAC address; the address; the name), environment its environment ("NAME=value"), of which what begins
-// with DNSMASQ_ is sent. It returns when the agent has remembered the event, and tries again until ctx ends while there is none.
-// The error wraps ErrEvent or is of the connection.
+// SendEvent sends an event of dnsmasq's dhcp-script to the agent that listens on the unix socket. args are the script's arguments: add, old or
+// del; the DUID or MAC address; the address; the name. environment is the script's environment ("NAME=value"); only the variables that begin with
+// DNSMASQ_ are sent. SendEvent returns when the agent has stored the event. While no agent listens, it retries until ctx ends. The error wraps
+// ErrEvent, or is a connection error.
 //
-// An event that is not of a lease is not sent. One of a DHCPv4 lease is sent once, and is no error if that fails: there may be no agent for it.
+// An event that is not about a lease is not sent. An event about a DHCPv4 lease is sent only once, and a failure is ignored, because there may be
+// no agent for IPv4.
 func SendEvent(ctx context.Context, socket string, args, environment []string) error {
 	switch {
 	case !ofLease(args):
@@ -48,7 +49,7 @@ func SendEvent(ctx context.Context, socket string, args, environment []string) e
 	return nil
 }
 
-// SendEvent4 is SendEvent for an agent with Config.IPv4: it sends only the events of DHCPv4 leases, and tries again until ctx ends.
+// SendEvent4 is like SendEvent, for an agent with Config.IPv4: it sends only the events of DHCPv4 leases, and retries until ctx ends.
 func SendEvent4(ctx context.Context, socket string, args, environment []string) error {
 	if !ofLease(args) || !isIPv4(args[2]) {
 		return nil

@@ -16,10 +16,10 @@ import (
 )
 
 const (
-	poll               = time.Second            // how often the file is looked at when the kernel does not tell of changes
-	settleTime         = 20 * time.Millisecond  // how long a file must not have changed to be believed
-	busyFileTimeout    = 200 * time.Millisecond // after which one that changes all the time is believed too, but for what it lacks
-	incompleteTimeout  = 10 * time.Second       // how long a file may be incomplete before that is trouble
+	poll               = time.Second            // polling interval for a file whose changes the kernel does not report
+	settleTime         = 20 * time.Millisecond  // how long a file must stay unchanged to be accepted
+	busyFileTimeout    = 200 * time.Millisecond // after this time a file that keeps changing is accepted too, but ends no leases
+	incompleteTimeout  = 10 * time.Second       // how long a file may be incomplete before that is reported as a problem
 	incompleteTimeout4 = time.Second            // the same for IPv4, where the cluster takes missing leases for free addresses
 )
 
@@ -27,17 +27,17 @@ const (
 type follower struct {
 	source *Source
 	sink   feed.Sink
-	due    bool      // a full statement is
-	next   time.Time // when the next one is due
+	due    bool      // whether a resync is due
+	next   time.Time // when the next resync is due
 
-	believed  *content      // what was taken last
-	hurried   bool          // what was taken so far was taken once, and perhaps not whole
-	candidate *content      // what was read last and may be believed if it does not change
-	asked     time.Time     // when the candidate was read first; without one, when what is believed was read
-	waiting   time.Time     // since when nothing was believed that was read; zero: nothing waits
-	again     time.Duration // after which the file is to be read again; 0: when something happens
+	believed  *content      // the contents that were accepted last
+	hurried   bool          // a file was accepted that may have been incomplete
+	candidate *content      // the contents that were read last; they are accepted if they do not change
+	asked     time.Time     // when the candidate was first read; without a candidate, when the accepted contents were read
+	waiting   time.Time     // since when no read was accepted; zero: nothing waits
+	again     time.Duration // delay until the file is read again; 0: at its next change
 
-	// open keeps the file that was believed open, so that another one cannot get its number when it is removed; nil: none.
+	// open keeps the accepted file open, so that no other file can get its inode number after it is removed; nil: none.
 	open   *os.File
 	writes *writeWatch // of that file
 }
@@ -73,7 +73,7 @@ func (f *follower) run(ctx context.Context) (err error) {
 	}
 }
 
-// remember opens the memory of dnsmasq's leases, Config.State. What was known in an earlier Run is newer than it.
+// remember opens the state file, Config.State. Leases that an earlier Run knew are newer than that file.
 func (f *follower) remember() {
 	k := f.source.known
 	if f.source.config.State == "" {
@@ -94,10 +94,10 @@ func (f *follower) remember() {
 	}
 }
 
-// ring passes on that dnsmasq's lease file may have changed.
+// ring signals each time that dnsmasq's lease file may have changed.
 func (f *follower) ring(ctx context.Context, rung chan<- struct{}) {
 	b := f.source.newBell()
-	defer func() { _ = b.Close() }() // nothing is lost by a watch that does not end well
+	defer func() { _ = b.Close() }() // an error in closing the watch loses nothing
 	for {
 		if _, err := b.Wait(ctx, nil, poll); err != nil {
 			return
@@ -109,7 +109,7 @@ func (f *follower) ring(ctx context.Context, rung chan<- struct{}) {
 	}
 }
 
-// listen takes the events of dnsmasq's script in, and opens the socket again while it cannot be.
+// listen receives the events of dnsmasq's script. It retries while the socket cannot be opened.
 func (f *follower) listen(ctx context.Context, events chan delivery) {
 	for ctx.Err() == nil {
 		l, err := listen(f.source.config.Socket, f.source.badEvent)
@@ -162,7 +162,7 @@ func (f *follower) handleEvent(ctx context.Context, d delivery) error {
 	noticed := k.over[d.event.lease.address].noticed
 	changed, ended := k.applyEvent(d.event, d.received)
 	d.answer <- nil
-	all := differences{missed: d.received.Sub(noticed) > poll} // then the file has lacked the lease for long, and nobody knows when it ended
+	all := differences{missed: d.received.Sub(noticed) > poll} // then the file has lacked the lease for long, and the time of its end is unknown
 	if ended != nil {
 		all.ended = append(all.ended, *ended)
 	}
@@ -172,8 +172,7 @@ func (f *follower) handleEvent(ctx context.Context, d delivery) error {
 	return f.state(ctx, &all, d.received.UnixMilli())
 }
 
-// checkFile reads dnsmasq's lease file if it is another than was believed, and believes it if it has not changed since it
-// was last read.
+// checkFile reads dnsmasq's lease file if it differs from the accepted one, and accepts it if it has not changed since the previous read.
 func (f *follower) checkFile(ctx context.Context) error {
 	f.again = 0
 	path := f.source.config.Leases
@@ -241,7 +240,7 @@ func (f *follower) checkFile(ctx context.Context) error {
 	return f.acceptFile(ctx, c, true)
 }
 
-// acceptBusyFile believes a file that may not be all that dnsmasq writes. It is believed once more when it is sure to be.
+// acceptBusyFile accepts a file that dnsmasq may still be writing. The file is accepted again when it is certainly complete.
 func (f *follower) acceptBusyFile(ctx context.Context, c *content) error {
 	again, asked := f.again, f.asked
 	err := f.acceptFile(ctx, c, false)
@@ -249,7 +248,7 @@ func (f *follower) acceptBusyFile(ctx context.Context, c *content) error {
 	return err
 }
 
-// acceptFile takes what the lease file says; whole tells that it is surely all that dnsmasq wrote.
+// acceptFile applies the contents of the lease file; whole means that the file is certainly complete.
 func (f *follower) acceptFile(ctx context.Context, c *content, whole bool) error {
 	f.source.note(leaseFile, nil)
 	parse := parseLine
@@ -264,12 +263,12 @@ func (f *follower) acceptFile(ctx context.Context, c *content, whole bool) error
 	}
 	d := f.source.known.applyFile(&s, whole, f.asked, c.modified)
 	f.source.report(s.problems)
-	d.missed = s.first // for the first whole file of a Run it is not known when leases ended: nobody followed dnsmasq before
+	d.missed = s.first // for the first whole file of a Run it is not known when leases ended: the file was not followed before
 	f.hurried = !whole && f.believed == nil
 	f.believed, f.candidate, f.waiting = c, nil, time.Time{}
 	f.source.count(func(t *Totals) { t.Files++ })
 	if f.due = f.due || d.forgot; f.due {
-		d.changed = nil // the full statement that follows states these. With a new memory it ends nothing, so the ends are stated here
+		d.changed = nil // the resync that follows sends these. With a new memory it ends nothing, so the ends are sent here
 	}
 	return f.state(ctx, &d, c.modified.UnixMilli())
 }

@@ -18,10 +18,10 @@ import (
 // maxConfig bounds a configuration file, in octets.
 const maxConfig = 64 << 20
 
-// ReadConfig reads the IPv4 links that the dhcp-range lines of dnsmasq's configuration describe, also in the files that conf-file and conf-dir
-// name: one for each subnet, labelled "subnet PREFIX", with the ranges as its pools. path may be a folder, as for conf-dir.
+// ReadConfig reads the IPv4 links from the dhcp-range lines of dnsmasq's configuration, including the files that conf-file and conf-dir name.
+// Each subnet is one link, labelled "subnet PREFIX", with the ranges as its pools. path may be a folder, as for conf-dir.
 //
-// A range without netmask is in the subnet of the interface of this machine that has it, or else in the network of its class, as for dnsmasq.
+// A range without a netmask gets the subnet of the local interface that contains it, or else its classful network, as in dnsmasq.
 func ReadConfig(path string) ([]binding.Link, error) {
 	r := configReader{read: map[string]bool{}}
 	read := r.file
@@ -94,7 +94,7 @@ func (r *configReader) include(name, from string, read func(string) error) error
 	return read(path)
 }
 
-// folder reads the files of a conf-dir. An ending with * before it selects files; any other rules them out.
+// folder reads the files of a conf-dir. A suffix that begins with * selects files; any other suffix excludes files.
 func (r *configReader) folder(path string, endings []string) error {
 	entries, err := os.ReadDir(path)
 	if err != nil {
@@ -122,7 +122,7 @@ func (r *configReader) folder(path string, endings []string) error {
 // dhcpRange takes [tag:…,][set:…,]start[,end|mode][,netmask[,broadcast]][,lease time].
 func (r *configReader) dhcpRange(values []string) {
 	i := slices.IndexFunc(values, isIPv4)
-	if i < 0 || slices.Contains(values, "proxy") { // of IPv6, or another server gives the addresses
+	if i < 0 || slices.Contains(values, "proxy") { // an IPv6 range, or another server gives the addresses
 		return
 	}
 	values = append(values[i:], "", "")
@@ -142,7 +142,7 @@ func (r *configReader) dhcpRange(values []string) {
 }
 
 func impliedMask(ip net.IP) net.IPMask {
-	own, _ := net.InterfaceAddrs() // without them the class counts
+	own, _ := net.InterfaceAddrs() // after an error, the classful network is used
 	for _, a := range own {
 		if network, ok := a.(*net.IPNet); ok && network.Contains(ip) {
 			return network.Mask[len(network.Mask)-net.IPv4len:]

@@ -19,43 +19,43 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// ErrConfig is wrapped by the error of New.
+// ErrConfig is wrapped by the error that New returns for an invalid Config.
 var ErrConfig = errors.New("configuration of a dnsmasq source")
 
-// DefaultResync is how often a Source states everything when nothing else asks for it.
+// DefaultResync is the default interval between scheduled resyncs.
 const DefaultResync = time.Hour
 
-// Config says what a Source follows.
+// Config has the files and options of a Source.
 type Config struct {
 	Leases string          // path of the lease file
-	Socket string          // path at which SendEvent finds the agent; empty: the lease file is all there is
-	State  string          // path of a file in which relays and times outlive the agent; empty: they do not
-	Links  []binding.Link  // leases do not name their links, so Names are of no use; none: links are not stated
-	Resync time.Duration   // how often everything is stated again; 0: DefaultResync
-	Logger *slog.Logger    // nil: none
-	Report func(LineError) // is told of each line that cannot be used, once as long as it is there; nil: they are logged
+	Socket string          // path of the unix socket for SendEvent; empty: only the lease file is read
+	State  string          // path of a file that keeps relay data and times across restarts; empty: they are not kept
+	Links  []binding.Link  // links to send, if any; their Names are not used, because dnsmasq's leases name no link
+	Resync time.Duration   // interval between scheduled resyncs; 0: DefaultResync
+	Logger *slog.Logger    // nil: nothing is logged
+	Report func(LineError) // called once for each unusable line, not again while it stays in the file; nil: it is logged
 
-	IPv4   bool   // feed the leases of DHCPv4, and not those of DHCPv6: dnsmasq has both in one file
-	Config string // with IPv4: path of dnsmasq's configuration, whose ranges become links (see ReadConfig); empty: Links are what there is
+	IPv4   bool   // send the DHCPv4 leases instead of the DHCPv6 leases; dnsmasq has both in one file
+	Config string // only with IPv4: path of dnsmasq's configuration, whose ranges become links (see ReadConfig); empty: only Links are sent
 }
 
-// bell wakes whoever waits for the file to change.
+// bell waits for a change of the lease file.
 type bell interface {
 	Wait(ctx context.Context, ring <-chan struct{}, most time.Duration) (doorbell.Wakeup, error)
 	Close() error
 }
 
-// Source follows dnsmasq. It is a feed.Reporter.
+// Source follows the lease file and the events of dnsmasq. It is a feed.Reporter.
 type Source struct {
 	config  Config
 	newBell func() bell
 
-	known      *leaseTable     // of the goroutine that is in Run
-	file       fs.FileInfo     // which lease file was believed last; likewise
-	complained map[string]bool // the lines that could not be used when the lease file was last believed
+	known      *leaseTable     // only the goroutine of Run uses it
+	file       fs.FileInfo     // the lease file that was accepted last; only the goroutine of Run uses it
+	complained map[string]bool // the unusable lines of that file
 
 	problems   problem.Set
-	complaints *rate.Limiter // of bad input that is logged
+	complaints *rate.Limiter // limits the log lines about bad input
 
 	mu     sync.Mutex
 	totals Totals
@@ -71,17 +71,17 @@ var (
 	stateFile   = problem.Problem{About: "the state file", Code: problem.Fault}
 )
 
-// Totals count since the program began.
+// Totals has the counters of a Source, since it was created.
 type Totals struct {
-	Files      uint64 // lease files that were believed
-	Unstable   uint64 // times that one was read and not believed, because it was being written
-	Events     uint64 // that were remembered
-	BadEvents  uint64 // that could not be read
+	Files      uint64 // versions of the lease file that were accepted
+	Unstable   uint64 // times that the file was read and not accepted, because it was being written
+	Events     uint64 // events that were stored
+	BadEvents  uint64 // events that could not be read
 	Refused    uint64 // lines that could not be used
-	Statements uint64 // full statements
+	Statements uint64 // resyncs
 }
 
-// New makes a Source of dnsmasq's leases, and opens nothing. The error wraps ErrConfig.
+// New returns a Source for dnsmasq's leases. It opens nothing. The error wraps ErrConfig.
 func New(config Config) (*Source, error) {
 	if config.Leases == "" {
 		return nil, fmt.Errorf("%w: no lease file", ErrConfig)
@@ -109,8 +109,8 @@ func New(config Config) (*Source, error) {
 	return s, nil
 }
 
-// Condition is what keeps the source from dnsmasq, and how many lines and events it refused. dnsmasq runs on this machine: its clock
-// is ours.
+// Condition returns the source's current problems, and the number of lines and events that it has refused. The skew is always 0, because dnsmasq
+// runs on this machine.
 func (s *Source) Condition() feed.Condition {
 	t := s.Totals()
 	c := feed.Condition{Refused: t.Refused + t.BadEvents, Measured: true}
@@ -121,7 +121,7 @@ func (s *Source) Condition() feed.Condition {
 // note stores p with the text of err, or ends p if err is nil, and logs a change.
 func (s *Source) note(p problem.Problem, err error) { s.problems.Report(s.config.Logger, p, err) }
 
-// Totals counts what was read of dnsmasq's lease file until now; it may be called at any time from any goroutine.
+// Totals returns the source's counters. It is safe for concurrent use.
 func (s *Source) Totals() Totals {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -134,7 +134,7 @@ func (s *Source) count(f func(*Totals)) {
 	f(&s.totals)
 }
 
-// report tells of the lines of dnsmasq's lease file that are new among those that cannot be used.
+// report counts and reports the unusable lines that the previous version of the lease file did not have.
 func (s *Source) report(problems []LineError) {
 	now := map[string]bool{}
 	for _, e := range problems {
@@ -153,7 +153,7 @@ func (s *Source) report(problems []LineError) {
 	s.complained = now
 }
 
-// badEvent is told of an event of dnsmasq's script that cannot be read.
+// badEvent counts and logs an event of dnsmasq's script that cannot be read.
 func (s *Source) badEvent(err error) {
 	s.count(func(t *Totals) { t.BadEvents++ })
 	if s.complaints.Allow() {
@@ -161,8 +161,8 @@ func (s *Source) badEvent(err error) {
 	}
 }
 
-// Run states all leases of dnsmasq, then what changes, and everything again every Config.Resync. Trouble with the file and
-// the socket is waited for to pass, and shown by Condition. The error is that of the sink.
+// Run sends all leases of dnsmasq, then their changes, and a resync every Config.Resync. After an error with the file or the socket it retries,
+// and Condition reports the error. Run returns only when ctx ends or the sink fails.
 func (s *Source) Run(ctx context.Context, sink feed.Sink) error {
 	f := &follower{source: s, sink: sink, due: true}
 	return f.run(ctx)
