@@ -10,7 +10,7 @@ import (
 )
 
 // aside is a lease file that was replaced by another one, and that the agent keeps open. When dhcpd itself writes a new file, it has closed
-// the old one. But if somebody else has replaced the file (sed -i, an editor, a backup), dhcpd continues to write to the old one until it
+// the old one. But if another program has replaced the file (sed -i, an editor, a backup), dhcpd continues to write to the old one until it
 // makes a new file, up to an hour later.
 type aside struct {
 	file  *text.File
@@ -18,11 +18,11 @@ type aside struct {
 	known int64 // see follower
 }
 
-// maxAside is how many replaced files stay open until dhcpd writes to one of them: people may edit the file several times before dhcpd
+// maxAside is how many replaced files stay open until dhcpd writes to one of them: the operator may edit the file several times before dhcpd
 // writes again.
 const maxAside = 4
 
-// astrayError says that dhcpd writes to another file than the one that has the configured name.
+// astrayError means that dhcpd writes to another file than the one that has the configured name.
 type astrayError struct{ file string }
 
 func (e astrayError) Error() string {
@@ -30,7 +30,7 @@ func (e astrayError) Error() string {
 		"Do not restart dhcpd until this message is gone, after about an hour: it would lose its newest leases. Next time, stop dhcpd before you edit its lease file", e.file)
 }
 
-// goBack returns to a lease file that was replaced, if dhcpd still writes to it. Then a full statement from this file is due, because the
+// goBack returns to a lease file that was replaced, if dhcpd still writes to it. Then a resync from this file is due, because the
 // file that replaced it may lack leases.
 func (f *follower) goBack() {
 	i := slices.IndexFunc(f.source.aside, func(a aside) bool {
@@ -56,8 +56,8 @@ func (f *follower) goBack() {
 	f.source.note(replacedFile, astrayError{f.source.config.Leases})
 }
 
-// replaced reports whether dhcpd, or somebody else, has replaced the lease file that the agent reads. If that file had lost its name before
-// (astray), it counts as replaced as soon as the file with the name changes: that may be dhcpd's new file.
+// replaced reports whether dhcpd or another program has replaced the lease file that the agent reads. If the agent already reads a replaced file
+// (astray), any change of the file at the configured path counts as a replacement: it may be dhcpd's new file.
 func (f *follower) replaced(now fs.FileInfo) bool {
 	if f.astray {
 		return !os.SameFile(now, f.named) || now.Size() != f.named.Size()

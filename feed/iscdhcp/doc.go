@@ -19,31 +19,31 @@
 // replaces an earlier one, but a block that ends a lease (expired, released, abandoned) does so only for the client that it names.
 //
 // When it starts, and every hour, dhcpd writes a new file without most of the ended leases, and gives it the name of the old one. If
-// somebody else replaces the file, dhcpd writes to the old one until the hour is over. So the agent keeps the old file open, reads it again
+// another program replaces the file, dhcpd writes to the old one until the hour is over. So the agent keeps the old file open, reads it again
 // when it grows, and reports this to the operator.
 //
 // Some files cannot have been written completely by dhcpd: an empty one, one that is cut inside a block or has NUL octets, one of the other
 // address family or of another program. Such a file removes no lease, and the agent waits for a complete one.
 //
 // dhcpd records the end of a lease before it leaves the lease out. So if a lease is missing without a recorded end, dhcpd may have lost it,
-// for example because it was started with yesterday's file. dhcpd also loses leases that are in force while it runs: if two devices on
+// for example because it was started with yesterday's file. dhcpd also loses valid leases while it runs: if two devices on
 // different links have the same DUID and IAID, its next file has only the lease of the newer one. So feed.Statement.Memory changes with
-// each new file, and each time that somebody overwrites the file. There is one exception: if the overwritten file still has the last record
-// that was read, and the one with the newest transaction, somebody has only removed leases from it, and the memory stays the same. The
-// first statement with a new memory also reports the ends that the file records.
+// each new file, and each time that the file is overwritten. There is one exception: if the overwritten file still has the last record
+// that was read, and the record with the newest transaction, the operator has only removed leases, and the memory stays the same. The
+// first resync with a new memory also reports the ends that the file records.
 //
-// A lease is in force until the time in "ends". Its last transaction was max-life before that, or at cltt if max-life is not what the
-// client got (see lease.date). A released or abandoned (declined) lease ended at cltt. An expired one is not reported, because the
-// cluster knows by itself when a lease runs out: if somebody has set the clock forward, leases only seem to have run out. dhcpd names no
-// link: the link of a lease follows from its relay's address, or from its own.
+// A lease is valid until the time in "ends". Its last transaction was max-life before that, or at cltt if the client got another
+// lifetime (see lease.date). A released or abandoned (declined) lease ended at cltt. An expired one is not reported, because the
+// cluster expires leases by its own clock: if this machine's clock was set forward, leases only seem to have expired. dhcpd names no
+// link: the link of a lease follows from its relay's address, or from the leased address.
 //
 // By itself dhcpd stores no relay data, but it stores what `on commit { set NAME = … }` sets. deploy/examples/iscdhcp has the configuration
-// for that, and Variable says what the names mean. dhcpd can give the link-address and peer-address of the outermost relay, and the options
-// of up to four relays, but not the addresses of the relays between. These are stated as ::.
+// for that, and Variable describes what the names mean. dhcpd can give the link-address and peer-address of the outermost relay, and the options
+// of up to four relays, but not the addresses of the inner relays. These addresses are sent as ::.
 //
-// The file of dhcpd -4 has a block "lease ADDRESS { … }" for each address, with option 82. Only the state active is in force. reader4.finish says
-// how such a lease is dated, and grants.judge which other blocks end one, also in a failover pair. The first lease, or else the configuration,
-// tells which family the source has.
+// The file of dhcpd -4 has a block "lease ADDRESS { … }" for each address, with option 82. Only a block in the state active is a valid
+// lease. reader4.finish computes its times, and grants.judge decides which other blocks end a lease, also in a failover pair. The first lease,
+// or else the configuration, sets the source's address family.
 //
 // A block that cannot be read is reported as a *RecordError and counted. It affects nothing else.
 package iscdhcp

@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// What can be wrong with a record; a RecordError wraps one of these.
+// Errors in a record. A RecordError wraps one of these.
 var (
 	ErrTorn    = errors.New("incomplete")
 	ErrLong    = errors.New("too long")
@@ -21,18 +21,18 @@ var (
 
 var errAddress4 = errors.New("not an IPv4 address that a client can have")
 
-// RecordError tells what is wrong with a record of the lease file or a statement of the configuration.
+// RecordError describes what is wrong with a record of the lease file, or with a statement in dhcpd's configuration.
 type RecordError struct {
 	File string
-	Line int  // from 1
-	Kept bool // the lease is used, only without what is wrong
+	Line int  // line number, from 1
+	Kept bool // whether the lease is still used, without the invalid part
 	Err  error
 }
 
-// Error is the place in dhcpd's file, then what is wrong there.
+// Error returns the file and the line number, followed by the cause.
 func (e *RecordError) Error() string { return fmt.Sprintf("%s:%d: %v", e.File, e.Line, e.Err) }
 
-// Unwrap returns what is wrong in dhcpd's file, without the place.
+// Unwrap returns the cause, without the file and the line number.
 func (e *RecordError) Unwrap() error { return e.Err }
 
 // lineError is a RecordError that does not know its file yet.

@@ -14,7 +14,7 @@ const (
 	ipv4 = ingestv1.Family_FAMILY_IPV4
 )
 
-// IPv4 reports whether the source is known to be of dhcpd -4. It may be called at any time from any goroutine.
+// IPv4 reports whether the source is known to follow dhcpd -4. It is safe for concurrent use.
 func (s *Source) IPv4() bool { return s.familyNow() == ipv4 }
 
 // familyNow is the source's family; 0 while it is not known. Once it is, a file of the other one is not used.

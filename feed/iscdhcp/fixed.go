@@ -7,7 +7,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// ErrFixedHosts says that dhcpd's configuration has hosts with fixed addresses, whose leases dhcpd does not write down.
+// ErrFixedHosts means that dhcpd's configuration has hosts with fixed addresses. dhcpd does not write their leases into its lease file.
 var ErrFixedHosts = errors.New("dhcpd does not write the leases of such hosts into its file")
 
 // fixedHosts counts the hosts that always get the same address or prefix.
@@ -28,8 +28,7 @@ func (f *fixedHosts) count(block func() error) error {
 	return err
 }
 
-// unseen is nil when dhcpd's configuration has no hosts with fixed addresses, whose leases its lease file lacks; it wraps
-// ErrFixedHosts.
+// unseen returns an error that wraps ErrFixedHosts if dhcpd's configuration has hosts with fixed addresses, and nil otherwise.
 func (f *fixedHosts) unseen() error {
 	if f.hosts == 0 {
 		return nil
@@ -42,8 +41,8 @@ func (f *fixedHosts) unseen() error {
 		binding.FormatCount(f.hosts, "host with "+what+" is", "hosts with "+what+" are"), ErrFixedHosts)
 }
 
-// CheckHosts reads a configuration file of dhcpd. The error wraps ErrFixedHosts when it has hosts that cannot be fed, and says how many;
-// it is another one when the file cannot be read.
+// CheckHosts reads a configuration file of dhcpd. If it has hosts with fixed addresses, which cannot be fed, the error wraps ErrFixedHosts and
+// gives their number. Any other error means that the file cannot be read.
 func CheckHosts(path string) error {
 	c, err := readConfig(path)
 	if err != nil {

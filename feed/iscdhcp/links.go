@@ -20,17 +20,20 @@ const (
 	maxNesting = 100      // blocks in blocks, and includes in includes
 )
 
-// ErrMeaning is wrapped when a configuration is well-formed and means nothing: a subnet without prefix, a file that includes itself.
+// ErrMeaning is wrapped when a configuration has valid syntax but invalid content, such as a subnet without a prefix, or a file that includes
+// itself.
 var ErrMeaning = errors.New("not a usable configuration")
 
-// ReadConfig reads the links that a configuration file of dhcpd and the files that it includes describe: a shared network is one link of
-// the prefixes of all its subnets, labelled "shared-network NAME"; any other subnet is one, labelled "subnet PREFIX". Both may stand in
-// groups. What prefix6 delegates from are the link's pools. A label that comes again gets a number. An included file with a relative name is
-// looked for beside the file that includes it, and in the folders above. A subnet that cannot be a link, such as ::/0, is passed over, as
-// is everything else. The error is a *RecordError, or that of opening a file.
+// ReadConfig reads the links from a configuration file of dhcpd and from the files that it includes. A shared network is one link with the
+// prefixes of all its subnets, labelled "shared-network NAME". Any other subnet is a link labelled "subnet PREFIX". Both may be inside groups. A
+// link's pools are the ranges of its prefix6 statements. A duplicate label gets a number. The error is a *RecordError, or the error of opening a
+// file.
 //
-// A configuration without subnet6 is that of dhcpd -4. Each of its subnets is a link, also in a shared network. Its pools are its ranges,
-// without the hosts' fixed addresses.
+// An included file with a relative name is searched in the folder of the including file, and in the folders above. A subnet that cannot be a
+// link, such as ::/0, is ignored, as is the rest of the configuration.
+//
+// A configuration without subnet6 is for dhcpd -4. Each of its subnets is a link, also in a shared network. A link's pools are then its ranges,
+// without the fixed addresses of hosts.
 func ReadConfig(path string) ([]binding.Link, error) {
 	c, err := readConfig(path)
 	if err != nil {

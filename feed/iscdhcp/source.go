@@ -19,27 +19,27 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// ErrConfig is wrapped by the error of New.
+// ErrConfig is wrapped by the error that New returns for an invalid Config.
 var ErrConfig = errors.New("configuration of an ISC dhcpd source")
 
-// DefaultResync is how often a Source states everything when nothing else asks for it.
+// DefaultResync is the default interval between scheduled resyncs.
 const DefaultResync = time.Hour
 
-// poll is how often the file is looked at when the kernel does not tell of changes.
+// poll is the polling interval for a file whose changes the kernel does not report.
 const poll = time.Second
 
-// Config says what a Source follows.
+// Config has the files and options of a Source.
 type Config struct {
 	Leases    string             // path of the lease file
-	Config    string             // path of dhcpd's configuration, whose subnets become links; empty: Links are what there is
-	Links     []binding.Link     // links beside those of Config; leases do not name their links, so Names are of no use
-	Variables []Variable         // nil: DefaultVariables
-	Resync    time.Duration      // how often everything is stated again; 0: DefaultResync
-	Logger    *slog.Logger       // nil: none
-	Report    func(*RecordError) // is told of each record that cannot be used or not wholly; nil: they are logged
+	Config    string             // path of dhcpd's configuration, whose subnets become links; empty: only Links are sent
+	Links     []binding.Link     // additional links; their Names are not used, because dhcpd's leases name no link
+	Variables []Variable         // the variables in which dhcpd stores relay data; nil: DefaultVariables
+	Resync    time.Duration      // interval between scheduled resyncs; 0: DefaultResync
+	Logger    *slog.Logger       // nil: nothing is logged
+	Report    func(*RecordError) // called for each record that is unusable, wholly or in part; nil: it is logged
 }
 
-// bell wakes whoever waits for the file to change.
+// bell waits for a change of the lease file.
 type bell interface {
 	Wait(ctx context.Context, ring <-chan struct{}, most time.Duration) (doorbell.Wakeup, error)
 	Close() error
@@ -51,10 +51,10 @@ type Source struct {
 	newBell func() bell
 
 	memory  uint64  // see feed.Statement
-	stated  int64   // when everything was stated last, in seconds since 1970; 0: never
+	stated  int64   // time of the last resync, in seconds since 1970; 0: never
 	journal journal // what was read of the lease file
 	marks   marks   // of the lease file, as it was read last
-	skipped string  // what was logged last of the parts of the configuration that are no links
+	skipped string  // the last logged list of the skipped parts of the configuration
 	aside   []aside // lease files that were replaced; they stay open between two Runs
 
 	grants grants // of IPv4
@@ -62,7 +62,7 @@ type Source struct {
 	family atomic.Int32 // an ingestv1.Family
 
 	problems   problem.Set
-	complaints *rate.Limiter // of bad input that is logged
+	complaints *rate.Limiter // limits the log lines about bad input
 
 	mu     sync.Mutex
 	totals Totals
@@ -83,16 +83,16 @@ const aboutLeaseFile = "dhcpd's lease file"
 
 var _ feed.Reporter = (*Source)(nil)
 
-// Totals count since the program began.
+// Totals has the counters of a Source, since it was created.
 type Totals struct {
-	Records    uint64 // read, also those that are no leases
-	Refused    uint64 // that could not be used
-	Degraded   uint64 // leases that were used without their relay data, because it could not be
-	Statements uint64 // full statements
-	Rewrites   uint64 // files that took the place of the one that was followed
+	Records    uint64 // records read, including those that are not leases
+	Refused    uint64 // records that could not be used
+	Degraded   uint64 // leases that were sent without their relay data, because it was invalid
+	Statements uint64 // resyncs
+	Rewrites   uint64 // times that a new lease file replaced the followed one
 }
 
-// New makes a Source of dhcpd's leases, and opens nothing. The error wraps ErrConfig.
+// New returns a Source for dhcpd's leases. It opens nothing. The error wraps ErrConfig.
 func New(config Config) (*Source, error) {
 	if config.Leases == "" {
 		return nil, fmt.Errorf("%w: no lease file", ErrConfig)
@@ -121,7 +121,8 @@ func New(config Config) (*Source, error) {
 	return s, nil
 }
 
-// Condition is what keeps the source from the files, and how many records it refused. dhcpd runs on this machine: its clock is ours.
+// Condition returns the source's current problems, and the number of records that it has refused. The skew is always 0, because dhcpd runs on
+// this machine.
 func (s *Source) Condition() feed.Condition {
 	c := feed.Condition{Refused: s.Totals().Refused, Measured: true}
 	c.Trouble, c.Notice, c.NoRelayData, c.Away = s.problems.List().Summary(s.IPv4())
@@ -131,7 +132,7 @@ func (s *Source) Condition() feed.Condition {
 // note stores p with the text of err, or ends p if err is nil, and logs a change.
 func (s *Source) note(p problem.Problem, err error) { s.problems.Report(s.config.Logger, p, err) }
 
-// Totals counts what was read of dhcpd's lease file until now; it may be called at any time from any goroutine.
+// Totals returns the source's counters. It is safe for concurrent use.
 func (s *Source) Totals() Totals {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -144,7 +145,7 @@ func (s *Source) count(f func(*Totals)) {
 	f(&s.totals)
 }
 
-// bad is told of a record of dhcpd's that cannot be used.
+// bad counts and reports a record that is unusable, wholly or in part.
 func (s *Source) bad(e *RecordError) {
 	s.count(func(t *Totals) {
 		if e.Kept {
@@ -162,13 +163,13 @@ func (s *Source) bad(e *RecordError) {
 	}
 }
 
-// Run states everything, then what dhcpd appends, and everything again when it has rewritten its file and every Config.Resync.
-// Trouble with the files is waited for to pass, and shown by Condition. The error is that of the sink.
+// Run sends all leases, and then each record that dhcpd appends. It makes a resync when dhcpd has rewritten its file, and every Config.Resync.
+// After an error with the files it retries, and Condition reports the error. Run returns only when ctx ends or the sink fails.
 func (s *Source) Run(ctx context.Context, sink feed.Sink) error {
 	b := s.newBell()
 	f := &follower{source: s, sink: sink}
 	err := f.run(ctx, b)
-	if errors.Is(context.Cause(ctx), feed.ErrOtherFamily) { // the cluster has the other family for this source: somebody may put the right file in place
+	if errors.Is(context.Cause(ctx), feed.ErrOtherFamily) { // the cluster has the other family for this source: the operator may replace the file
 		s.family.Store(0)
 		s.problems.Put(failoverPair.With(""))
 	}
@@ -185,11 +186,11 @@ func (f *follower) run(ctx context.Context, b bell) error {
 		if f.sunk != nil {
 			return f.sunk
 		}
-		if ctx.Err() == nil { // if ctx has ended, the agent was told to stop: that is no trouble
+		if ctx.Err() == nil { // if ctx has ended, the agent is stopping: that is not a problem
 			f.tell(err)
 		}
 		wait := poll
-		if f.stated && !f.due { // one that is due, and still not made, waits for the file
+		if f.stated && !f.due { // an overdue resync waits until the file can be read
 			wait = max(min(poll, time.Until(f.next)), 0)
 		}
 		why, err := b.Wait(ctx, nil, wait)

@@ -15,9 +15,8 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// statement states all leases in dhcpd's lease file. If the file lacks a lease, that lease ends only if an earlier statement had the same
-// memory. So the first statement with a new memory also reports the ends that the file records: perhaps nobody read them when they were
-// written.
+// statement sends all leases of dhcpd's lease file as a resync. A lease that the file lacks ends only if an earlier resync had the same memory.
+// So the first resync with a new memory also reports the ends that the file records: no agent may have read them when they were written.
 func (f *follower) statement(ctx context.Context) error {
 	last, err := f.survey(ctx)
 	if err != nil {
@@ -58,9 +57,9 @@ func (f *follower) statement(ctx context.Context) error {
 	return nil
 }
 
-// dropRunOut removes from last all leases that have run out: the cluster ends them by itself. But if dhcpd still has a lease in force that has run
-// out since the last statement, somebody may have set a clock, and the lease may still be in force in the cluster. Then the statement gets a new memory,
-// so that the leases that it lacks do not end.
+// dropRunOut removes all expired leases from last: the cluster ends them by itself. But if dhcpd still lists a lease as active that has expired
+// since the last resync, a clock may have been set, and the lease may still be valid in the cluster. Then the resync gets a new memory, so that
+// the leases that it lacks do not end.
 func (f *follower) dropRunOut(last map[netip.Prefix]lease) {
 	now, doubt := f.sink.Now().Unix(), false
 	maps.DeleteFunc(last, func(_ netip.Prefix, l lease) bool {
@@ -73,7 +72,7 @@ func (f *follower) dropRunOut(last map[netip.Prefix]lease) {
 	}
 }
 
-// survey reads dhcpd's whole lease file, and returns the last record of each address whose lifetime was not over at the last statement. The cluster
+// survey reads dhcpd's whole lease file, and returns the last record of each address whose lifetime was not over at the last resync. The cluster
 // ends all other leases by itself. The error is an *incompleteError if the file is not complete.
 func (f *follower) survey(ctx context.Context) (map[netip.Prefix]lease, error) {
 	last := map[netip.Prefix]lease{}
@@ -81,7 +80,7 @@ func (f *follower) survey(ctx context.Context) (map[netip.Prefix]lease, error) {
 	f.oldest = 0
 	f.earlier.seek()
 	var beginning [256]byte
-	_, _ = f.file.ReadAt(beginning[:], 0) // an error comes again
+	_, _ = f.file.ReadAt(beginning[:], 0) // an error occurs again at the next read
 	f.shape.titled = bytes.Contains(beginning[:], []byte("# This lease file was written by isc-dhcp"))
 	if string(beginning[:2]) == "\x1f\x8b" {
 		return nil, fmt.Errorf("lease file %s cannot be read: %w", f.source.config.Leases, errCompressed)

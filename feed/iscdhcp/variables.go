@@ -8,35 +8,35 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// Holds is what a variable holds.
+// Holds is the kind of relay data that a Variable stores.
 type Holds uint8
 
-// What a variable can hold.
+// The kinds of relay data. The first three are fields of the outermost relay's message; the others are options that a relay has added.
 const (
-	LinkAddress Holds = iota // of the outermost relay's message: 16 octets
-	PeerAddress              // of the outermost relay's message: 16 octets
-	HopCount                 // of the outermost relay's message: 1 octet
-	InterfaceID              // the value of an option that a relay has added
-	SubscriberID
-	RemoteID // enterprise number first
-	RelayID
+	LinkAddress  Holds = iota // the link-address: 16 octets
+	PeerAddress               // the peer-address: 16 octets
+	HopCount                  // the hop count: 1 octet
+	InterfaceID               // the value of the Interface-Id option
+	SubscriberID              // the value of the Subscriber-Id option
+	RemoteID                  // the value of the Remote-Id option, beginning with the enterprise number
+	RelayID                   // the value of the Relay-Id option
 )
 
-// MaxRelays is how many relays Variable.Relay can tell apart.
+// MaxRelays is the highest value of Variable.Relay.
 const MaxRelays = binding.MaxHops
 
-// Variable says what a variable means that `on commit { set NAME = … }` stores with a lease.
+// Variable describes a variable that `on commit { set NAME = … }` in dhcpd's configuration stores with a lease.
 type Variable struct {
-	Name  string
-	Holds Holds
-	Relay int  // of an option: which relay added it, as in v6relay(): 1 is nearest to the client; up to MaxRelays
-	Hex   bool // the value is text by binary-to-ascii(16, 8, ":", …), not the octets themselves
+	Name  string // NAME in the set statement
+	Holds Holds  // the kind of relay data in the variable
+	Relay int    // for an option: the relay that added it, as in v6relay(), from 1 (nearest to the client) to MaxRelays; else 0
+	Hex   bool   // the value is text from binary-to-ascii(16, 8, ":", …), not raw octets
 }
 
 // recipeRelays is how many relays the recipe asks for.
 const recipeRelays = 4
 
-// DefaultVariables are those that the recipe in deploy/examples/iscdhcp sets.
+// DefaultVariables returns the variables that the configuration in deploy/examples/iscdhcp sets.
 func DefaultVariables() []Variable {
 	v := []Variable{
 		{Name: "leasehold-link-address", Holds: LinkAddress},

@@ -14,9 +14,9 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// What a file lacks if it is not a complete lease file of the source's dhcpd. dhcpd writes a new file under another name, and begins it with the byte
-// order (before 4.3.4: with the server's DUID). When the file is complete, dhcpd renames it, and then only appends. So any other file was
-// copied or damaged. It does not prove that the leases that it lacks have ended.
+// Reasons why a file is not a complete lease file of the source's dhcpd. dhcpd writes a new file under another name, and begins it with the byte
+// order (before 4.3.4: with the server's DUID). When the file is complete, dhcpd renames it, and then only appends. So a file with one of these
+// errors was copied or damaged, and does not prove that the leases that it lacks have ended.
 var (
 	ErrEmpty  = errors.New("it is empty")
 	ErrHeader = errors.New("it does not begin with authoring-byte-order or server-duid, as dhcpd's lease files do")
@@ -31,16 +31,17 @@ var errIPv6 = errors.New("it has IPv6 leases, but the source is IPv4: it is the 
 
 var errCompressed = errors.New("it is compressed by gzip (unpack it, or pipe it from zcat and read /dev/stdin)")
 
-// A copy that is being made in place is mostly cut inside a lease. So a file must be whole at several looks, a lull apart.
+// A file that is being copied in place usually ends inside a lease, but not always. So a file must be complete at several reads, with a short
+// pause (lull) between them.
 const (
 	lulls = 2
 	lull  = 25 * time.Millisecond
 )
 
-// unsettled is how long a file may be incomplete before that is trouble.
+// unsettled is how long a file may be incomplete before that is reported to the operator.
 const unsettled = 3 * time.Second
 
-// incompleteError is why nothing is stated of a file.
+// incompleteError is why no lease of a file is sent.
 type incompleteError struct {
 	file  string
 	lacks error
@@ -51,7 +52,8 @@ func (e *incompleteError) Error() string {
 }
 func (e *incompleteError) Unwrap() error { return e.lacks }
 
-// tell notes how the last look at dhcpd's lease file went: a file that is being written is no trouble at first.
+// tell records the result of the last read of the lease file. An incomplete file is reported only after the time unsettled, because it may be in
+// the middle of a write.
 func (f *follower) tell(err error) {
 	f.source.problems.Put(unreadFile.WithError(err))
 	if f.parser != nil && f.source.IPv4() {
@@ -70,7 +72,7 @@ func (f *follower) tell(err error) {
 	f.source.note(leaseFile, err)
 }
 
-// wholeness is what the records of a file say of whether it is whole.
+// wholeness checks, record by record, whether a lease file is complete.
 type wholeness struct {
 	begun  bool
 	titled bool            // it begins with dhcpd's comment: before 4.3.4, a file of IPv4 has no other header
@@ -103,7 +105,7 @@ func (w *wholeness) note(r record) {
 	w.begun = true
 }
 
-// lacks is what dhcpd's lease file lacks that was read to its end by s; nil: nothing.
+// lacks returns why the file that s has read to its end is incomplete, or nil.
 func (w *wholeness) lacks(s *splitter) error {
 	torn := len(s.pending) > 0 || s.long || len(bytes.TrimSpace(s.rest)) > 0
 	switch {
@@ -121,7 +123,7 @@ func (w *wholeness) lacks(s *splitter) error {
 	return nil
 }
 
-// journal is what was read of a lease file, to notice when something else is in its place.
+// journal identifies the part of a lease file that was read, to detect that the file was overwritten.
 type journal struct {
 	info   fs.FileInfo
 	offset int64
@@ -132,19 +134,18 @@ func (j *journal) note(file io.ReaderAt, info fs.FileInfo, offset int64) {
 	*j = journal{info, offset, fingerprint(file, offset)}
 }
 
-// is reports whether what was read is of this lease file of dhcpd.
+// is reports whether info describes the file that was read.
 func (j *journal) is(info fs.FileInfo) bool { return j.info != nil && os.SameFile(j.info, info) }
 
-// still reports whether dhcpd's lease file still begins with what was read.
+// still reports whether the file still begins with the part that was read.
 func (j *journal) still(file io.ReaderAt) bool { return fingerprint(file, j.offset) == j.sum }
 
-// fingerprint is the same as long as dhcpd's lease file has the same before an offset: at its beginning, and before the
-// offset, where a copy of another file has other leases.
+// fingerprint hashes the beginning of the file, and the octets just before offset, where a copy of another file has other leases.
 func fingerprint(file io.ReaderAt, offset int64) uint64 {
 	const most = 4096
 	n, h := min(offset, most), xxhash.New()
 	for _, at := range [...]int64{0, offset - n} {
-		_, _ = io.Copy(h, io.NewSectionReader(file, at, n)) // what cannot be read is not the same, and is told by whoever reads on
+		_, _ = io.Copy(h, io.NewSectionReader(file, at, n)) // an error changes the hash, and the next read reports it
 	}
 	return h.Sum64()
 }
