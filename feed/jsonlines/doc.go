@@ -1,4 +1,4 @@
-// Package jsonlines is a feed.Source for scripts: it reads changes as JSON, one object a line, and states them.
+// Package jsonlines is a feed.Source for scripts: it reads changes as JSON, one object per line, and sends them to the cluster.
 //
 //	{"address":"2001:db8::1","duid":"00:03:00:01:02:00:00:00:00:01","iaid":1,"preferred":3600,"valid":7200}
 //	{"prefix":"2001:db8:8000::/56","duid":"00:03:00:01:02:00:00:00:00:01","iaid":1,"valid":7200,"last_transaction":1764072000}
@@ -10,9 +10,9 @@
 //	{"change":"begin","links":true}
 //	{"change":"complete"}
 //
-// One input is either IPv6 or IPv4: a line of the other family than the first is refused.
+// One input is either IPv6 or IPv4: the first lease or link sets the family, and a line of the other family is refused.
 //
 // docs/ingest.md describes every member. A line that cannot be used is reported with its number and the name of the member, and counted; the other
-// lines still count. But if a line between begin and complete was refused, the resync is not completed: the cluster would
+// lines are still used. But if a line between begin and complete was refused, the resync is not completed: the cluster would
 // remove the lease of that line.
 package jsonlines

@@ -14,14 +14,14 @@ import (
 // ErrLine is wrapped by every error about a line that cannot be used.
 var ErrLine = errors.New("bad line")
 
-// LineError tells which line was refused, and why.
+// LineError describes which line was refused, and why.
 type LineError struct {
-	Line  int    // from 1
-	Field string // the member that is wrong; empty when it is none, or the JSON is broken
-	Err   error  // wraps ErrLine
+	Line  int    // line number, from 1
+	Field string // the invalid JSON member; empty if the error is about the whole line
+	Err   error  // the cause; it wraps ErrLine
 }
 
-// Error names the line of JSON and the member.
+// Error returns the line number and the member, followed by the cause.
 func (e *LineError) Error() string {
 	if e.Field == "" {
 		return fmt.Sprintf("line %d: %v", e.Line, e.Err)

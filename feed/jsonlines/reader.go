@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/feed/text"
 )
 
-// MaxLine is how many octets a line may have; the rest of a longer one is read over.
+// MaxLine is the maximum length of a line, in octets. A longer line is refused, and its rest is skipped.
 const MaxLine = 1 << 20
 
 // errLong is why a line is refused that is too long.

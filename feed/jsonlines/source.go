@@ -22,23 +22,23 @@ import (
 
 // Errors of Run.
 var (
-	// ErrInput is wrapped when the input cannot be read on; what was read before is acknowledged then.
+	// ErrInput is wrapped when reading the input fails. The cluster has then acknowledged the lines before the failure.
 	ErrInput = errors.New("read the input")
-	// ErrStatementLost tells that the cluster lost the session within a full statement: the lines before are gone here, and have to
-	// come again.
+	// ErrStatementLost means that the cluster lost the session during a resync. The source has not kept the earlier lines, so the caller must
+	// send the whole resync again.
 	ErrStatementLost = errors.New("the cluster lost the session during a resync: send everything again")
 )
 
-// Config says what is read. Its functions are called by the goroutine of Run.
+// Config has the input and the options of a Source. Its callbacks are called by the goroutine of Run.
 type Config struct {
-	Input  io.Reader
-	Resync bool // the whole input is one full statement: what is not in it, and the source has stated before, goes. One without lines is none
-	Links  bool // with Resync: the statement has the source's links, too
-	// Acknowledged is told the number of a line when the cluster has acknowledged it and all before it, but those that were
-	// refused; nil: nobody is.
+	Input  io.Reader // the JSON lines
+	Resync bool      // the whole input is one resync: the source's other leases are removed. An empty input removes nothing
+	Links  bool      // with Resync: the resync also has all links of the source
+	// Acknowledged is called with a line number when the cluster has acknowledged that line and all earlier ones, except refused lines. It may be
+	// nil.
 	Acknowledged func(line int)
-	Report       func(*LineError) // told of each line that was refused, in order; nil: nobody is
-	Logger       *slog.Logger     // gets the first hundred lines that were refused, then one each 30 s; nil: none
+	Report       func(*LineError) // called for each refused line, in order; may be nil
+	Logger       *slog.Logger     // logs the first hundred refused lines, then one every 30 s; nil: nothing is logged
 }
 
 // Source reads JSON lines. It is a feed.Reporter.
@@ -87,7 +87,7 @@ type item struct {
 // inputs is how many lines are read ahead.
 const inputs = 64
 
-// New makes a source of changes in JSON lines; it starts nothing.
+// New returns a source that reads changes as JSON lines. It starts nothing.
 func New(config Config) *Source {
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
 	s := &Source{config: config, read: make(chan input, inputs), done: make(chan struct{}), now: time.Now, complaints: loglimit.New()}
@@ -131,24 +131,24 @@ func (s *Source) overdue(now int64) (next []item) {
 	return next
 }
 
-// Totals is what was read so far.
+// Totals has the counters of a Source.
 type Totals struct {
-	Lines      uint64 // that are neither empty nor comments, the refused ones included
-	Refused    uint64
-	Incomplete uint64 // full statements that were not completed
-	Cut        bool   // the input ended within the last of them
+	Lines      uint64 // lines read, including refused ones, but not empty lines and comments
+	Refused    uint64 // lines that could not be used
+	Incomplete uint64 // resyncs that were not completed
+	Cut        bool   // whether the input ended in the middle of the last resync
 }
 
-// Totals is what was read of the JSON lines so far. It may be called at any time from any goroutine.
+// Totals returns the source's counters. It is safe for concurrent use.
 func (s *Source) Totals() Totals {
 	return Totals{Lines: s.lines.Load(), Refused: s.refused.Load(), Incomplete: s.incomplete.Load(), Cut: s.cut.Load()}
 }
 
-// Condition tells how many lines of JSON were refused.
+// Condition returns the number of refused lines, in Refused.
 func (s *Source) Condition() feed.Condition { return feed.Condition{Refused: s.refused.Load()} }
 
-// Run states the changes in the lines of JSON, until the input ends and everything is acknowledged. The error is the end of
-// ctx, or wraps ErrInput or ErrStatementLost. A goroutine reads the input; it ends with the input, or after Close.
+// Run sends the changes in the JSON lines, until the input ends and the cluster has acknowledged everything. It returns an error when ctx ends,
+// or an error that wraps ErrInput or ErrStatementLost. It starts a goroutine that reads the input, and that ends with the input or after Close.
 func (s *Source) Run(ctx context.Context, sink feed.Sink) error {
 	s.start.Do(func() { go s.readAll() })
 	if s.open {
@@ -164,8 +164,7 @@ func (s *Source) Run(ctx context.Context, sink feed.Sink) error {
 	return s.err
 }
 
-// Close ends the goroutine that reads the JSON lines when it has read the next one. It is called when Run will not be called
-// again.
+// Close stops the goroutine that reads the input, as soon as its current read returns. Call it when Run will not be called again.
 func (s *Source) Close() { s.stop.Do(func() { close(s.done) }) }
 
 // readAll reads the lines of JSON and parses them.
