@@ -15,60 +15,64 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// How often everything is asked for, if nothing is said.
+// The defaults of Config.Every, the interval between resyncs.
 const (
-	DefaultEvery       = 5 * time.Minute
-	DefaultActiveEvery = time.Hour // beside subscriptions, which tell of every change
+	DefaultEvery       = 5 * time.Minute // without subscriptions
+	DefaultActiveEvery = time.Hour       // with subscriptions, which report every change
 )
 
 const (
-	maxQueries       = math.MaxInt16 // numbers of which entries know one
-	maxSubscriptions = 64            // each a connection to the server
+	maxQueries       = math.MaxInt16 // an entry stores the number of its query in 16 bits
+	maxSubscriptions = 64            // each is one connection to the server
 )
 
-// DefaultMaxBindings is how many bindings of the server are known at most, if nothing is said.
+// DefaultMaxBindings is the default of Config.MaxBindings.
 const DefaultMaxBindings = requestor.DefaultMaxBindings
 
-// ErrConfig is wrapped by every error about a configuration that cannot work.
+// ErrConfig is wrapped by every error about an invalid configuration.
 var ErrConfig = errors.New("upstream configuration")
 
-// Config says who is asked, and what. The queries together are what the server has, as far as the source is concerned.
+// Config specifies the upstream servers and the queries. The source treats the answers to all queries together as the server's complete set of
+// leases.
 type Config struct {
-	Servers []string // as requestor.ServerAddress reads them, asked in turn; all are of one server, or of a cluster that shares its leases
-	// Requestor says how servers are asked: ClientID, TLS and timeouts. Stream, Tolerant, Server, Discarded and Report are the source's own; where
-	// Rounds is 0 it is 1, and MinBackoff and MaxBackoff are also the pauses of the source after a failure.
+	// Servers are addresses in the format of requestor.ServerAddress, which are tried in turn. All must belong to one server, or to one cluster
+	// that shares its leases.
+	Servers []string
+	// Requestor has the ClientID, TLS and timeouts for the queries. The source itself sets Stream, Tolerant, Server, Discarded and Report. Rounds
+	// defaults to 1. MinBackoff and MaxBackoff are also the source's pauses after a failure.
 	Requestor requestor.Config
 
-	Links     []Link            // QUERY_BY_LINK_ADDRESS
-	RelayIDs  [][]byte          // QUERY_BY_RELAY_ID: DUIDs of relays
-	RemoteIDs []dhcpv6.RemoteID // QUERY_BY_REMOTE_ID
-	ClientIDs [][]byte          // QUERY_BY_CLIENTID: DUIDs
-	Addresses []netip.Addr      // QUERY_BY_ADDRESS
-	// Options are client options to ask for and to pass on; nil is OPTION_CLIENT_FQDN, empty is none.
+	Links     []Link            // links for QUERY_BY_LINK_ADDRESS
+	RelayIDs  [][]byte          // DUIDs of relays for QUERY_BY_RELAY_ID
+	RemoteIDs []dhcpv6.RemoteID // remote-ids for QUERY_BY_REMOTE_ID
+	ClientIDs [][]byte          // DUIDs of clients for QUERY_BY_CLIENTID
+	Addresses []netip.Addr      // addresses for QUERY_BY_ADDRESS
+	// Options are the client options that the source requests and passes to the cluster. nil means OPTION_CLIENT_FQDN; an empty list means none.
 	Options []dhcpv6.OptionCode
 
-	// Active subscribes (RFC 7653): once to each query, at most 64 of them. Where the server does not let it, everything is asked for; where
-	// it takes only some subscriptions, what the others are about.
+	// Active uses active leasequery (RFC 7653), with one subscription for each query, at most 64. If the server refuses subscriptions, the source
+	// uses bulk queries. If the server accepts only some, the source uses bulk queries in place of the others.
 	Active bool
-	// Everything, with Active, subscribes once to all that the server has. It is for queries that together are all of it: a change that none
-	// of them would find stands only until everything is asked for again.
+	// Everything, with Active, uses a single subscription to all leases of the server. Use it only if the queries together cover all leases: a
+	// lease that no query finds stays in the cluster only until the next resync.
 	Everything bool
-	// Every is how often everything is asked for, a tenth more or less; 0: DefaultEvery, or DefaultActiveEvery with Active.
+	// Every is the interval between resyncs, with 10 % jitter. 0 means DefaultEvery, or DefaultActiveEvery with Active.
 	Every time.Duration
-	// MaxBindings is how many bindings of the server are known at most; 0: DefaultMaxBindings.
+	// MaxBindings limits how many of the server's bindings the source keeps in memory. 0 means DefaultMaxBindings.
 	MaxBindings int
-	// Own tells the DUID of the cluster that is fed: a server that answers with it is that cluster, and refused. Nil does not look.
+	// Own returns the server DUID of the cluster that is fed. An upstream server with this DUID is the same cluster, and is refused. If Own is
+	// nil, that is not checked.
 	Own    func(context.Context) ([]byte, error)
-	Logger *slog.Logger // nil: none
+	Logger *slog.Logger // nil: nothing is logged
 }
 
-// Link is a link of the server.
+// Link is a link of the upstream server, whose leases are queried by link-address.
 type Link struct {
-	Name     string         // label, and what its leases call it
-	Prefixes []netip.Prefix // makes it a link of the cluster; may be empty where Ask is not
-	Relays   []netip.Addr   // link-addresses of relays beyond the prefixes
-	// Ask are the addresses that the server is asked by, each a query; empty: the first of each prefix, because some servers (Kea) know
-	// the parts of a shared network only one by one.
+	Name     string         // the link's label, and the name by which its leases refer to it
+	Prefixes []netip.Prefix // if set, the link is also defined in the cluster; may be empty if Ask is set
+	Relays   []netip.Addr   // link-addresses of relays that are outside the prefixes
+	// Ask has the link-addresses to query, one query for each. If it is empty, the first address of each prefix is used, because some servers
+	// (Kea) answer for only one subnet of a shared network at a time.
 	Ask []netip.Addr
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// errIncomplete says that the server was asked for everything, and has not told all of it.
+// errIncomplete means that the server has not answered all queries completely.
 var errIncomplete = errors.New("the answer to a query is incomplete")
 
 const noneReached = "no server can be reached"
@@ -20,16 +20,16 @@ const noneReached = "no server can be reached"
 // attempts is how many times in a row the server may turn queries away before each is asked only once.
 const attempts = 3
 
-// poll is one full statement by bulk queries to the upstream server, one at a time and over one connection, as long as the
-// server leaves that open. It removes what it did not state if each was answered whole; else the error says why not. What is
-// wrong with one answer leaves it to the others to be stated, unless no server can be reached any more.
+// poll makes one resync with bulk queries, one at a time, and on one connection as long as the server keeps it open. Missing leases are removed
+// only if each query was answered completely; otherwise the error gives the reason. After a bad answer the other queries are still sent, unless
+// no server is reachable.
 func (s *Source) poll(ctx context.Context, sink feed.Sink) error {
 	return s.withWriter(ctx, sink, func(t *changeWriter) error {
 		if err := s.askAll(ctx, t, s.queries); err != nil {
 			return err
 		}
 		// A client may have moved to the relay of an earlier query after that query was answered. So ask again before a missing binding ends.
-		// Also ask again in the first statement of this process: the cluster may know bindings that this process does not.
+		// Also ask again in the first resync of this process: the cluster may know bindings that this process does not.
 		if !s.ended || t.lacks() {
 			if err := s.askAll(ctx, t, s.queries[:len(s.queries)-1]); err != nil {
 				return err
@@ -39,7 +39,7 @@ func (s *Source) poll(ctx context.Context, sink feed.Sink) error {
 	})
 }
 
-// withWriter begins a statement if an upstream server can be reached, and closes it when state returns.
+// withWriter begins a resync if an upstream server is reachable, and closes the writer when state returns.
 func (s *Source) withWriter(ctx context.Context, sink feed.Sink, state func(*changeWriter) error) (err error) {
 	defer s.hangUp()
 	if err := s.reach(ctx); err != nil {
@@ -89,9 +89,8 @@ func (s *Source) askAll(ctx context.Context, t *changeWriter, queries []query) e
 	return refused
 }
 
-// askSlowly asks one query, and again behind pauses when the upstream server turns it away: it may allow only so many
-// connections, or so many queries that find nothing, and have room again soon. away is how often it has turned queries away
-// in a row.
+// askSlowly sends one query, and retries after pauses while the server turns it away. The server may limit connections, or queries that find
+// nothing, and have room again soon. away counts the queries in a row that it has turned away.
 func (s *Source) askSlowly(ctx context.Context, t *changeWriter, query int, away *int) error {
 	for {
 		within := time.Duration(0)
@@ -117,18 +116,19 @@ func (s *Source) askSlowly(ctx context.Context, t *changeWriter, query int, away
 	}
 }
 
-// turnedAway tells whether an upstream server was there, and had no room for the query.
+// turnedAway reports whether an upstream server was reached, but had no room for the query.
 func turnedAway(err error) bool {
 	status, ok := errors.AsType[*requestor.StatusError](err)
 	return unanswered(err) || ok && !status.Partial && status.Status == dhcpv6.StatusQueryTerminated
 }
 
-// unanswered tells whether an upstream server accepted a connection, and said nothing on it.
+// unanswered reports whether an upstream server accepted a connection and sent nothing on it.
 func unanswered(err error) bool {
 	return errors.Is(err, requestor.ErrTurnedAway) || errors.Is(err, requestor.ErrUnanswered)
 }
 
-// ask asks the upstream server one query and states its answer. within is how long the first message may take; 0: as long as any other.
+// ask sends one query to the upstream server, and passes the answer on. within is the timeout for the first message; 0: the same as for the
+// others.
 func (s *Source) ask(ctx context.Context, t *changeWriter, query int, within time.Duration) error {
 	q, asked, sampled, run := &s.queries[query], time.Now(), false, s.runs.Add(1)
 	heard := func() { s.slowest.Store(max(s.slowest.Load(), int64(time.Since(asked)))) }
@@ -138,7 +138,7 @@ func (s *Source) ask(ctx context.Context, t *changeWriter, query int, within tim
 		if !sampled {
 			heard()
 		}
-		if c.HasBaseTime && !sampled { // those behind it have the same
+		if c.HasBaseTime && !sampled { // the later messages have the same base time
 			s.clock.answer(c.BaseTime, asked, time.Now())
 		}
 		sampled = true
@@ -158,7 +158,7 @@ func (s *Source) ask(ctx context.Context, t *changeWriter, query int, within tim
 	return err
 }
 
-// reach looks which upstream server can be reached, and has it asked first. A statement is not begun for nobody.
+// reach finds a reachable upstream server, and makes it the first to be asked. Without one, no resync begins.
 func (s *Source) reach(ctx context.Context) error {
 	var errs []error
 	for i, server := range s.servers() {

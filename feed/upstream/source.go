@@ -18,34 +18,34 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// The pauses after a failure, if Config.Requestor does not say others: the first, and the longest.
+// The first and the longest pause after a failure, unless Config.Requestor sets others.
 const (
 	minPause = time.Second
 	maxPause = time.Minute
 )
 
-// errSelf says that the server is the cluster that is fed.
+// errSelf means that the upstream server is the cluster that is fed.
 var errSelf = errors.New("this is the cluster that is fed: it has the same server DUID")
 
-// Source states what a server tells by leasequery. It is a feed.Reporter.
+// Source copies the leases of an upstream server by leasequery. It is a feed.Reporter.
 type Source struct {
 	config     Config
 	queries    []query
 	away       []bool       // by query: the server turned it away when there was no subscription
 	crowded    bool         // the server had no room for the subscriptions when they were tried last
-	doubtful   int          // statements in a row that have left doubts
+	doubtful   int          // resyncs in a row that have left doubts
 	slowest    atomic.Int64 // the longest that the server took for the first message to a query: nanoseconds
 	known      *table
-	statement  uint32               // number of the newest
+	statement  uint32               // number of the latest resync
 	runs       atomic.Uint32        // number of the newest run: see released
-	waiting    map[place]waitingEnd // kept from one statement to the next
-	resume     []*uint32            // by subscription: the base time from which that of the next statement continues; nil: from when it begins
+	waiting    map[place]waitingEnd // kept from one resync to the next
+	resume     []*uint32            // by subscription: the base time from which the next one continues; nil: from its own start
 	failing    []time.Time          // by query: since when it has failed each time; zero: it has not
-	ended      bool                 // whether a statement was completed, so that known has everything that the cluster knows
+	ended      bool                 // whether a resync was completed, so that known has everything that the cluster knows
 	first      int                  // number of the server that is asked first
 	clock      clock
 	refused    atomic.Uint64
-	complaints *rate.Limiter // of refusals that are logged
+	complaints *rate.Limiter // limits the log lines about refused data
 	own        atomic.Pointer[[]byte]
 	troubles   troubles
 	conns      requestor.Connections // to the server; none stays open where nothing is to be asked soon
@@ -53,7 +53,7 @@ type Source struct {
 
 var _ feed.Reporter = (*Source)(nil)
 
-// New makes a source that asks another server by leasequery; it starts nothing. The error wraps ErrConfig.
+// New returns a source that queries another server by leasequery. It starts nothing. The error wraps ErrConfig.
 func New(config Config) (*Source, error) {
 	config, queries, err := config.complete()
 	if err != nil {
@@ -63,7 +63,7 @@ func New(config Config) (*Source, error) {
 		waiting: map[place]waitingEnd{}, failing: make([]time.Time, len(queries)), complaints: loglimit.New()}, nil
 }
 
-// Condition is how the copying from the upstream server goes now; it may be called at any time from any goroutine.
+// Condition returns the source's current problems, the number of refused records and the server's clock skew. It is safe for concurrent use.
 func (s *Source) Condition() feed.Condition {
 	c := feed.Condition{Refused: s.refused.Load()}
 	c.Trouble, c.Notice, c.NoRelayData, c.Away = s.troubles.shown().Summary(false)
@@ -71,8 +71,8 @@ func (s *Source) Condition() feed.Condition {
 	return c
 }
 
-// Run states what the upstream server has, again and again, and what it tells of changes between, until ctx ends. A server
-// that is away or refuses is asked again; that is trouble and no error.
+// Run sends the upstream server's leases in repeated resyncs, and with subscriptions also the changes in between, until ctx ends. If the server
+// is unreachable or refuses, Run retries and Condition reports the problem; Run does not return an error for it.
 func (s *Source) Run(ctx context.Context, sink feed.Sink) error {
 	for failures := 0; ; {
 		s.learnOwn(ctx)
@@ -88,7 +88,7 @@ func (s *Source) Run(ctx context.Context, sink feed.Sink) error {
 		switch {
 		case err == nil && s.config.Active: // it has waited, and the subscriptions are to begin again at once
 			failures = 0
-		case err == nil: // counted from began: if the cluster was unreachable for long, the answers are old, and the next statement is due
+		case err == nil: // counted from began: if the cluster was unreachable for long, the answers are old, and the next resync is due
 			failures, wait = 0, s.config.polling()-time.Since(began)
 		case refusal(err): // the server works, but refuses: ask again at the normal interval
 			failures, wait = 0, s.config.polling()
@@ -102,8 +102,8 @@ func (s *Source) Run(ctx context.Context, sink feed.Sink) error {
 	}
 }
 
-// round is one full statement of what the upstream server has; with subscriptions it goes on until the next is due. An error
-// that is not fatal is noted as trouble already.
+// round makes one resync. With subscriptions it continues until the next resync is due. An error that is not fatal is already stored as a
+// problem.
 func (s *Source) round(ctx context.Context, sink feed.Sink) error {
 	if s.config.Active {
 		err := s.subscribe(ctx, sink)
@@ -124,14 +124,13 @@ func (s *Source) round(ctx context.Context, sink feed.Sink) error {
 	return s.poll(ctx, sink)
 }
 
-// refusal tells whether an upstream server was there, and did not want to answer.
+// refusal reports whether an upstream server was reached and refused the query.
 func refusal(err error) bool {
 	var all *requestor.AttemptsError
 	return errors.As(err, &all) && all.Refused()
 }
 
-// pause is how long to wait with the upstream server after so many failures in a row; polled tells whether all has been
-// asked for all the same.
+// pause returns the backoff after a number of failures in a row. polled means that the bulk queries were sent despite the failure.
 func (s *Source) pause(failures int, polled bool) time.Duration {
 	first, longest := s.config.Requestor.MinBackoff, s.config.Requestor.MaxBackoff
 	if first <= 0 {
@@ -146,7 +145,7 @@ func (s *Source) pause(failures int, polled bool) time.Duration {
 	return min(first<<min(failures-1, 20), max(longest, first))
 }
 
-// requestor is how upstream servers are asked.
+// requestor returns the configuration for queries to the upstream servers.
 func (s *Source) requestor(report func(requestor.Attempt)) requestor.Config {
 	c := s.config.Requestor
 	c.Stream, c.Tolerant, c.Report, c.Server, c.Keep = true, true, report, s.check, &s.conns
@@ -156,20 +155,19 @@ func (s *Source) requestor(report func(requestor.Attempt)) requestor.Config {
 	return c
 }
 
-// hangUp closes the connections to upstream servers on which nothing is asked: servers that allow few have others to answer.
+// hangUp closes the idle connections: a server may allow only a few, and other requestors need them.
 func (s *Source) hangUp() {
-	// Nobody waits for anything on them.
+	// The connections are idle, so an error loses nothing.
 	_ = s.conns.Close()
 }
 
-// servers are the upstream servers, with the one that is to be asked first.
+// servers returns the upstream servers, beginning with the one that is to be asked first.
 func (s *Source) servers() []string {
 	n := s.first % len(s.config.Servers)
 	return append(append([]string(nil), s.config.Servers[n:]...), s.config.Servers[:n]...)
 }
 
-// learnOwn finds out the DUID of the cluster that is fed. While it cannot be asked, what was learnt before counts. An
-// upstream server with this DUID is refused.
+// learnOwn gets the DUID of the cluster that is fed. After a failure the previous DUID stays. An upstream server with this DUID is refused.
 func (s *Source) learnOwn(ctx context.Context) {
 	if s.config.Own == nil {
 		return
@@ -192,8 +190,7 @@ func (s *Source) check(duid []byte) error {
 	return nil
 }
 
-// refuse counts and logs what cannot be used of a client of the upstream server: one of its bindings, or all where p is not
-// valid.
+// refuse counts and logs unusable data of a client: the binding p, or all its bindings if p is not valid.
 func (s *Source) refuse(c *requestor.Client, p netip.Prefix, err error) {
 	n := s.refused.Add(1)
 	if !s.complaints.Allow() {
