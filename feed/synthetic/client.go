@@ -12,26 +12,26 @@ import (
 // enterprise is the private enterprise number in what is made up: 32473, reserved for examples (RFC 5612).
 const enterprise = 32473
 
-// Relay is a relay that does not exist.
+// Relay is a generated relay.
 type Relay struct {
 	ID     []byte       // its DUID, as in Relay-Id: 14 octets
 	Link   netip.Addr   // its link-address
 	Prefix netip.Prefix // the /64 of its link
 }
 
-// Client is a client that does not exist.
+// Client is a generated DHCPv6 client, with one address and one delegated prefix.
 type Client struct {
 	DUID        []byte
-	IAID        uint32 // of both bindings
+	IAID        uint32 // the IAID of both bindings
 	Address     netip.Addr
-	Prefix      netip.Prefix // delegated, a /56
+	Prefix      netip.Prefix // its delegated prefix, a /56
 	Relay       int          // number of its relay
 	Peer        netip.Addr   // its link-local address, peer-address of its relay's message
-	InterfaceID []byte       // 11 octets
-	RemoteID    []byte       // 16 octets: enterprise number, then 12
+	InterfaceID []byte       // the Interface-Id that its relay adds: 11 octets
+	RemoteID    []byte       // the Remote-Id that its relay adds: 4 octets of enterprise number, then 12 octets
 }
 
-// Relay is the made-up relay of a number, from 0.
+// Relay returns the generated relay number r, counted from 0.
 func (s *Source) Relay(r int) Relay {
 	var link [16]byte
 	binary.BigEndian.PutUint32(link[:], 0x20010db8)
@@ -43,7 +43,7 @@ func (s *Source) Relay(r int) Relay {
 	return Relay{ID: fmt.Appendf(id, "r%07x", uint32(r)), Link: netip.AddrFrom16(link), Prefix: prefix}
 }
 
-// Client is the made-up client of a number, from 0.
+// Client returns the generated client number i, counted from 0.
 func (s *Source) Client(i int) Client {
 	random := rand.NewPCG(s.config.Seed, uint64(i))
 	relay := i % s.config.Relays

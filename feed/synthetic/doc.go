@@ -1,4 +1,4 @@
-// Package synthetic generates leases: any number of clients behind any number of relays, and the same ones each time. It is for
+// Package synthetic generates leases: any number of clients behind any number of relays, and the same leases in each run. It is for
 // demonstrations, measurements and tests, which need more leases than a recording has, and must know them in advance.
 //
 // Each client has one address (IA_NA) and one delegated /56 (IA_PD), and came through one relay that added Interface-Id, Remote-Id and

@@ -21,12 +21,12 @@ const (
 	firstPooled  = 10 // addresses of a subnet before its pool
 )
 
-// Subnet is the IPv4 subnet behind a made-up relay.
+// Subnet is the IPv4 subnet behind a generated relay.
 type Subnet struct {
 	Prefix      netip.Prefix
-	Relay       netip.Addr // giaddr, outside the pool
+	Relay       netip.Addr // the relay's address (giaddr), which is outside the pool
 	RelayID     []byte     // sub-option 12 of option 82: the same as Relay.ID
-	First, Last netip.Addr // of its pool. The leases begin at First; Last is always free
+	First, Last netip.Addr // the bounds of the pool. The leases begin at First; Last is always free
 }
 
 // hostBits4 is the size of each subnet: at least a /24, with room for its clients and some free addresses.
@@ -40,15 +40,15 @@ func (s *Source) address4(relay, host int) netip.Addr {
 	return netip.AddrFrom4(a)
 }
 
-// Subnet is the subnet of the relay of a number, from 0. It is for a source with Config.IPv4.
+// Subnet returns the subnet of relay number r, counted from 0. Use it only with Config.IPv4.
 func (s *Source) Subnet(r int) Subnet {
 	host := s.config.hostBits4()
 	return Subnet{Prefix: netip.PrefixFrom(s.address4(r, 0), 32-host), Relay: s.address4(r, 1), RelayID: s.Relay(r).ID,
 		First: s.address4(r, firstPooled), Last: s.address4(r, 1<<host-2)}
 }
 
-// Client4 is the lease of the made-up client of a number, from 0, in Subnet(i % Config.Relays). It is for a source with Config.IPv4. The client
-// has the MAC address, port and remote-id of Client(i): the two are one customer.
+// Client4 returns the lease of client number i, counted from 0, which is in Subnet(i % Config.Relays). Use it only with Config.IPv4. The client
+// has the MAC address, port and remote-id of Client(i): both represent the same customer.
 func (s *Source) Client4(i int) binding.Lease4 {
 	var l binding.Lease4
 	s.fill4(&l, i)

@@ -11,28 +11,28 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// ErrConfig is wrapped by every error about a Config that cannot work.
+// ErrConfig is wrapped by every error about an invalid Config.
 var ErrConfig = errors.New("synthetic source configuration")
 
 // maxClients bounds the numbers from which addresses and prefixes are made.
 const maxClients = 1 << 32
 
-// Config says what is made up. A lifetime left zero takes its default.
+// Config specifies which leases a Source generates.
 type Config struct {
-	Leases    int    // half of them addresses, half delegated prefixes; an odd one is an address
-	Relays    int    // 0 is 1
-	Seed      uint64 // of what is random in DUIDs, IAIDs and times
-	Preferred uint32 // seconds; 0: 3600
-	Valid     uint32 // seconds; 0: 7200
-	Links     bool   // state each relay's /64 as a link, too, of the name under which leases refer to it
+	Leases    int    // number of leases: half are addresses, half delegated prefixes; an odd number has one more address
+	Relays    int    // number of relays; 0 means 1
+	Seed      uint64 // seed for the random parts of DUIDs, IAIDs and times
+	Preferred uint32 // preferred lifetime in seconds; 0: 3600
+	Valid     uint32 // valid lifetime in seconds; 0: 7200
+	Links     bool   // also send each relay's /64 as a link, named by Source.LinkName
 
-	IPv4 bool // the leases are of DHCPv4, one for each client, and each link is a Subnet with a pool
+	IPv4 bool // generate DHCPv4 leases, one for each client; each link is then a Subnet with a pool
 }
 
-// Source is a feed.Source of leases that are made up.
+// Source is a feed.Source of generated leases.
 type Source struct{ config Config }
 
-// New makes a source of made-up leases. The error wraps ErrConfig.
+// New returns a source of generated leases. The error wraps ErrConfig.
 func New(config Config) (*Source, error) {
 	config.Relays = cmp.Or(config.Relays, 1)
 	config.Preferred = cmp.Or(config.Preferred, 3600)
@@ -48,7 +48,7 @@ func New(config Config) (*Source, error) {
 	return &Source{config}, nil
 }
 
-// Clients is how many made-up clients there are; the last of an odd number of leases has no prefix.
+// Clients returns the number of generated clients. With an odd number of IPv6 leases, the last client has no prefix.
 func (s *Source) Clients() int {
 	if s.config.IPv4 {
 		return s.config.Leases
@@ -56,10 +56,10 @@ func (s *Source) Clients() int {
 	return (s.config.Leases + 1) / 2
 }
 
-// LinkName is the name by which the made-up leases behind a relay refer to their link when links are stated.
+// LinkName returns the name of a relay's link. With Config.Links, the leases behind that relay refer to their link by this name.
 func (s *Source) LinkName(relay int) string { return fmt.Sprintf("relay-%d", relay) }
 
-// Run states all made-up leases as one resync and returns. The last transactions lie up to half the preferred lifetime back.
+// Run sends all generated leases as one resync and returns. Their last transactions are at most half the preferred lifetime old.
 func (s *Source) Run(ctx context.Context, sink feed.Sink) error {
 	family, state := ingestv1.Family_FAMILY_IPV6, s.state6
 	if s.config.IPv4 {
