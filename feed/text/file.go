@@ -11,9 +11,9 @@ import (
 	"time"
 )
 
-// File is an open text file to which others may append; ReadAt reads the text as NewReader converts it. A file as the DHCP server writes it
-// needs no conversion, and is read directly. Only a file that somebody has saved in another encoding, or what comes through a pipe, is
-// converted and kept in memory. Only one goroutine may use it.
+// File is an open text file to which another program may append. ReadAt returns its text converted as by NewReader. A file that the DHCP server
+// has written needs no conversion, and is read directly. A file that was saved in another encoding, or the data of a pipe, is converted and kept
+// in memory. A File is not safe for concurrent use.
 type File struct {
 	*os.File
 	decoded  *bytes.Reader // nil: the file is read as it is
@@ -21,7 +21,7 @@ type File struct {
 	modified time.Time
 }
 
-// Open opens a text file for reading, in whatever encoding it was saved.
+// Open opens a text file for reading. The file may be UTF-8 or UTF-16.
 func Open(name string) (*File, error) {
 	f, err := os.Open(name)
 	if err != nil {
@@ -30,8 +30,8 @@ func Open(name string) (*File, error) {
 	return &File{File: f}, nil
 }
 
-// OpenAdvice returns advice for the operator about an error of Open, to be put after the error; empty if there is none. server is the DHCP
-// server that writes the lease file, and setting is the name of the setting, in its configuration, that has the file's path.
+// OpenAdvice returns advice for the operator to append to an error of Open, or "" if there is none. server is the name of the DHCP server that
+// writes the lease file. setting is the key in that server's configuration that has the file's path.
 func OpenAdvice(err error, server, setting string) string {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -42,7 +42,7 @@ func OpenAdvice(err error, server, setting string) string {
 	return ""
 }
 
-// ReadAt reads at an offset of the text. Whoever reads from its beginning sees what the file is now.
+// ReadAt reads at an offset of the converted text. A read at offset 0 checks the file's encoding again, in case the file was overwritten.
 func (f *File) ReadAt(b []byte, offset int64) (int, error) {
 	if offset == 0 || f.decoded != nil {
 		if err := f.decode(); err != nil {

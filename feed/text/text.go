@@ -1,5 +1,5 @@
-// Package text reads text as people and programs save it: Windows puts a byte-order mark before it, writes UTF-16, and ends lines with two
-// octets; old programs of the Mac end them with CR.
+// Package text reads text files in the forms in which editors and other programs save them. Windows adds a byte-order mark, writes UTF-16, and
+// ends lines with CR LF. Old Mac programs end lines with CR.
 package text
 
 import (
@@ -15,15 +15,15 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// Mark is the byte-order mark of UTF-8. It may stand inside a text, too, where files were joined.
+// Mark is the byte-order mark of UTF-8. It may also occur inside a text, where files were concatenated.
 const Mark = "\ufeff"
 
-// ErrEncoding says that a text is neither UTF-8 nor UTF-16.
+// ErrEncoding means that a text is neither UTF-8 nor UTF-16.
 var ErrEncoding = errors.New("the text is not UTF-8 (save it with the encoding UTF-8)")
 
-// NewReader returns the text of r as UTF-8, with LF at the ends of lines, and without a byte-order mark at its beginning. The mark says
-// whether the text is UTF-8 or UTF-16, and in which byte order. Text without a mark is UTF-16 if one of its first two octets is 0, as
-// programs on Windows write it. Otherwise the octets stay as they are.
+// NewReader returns the text of r as UTF-8, with LF line ends, and without a byte-order mark at its beginning. The mark determines whether the
+// text is UTF-8 or UTF-16, and the byte order. Text without a mark is UTF-16 if one of its first two octets is 0, as programs on Windows write
+// it. Otherwise its encoding is not changed.
 func NewReader(r io.Reader) io.Reader {
 	return transform.NewReader(r, transform.Chain(unicode.BOMOverride(&unmarked{}), &lineEnds{}))
 }
@@ -59,10 +59,11 @@ func wide(beginning []byte) (order unicode.Endianness, is bool) {
 	return unicode.LittleEndian, true
 }
 
-// ReadFile is the whole text of a file. The error wraps ErrEncoding when the text is not UTF-8 then, and names the line.
+// ReadFile returns the whole text of a file, converted as by NewReader. If the result is not valid UTF-8, the error wraps ErrEncoding and names
+// the line.
 func ReadFile(name string) ([]byte, error) { return ReadFileAtMost(name, math.MaxInt64-1) }
 
-// ReadFileAtMost is ReadFile for a file or pipe of at most limit octets; a longer one is an error.
+// ReadFileAtMost is like ReadFile, but returns an error if the file or pipe has more than limit octets.
 func ReadFileAtMost(name string, limit int64) (_ []byte, err error) {
 	f, err := os.Open(name)
 	if err != nil {
@@ -87,7 +88,8 @@ func ReadFileAtMost(name string, limit int64) (_ []byte, err error) {
 	return text, nil
 }
 
-// UTF8 converts a name from a server's configuration to UTF-8. DHCP servers accept any octets in names; what is not UTF-8 is mostly ISO 8859-1.
+// UTF8 converts a name from a server's configuration to UTF-8. DHCP servers accept any octets in names; a name that is not UTF-8 is usually ISO
+// 8859-1.
 func UTF8(name []byte) string {
 	if utf8.Valid(name) {
 		return string(name)
