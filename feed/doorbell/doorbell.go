@@ -1,7 +1,7 @@
-// Package doorbell wakes a program that follows a file which another program writes.
+// Package doorbell notifies a program when a file changes that another program writes.
 //
-// The kernel reports what happens in the file's folder. In some cases it reports nothing: a network file system, a link to a file
-// elsewhere, too few watches. So each wait also has a time limit, and the follower must look at the file again even if it was not woken.
+// It uses the kernel's notifications for the file's folder. In some cases the kernel sends none: on a network file system, for a symbolic link to
+// a file elsewhere, or when the limit of watches is reached. So each wait also has a timeout, after which the caller must check the file.
 package doorbell
 
 import (
@@ -18,18 +18,18 @@ import (
 	"github.com/fsnotify/fsnotify"
 )
 
-// Wakeup is why Wait returned.
+// Wakeup is the reason why Wait has returned.
 type Wakeup int
 
-// The reasons to wake up.
+// The reasons why Wait returns.
 const (
-	Late    Wakeup = iota // time went by
-	Changed               // something happened to the file, or to one whose name begins like its name
-	Rung                  // somebody rang
+	Late    Wakeup = iota // the timeout has expired
+	Changed               // the file has changed, or a file whose name begins with the file's name
+	Rung                  // a value was received from the channel ring
 )
 
-// Bell is told of one file, and of those beside it whose names begin like its name: what its writer has set aside, or is about to
-// give its name. It is used by one goroutine.
+// Bell watches one file, and the files in the same folder whose names begin with its name. These are usually rotated files, or temporary files
+// that will replace it. A Bell is not safe for concurrent use.
 type Bell struct {
 	folder  string
 	name    string
@@ -39,7 +39,7 @@ type Bell struct {
 	told    bool              // that there is no watch
 }
 
-// New watches the folder of a file for whoever follows that file. Neither need be there yet. A nil logger logs nothing.
+// New returns a Bell for the file at path. Neither the file nor its folder has to exist yet. A nil logger logs nothing.
 func New(path string, logger *slog.Logger) *Bell {
 	logger = cmp.Or(logger, slog.New(slog.DiscardHandler))
 	b := &Bell{folder: filepath.Dir(path), name: filepath.Base(path), logger: logger}
@@ -91,8 +91,8 @@ func (b *Bell) watch() {
 	b.watched, b.told = now, false
 }
 
-// Wait returns when the file may have changed, when ring is received from, and after at most so long. Its error is the cause of the
-// end of ctx.
+// Wait blocks until the file may have changed, a value arrives on ring, or the timeout most expires. It returns an error only when ctx ends: the
+// cause.
 func (b *Bell) Wait(ctx context.Context, ring <-chan struct{}, most time.Duration) (Wakeup, error) {
 	var events <-chan fsnotify.Event
 	var failures <-chan error
