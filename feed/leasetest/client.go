@@ -12,24 +12,24 @@ import (
 	"github.com/insomniacslk/dhcp/dhcpv6"
 )
 
-// ErrRefused is wrapped when a server answers without what was asked for.
+// ErrRefused is wrapped when a server's answer lacks the requested address or prefix.
 var ErrRefused = errors.New("the server gave nothing")
 
-// Relay is a relay between a client and its server.
+// Relay is a simulated relay between a client and its server.
 type Relay struct {
 	Link, Peer netip.Addr
 	Options    []dhcpv6.Option
 }
 
-// Client is a DHCPv6 client behind relays. It is used by one goroutine.
+// Client is a DHCPv6 client behind simulated relays. It is not safe for concurrent use.
 type Client struct {
-	Conn   net.PacketConn // of the relay nearest to the server: port 547; or of the client: port 546
+	Conn   net.PacketConn // the socket of the relay nearest to the server (port 547), or without relays of the client (port 546)
 	Server net.Addr
 	DUID   dhcpv6.DUID
 	IAID   [4]byte
-	Prefix bool    // whether a prefix is asked for beside the address
-	Alone  bool    // whether it is asked for alone
-	Relays []Relay // outermost first
+	Prefix bool    // request a prefix in addition to the address
+	Alone  bool    // request only a prefix
+	Relays []Relay // the relays, outermost first
 
 	server dhcpv6.DUID
 }
@@ -125,7 +125,7 @@ func (c *Client) message(kind dhcpv6.MessageType, of *dhcpv6.Message) (*dhcpv6.M
 	return m, nil
 }
 
-// Lease gets a lease from the DHCP server under test, which is in the Reply that it returns.
+// Lease gets a lease from the DHCP server, and returns the Reply that contains it.
 func (c *Client) Lease(ctx context.Context) (*dhcpv6.Message, error) {
 	m, err := c.message(dhcpv6.MessageTypeSolicit, nil)
 	if err != nil {
@@ -139,8 +139,7 @@ func (c *Client) Lease(ctx context.Context) (*dhcpv6.Message, error) {
 	return c.Tell(ctx, dhcpv6.MessageTypeRequest, offer)
 }
 
-// Tell sends the DHCP server under test a Request, Renew, Rebind, Release or Decline of what an earlier answer has given,
-// and returns the Reply.
+// Tell sends a Request, Renew, Rebind, Release or Decline to the DHCP server, for the leases in the earlier answer of. It returns the Reply.
 func (c *Client) Tell(ctx context.Context, kind dhcpv6.MessageType, of *dhcpv6.Message) (*dhcpv6.Message, error) {
 	m, err := c.message(kind, of)
 	if err != nil {
@@ -159,7 +158,7 @@ func (c *Client) Tell(ctx context.Context, kind dhcpv6.MessageType, of *dhcpv6.M
 	return in, nil
 }
 
-// Address is the address in a Reply that the test's client got.
+// Address returns the IA_NA address in a Reply.
 func Address(m *dhcpv6.Message) netip.Addr {
 	a, _ := netip.AddrFromSlice(m.Options.OneIANA().Options.OneAddress().IPv6Addr)
 	return a

@@ -10,15 +10,15 @@ import (
 	"time"
 )
 
-// DHCPDLease is a lease as ReadDHCPD has it.
+// DHCPDLease is a lease that ReadDHCPD has read.
 type DHCPDLease struct {
 	Kind        string // ia-na, ia-ta or ia-pd
-	DUID        string // octets
+	DUID        string // the raw octets
 	IAID        uint32
 	Preferred   uint32
 	Valid       uint32
-	Transaction time.Time         // cltt
-	Set         map[string]string // as written, without quotes
+	Transaction time.Time         // the last transaction (cltt)
+	Set         map[string]string // the variables of set statements, with their values as written, without quotes
 }
 
 var (
@@ -76,9 +76,9 @@ func (s *dhcpdState) take(name, value string) {
 	}
 }
 
-// ReadDHCPD reads a whole lease file that dhcpd wrote on a little-endian machine, line by line, knowing nothing but the lines that dhcpd
-// writes: what is active in the last block of each (kind, key, address), and has not ended at now. It is simple, to hold the reader of
-// feed/iscdhcp against it. The error is of a key that dhcpd does not write.
+// ReadDHCPD parses a whole lease file that dhcpd wrote on a little-endian machine. It returns the leases that are active in the last block of
+// their kind, key and address, and have not expired at now. It understands only the exact lines that dhcpd writes: it is a simple reference
+// against which tests compare feed/iscdhcp. It returns an error for a malformed key (IAID and DUID).
 func ReadDHCPD(text string, now time.Time) (map[netip.Prefix]DHCPDLease, error) {
 	type id struct{ kind, key, address string }
 	last := map[id]dhcpdState{}

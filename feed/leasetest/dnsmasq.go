@@ -2,8 +2,8 @@ package leasetest
 
 import "strings"
 
-// ReadDnsmasq reads a lease file that dnsmasq wrote: for each address, with /128, the five fields of its line. It is simple, to hold the
-// reader of feed/dnsmasq against it.
+// ReadDnsmasq parses the IPv6 leases in a lease file of dnsmasq. It returns the five fields of each line, by address with the suffix /128. It is
+// a simple reference against which tests compare feed/dnsmasq.
 func ReadDnsmasq(text string) map[string][]string {
 	out := map[string][]string{}
 	_, v6, _ := strings.Cut("\n"+text, "\nduid ")

@@ -1,3 +1,3 @@
-// Package leasetest has what the tests of packages for DHCP servers share: a DHCPv6 client that sends through simulated relays, a feed.Sink
-// that keeps what a cluster would have, and simple readers of the servers' lease files.
+// Package leasetest has shared helpers for the tests of sources: a DHCPv6 client that sends through simulated relays, a feed.Sink that stores
+// leases as a cluster would, and simple readers of the servers' lease files.
 package leasetest

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Kea is the release of Kea that tests run: the one whose kea-dhcp6 is first in PATH, or else in /usr/sbin.
+// Kea is the installation of Kea that tests run: the first kea-dhcp6 in PATH, or else the one in /usr/sbin.
 type Kea struct {
 	Release int // 100 times the major number, plus the minor one: 206 for 2.6.3
 	bin     string
@@ -33,10 +33,11 @@ func FindKea(tb testing.TB) Kea {
 	return Kea{100*major + minor, filepath.Dir(path)}
 }
 
-// Program is the path of one of Kea's programs, such as kea-lfc.
+// Program returns the path of one of Kea's programs, such as kea-lfc.
 func (k Kea) Program(name string) string { return filepath.Join(k.bin, name) }
 
-// Hook is the path of a hook library, such as "lease_cmds". If it is not there, it is the bare name of the file: then Kea reports the error.
+// Hook returns the path of a hook library, such as "lease_cmds". If the library is not found, it returns the bare file name, and Kea reports the
+// error.
 func (k Kea) Hook(name string) string {
 	file := "libdhcp_" + name + ".so"
 	for _, folder := range []string{"../lib/*/kea/hooks", "../lib/kea/hooks"} {
@@ -47,12 +48,13 @@ func (k Kea) Hook(name string) string {
 	return file
 }
 
-// Schema is the path of the file that `kea-admin db-init` loads into a database: "pgsql" or "mysql".
+// Schema returns the path of the SQL file that `kea-admin db-init` loads. database is "pgsql" or "mysql".
 func (k Kea) Schema(database string) string {
 	return filepath.Join(k.bin, "../share/kea/scripts", database, "dhcpdb_create."+database)
 }
 
-// Environment is the variables that make Kea keep all its files in a folder. From 2.6.3 on it writes nowhere else, and the folder must have mode 0750.
+// Environment returns the environment variables that make Kea keep all its files in dir. From 2.6.3 on, Kea writes nowhere else, and dir must
+// have mode 0750.
 func (Kea) Environment(dir string) (variables []string) {
 	for _, what := range []string{"PIDFILE", "LOCKFILE", "DHCP_DATA", "CONTROL_SOCKET", "LOG_FILE"} {
 		variables = append(variables, "KEA_"+what+"_DIR="+dir)

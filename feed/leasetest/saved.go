@@ -7,9 +7,9 @@ import (
 	"golang.org/x/text/encoding/unicode"
 )
 
-// SavedAgain gives tests the text of a lease file, which ends with a line's end, as people, Windows and editors save it:
-// with a byte-order mark or in UTF-16, with each kind of line ends, with spaces behind lines, and with the last line's end,
-// without it, or with blank lines behind it. Each two of these occur together. The key says how.
+// SavedAgain yields variants of a lease file's text, as editors and Windows may save it. text must end with a newline. The variants have a
+// byte-order mark or are UTF-16, use each kind of line end, have trailing spaces, and end with a newline, without one, or with blank lines. Each
+// pair of these properties occurs together. The key describes the variant.
 func SavedAgain(text string) iter.Seq2[string, string] {
 	encodings := []struct {
 		name   string
@@ -40,5 +40,5 @@ func SavedAgain(text string) iter.Seq2[string, string] {
 	}
 }
 
-// NoLastEnd is in the key where the last line has no end.
+// NoLastEnd is part of the key of each variant of SavedAgain whose last line has no newline.
 const NoLastEnd = ", no last line end"

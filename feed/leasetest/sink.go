@@ -14,15 +14,15 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// Lease is a lease that a Sink keeps, with its times as they are on this machine.
+// Lease is a lease that a Sink has stored.
 type Lease struct {
 	*ingestv1.Lease
-	V4          *ingestv1.Lease4 // in place of Lease, for an IPv4 address
-	Transaction time.Time
+	V4          *ingestv1.Lease4 // set instead of Lease for an IPv4 address
+	Transaction time.Time        // time of the last transaction, by the sink's clock
 }
 
-// Sink is a feed.Sink that keeps the set of leases that follows from what it is told: by address or prefix, ends only of the client
-// that they name, and at the end of a full statement all but what was stated since its begin, or with another memory (feed.Statement).
+// Sink is a feed.Sink for tests. It stores leases by address or prefix, as a cluster would. An end that names a client removes only that client's
+// lease. The end of a resync removes the leases that the resync lacks, except those that were sent with another memory (see feed.Statement).
 type Sink struct {
 	mu      sync.Mutex
 	changed chan struct{} // closed at the next change
@@ -37,16 +37,15 @@ type Sink struct {
 	now     time.Time
 }
 
-// NewSink makes an empty sink, which keeps for a test what a source states. now is what its Now says; the zero time: the
-// clock's.
+// NewSink returns an empty Sink. Its method Now always returns now, or the real time if now is zero.
 func NewSink(now time.Time) *Sink {
 	return &Sink{changed: make(chan struct{}), leases: map[netip.Prefix]Lease{}, memory: map[netip.Prefix]uint64{}, now: now}
 }
 
-// Expect is nothing to the sink of tests.
+// Expect does nothing.
 func (s *Sink) Expect(int64) {}
 
-// Now is, in the sink of tests, the clock's time, or what NewSink was given.
+// Now returns the time that was passed to NewSink, or the real time if that was zero.
 func (s *Sink) Now() time.Time {
 	if s.now.IsZero() {
 		return time.Now()
@@ -54,22 +53,22 @@ func (s *Sink) Now() time.Time {
 	return s.now
 }
 
-// Flush has nothing to do in the sink of tests.
+// Flush does nothing, because each change is stored at once.
 func (s *Sink) Flush(context.Context) error { return nil }
 
-// Receipt is closed at once in the sink of tests: what is kept is as good as acknowledged.
+// Receipt returns a closed channel, because each change is stored at once.
 func (s *Sink) Receipt(context.Context) (<-chan struct{}, error) {
 	c := make(chan struct{})
 	close(c)
 	return c, nil
 }
 
-// BeginResync begins a full statement of a server of whose memory nothing is known. The sink of tests notes it.
+// BeginResync begins a resync without a feed.Statement.Memory.
 func (s *Sink) BeginResync(ctx context.Context, links bool) error {
 	return s.BeginStatement(ctx, feed.Statement{Links: links})
 }
 
-// BeginStatement begins a full statement in the sink of tests.
+// BeginStatement begins a resync, and stores its description for Seen.Begun.
 func (s *Sink) BeginStatement(_ context.Context, st feed.Statement) error {
 	s.do(func() {
 		s.stated, s.begun = map[netip.Prefix]bool{}, st
@@ -81,7 +80,7 @@ func (s *Sink) BeginStatement(_ context.Context, st feed.Statement) error {
 	return nil
 }
 
-// EndResync ends the full statement of a feeder under test.
+// EndResync ends the resync, and removes the leases that it has ended.
 func (s *Sink) EndResync(context.Context) error {
 	s.do(func() {
 		for key := range s.leases {
@@ -95,14 +94,14 @@ func (s *Sink) EndResync(context.Context) error {
 	return nil
 }
 
-// ranOut tells whether the server no longer lists a lease because it has run out by the server's clock.
+// ranOut reports whether a lease has expired by the server's clock.
 func (s *Sink) ranOut(key netip.Prefix) bool {
 	l := s.leases[key]
 	until := int64(l.GetStamp()) + int64(l.GetValid()) + int64(l.V4.GetStamp()) + int64(l.V4.GetValid()) // one of the two is nil
 	return s.begun.Clock && until <= s.Now().Add(s.begun.Skew).Unix()
 }
 
-// Change records one change that a feeder under test sends.
+// Change stores a copy of one change.
 func (s *Sink) Change(_ context.Context, c *ingestv1.Change) error {
 	c = proto.Clone(c).(*ingestv1.Change)
 	now := s.Now()
@@ -162,17 +161,17 @@ func (s *Sink) do(f func()) {
 	s.changed = make(chan struct{})
 }
 
-// Seen is what a Sink has at a moment.
+// Seen is a snapshot of the contents of a Sink.
 type Seen struct {
 	Leases  map[netip.Prefix]Lease
 	Links   []*ingestv1.Link
-	Ends    []*ingestv1.End // all of IPv6 that came
-	Steps   []string        // what came, in words
-	Resyncs int             // that ended
-	Begun   feed.Statement  // the newest full statement, as it was begun
+	Ends    []*ingestv1.End // all ends of IPv6 leases that were received
+	Steps   []string        // a short text for each step that was received, in order
+	Resyncs int             // number of completed resyncs
+	Begun   feed.Statement  // the description of the latest resync
 }
 
-// Seen is what the source under test has stated until now.
+// Seen returns a snapshot of what the source has sent so far.
 func (s *Sink) Seen() Seen {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -187,7 +186,7 @@ func (s *Sink) seen() Seen {
 	return Seen{leases, append([]*ingestv1.Link(nil), s.links...), append([]*ingestv1.End(nil), s.ends...), append([]string(nil), s.steps...), s.resyncs, s.begun}
 }
 
-// Await waits until what the source under test has stated is so. The error is the end of ctx, and says what it had.
+// Await waits until so returns true for the sink's contents. If ctx ends first, the error has the text what and describes the contents.
 func (s *Sink) Await(ctx context.Context, what string, so func(Seen) bool) error {
 	for {
 		s.mu.Lock()
