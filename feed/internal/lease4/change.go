@@ -1,4 +1,4 @@
-// Package lease4 makes changes of the leases of DHCPv4 servers, for the sources of Kea, ISC dhcpd and dnsmasq.
+// Package lease4 converts DHCPv4 leases and their ends to changes for the cluster. The sources for Kea, ISC dhcpd and dnsmasq use it.
 package lease4
 
 import (

@@ -1,5 +1,5 @@
-// Package loglimit limits how much of its bad input an agent or a source logs, so that a file of another kind does not fill the log, and
-// a new fault is still seen after months. Callers count all bad input, also what they do not log.
+// Package loglimit is the rate limit for log lines about bad input. A file in the wrong format then does not fill the log, and a new error is
+// still logged after months. Callers count all bad input, including the part that they do not log.
 package loglimit
 
 import (

@@ -1,2 +1,2 @@
-// Package retry waits between two attempts, until a context ends, and spreads the attempts of many agents over time.
+// Package retry has a pause between two attempts that a context can cancel, and random jitter, so that many agents do not retry at once.
 package retry

@@ -1,2 +1,2 @@
-// Package serverconf has what the readers of Kea's and dhcpd's configurations share.
+// Package serverconf has shared code for reading the configurations of DHCP servers: prefixes, pools, subnets and included files.
 package serverconf

@@ -1,5 +1,5 @@
-// Package shared finds delegated prefixes that differ only in bits behind their length. A DHCP server may see two prefixes where routers and the
-// cluster see one network.
+// Package shared finds delegated prefixes that differ only in the bits after their prefix length. A DHCP server may treat them as two prefixes,
+// but for routers and for the cluster they are one network.
 package shared
 
 import (
