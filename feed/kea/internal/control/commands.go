@@ -24,15 +24,15 @@ type Page struct {
 	Took   time.Duration  // until the answer was there
 }
 
-// RecordError tells what is wrong with a lease in JSON.
+// RecordError describes what is wrong with a lease in JSON.
 type RecordError struct {
-	Place string // where it was: the command, and which of its leases
-	Field string // the member; empty when it is the lease as a whole
+	Place string // the command, and the lease's position in it
+	Field string // the invalid JSON member; empty if the error is about the whole lease
 	Kept  bool   // the lease is used, only without this field
 	Err   error
 }
 
-// Error is the place in Kea's answer, then what is wrong there.
+// Error returns the place and the member, followed by the cause.
 func (e *RecordError) Error() string {
 	if e.Field == "" {
 		return fmt.Sprintf("%s: %v", e.Place, e.Err)

@@ -16,26 +16,26 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
 
-// ControlConfig says where Kea's command API is.
+// ControlConfig has the address, credentials and timeout for Kea's command API.
 type ControlConfig struct {
 	// URL is unix:/path/of/socket or the path alone, or http:// or https:// with host and port. Over HTTP(S) it may be Kea's own socket
 	// (since 3.0), the control agent, or the listener of Kea's HA hook.
 	URL string
 
-	User         string // of basic authentication; empty: none
+	User         string // user for HTTP basic authentication; empty: no authentication
 	Password     string
-	PasswordFile string // in place of Password; read for each command, a line end behind the password is not part of it
+	PasswordFile string // replaces Password; it is read for each command, and a final newline is ignored
 
-	// Of https. The files are PEM, and are read for each connection.
-	CA          string // whose certificates Kea must show; empty: those that the system trusts
-	Certificate string // what Kea is shown, if it asks; with Key
+	// PEM files for HTTPS. They are read again for each connection.
+	CA          string // the CAs that may issue Kea's certificate; empty: the system's CAs
+	Certificate string // the client certificate, if Kea requires one; its private key is Key
 	Key         string
-	ServerName  string // the name that Kea's certificate must bear; empty: the URL's host
+	ServerName  string // the name that Kea's certificate must have; empty: the URL's host
 
-	Timeout time.Duration // for one command; 0: DefaultTimeout
-	Logger  *slog.Logger  // nil: none
+	Timeout time.Duration // time limit for one command; 0: DefaultTimeout
+	Logger  *slog.Logger  // nil: nothing is logged
 
-	Longest int // octets of an answer; 0: maxReply
+	Longest int // the maximum length of an answer, in octets; 0: MaxReply
 }
 
 // DefaultTimeout bounds the time that one command takes.
@@ -59,20 +59,20 @@ type Answer struct {
 	date   time.Time // of Kea's clock, in whole seconds; zero: not told
 }
 
-// Control asks Kea by its command API. Any number of goroutines may use it.
+// Control is a client of Kea's command API. It is safe for concurrent use.
 type Control struct {
 	Config  ControlConfig
 	carrier transport
 	service bool // a control agent wants to know for whom a command is; whoever is not one does not mind
 
-	Family     scan.SourceFamily // of the source that asks; see Identify
+	Family     scan.SourceFamily // the address family of the source; see Identify
 	Prefer     scan.SourceFamily
 	identified atomic.Int64 // the pid of the Kea that Identify has asked; -1: it is not known; 0: there was none
 
 	clock     DateClock
 	reloads   reloadCounter
 	watch     configWatch
-	Last      atomic.Pointer[Health] // as Kea told it last; nil: never
+	Last      atomic.Pointer[Health] // Kea's latest status; nil: none yet
 	PairState atomic.Pointer[string] // as Kea told it last; nil or empty: it did not, or has no partner
 }
 

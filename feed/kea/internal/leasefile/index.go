@@ -222,20 +222,20 @@ func (s *FileIndex) Winners(beat func() error, f func(r *record.Row, of *FileCur
 	return nil
 }
 
-// Totals is what the newest run of a Memfile found.
+// Totals has the counters of the latest run of a Memfile.
 type Totals struct {
 	Files         uint64 // files read
-	Octets        uint64 // of these files
-	Rows          uint64 // lines, headers left out
+	Octets        uint64 // octets of these files
+	Rows          uint64 // lines read, without headers
 	Skipped       uint64 // lines left out because something is wrong with them
 	Partial       uint64 // files whose last line was not complete: Kea may have been about to write it
 	Superseded    uint64 // lines of a lease in force that a later line of its address superseded
 	Ended         uint64 // lines that say that an address is not leased
 	Expired       uint64 // leases left out because they have run out
-	Leases        uint64 // leases stated
-	Links         uint64 // links stated
-	WithoutRelays uint64 // leases stated without their relay data, which cannot be used
-	WithoutName   uint64 // leases stated without their host name, which DNS does not allow
+	Leases        uint64 // leases sent
+	Links         uint64 // links sent
+	WithoutRelays uint64 // leases sent without their relay data, because it is invalid
+	WithoutName   uint64 // leases sent without their host name, because DNS does not allow it
 	Newest        int64  // the newest transaction, seconds since 1970 as in the files
 	Shift         int64  // seconds that were added to all times
 }
