@@ -82,7 +82,8 @@ func (w *PageReader) attempt(ctx context.Context, out func(context.Context, reco
 	load := func() uint64 { return w.Config.Control.LoadMemory(ctx, begin.Links) }
 	known := w.Config.Memory.Begin(begin, w.vigil.Last, load)
 	kind := w.Subnets.Database.Kind
-	own := kind == "memfile" || kind == "" && (begin.Linked || w.Subnets.Database.Subnets) // an SQL database may lose leases, and Kea's statistics still count them
+	// An SQL database may lose leases, and Kea's statistics still count them.
+	own := kind == "memfile" || kind == "" && (begin.Linked || w.Subnets.Database.Subnets)
 	begin.SQL = !own
 	remembered := begin.Memory
 	w.Config.Ledger.remember(remembered, known && own)
