@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"io/fs"
 	"net"
 	"net/http"
 	"os"
@@ -17,15 +18,13 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"github.com/leasehold/leasehold/cluster/health"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/agent"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/query"
 	"github.com/leasehold/leasehold/internal/errtest"
-	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
-	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
-	peerv1 "github.com/leasehold/leasehold/proto/peer/v1"
 )
 
 var updateReleased = flag.Bool("update-released", false, "add what is new to testdata/released.txt")
@@ -39,7 +38,7 @@ func TestReleasedIsStillThere(t *testing.T) {
 		keyLines("node ", reflect.TypeFor[config.Config]()), keyLines("agent ", reflect.TypeFor[config.Feeder]()),
 		keyLines("router ", reflect.TypeFor[config.Routes]()),
 		keyLines("client ", reflect.TypeFor[config.Client]()),
-		protoLines(adminv1.File_admin_v1_admin_proto, adminv1.File_admin_v1_policy_proto, ingestv1.File_ingest_v1_ingest_proto, ingestv1.File_ingest_v1_raw_proto, peerv1.File_peer_v1_peer_proto))
+		protoLines(protoFiles(t)...))
 	slices.Sort(now)
 	const file = "testdata/released.txt"
 	released, err := os.ReadFile(file)
@@ -154,6 +153,23 @@ func routeLines(t *testing.T) (out []string) {
 		}
 	}
 	return out
+}
+
+// protoFiles returns the descriptor of every .proto file in the folder proto, so that a new file cannot be forgotten.
+func protoFiles(t *testing.T) (files []protoreflect.FileDescriptor) {
+	t.Helper()
+	errtest.Must(t, fs.WalkDir(os.DirFS("../../proto"), ".", func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(path, ".proto") {
+			return err
+		}
+		file, err := protoregistry.GlobalFiles.FindFileByPath(path)
+		if err != nil {
+			return fmt.Errorf("find proto/%s in the program: %w", path, err)
+		}
+		files = append(files, file)
+		return nil
+	}))
+	return files
 }
 
 // protoLines lists the methods, messages and enumerations of gRPC contracts.

@@ -3,9 +3,12 @@ package main
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -77,7 +80,7 @@ func (*sink) Close() error  { return nil }
 func (*sink) Cancel() error { return nil }
 
 // TestReleasedDataOpens: a node goes on with the data directory of a release, and another begins from its snapshot. Both have every lease
-// that has not run out since.
+// that has not run out since, the policy and the revocations.
 func TestReleasedDataOpens(t *testing.T) {
 	t.Parallel()
 	for _, dir := range storedData(t) {
@@ -98,11 +101,16 @@ func TestReleasedDataOpens(t *testing.T) {
 					_, out, _ := clitest.Run(t, "status", "--json", "--cluster", n.GRPC)
 					return strings.Contains(out, fmt.Sprintf(`"format_level":%d`, fsm.MaxLevel))
 				})
-				var bindings []json.RawMessage
-				for _, line := range clitest.JSONLines(t, n, "bindings") {
-					bindings = append(bindings, json.RawMessage(line))
+				for file, command := range map[string]string{"bindings.json": "bindings", "policy.json": "policy get", "revoked.json": "tls revoked"} {
+					if _, err := os.Stat(filepath.Join(dir, file)); errors.Is(err, fs.ErrNotExist) && command != "bindings" {
+						continue // the release did not have this command
+					}
+					var printed []json.RawMessage
+					for _, line := range clitest.JSONLines(t, n, strings.Fields(command)...) {
+						printed = append(printed, json.RawMessage(line))
+					}
+					requireMembers(t, filepath.Join(dir, file), printed...)
 				}
-				requireMembers(t, filepath.Join(dir, "bindings.json"), bindings...)
 				if from == "data" { // a restored cluster has forgotten them, so that feeders begin anew
 					var now struct{ Sources []json.RawMessage }
 					errtest.Must(t, json.Unmarshal([]byte(clitest.JSONLines(t, n, "sources")[0]), &now))
@@ -127,7 +135,7 @@ func requireMembers(t *testing.T, file string, now ...json.RawMessage) {
 		errtest.Must(t, json.Unmarshal([]byte(line), &object))
 		if !slices.ContainsFunc(objects, func(o map[string]any) bool {
 			for key, value := range object {
-				if o[key] != value {
+				if !reflect.DeepEqual(o[key], value) {
 					return false
 				}
 			}

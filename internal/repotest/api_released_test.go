@@ -43,6 +43,7 @@ import (
 	bulk "github.com/leasehold/leasehold/protocol/bulk"
 	dhcpv6 "github.com/leasehold/leasehold/protocol/dhcpv6"
 	leasequery "github.com/leasehold/leasehold/protocol/leasequery"
+	querylog "github.com/leasehold/leasehold/protocol/querylog"
 	requestor "github.com/leasehold/leasehold/protocol/requestor"
 	starttls "github.com/leasehold/leasehold/protocol/starttls"
 	authority "github.com/leasehold/leasehold/protocol/starttls/authority"
@@ -82,6 +83,8 @@ var (
 	_                       = func(v *cluster.Config) *time.Duration { return &v.HeartbeatTimeout }
 	_                       = func(v *cluster.Config) *time.Duration { return &v.ElectionTimeout }
 	_                       = func(v *cluster.Config) *time.Duration { return &v.LeaderLease }
+	_                       = func(v *cluster.Config) *time.Duration { return &v.ProbeInterval }
+	_                       = func(v *cluster.Config) *int { return &v.ProbeMisses }
 	_                       = func(v *cluster.Config) *uint64 { return &v.SnapshotThreshold }
 	_                       = func(v *cluster.Config) *int64 { return &v.SnapshotBytes }
 	_                       = func(v *cluster.Config) *time.Duration { return &v.SnapshotInterval }
@@ -145,6 +148,7 @@ var (
 	_ = func(v *cluster.Description) *mtls.Mode { return &v.TLSMode }
 	_ = func(v *cluster.Description) *time.Time { return &v.TLSNotAfter }
 	_ = func(v *cluster.Description) *string { return &v.Policy }
+	_ = func(v *cluster.Description) *[2]uint64 { return &v.Documents }
 	_ *cluster.Discovery
 	_                   = cluster.Discovery.Announce
 	_                   = cluster.Discovery.Learn
@@ -208,45 +212,50 @@ var (
 	_                       = func(v *cluster.Member) *string { return &v.Gossip }
 	_ func() *cluster.Clock = cluster.NewClock
 	_ *cluster.Node
-	_ func(*cluster.Node) bool                                                                      = (*cluster.Node).AwaitsAgents
-	_ func(*cluster.Node) bool                                                                      = (*cluster.Node).AwaitsNews
-	_ func(*cluster.Node) string                                                                    = (*cluster.Node).ClusterID
-	_ func(*cluster.Node, context.Context, bool) (cluster.Description, error)                       = (*cluster.Node).Describe
-	_ func(*cluster.Node, error)                                                                    = (*cluster.Node).Diverged
-	_ func(*cluster.Node)                                                                           = (*cluster.Node).Drain
-	_ func(*cluster.Node) binding.Feed                                                              = (*cluster.Node).Feed
-	_ func(*cluster.Node) (cluster.Founding, bool)                                                  = (*cluster.Node).Founding
-	_ func(*cluster.Node) (time.Duration, bool)                                                     = (*cluster.Node).Fresh
-	_ func(*cluster.Node, context.Context) (binding.History, error)                                 = (*cluster.Node).History
-	_ func(*cluster.Node) string                                                                    = (*cluster.Node).ID
-	_ func(*cluster.Node) bool                                                                      = (*cluster.Node).IsLeader
-	_ func(*cluster.Node, context.Context, cluster.JoinRequest) (string, error)                     = (*cluster.Node).Join
-	_ func(*cluster.Node) binding.History                                                           = (*cluster.Node).Latest
-	_ func(*cluster.Node) (cluster.Member, bool)                                                    = (*cluster.Node).Leader
-	_ func(*cluster.Node) <-chan struct{}                                                           = (*cluster.Node).LeaderChanged
-	_ func(*cluster.Node) []cluster.Member                                                          = (*cluster.Node).Members
-	_ func(*cluster.Node) string                                                                    = (*cluster.Node).Name
-	_ func(*cluster.Node) binding.Time                                                              = (*cluster.Node).Now
-	_ func(*cluster.Node) []cluster.OtherCluster                                                    = (*cluster.Node).OtherClusters
-	_ func(*cluster.Node, context.Context, []byte) (*cluster.Pending, error)                        = (*cluster.Node).Propose
-	_ func(*cluster.Node, context.Context) (cluster.ReadIndex, error)                               = (*cluster.Node).ReadIndex
-	_ func(*cluster.Node) <-chan struct{}                                                           = (*cluster.Node).ReadinessChanged
-	_ func(*cluster.Node) <-chan struct{}                                                           = (*cluster.Node).Ready
-	_ func(*cluster.Node) []string                                                                  = (*cluster.Node).Reasons
-	_ func(*cluster.Node, context.Context, string) error                                            = (*cluster.Node).Remove
-	_ func(*cluster.Node, context.Context) error                                                    = (*cluster.Node).Run
-	_ func(*cluster.Node, context.Context, string) (cluster.ReadIndex, error)                       = (*cluster.Node).ServeReadIndex
-	_ func(*cluster.Node, context.Context, string, cluster.Reader) (cluster.ReadIndex, bool, error) = (*cluster.Node).ServeReadIndexFor
-	_ func(*cluster.Node, string) (cluster.TermReport, error)                                       = (*cluster.Node).ServeTerm
-	_ func(*cluster.Node) []byte                                                                    = (*cluster.Node).ServerDUID
-	_ func(*cluster.Node, context.Context, bool) (io.ReadCloser, error)                             = (*cluster.Node).Snapshot
-	_ func(*cluster.Node) *store.View                                                               = (*cluster.Node).StaleView
-	_ func(*cluster.Node) string                                                                    = (*cluster.Node).State
-	_ func(*cluster.Node) uint64                                                                    = (*cluster.Node).Term
-	_ func(*cluster.Node, context.Context, string) (cluster.Member, error)                          = (*cluster.Node).TransferLeadership
-	_ func(*cluster.Node, context.Context) (binding.View, error)                                    = (*cluster.Node).View
-	_ func(*cluster.Node) time.Duration                                                             = (*cluster.Node).WallOffset
-	_ func(cfg cluster.Config, sm cluster.StateMachine, deps cluster.Deps) (*cluster.Node, error)   = cluster.Open
+	_ func(*cluster.Node) bool                                                                                                 = (*cluster.Node).AwaitsAgents
+	_ func(*cluster.Node) bool                                                                                                 = (*cluster.Node).AwaitsNews
+	_ func(*cluster.Node, context.Context, fsm.DocumentKind, string, func(fsm.Document) ([]byte, error)) (fsm.Document, error) = (*cluster.Node).ChangeDocument
+	_ func(*cluster.Node) string                                                                                               = (*cluster.Node).ClusterID
+	_ func(*cluster.Node, context.Context, bool) (cluster.Description, error)                                                  = (*cluster.Node).Describe
+	_ func(*cluster.Node, error)                                                                                               = (*cluster.Node).Diverged
+	_ func(*cluster.Node, fsm.DocumentKind) fsm.Document                                                                       = (*cluster.Node).Document
+	_ func(*cluster.Node)                                                                                                      = (*cluster.Node).Drain
+	_ func(*cluster.Node) uint64                                                                                               = (*cluster.Node).EarlyElections
+	_ func(*cluster.Node, fsm.DocumentKind, func(fsm.Document) error)                                                          = (*cluster.Node).EnforceDocument
+	_ func(*cluster.Node) binding.Feed                                                                                         = (*cluster.Node).Feed
+	_ func(*cluster.Node) (cluster.Founding, bool)                                                                             = (*cluster.Node).Founding
+	_ func(*cluster.Node) (time.Duration, bool)                                                                                = (*cluster.Node).Fresh
+	_ func(*cluster.Node, context.Context) (binding.History, error)                                                            = (*cluster.Node).History
+	_ func(*cluster.Node) string                                                                                               = (*cluster.Node).ID
+	_ func(*cluster.Node) bool                                                                                                 = (*cluster.Node).IsLeader
+	_ func(*cluster.Node, context.Context, cluster.JoinRequest) (string, error)                                                = (*cluster.Node).Join
+	_ func(*cluster.Node) binding.History                                                                                      = (*cluster.Node).Latest
+	_ func(*cluster.Node) (cluster.Member, bool)                                                                               = (*cluster.Node).Leader
+	_ func(*cluster.Node) <-chan struct{}                                                                                      = (*cluster.Node).LeaderChanged
+	_ func(*cluster.Node) uint64                                                                                               = (*cluster.Node).LostLeaders
+	_ func(*cluster.Node) []cluster.Member                                                                                     = (*cluster.Node).Members
+	_ func(*cluster.Node) string                                                                                               = (*cluster.Node).Name
+	_ func(*cluster.Node) binding.Time                                                                                         = (*cluster.Node).Now
+	_ func(*cluster.Node) []cluster.OtherCluster                                                                               = (*cluster.Node).OtherClusters
+	_ func(*cluster.Node, context.Context, []byte) (*cluster.Pending, error)                                                   = (*cluster.Node).Propose
+	_ func(*cluster.Node, context.Context) (cluster.ReadIndex, error)                                                          = (*cluster.Node).ReadIndex
+	_ func(*cluster.Node) <-chan struct{}                                                                                      = (*cluster.Node).ReadinessChanged
+	_ func(*cluster.Node) <-chan struct{}                                                                                      = (*cluster.Node).Ready
+	_ func(*cluster.Node) []string                                                                                             = (*cluster.Node).Reasons
+	_ func(*cluster.Node, context.Context, string) error                                                                       = (*cluster.Node).Remove
+	_ func(*cluster.Node, context.Context) error                                                                               = (*cluster.Node).Run
+	_ func(*cluster.Node, context.Context, string) (cluster.ReadIndex, error)                                                  = (*cluster.Node).ServeReadIndex
+	_ func(*cluster.Node, context.Context, string, cluster.Reader) (cluster.ReadIndex, bool, error)                            = (*cluster.Node).ServeReadIndexFor
+	_ func(*cluster.Node, string) (cluster.TermReport, error)                                                                  = (*cluster.Node).ServeTerm
+	_ func(*cluster.Node) []byte                                                                                               = (*cluster.Node).ServerDUID
+	_ func(*cluster.Node, context.Context, bool) (io.ReadCloser, error)                                                        = (*cluster.Node).Snapshot
+	_ func(*cluster.Node) *store.View                                                                                          = (*cluster.Node).StaleView
+	_ func(*cluster.Node) string                                                                                               = (*cluster.Node).State
+	_ func(*cluster.Node) uint64                                                                                               = (*cluster.Node).Term
+	_ func(*cluster.Node, context.Context, string) (cluster.Member, error)                                                     = (*cluster.Node).TransferLeadership
+	_ func(*cluster.Node, context.Context) (binding.View, error)                                                               = (*cluster.Node).View
+	_ func(*cluster.Node) time.Duration                                                                                        = (*cluster.Node).WallOffset
+	_ func(cfg cluster.Config, sm cluster.StateMachine, deps cluster.Deps) (*cluster.Node, error)                              = cluster.Open
 	_ *cluster.OtherCluster
 	_ = func(v *cluster.OtherCluster) *string { return &v.ID }
 	_ = func(v *cluster.OtherCluster) *[]cluster.Member { return &v.Nodes }
@@ -350,6 +359,7 @@ var (
 
 // cluster/access
 var (
+	_ func(ctx context.Context) audit.Who = access.Caller
 	_ *access.Config
 	_ = func(v *access.Config) **mtls.Credentials { return &v.Credentials }
 	_ = func(v *access.Config) **audit.Log { return &v.Audit }
@@ -371,6 +381,7 @@ var (
 	_ admin.Dialer = (interface {
 		Conn(addr string) (*grpc.ClientConn, error)
 	})(nil)
+	_ func(duid []byte, e *binding.Entry) *adminv1.Lease4                                                                                            = admin.Lease4
 	_ func(node admin.Node, sources admin.Sources, reports admin.Reports, peers cluster.Peers, dialer admin.Dialer, log *slog.Logger) *admin.Service = admin.New
 	_ *admin.Node
 	_            = admin.Node.ClusterID
@@ -415,6 +426,7 @@ var (
 	_ func(*admin.Service, context.Context)                                                                                  = (*admin.Service).FollowLeadership
 	_ func(*admin.Service, context.Context, *adminv1.ForgetRequest) (*adminv1.ForgetResponse, error)                         = (*admin.Service).Forget
 	_ func(*admin.Service, context.Context, *adminv1.JoinRequest) (*adminv1.JoinResponse, error)                             = (*admin.Service).Join
+	_ func(*admin.Service, context.Context) *adminv1.SourcesResponse                                                         = (*admin.Service).KnownSources
 	_ func(*admin.Service, context.Context, *adminv1.LeaveRequest) (*adminv1.LeaveResponse, error)                           = (*admin.Service).Leave
 	_ func(*admin.Service, context.Context, *adminv1.LinksRequest) (*adminv1.LinksResponse, error)                           = (*admin.Service).Links
 	_ func(*admin.Service, *adminv1.ListBindingsRequest, grpc.ServerStreamingServer[adminv1.ListBindingsResponse]) error     = (*admin.Service).ListBindings
@@ -438,7 +450,9 @@ var (
 var (
 	_ *audit.Action
 	_              = func(v audit.Action) string { return (string)(v) }
+	_ audit.Action = audit.ChangePolicy
 	_ audit.Action = audit.Connect
+	_ audit.Action = audit.Export
 	_ audit.Action = audit.Feed
 	_ audit.Action = audit.ForgetSource
 	_ audit.Action = audit.Join
@@ -455,24 +469,35 @@ var (
 	_              = func(v *audit.Record) *audit.Who { return &v.Who }
 	_              = func(v *audit.Record) *audit.Action { return &v.Action }
 	_              = func(v *audit.Record) *string { return &v.On }
+	_              = func(v *audit.Record) *string { return &v.For }
 	_              = func(v *audit.Record) *int { return &v.Times }
 	_              = func(v *audit.Record) *error { return &v.Err }
 	_              = func(v *audit.Record) *bool { return &v.Refused }
 	_ audit.Action = audit.Reload
 	_ audit.Action = audit.Remove
+	_ audit.Action = audit.Revoke
 	_ audit.Action = audit.SaveSnapshot
+	_ audit.Action = audit.Search
 	_ audit.Action = audit.TransferLeadership
+	_ audit.Action = audit.Unrevoke
 	_ *audit.Who
-	_ = func(v *audit.Who) *string { return &v.Role }
-	_ = func(v *audit.Who) *string { return &v.Name }
-	_ = func(v *audit.Who) *string { return &v.From }
-	_ = func(v *audit.Who) *string { return &v.Through }
+	_                        = func(v *audit.Who) *string { return &v.Role }
+	_                        = func(v *audit.Who) *string { return &v.Name }
+	_                        = func(v *audit.Who) *string { return &v.From }
+	_                        = func(v *audit.Who) *string { return &v.Through }
+	_ func(audit.Who) string = (audit.Who).String
 )
 
 // cluster/forward
 var (
-	_ func(ctx context.Context, n forward.Node, forwarded bool, hold time.Duration) (addr string, err error) = forward.Await
-	_ func(n forward.Node) (addr string, ok bool)                                                            = forward.Leader
+	_ func(ctx context.Context, n forward.Node, forwarded bool, hold time.Duration) (addr string, err error)                                                                                         = forward.Await
+	_ func(ctx context.Context, n forward.Node, dialer forward.Dialer, forwarded bool, hold time.Duration, here func() (int, error), there func(grpc.ClientConnInterface) (int, error)) (int, error) = forward.Call[int]
+	_ *forward.Dialer
+	_                = forward.Dialer.Conn
+	_ forward.Dialer = (interface {
+		Conn(addr string) (*grpc.ClientConn, error)
+	})(nil)
+	_ func(n forward.Node) (addr string, ok bool) = forward.Leader
 	_ *forward.Node
 	_              = forward.Node.ID
 	_              = forward.Node.IsLeader
@@ -484,6 +509,7 @@ var (
 		Leader() (cluster.Member, bool)
 		LeaderChanged() <-chan struct{}
 	})(nil)
+	_ func(n *cluster.Node) error = forward.RequireCaughtUp
 )
 
 // cluster/health
@@ -569,6 +595,7 @@ var (
 	_ = func(v *membership.Config) **slog.Logger { return &v.Logger }
 	_ = func(v *membership.Config) *func(from net.Addr) { return &v.Clear }
 	_ = func(v *membership.Config) *[]byte { return &v.SecretKey }
+	_ = func(v *membership.Config) *func(net.Conn) { return &v.Accepted }
 	_ = membership.Dead
 	_ *membership.Encryption
 	_ = func(v *membership.Encryption) *[][]byte { return &v.Keys }
@@ -622,11 +649,14 @@ var (
 	_ = func(v *mtls.Config) *string { return &v.Certificate }
 	_ = func(v *mtls.Config) *string { return &v.Key }
 	_ = func(v *mtls.Config) *string { return &v.CA }
+	_ = func(v *mtls.Config) *string { return &v.CRL }
 	_ = func(v *mtls.Config) *string { return &v.Cluster }
 	_ = func(v *mtls.Config) *mtls.Mode { return &v.Mode }
 	_ = func(v *mtls.Config) *[]mtls.Grant { return &v.Grants }
 	_ = func(v *mtls.Config) **slog.Logger { return &v.Logger }
 	_ = func(v *mtls.Config) **mtls.Metrics { return &v.Metrics }
+	_ = func(v *mtls.Config) *func() []*x509.Certificate { return &v.RelayAuthorities }
+	_ = func(v *mtls.Config) *func(peer *x509.Certificate, role mtls.Role) error { return &v.Revoked }
 	_ = func(v *mtls.Config) *func(port mtls.Port, peer net.Addr, why error) { return &v.Refused }
 	_ *mtls.Conn
 	_                                                       = func(v *mtls.Conn) *net.Conn { return &v.Conn }
@@ -636,6 +666,7 @@ var (
 	_ func(*mtls.Conn) (mtls.Identity, bool)                = (*mtls.Conn).Identity
 	_ func(mtls.Conn) net.Addr                              = (mtls.Conn).LocalAddr
 	_ func(*mtls.Conn) net.Conn                             = (*mtls.Conn).NetConn
+	_ func(*mtls.Conn) *x509.Certificate                    = (*mtls.Conn).PeerCertificate
 	_ func(*mtls.Conn, []byte) (int, error)                 = (*mtls.Conn).Read
 	_ func(mtls.Conn) net.Addr                              = (mtls.Conn).RemoteAddr
 	_ func(mtls.Conn, time.Time) error                      = (mtls.Conn).SetDeadline
@@ -644,8 +675,11 @@ var (
 	_ func(*mtls.Conn, []byte) (int, error)                 = (*mtls.Conn).Write
 	_ func(ctx context.Context, c net.Conn) context.Context = mtls.ConnContext
 	_ *mtls.Credentials
+	_ func(*mtls.Credentials) *x509.Certificate                       = (*mtls.Credentials).Certificate
+	_ func(*mtls.Credentials, []*x509.Certificate) error              = (*mtls.Credentials).CheckRelayAuthorities
 	_ func(*mtls.Credentials, net.Conn, mtls.Port, string) *mtls.Conn = (*mtls.Credentials).Client
 	_ func(*mtls.Credentials, mtls.Port, net.Addr)                    = (*mtls.Credentials).CountClear
+	_ func(*mtls.Credentials)                                         = (*mtls.Credentials).EndRevoked
 	_ func(*mtls.Credentials, net.Listener, mtls.Port) net.Listener   = (*mtls.Credentials).Listener
 	_ func(*mtls.Credentials) mtls.Mode                               = (*mtls.Credentials).Mode
 	_ func(*mtls.Credentials) time.Time                               = (*mtls.Credentials).NotAfter
@@ -698,8 +732,9 @@ var (
 	_ mtls.Role = mtls.Reader
 	_ mtls.Mode = mtls.Required
 	_ *mtls.Role
-	_ = func(v mtls.Role) string { return (string)(v) }
-	_ = mtls.Scheme
+	_           = func(v mtls.Role) string { return (string)(v) }
+	_           = mtls.Scheme
+	_ mtls.Role = mtls.Support
 )
 
 // cluster/raftlog
@@ -793,15 +828,21 @@ var (
 
 // cluster/transport
 var (
-	_        = transport.AddressEnd
-	_ *error = &transport.ErrDeposed
-	_ *error = &transport.ErrHeld
-	_ *error = &transport.ErrPreamble
-	_ *error = &transport.ErrReplaced
-	_ *error = &transport.ErrRestoring
-	_ *error = &transport.ErrStalled
+	_ = transport.AddressEnd
+	_ *transport.CommitNotifier
+	_ func(*transport.CommitNotifier, raft.ServerID, raft.ServerAddress, uint64, bool) = (*transport.CommitNotifier).Follow
+	_ func(*transport.CommitNotifier)                                                  = (*transport.CommitNotifier).Notify
+	_ func(*transport.CommitNotifier, context.Context) error                           = (*transport.CommitNotifier).Run
+	_ func(*transport.CommitNotifier)                                                  = (*transport.CommitNotifier).Tell
+	_ *error                                                                           = &transport.ErrDeposed
+	_ *error                                                                           = &transport.ErrHeld
+	_ *error                                                                           = &transport.ErrPreamble
+	_ *error                                                                           = &transport.ErrReplaced
+	_ *error                                                                           = &transport.ErrRestoring
+	_ *error                                                                           = &transport.ErrStalled
 	_ *transport.Herald
 	_ func(*transport.Herald, raft.ServerID, raft.ServerAddress, uint64, bool) = (*transport.Herald).Follow
+	_ func(*transport.Herald)                                                  = (*transport.Herald).Notify
 	_ func(*transport.Herald, context.Context) error                           = (*transport.Herald).Run
 	_ func(*transport.Herald)                                                  = (*transport.Herald).Tell
 	_ *transport.IndexAnswer
@@ -827,21 +868,35 @@ var (
 	_ func(*transport.Layer)                                                      = (*transport.Layer).HangUp
 	_ func(*transport.Layer, *mtls.Credentials)                                   = (*transport.Layer).Secure
 	_ *transport.Leader
-	_                                                                                                                                                                     = func(v *transport.Leader) *string { return &v.Cluster }
-	_                                                                                                                                                                     = func(v *transport.Leader) *raft.ServerID { return &v.ID }
-	_                                                                                                                                                                     = func(v *transport.Leader) *raft.ServerAddress { return &v.Address }
-	_                                                                                                                                                                     = func(v *transport.Leader) *uint64 { return &v.Term }
-	_                                                                                                                                                                     = func(v *transport.Leader) **mtls.Credentials { return &v.TLS }
-	_                                                                                                                                                                     = transport.MaxConns
-	_ func(layer *transport.Layer, logger hclog.Logger) *transport.Transport                                                                                              = transport.New
-	_ func(l transport.Leader, committed func() uint64, intercept func(raft.Transport) raft.Transport, log *slog.Logger, raftLog hclog.Logger) (*transport.Herald, error) = transport.NewHerald
-	_ func(ln net.Listener, advertise string, cluster string, id string, logger *slog.Logger) (*transport.Layer, error)                                                   = transport.NewLayer
+	_                                                                                                                                                                             = func(v *transport.Leader) *string { return &v.Cluster }
+	_                                                                                                                                                                             = func(v *transport.Leader) *raft.ServerID { return &v.ID }
+	_                                                                                                                                                                             = func(v *transport.Leader) *raft.ServerAddress { return &v.Address }
+	_                                                                                                                                                                             = func(v *transport.Leader) *uint64 { return &v.Term }
+	_                                                                                                                                                                             = func(v *transport.Leader) **mtls.Credentials { return &v.TLS }
+	_                                                                                                                                                                             = transport.MaxConns
+	_ func(layer *transport.Layer, logger hclog.Logger) *transport.Transport                                                                                                      = transport.New
+	_ func(l transport.Leader, committed func() uint64, intercept func(raft.Transport) raft.Transport, log *slog.Logger, raftLog hclog.Logger) (*transport.CommitNotifier, error) = transport.NewCommitNotifier
+	_ func(l transport.Leader, committed func() uint64, intercept func(raft.Transport) raft.Transport, log *slog.Logger, raftLog hclog.Logger) (*transport.CommitNotifier, error) = transport.NewHerald
+	_ func(ln net.Listener, advertise string, cluster string, id string, logger *slog.Logger) (*transport.Layer, error)                                                           = transport.NewLayer
 	_ *transport.Pacing
 	_ = func(v *transport.Pacing) *func() uint64 { return &v.Commits }
 	_ = func(v *transport.Pacing) *func() bool { return &v.MayLead }
+	_ *transport.Prober
+	_                  = transport.Prober.Probe
+	_ transport.Prober = (interface {
+		Probe(ctx context.Context, id raft.ServerID, addr raft.ServerAddress, interval time.Duration, answered func(transport.Status)) error
+	})(nil)
+	_ *transport.Status
+	_ = func(v *transport.Status) *uint64 { return &v.Term }
+	_ = func(v *transport.Status) *bool { return &v.Leads }
+	_ = func(v *transport.Status) *bool { return &v.Lost }
+	_ = func(v *transport.Status) *bool { return &v.MayStand }
+	_ = func(v *transport.Status) *uint64 { return &v.LastTerm }
+	_ = func(v *transport.Status) *uint64 { return &v.LastIndex }
 	_ *transport.Transport
 	_                                                                                                                                             = func(v *transport.Transport) **raft.NetworkTransport { return &v.NetworkTransport }
 	_ func(*transport.Transport, func(context.Context, transport.IndexRequest) (transport.IndexAnswer, error))                                    = (*transport.Transport).AnswerIndexes
+	_ func(*transport.Transport, func() transport.Status)                                                                                         = (*transport.Transport).AnswerProbes
 	_ func(*transport.Transport, raft.ServerID, raft.ServerAddress, *raft.AppendEntriesRequest, *raft.AppendEntriesResponse) error                = (*transport.Transport).AppendEntries
 	_ func(*transport.Transport, raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error)                                                  = (*transport.Transport).AppendEntriesPipeline
 	_ func(*transport.Transport, context.Context, raft.ServerID, raft.ServerAddress, transport.IndexRequest) (transport.IndexAnswer, error)       = (*transport.Transport).AskIndex
@@ -850,6 +905,7 @@ var (
 	_ func(transport.Transport) <-chan raft.RPC                                                                                                   = (transport.Transport).Consumer
 	_ func(transport.Transport, []byte) raft.ServerAddress                                                                                        = (transport.Transport).DecodePeer
 	_ func(transport.Transport, raft.ServerID, raft.ServerAddress) []byte                                                                         = (transport.Transport).EncodePeer
+	_ func(*transport.Transport, context.Context) error                                                                                           = (*transport.Transport).Flush
 	_ func(*transport.Transport)                                                                                                                  = (*transport.Transport).HangUp
 	_ func(*transport.Transport, func() bool)                                                                                                     = (*transport.Transport).Hold
 	_ func(*transport.Transport, raft.ServerID, raft.ServerAddress, *raft.InstallSnapshotRequest, *raft.InstallSnapshotResponse, io.Reader) error = (*transport.Transport).InstallSnapshot
@@ -860,9 +916,13 @@ var (
 	_ func(transport.Transport) raft.ServerAddress                                                                                                = (transport.Transport).LocalAddr
 	_ func(*transport.Transport) (uint64, bool)                                                                                                   = (*transport.Transport).Needed
 	_ func(*transport.Transport, raft.Transport, transport.Pacing) raft.Transport                                                                 = (*transport.Transport).Pace
+	_ func(*transport.Transport, context.Context, raft.ServerID, raft.ServerAddress, time.Duration, func(transport.Status)) error                 = (*transport.Transport).Probe
 	_ func(*transport.Transport, raft.ServerID, raft.ServerAddress, *raft.RequestPreVoteRequest, *raft.RequestPreVoteResponse) error              = (*transport.Transport).RequestPreVote
 	_ func(*transport.Transport, raft.ServerID, raft.ServerAddress, *raft.RequestVoteRequest, *raft.RequestVoteResponse) error                    = (*transport.Transport).RequestVote
+	_ func(*transport.Transport, time.Duration)                                                                                                   = (*transport.Transport).RestFor
 	_ func(*transport.Transport, func(raft.RPC))                                                                                                  = (*transport.Transport).SetHeartbeatHandler
+	_ func(*transport.Transport, context.Context) error                                                                                           = (*transport.Transport).StandForElection
+	_ func(*transport.Transport, uint64)                                                                                                          = (*transport.Transport).Stored
 	_ func(*transport.Transport, raft.ServerID, raft.ServerAddress, *raft.TimeoutNowRequest, *raft.TimeoutNowResponse) error                      = (*transport.Transport).TimeoutNow
 )
 
@@ -875,6 +935,7 @@ var (
 	_ func(*feed.Agent) feed.Status                                     = (*feed.Agent).Status
 	_ func(*feed.Agent) feed.Totals                                     = (*feed.Agent).Totals
 	_ func(ctx context.Context, sink feed.Sink, s feed.Statement) error = feed.BeginStatement
+	_ func(path string) error                                           = feed.CheckMount
 	_ func(sink feed.Sink)                                              = feed.ClockSetForward
 	_ *feed.Condition
 	_ = func(v *feed.Condition) *uint64 { return &v.Refused }
@@ -883,6 +944,8 @@ var (
 	_ = func(v *feed.Condition) *string { return &v.Trouble }
 	_ = func(v *feed.Condition) *bool { return &v.Away }
 	_ = func(v *feed.Condition) *string { return &v.Notice }
+	_ = func(v *feed.Condition) *bool { return &v.NoRelayData }
+	_ = func(v *feed.Condition) *bool { return &v.Stopped }
 	_ = func(v *feed.Condition) *string { return &v.PairState }
 	_ *feed.Config
 	_ = func(v *feed.Config) *string { return &v.Source }
@@ -903,16 +966,22 @@ var (
 	_ = func(v *feed.Config) *time.Duration { return &v.ReportEvery }
 	_ = func(v *feed.Config) *time.Duration { return &v.GiveUp }
 	_ = func(v *feed.Config) *func() uint64 { return &v.Epoch }
+	_ = func(v *feed.Config) *func() (end time.Time, lifetime time.Duration) { return &v.Certificate }
 	_ *feed.Counts
 	_                                           = func(v *feed.Counts) *uint64 { return &v.Changed }
 	_                                           = func(v *feed.Counts) *uint64 { return &v.Unchanged }
 	_                                           = func(v *feed.Counts) *uint64 { return &v.Ignored }
 	_                                           = func(v *feed.Counts) *uint64 { return &v.Swept }
+	_ func(sink feed.Sink, oldest int64)        = feed.DataSince
 	_ func() feed.Config                        = feed.DefaultConfig
 	_ func(link *binding.Link) *ingestv1.Change = feed.DefineLink
 	_ *error                                    = &feed.ErrConfig
 	_ *error                                    = &feed.ErrGaveUp
+	_ *error                                    = &feed.ErrNeedsUpgrade
+	_ *error                                    = &feed.ErrOtherFamily
 	_ *error                                    = &feed.ErrRefused
+	_ func(c *ingestv1.Change) ingestv1.Family  = feed.FamilyOf
+	_ func(a netip.Addr) ingestv1.Family        = feed.FamilyOfAddress
 	_                                           = feed.MaxBatchChanges
 	_                                           = feed.MaxBatchOctets
 	_                                           = feed.MetricBatches
@@ -979,6 +1048,7 @@ var (
 	})(nil)
 	_ *feed.Statement
 	_ = func(v *feed.Statement) *bool { return &v.Links }
+	_ = func(v *feed.Statement) *ingestv1.Family { return &v.Family }
 	_ = func(v *feed.Statement) *uint64 { return &v.Memory }
 	_ = func(v *feed.Statement) *bool { return &v.All }
 	_ = func(v *feed.Statement) *bool { return &v.Clock }
@@ -1020,6 +1090,8 @@ var (
 	_               = func(v *dnsmasq.Config) *time.Duration { return &v.Resync }
 	_               = func(v *dnsmasq.Config) **slog.Logger { return &v.Logger }
 	_               = func(v *dnsmasq.Config) *func(dnsmasq.LineError) { return &v.Report }
+	_               = func(v *dnsmasq.Config) *bool { return &v.IPv4 }
+	_               = func(v *dnsmasq.Config) *string { return &v.Config }
 	_ time.Duration = dnsmasq.DefaultResync
 	_ *error        = &dnsmasq.ErrAddress
 	_ *error        = &dnsmasq.ErrConfig
@@ -1038,7 +1110,9 @@ var (
 	_ func(*dnsmasq.LineError) string                                                     = (*dnsmasq.LineError).Error
 	_ func(*dnsmasq.LineError) error                                                      = (*dnsmasq.LineError).Unwrap
 	_ func(config dnsmasq.Config) (*dnsmasq.Source, error)                                = dnsmasq.New
+	_ func(path string) ([]binding.Link, error)                                           = dnsmasq.ReadConfig
 	_ func(ctx context.Context, socket string, args []string, environment []string) error = dnsmasq.SendEvent
+	_ func(ctx context.Context, socket string, args []string, environment []string) error = dnsmasq.SendEvent4
 	_ *dnsmasq.Source
 	_ func(*dnsmasq.Source) feed.Condition                    = (*dnsmasq.Source).Condition
 	_ func(*dnsmasq.Source, string) error                     = (*dnsmasq.Source).Recall
@@ -1118,6 +1192,7 @@ var (
 	_ iscdhcp.Holds                     = iscdhcp.RemoteID
 	_ *iscdhcp.Source
 	_ func(*iscdhcp.Source) feed.Condition                    = (*iscdhcp.Source).Condition
+	_ func(*iscdhcp.Source) bool                              = (*iscdhcp.Source).IPv4
 	_ func(*iscdhcp.Source, context.Context, feed.Sink) error = (*iscdhcp.Source).Run
 	_ func(*iscdhcp.Source) iscdhcp.Totals                    = (*iscdhcp.Source).Totals
 	_ iscdhcp.Holds                                           = iscdhcp.SubscriberID
@@ -1168,7 +1243,8 @@ var (
 
 // feed/kea
 var (
-	_ func(leases string, keaConfig string) error = kea.CheckLeases
+	_ func(leases string, keaConfig string) error                         = kea.CheckLeases
+	_ func(ctx context.Context, kea *kea.Control, keaConfig string) error = kea.CheckPush
 	_ *kea.CommandError
 	_                                     = func(v *kea.CommandError) *string { return &v.Command }
 	_                                     = func(v *kea.CommandError) *int { return &v.Status }
@@ -1180,6 +1256,7 @@ var (
 	_ *kea.Config
 	_ = func(v *kea.Config) *[]string { return &v.Files }
 	_ = func(v *kea.Config) *string { return &v.KeaConfig }
+	_ = func(v *kea.Config) *bool { return &v.IPv4 }
 	_ = func(v *kea.Config) *bool { return &v.ShiftTimes }
 	_ = func(v *kea.Config) **slog.Logger { return &v.Logger }
 	_ = func(v *kea.Config) *feed.Progress { return &v.Progress }
@@ -1191,23 +1268,31 @@ var (
 	_ func(*kea.ConfigError) error  = (*kea.ConfigError).Unwrap
 	_ *kea.Control
 	_                                                            = func(v *kea.Control) *kea.ControlConfig { return &v.Config }
+	_                                                            = func(v *kea.Control) any { return &v.Family }
+	_                                                            = func(v *kea.Control) any { return &v.Prefer }
 	_                                                            = func(v *kea.Control) any { return &v.Last }
 	_                                                            = func(v *kea.Control) *atomic.Pointer[string] { return &v.PairState }
 	_                                                            = (*kea.Control).Ask
 	_ func(*kea.Control, context.Context) (int64, int64, error)  = (*kea.Control).Assigned
 	_ func(*kea.Control)                                         = (*kea.Control).Close
 	_ func(*kea.Control, context.Context) ([]string, error)      = (*kea.Control).Commands
+	_ func(*kea.Control, context.Context) bool                   = (*kea.Control).ConfigChanged
 	_                                                            = (*kea.Control).Configuration
 	_                                                            = (*kea.Control).Forgot
 	_ func(*kea.Control, context.Context) (int64, error)         = (*kea.Control).Granted
 	_                                                            = (*kea.Control).Health
+	_ func(*kea.Control, context.Context) error                  = (*kea.Control).Identify
 	_ func(*kea.Control) bool                                    = (*kea.Control).Informed
 	_                                                            = (*kea.Control).Lease
 	_ func(*kea.Control, context.Context, []binding.Link) uint64 = (*kea.Control).LoadMemory
+	_ func(*kea.Control) bool                                    = (*kea.Control).MayMiss
 	_                                                            = (*kea.Control).NextLease
 	_                                                            = (*kea.Control).Page
 	_ func(*kea.Control, context.Context) (int64, error)         = (*kea.Control).Received
 	_ func(*kea.Control) (time.Duration, bool)                   = (*kea.Control).Skew
+	_ func(*kea.Control, string) string                          = (*kea.Control).Spell
+	_                                                            = (*kea.Control).Statistics
+	_ func(*kea.Control)                                         = (*kea.Control).UnknownSubnet
 	_ func(*kea.Control, context.Context) (string, error)        = (*kea.Control).Version
 	_ *kea.ControlConfig
 	_               = func(v *kea.ControlConfig) *string { return &v.URL }
@@ -1236,6 +1321,7 @@ var (
 	_ *error        = &kea.ErrInclude
 	_ *error        = &kea.ErrMeaning
 	_ *error        = &kea.ErrMissing
+	_ *error        = &kea.ErrNoUpdates
 	_ *error        = &kea.ErrNumber
 	_ *error        = &kea.ErrOrphan
 	_ *error        = &kea.ErrRelays
@@ -1296,6 +1382,7 @@ var (
 	_ func(*kea.RecordError) error  = (*kea.RecordError).Unwrap
 	_ *kea.Server
 	_ func(*kea.Server) feed.Condition                    = (*kea.Server).Condition
+	_ func(*kea.Server) bool                              = (*kea.Server).IPv4
 	_ func(*kea.Server, context.Context, feed.Sink) error = (*kea.Server).Run
 	_ func(*kea.Server, context.Context) error            = (*kea.Server).Serve
 	_ func(*kea.Server) kea.ServerTotals                  = (*kea.Server).Totals
@@ -1303,6 +1390,7 @@ var (
 	_ = func(v *kea.ServerConfig) *string { return &v.Leases }
 	_ = func(v *kea.ServerConfig) *string { return &v.KeaConfig }
 	_ = func(v *kea.ServerConfig) **kea.Control { return &v.Control }
+	_ = func(v *kea.ServerConfig) *bool { return &v.IPv4 }
 	_ = func(v *kea.ServerConfig) *net.Listener { return &v.Push }
 	_ = func(v *kea.ServerConfig) *string { return &v.PushUser }
 	_ = func(v *kea.ServerConfig) *string { return &v.PushPassword }
@@ -1362,6 +1450,7 @@ var (
 	_                                                          = func(v *synthetic.Config) *uint32 { return &v.Preferred }
 	_                                                          = func(v *synthetic.Config) *uint32 { return &v.Valid }
 	_                                                          = func(v *synthetic.Config) *bool { return &v.Links }
+	_                                                          = func(v *synthetic.Config) *bool { return &v.IPv4 }
 	_ *error                                                   = &synthetic.ErrConfig
 	_ func(config synthetic.Config) (*synthetic.Source, error) = synthetic.New
 	_ *synthetic.Relay
@@ -1370,10 +1459,18 @@ var (
 	_ = func(v *synthetic.Relay) *netip.Prefix { return &v.Prefix }
 	_ *synthetic.Source
 	_ func(*synthetic.Source, int) synthetic.Client             = (*synthetic.Source).Client
+	_ func(*synthetic.Source, int) binding.Lease4               = (*synthetic.Source).Client4
 	_ func(*synthetic.Source) int                               = (*synthetic.Source).Clients
 	_ func(*synthetic.Source, int) string                       = (*synthetic.Source).LinkName
 	_ func(*synthetic.Source, int) synthetic.Relay              = (*synthetic.Source).Relay
 	_ func(*synthetic.Source, context.Context, feed.Sink) error = (*synthetic.Source).Run
+	_ func(*synthetic.Source, int) synthetic.Subnet             = (*synthetic.Source).Subnet
+	_ *synthetic.Subnet
+	_ = func(v *synthetic.Subnet) *netip.Prefix { return &v.Prefix }
+	_ = func(v *synthetic.Subnet) *netip.Addr { return &v.Relay }
+	_ = func(v *synthetic.Subnet) *[]byte { return &v.RelayID }
+	_ = func(v *synthetic.Subnet) *netip.Addr { return &v.First }
+	_ = func(v *synthetic.Subnet) *netip.Addr { return &v.Last }
 )
 
 // feed/text
@@ -1409,7 +1506,8 @@ var (
 	_ func(r io.Reader) io.Reader                           = text.NewReader
 	_ func(name string) (*text.File, error)                 = text.Open
 	_ func(err error, server string, setting string) string = text.OpenAdvice
-	_ func(name string) (_ []byte, err error)               = text.ReadFile
+	_ func(name string) ([]byte, error)                     = text.ReadFile
+	_ func(name string, limit int64) (_ []byte, err error)  = text.ReadFileAtMost
 	_ func(name []byte) string                              = text.UTF8
 )
 
@@ -1448,21 +1546,25 @@ var (
 
 // fsm
 var (
-	_ func(dst []byte, s fsm.Session, changes []fsm.Change) ([]byte, error) = fsm.AppendChanges
-	_ func(dst []byte, agreed fsm.Checkpoint) []byte                        = fsm.AppendCheckpoint
-	_ func(dst []byte, source string, what store.Forget) ([]byte, error)    = fsm.AppendForget
-	_ func(dst []byte, level uint32) []byte                                 = fsm.AppendLevel
-	_ func(dst []byte, entry []byte) []byte                                 = fsm.AppendPacked
-	_ func(dst []byte, s fsm.Session, links bool) ([]byte, error)           = fsm.AppendResyncBegin
-	_ func(dst []byte, s fsm.Session) ([]byte, error)                       = fsm.AppendResyncEnd
-	_ func(dst []byte, s fsm.Settings) ([]byte, error)                      = fsm.AppendSettings
-	_ func(dst []byte, s fsm.Session, st store.Statement) ([]byte, error)   = fsm.AppendStatementBegin
-	_ func(dst []byte, s fsm.Session, now uint32) ([]byte, error)           = fsm.AppendStatementEnd
-	_ func(dst []byte, limit uint32) []byte                                 = fsm.AppendTick
+	_ func(dst []byte, s fsm.Session, changes []fsm.Change) ([]byte, error)   = fsm.AppendChanges
+	_ func(dst []byte, agreed fsm.Checkpoint) []byte                          = fsm.AppendCheckpoint
+	_ func(dst []byte, kind fsm.DocumentKind, d fsm.Document) ([]byte, error) = fsm.AppendDocument
+	_ func(dst []byte, source string, what store.Forget) ([]byte, error)      = fsm.AppendForget
+	_ func(dst []byte, level uint32) []byte                                   = fsm.AppendLevel
+	_ func(dst []byte, entry []byte) []byte                                   = fsm.AppendPacked
+	_ func(dst []byte, s fsm.Session, links bool) ([]byte, error)             = fsm.AppendResyncBegin
+	_ func(dst []byte, s fsm.Session) ([]byte, error)                         = fsm.AppendResyncEnd
+	_ func(dst []byte, s fsm.Settings) ([]byte, error)                        = fsm.AppendSettings
+	_ func(dst []byte, s fsm.Session, st store.Statement) ([]byte, error)     = fsm.AppendStatementBegin
+	_ func(dst []byte, s fsm.Session, now uint32) ([]byte, error)             = fsm.AppendStatementEnd
+	_ func(dst []byte, s fsm.Session, end store.StatementEnd) ([]byte, error) = fsm.AppendStatementEndWith
+	_ func(dst []byte, limit uint32) []byte                                   = fsm.AppendTick
+	_ func(dst []byte, sources []uint16) []byte                               = fsm.AppendVouch
 	_ *fsm.Change
-	_                         = func(v *fsm.Change) *binding.Change { return &v.Change }
-	_                         = func(v *fsm.Change) *int64 { return &v.AgeMS }
-	_ func(*fsm.Change) error = (*fsm.Change).Validate
+	_                                  = func(v *fsm.Change) *binding.Change { return &v.Change }
+	_                                  = func(v *fsm.Change) *int64 { return &v.AgeMS }
+	_ func(*fsm.Change) binding.Family = (*fsm.Change).Family
+	_ func(*fsm.Change) error          = (*fsm.Change).Validate
 	_ *fsm.Checkpoint
 	_                                            = func(v *fsm.Checkpoint) *uint64 { return &v.Index }
 	_                                            = func(v *fsm.Checkpoint) *uint64 { return &v.Hash }
@@ -1480,6 +1582,17 @@ var (
 	_                                 = func(v *fsm.DivergedError) *fsm.Checkpoint { return &v.Agreed }
 	_ func(*fsm.DivergedError) string = (*fsm.DivergedError).Error
 	_ func(*fsm.DivergedError) error  = (*fsm.DivergedError).Unwrap
+	_ *fsm.Document
+	_ = func(v *fsm.Document) *uint64 { return &v.Version }
+	_ = func(v *fsm.Document) *string { return &v.Author }
+	_ = func(v *fsm.Document) *binding.Time { return &v.Time }
+	_ = func(v *fsm.Document) *[]byte { return &v.Data }
+	_ *fsm.DocumentKind
+	_                  = func(v fsm.DocumentKind) uint8 { return (uint8)(v) }
+	_ fsm.DocumentKind = fsm.DocumentKinds
+	_ uint32           = fsm.DocumentLevel
+	_ fsm.DocumentKind = fsm.DocumentPolicy
+	_ fsm.DocumentKind = fsm.DocumentRevocations
 	_ *fsm.EntryError
 	_                              = func(v *fsm.EntryError) *uint64 { return &v.Index }
 	_                              = func(v *fsm.EntryError) *fsm.Type { return &v.Type }
@@ -1491,6 +1604,7 @@ var (
 	_        = func(v *fsm.EpochState) *uint64 { return &v.Applied }
 	_ *error = &fsm.ErrCorrupt
 	_ *error = &fsm.ErrDiverged
+	_ *error = &fsm.ErrOutdated
 	_ *error = &fsm.ErrSettled
 	_ *error = &fsm.ErrTooManySources
 	_ *error = &fsm.ErrVersion
@@ -1498,16 +1612,21 @@ var (
 	_ func(*fsm.FSM) uint64                                        = (*fsm.FSM).Applied
 	_ func(*fsm.FSM, *raft.Log) any                                = (*fsm.FSM).Apply
 	_ func(*fsm.FSM, []*raft.Log) []any                            = (*fsm.FSM).ApplyBatch
+	_ func(*fsm.FSM) uint64                                        = (*fsm.FSM).Changed
 	_ func(*fsm.FSM) (fsm.Checkpoint, bool)                        = (*fsm.FSM).Checkpoint
 	_ func(*fsm.FSM) binding.Time                                  = (*fsm.FSM).Clock
 	_ func(*fsm.FSM, string) []store.Comparison                    = (*fsm.FSM).Comparisons
 	_ func(*fsm.FSM) map[binding.ConflictKind]uint64               = (*fsm.FSM).ConflictTotals
 	_ func(*fsm.FSM) store.Conflicts                               = (*fsm.FSM).Conflicts
+	_ func(*fsm.FSM, fsm.DocumentKind) fsm.Document                = (*fsm.FSM).Document
+	_ func(*fsm.FSM) <-chan struct{}                               = (*fsm.FSM).DocumentsChanged
 	_ func(*fsm.FSM) binding.Time                                  = (*fsm.FSM).Ended
+	_ func(*fsm.FSM, string) binding.Family                        = (*fsm.FSM).Family
 	_ func(*fsm.FSM) *watch.Feed                                   = (*fsm.FSM).Feed
 	_ func(*fsm.FSM) uint32                                        = (*fsm.FSM).Level
 	_ func(*fsm.FSM) bool                                          = (*fsm.FSM).MaintenanceDue
 	_ func(*fsm.FSM) uint32                                        = (*fsm.FSM).MaxLevel
+	_ func(*fsm.FSM, string) store.Passed                          = (*fsm.FSM).Passed
 	_ func(*fsm.FSM, io.ReadCloser) error                          = (*fsm.FSM).Restore
 	_ func(*fsm.FSM, string, uint64) (uint64, bool)                = (*fsm.FSM).Session
 	_ func(*fsm.FSM) fsm.Settings                                  = (*fsm.FSM).Settings
@@ -1518,8 +1637,11 @@ var (
 	_ func(*fsm.FSM) *store.View                                   = (*fsm.FSM).View
 	_ func(*fsm.FSM, context.Context, uint64) error                = (*fsm.FSM).Wait
 	_ uint32                                                       = fsm.FirstLevel
+	_ uint32                                                       = fsm.IPv4Level
+	_                                                              = fsm.MaxAuthor
 	_ time.Duration                                                = fsm.MaxCatchUp
 	_                                                              = fsm.MaxChanges
+	_                                                              = fsm.MaxDocument
 	_                                                              = fsm.MaxEntry
 	_                                                              = fsm.MaxEpochs
 	_ uint32                                                       = fsm.MaxLevel
@@ -1528,6 +1650,7 @@ var (
 	_ time.Duration                                                = fsm.MinCatchUp
 	_ func(config fsm.Config) *fsm.FSM                             = fsm.New
 	_ uint32                                                       = fsm.PackedLevel
+	_ uint32                                                       = fsm.PassLevel
 	_ *fsm.Result
 	_                                        = func(v *fsm.Result) *uint64 { return &v.Index }
 	_                                        = func(v *fsm.Result) *binding.Time { return &v.Clock }
@@ -1565,6 +1688,9 @@ var (
 	_        = func(v *fsm.SourceState) *binding.Time { return &v.LastBatch }
 	_        = func(v *fsm.SourceState) *binding.Time { return &v.LastResync }
 	_        = func(v *fsm.SourceState) *[]fsm.EpochState { return &v.Epochs }
+	_        = func(v *fsm.SourceState) *binding.Family { return &v.Family }
+	_        = func(v *fsm.SourceState) *binding.Time { return &v.Vouched }
+	_        = func(v *fsm.SourceState) *binding.Time { return &v.LostUntil }
 	_ uint32 = fsm.StatementLevel
 	_ *fsm.Succession
 	_ = func(v *fsm.Succession) *uint64 { return &v.Index }
@@ -1575,12 +1701,14 @@ var (
 	_ func(fsm.Type) string                       = (fsm.Type).String
 	_ fsm.Type                                    = fsm.TypeChanges
 	_ fsm.Type                                    = fsm.TypeCheckpoint
+	_ fsm.Type                                    = fsm.TypeDocument
 	_ fsm.Type                                    = fsm.TypeForget
 	_ fsm.Type                                    = fsm.TypeLevel
 	_ fsm.Type                                    = fsm.TypeResyncBegin
 	_ fsm.Type                                    = fsm.TypeResyncEnd
 	_ fsm.Type                                    = fsm.TypeSettings
 	_ fsm.Type                                    = fsm.TypeTick
+	_ fsm.Type                                    = fsm.TypeVouch
 	_ func(r io.Reader) (fsm.SnapshotInfo, error) = fsm.VerifySnapshot
 )
 
@@ -1588,10 +1716,14 @@ var (
 var (
 	_ binding.State = binding.Active
 	_ *binding.Age
-	_                                                                           = func(v binding.Age) uint8 { return (uint8)(v) }
-	_ func(dst []byte, sender netip.Addr, levels []binding.Level) binding.Chain = binding.AppendChain
-	_ func(dst []byte, text string) (out []byte, ok bool)                       = binding.AppendHex[string]
-	_ func(dst []byte, text []byte) (out []byte, ok bool)                       = binding.AppendHex[[]byte]
+	_                                                                                      = func(v binding.Age) uint8 { return (uint8)(v) }
+	_ binding.Family                                                                       = binding.AnyFamily
+	_ func(dst []byte, sender netip.Addr, levels []binding.Level) binding.Chain            = binding.AppendChain
+	_ func(dst []byte, hardwareType uint8, hardwareAddress []byte, clientID []byte) []byte = binding.AppendDUID4
+	_ func(dst []byte, text string) (out []byte, ok bool)                                  = binding.AppendHex[string]
+	_ func(dst []byte, text []byte) (out []byte, ok bool)                                  = binding.AppendHex[[]byte]
+	_ func(dst []netip.Prefix, pool string) ([]netip.Prefix, error)                        = binding.AppendPool
+	_ func(dst []netip.Prefix, first netip.Addr, last netip.Addr) []netip.Prefix           = binding.AppendRange
 	_ *binding.Binding
 	_                                    = func(v *binding.Binding) *binding.Kind { return &v.Kind }
 	_                                    = func(v *binding.Binding) *netip.Prefix { return &v.Prefix }
@@ -1612,6 +1744,7 @@ var (
 	_ binding.By = binding.ByClientID
 	_ binding.By = binding.ByEverything
 	_ binding.By = binding.ByLinkAddress
+	_ binding.By = binding.ByMAC
 	_ binding.By = binding.ByRelayID
 	_ binding.By = binding.ByRemoteID
 	_ *binding.Chain
@@ -1625,13 +1758,14 @@ var (
 	_ func(binding.Chain) netip.Addr                = (binding.Chain).Sender
 	_ func(binding.Chain) error                     = (binding.Chain).Validate
 	_ *binding.Change
-	_                                  = func(v *binding.Change) *binding.Event { return &v.Event }
-	_                                  = func(v *binding.Change) *binding.State { return &v.Reason }
-	_                                  = func(v *binding.Change) *binding.Binding { return &v.Binding }
-	_                                  = func(v *binding.Change) **binding.Link { return &v.Link }
-	_ func(*binding.Change) error      = (*binding.Change).Validate
-	_ func(change uint64) binding.Time = binding.ChangeTime
-	_ func(t binding.Time) uint64      = binding.ChangesFrom
+	_                                      = func(v *binding.Change) *binding.Event { return &v.Event }
+	_                                      = func(v *binding.Change) *binding.State { return &v.Reason }
+	_                                      = func(v *binding.Change) *binding.Binding { return &v.Binding }
+	_                                      = func(v *binding.Change) **binding.Link { return &v.Link }
+	_ func(*binding.Change) binding.Family = (*binding.Change).Family
+	_ func(*binding.Change) error          = (*binding.Change).Validate
+	_ func(change uint64) binding.Time     = binding.ChangeTime
+	_ func(t binding.Time) uint64          = binding.ChangesFrom
 	_ *binding.Claim
 	_ = func(v *binding.Claim) *string { return &v.Source }
 	_ = func(v *binding.Claim) *string { return &v.Agent }
@@ -1685,6 +1819,10 @@ var (
 	_ func(binding.Event) string                                        = (binding.Event).String
 	_ binding.State                                                     = binding.Expired
 	_ func(lifetime uint32, lt binding.Time) (at binding.Time, ok bool) = binding.Expiry
+	_ *binding.Family
+	_                                   = func(v binding.Family) uint8 { return (uint8)(v) }
+	_ func(binding.Family) string       = (binding.Family).String
+	_ func(a netip.Addr) binding.Family = binding.FamilyOf
 	_ *binding.Feed
 	_              = binding.Feed.After
 	_              = binding.Feed.Changed
@@ -1696,6 +1834,8 @@ var (
 	_ func(n int64, one string, many string) string  = binding.FormatCount[int64]
 	_ func(n uint64, one string, many string) string = binding.FormatCount[uint64]
 	_ func(duid []byte) string                       = binding.FormatDUID
+	_ func(pools []netip.Prefix) (list []string)     = binding.FormatPools
+	_ binding.Vacancy                                = binding.Free
 	_ func(w time.Time) binding.Time                 = binding.FromWall
 	_ *binding.History
 	_                 = binding.History.At
@@ -1723,7 +1863,10 @@ var (
 		Oldest(after uint64, dst []binding.Mark) []binding.Mark
 		binding.View
 	})(nil)
-	_ uint32 = binding.Infinity
+	_ binding.Family  = binding.IPv4
+	_ binding.Family  = binding.IPv6
+	_ binding.Vacancy = binding.InDoubt
+	_ uint32          = binding.Infinity
 	_ *binding.Key
 	_                          = func(v *binding.Key) *netip.Prefix { return &v.Prefix }
 	_                          = func(v *binding.Key) *bool { return &v.Delegated }
@@ -1731,6 +1874,18 @@ var (
 	_ *binding.Kind
 	_                           = func(v binding.Kind) uint8 { return (uint8)(v) }
 	_ func(binding.Kind) string = (binding.Kind).String
+	_ *binding.Lease4
+	_                                                        = func(v *binding.Lease4) *netip.Addr { return &v.Address }
+	_                                                        = func(v *binding.Lease4) *uint8 { return &v.HardwareType }
+	_                                                        = func(v *binding.Lease4) *[]byte { return &v.HardwareAddress }
+	_                                                        = func(v *binding.Lease4) *[]byte { return &v.ClientID }
+	_                                                        = func(v *binding.Lease4) *[]byte { return &v.HostName }
+	_                                                        = func(v *binding.Lease4) *[]byte { return &v.VendorClass }
+	_                                                        = func(v *binding.Lease4) *[]byte { return &v.RelayAgentInfo }
+	_ func(*binding.Lease4, []byte) []byte                   = (*binding.Lease4).AppendOptions
+	_ func(*binding.Lease4, *binding.Binding, []byte) []byte = (*binding.Lease4).Fill
+	_ func(*binding.Lease4, binding.By) []byte               = (*binding.Lease4).ID
+	_ func(*binding.Lease4) error                            = (*binding.Lease4).Validate
 	_ *binding.Level
 	_                      = func(v *binding.Level) *uint8 { return &v.HopCount }
 	_                      = func(v *binding.Level) *netip.Addr { return &v.Link }
@@ -1738,13 +1893,14 @@ var (
 	_                      = func(v *binding.Level) *[]byte { return &v.Options }
 	_ binding.ConflictKind = binding.LifetimeKind
 	_ *binding.Link
-	_                           = func(v *binding.Link) *string { return &v.Label }
-	_                           = func(v *binding.Link) *[]string { return &v.Names }
-	_                           = func(v *binding.Link) *[]netip.Prefix { return &v.Prefixes }
-	_                           = func(v *binding.Link) *[]netip.Addr { return &v.Relays }
-	_                           = func(v *binding.Link) *[]netip.Prefix { return &v.Pools }
-	_                           = func(v *binding.Link) *bool { return &v.Complete }
-	_ func(*binding.Link) error = (*binding.Link).Validate
+	_                                    = func(v *binding.Link) *string { return &v.Label }
+	_                                    = func(v *binding.Link) *[]string { return &v.Names }
+	_                                    = func(v *binding.Link) *[]netip.Prefix { return &v.Prefixes }
+	_                                    = func(v *binding.Link) *[]netip.Addr { return &v.Relays }
+	_                                    = func(v *binding.Link) *[]netip.Prefix { return &v.Pools }
+	_                                    = func(v *binding.Link) *bool { return &v.Complete }
+	_ func(*binding.Link) binding.Family = (*binding.Link).Family
+	_ func(*binding.Link) error          = (*binding.Link).Validate
 	_ *binding.LinkID
 	_ = func(v binding.LinkID) uint32 { return (uint32)(v) }
 	_ *binding.Mark
@@ -1752,13 +1908,16 @@ var (
 	_               = func(v *binding.Mark) *uint64 { return &v.Place }
 	_               = binding.MaxChain
 	_               = binding.MaxDUID
+	_               = binding.MaxHardwareAddress
 	_               = binding.MaxHops
 	_               = binding.MaxLinkName
 	_               = binding.MaxLinkNames
 	_               = binding.MaxLinkPools
 	_               = binding.MaxLinkPrefixes
 	_               = binding.MaxLinkRelays
+	_               = binding.MaxOption4
 	_               = binding.MaxOptions
+	_               = binding.MaxRelayAgentInfo
 	_ binding.State = binding.Moved
 	_ binding.Kind  = binding.NA
 	_ binding.Age   = binding.Newer
@@ -1775,22 +1934,33 @@ var (
 	_ func(b []byte) iter.Seq2[uint16, []byte] = binding.Options
 	_ binding.Kind                             = binding.PD
 	_ func(s string) ([]byte, error)           = binding.ParseHex
+	_ *binding.Pool
+	_ = func(v *binding.Pool) *binding.LinkID { return &v.Link }
+	_ = func(v *binding.Pool) *netip.Prefix { return &v.Prefix }
 	_ *binding.Query
-	_                                                                 = func(v *binding.Query) *binding.By { return &v.By }
-	_                                                                 = func(v *binding.Query) *binding.Key { return &v.Key }
-	_                                                                 = func(v *binding.Query) *[]byte { return &v.Value }
-	_                                                                 = func(v *binding.Query) *[]binding.LinkID { return &v.Links }
-	_                                                                 = func(v *binding.Query) *bool { return &v.Ended }
-	_                                                                 = func(v *binding.Query) *bool { return &v.Only }
-	_ binding.State                                                   = binding.Reassigned
-	_ binding.State                                                   = binding.Released
-	_ func(lifetime uint32, lt binding.Time, now binding.Time) uint32 = binding.Remaining
-	_ binding.Event                                                   = binding.RemoveLink
+	_                                                                      = func(v *binding.Query) *binding.By { return &v.By }
+	_                                                                      = func(v *binding.Query) *binding.Key { return &v.Key }
+	_                                                                      = func(v *binding.Query) *[]byte { return &v.Value }
+	_                                                                      = func(v *binding.Query) *[]binding.LinkID { return &v.Links }
+	_                                                                      = func(v *binding.Query) *bool { return &v.Ended }
+	_                                                                      = func(v *binding.Query) *bool { return &v.Only }
+	_                                                                      = func(v *binding.Query) *binding.Family { return &v.Family }
+	_ func(duid []byte, options []byte, by binding.By) []byte              = binding.ReadID4
+	_ func(address netip.Addr, duid []byte, options []byte) binding.Lease4 = binding.ReadLease4
+	_ binding.State                                                        = binding.Reassigned
+	_ binding.State                                                        = binding.Released
+	_ func(lifetime uint32, lt binding.Time, now binding.Time) uint32      = binding.Remaining
+	_ binding.Event                                                        = binding.RemoveLink
 	_ *binding.State
-	_                            = func(v binding.State) uint8 { return (uint8)(v) }
-	_ func(binding.State) string = (binding.State).String
-	_ binding.State              = binding.Swept
-	_ binding.Kind               = binding.TA
+	_                                            = func(v binding.State) uint8 { return (uint8)(v) }
+	_ func(binding.State) string                 = (binding.State).String
+	_ func(info []byte, code uint8) []byte       = binding.SubOption
+	_                                            = binding.SubOptionCircuitID
+	_                                            = binding.SubOptionRelayID
+	_                                            = binding.SubOptionRemoteID
+	_ func(info []byte) iter.Seq2[uint8, []byte] = binding.SubOptions
+	_ binding.State                              = binding.Swept
+	_ binding.Kind                               = binding.TA
 	_ *binding.Time
 	_                                                = func(v binding.Time) int64 { return (int64)(v) }
 	_ func(binding.Time, time.Duration) binding.Time = (binding.Time).Add
@@ -1821,7 +1991,10 @@ var (
 		Since(m binding.Mark, c *binding.Client) (alone bool)
 		binding.History
 	})(nil)
-	_ binding.Event = binding.Upsert
+	_ binding.Vacancy = binding.Unpooled
+	_ binding.Event   = binding.Upsert
+	_ *binding.Vacancy
+	_ = func(v binding.Vacancy) uint8 { return (uint8)(v) }
 	_ *binding.View
 	_              = binding.View.Clock
 	_              = binding.View.FindAddress
@@ -1844,6 +2017,26 @@ var (
 		Representative(id binding.LinkID) netip.Addr
 		Select(q binding.Query) binding.Cursor
 		SelectLinks(dst []binding.LinkID, linkAddress netip.Addr) []binding.LinkID
+	})(nil)
+	_ *binding.View4
+	_               = binding.View4.AppendPools
+	_               = binding.View4.Clock
+	_               = binding.View4.FindAddress
+	_               = binding.View4.FindDelegated
+	_               = binding.View4.Index
+	_               = binding.View4.LinkHolding
+	_               = binding.View4.LinkPrefixes
+	_               = binding.View4.Release
+	_               = binding.View4.Representative
+	_               = binding.View4.Select
+	_               = binding.View4.SelectLinks
+	_               = binding.View4.Stated4
+	_               = binding.View4.Vacancy
+	_ binding.View4 = (interface {
+		AppendPools(dst []binding.Pool, now binding.Time) []binding.Pool
+		Stated4() bool
+		Vacancy(a netip.Addr, now binding.Time) binding.Vacancy
+		binding.View
 	})(nil)
 )
 
@@ -1868,23 +2061,32 @@ var (
 	_ *link.Links
 	_ func(*link.Links) iter.Seq[binding.LinkID]                       = (*link.Links).All
 	_ func(*link.Links, binding.LinkID) bool                           = (*link.Links).Configured
+	_ func(*link.Links, netip.Addr) iter.Seq[binding.LinkID]           = (*link.Links).Containing
 	_ func(*link.Links, netip.Addr) (binding.LinkID, bool)             = (*link.Links).Holding
 	_ func(*link.Links, binding.LinkID) []byte                         = (*link.Links).Identity
 	_ func(*link.Links, binding.LinkID) []string                       = (*link.Links).Labels
 	_ func(*link.Links) int                                            = (*link.Links).Len
+	_ func(*link.Links) bool                                           = (*link.Links).Moving
+	_ func(*link.Links, binding.LinkID) []netip.Prefix                 = (*link.Links).Pools
 	_ func(*link.Links, binding.LinkID) []netip.Prefix                 = (*link.Links).Prefixes
 	_ func(*link.Links, binding.LinkID) []netip.Addr                   = (*link.Links).Relays
 	_ func(*link.Links, binding.LinkID) netip.Addr                     = (*link.Links).Representative
 	_ func(*link.Links, []binding.LinkID, netip.Addr) []binding.LinkID = (*link.Links).Select
+	_ func(*link.Links, binding.LinkID) []link.Server                  = (*link.Links).Servers
 	_ func() *link.Table                                               = link.New
 	_ func(b []byte) (*link.Table, error)                              = link.ParseTable
+	_ *link.Server
+	_ = func(v *link.Server) *string { return &v.Source }
+	_ = func(v *link.Server) *[]netip.Prefix { return &v.Pools }
 	_ *link.Table
 	_ func(*link.Table, binding.LinkID)                    = (*link.Table).Acquire
 	_ func(*link.Table, []byte) []byte                     = (*link.Table).AppendBinary
 	_ func(*link.Table, string)                            = (*link.Table).BeginSweep
 	_ func(*link.Table) uint64                             = (*link.Table).Changes
 	_ func(*link.Table, binding.LinkID) bool               = (*link.Table).Configured
+	_ func(*link.Table)                                    = (*link.Table).DeferMoves
 	_ func(*link.Table, string, *binding.Link) link.Effect = (*link.Table).Define
+	_ func(*link.Table, string) bool                       = (*link.Table).Defines
 	_ func(*link.Table, string) link.Effect                = (*link.Table).EndSweep
 	_ func(*link.Table, netip.Prefix) []binding.LinkID     = (*link.Table).Having
 	_ func(*link.Table, link.Facts) binding.LinkID         = (*link.Table).Home
@@ -1939,8 +2141,11 @@ var (
 	_                     = func(v *store.Forget) *string { return &v.Agent }
 	_ func() *store.Store = store.New
 	_ *store.Others
-	_                                         = func(v *store.Others) *string { return &v.Agent }
-	_                                         = func(v *store.Others) *uint64 { return &v.Bindings }
+	_ = func(v *store.Others) *string { return &v.Agent }
+	_ = func(v *store.Others) *uint64 { return &v.Bindings }
+	_ *store.Passed
+	_                                         = func(v *store.Passed) *uint64 { return &v.Sources }
+	_                                         = func(v *store.Passed) *uint64 { return &v.Agents }
 	_ func(r io.Reader) (*store.Store, error) = store.Restore
 	_ *store.Source
 	_ = func(v *store.Source) *string { return &v.Name }
@@ -1949,42 +2154,57 @@ var (
 	_ = func(v *store.Source) *bool { return &v.Resyncing }
 	_ = func(v *store.Source) *bool { return &v.Sweeping }
 	_ = func(v *store.Source) *binding.Time { return &v.LastResync }
+	_ = func(v *store.Source) *binding.Family { return &v.Family }
+	_ = func(v *store.Source) *binding.Time { return &v.Vouched }
+	_ = func(v *store.Source) *binding.Time { return &v.LostUntil }
 	_ *store.Statement
 	_ = func(v *store.Statement) *uint64 { return &v.Epoch }
 	_ = func(v *store.Statement) *string { return &v.Agent }
 	_ = func(v *store.Statement) *uint64 { return &v.Memory }
 	_ = func(v *store.Statement) *bool { return &v.Links }
 	_ = func(v *store.Statement) *bool { return &v.All }
+	_ = func(v *store.Statement) *bool { return &v.Once }
+	_ = func(v *store.Statement) *bool { return &v.IPv4 }
+	_ *store.StatementEnd
+	_ = func(v *store.StatementEnd) *uint32 { return &v.Now }
+	_ = func(v *store.StatementEnd) *bool { return &v.Dated }
+	_ = func(v *store.StatementEnd) *uint32 { return &v.DataAge }
 	_ *store.Store
-	_ func(*store.Store, uint64, binding.Time)                              = (*store.Store).Advance
-	_ func(*store.Store, store.Batch) store.Counts                          = (*store.Store).Apply
-	_ func(*store.Store, binding.Time)                                      = (*store.Store).BeginHistory
-	_ func(*store.Store, uint64, binding.Time, string, bool)                = (*store.Store).BeginResync
-	_ func(*store.Store, uint64, binding.Time, string, store.Statement)     = (*store.Store).BeginStatement
-	_ func(*store.Store) uint64                                             = (*store.Store).Change
-	_ func(*store.Store, int)                                               = (*store.Store).CollectMarks
-	_ func(*store.Store, string) []store.Comparison                         = (*store.Store).Comparisons
-	_ func(*store.Store) map[binding.ConflictKind]uint64                    = (*store.Store).ConflictTotals
-	_ func(*store.Store) store.Conflicts                                    = (*store.Store).Conflicts
-	_ func(*store.Store, *store.Store)                                      = (*store.Store).Continue
-	_ func(*store.Store, uint64, binding.Time, string)                      = (*store.Store).EndResync
-	_ func(*store.Store, uint64, binding.Time, string, uint64, uint32) bool = (*store.Store).EndStatement
-	_ func(*store.Store, uint64, binding.Time, string, store.Forget)        = (*store.Store).Forget
-	_ func(*store.Store)                                                    = (*store.Store).JudgeSilence
-	_ func(*store.Store)                                                    = (*store.Store).KeepLastTransaction
-	_ func(*store.Store) uint64                                             = (*store.Store).Len
-	_ func(*store.Store, uint64, binding.Time, int) (store.Counts, bool)    = (*store.Store).Maintain
-	_ func(*store.Store)                                                    = (*store.Store).PreferProof
-	_ func(*store.Store)                                                    = (*store.Store).ReviveSwept
-	_ func(*store.Store, time.Duration)                                     = (*store.Store).SetHistory
-	_ func(*store.Store) *store.View                                        = (*store.Store).Snapshot
-	_ func(*store.Store) []store.Source                                     = (*store.Store).Sources
-	_ func(*store.Store) []string                                           = (*store.Store).Sweeping
-	_ func(*store.Store)                                                    = (*store.Store).TakeExpiryForSilence
-	_ func(*store.Store) ([]binding.Mark, uint64)                           = (*store.Store).TakeMarks
-	_ func(*store.Store) *store.View                                        = (*store.Store).View
+	_ func(*store.Store, uint64, binding.Time)                                          = (*store.Store).Advance
+	_ func(*store.Store, store.Batch) store.Counts                                      = (*store.Store).Apply
+	_ func(*store.Store, binding.Time)                                                  = (*store.Store).BeginHistory
+	_ func(*store.Store, uint64, binding.Time, string, bool)                            = (*store.Store).BeginResync
+	_ func(*store.Store, uint64, binding.Time, string, store.Statement)                 = (*store.Store).BeginStatement
+	_ func(*store.Store) uint64                                                         = (*store.Store).Change
+	_ func(*store.Store, int)                                                           = (*store.Store).CollectMarks
+	_ func(*store.Store, string) []store.Comparison                                     = (*store.Store).Comparisons
+	_ func(*store.Store) map[binding.ConflictKind]uint64                                = (*store.Store).ConflictTotals
+	_ func(*store.Store) store.Conflicts                                                = (*store.Store).Conflicts
+	_ func(*store.Store, *store.Store)                                                  = (*store.Store).Continue
+	_ func(*store.Store, uint64, binding.Time, string)                                  = (*store.Store).EndResync
+	_ func(*store.Store, uint64, binding.Time, string, uint64, uint32) bool             = (*store.Store).EndStatement
+	_ func(*store.Store, uint64, binding.Time, string, uint64, store.StatementEnd) bool = (*store.Store).EndStatementWith
+	_ func(*store.Store, string) binding.Family                                         = (*store.Store).Family
+	_ func(*store.Store, uint64, binding.Time, string, store.Forget)                    = (*store.Store).Forget
+	_ func(*store.Store)                                                                = (*store.Store).JudgeSilence
+	_ func(*store.Store)                                                                = (*store.Store).KeepLastTransaction
+	_ func(*store.Store) uint64                                                         = (*store.Store).Len
+	_ func(*store.Store, uint64, binding.Time, int) (store.Counts, bool)                = (*store.Store).Maintain
+	_ func(*store.Store, string) store.Passed                                           = (*store.Store).Passed
+	_ func(*store.Store)                                                                = (*store.Store).PreferProof
+	_ func(*store.Store)                                                                = (*store.Store).ReviveSwept
+	_ func(*store.Store, time.Duration)                                                 = (*store.Store).SetHistory
+	_ func(*store.Store, uint32)                                                        = (*store.Store).SetLevel
+	_ func(*store.Store) *store.View                                                    = (*store.Store).Snapshot
+	_ func(*store.Store) []store.Source                                                 = (*store.Store).Sources
+	_ func(*store.Store) []string                                                       = (*store.Store).Sweeping
+	_ func(*store.Store)                                                                = (*store.Store).TakeExpiryForSilence
+	_ func(*store.Store) ([]binding.Mark, uint64)                                       = (*store.Store).TakeMarks
+	_ func(*store.Store) *store.View                                                    = (*store.Store).View
+	_ func(*store.Store, uint64, binding.Time, []uint16)                                = (*store.Store).Vouch
 	_ *store.View
 	_ func(*store.View, string) []string                                                                = (*store.View).Agents
+	_ func(*store.View, []binding.Pool, binding.Time) []binding.Pool                                    = (*store.View).AppendPools
 	_ func(*store.View, binding.Mark, *binding.Client) bool                                             = (*store.View).At
 	_ func(*store.View) uint64                                                                          = (*store.View).Change
 	_ func(*store.View, uint64) *store.Changes                                                          = (*store.View).Changes
@@ -1992,6 +2212,7 @@ var (
 	_ func(*store.View, []netip.Addr)                                                                   = (*store.View).FetchAddresses
 	_ func(*store.View, netip.Addr) (binding.Key, binding.LinkID, bool)                                 = (*store.View).FindAddress
 	_ func(*store.View, netip.Addr) (binding.Key, binding.LinkID, bool)                                 = (*store.View).FindDelegated
+	_ func(*store.View, string, uint64) bool                                                            = (*store.View).HasBegun
 	_ func(*store.View) [32]byte                                                                        = (*store.View).Hash
 	_ func(*store.View) uint64                                                                          = (*store.View).HistoryAfter
 	_ func(*store.View) binding.Time                                                                    = (*store.View).HistorySince
@@ -2015,9 +2236,12 @@ var (
 	_ func(*store.View, binding.Mark, *binding.Client) bool                                             = (*store.View).Since
 	_ func(*store.View, uint16) string                                                                  = (*store.View).SourceName
 	_ func(*store.View) []store.Source                                                                  = (*store.View).Sources
+	_ func(*store.View) bool                                                                            = (*store.View).Stated4
 	_ func(*store.View, string, uint64, time.Duration) bool                                             = (*store.View).Stating
+	_ func(*store.View, netip.Addr, binding.Time) binding.Vacancy                                       = (*store.View).Vacancy
 	_ func(*store.View, binding.Query) *store.Cursor                                                    = (*store.View).Walk
 	_ func(*store.View, io.Writer) (int64, error)                                                       = (*store.View).WriteTo
+	_ time.Duration                                                                                     = store.VouchFor
 )
 
 // fsm/watch
@@ -2132,34 +2356,74 @@ var (
 	_                   = adminv1.Admin_Sources_FullMethodName
 	_                   = adminv1.Admin_Status_FullMethodName
 	_                   = adminv1.Admin_TransferLeadership_FullMethodName
+	_ *adminv1.AffectedNode
+	_                                                  = func(v *adminv1.AffectedNode) *string { return &v.Id }
+	_                                                  = func(v *adminv1.AffectedNode) *string { return &v.Name }
+	_                                                  = func(v *adminv1.AffectedNode) *string { return &v.GrpcAddress }
+	_                                                  = func(v *adminv1.AffectedNode) *bool { return &v.Voter }
+	_                                                  = func(v *adminv1.AffectedNode) *bool { return &v.Leader }
+	_                                                  = func(v *adminv1.AffectedNode) *bool { return &v.Answers }
+	_                                                  = func(v *adminv1.AffectedNode) *bool { return &v.ShutOut }
+	_                                                  = func(v *adminv1.AffectedNode) *bool { return &v.ClearText }
+	_ func(*adminv1.AffectedNode) ([]byte, []int)      = (*adminv1.AffectedNode).Descriptor
+	_ func(*adminv1.AffectedNode) bool                 = (*adminv1.AffectedNode).GetAnswers
+	_ func(*adminv1.AffectedNode) bool                 = (*adminv1.AffectedNode).GetClearText
+	_ func(*adminv1.AffectedNode) string               = (*adminv1.AffectedNode).GetGrpcAddress
+	_ func(*adminv1.AffectedNode) string               = (*adminv1.AffectedNode).GetId
+	_ func(*adminv1.AffectedNode) bool                 = (*adminv1.AffectedNode).GetLeader
+	_ func(*adminv1.AffectedNode) string               = (*adminv1.AffectedNode).GetName
+	_ func(*adminv1.AffectedNode) bool                 = (*adminv1.AffectedNode).GetShutOut
+	_ func(*adminv1.AffectedNode) bool                 = (*adminv1.AffectedNode).GetVoter
+	_ func(*adminv1.AffectedNode)                      = (*adminv1.AffectedNode).ProtoMessage
+	_ func(*adminv1.AffectedNode) protoreflect.Message = (*adminv1.AffectedNode).ProtoReflect
+	_ func(*adminv1.AffectedNode)                      = (*adminv1.AffectedNode).Reset
+	_ func(*adminv1.AffectedNode) string               = (*adminv1.AffectedNode).String
 	_ *adminv1.Agent
-	_                                           = func(v *adminv1.Agent) *string { return &v.Instance }
-	_                                           = func(v *adminv1.Agent) *bool { return &v.Connected }
-	_                                           = func(v *adminv1.Agent) *uint64 { return &v.ReportAgeMs }
-	_                                           = func(v *adminv1.Agent) *uint64 { return &v.LagMs }
-	_                                           = func(v *adminv1.Agent) **uint64 { return &v.ChangeAgeMs }
-	_                                           = func(v *adminv1.Agent) **uint64 { return &v.ResyncAgeMs }
-	_                                           = func(v *adminv1.Agent) *uint64 { return &v.RefusedChanges }
-	_                                           = func(v *adminv1.Agent) *uint64 { return &v.RefusedRecords }
-	_                                           = func(v *adminv1.Agent) *int64 { return &v.AgentSkewMs }
-	_                                           = func(v *adminv1.Agent) **int64 { return &v.ServerSkewMs }
-	_                                           = func(v *adminv1.Agent) *string { return &v.Trouble }
-	_ func(*adminv1.Agent) ([]byte, []int)      = (*adminv1.Agent).Descriptor
-	_ func(*adminv1.Agent) int64                = (*adminv1.Agent).GetAgentSkewMs
-	_ func(*adminv1.Agent) uint64               = (*adminv1.Agent).GetChangeAgeMs
-	_ func(*adminv1.Agent) bool                 = (*adminv1.Agent).GetConnected
-	_ func(*adminv1.Agent) string               = (*adminv1.Agent).GetInstance
-	_ func(*adminv1.Agent) uint64               = (*adminv1.Agent).GetLagMs
-	_ func(*adminv1.Agent) uint64               = (*adminv1.Agent).GetRefusedChanges
-	_ func(*adminv1.Agent) uint64               = (*adminv1.Agent).GetRefusedRecords
-	_ func(*adminv1.Agent) uint64               = (*adminv1.Agent).GetReportAgeMs
-	_ func(*adminv1.Agent) uint64               = (*adminv1.Agent).GetResyncAgeMs
-	_ func(*adminv1.Agent) int64                = (*adminv1.Agent).GetServerSkewMs
-	_ func(*adminv1.Agent) string               = (*adminv1.Agent).GetTrouble
-	_ func(*adminv1.Agent)                      = (*adminv1.Agent).ProtoMessage
-	_ func(*adminv1.Agent) protoreflect.Message = (*adminv1.Agent).ProtoReflect
-	_ func(*adminv1.Agent)                      = (*adminv1.Agent).Reset
-	_ func(*adminv1.Agent) string               = (*adminv1.Agent).String
+	_                                              = func(v *adminv1.Agent) *string { return &v.Instance }
+	_                                              = func(v *adminv1.Agent) *bool { return &v.Connected }
+	_                                              = func(v *adminv1.Agent) *uint64 { return &v.ReportAgeMs }
+	_                                              = func(v *adminv1.Agent) *uint64 { return &v.LagMs }
+	_                                              = func(v *adminv1.Agent) **uint64 { return &v.ChangeAgeMs }
+	_                                              = func(v *adminv1.Agent) **uint64 { return &v.ResyncAgeMs }
+	_                                              = func(v *adminv1.Agent) *uint64 { return &v.RefusedChanges }
+	_                                              = func(v *adminv1.Agent) *uint64 { return &v.RefusedRecords }
+	_                                              = func(v *adminv1.Agent) *int64 { return &v.AgentSkewMs }
+	_                                              = func(v *adminv1.Agent) **int64 { return &v.ServerSkewMs }
+	_                                              = func(v *adminv1.Agent) *string { return &v.Trouble }
+	_                                              = func(v *adminv1.Agent) *[]*adminv1.Problem { return &v.Problems }
+	_                                              = func(v *adminv1.Agent) **adminv1.CertificateEnd { return &v.Certificate }
+	_ func(*adminv1.Agent) ([]byte, []int)         = (*adminv1.Agent).Descriptor
+	_ func(*adminv1.Agent) int64                   = (*adminv1.Agent).GetAgentSkewMs
+	_ func(*adminv1.Agent) *adminv1.CertificateEnd = (*adminv1.Agent).GetCertificate
+	_ func(*adminv1.Agent) uint64                  = (*adminv1.Agent).GetChangeAgeMs
+	_ func(*adminv1.Agent) bool                    = (*adminv1.Agent).GetConnected
+	_ func(*adminv1.Agent) string                  = (*adminv1.Agent).GetInstance
+	_ func(*adminv1.Agent) uint64                  = (*adminv1.Agent).GetLagMs
+	_ func(*adminv1.Agent) []*adminv1.Problem      = (*adminv1.Agent).GetProblems
+	_ func(*adminv1.Agent) uint64                  = (*adminv1.Agent).GetRefusedChanges
+	_ func(*adminv1.Agent) uint64                  = (*adminv1.Agent).GetRefusedRecords
+	_ func(*adminv1.Agent) uint64                  = (*adminv1.Agent).GetReportAgeMs
+	_ func(*adminv1.Agent) uint64                  = (*adminv1.Agent).GetResyncAgeMs
+	_ func(*adminv1.Agent) int64                   = (*adminv1.Agent).GetServerSkewMs
+	_ func(*adminv1.Agent) string                  = (*adminv1.Agent).GetTrouble
+	_ func(*adminv1.Agent)                         = (*adminv1.Agent).ProtoMessage
+	_ func(*adminv1.Agent) protoreflect.Message    = (*adminv1.Agent).ProtoReflect
+	_ func(*adminv1.Agent)                         = (*adminv1.Agent).Reset
+	_ func(*adminv1.Agent) string                  = (*adminv1.Agent).String
+	_ *adminv1.BackupFacts
+	_                                                 = func(v *adminv1.BackupFacts) **uint64 { return &v.AgeMs }
+	_                                                 = func(v *adminv1.BackupFacts) *uint64 { return &v.EveryMs }
+	_                                                 = func(v *adminv1.BackupFacts) *string { return &v.Error }
+	_                                                 = func(v *adminv1.BackupFacts) *string { return &v.Record }
+	_ func(*adminv1.BackupFacts) ([]byte, []int)      = (*adminv1.BackupFacts).Descriptor
+	_ func(*adminv1.BackupFacts) uint64               = (*adminv1.BackupFacts).GetAgeMs
+	_ func(*adminv1.BackupFacts) string               = (*adminv1.BackupFacts).GetError
+	_ func(*adminv1.BackupFacts) uint64               = (*adminv1.BackupFacts).GetEveryMs
+	_ func(*adminv1.BackupFacts) string               = (*adminv1.BackupFacts).GetRecord
+	_ func(*adminv1.BackupFacts)                      = (*adminv1.BackupFacts).ProtoMessage
+	_ func(*adminv1.BackupFacts) protoreflect.Message = (*adminv1.BackupFacts).ProtoReflect
+	_ func(*adminv1.BackupFacts)                      = (*adminv1.BackupFacts).Reset
+	_ func(*adminv1.BackupFacts) string               = (*adminv1.BackupFacts).String
 	_ *adminv1.Binding
 	_                                             = func(v *adminv1.Binding) *string { return &v.Address }
 	_                                             = func(v *adminv1.Binding) *string { return &v.Prefix }
@@ -2174,14 +2438,18 @@ var (
 	_                                             = func(v *adminv1.Binding) *bool { return &v.Temporary }
 	_                                             = func(v *adminv1.Binding) *uint32 { return &v.RemainingPreferred }
 	_                                             = func(v *adminv1.Binding) *uint32 { return &v.RemainingValid }
+	_                                             = func(v *adminv1.Binding) *[]byte { return &v.RelayChain }
+	_                                             = func(v *adminv1.Binding) **adminv1.Lease4 { return &v.Ipv4 }
 	_ func(*adminv1.Binding) ([]byte, []int)      = (*adminv1.Binding).Descriptor
 	_ func(*adminv1.Binding) string               = (*adminv1.Binding).GetAddress
 	_ func(*adminv1.Binding) []byte               = (*adminv1.Binding).GetDuid
 	_ func(*adminv1.Binding) uint32               = (*adminv1.Binding).GetIaid
+	_ func(*adminv1.Binding) *adminv1.Lease4      = (*adminv1.Binding).GetIpv4
 	_ func(*adminv1.Binding) int64                = (*adminv1.Binding).GetLastTransactionMs
 	_ func(*adminv1.Binding) string               = (*adminv1.Binding).GetLink
 	_ func(*adminv1.Binding) uint32               = (*adminv1.Binding).GetPreferred
 	_ func(*adminv1.Binding) string               = (*adminv1.Binding).GetPrefix
+	_ func(*adminv1.Binding) []byte               = (*adminv1.Binding).GetRelayChain
 	_ func(*adminv1.Binding) uint32               = (*adminv1.Binding).GetRemainingPreferred
 	_ func(*adminv1.Binding) uint32               = (*adminv1.Binding).GetRemainingValid
 	_ func(*adminv1.Binding) string               = (*adminv1.Binding).GetSource
@@ -2192,6 +2460,50 @@ var (
 	_ func(*adminv1.Binding) protoreflect.Message = (*adminv1.Binding).ProtoReflect
 	_ func(*adminv1.Binding)                      = (*adminv1.Binding).Reset
 	_ func(*adminv1.Binding) string               = (*adminv1.Binding).String
+	_ *adminv1.CertificateEnd
+	_                                                    = func(v *adminv1.CertificateEnd) *string { return &v.Key }
+	_                                                    = func(v *adminv1.CertificateEnd) *int64 { return &v.NotAfter }
+	_                                                    = func(v *adminv1.CertificateEnd) *uint32 { return &v.Lifetime }
+	_ func(*adminv1.CertificateEnd) ([]byte, []int)      = (*adminv1.CertificateEnd).Descriptor
+	_ func(*adminv1.CertificateEnd) string               = (*adminv1.CertificateEnd).GetKey
+	_ func(*adminv1.CertificateEnd) uint32               = (*adminv1.CertificateEnd).GetLifetime
+	_ func(*adminv1.CertificateEnd) int64                = (*adminv1.CertificateEnd).GetNotAfter
+	_ func(*adminv1.CertificateEnd)                      = (*adminv1.CertificateEnd).ProtoMessage
+	_ func(*adminv1.CertificateEnd) protoreflect.Message = (*adminv1.CertificateEnd).ProtoReflect
+	_ func(*adminv1.CertificateEnd)                      = (*adminv1.CertificateEnd).Reset
+	_ func(*adminv1.CertificateEnd) string               = (*adminv1.CertificateEnd).String
+	_ *adminv1.ChangePolicyRequest
+	_                                                         = func(v *adminv1.ChangePolicyRequest) *[]byte { return &v.Policy }
+	_                                                         = func(v *adminv1.ChangePolicyRequest) *bool { return &v.AnyVersion }
+	_                                                         = func(v *adminv1.ChangePolicyRequest) *bool { return &v.Force }
+	_                                                         = func(v *adminv1.ChangePolicyRequest) *bool { return &v.Forwarded }
+	_ func(*adminv1.ChangePolicyRequest) ([]byte, []int)      = (*adminv1.ChangePolicyRequest).Descriptor
+	_ func(*adminv1.ChangePolicyRequest) bool                 = (*adminv1.ChangePolicyRequest).GetAnyVersion
+	_ func(*adminv1.ChangePolicyRequest) bool                 = (*adminv1.ChangePolicyRequest).GetForce
+	_ func(*adminv1.ChangePolicyRequest) bool                 = (*adminv1.ChangePolicyRequest).GetForwarded
+	_ func(*adminv1.ChangePolicyRequest) []byte               = (*adminv1.ChangePolicyRequest).GetPolicy
+	_ func(*adminv1.ChangePolicyRequest)                      = (*adminv1.ChangePolicyRequest).ProtoMessage
+	_ func(*adminv1.ChangePolicyRequest) protoreflect.Message = (*adminv1.ChangePolicyRequest).ProtoReflect
+	_ func(*adminv1.ChangePolicyRequest)                      = (*adminv1.ChangePolicyRequest).Reset
+	_ func(*adminv1.ChangePolicyRequest) string               = (*adminv1.ChangePolicyRequest).String
+	_ *adminv1.ChangePolicyResponse
+	_                                                          = func(v *adminv1.ChangePolicyResponse) *uint64 { return &v.Version }
+	_                                                          = func(v *adminv1.ChangePolicyResponse) *[]string { return &v.Changes }
+	_                                                          = func(v *adminv1.ChangePolicyResponse) *string { return &v.Summary }
+	_                                                          = func(v *adminv1.ChangePolicyResponse) *[]string { return &v.ShutOut }
+	_                                                          = func(v *adminv1.ChangePolicyResponse) *[]string { return &v.Notes }
+	_                                                          = func(v *adminv1.ChangePolicyResponse) *[]string { return &v.Unrestricted }
+	_ func(*adminv1.ChangePolicyResponse) ([]byte, []int)      = (*adminv1.ChangePolicyResponse).Descriptor
+	_ func(*adminv1.ChangePolicyResponse) []string             = (*adminv1.ChangePolicyResponse).GetChanges
+	_ func(*adminv1.ChangePolicyResponse) []string             = (*adminv1.ChangePolicyResponse).GetNotes
+	_ func(*adminv1.ChangePolicyResponse) []string             = (*adminv1.ChangePolicyResponse).GetShutOut
+	_ func(*adminv1.ChangePolicyResponse) string               = (*adminv1.ChangePolicyResponse).GetSummary
+	_ func(*adminv1.ChangePolicyResponse) []string             = (*adminv1.ChangePolicyResponse).GetUnrestricted
+	_ func(*adminv1.ChangePolicyResponse) uint64               = (*adminv1.ChangePolicyResponse).GetVersion
+	_ func(*adminv1.ChangePolicyResponse)                      = (*adminv1.ChangePolicyResponse).ProtoMessage
+	_ func(*adminv1.ChangePolicyResponse) protoreflect.Message = (*adminv1.ChangePolicyResponse).ProtoReflect
+	_ func(*adminv1.ChangePolicyResponse)                      = (*adminv1.ChangePolicyResponse).Reset
+	_ func(*adminv1.ChangePolicyResponse) string               = (*adminv1.ChangePolicyResponse).String
 	_ *adminv1.Claim
 	_                                           = func(v *adminv1.Claim) *string { return &v.Source }
 	_                                           = func(v *adminv1.Claim) *[]byte { return &v.Duid }
@@ -2199,8 +2511,10 @@ var (
 	_                                           = func(v *adminv1.Claim) *uint32 { return &v.Valid }
 	_                                           = func(v *adminv1.Claim) *int64 { return &v.LastTransactionMs }
 	_                                           = func(v *adminv1.Claim) *string { return &v.State }
+	_                                           = func(v *adminv1.Claim) *[]byte { return &v.HardwareAddress }
 	_ func(*adminv1.Claim) ([]byte, []int)      = (*adminv1.Claim).Descriptor
 	_ func(*adminv1.Claim) []byte               = (*adminv1.Claim).GetDuid
+	_ func(*adminv1.Claim) []byte               = (*adminv1.Claim).GetHardwareAddress
 	_ func(*adminv1.Claim) uint32               = (*adminv1.Claim).GetIaid
 	_ func(*adminv1.Claim) int64                = (*adminv1.Claim).GetLastTransactionMs
 	_ func(*adminv1.Claim) string               = (*adminv1.Claim).GetSource
@@ -2232,7 +2546,134 @@ var (
 	_ func(*adminv1.Conflict) protoreflect.Message = (*adminv1.Conflict).ProtoReflect
 	_ func(*adminv1.Conflict)                      = (*adminv1.Conflict).Reset
 	_ func(*adminv1.Conflict) string               = (*adminv1.Conflict).String
-	_ *protoreflect.FileDescriptor                 = &adminv1.File_admin_v1_admin_proto
+	_ *adminv1.ConnectedRequestor
+	_                                                        = func(v *adminv1.ConnectedRequestor) *string { return &v.Address }
+	_                                                        = func(v *adminv1.ConnectedRequestor) *[]string { return &v.Names }
+	_                                                        = func(v *adminv1.ConnectedRequestor) *bool { return &v.Subscribed }
+	_ func(*adminv1.ConnectedRequestor) ([]byte, []int)      = (*adminv1.ConnectedRequestor).Descriptor
+	_ func(*adminv1.ConnectedRequestor) string               = (*adminv1.ConnectedRequestor).GetAddress
+	_ func(*adminv1.ConnectedRequestor) []string             = (*adminv1.ConnectedRequestor).GetNames
+	_ func(*adminv1.ConnectedRequestor) bool                 = (*adminv1.ConnectedRequestor).GetSubscribed
+	_ func(*adminv1.ConnectedRequestor)                      = (*adminv1.ConnectedRequestor).ProtoMessage
+	_ func(*adminv1.ConnectedRequestor) protoreflect.Message = (*adminv1.ConnectedRequestor).ProtoReflect
+	_ func(*adminv1.ConnectedRequestor)                      = (*adminv1.ConnectedRequestor).Reset
+	_ func(*adminv1.ConnectedRequestor) string               = (*adminv1.ConnectedRequestor).String
+	_ *adminv1.CountLeasesRequest
+	_                                                        = func(v *adminv1.CountLeasesRequest) *[]byte { return &v.RelayId }
+	_ func(*adminv1.CountLeasesRequest) ([]byte, []int)      = (*adminv1.CountLeasesRequest).Descriptor
+	_ func(*adminv1.CountLeasesRequest) []byte               = (*adminv1.CountLeasesRequest).GetRelayId
+	_ func(*adminv1.CountLeasesRequest)                      = (*adminv1.CountLeasesRequest).ProtoMessage
+	_ func(*adminv1.CountLeasesRequest) protoreflect.Message = (*adminv1.CountLeasesRequest).ProtoReflect
+	_ func(*adminv1.CountLeasesRequest)                      = (*adminv1.CountLeasesRequest).Reset
+	_ func(*adminv1.CountLeasesRequest) string               = (*adminv1.CountLeasesRequest).String
+	_ *adminv1.CountLeasesResponse
+	_                                                         = func(v *adminv1.CountLeasesResponse) **adminv1.LeaseCounts { return &v.Counts }
+	_                                                         = func(v *adminv1.CountLeasesResponse) *[]byte { return &v.ServerDuid }
+	_ func(*adminv1.CountLeasesResponse) ([]byte, []int)      = (*adminv1.CountLeasesResponse).Descriptor
+	_ func(*adminv1.CountLeasesResponse) *adminv1.LeaseCounts = (*adminv1.CountLeasesResponse).GetCounts
+	_ func(*adminv1.CountLeasesResponse) []byte               = (*adminv1.CountLeasesResponse).GetServerDuid
+	_ func(*adminv1.CountLeasesResponse)                      = (*adminv1.CountLeasesResponse).ProtoMessage
+	_ func(*adminv1.CountLeasesResponse) protoreflect.Message = (*adminv1.CountLeasesResponse).ProtoReflect
+	_ func(*adminv1.CountLeasesResponse)                      = (*adminv1.CountLeasesResponse).Reset
+	_ func(*adminv1.CountLeasesResponse) string               = (*adminv1.CountLeasesResponse).String
+	_ *adminv1.CountLinksRequest
+	_ func(*adminv1.CountLinksRequest) ([]byte, []int)      = (*adminv1.CountLinksRequest).Descriptor
+	_ func(*adminv1.CountLinksRequest)                      = (*adminv1.CountLinksRequest).ProtoMessage
+	_ func(*adminv1.CountLinksRequest) protoreflect.Message = (*adminv1.CountLinksRequest).ProtoReflect
+	_ func(*adminv1.CountLinksRequest)                      = (*adminv1.CountLinksRequest).Reset
+	_ func(*adminv1.CountLinksRequest) string               = (*adminv1.CountLinksRequest).String
+	_ *adminv1.CountLinksResponse
+	_                                                        = func(v *adminv1.CountLinksResponse) *[]*adminv1.LinkCount { return &v.Links }
+	_ func(*adminv1.CountLinksResponse) ([]byte, []int)      = (*adminv1.CountLinksResponse).Descriptor
+	_ func(*adminv1.CountLinksResponse) []*adminv1.LinkCount = (*adminv1.CountLinksResponse).GetLinks
+	_ func(*adminv1.CountLinksResponse)                      = (*adminv1.CountLinksResponse).ProtoMessage
+	_ func(*adminv1.CountLinksResponse) protoreflect.Message = (*adminv1.CountLinksResponse).ProtoReflect
+	_ func(*adminv1.CountLinksResponse)                      = (*adminv1.CountLinksResponse).Reset
+	_ func(*adminv1.CountLinksResponse) string               = (*adminv1.CountLinksResponse).String
+	_ *adminv1.Event
+	_                                           = func(v *adminv1.Event) *int64 { return &v.TimeMs }
+	_                                           = func(v *adminv1.Event) *string { return &v.Severity }
+	_                                           = func(v *adminv1.Event) *string { return &v.About }
+	_                                           = func(v *adminv1.Event) *string { return &v.Subject }
+	_                                           = func(v *adminv1.Event) *string { return &v.Text }
+	_ func(*adminv1.Event) ([]byte, []int)      = (*adminv1.Event).Descriptor
+	_ func(*adminv1.Event) string               = (*adminv1.Event).GetAbout
+	_ func(*adminv1.Event) string               = (*adminv1.Event).GetSeverity
+	_ func(*adminv1.Event) string               = (*adminv1.Event).GetSubject
+	_ func(*adminv1.Event) string               = (*adminv1.Event).GetText
+	_ func(*adminv1.Event) int64                = (*adminv1.Event).GetTimeMs
+	_ func(*adminv1.Event)                      = (*adminv1.Event).ProtoMessage
+	_ func(*adminv1.Event) protoreflect.Message = (*adminv1.Event).ProtoReflect
+	_ func(*adminv1.Event)                      = (*adminv1.Event).Reset
+	_ func(*adminv1.Event) string               = (*adminv1.Event).String
+	_ *protoreflect.FileDescriptor              = &adminv1.File_admin_v1_admin_proto
+	_ *protoreflect.FileDescriptor              = &adminv1.File_admin_v1_monitor_proto
+	_ *protoreflect.FileDescriptor              = &adminv1.File_admin_v1_policy_proto
+	_ *protoreflect.FileDescriptor              = &adminv1.File_admin_v1_relays_proto
+	_ *protoreflect.FileDescriptor              = &adminv1.File_admin_v1_revocations_proto
+	_ *protoreflect.FileDescriptor              = &adminv1.File_admin_v1_search_proto
+	_ *adminv1.FindRequest
+	_                                                 = func(v *adminv1.FindRequest) *string { return &v.Text }
+	_                                                 = func(v *adminv1.FindRequest) *string { return &v.Person }
+	_                                                 = func(v *adminv1.FindRequest) *bool { return &v.Export }
+	_ func(*adminv1.FindRequest) ([]byte, []int)      = (*adminv1.FindRequest).Descriptor
+	_ func(*adminv1.FindRequest) bool                 = (*adminv1.FindRequest).GetExport
+	_ func(*adminv1.FindRequest) string               = (*adminv1.FindRequest).GetPerson
+	_ func(*adminv1.FindRequest) string               = (*adminv1.FindRequest).GetText
+	_ func(*adminv1.FindRequest)                      = (*adminv1.FindRequest).ProtoMessage
+	_ func(*adminv1.FindRequest) protoreflect.Message = (*adminv1.FindRequest).ProtoReflect
+	_ func(*adminv1.FindRequest)                      = (*adminv1.FindRequest).Reset
+	_ func(*adminv1.FindRequest) string               = (*adminv1.FindRequest).String
+	_ *adminv1.FindResponse
+	_                                                    = func(v *adminv1.FindResponse) *[]*adminv1.FoundClient { return &v.Clients }
+	_                                                    = func(v *adminv1.FindResponse) *string { return &v.Kind }
+	_                                                    = func(v *adminv1.FindResponse) *[]string { return &v.ReadAs }
+	_                                                    = func(v *adminv1.FindResponse) *string { return &v.CutShort }
+	_                                                    = func(v *adminv1.FindResponse) *string { return &v.Node }
+	_                                                    = func(v *adminv1.FindResponse) *bool { return &v.Stale }
+	_                                                    = func(v *adminv1.FindResponse) *int64 { return &v.AgeMs }
+	_                                                    = func(v *adminv1.FindResponse) *int64 { return &v.NowMs }
+	_ func(*adminv1.FindResponse) ([]byte, []int)        = (*adminv1.FindResponse).Descriptor
+	_ func(*adminv1.FindResponse) int64                  = (*adminv1.FindResponse).GetAgeMs
+	_ func(*adminv1.FindResponse) []*adminv1.FoundClient = (*adminv1.FindResponse).GetClients
+	_ func(*adminv1.FindResponse) string                 = (*adminv1.FindResponse).GetCutShort
+	_ func(*adminv1.FindResponse) string                 = (*adminv1.FindResponse).GetKind
+	_ func(*adminv1.FindResponse) string                 = (*adminv1.FindResponse).GetNode
+	_ func(*adminv1.FindResponse) int64                  = (*adminv1.FindResponse).GetNowMs
+	_ func(*adminv1.FindResponse) []string               = (*adminv1.FindResponse).GetReadAs
+	_ func(*adminv1.FindResponse) bool                   = (*adminv1.FindResponse).GetStale
+	_ func(*adminv1.FindResponse)                        = (*adminv1.FindResponse).ProtoMessage
+	_ func(*adminv1.FindResponse) protoreflect.Message   = (*adminv1.FindResponse).ProtoReflect
+	_ func(*adminv1.FindResponse)                        = (*adminv1.FindResponse).Reset
+	_ func(*adminv1.FindResponse) string                 = (*adminv1.FindResponse).String
+	_ *adminv1.Finding
+	_                                             = func(v *adminv1.Finding) *string { return &v.Id }
+	_                                             = func(v *adminv1.Finding) *string { return &v.Severity }
+	_                                             = func(v *adminv1.Finding) *string { return &v.About }
+	_                                             = func(v *adminv1.Finding) *string { return &v.Subject }
+	_                                             = func(v *adminv1.Finding) *string { return &v.Title }
+	_                                             = func(v *adminv1.Finding) *string { return &v.Effect }
+	_                                             = func(v *adminv1.Finding) *string { return &v.Evidence }
+	_                                             = func(v *adminv1.Finding) *string { return &v.Cure }
+	_                                             = func(v *adminv1.Finding) *[]string { return &v.Commands }
+	_                                             = func(v *adminv1.Finding) *int64 { return &v.SinceMs }
+	_                                             = func(v *adminv1.Finding) *string { return &v.Silenced }
+	_ func(*adminv1.Finding) ([]byte, []int)      = (*adminv1.Finding).Descriptor
+	_ func(*adminv1.Finding) string               = (*adminv1.Finding).GetAbout
+	_ func(*adminv1.Finding) []string             = (*adminv1.Finding).GetCommands
+	_ func(*adminv1.Finding) string               = (*adminv1.Finding).GetCure
+	_ func(*adminv1.Finding) string               = (*adminv1.Finding).GetEffect
+	_ func(*adminv1.Finding) string               = (*adminv1.Finding).GetEvidence
+	_ func(*adminv1.Finding) string               = (*adminv1.Finding).GetId
+	_ func(*adminv1.Finding) string               = (*adminv1.Finding).GetSeverity
+	_ func(*adminv1.Finding) string               = (*adminv1.Finding).GetSilenced
+	_ func(*adminv1.Finding) int64                = (*adminv1.Finding).GetSinceMs
+	_ func(*adminv1.Finding) string               = (*adminv1.Finding).GetSubject
+	_ func(*adminv1.Finding) string               = (*adminv1.Finding).GetTitle
+	_ func(*adminv1.Finding)                      = (*adminv1.Finding).ProtoMessage
+	_ func(*adminv1.Finding) protoreflect.Message = (*adminv1.Finding).ProtoReflect
+	_ func(*adminv1.Finding)                      = (*adminv1.Finding).Reset
+	_ func(*adminv1.Finding) string               = (*adminv1.Finding).String
 	_ *adminv1.ForgetRequest
 	_                                                   = func(v *adminv1.ForgetRequest) *string { return &v.Source }
 	_                                                   = func(v *adminv1.ForgetRequest) *bool { return &v.Missing }
@@ -2249,12 +2690,50 @@ var (
 	_ func(*adminv1.ForgetRequest) string               = (*adminv1.ForgetRequest).String
 	_ *adminv1.ForgetResponse
 	_                                                    = func(v *adminv1.ForgetResponse) *uint64 { return &v.Ended }
+	_                                                    = func(v *adminv1.ForgetResponse) *uint64 { return &v.Passed }
 	_ func(*adminv1.ForgetResponse) ([]byte, []int)      = (*adminv1.ForgetResponse).Descriptor
 	_ func(*adminv1.ForgetResponse) uint64               = (*adminv1.ForgetResponse).GetEnded
+	_ func(*adminv1.ForgetResponse) uint64               = (*adminv1.ForgetResponse).GetPassed
 	_ func(*adminv1.ForgetResponse)                      = (*adminv1.ForgetResponse).ProtoMessage
 	_ func(*adminv1.ForgetResponse) protoreflect.Message = (*adminv1.ForgetResponse).ProtoReflect
 	_ func(*adminv1.ForgetResponse)                      = (*adminv1.ForgetResponse).Reset
 	_ func(*adminv1.ForgetResponse) string               = (*adminv1.ForgetResponse).String
+	_ *adminv1.FoundClient
+	_                                                  = func(v *adminv1.FoundClient) *[]byte { return &v.Duid }
+	_                                                  = func(v *adminv1.FoundClient) *string { return &v.Link }
+	_                                                  = func(v *adminv1.FoundClient) *[]string { return &v.LinkLabels }
+	_                                                  = func(v *adminv1.FoundClient) *string { return &v.Matched }
+	_                                                  = func(v *adminv1.FoundClient) *[]*adminv1.FoundLease { return &v.Leases }
+	_                                                  = func(v *adminv1.FoundClient) *uint32 { return &v.LeftOut }
+	_                                                  = func(v *adminv1.FoundClient) *[]*adminv1.Conflict { return &v.Conflicts }
+	_                                                  = func(v *adminv1.FoundClient) *[]*adminv1.Relation { return &v.Related }
+	_ func(*adminv1.FoundClient) ([]byte, []int)       = (*adminv1.FoundClient).Descriptor
+	_ func(*adminv1.FoundClient) []*adminv1.Conflict   = (*adminv1.FoundClient).GetConflicts
+	_ func(*adminv1.FoundClient) []byte                = (*adminv1.FoundClient).GetDuid
+	_ func(*adminv1.FoundClient) []*adminv1.FoundLease = (*adminv1.FoundClient).GetLeases
+	_ func(*adminv1.FoundClient) uint32                = (*adminv1.FoundClient).GetLeftOut
+	_ func(*adminv1.FoundClient) string                = (*adminv1.FoundClient).GetLink
+	_ func(*adminv1.FoundClient) []string              = (*adminv1.FoundClient).GetLinkLabels
+	_ func(*adminv1.FoundClient) string                = (*adminv1.FoundClient).GetMatched
+	_ func(*adminv1.FoundClient) []*adminv1.Relation   = (*adminv1.FoundClient).GetRelated
+	_ func(*adminv1.FoundClient)                       = (*adminv1.FoundClient).ProtoMessage
+	_ func(*adminv1.FoundClient) protoreflect.Message  = (*adminv1.FoundClient).ProtoReflect
+	_ func(*adminv1.FoundClient)                       = (*adminv1.FoundClient).Reset
+	_ func(*adminv1.FoundClient) string                = (*adminv1.FoundClient).String
+	_ *adminv1.FoundLease
+	_                                                = func(v *adminv1.FoundLease) **adminv1.Binding { return &v.Binding }
+	_                                                = func(v *adminv1.FoundLease) *[]byte { return &v.Options }
+	_                                                = func(v *adminv1.FoundLease) *int64 { return &v.EndedMs }
+	_                                                = func(v *adminv1.FoundLease) *[]string { return &v.RelayNames }
+	_ func(*adminv1.FoundLease) ([]byte, []int)      = (*adminv1.FoundLease).Descriptor
+	_ func(*adminv1.FoundLease) *adminv1.Binding     = (*adminv1.FoundLease).GetBinding
+	_ func(*adminv1.FoundLease) int64                = (*adminv1.FoundLease).GetEndedMs
+	_ func(*adminv1.FoundLease) []byte               = (*adminv1.FoundLease).GetOptions
+	_ func(*adminv1.FoundLease) []string             = (*adminv1.FoundLease).GetRelayNames
+	_ func(*adminv1.FoundLease)                      = (*adminv1.FoundLease).ProtoMessage
+	_ func(*adminv1.FoundLease) protoreflect.Message = (*adminv1.FoundLease).ProtoReflect
+	_ func(*adminv1.FoundLease)                      = (*adminv1.FoundLease).Reset
+	_ func(*adminv1.FoundLease) string               = (*adminv1.FoundLease).String
 	_ *adminv1.Founding
 	_                                               = func(v *adminv1.Founding) *uint32 { return &v.Expected }
 	_                                               = func(v *adminv1.Founding) *[]*adminv1.NodeStatus { return &v.Nodes }
@@ -2265,6 +2744,52 @@ var (
 	_ func(*adminv1.Founding) protoreflect.Message  = (*adminv1.Founding).ProtoReflect
 	_ func(*adminv1.Founding)                       = (*adminv1.Founding).Reset
 	_ func(*adminv1.Founding) string                = (*adminv1.Founding).String
+	_ *adminv1.GetFactsRequest
+	_ func(*adminv1.GetFactsRequest) ([]byte, []int)      = (*adminv1.GetFactsRequest).Descriptor
+	_ func(*adminv1.GetFactsRequest)                      = (*adminv1.GetFactsRequest).ProtoMessage
+	_ func(*adminv1.GetFactsRequest) protoreflect.Message = (*adminv1.GetFactsRequest).ProtoReflect
+	_ func(*adminv1.GetFactsRequest)                      = (*adminv1.GetFactsRequest).Reset
+	_ func(*adminv1.GetFactsRequest) string               = (*adminv1.GetFactsRequest).String
+	_ *adminv1.GetOverviewRequest
+	_                                                        = func(v *adminv1.GetOverviewRequest) *uint64 { return &v.MaxAgeMs }
+	_                                                        = func(v *adminv1.GetOverviewRequest) *bool { return &v.History }
+	_ func(*adminv1.GetOverviewRequest) ([]byte, []int)      = (*adminv1.GetOverviewRequest).Descriptor
+	_ func(*adminv1.GetOverviewRequest) bool                 = (*adminv1.GetOverviewRequest).GetHistory
+	_ func(*adminv1.GetOverviewRequest) uint64               = (*adminv1.GetOverviewRequest).GetMaxAgeMs
+	_ func(*adminv1.GetOverviewRequest)                      = (*adminv1.GetOverviewRequest).ProtoMessage
+	_ func(*adminv1.GetOverviewRequest) protoreflect.Message = (*adminv1.GetOverviewRequest).ProtoReflect
+	_ func(*adminv1.GetOverviewRequest)                      = (*adminv1.GetOverviewRequest).Reset
+	_ func(*adminv1.GetOverviewRequest) string               = (*adminv1.GetOverviewRequest).String
+	_ *adminv1.GetPolicyRequest
+	_                                                      = func(v *adminv1.GetPolicyRequest) *bool { return &v.Forwarded }
+	_ func(*adminv1.GetPolicyRequest) ([]byte, []int)      = (*adminv1.GetPolicyRequest).Descriptor
+	_ func(*adminv1.GetPolicyRequest) bool                 = (*adminv1.GetPolicyRequest).GetForwarded
+	_ func(*adminv1.GetPolicyRequest)                      = (*adminv1.GetPolicyRequest).ProtoMessage
+	_ func(*adminv1.GetPolicyRequest) protoreflect.Message = (*adminv1.GetPolicyRequest).ProtoReflect
+	_ func(*adminv1.GetPolicyRequest)                      = (*adminv1.GetPolicyRequest).Reset
+	_ func(*adminv1.GetPolicyRequest) string               = (*adminv1.GetPolicyRequest).String
+	_ *adminv1.GetPolicyResponse
+	_                                                       = func(v *adminv1.GetPolicyResponse) *[]byte { return &v.Policy }
+	_                                                       = func(v *adminv1.GetPolicyResponse) *string { return &v.Author }
+	_                                                       = func(v *adminv1.GetPolicyResponse) *int64 { return &v.ChangedMs }
+	_ func(*adminv1.GetPolicyResponse) ([]byte, []int)      = (*adminv1.GetPolicyResponse).Descriptor
+	_ func(*adminv1.GetPolicyResponse) string               = (*adminv1.GetPolicyResponse).GetAuthor
+	_ func(*adminv1.GetPolicyResponse) int64                = (*adminv1.GetPolicyResponse).GetChangedMs
+	_ func(*adminv1.GetPolicyResponse) []byte               = (*adminv1.GetPolicyResponse).GetPolicy
+	_ func(*adminv1.GetPolicyResponse)                      = (*adminv1.GetPolicyResponse).ProtoMessage
+	_ func(*adminv1.GetPolicyResponse) protoreflect.Message = (*adminv1.GetPolicyResponse).ProtoReflect
+	_ func(*adminv1.GetPolicyResponse)                      = (*adminv1.GetPolicyResponse).Reset
+	_ func(*adminv1.GetPolicyResponse) string               = (*adminv1.GetPolicyResponse).String
+	_ *adminv1.History
+	_                                             = func(v *adminv1.History) *[]*adminv1.Sample { return &v.Samples }
+	_                                             = func(v *adminv1.History) *[]*adminv1.Event { return &v.Events }
+	_ func(*adminv1.History) ([]byte, []int)      = (*adminv1.History).Descriptor
+	_ func(*adminv1.History) []*adminv1.Event     = (*adminv1.History).GetEvents
+	_ func(*adminv1.History) []*adminv1.Sample    = (*adminv1.History).GetSamples
+	_ func(*adminv1.History)                      = (*adminv1.History).ProtoMessage
+	_ func(*adminv1.History) protoreflect.Message = (*adminv1.History).ProtoReflect
+	_ func(*adminv1.History)                      = (*adminv1.History).Reset
+	_ func(*adminv1.History) string               = (*adminv1.History).String
 	_ *adminv1.JoinRequest
 	_                                                 = func(v *adminv1.JoinRequest) *string { return &v.Id }
 	_                                                 = func(v *adminv1.JoinRequest) *string { return &v.Name }
@@ -2295,6 +2820,68 @@ var (
 	_ func(*adminv1.JoinResponse) protoreflect.Message = (*adminv1.JoinResponse).ProtoReflect
 	_ func(*adminv1.JoinResponse)                      = (*adminv1.JoinResponse).Reset
 	_ func(*adminv1.JoinResponse) string               = (*adminv1.JoinResponse).String
+	_ *adminv1.Lease4
+	_                                            = func(v *adminv1.Lease4) *uint32 { return &v.HardwareType }
+	_                                            = func(v *adminv1.Lease4) *[]byte { return &v.HardwareAddress }
+	_                                            = func(v *adminv1.Lease4) *[]byte { return &v.ClientId }
+	_                                            = func(v *adminv1.Lease4) *[]byte { return &v.HostName }
+	_                                            = func(v *adminv1.Lease4) *[]byte { return &v.VendorClass }
+	_                                            = func(v *adminv1.Lease4) *[]byte { return &v.RelayAgentInfo }
+	_ func(*adminv1.Lease4) ([]byte, []int)      = (*adminv1.Lease4).Descriptor
+	_ func(*adminv1.Lease4) []byte               = (*adminv1.Lease4).GetClientId
+	_ func(*adminv1.Lease4) []byte               = (*adminv1.Lease4).GetHardwareAddress
+	_ func(*adminv1.Lease4) uint32               = (*adminv1.Lease4).GetHardwareType
+	_ func(*adminv1.Lease4) []byte               = (*adminv1.Lease4).GetHostName
+	_ func(*adminv1.Lease4) []byte               = (*adminv1.Lease4).GetRelayAgentInfo
+	_ func(*adminv1.Lease4) []byte               = (*adminv1.Lease4).GetVendorClass
+	_ func(*adminv1.Lease4)                      = (*adminv1.Lease4).ProtoMessage
+	_ func(*adminv1.Lease4) protoreflect.Message = (*adminv1.Lease4).ProtoReflect
+	_ func(*adminv1.Lease4)                      = (*adminv1.Lease4).Reset
+	_ func(*adminv1.Lease4) string               = (*adminv1.Lease4).String
+	_ *adminv1.LeaseCounts
+	_                                                    = func(v *adminv1.LeaseCounts) *uint64 { return &v.Leases }
+	_                                                    = func(v *adminv1.LeaseCounts) *uint64 { return &v.WithoutRelayData }
+	_                                                    = func(v *adminv1.LeaseCounts) *uint64 { return &v.RelayedWithoutRelayData }
+	_                                                    = func(v *adminv1.LeaseCounts) *uint64 { return &v.WithoutRelayId }
+	_                                                    = func(v *adminv1.LeaseCounts) *[]string { return &v.SourcesWithoutRelayData }
+	_                                                    = func(v *adminv1.LeaseCounts) *uint32 { return &v.RelayIdCount }
+	_                                                    = func(v *adminv1.LeaseCounts) *[]*adminv1.RelayIDCount { return &v.RelayIds }
+	_                                                    = func(v *adminv1.LeaseCounts) *[]*adminv1.PoolCount { return &v.Pools }
+	_                                                    = func(v *adminv1.LeaseCounts) *[]*adminv1.LeaseFall { return &v.Falls }
+	_                                                    = func(v *adminv1.LeaseCounts) *int64 { return &v.CountedMs }
+	_                                                    = func(v *adminv1.LeaseCounts) **adminv1.LeaseCounts { return &v.Ipv4 }
+	_ func(*adminv1.LeaseCounts) ([]byte, []int)         = (*adminv1.LeaseCounts).Descriptor
+	_ func(*adminv1.LeaseCounts) int64                   = (*adminv1.LeaseCounts).GetCountedMs
+	_ func(*adminv1.LeaseCounts) []*adminv1.LeaseFall    = (*adminv1.LeaseCounts).GetFalls
+	_ func(*adminv1.LeaseCounts) *adminv1.LeaseCounts    = (*adminv1.LeaseCounts).GetIpv4
+	_ func(*adminv1.LeaseCounts) uint64                  = (*adminv1.LeaseCounts).GetLeases
+	_ func(*adminv1.LeaseCounts) []*adminv1.PoolCount    = (*adminv1.LeaseCounts).GetPools
+	_ func(*adminv1.LeaseCounts) uint32                  = (*adminv1.LeaseCounts).GetRelayIdCount
+	_ func(*adminv1.LeaseCounts) []*adminv1.RelayIDCount = (*adminv1.LeaseCounts).GetRelayIds
+	_ func(*adminv1.LeaseCounts) uint64                  = (*adminv1.LeaseCounts).GetRelayedWithoutRelayData
+	_ func(*adminv1.LeaseCounts) []string                = (*adminv1.LeaseCounts).GetSourcesWithoutRelayData
+	_ func(*adminv1.LeaseCounts) uint64                  = (*adminv1.LeaseCounts).GetWithoutRelayData
+	_ func(*adminv1.LeaseCounts) uint64                  = (*adminv1.LeaseCounts).GetWithoutRelayId
+	_ func(*adminv1.LeaseCounts)                         = (*adminv1.LeaseCounts).ProtoMessage
+	_ func(*adminv1.LeaseCounts) protoreflect.Message    = (*adminv1.LeaseCounts).ProtoReflect
+	_ func(*adminv1.LeaseCounts)                         = (*adminv1.LeaseCounts).Reset
+	_ func(*adminv1.LeaseCounts) string                  = (*adminv1.LeaseCounts).String
+	_ *adminv1.LeaseFall
+	_                                               = func(v *adminv1.LeaseFall) *string { return &v.Source }
+	_                                               = func(v *adminv1.LeaseFall) *[]byte { return &v.RelayId }
+	_                                               = func(v *adminv1.LeaseFall) *string { return &v.Relay }
+	_                                               = func(v *adminv1.LeaseFall) *uint64 { return &v.Before }
+	_                                               = func(v *adminv1.LeaseFall) *uint64 { return &v.Now }
+	_ func(*adminv1.LeaseFall) ([]byte, []int)      = (*adminv1.LeaseFall).Descriptor
+	_ func(*adminv1.LeaseFall) uint64               = (*adminv1.LeaseFall).GetBefore
+	_ func(*adminv1.LeaseFall) uint64               = (*adminv1.LeaseFall).GetNow
+	_ func(*adminv1.LeaseFall) string               = (*adminv1.LeaseFall).GetRelay
+	_ func(*adminv1.LeaseFall) []byte               = (*adminv1.LeaseFall).GetRelayId
+	_ func(*adminv1.LeaseFall) string               = (*adminv1.LeaseFall).GetSource
+	_ func(*adminv1.LeaseFall)                      = (*adminv1.LeaseFall).ProtoMessage
+	_ func(*adminv1.LeaseFall) protoreflect.Message = (*adminv1.LeaseFall).ProtoReflect
+	_ func(*adminv1.LeaseFall)                      = (*adminv1.LeaseFall).Reset
+	_ func(*adminv1.LeaseFall) string               = (*adminv1.LeaseFall).String
 	_ *adminv1.LeaveRequest
 	_ func(*adminv1.LeaveRequest) ([]byte, []int)      = (*adminv1.LeaveRequest).Descriptor
 	_ func(*adminv1.LeaveRequest)                      = (*adminv1.LeaveRequest).ProtoMessage
@@ -2313,9 +2900,11 @@ var (
 	_                                          = func(v *adminv1.Link) *[]string { return &v.Relays }
 	_                                          = func(v *adminv1.Link) *[]string { return &v.Labels }
 	_                                          = func(v *adminv1.Link) *uint64 { return &v.Clients }
+	_                                          = func(v *adminv1.Link) *[]string { return &v.Pools }
 	_ func(*adminv1.Link) ([]byte, []int)      = (*adminv1.Link).Descriptor
 	_ func(*adminv1.Link) uint64               = (*adminv1.Link).GetClients
 	_ func(*adminv1.Link) []string             = (*adminv1.Link).GetLabels
+	_ func(*adminv1.Link) []string             = (*adminv1.Link).GetPools
 	_ func(*adminv1.Link) []string             = (*adminv1.Link).GetPrefixes
 	_ func(*adminv1.Link) []string             = (*adminv1.Link).GetRelays
 	_ func(*adminv1.Link) string               = (*adminv1.Link).GetRepresentative
@@ -2323,6 +2912,24 @@ var (
 	_ func(*adminv1.Link) protoreflect.Message = (*adminv1.Link).ProtoReflect
 	_ func(*adminv1.Link)                      = (*adminv1.Link).Reset
 	_ func(*adminv1.Link) string               = (*adminv1.Link).String
+	_ *adminv1.LinkCount
+	_                                               = func(v *adminv1.LinkCount) *string { return &v.Prefix }
+	_                                               = func(v *adminv1.LinkCount) *[]string { return &v.Labels }
+	_                                               = func(v *adminv1.LinkCount) *uint64 { return &v.Leases }
+	_                                               = func(v *adminv1.LinkCount) *uint64 { return &v.WithoutRelayData }
+	_                                               = func(v *adminv1.LinkCount) *float64 { return &v.PoolUsed }
+	_                                               = func(v *adminv1.LinkCount) *[]string { return &v.Pools }
+	_ func(*adminv1.LinkCount) ([]byte, []int)      = (*adminv1.LinkCount).Descriptor
+	_ func(*adminv1.LinkCount) []string             = (*adminv1.LinkCount).GetLabels
+	_ func(*adminv1.LinkCount) uint64               = (*adminv1.LinkCount).GetLeases
+	_ func(*adminv1.LinkCount) float64              = (*adminv1.LinkCount).GetPoolUsed
+	_ func(*adminv1.LinkCount) []string             = (*adminv1.LinkCount).GetPools
+	_ func(*adminv1.LinkCount) string               = (*adminv1.LinkCount).GetPrefix
+	_ func(*adminv1.LinkCount) uint64               = (*adminv1.LinkCount).GetWithoutRelayData
+	_ func(*adminv1.LinkCount)                      = (*adminv1.LinkCount).ProtoMessage
+	_ func(*adminv1.LinkCount) protoreflect.Message = (*adminv1.LinkCount).ProtoReflect
+	_ func(*adminv1.LinkCount)                      = (*adminv1.LinkCount).Reset
+	_ func(*adminv1.LinkCount) string               = (*adminv1.LinkCount).String
 	_ *adminv1.LinksRequest
 	_ func(*adminv1.LinksRequest) ([]byte, []int)      = (*adminv1.LinksRequest).Descriptor
 	_ func(*adminv1.LinksRequest)                      = (*adminv1.LinksRequest).ProtoMessage
@@ -2345,11 +2952,17 @@ var (
 	_                                                         = func(v *adminv1.ListBindingsRequest) *string { return &v.Link }
 	_                                                         = func(v *adminv1.ListBindingsRequest) *string { return &v.Source }
 	_                                                         = func(v *adminv1.ListBindingsRequest) *bool { return &v.Consistent }
+	_                                                         = func(v *adminv1.ListBindingsRequest) *bool { return &v.RelayChains }
+	_                                                         = func(v *adminv1.ListBindingsRequest) *uint32 { return &v.IpVersion }
+	_                                                         = func(v *adminv1.ListBindingsRequest) *[]byte { return &v.Mac }
 	_ func(*adminv1.ListBindingsRequest) ([]byte, []int)      = (*adminv1.ListBindingsRequest).Descriptor
 	_ func(*adminv1.ListBindingsRequest) []byte               = (*adminv1.ListBindingsRequest).GetAddress
 	_ func(*adminv1.ListBindingsRequest) bool                 = (*adminv1.ListBindingsRequest).GetConsistent
 	_ func(*adminv1.ListBindingsRequest) []byte               = (*adminv1.ListBindingsRequest).GetDuid
+	_ func(*adminv1.ListBindingsRequest) uint32               = (*adminv1.ListBindingsRequest).GetIpVersion
 	_ func(*adminv1.ListBindingsRequest) string               = (*adminv1.ListBindingsRequest).GetLink
+	_ func(*adminv1.ListBindingsRequest) []byte               = (*adminv1.ListBindingsRequest).GetMac
+	_ func(*adminv1.ListBindingsRequest) bool                 = (*adminv1.ListBindingsRequest).GetRelayChains
 	_ func(*adminv1.ListBindingsRequest) []byte               = (*adminv1.ListBindingsRequest).GetRelayId
 	_ func(*adminv1.ListBindingsRequest) []byte               = (*adminv1.ListBindingsRequest).GetRemoteId
 	_ func(*adminv1.ListBindingsRequest) string               = (*adminv1.ListBindingsRequest).GetSource
@@ -2387,6 +3000,66 @@ var (
 	_ func(*adminv1.ListConflictsResponse) protoreflect.Message = (*adminv1.ListConflictsResponse).ProtoReflect
 	_ func(*adminv1.ListConflictsResponse)                      = (*adminv1.ListConflictsResponse).Reset
 	_ func(*adminv1.ListConflictsResponse) string               = (*adminv1.ListConflictsResponse).String
+	_ *adminv1.ListRelaysRequest
+	_                                                       = func(v *adminv1.ListRelaysRequest) *string { return &v.Name }
+	_                                                       = func(v *adminv1.ListRelaysRequest) *bool { return &v.Brief }
+	_                                                       = func(v *adminv1.ListRelaysRequest) *bool { return &v.RecentCounts }
+	_ func(*adminv1.ListRelaysRequest) ([]byte, []int)      = (*adminv1.ListRelaysRequest).Descriptor
+	_ func(*adminv1.ListRelaysRequest) bool                 = (*adminv1.ListRelaysRequest).GetBrief
+	_ func(*adminv1.ListRelaysRequest) string               = (*adminv1.ListRelaysRequest).GetName
+	_ func(*adminv1.ListRelaysRequest) bool                 = (*adminv1.ListRelaysRequest).GetRecentCounts
+	_ func(*adminv1.ListRelaysRequest)                      = (*adminv1.ListRelaysRequest).ProtoMessage
+	_ func(*adminv1.ListRelaysRequest) protoreflect.Message = (*adminv1.ListRelaysRequest).ProtoReflect
+	_ func(*adminv1.ListRelaysRequest)                      = (*adminv1.ListRelaysRequest).Reset
+	_ func(*adminv1.ListRelaysRequest) string               = (*adminv1.ListRelaysRequest).String
+	_ *adminv1.ListRelaysResponse
+	_                                                        = func(v *adminv1.ListRelaysResponse) **adminv1.RelayReport { return &v.Report }
+	_                                                        = func(v *adminv1.ListRelaysResponse) *[]*adminv1.Relay { return &v.Relays }
+	_ func(*adminv1.ListRelaysResponse) ([]byte, []int)      = (*adminv1.ListRelaysResponse).Descriptor
+	_ func(*adminv1.ListRelaysResponse) []*adminv1.Relay     = (*adminv1.ListRelaysResponse).GetRelays
+	_ func(*adminv1.ListRelaysResponse) *adminv1.RelayReport = (*adminv1.ListRelaysResponse).GetReport
+	_ func(*adminv1.ListRelaysResponse)                      = (*adminv1.ListRelaysResponse).ProtoMessage
+	_ func(*adminv1.ListRelaysResponse) protoreflect.Message = (*adminv1.ListRelaysResponse).ProtoReflect
+	_ func(*adminv1.ListRelaysResponse)                      = (*adminv1.ListRelaysResponse).Reset
+	_ func(*adminv1.ListRelaysResponse) string               = (*adminv1.ListRelaysResponse).String
+	_ *adminv1.ListRequestorsRequest
+	_                                                           = func(v *adminv1.ListRequestorsRequest) *bool { return &v.Brief }
+	_ func(*adminv1.ListRequestorsRequest) ([]byte, []int)      = (*adminv1.ListRequestorsRequest).Descriptor
+	_ func(*adminv1.ListRequestorsRequest) bool                 = (*adminv1.ListRequestorsRequest).GetBrief
+	_ func(*adminv1.ListRequestorsRequest)                      = (*adminv1.ListRequestorsRequest).ProtoMessage
+	_ func(*adminv1.ListRequestorsRequest) protoreflect.Message = (*adminv1.ListRequestorsRequest).ProtoReflect
+	_ func(*adminv1.ListRequestorsRequest)                      = (*adminv1.ListRequestorsRequest).Reset
+	_ func(*adminv1.ListRequestorsRequest) string               = (*adminv1.ListRequestorsRequest).String
+	_ *adminv1.ListRequestorsResponse
+	_                                                            = func(v *adminv1.ListRequestorsResponse) *int64 { return &v.SinceMs }
+	_                                                            = func(v *adminv1.ListRequestorsResponse) *[]*adminv1.Requestor { return &v.Requestors }
+	_ func(*adminv1.ListRequestorsResponse) ([]byte, []int)      = (*adminv1.ListRequestorsResponse).Descriptor
+	_ func(*adminv1.ListRequestorsResponse) []*adminv1.Requestor = (*adminv1.ListRequestorsResponse).GetRequestors
+	_ func(*adminv1.ListRequestorsResponse) int64                = (*adminv1.ListRequestorsResponse).GetSinceMs
+	_ func(*adminv1.ListRequestorsResponse)                      = (*adminv1.ListRequestorsResponse).ProtoMessage
+	_ func(*adminv1.ListRequestorsResponse) protoreflect.Message = (*adminv1.ListRequestorsResponse).ProtoReflect
+	_ func(*adminv1.ListRequestorsResponse)                      = (*adminv1.ListRequestorsResponse).Reset
+	_ func(*adminv1.ListRequestorsResponse) string               = (*adminv1.ListRequestorsResponse).String
+	_ *adminv1.ListRevocationsRequest
+	_ func(*adminv1.ListRevocationsRequest) ([]byte, []int)      = (*adminv1.ListRevocationsRequest).Descriptor
+	_ func(*adminv1.ListRevocationsRequest)                      = (*adminv1.ListRevocationsRequest).ProtoMessage
+	_ func(*adminv1.ListRevocationsRequest) protoreflect.Message = (*adminv1.ListRevocationsRequest).ProtoReflect
+	_ func(*adminv1.ListRevocationsRequest)                      = (*adminv1.ListRevocationsRequest).Reset
+	_ func(*adminv1.ListRevocationsRequest) string               = (*adminv1.ListRevocationsRequest).String
+	_ *adminv1.ListRevocationsResponse
+	_                                                              = func(v *adminv1.ListRevocationsResponse) *string { return &v.ClusterId }
+	_                                                              = func(v *adminv1.ListRevocationsResponse) *uint64 { return &v.Version }
+	_                                                              = func(v *adminv1.ListRevocationsResponse) *int64 { return &v.ChangedMs }
+	_                                                              = func(v *adminv1.ListRevocationsResponse) *[]*adminv1.Revocation { return &v.Revocations }
+	_ func(*adminv1.ListRevocationsResponse) ([]byte, []int)       = (*adminv1.ListRevocationsResponse).Descriptor
+	_ func(*adminv1.ListRevocationsResponse) int64                 = (*adminv1.ListRevocationsResponse).GetChangedMs
+	_ func(*adminv1.ListRevocationsResponse) string                = (*adminv1.ListRevocationsResponse).GetClusterId
+	_ func(*adminv1.ListRevocationsResponse) []*adminv1.Revocation = (*adminv1.ListRevocationsResponse).GetRevocations
+	_ func(*adminv1.ListRevocationsResponse) uint64                = (*adminv1.ListRevocationsResponse).GetVersion
+	_ func(*adminv1.ListRevocationsResponse)                       = (*adminv1.ListRevocationsResponse).ProtoMessage
+	_ func(*adminv1.ListRevocationsResponse) protoreflect.Message  = (*adminv1.ListRevocationsResponse).ProtoReflect
+	_ func(*adminv1.ListRevocationsResponse)                       = (*adminv1.ListRevocationsResponse).Reset
+	_ func(*adminv1.ListRevocationsResponse) string                = (*adminv1.ListRevocationsResponse).String
 	_ *adminv1.Member
 	_                                            = func(v *adminv1.Member) *string { return &v.Id }
 	_                                            = func(v *adminv1.Member) *string { return &v.Name }
@@ -2414,15 +3087,89 @@ var (
 	_ func(*adminv1.MembersRequest)                      = (*adminv1.MembersRequest).Reset
 	_ func(*adminv1.MembersRequest) string               = (*adminv1.MembersRequest).String
 	_ *adminv1.MembersResponse
-	_                                                         = func(v *adminv1.MembersResponse) *[]*adminv1.Member { return &v.Members }
-	_ func(*adminv1.MembersResponse) ([]byte, []int)          = (*adminv1.MembersResponse).Descriptor
-	_ func(*adminv1.MembersResponse) []*adminv1.Member        = (*adminv1.MembersResponse).GetMembers
-	_ func(*adminv1.MembersResponse)                          = (*adminv1.MembersResponse).ProtoMessage
-	_ func(*adminv1.MembersResponse) protoreflect.Message     = (*adminv1.MembersResponse).ProtoReflect
-	_ func(*adminv1.MembersResponse)                          = (*adminv1.MembersResponse).Reset
-	_ func(*adminv1.MembersResponse) string                   = (*adminv1.MembersResponse).String
-	_ func(cc grpc.ClientConnInterface) adminv1.AdminClient   = adminv1.NewAdminClient
-	_ func(cc grpc.ClientConnInterface) adminv1.SourcesClient = adminv1.NewSourcesClient
+	_                                                     = func(v *adminv1.MembersResponse) *[]*adminv1.Member { return &v.Members }
+	_ func(*adminv1.MembersResponse) ([]byte, []int)      = (*adminv1.MembersResponse).Descriptor
+	_ func(*adminv1.MembersResponse) []*adminv1.Member    = (*adminv1.MembersResponse).GetMembers
+	_ func(*adminv1.MembersResponse)                      = (*adminv1.MembersResponse).ProtoMessage
+	_ func(*adminv1.MembersResponse) protoreflect.Message = (*adminv1.MembersResponse).ProtoReflect
+	_ func(*adminv1.MembersResponse)                      = (*adminv1.MembersResponse).Reset
+	_ func(*adminv1.MembersResponse) string               = (*adminv1.MembersResponse).String
+	_ *adminv1.MonitorClient
+	_                       = adminv1.MonitorClient.GetFacts
+	_                       = adminv1.MonitorClient.GetOverview
+	_ adminv1.MonitorClient = (interface {
+		GetFacts(ctx context.Context, in *adminv1.GetFactsRequest, opts ...grpc.CallOption) (*adminv1.NodeFacts, error)
+		GetOverview(ctx context.Context, in *adminv1.GetOverviewRequest, opts ...grpc.CallOption) (*adminv1.Overview, error)
+	})(nil)
+	_ *adminv1.MonitorServer
+	_                                                             = adminv1.MonitorServer.GetFacts
+	_                                                             = adminv1.MonitorServer.GetOverview
+	_                                                             = adminv1.Monitor_GetFacts_FullMethodName
+	_                                                             = adminv1.Monitor_GetOverview_FullMethodName
+	_ *grpc.ServiceDesc                                           = &adminv1.Monitor_ServiceDesc
+	_ func(cc grpc.ClientConnInterface) adminv1.AdminClient       = adminv1.NewAdminClient
+	_ func(cc grpc.ClientConnInterface) adminv1.MonitorClient     = adminv1.NewMonitorClient
+	_ func(cc grpc.ClientConnInterface) adminv1.PolicyClient      = adminv1.NewPolicyClient
+	_ func(cc grpc.ClientConnInterface) adminv1.RelaysClient      = adminv1.NewRelaysClient
+	_ func(cc grpc.ClientConnInterface) adminv1.RevocationsClient = adminv1.NewRevocationsClient
+	_ func(cc grpc.ClientConnInterface) adminv1.SearchClient      = adminv1.NewSearchClient
+	_ func(cc grpc.ClientConnInterface) adminv1.SourcesClient     = adminv1.NewSourcesClient
+	_ *adminv1.NodeCertificateRequest
+	_ func(*adminv1.NodeCertificateRequest) ([]byte, []int)      = (*adminv1.NodeCertificateRequest).Descriptor
+	_ func(*adminv1.NodeCertificateRequest)                      = (*adminv1.NodeCertificateRequest).ProtoMessage
+	_ func(*adminv1.NodeCertificateRequest) protoreflect.Message = (*adminv1.NodeCertificateRequest).ProtoReflect
+	_ func(*adminv1.NodeCertificateRequest)                      = (*adminv1.NodeCertificateRequest).Reset
+	_ func(*adminv1.NodeCertificateRequest) string               = (*adminv1.NodeCertificateRequest).String
+	_ *adminv1.NodeCertificateResponse
+	_                                                             = func(v *adminv1.NodeCertificateResponse) *[]byte { return &v.Certificate }
+	_                                                             = func(v *adminv1.NodeCertificateResponse) *bool { return &v.ClearText }
+	_ func(*adminv1.NodeCertificateResponse) ([]byte, []int)      = (*adminv1.NodeCertificateResponse).Descriptor
+	_ func(*adminv1.NodeCertificateResponse) []byte               = (*adminv1.NodeCertificateResponse).GetCertificate
+	_ func(*adminv1.NodeCertificateResponse) bool                 = (*adminv1.NodeCertificateResponse).GetClearText
+	_ func(*adminv1.NodeCertificateResponse)                      = (*adminv1.NodeCertificateResponse).ProtoMessage
+	_ func(*adminv1.NodeCertificateResponse) protoreflect.Message = (*adminv1.NodeCertificateResponse).ProtoReflect
+	_ func(*adminv1.NodeCertificateResponse)                      = (*adminv1.NodeCertificateResponse).Reset
+	_ func(*adminv1.NodeCertificateResponse) string               = (*adminv1.NodeCertificateResponse).String
+	_ *adminv1.NodeFacts
+	_                                                    = func(v *adminv1.NodeFacts) *string { return &v.Name }
+	_                                                    = func(v *adminv1.NodeFacts) *uint64 { return &v.UptimeMs }
+	_                                                    = func(v *adminv1.NodeFacts) **uint64 { return &v.DiskFree }
+	_                                                    = func(v *adminv1.NodeFacts) *uint64 { return &v.SnapshotSize }
+	_                                                    = func(v *adminv1.NodeFacts) *uint64 { return &v.Writes }
+	_                                                    = func(v *adminv1.NodeFacts) *uint64 { return &v.SlowWrites }
+	_                                                    = func(v *adminv1.NodeFacts) *uint64 { return &v.LeaderLosses }
+	_                                                    = func(v *adminv1.NodeFacts) *uint64 { return &v.Conflicts }
+	_                                                    = func(v *adminv1.NodeFacts) *[]string { return &v.Unreachable }
+	_                                                    = func(v *adminv1.NodeFacts) *[]*adminv1.CertificateEnd { return &v.Certificates }
+	_                                                    = func(v *adminv1.NodeFacts) *string { return &v.ReloadError }
+	_                                                    = func(v *adminv1.NodeFacts) *string { return &v.LoweredLimits }
+	_                                                    = func(v *adminv1.NodeFacts) *string { return &v.Limits }
+	_                                                    = func(v *adminv1.NodeFacts) *uint64 { return &v.Answers }
+	_                                                    = func(v *adminv1.NodeFacts) *uint64 { return &v.Failures }
+	_                                                    = func(v *adminv1.NodeFacts) *uint64 { return &v.Changes }
+	_                                                    = func(v *adminv1.NodeFacts) **adminv1.BackupFacts { return &v.Backup }
+	_ func(*adminv1.NodeFacts) ([]byte, []int)           = (*adminv1.NodeFacts).Descriptor
+	_ func(*adminv1.NodeFacts) uint64                    = (*adminv1.NodeFacts).GetAnswers
+	_ func(*adminv1.NodeFacts) *adminv1.BackupFacts      = (*adminv1.NodeFacts).GetBackup
+	_ func(*adminv1.NodeFacts) []*adminv1.CertificateEnd = (*adminv1.NodeFacts).GetCertificates
+	_ func(*adminv1.NodeFacts) uint64                    = (*adminv1.NodeFacts).GetChanges
+	_ func(*adminv1.NodeFacts) uint64                    = (*adminv1.NodeFacts).GetConflicts
+	_ func(*adminv1.NodeFacts) uint64                    = (*adminv1.NodeFacts).GetDiskFree
+	_ func(*adminv1.NodeFacts) uint64                    = (*adminv1.NodeFacts).GetFailures
+	_ func(*adminv1.NodeFacts) uint64                    = (*adminv1.NodeFacts).GetLeaderLosses
+	_ func(*adminv1.NodeFacts) string                    = (*adminv1.NodeFacts).GetLimits
+	_ func(*adminv1.NodeFacts) string                    = (*adminv1.NodeFacts).GetLoweredLimits
+	_ func(*adminv1.NodeFacts) string                    = (*adminv1.NodeFacts).GetName
+	_ func(*adminv1.NodeFacts) string                    = (*adminv1.NodeFacts).GetReloadError
+	_ func(*adminv1.NodeFacts) uint64                    = (*adminv1.NodeFacts).GetSlowWrites
+	_ func(*adminv1.NodeFacts) uint64                    = (*adminv1.NodeFacts).GetSnapshotSize
+	_ func(*adminv1.NodeFacts) []string                  = (*adminv1.NodeFacts).GetUnreachable
+	_ func(*adminv1.NodeFacts) uint64                    = (*adminv1.NodeFacts).GetUptimeMs
+	_ func(*adminv1.NodeFacts) uint64                    = (*adminv1.NodeFacts).GetWrites
+	_ func(*adminv1.NodeFacts)                           = (*adminv1.NodeFacts).ProtoMessage
+	_ func(*adminv1.NodeFacts) protoreflect.Message      = (*adminv1.NodeFacts).ProtoReflect
+	_ func(*adminv1.NodeFacts)                           = (*adminv1.NodeFacts).Reset
+	_ func(*adminv1.NodeFacts) string                    = (*adminv1.NodeFacts).String
 	_ *adminv1.NodeStatus
 	_                                                = func(v *adminv1.NodeStatus) *string { return &v.Id }
 	_                                                = func(v *adminv1.NodeStatus) *string { return &v.Name }
@@ -2468,17 +3215,420 @@ var (
 	_ func(*adminv1.NodeStatus)                      = (*adminv1.NodeStatus).Reset
 	_ func(*adminv1.NodeStatus) string               = (*adminv1.NodeStatus).String
 	_ *adminv1.OtherCluster
-	_                                                          = func(v *adminv1.OtherCluster) *string { return &v.ClusterId }
-	_                                                          = func(v *adminv1.OtherCluster) *[]*adminv1.Member { return &v.Nodes }
-	_ func(*adminv1.OtherCluster) ([]byte, []int)              = (*adminv1.OtherCluster).Descriptor
-	_ func(*adminv1.OtherCluster) string                       = (*adminv1.OtherCluster).GetClusterId
-	_ func(*adminv1.OtherCluster) []*adminv1.Member            = (*adminv1.OtherCluster).GetNodes
-	_ func(*adminv1.OtherCluster)                              = (*adminv1.OtherCluster).ProtoMessage
-	_ func(*adminv1.OtherCluster) protoreflect.Message         = (*adminv1.OtherCluster).ProtoReflect
-	_ func(*adminv1.OtherCluster)                              = (*adminv1.OtherCluster).Reset
-	_ func(*adminv1.OtherCluster) string                       = (*adminv1.OtherCluster).String
-	_ func(s grpc.ServiceRegistrar, srv adminv1.AdminServer)   = adminv1.RegisterAdminServer
-	_ func(s grpc.ServiceRegistrar, srv adminv1.SourcesServer) = adminv1.RegisterSourcesServer
+	_                                                  = func(v *adminv1.OtherCluster) *string { return &v.ClusterId }
+	_                                                  = func(v *adminv1.OtherCluster) *[]*adminv1.Member { return &v.Nodes }
+	_ func(*adminv1.OtherCluster) ([]byte, []int)      = (*adminv1.OtherCluster).Descriptor
+	_ func(*adminv1.OtherCluster) string               = (*adminv1.OtherCluster).GetClusterId
+	_ func(*adminv1.OtherCluster) []*adminv1.Member    = (*adminv1.OtherCluster).GetNodes
+	_ func(*adminv1.OtherCluster)                      = (*adminv1.OtherCluster).ProtoMessage
+	_ func(*adminv1.OtherCluster) protoreflect.Message = (*adminv1.OtherCluster).ProtoReflect
+	_ func(*adminv1.OtherCluster)                      = (*adminv1.OtherCluster).Reset
+	_ func(*adminv1.OtherCluster) string               = (*adminv1.OtherCluster).String
+	_ *adminv1.Overview
+	_                                                   = func(v *adminv1.Overview) *string { return &v.Node }
+	_                                                   = func(v *adminv1.Overview) *int64 { return &v.TimeMs }
+	_                                                   = func(v *adminv1.Overview) **adminv1.StatusResponse { return &v.Status }
+	_                                                   = func(v *adminv1.Overview) *[]*adminv1.NodeFacts { return &v.Facts }
+	_                                                   = func(v *adminv1.Overview) *[]string { return &v.Stopping }
+	_                                                   = func(v *adminv1.Overview) **adminv1.SourcesResponse { return &v.Sources }
+	_                                                   = func(v *adminv1.Overview) *[]*adminv1.SourceActivity { return &v.Activity }
+	_                                                   = func(v *adminv1.Overview) *[]string { return &v.PolicyDifferences }
+	_                                                   = func(v *adminv1.Overview) *[]*adminv1.Finding { return &v.Findings }
+	_                                                   = func(v *adminv1.Overview) **adminv1.History { return &v.History }
+	_                                                   = func(v *adminv1.Overview) *string { return &v.ClusterName }
+	_                                                   = func(v *adminv1.Overview) **adminv1.RelayReport { return &v.Relays }
+	_ func(*adminv1.Overview) ([]byte, []int)           = (*adminv1.Overview).Descriptor
+	_ func(*adminv1.Overview) []*adminv1.SourceActivity = (*adminv1.Overview).GetActivity
+	_ func(*adminv1.Overview) string                    = (*adminv1.Overview).GetClusterName
+	_ func(*adminv1.Overview) []*adminv1.NodeFacts      = (*adminv1.Overview).GetFacts
+	_ func(*adminv1.Overview) []*adminv1.Finding        = (*adminv1.Overview).GetFindings
+	_ func(*adminv1.Overview) *adminv1.History          = (*adminv1.Overview).GetHistory
+	_ func(*adminv1.Overview) string                    = (*adminv1.Overview).GetNode
+	_ func(*adminv1.Overview) []string                  = (*adminv1.Overview).GetPolicyDifferences
+	_ func(*adminv1.Overview) *adminv1.RelayReport      = (*adminv1.Overview).GetRelays
+	_ func(*adminv1.Overview) *adminv1.SourcesResponse  = (*adminv1.Overview).GetSources
+	_ func(*adminv1.Overview) *adminv1.StatusResponse   = (*adminv1.Overview).GetStatus
+	_ func(*adminv1.Overview) []string                  = (*adminv1.Overview).GetStopping
+	_ func(*adminv1.Overview) int64                     = (*adminv1.Overview).GetTimeMs
+	_ func(*adminv1.Overview)                           = (*adminv1.Overview).ProtoMessage
+	_ func(*adminv1.Overview) protoreflect.Message      = (*adminv1.Overview).ProtoReflect
+	_ func(*adminv1.Overview)                           = (*adminv1.Overview).Reset
+	_ func(*adminv1.Overview) string                    = (*adminv1.Overview).String
+	_ *adminv1.PlanRevocationRequest
+	_                                                                = func(v *adminv1.PlanRevocationRequest) **adminv1.RevocationTarget { return &v.Target }
+	_                                                                = func(v *adminv1.PlanRevocationRequest) *bool { return &v.Forwarded }
+	_ func(*adminv1.PlanRevocationRequest) ([]byte, []int)           = (*adminv1.PlanRevocationRequest).Descriptor
+	_ func(*adminv1.PlanRevocationRequest) bool                      = (*adminv1.PlanRevocationRequest).GetForwarded
+	_ func(*adminv1.PlanRevocationRequest) *adminv1.RevocationTarget = (*adminv1.PlanRevocationRequest).GetTarget
+	_ func(*adminv1.PlanRevocationRequest)                           = (*adminv1.PlanRevocationRequest).ProtoMessage
+	_ func(*adminv1.PlanRevocationRequest) protoreflect.Message      = (*adminv1.PlanRevocationRequest).ProtoReflect
+	_ func(*adminv1.PlanRevocationRequest)                           = (*adminv1.PlanRevocationRequest).Reset
+	_ func(*adminv1.PlanRevocationRequest) string                    = (*adminv1.PlanRevocationRequest).String
+	_ *adminv1.PlanRevocationResponse
+	_                                                               = func(v *adminv1.PlanRevocationResponse) *[]*adminv1.AffectedNode { return &v.Nodes }
+	_                                                               = func(v *adminv1.PlanRevocationResponse) *bool { return &v.EndsQuorum }
+	_ func(*adminv1.PlanRevocationResponse) ([]byte, []int)         = (*adminv1.PlanRevocationResponse).Descriptor
+	_ func(*adminv1.PlanRevocationResponse) bool                    = (*adminv1.PlanRevocationResponse).GetEndsQuorum
+	_ func(*adminv1.PlanRevocationResponse) []*adminv1.AffectedNode = (*adminv1.PlanRevocationResponse).GetNodes
+	_ func(*adminv1.PlanRevocationResponse)                         = (*adminv1.PlanRevocationResponse).ProtoMessage
+	_ func(*adminv1.PlanRevocationResponse) protoreflect.Message    = (*adminv1.PlanRevocationResponse).ProtoReflect
+	_ func(*adminv1.PlanRevocationResponse)                         = (*adminv1.PlanRevocationResponse).Reset
+	_ func(*adminv1.PlanRevocationResponse) string                  = (*adminv1.PlanRevocationResponse).String
+	_ *adminv1.PolicyClient
+	_                      = adminv1.PolicyClient.Change
+	_                      = adminv1.PolicyClient.Files
+	_                      = adminv1.PolicyClient.Get
+	_                      = adminv1.PolicyClient.Preview
+	_ adminv1.PolicyClient = (interface {
+		Change(ctx context.Context, in *adminv1.ChangePolicyRequest, opts ...grpc.CallOption) (*adminv1.ChangePolicyResponse, error)
+		Files(ctx context.Context, in *adminv1.PolicyFilesRequest, opts ...grpc.CallOption) (*adminv1.PolicyFilesResponse, error)
+		Get(ctx context.Context, in *adminv1.GetPolicyRequest, opts ...grpc.CallOption) (*adminv1.GetPolicyResponse, error)
+		Preview(ctx context.Context, in *adminv1.ChangePolicyRequest, opts ...grpc.CallOption) (*adminv1.ChangePolicyResponse, error)
+	})(nil)
+	_ *adminv1.PolicyFile
+	_                                                         = func(v *adminv1.PolicyFile) *string { return &v.Node }
+	_                                                         = func(v *adminv1.PolicyFile) *string { return &v.Error }
+	_                                                         = func(v *adminv1.PolicyFile) *[]byte { return &v.Policy }
+	_                                                         = func(v *adminv1.PolicyFile) *[]*adminv1.ConnectedRequestor { return &v.Connected }
+	_ func(*adminv1.PolicyFile) ([]byte, []int)               = (*adminv1.PolicyFile).Descriptor
+	_ func(*adminv1.PolicyFile) []*adminv1.ConnectedRequestor = (*adminv1.PolicyFile).GetConnected
+	_ func(*adminv1.PolicyFile) string                        = (*adminv1.PolicyFile).GetError
+	_ func(*adminv1.PolicyFile) string                        = (*adminv1.PolicyFile).GetNode
+	_ func(*adminv1.PolicyFile) []byte                        = (*adminv1.PolicyFile).GetPolicy
+	_ func(*adminv1.PolicyFile)                               = (*adminv1.PolicyFile).ProtoMessage
+	_ func(*adminv1.PolicyFile) protoreflect.Message          = (*adminv1.PolicyFile).ProtoReflect
+	_ func(*adminv1.PolicyFile)                               = (*adminv1.PolicyFile).Reset
+	_ func(*adminv1.PolicyFile) string                        = (*adminv1.PolicyFile).String
+	_ *adminv1.PolicyFilesRequest
+	_                                                        = func(v *adminv1.PolicyFilesRequest) *bool { return &v.Own }
+	_ func(*adminv1.PolicyFilesRequest) ([]byte, []int)      = (*adminv1.PolicyFilesRequest).Descriptor
+	_ func(*adminv1.PolicyFilesRequest) bool                 = (*adminv1.PolicyFilesRequest).GetOwn
+	_ func(*adminv1.PolicyFilesRequest)                      = (*adminv1.PolicyFilesRequest).ProtoMessage
+	_ func(*adminv1.PolicyFilesRequest) protoreflect.Message = (*adminv1.PolicyFilesRequest).ProtoReflect
+	_ func(*adminv1.PolicyFilesRequest)                      = (*adminv1.PolicyFilesRequest).Reset
+	_ func(*adminv1.PolicyFilesRequest) string               = (*adminv1.PolicyFilesRequest).String
+	_ *adminv1.PolicyFilesResponse
+	_                                                          = func(v *adminv1.PolicyFilesResponse) *[]*adminv1.PolicyFile { return &v.Files }
+	_ func(*adminv1.PolicyFilesResponse) ([]byte, []int)       = (*adminv1.PolicyFilesResponse).Descriptor
+	_ func(*adminv1.PolicyFilesResponse) []*adminv1.PolicyFile = (*adminv1.PolicyFilesResponse).GetFiles
+	_ func(*adminv1.PolicyFilesResponse)                       = (*adminv1.PolicyFilesResponse).ProtoMessage
+	_ func(*adminv1.PolicyFilesResponse) protoreflect.Message  = (*adminv1.PolicyFilesResponse).ProtoReflect
+	_ func(*adminv1.PolicyFilesResponse)                       = (*adminv1.PolicyFilesResponse).Reset
+	_ func(*adminv1.PolicyFilesResponse) string                = (*adminv1.PolicyFilesResponse).String
+	_ *adminv1.PolicyServer
+	_                   = adminv1.PolicyServer.Change
+	_                   = adminv1.PolicyServer.Files
+	_                   = adminv1.PolicyServer.Get
+	_                   = adminv1.PolicyServer.Preview
+	_                   = adminv1.Policy_Change_FullMethodName
+	_                   = adminv1.Policy_Files_FullMethodName
+	_                   = adminv1.Policy_Get_FullMethodName
+	_                   = adminv1.Policy_Preview_FullMethodName
+	_ *grpc.ServiceDesc = &adminv1.Policy_ServiceDesc
+	_ *adminv1.PoolCount
+	_                                               = func(v *adminv1.PoolCount) *string { return &v.Prefix }
+	_                                               = func(v *adminv1.PoolCount) *uint64 { return &v.Leases }
+	_                                               = func(v *adminv1.PoolCount) *float64 { return &v.Used }
+	_ func(*adminv1.PoolCount) ([]byte, []int)      = (*adminv1.PoolCount).Descriptor
+	_ func(*adminv1.PoolCount) uint64               = (*adminv1.PoolCount).GetLeases
+	_ func(*adminv1.PoolCount) string               = (*adminv1.PoolCount).GetPrefix
+	_ func(*adminv1.PoolCount) float64              = (*adminv1.PoolCount).GetUsed
+	_ func(*adminv1.PoolCount)                      = (*adminv1.PoolCount).ProtoMessage
+	_ func(*adminv1.PoolCount) protoreflect.Message = (*adminv1.PoolCount).ProtoReflect
+	_ func(*adminv1.PoolCount)                      = (*adminv1.PoolCount).Reset
+	_ func(*adminv1.PoolCount) string               = (*adminv1.PoolCount).String
+	_ *adminv1.Problem
+	_                                                              = func(v *adminv1.Problem) *string { return &v.Code }
+	_                                                              = func(v *adminv1.Problem) *string { return &v.Text }
+	_ func(*adminv1.Problem) ([]byte, []int)                       = (*adminv1.Problem).Descriptor
+	_ func(*adminv1.Problem) string                                = (*adminv1.Problem).GetCode
+	_ func(*adminv1.Problem) string                                = (*adminv1.Problem).GetText
+	_ func(*adminv1.Problem)                                       = (*adminv1.Problem).ProtoMessage
+	_ func(*adminv1.Problem) protoreflect.Message                  = (*adminv1.Problem).ProtoReflect
+	_ func(*adminv1.Problem)                                       = (*adminv1.Problem).Reset
+	_ func(*adminv1.Problem) string                                = (*adminv1.Problem).String
+	_ func(s grpc.ServiceRegistrar, srv adminv1.AdminServer)       = adminv1.RegisterAdminServer
+	_ func(s grpc.ServiceRegistrar, srv adminv1.MonitorServer)     = adminv1.RegisterMonitorServer
+	_ func(s grpc.ServiceRegistrar, srv adminv1.PolicyServer)      = adminv1.RegisterPolicyServer
+	_ func(s grpc.ServiceRegistrar, srv adminv1.RelaysServer)      = adminv1.RegisterRelaysServer
+	_ func(s grpc.ServiceRegistrar, srv adminv1.RevocationsServer) = adminv1.RegisterRevocationsServer
+	_ func(s grpc.ServiceRegistrar, srv adminv1.SearchServer)      = adminv1.RegisterSearchServer
+	_ func(s grpc.ServiceRegistrar, srv adminv1.SourcesServer)     = adminv1.RegisterSourcesServer
+	_ *adminv1.Relation
+	_                                              = func(v *adminv1.Relation) *uint32 { return &v.Client }
+	_                                              = func(v *adminv1.Relation) *[]string { return &v.Reasons }
+	_ func(*adminv1.Relation) ([]byte, []int)      = (*adminv1.Relation).Descriptor
+	_ func(*adminv1.Relation) uint32               = (*adminv1.Relation).GetClient
+	_ func(*adminv1.Relation) []string             = (*adminv1.Relation).GetReasons
+	_ func(*adminv1.Relation)                      = (*adminv1.Relation).ProtoMessage
+	_ func(*adminv1.Relation) protoreflect.Message = (*adminv1.Relation).ProtoReflect
+	_ func(*adminv1.Relation)                      = (*adminv1.Relation).Reset
+	_ func(*adminv1.Relation) string               = (*adminv1.Relation).String
+	_ *adminv1.Relay
+	_                                              = func(v *adminv1.Relay) *string { return &v.Name }
+	_                                              = func(v *adminv1.Relay) *[]string { return &v.Addresses }
+	_                                              = func(v *adminv1.Relay) *[]byte { return &v.RelayId }
+	_                                              = func(v *adminv1.Relay) *bool { return &v.Configured }
+	_                                              = func(v *adminv1.Relay) *bool { return &v.Stranger }
+	_                                              = func(v *adminv1.Relay) *uint64 { return &v.Leases }
+	_                                              = func(v *adminv1.Relay) *string { return &v.MatchedBy }
+	_                                              = func(v *adminv1.Relay) *[]string { return &v.Sources }
+	_                                              = func(v *adminv1.Relay) *[]*adminv1.LinkCount { return &v.Links }
+	_                                              = func(v *adminv1.Relay) *uint64 { return &v.WithoutRelayData }
+	_                                              = func(v *adminv1.Relay) *[]*adminv1.RelayQuery { return &v.Queries }
+	_                                              = func(v *adminv1.Relay) *[]*adminv1.RelayProblem { return &v.Problems }
+	_ func(*adminv1.Relay) ([]byte, []int)         = (*adminv1.Relay).Descriptor
+	_ func(*adminv1.Relay) []string                = (*adminv1.Relay).GetAddresses
+	_ func(*adminv1.Relay) bool                    = (*adminv1.Relay).GetConfigured
+	_ func(*adminv1.Relay) uint64                  = (*adminv1.Relay).GetLeases
+	_ func(*adminv1.Relay) []*adminv1.LinkCount    = (*adminv1.Relay).GetLinks
+	_ func(*adminv1.Relay) string                  = (*adminv1.Relay).GetMatchedBy
+	_ func(*adminv1.Relay) string                  = (*adminv1.Relay).GetName
+	_ func(*adminv1.Relay) []*adminv1.RelayProblem = (*adminv1.Relay).GetProblems
+	_ func(*adminv1.Relay) []*adminv1.RelayQuery   = (*adminv1.Relay).GetQueries
+	_ func(*adminv1.Relay) []byte                  = (*adminv1.Relay).GetRelayId
+	_ func(*adminv1.Relay) []string                = (*adminv1.Relay).GetSources
+	_ func(*adminv1.Relay) bool                    = (*adminv1.Relay).GetStranger
+	_ func(*adminv1.Relay) uint64                  = (*adminv1.Relay).GetWithoutRelayData
+	_ func(*adminv1.Relay)                         = (*adminv1.Relay).ProtoMessage
+	_ func(*adminv1.Relay) protoreflect.Message    = (*adminv1.Relay).ProtoReflect
+	_ func(*adminv1.Relay)                         = (*adminv1.Relay).Reset
+	_ func(*adminv1.Relay) string                  = (*adminv1.Relay).String
+	_ *adminv1.RelayIDCount
+	_                                                  = func(v *adminv1.RelayIDCount) *[]byte { return &v.RelayId }
+	_                                                  = func(v *adminv1.RelayIDCount) *uint64 { return &v.Leases }
+	_                                                  = func(v *adminv1.RelayIDCount) *string { return &v.Relay }
+	_ func(*adminv1.RelayIDCount) ([]byte, []int)      = (*adminv1.RelayIDCount).Descriptor
+	_ func(*adminv1.RelayIDCount) uint64               = (*adminv1.RelayIDCount).GetLeases
+	_ func(*adminv1.RelayIDCount) string               = (*adminv1.RelayIDCount).GetRelay
+	_ func(*adminv1.RelayIDCount) []byte               = (*adminv1.RelayIDCount).GetRelayId
+	_ func(*adminv1.RelayIDCount)                      = (*adminv1.RelayIDCount).ProtoMessage
+	_ func(*adminv1.RelayIDCount) protoreflect.Message = (*adminv1.RelayIDCount).ProtoReflect
+	_ func(*adminv1.RelayIDCount)                      = (*adminv1.RelayIDCount).Reset
+	_ func(*adminv1.RelayIDCount) string               = (*adminv1.RelayIDCount).String
+	_ *adminv1.RelayProblem
+	_                                                       = func(v *adminv1.RelayProblem) *adminv1.RelayProblem_Kind { return &v.Kind }
+	_                                                       = func(v *adminv1.RelayProblem) *int64 { return &v.SinceMs }
+	_                                                       = func(v *adminv1.RelayProblem) **adminv1.RelayQuery { return &v.Query }
+	_ func(*adminv1.RelayProblem) ([]byte, []int)           = (*adminv1.RelayProblem).Descriptor
+	_ func(*adminv1.RelayProblem) adminv1.RelayProblem_Kind = (*adminv1.RelayProblem).GetKind
+	_ func(*adminv1.RelayProblem) *adminv1.RelayQuery       = (*adminv1.RelayProblem).GetQuery
+	_ func(*adminv1.RelayProblem) int64                     = (*adminv1.RelayProblem).GetSinceMs
+	_ func(*adminv1.RelayProblem)                           = (*adminv1.RelayProblem).ProtoMessage
+	_ func(*adminv1.RelayProblem) protoreflect.Message      = (*adminv1.RelayProblem).ProtoReflect
+	_ func(*adminv1.RelayProblem)                           = (*adminv1.RelayProblem).Reset
+	_ func(*adminv1.RelayProblem) string                    = (*adminv1.RelayProblem).String
+	_ adminv1.RelayProblem_Kind                             = adminv1.RelayProblem_BEHIND
+	_ adminv1.RelayProblem_Kind                             = adminv1.RelayProblem_CUT_OFF
+	_ adminv1.RelayProblem_Kind                             = adminv1.RelayProblem_DATA_MISSING
+	_ adminv1.RelayProblem_Kind                             = adminv1.RelayProblem_EMPTY
+	_ adminv1.RelayProblem_Kind                             = adminv1.RelayProblem_GONE
+	_ adminv1.RelayProblem_Kind                             = adminv1.RelayProblem_KIND_UNSPECIFIED
+	_ *adminv1.RelayProblem_Kind
+	_                                                             = func(v adminv1.RelayProblem_Kind) int32 { return (int32)(v) }
+	_ func(adminv1.RelayProblem_Kind) protoreflect.EnumDescriptor = (adminv1.RelayProblem_Kind).Descriptor
+	_ func(adminv1.RelayProblem_Kind) *adminv1.RelayProblem_Kind  = (adminv1.RelayProblem_Kind).Enum
+	_ func(adminv1.RelayProblem_Kind) ([]byte, []int)             = (adminv1.RelayProblem_Kind).EnumDescriptor
+	_ func(adminv1.RelayProblem_Kind) protoreflect.EnumNumber     = (adminv1.RelayProblem_Kind).Number
+	_ func(adminv1.RelayProblem_Kind) string                      = (adminv1.RelayProblem_Kind).String
+	_ func(adminv1.RelayProblem_Kind) protoreflect.EnumType       = (adminv1.RelayProblem_Kind).Type
+	_ *map[int32]string                                           = &adminv1.RelayProblem_Kind_name
+	_ *map[string]int32                                           = &adminv1.RelayProblem_Kind_value
+	_ adminv1.RelayProblem_Kind                                   = adminv1.RelayProblem_LIMIT
+	_ adminv1.RelayProblem_Kind                                   = adminv1.RelayProblem_REFUSED
+	_ adminv1.RelayProblem_Kind                                   = adminv1.RelayProblem_RELAY_DATA_UNASKED
+	_ adminv1.RelayProblem_Kind                                   = adminv1.RelayProblem_STRANGER
+	_ adminv1.RelayProblem_Kind                                   = adminv1.RelayProblem_UNANSWERED
+	_ *adminv1.RelayQuery
+	_                                                   = func(v *adminv1.RelayQuery) *string { return &v.Node }
+	_                                                   = func(v *adminv1.RelayQuery) *string { return &v.From }
+	_                                                   = func(v *adminv1.RelayQuery) *adminv1.RelayQuery_Kind { return &v.Kind }
+	_                                                   = func(v *adminv1.RelayQuery) *string { return &v.Type }
+	_                                                   = func(v *adminv1.RelayQuery) *string { return &v.Value }
+	_                                                   = func(v *adminv1.RelayQuery) *adminv1.RelayQuery_End { return &v.End }
+	_                                                   = func(v *adminv1.RelayQuery) *string { return &v.Status }
+	_                                                   = func(v *adminv1.RelayQuery) *string { return &v.Reason }
+	_                                                   = func(v *adminv1.RelayQuery) *uint64 { return &v.Leases }
+	_                                                   = func(v *adminv1.RelayQuery) *uint64 { return &v.Count }
+	_                                                   = func(v *adminv1.RelayQuery) *int64 { return &v.FirstMs }
+	_                                                   = func(v *adminv1.RelayQuery) *int64 { return &v.LastMs }
+	_                                                   = func(v *adminv1.RelayQuery) *int64 { return &v.TookUs }
+	_                                                   = func(v *adminv1.RelayQuery) *bool { return &v.RelayData }
+	_                                                   = func(v *adminv1.RelayQuery) *bool { return &v.Trial }
+	_                                                   = func(v *adminv1.RelayQuery) *bool { return &v.Stranger }
+	_                                                   = func(v *adminv1.RelayQuery) *int64 { return &v.DelayMs }
+	_                                                   = func(v *adminv1.RelayQuery) *int64 { return &v.DataMissingMs }
+	_                                                   = func(v *adminv1.RelayQuery) *bool { return &v.Ipv4 }
+	_ func(*adminv1.RelayQuery) ([]byte, []int)         = (*adminv1.RelayQuery).Descriptor
+	_ func(*adminv1.RelayQuery) uint64                  = (*adminv1.RelayQuery).GetCount
+	_ func(*adminv1.RelayQuery) int64                   = (*adminv1.RelayQuery).GetDataMissingMs
+	_ func(*adminv1.RelayQuery) int64                   = (*adminv1.RelayQuery).GetDelayMs
+	_ func(*adminv1.RelayQuery) adminv1.RelayQuery_End  = (*adminv1.RelayQuery).GetEnd
+	_ func(*adminv1.RelayQuery) int64                   = (*adminv1.RelayQuery).GetFirstMs
+	_ func(*adminv1.RelayQuery) string                  = (*adminv1.RelayQuery).GetFrom
+	_ func(*adminv1.RelayQuery) bool                    = (*adminv1.RelayQuery).GetIpv4
+	_ func(*adminv1.RelayQuery) adminv1.RelayQuery_Kind = (*adminv1.RelayQuery).GetKind
+	_ func(*adminv1.RelayQuery) int64                   = (*adminv1.RelayQuery).GetLastMs
+	_ func(*adminv1.RelayQuery) uint64                  = (*adminv1.RelayQuery).GetLeases
+	_ func(*adminv1.RelayQuery) string                  = (*adminv1.RelayQuery).GetNode
+	_ func(*adminv1.RelayQuery) string                  = (*adminv1.RelayQuery).GetReason
+	_ func(*adminv1.RelayQuery) bool                    = (*adminv1.RelayQuery).GetRelayData
+	_ func(*adminv1.RelayQuery) string                  = (*adminv1.RelayQuery).GetStatus
+	_ func(*adminv1.RelayQuery) bool                    = (*adminv1.RelayQuery).GetStranger
+	_ func(*adminv1.RelayQuery) int64                   = (*adminv1.RelayQuery).GetTookUs
+	_ func(*adminv1.RelayQuery) bool                    = (*adminv1.RelayQuery).GetTrial
+	_ func(*adminv1.RelayQuery) string                  = (*adminv1.RelayQuery).GetType
+	_ func(*adminv1.RelayQuery) string                  = (*adminv1.RelayQuery).GetValue
+	_ func(*adminv1.RelayQuery)                         = (*adminv1.RelayQuery).ProtoMessage
+	_ func(*adminv1.RelayQuery) protoreflect.Message    = (*adminv1.RelayQuery).ProtoReflect
+	_ func(*adminv1.RelayQuery)                         = (*adminv1.RelayQuery).Reset
+	_ func(*adminv1.RelayQuery) string                  = (*adminv1.RelayQuery).String
+	_ adminv1.RelayQuery_Kind                           = adminv1.RelayQuery_BULK
+	_ adminv1.RelayQuery_End                            = adminv1.RelayQuery_COMPLETE
+	_ adminv1.RelayQuery_Kind                           = adminv1.RelayQuery_CONNECTION
+	_ adminv1.RelayQuery_End                            = adminv1.RelayQuery_CUT_OFF
+	_ adminv1.RelayQuery_End                            = adminv1.RelayQuery_END_UNSPECIFIED
+	_ *adminv1.RelayQuery_End
+	_                                                          = func(v adminv1.RelayQuery_End) int32 { return (int32)(v) }
+	_ func(adminv1.RelayQuery_End) protoreflect.EnumDescriptor = (adminv1.RelayQuery_End).Descriptor
+	_ func(adminv1.RelayQuery_End) *adminv1.RelayQuery_End     = (adminv1.RelayQuery_End).Enum
+	_ func(adminv1.RelayQuery_End) ([]byte, []int)             = (adminv1.RelayQuery_End).EnumDescriptor
+	_ func(adminv1.RelayQuery_End) protoreflect.EnumNumber     = (adminv1.RelayQuery_End).Number
+	_ func(adminv1.RelayQuery_End) string                      = (adminv1.RelayQuery_End).String
+	_ func(adminv1.RelayQuery_End) protoreflect.EnumType       = (adminv1.RelayQuery_End).Type
+	_ *map[int32]string                                        = &adminv1.RelayQuery_End_name
+	_ *map[string]int32                                        = &adminv1.RelayQuery_End_value
+	_ adminv1.RelayQuery_End                                   = adminv1.RelayQuery_HANDSHAKE
+	_ adminv1.RelayQuery_Kind                                  = adminv1.RelayQuery_KIND_UNSPECIFIED
+	_ *adminv1.RelayQuery_Kind
+	_                                                           = func(v adminv1.RelayQuery_Kind) int32 { return (int32)(v) }
+	_ func(adminv1.RelayQuery_Kind) protoreflect.EnumDescriptor = (adminv1.RelayQuery_Kind).Descriptor
+	_ func(adminv1.RelayQuery_Kind) *adminv1.RelayQuery_Kind    = (adminv1.RelayQuery_Kind).Enum
+	_ func(adminv1.RelayQuery_Kind) ([]byte, []int)             = (adminv1.RelayQuery_Kind).EnumDescriptor
+	_ func(adminv1.RelayQuery_Kind) protoreflect.EnumNumber     = (adminv1.RelayQuery_Kind).Number
+	_ func(adminv1.RelayQuery_Kind) string                      = (adminv1.RelayQuery_Kind).String
+	_ func(adminv1.RelayQuery_Kind) protoreflect.EnumType       = (adminv1.RelayQuery_Kind).Type
+	_ *map[int32]string                                         = &adminv1.RelayQuery_Kind_name
+	_ *map[string]int32                                         = &adminv1.RelayQuery_Kind_value
+	_ adminv1.RelayQuery_End                                    = adminv1.RelayQuery_LIMITED
+	_ adminv1.RelayQuery_End                                    = adminv1.RelayQuery_REFUSED
+	_ adminv1.RelayQuery_End                                    = adminv1.RelayQuery_RUNNING
+	_ adminv1.RelayQuery_Kind                                   = adminv1.RelayQuery_SUBSCRIPTION
+	_ adminv1.RelayQuery_Kind                                   = adminv1.RelayQuery_UDP
+	_ adminv1.RelayQuery_End                                    = adminv1.RelayQuery_UNANSWERED
+	_ *adminv1.RelayReport
+	_                                                    = func(v *adminv1.RelayReport) *int64 { return &v.NowMs }
+	_                                                    = func(v *adminv1.RelayReport) *int64 { return &v.SinceMs }
+	_                                                    = func(v *adminv1.RelayReport) *[]*adminv1.RelayWitness { return &v.Nodes }
+	_                                                    = func(v *adminv1.RelayReport) **adminv1.LeaseCounts { return &v.Counts }
+	_                                                    = func(v *adminv1.RelayReport) *bool { return &v.NobodyAllowed }
+	_                                                    = func(v *adminv1.RelayReport) *uint32 { return &v.Relays }
+	_                                                    = func(v *adminv1.RelayReport) *uint32 { return &v.Strangers }
+	_                                                    = func(v *adminv1.RelayReport) *uint32 { return &v.Subscriptions }
+	_                                                    = func(v *adminv1.RelayReport) *uint32 { return &v.NeverAsked }
+	_                                                    = func(v *adminv1.RelayReport) *[]string { return &v.NeverAskedNames }
+	_                                                    = func(v *adminv1.RelayReport) *[]*adminv1.Relay { return &v.Troubled }
+	_                                                    = func(v *adminv1.RelayReport) *bool { return &v.AskedByRelayData }
+	_ func(*adminv1.RelayReport) ([]byte, []int)         = (*adminv1.RelayReport).Descriptor
+	_ func(*adminv1.RelayReport) bool                    = (*adminv1.RelayReport).GetAskedByRelayData
+	_ func(*adminv1.RelayReport) *adminv1.LeaseCounts    = (*adminv1.RelayReport).GetCounts
+	_ func(*adminv1.RelayReport) uint32                  = (*adminv1.RelayReport).GetNeverAsked
+	_ func(*adminv1.RelayReport) []string                = (*adminv1.RelayReport).GetNeverAskedNames
+	_ func(*adminv1.RelayReport) bool                    = (*adminv1.RelayReport).GetNobodyAllowed
+	_ func(*adminv1.RelayReport) []*adminv1.RelayWitness = (*adminv1.RelayReport).GetNodes
+	_ func(*adminv1.RelayReport) int64                   = (*adminv1.RelayReport).GetNowMs
+	_ func(*adminv1.RelayReport) uint32                  = (*adminv1.RelayReport).GetRelays
+	_ func(*adminv1.RelayReport) int64                   = (*adminv1.RelayReport).GetSinceMs
+	_ func(*adminv1.RelayReport) uint32                  = (*adminv1.RelayReport).GetStrangers
+	_ func(*adminv1.RelayReport) uint32                  = (*adminv1.RelayReport).GetSubscriptions
+	_ func(*adminv1.RelayReport) []*adminv1.Relay        = (*adminv1.RelayReport).GetTroubled
+	_ func(*adminv1.RelayReport)                         = (*adminv1.RelayReport).ProtoMessage
+	_ func(*adminv1.RelayReport) protoreflect.Message    = (*adminv1.RelayReport).ProtoReflect
+	_ func(*adminv1.RelayReport)                         = (*adminv1.RelayReport).Reset
+	_ func(*adminv1.RelayReport) string                  = (*adminv1.RelayReport).String
+	_ *adminv1.RelayWitness
+	_                                                  = func(v *adminv1.RelayWitness) *string { return &v.Name }
+	_                                                  = func(v *adminv1.RelayWitness) *int64 { return &v.SinceMs }
+	_                                                  = func(v *adminv1.RelayWitness) *string { return &v.Error }
+	_                                                  = func(v *adminv1.RelayWitness) *bool { return &v.Runs }
+	_ func(*adminv1.RelayWitness) ([]byte, []int)      = (*adminv1.RelayWitness).Descriptor
+	_ func(*adminv1.RelayWitness) string               = (*adminv1.RelayWitness).GetError
+	_ func(*adminv1.RelayWitness) string               = (*adminv1.RelayWitness).GetName
+	_ func(*adminv1.RelayWitness) bool                 = (*adminv1.RelayWitness).GetRuns
+	_ func(*adminv1.RelayWitness) int64                = (*adminv1.RelayWitness).GetSinceMs
+	_ func(*adminv1.RelayWitness)                      = (*adminv1.RelayWitness).ProtoMessage
+	_ func(*adminv1.RelayWitness) protoreflect.Message = (*adminv1.RelayWitness).ProtoReflect
+	_ func(*adminv1.RelayWitness)                      = (*adminv1.RelayWitness).Reset
+	_ func(*adminv1.RelayWitness) string               = (*adminv1.RelayWitness).String
+	_ *adminv1.RelaysClient
+	_                      = adminv1.RelaysClient.CountLeases
+	_                      = adminv1.RelaysClient.CountLinks
+	_                      = adminv1.RelaysClient.ListRelays
+	_                      = adminv1.RelaysClient.ListRequestors
+	_ adminv1.RelaysClient = (interface {
+		CountLeases(ctx context.Context, in *adminv1.CountLeasesRequest, opts ...grpc.CallOption) (*adminv1.CountLeasesResponse, error)
+		CountLinks(ctx context.Context, in *adminv1.CountLinksRequest, opts ...grpc.CallOption) (*adminv1.CountLinksResponse, error)
+		ListRelays(ctx context.Context, in *adminv1.ListRelaysRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[adminv1.ListRelaysResponse], error)
+		ListRequestors(ctx context.Context, in *adminv1.ListRequestorsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[adminv1.ListRequestorsResponse], error)
+	})(nil)
+	_ *adminv1.RelaysServer
+	_ = adminv1.RelaysServer.CountLeases
+	_ = adminv1.RelaysServer.CountLinks
+	_ = adminv1.RelaysServer.ListRelays
+	_ = adminv1.RelaysServer.ListRequestors
+	_ = adminv1.Relays_CountLeases_FullMethodName
+	_ = adminv1.Relays_CountLinks_FullMethodName
+	_ *adminv1.Relays_ListRelaysClient
+	_                                 = adminv1.Relays_ListRelaysClient.CloseSend
+	_                                 = adminv1.Relays_ListRelaysClient.Context
+	_                                 = adminv1.Relays_ListRelaysClient.Header
+	_                                 = adminv1.Relays_ListRelaysClient.Recv
+	_                                 = adminv1.Relays_ListRelaysClient.RecvMsg
+	_                                 = adminv1.Relays_ListRelaysClient.SendMsg
+	_                                 = adminv1.Relays_ListRelaysClient.Trailer
+	_ adminv1.Relays_ListRelaysClient = (interface {
+		Recv() (*adminv1.ListRelaysResponse, error)
+		grpc.ClientStream
+	})(nil)
+	_ *adminv1.Relays_ListRelaysServer
+	_                                 = adminv1.Relays_ListRelaysServer.Context
+	_                                 = adminv1.Relays_ListRelaysServer.RecvMsg
+	_                                 = adminv1.Relays_ListRelaysServer.Send
+	_                                 = adminv1.Relays_ListRelaysServer.SendHeader
+	_                                 = adminv1.Relays_ListRelaysServer.SendMsg
+	_                                 = adminv1.Relays_ListRelaysServer.SetHeader
+	_                                 = adminv1.Relays_ListRelaysServer.SetTrailer
+	_ adminv1.Relays_ListRelaysServer = (interface {
+		Send(*adminv1.ListRelaysResponse) error
+		grpc.ServerStream
+	})(nil)
+	_ = adminv1.Relays_ListRelays_FullMethodName
+	_ *adminv1.Relays_ListRequestorsClient
+	_                                     = adminv1.Relays_ListRequestorsClient.CloseSend
+	_                                     = adminv1.Relays_ListRequestorsClient.Context
+	_                                     = adminv1.Relays_ListRequestorsClient.Header
+	_                                     = adminv1.Relays_ListRequestorsClient.Recv
+	_                                     = adminv1.Relays_ListRequestorsClient.RecvMsg
+	_                                     = adminv1.Relays_ListRequestorsClient.SendMsg
+	_                                     = adminv1.Relays_ListRequestorsClient.Trailer
+	_ adminv1.Relays_ListRequestorsClient = (interface {
+		Recv() (*adminv1.ListRequestorsResponse, error)
+		grpc.ClientStream
+	})(nil)
+	_ *adminv1.Relays_ListRequestorsServer
+	_                                     = adminv1.Relays_ListRequestorsServer.Context
+	_                                     = adminv1.Relays_ListRequestorsServer.RecvMsg
+	_                                     = adminv1.Relays_ListRequestorsServer.Send
+	_                                     = adminv1.Relays_ListRequestorsServer.SendHeader
+	_                                     = adminv1.Relays_ListRequestorsServer.SendMsg
+	_                                     = adminv1.Relays_ListRequestorsServer.SetHeader
+	_                                     = adminv1.Relays_ListRequestorsServer.SetTrailer
+	_ adminv1.Relays_ListRequestorsServer = (interface {
+		Send(*adminv1.ListRequestorsResponse) error
+		grpc.ServerStream
+	})(nil)
+	_                   = adminv1.Relays_ListRequestors_FullMethodName
+	_ *grpc.ServiceDesc = &adminv1.Relays_ServiceDesc
 	_ *adminv1.RemoveRequest
 	_                                                   = func(v *adminv1.RemoveRequest) *string { return &v.Id }
 	_                                                   = func(v *adminv1.RemoveRequest) *bool { return &v.Forwarded }
@@ -2495,6 +3645,119 @@ var (
 	_ func(*adminv1.RemoveResponse) protoreflect.Message = (*adminv1.RemoveResponse).ProtoReflect
 	_ func(*adminv1.RemoveResponse)                      = (*adminv1.RemoveResponse).Reset
 	_ func(*adminv1.RemoveResponse) string               = (*adminv1.RemoveResponse).String
+	_ *adminv1.Requestor
+	_                                                = func(v *adminv1.Requestor) *string { return &v.Address }
+	_                                                = func(v *adminv1.Requestor) *bool { return &v.Allowed }
+	_                                                = func(v *adminv1.Requestor) *string { return &v.Certificate }
+	_                                                = func(v *adminv1.Requestor) *[]*adminv1.RelayQuery { return &v.Queries }
+	_ func(*adminv1.Requestor) ([]byte, []int)       = (*adminv1.Requestor).Descriptor
+	_ func(*adminv1.Requestor) string                = (*adminv1.Requestor).GetAddress
+	_ func(*adminv1.Requestor) bool                  = (*adminv1.Requestor).GetAllowed
+	_ func(*adminv1.Requestor) string                = (*adminv1.Requestor).GetCertificate
+	_ func(*adminv1.Requestor) []*adminv1.RelayQuery = (*adminv1.Requestor).GetQueries
+	_ func(*adminv1.Requestor)                       = (*adminv1.Requestor).ProtoMessage
+	_ func(*adminv1.Requestor) protoreflect.Message  = (*adminv1.Requestor).ProtoReflect
+	_ func(*adminv1.Requestor)                       = (*adminv1.Requestor).Reset
+	_ func(*adminv1.Requestor) string                = (*adminv1.Requestor).String
+	_ *adminv1.Revocation
+	_                                                = func(v *adminv1.Revocation) *string { return &v.Role }
+	_                                                = func(v *adminv1.Revocation) *string { return &v.Name }
+	_                                                = func(v *adminv1.Revocation) *string { return &v.Digest }
+	_                                                = func(v *adminv1.Revocation) *string { return &v.Serial }
+	_                                                = func(v *adminv1.Revocation) *int64 { return &v.NotAfter }
+	_                                                = func(v *adminv1.Revocation) *int64 { return &v.IssuedBeforeUs }
+	_                                                = func(v *adminv1.Revocation) *string { return &v.Author }
+	_                                                = func(v *adminv1.Revocation) *int64 { return &v.TimeMs }
+	_ func(*adminv1.Revocation) ([]byte, []int)      = (*adminv1.Revocation).Descriptor
+	_ func(*adminv1.Revocation) string               = (*adminv1.Revocation).GetAuthor
+	_ func(*adminv1.Revocation) string               = (*adminv1.Revocation).GetDigest
+	_ func(*adminv1.Revocation) int64                = (*adminv1.Revocation).GetIssuedBeforeUs
+	_ func(*adminv1.Revocation) string               = (*adminv1.Revocation).GetName
+	_ func(*adminv1.Revocation) int64                = (*adminv1.Revocation).GetNotAfter
+	_ func(*adminv1.Revocation) string               = (*adminv1.Revocation).GetRole
+	_ func(*adminv1.Revocation) string               = (*adminv1.Revocation).GetSerial
+	_ func(*adminv1.Revocation) int64                = (*adminv1.Revocation).GetTimeMs
+	_ func(*adminv1.Revocation)                      = (*adminv1.Revocation).ProtoMessage
+	_ func(*adminv1.Revocation) protoreflect.Message = (*adminv1.Revocation).ProtoReflect
+	_ func(*adminv1.Revocation)                      = (*adminv1.Revocation).Reset
+	_ func(*adminv1.Revocation) string               = (*adminv1.Revocation).String
+	_ *adminv1.RevocationTarget
+	_                                                      = func(v *adminv1.RevocationTarget) *[]byte { return &v.Certificate }
+	_                                                      = func(v *adminv1.RevocationTarget) *string { return &v.Role }
+	_                                                      = func(v *adminv1.RevocationTarget) *string { return &v.Name }
+	_                                                      = func(v *adminv1.RevocationTarget) *int64 { return &v.IssuedBeforeUs }
+	_ func(*adminv1.RevocationTarget) ([]byte, []int)      = (*adminv1.RevocationTarget).Descriptor
+	_ func(*adminv1.RevocationTarget) []byte               = (*adminv1.RevocationTarget).GetCertificate
+	_ func(*adminv1.RevocationTarget) int64                = (*adminv1.RevocationTarget).GetIssuedBeforeUs
+	_ func(*adminv1.RevocationTarget) string               = (*adminv1.RevocationTarget).GetName
+	_ func(*adminv1.RevocationTarget) string               = (*adminv1.RevocationTarget).GetRole
+	_ func(*adminv1.RevocationTarget)                      = (*adminv1.RevocationTarget).ProtoMessage
+	_ func(*adminv1.RevocationTarget) protoreflect.Message = (*adminv1.RevocationTarget).ProtoReflect
+	_ func(*adminv1.RevocationTarget)                      = (*adminv1.RevocationTarget).Reset
+	_ func(*adminv1.RevocationTarget) string               = (*adminv1.RevocationTarget).String
+	_ *adminv1.RevocationsClient
+	_                           = adminv1.RevocationsClient.ListRevocations
+	_                           = adminv1.RevocationsClient.NodeCertificate
+	_                           = adminv1.RevocationsClient.PlanRevocation
+	_                           = adminv1.RevocationsClient.Revoke
+	_                           = adminv1.RevocationsClient.Unrevoke
+	_ adminv1.RevocationsClient = (interface {
+		ListRevocations(ctx context.Context, in *adminv1.ListRevocationsRequest, opts ...grpc.CallOption) (*adminv1.ListRevocationsResponse, error)
+		NodeCertificate(ctx context.Context, in *adminv1.NodeCertificateRequest, opts ...grpc.CallOption) (*adminv1.NodeCertificateResponse, error)
+		PlanRevocation(ctx context.Context, in *adminv1.PlanRevocationRequest, opts ...grpc.CallOption) (*adminv1.PlanRevocationResponse, error)
+		Revoke(ctx context.Context, in *adminv1.RevokeRequest, opts ...grpc.CallOption) (*adminv1.RevokeResponse, error)
+		Unrevoke(ctx context.Context, in *adminv1.UnrevokeRequest, opts ...grpc.CallOption) (*adminv1.UnrevokeResponse, error)
+	})(nil)
+	_ *adminv1.RevocationsServer
+	_                   = adminv1.RevocationsServer.ListRevocations
+	_                   = adminv1.RevocationsServer.NodeCertificate
+	_                   = adminv1.RevocationsServer.PlanRevocation
+	_                   = adminv1.RevocationsServer.Revoke
+	_                   = adminv1.RevocationsServer.Unrevoke
+	_                   = adminv1.Revocations_ListRevocations_FullMethodName
+	_                   = adminv1.Revocations_NodeCertificate_FullMethodName
+	_                   = adminv1.Revocations_PlanRevocation_FullMethodName
+	_                   = adminv1.Revocations_Revoke_FullMethodName
+	_ *grpc.ServiceDesc = &adminv1.Revocations_ServiceDesc
+	_                   = adminv1.Revocations_Unrevoke_FullMethodName
+	_ *adminv1.RevokeRequest
+	_                                                        = func(v *adminv1.RevokeRequest) **adminv1.RevocationTarget { return &v.Target }
+	_                                                        = func(v *adminv1.RevokeRequest) *bool { return &v.Force }
+	_                                                        = func(v *adminv1.RevokeRequest) *bool { return &v.Forwarded }
+	_ func(*adminv1.RevokeRequest) ([]byte, []int)           = (*adminv1.RevokeRequest).Descriptor
+	_ func(*adminv1.RevokeRequest) bool                      = (*adminv1.RevokeRequest).GetForce
+	_ func(*adminv1.RevokeRequest) bool                      = (*adminv1.RevokeRequest).GetForwarded
+	_ func(*adminv1.RevokeRequest) *adminv1.RevocationTarget = (*adminv1.RevokeRequest).GetTarget
+	_ func(*adminv1.RevokeRequest)                           = (*adminv1.RevokeRequest).ProtoMessage
+	_ func(*adminv1.RevokeRequest) protoreflect.Message      = (*adminv1.RevokeRequest).ProtoReflect
+	_ func(*adminv1.RevokeRequest)                           = (*adminv1.RevokeRequest).Reset
+	_ func(*adminv1.RevokeRequest) string                    = (*adminv1.RevokeRequest).String
+	_ *adminv1.RevokeResponse
+	_                                                    = func(v *adminv1.RevokeResponse) **adminv1.Revocation { return &v.Revocation }
+	_ func(*adminv1.RevokeResponse) ([]byte, []int)      = (*adminv1.RevokeResponse).Descriptor
+	_ func(*adminv1.RevokeResponse) *adminv1.Revocation  = (*adminv1.RevokeResponse).GetRevocation
+	_ func(*adminv1.RevokeResponse)                      = (*adminv1.RevokeResponse).ProtoMessage
+	_ func(*adminv1.RevokeResponse) protoreflect.Message = (*adminv1.RevokeResponse).ProtoReflect
+	_ func(*adminv1.RevokeResponse)                      = (*adminv1.RevokeResponse).Reset
+	_ func(*adminv1.RevokeResponse) string               = (*adminv1.RevokeResponse).String
+	_ *adminv1.Sample
+	_                                            = func(v *adminv1.Sample) *int64 { return &v.TimeMs }
+	_                                            = func(v *adminv1.Sample) *uint64 { return &v.SpanMs }
+	_                                            = func(v *adminv1.Sample) *uint64 { return &v.Leases }
+	_                                            = func(v *adminv1.Sample) *uint64 { return &v.Changes }
+	_                                            = func(v *adminv1.Sample) *uint64 { return &v.Answers }
+	_                                            = func(v *adminv1.Sample) *uint64 { return &v.Failures }
+	_ func(*adminv1.Sample) ([]byte, []int)      = (*adminv1.Sample).Descriptor
+	_ func(*adminv1.Sample) uint64               = (*adminv1.Sample).GetAnswers
+	_ func(*adminv1.Sample) uint64               = (*adminv1.Sample).GetChanges
+	_ func(*adminv1.Sample) uint64               = (*adminv1.Sample).GetFailures
+	_ func(*adminv1.Sample) uint64               = (*adminv1.Sample).GetLeases
+	_ func(*adminv1.Sample) uint64               = (*adminv1.Sample).GetSpanMs
+	_ func(*adminv1.Sample) int64                = (*adminv1.Sample).GetTimeMs
+	_ func(*adminv1.Sample)                      = (*adminv1.Sample).ProtoMessage
+	_ func(*adminv1.Sample) protoreflect.Message = (*adminv1.Sample).ProtoReflect
+	_ func(*adminv1.Sample)                      = (*adminv1.Sample).Reset
+	_ func(*adminv1.Sample) string               = (*adminv1.Sample).String
 	_ *adminv1.SaveSnapshotRequest
 	_                                                         = func(v *adminv1.SaveSnapshotRequest) *bool { return &v.Consistent }
 	_ func(*adminv1.SaveSnapshotRequest) ([]byte, []int)      = (*adminv1.SaveSnapshotRequest).Descriptor
@@ -2511,6 +3774,15 @@ var (
 	_ func(*adminv1.SaveSnapshotResponse) protoreflect.Message = (*adminv1.SaveSnapshotResponse).ProtoReflect
 	_ func(*adminv1.SaveSnapshotResponse)                      = (*adminv1.SaveSnapshotResponse).Reset
 	_ func(*adminv1.SaveSnapshotResponse) string               = (*adminv1.SaveSnapshotResponse).String
+	_ *adminv1.SearchClient
+	_                      = adminv1.SearchClient.Find
+	_ adminv1.SearchClient = (interface {
+		Find(ctx context.Context, in *adminv1.FindRequest, opts ...grpc.CallOption) (*adminv1.FindResponse, error)
+	})(nil)
+	_ *adminv1.SearchServer
+	_                   = adminv1.SearchServer.Find
+	_                   = adminv1.Search_Find_FullMethodName
+	_ *grpc.ServiceDesc = &adminv1.Search_ServiceDesc
 	_ *adminv1.Source
 	_                                            = func(v *adminv1.Source) *string { return &v.Name }
 	_                                            = func(v *adminv1.Source) *uint64 { return &v.Bindings }
@@ -2520,10 +3792,16 @@ var (
 	_                                            = func(v *adminv1.Source) *int64 { return &v.LastResyncMs }
 	_                                            = func(v *adminv1.Source) *bool { return &v.Resyncing }
 	_                                            = func(v *adminv1.Source) *[]*adminv1.Agent { return &v.Agents }
+	_                                            = func(v *adminv1.Source) *bool { return &v.Ipv4 }
+	_                                            = func(v *adminv1.Source) *string { return &v.Doubt }
+	_                                            = func(v *adminv1.Source) *int64 { return &v.DoubtSinceMs }
 	_ func(*adminv1.Source) ([]byte, []int)      = (*adminv1.Source).Descriptor
 	_ func(*adminv1.Source) []*adminv1.Agent     = (*adminv1.Source).GetAgents
 	_ func(*adminv1.Source) uint64               = (*adminv1.Source).GetBindings
+	_ func(*adminv1.Source) string               = (*adminv1.Source).GetDoubt
+	_ func(*adminv1.Source) int64                = (*adminv1.Source).GetDoubtSinceMs
 	_ func(*adminv1.Source) uint64               = (*adminv1.Source).GetEpoch
+	_ func(*adminv1.Source) bool                 = (*adminv1.Source).GetIpv4
 	_ func(*adminv1.Source) int64                = (*adminv1.Source).GetLastBatchMs
 	_ func(*adminv1.Source) int64                = (*adminv1.Source).GetLastResyncMs
 	_ func(*adminv1.Source) string               = (*adminv1.Source).GetName
@@ -2533,6 +3811,22 @@ var (
 	_ func(*adminv1.Source) protoreflect.Message = (*adminv1.Source).ProtoReflect
 	_ func(*adminv1.Source)                      = (*adminv1.Source).Reset
 	_ func(*adminv1.Source) string               = (*adminv1.Source).String
+	_ *adminv1.SourceActivity
+	_                                                    = func(v *adminv1.SourceActivity) *string { return &v.Source }
+	_                                                    = func(v *adminv1.SourceActivity) *uint64 { return &v.QuietMs }
+	_                                                    = func(v *adminv1.SourceActivity) *uint64 { return &v.UsualPauseMs }
+	_                                                    = func(v *adminv1.SourceActivity) *uint64 { return &v.PatienceMs }
+	_                                                    = func(v *adminv1.SourceActivity) *bool { return &v.Refusing }
+	_ func(*adminv1.SourceActivity) ([]byte, []int)      = (*adminv1.SourceActivity).Descriptor
+	_ func(*adminv1.SourceActivity) uint64               = (*adminv1.SourceActivity).GetPatienceMs
+	_ func(*adminv1.SourceActivity) uint64               = (*adminv1.SourceActivity).GetQuietMs
+	_ func(*adminv1.SourceActivity) bool                 = (*adminv1.SourceActivity).GetRefusing
+	_ func(*adminv1.SourceActivity) string               = (*adminv1.SourceActivity).GetSource
+	_ func(*adminv1.SourceActivity) uint64               = (*adminv1.SourceActivity).GetUsualPauseMs
+	_ func(*adminv1.SourceActivity)                      = (*adminv1.SourceActivity).ProtoMessage
+	_ func(*adminv1.SourceActivity) protoreflect.Message = (*adminv1.SourceActivity).ProtoReflect
+	_ func(*adminv1.SourceActivity)                      = (*adminv1.SourceActivity).Reset
+	_ func(*adminv1.SourceActivity) string               = (*adminv1.SourceActivity).String
 	_ *adminv1.SourcesClient
 	_                       = adminv1.SourcesClient.Forget
 	_ adminv1.SourcesClient = (interface {
@@ -2626,28 +3920,75 @@ var (
 	_ func(adminv1.UnimplementedAdminServer, context.Context, *adminv1.SourcesRequest) (*adminv1.SourcesResponse, error)                       = (adminv1.UnimplementedAdminServer).Sources
 	_ func(adminv1.UnimplementedAdminServer, context.Context, *adminv1.StatusRequest) (*adminv1.StatusResponse, error)                         = (adminv1.UnimplementedAdminServer).Status
 	_ func(adminv1.UnimplementedAdminServer, context.Context, *adminv1.TransferLeadershipRequest) (*adminv1.TransferLeadershipResponse, error) = (adminv1.UnimplementedAdminServer).TransferLeadership
+	_ *adminv1.UnimplementedMonitorServer
+	_ func(adminv1.UnimplementedMonitorServer, context.Context, *adminv1.GetFactsRequest) (*adminv1.NodeFacts, error)   = (adminv1.UnimplementedMonitorServer).GetFacts
+	_ func(adminv1.UnimplementedMonitorServer, context.Context, *adminv1.GetOverviewRequest) (*adminv1.Overview, error) = (adminv1.UnimplementedMonitorServer).GetOverview
+	_ *adminv1.UnimplementedPolicyServer
+	_ func(adminv1.UnimplementedPolicyServer, context.Context, *adminv1.ChangePolicyRequest) (*adminv1.ChangePolicyResponse, error) = (adminv1.UnimplementedPolicyServer).Change
+	_ func(adminv1.UnimplementedPolicyServer, context.Context, *adminv1.PolicyFilesRequest) (*adminv1.PolicyFilesResponse, error)   = (adminv1.UnimplementedPolicyServer).Files
+	_ func(adminv1.UnimplementedPolicyServer, context.Context, *adminv1.GetPolicyRequest) (*adminv1.GetPolicyResponse, error)       = (adminv1.UnimplementedPolicyServer).Get
+	_ func(adminv1.UnimplementedPolicyServer, context.Context, *adminv1.ChangePolicyRequest) (*adminv1.ChangePolicyResponse, error) = (adminv1.UnimplementedPolicyServer).Preview
+	_ *adminv1.UnimplementedRelaysServer
+	_ func(adminv1.UnimplementedRelaysServer, context.Context, *adminv1.CountLeasesRequest) (*adminv1.CountLeasesResponse, error)               = (adminv1.UnimplementedRelaysServer).CountLeases
+	_ func(adminv1.UnimplementedRelaysServer, context.Context, *adminv1.CountLinksRequest) (*adminv1.CountLinksResponse, error)                 = (adminv1.UnimplementedRelaysServer).CountLinks
+	_ func(adminv1.UnimplementedRelaysServer, *adminv1.ListRelaysRequest, grpc.ServerStreamingServer[adminv1.ListRelaysResponse]) error         = (adminv1.UnimplementedRelaysServer).ListRelays
+	_ func(adminv1.UnimplementedRelaysServer, *adminv1.ListRequestorsRequest, grpc.ServerStreamingServer[adminv1.ListRequestorsResponse]) error = (adminv1.UnimplementedRelaysServer).ListRequestors
+	_ *adminv1.UnimplementedRevocationsServer
+	_ func(adminv1.UnimplementedRevocationsServer, context.Context, *adminv1.ListRevocationsRequest) (*adminv1.ListRevocationsResponse, error) = (adminv1.UnimplementedRevocationsServer).ListRevocations
+	_ func(adminv1.UnimplementedRevocationsServer, context.Context, *adminv1.NodeCertificateRequest) (*adminv1.NodeCertificateResponse, error) = (adminv1.UnimplementedRevocationsServer).NodeCertificate
+	_ func(adminv1.UnimplementedRevocationsServer, context.Context, *adminv1.PlanRevocationRequest) (*adminv1.PlanRevocationResponse, error)   = (adminv1.UnimplementedRevocationsServer).PlanRevocation
+	_ func(adminv1.UnimplementedRevocationsServer, context.Context, *adminv1.RevokeRequest) (*adminv1.RevokeResponse, error)                   = (adminv1.UnimplementedRevocationsServer).Revoke
+	_ func(adminv1.UnimplementedRevocationsServer, context.Context, *adminv1.UnrevokeRequest) (*adminv1.UnrevokeResponse, error)               = (adminv1.UnimplementedRevocationsServer).Unrevoke
+	_ *adminv1.UnimplementedSearchServer
+	_ func(adminv1.UnimplementedSearchServer, context.Context, *adminv1.FindRequest) (*adminv1.FindResponse, error) = (adminv1.UnimplementedSearchServer).Find
 	_ *adminv1.UnimplementedSourcesServer
 	_ func(adminv1.UnimplementedSourcesServer, context.Context, *adminv1.ForgetRequest) (*adminv1.ForgetResponse, error) = (adminv1.UnimplementedSourcesServer).Forget
+	_ *adminv1.UnrevokeRequest
+	_                                                          = func(v *adminv1.UnrevokeRequest) **adminv1.RevocationTarget { return &v.Target }
+	_                                                          = func(v *adminv1.UnrevokeRequest) *bool { return &v.Forwarded }
+	_ func(*adminv1.UnrevokeRequest) ([]byte, []int)           = (*adminv1.UnrevokeRequest).Descriptor
+	_ func(*adminv1.UnrevokeRequest) bool                      = (*adminv1.UnrevokeRequest).GetForwarded
+	_ func(*adminv1.UnrevokeRequest) *adminv1.RevocationTarget = (*adminv1.UnrevokeRequest).GetTarget
+	_ func(*adminv1.UnrevokeRequest)                           = (*adminv1.UnrevokeRequest).ProtoMessage
+	_ func(*adminv1.UnrevokeRequest) protoreflect.Message      = (*adminv1.UnrevokeRequest).ProtoReflect
+	_ func(*adminv1.UnrevokeRequest)                           = (*adminv1.UnrevokeRequest).Reset
+	_ func(*adminv1.UnrevokeRequest) string                    = (*adminv1.UnrevokeRequest).String
+	_ *adminv1.UnrevokeResponse
+	_                                                       = func(v *adminv1.UnrevokeResponse) **adminv1.Revocation { return &v.Removed }
+	_                                                       = func(v *adminv1.UnrevokeResponse) *[]*adminv1.Revocation { return &v.Remaining }
+	_ func(*adminv1.UnrevokeResponse) ([]byte, []int)       = (*adminv1.UnrevokeResponse).Descriptor
+	_ func(*adminv1.UnrevokeResponse) []*adminv1.Revocation = (*adminv1.UnrevokeResponse).GetRemaining
+	_ func(*adminv1.UnrevokeResponse) *adminv1.Revocation   = (*adminv1.UnrevokeResponse).GetRemoved
+	_ func(*adminv1.UnrevokeResponse)                       = (*adminv1.UnrevokeResponse).ProtoMessage
+	_ func(*adminv1.UnrevokeResponse) protoreflect.Message  = (*adminv1.UnrevokeResponse).ProtoReflect
+	_ func(*adminv1.UnrevokeResponse)                       = (*adminv1.UnrevokeResponse).Reset
+	_ func(*adminv1.UnrevokeResponse) string                = (*adminv1.UnrevokeResponse).String
 	_ *adminv1.UnsafeAdminServer
+	_ *adminv1.UnsafeMonitorServer
+	_ *adminv1.UnsafePolicyServer
+	_ *adminv1.UnsafeRelaysServer
+	_ *adminv1.UnsafeRevocationsServer
+	_ *adminv1.UnsafeSearchServer
 	_ *adminv1.UnsafeSourcesServer
 )
 
 // proto/ingest/v1
 var (
 	_ *ingestv1.Ack
-	_                                            = func(v *ingestv1.Ack) *uint64 { return &v.Sequence }
-	_                                            = func(v *ingestv1.Ack) *uint64 { return &v.Index }
-	_                                            = func(v *ingestv1.Ack) **ingestv1.Counts { return &v.Counts }
-	_ func(*ingestv1.Ack) ([]byte, []int)        = (*ingestv1.Ack).Descriptor
-	_ func(*ingestv1.Ack) *ingestv1.Counts       = (*ingestv1.Ack).GetCounts
-	_ func(*ingestv1.Ack) uint64                 = (*ingestv1.Ack).GetIndex
-	_ func(*ingestv1.Ack) uint64                 = (*ingestv1.Ack).GetSequence
-	_ func(*ingestv1.Ack)                        = (*ingestv1.Ack).ProtoMessage
-	_ func(*ingestv1.Ack) protoreflect.Message   = (*ingestv1.Ack).ProtoReflect
-	_ func(*ingestv1.Ack)                        = (*ingestv1.Ack).Reset
-	_ func(*ingestv1.Ack) string                 = (*ingestv1.Ack).String
-	_ func(random uint64) uint64                 = ingestv1.AgentEpoch
-	_ func(dst []byte, l *ingestv1.Lease) []byte = ingestv1.AppendUpsert
+	_                                             = func(v *ingestv1.Ack) *uint64 { return &v.Sequence }
+	_                                             = func(v *ingestv1.Ack) *uint64 { return &v.Index }
+	_                                             = func(v *ingestv1.Ack) **ingestv1.Counts { return &v.Counts }
+	_ func(*ingestv1.Ack) ([]byte, []int)         = (*ingestv1.Ack).Descriptor
+	_ func(*ingestv1.Ack) *ingestv1.Counts        = (*ingestv1.Ack).GetCounts
+	_ func(*ingestv1.Ack) uint64                  = (*ingestv1.Ack).GetIndex
+	_ func(*ingestv1.Ack) uint64                  = (*ingestv1.Ack).GetSequence
+	_ func(*ingestv1.Ack)                         = (*ingestv1.Ack).ProtoMessage
+	_ func(*ingestv1.Ack) protoreflect.Message    = (*ingestv1.Ack).ProtoReflect
+	_ func(*ingestv1.Ack)                         = (*ingestv1.Ack).Reset
+	_ func(*ingestv1.Ack) string                  = (*ingestv1.Ack).String
+	_ func(random uint64) uint64                  = ingestv1.AgentEpoch
+	_ func(dst []byte, l *ingestv1.Lease) []byte  = ingestv1.AppendUpsert
+	_ func(dst []byte, l *ingestv1.Lease4) []byte = ingestv1.AppendUpsert4
 	_ *ingestv1.Batch
 	_                                             = func(v *ingestv1.Batch) *uint64 { return &v.Sequence }
 	_                                             = func(v *ingestv1.Batch) *uint32 { return &v.HeldMs }
@@ -2675,8 +4016,10 @@ var (
 	_                                             = (*ingestv1.Change).GetChange
 	_ func(*ingestv1.Change) *ingestv1.Link       = (*ingestv1.Change).GetDefineLink
 	_ func(*ingestv1.Change) *ingestv1.End        = (*ingestv1.Change).GetEnd
+	_ func(*ingestv1.Change) *ingestv1.End4       = (*ingestv1.Change).GetEnd4
 	_ func(*ingestv1.Change) string               = (*ingestv1.Change).GetRemoveLink
 	_ func(*ingestv1.Change) *ingestv1.Lease      = (*ingestv1.Change).GetUpsert
+	_ func(*ingestv1.Change) *ingestv1.Lease4     = (*ingestv1.Change).GetUpsert4
 	_ func(*ingestv1.Change)                      = (*ingestv1.Change).ProtoMessage
 	_ func(*ingestv1.Change) protoreflect.Message = (*ingestv1.Change).ProtoReflect
 	_ func(*ingestv1.Change)                      = (*ingestv1.Change).Reset
@@ -2685,10 +4028,14 @@ var (
 	_ = func(v *ingestv1.Change_DefineLink) **ingestv1.Link { return &v.DefineLink }
 	_ *ingestv1.Change_End
 	_ = func(v *ingestv1.Change_End) **ingestv1.End { return &v.End }
+	_ *ingestv1.Change_End4
+	_ = func(v *ingestv1.Change_End4) **ingestv1.End4 { return &v.End4 }
 	_ *ingestv1.Change_RemoveLink
 	_ = func(v *ingestv1.Change_RemoveLink) *string { return &v.RemoveLink }
 	_ *ingestv1.Change_Upsert
 	_ = func(v *ingestv1.Change_Upsert) **ingestv1.Lease { return &v.Upsert }
+	_ *ingestv1.Change_Upsert4
+	_ = func(v *ingestv1.Change_Upsert4) **ingestv1.Lease4 { return &v.Upsert4 }
 	_ *ingestv1.Changes
 	_                                              = func(v *ingestv1.Changes) *[]*ingestv1.Change { return &v.Changes }
 	_ func(*ingestv1.Changes) ([]byte, []int)      = (*ingestv1.Changes).Descriptor
@@ -2732,6 +4079,37 @@ var (
 	_ func(*ingestv1.End) protoreflect.Message = (*ingestv1.End).ProtoReflect
 	_ func(*ingestv1.End)                      = (*ingestv1.End).Reset
 	_ func(*ingestv1.End) string               = (*ingestv1.End).String
+	_ *ingestv1.End4
+	_                                           = func(v *ingestv1.End4) *[]byte { return &v.Address }
+	_                                           = func(v *ingestv1.End4) *uint32 { return &v.HardwareType }
+	_                                           = func(v *ingestv1.End4) *[]byte { return &v.HardwareAddress }
+	_                                           = func(v *ingestv1.End4) *[]byte { return &v.ClientId }
+	_                                           = func(v *ingestv1.End4) *ingestv1.Reason { return &v.Reason }
+	_                                           = func(v *ingestv1.End4) *int64 { return &v.AgeMs }
+	_ func(*ingestv1.End4) ([]byte, []int)      = (*ingestv1.End4).Descriptor
+	_ func(*ingestv1.End4) []byte               = (*ingestv1.End4).GetAddress
+	_ func(*ingestv1.End4) int64                = (*ingestv1.End4).GetAgeMs
+	_ func(*ingestv1.End4) []byte               = (*ingestv1.End4).GetClientId
+	_ func(*ingestv1.End4) []byte               = (*ingestv1.End4).GetHardwareAddress
+	_ func(*ingestv1.End4) uint32               = (*ingestv1.End4).GetHardwareType
+	_ func(*ingestv1.End4) ingestv1.Reason      = (*ingestv1.End4).GetReason
+	_ func(*ingestv1.End4)                      = (*ingestv1.End4).ProtoMessage
+	_ func(*ingestv1.End4) protoreflect.Message = (*ingestv1.End4).ProtoReflect
+	_ func(*ingestv1.End4)                      = (*ingestv1.End4).Reset
+	_ func(*ingestv1.End4) string               = (*ingestv1.End4).String
+	_ *ingestv1.Family
+	_                                                   = func(v ingestv1.Family) int32 { return (int32)(v) }
+	_ func(ingestv1.Family) protoreflect.EnumDescriptor = (ingestv1.Family).Descriptor
+	_ func(ingestv1.Family) *ingestv1.Family            = (ingestv1.Family).Enum
+	_ func(ingestv1.Family) ([]byte, []int)             = (ingestv1.Family).EnumDescriptor
+	_ func(ingestv1.Family) protoreflect.EnumNumber     = (ingestv1.Family).Number
+	_ func(ingestv1.Family) string                      = (ingestv1.Family).String
+	_ func(ingestv1.Family) protoreflect.EnumType       = (ingestv1.Family).Type
+	_ ingestv1.Family                                   = ingestv1.Family_FAMILY_IPV4
+	_ ingestv1.Family                                   = ingestv1.Family_FAMILY_IPV6
+	_ ingestv1.Family                                   = ingestv1.Family_FAMILY_UNSPECIFIED
+	_ *map[int32]string                                 = &ingestv1.Family_name
+	_ *map[string]int32                                 = &ingestv1.Family_value
 	_ *ingestv1.FeedRequest
 	_                                                  = func(v *ingestv1.FeedRequest) any { return &v.Request }
 	_ func(*ingestv1.FeedRequest) ([]byte, []int)      = (*ingestv1.FeedRequest).Descriptor
@@ -2773,8 +4151,10 @@ var (
 	_                                            = func(v *ingestv1.Hello) *uint64 { return &v.Epoch }
 	_                                            = func(v *ingestv1.Hello) *bool { return &v.Forwarded }
 	_                                            = func(v *ingestv1.Hello) *string { return &v.Instance }
+	_                                            = func(v *ingestv1.Hello) *ingestv1.Family { return &v.Family }
 	_ func(*ingestv1.Hello) ([]byte, []int)      = (*ingestv1.Hello).Descriptor
 	_ func(*ingestv1.Hello) uint64               = (*ingestv1.Hello).GetEpoch
+	_ func(*ingestv1.Hello) ingestv1.Family      = (*ingestv1.Hello).GetFamily
 	_ func(*ingestv1.Hello) bool                 = (*ingestv1.Hello).GetForwarded
 	_ func(*ingestv1.Hello) string               = (*ingestv1.Hello).GetInstance
 	_ func(*ingestv1.Hello) string               = (*ingestv1.Hello).GetSource
@@ -2864,8 +4244,37 @@ var (
 	_ func(*ingestv1.Lease) protoreflect.Message   = (*ingestv1.Lease).ProtoReflect
 	_ func(*ingestv1.Lease)                        = (*ingestv1.Lease).Reset
 	_ func(*ingestv1.Lease) string                 = (*ingestv1.Lease).String
+	_ *ingestv1.Lease4
+	_                                             = func(v *ingestv1.Lease4) *[]byte { return &v.Address }
+	_                                             = func(v *ingestv1.Lease4) *uint32 { return &v.HardwareType }
+	_                                             = func(v *ingestv1.Lease4) *[]byte { return &v.HardwareAddress }
+	_                                             = func(v *ingestv1.Lease4) *[]byte { return &v.ClientId }
+	_                                             = func(v *ingestv1.Lease4) *uint32 { return &v.Valid }
+	_                                             = func(v *ingestv1.Lease4) *int64 { return &v.AgeMs }
+	_                                             = func(v *ingestv1.Lease4) *uint32 { return &v.Stamp }
+	_                                             = func(v *ingestv1.Lease4) *string { return &v.LinkName }
+	_                                             = func(v *ingestv1.Lease4) *[]byte { return &v.RelayAgentInfo }
+	_                                             = func(v *ingestv1.Lease4) *[]byte { return &v.HostName }
+	_                                             = func(v *ingestv1.Lease4) *[]byte { return &v.VendorClass }
+	_ func(*ingestv1.Lease4) ([]byte, []int)      = (*ingestv1.Lease4).Descriptor
+	_ func(*ingestv1.Lease4) []byte               = (*ingestv1.Lease4).GetAddress
+	_ func(*ingestv1.Lease4) int64                = (*ingestv1.Lease4).GetAgeMs
+	_ func(*ingestv1.Lease4) []byte               = (*ingestv1.Lease4).GetClientId
+	_ func(*ingestv1.Lease4) []byte               = (*ingestv1.Lease4).GetHardwareAddress
+	_ func(*ingestv1.Lease4) uint32               = (*ingestv1.Lease4).GetHardwareType
+	_ func(*ingestv1.Lease4) []byte               = (*ingestv1.Lease4).GetHostName
+	_ func(*ingestv1.Lease4) string               = (*ingestv1.Lease4).GetLinkName
+	_ func(*ingestv1.Lease4) []byte               = (*ingestv1.Lease4).GetRelayAgentInfo
+	_ func(*ingestv1.Lease4) uint32               = (*ingestv1.Lease4).GetStamp
+	_ func(*ingestv1.Lease4) uint32               = (*ingestv1.Lease4).GetValid
+	_ func(*ingestv1.Lease4) []byte               = (*ingestv1.Lease4).GetVendorClass
+	_ func(*ingestv1.Lease4)                      = (*ingestv1.Lease4).ProtoMessage
+	_ func(*ingestv1.Lease4) protoreflect.Message = (*ingestv1.Lease4).ProtoReflect
+	_ func(*ingestv1.Lease4)                      = (*ingestv1.Lease4).Reset
+	_ func(*ingestv1.Lease4) string               = (*ingestv1.Lease4).String
 	_ *ingestv1.LeaseReader
-	_ func(*ingestv1.LeaseReader, []byte) *ingestv1.Lease = (*ingestv1.LeaseReader).Read
+	_ func(*ingestv1.LeaseReader, []byte) *ingestv1.Lease  = (*ingestv1.LeaseReader).Read
+	_ func(*ingestv1.LeaseReader, []byte) *ingestv1.Lease4 = (*ingestv1.LeaseReader).Read4
 	_ *ingestv1.Link
 	_                                                         = func(v *ingestv1.Link) *string { return &v.Label }
 	_                                                         = func(v *ingestv1.Link) *[]string { return &v.Names }
@@ -2884,9 +4293,23 @@ var (
 	_ func(*ingestv1.Link) protoreflect.Message               = (*ingestv1.Link).ProtoReflect
 	_ func(*ingestv1.Link)                                    = (*ingestv1.Link).Reset
 	_ func(*ingestv1.Link) string                             = (*ingestv1.Link).String
+	_                                                         = ingestv1.NeedsUpgrade
 	_ func(cc grpc.ClientConnInterface) ingestv1.IngestClient = ingestv1.NewIngestClient
 	_ func(epoch uint64) bool                                 = ingestv1.OfAgent
 	_ func(epoch uint64) bool                                 = ingestv1.OfCommand
+	_ *ingestv1.Problem
+	_                                              = func(v *ingestv1.Problem) *string { return &v.Code }
+	_                                              = func(v *ingestv1.Problem) *string { return &v.Text }
+	_ func(*ingestv1.Problem) ([]byte, []int)      = (*ingestv1.Problem).Descriptor
+	_ func(*ingestv1.Problem) string               = (*ingestv1.Problem).GetCode
+	_ func(*ingestv1.Problem) string               = (*ingestv1.Problem).GetText
+	_ func(*ingestv1.Problem)                      = (*ingestv1.Problem).ProtoMessage
+	_ func(*ingestv1.Problem) protoreflect.Message = (*ingestv1.Problem).ProtoReflect
+	_ func(*ingestv1.Problem)                      = (*ingestv1.Problem).Reset
+	_ func(*ingestv1.Problem) string               = (*ingestv1.Problem).String
+	_                                              = ingestv1.ProblemNoRelayData
+	_                                              = ingestv1.ProblemNotice
+	_                                              = ingestv1.ProblemUnreadable
 	_ *ingestv1.RawBatch
 	_                                                = func(v *ingestv1.RawBatch) *uint64 { return &v.Sequence }
 	_                                                = func(v *ingestv1.RawBatch) *uint32 { return &v.HeldMs }
@@ -2938,6 +4361,8 @@ var (
 	_ ingestv1.Reason                                          = ingestv1.Reason_REASON_RELEASED
 	_ *map[int32]string                                        = &ingestv1.Reason_name
 	_ *map[string]int32                                        = &ingestv1.Reason_value
+	_                                                          = ingestv1.RefusalNeedsUpgrade
+	_                                                          = ingestv1.RefusalOtherFamily
 	_ func(s grpc.ServiceRegistrar, srv ingestv1.IngestServer) = ingestv1.RegisterIngestServer
 	_ *ingestv1.RelayLevel
 	_                                                 = func(v *ingestv1.RelayLevel) *uint32 { return &v.HopCount }
@@ -2965,13 +4390,19 @@ var (
 	_                                             = func(v *ingestv1.Report) *string { return &v.Trouble }
 	_                                             = func(v *ingestv1.Report) **bool { return &v.Away }
 	_                                             = func(v *ingestv1.Report) *string { return &v.PairState }
+	_                                             = func(v *ingestv1.Report) *[]*ingestv1.Problem { return &v.Problems }
+	_                                             = func(v *ingestv1.Report) *int64 { return &v.CertificateNotAfter }
+	_                                             = func(v *ingestv1.Report) *uint32 { return &v.CertificateLifetime }
 	_ func(*ingestv1.Report) ([]byte, []int)      = (*ingestv1.Report).Descriptor
 	_ func(*ingestv1.Report) bool                 = (*ingestv1.Report).GetAway
+	_ func(*ingestv1.Report) uint32               = (*ingestv1.Report).GetCertificateLifetime
+	_ func(*ingestv1.Report) int64                = (*ingestv1.Report).GetCertificateNotAfter
 	_ func(*ingestv1.Report) uint64               = (*ingestv1.Report).GetChangeAgeMs
 	_ func(*ingestv1.Report) int64                = (*ingestv1.Report).GetClockMs
 	_ func(*ingestv1.Report) string               = (*ingestv1.Report).GetInstance
 	_ func(*ingestv1.Report) uint64               = (*ingestv1.Report).GetLagMs
 	_ func(*ingestv1.Report) string               = (*ingestv1.Report).GetPairState
+	_ func(*ingestv1.Report) []*ingestv1.Problem  = (*ingestv1.Report).GetProblems
 	_ func(*ingestv1.Report) uint64               = (*ingestv1.Report).GetRefusedChanges
 	_ func(*ingestv1.Report) uint64               = (*ingestv1.Report).GetRefusedRecords
 	_ func(*ingestv1.Report) uint64               = (*ingestv1.Report).GetResyncAgeMs
@@ -2995,7 +4426,9 @@ var (
 	_ func(*ingestv1.ResyncBegin) string               = (*ingestv1.ResyncBegin).String
 	_ *ingestv1.ResyncEnd
 	_                                                = func(v *ingestv1.ResyncEnd) *uint32 { return &v.Now }
+	_                                                = func(v *ingestv1.ResyncEnd) **uint32 { return &v.DataAge }
 	_ func(*ingestv1.ResyncEnd) ([]byte, []int)      = (*ingestv1.ResyncEnd).Descriptor
+	_ func(*ingestv1.ResyncEnd) uint32               = (*ingestv1.ResyncEnd).GetDataAge
 	_ func(*ingestv1.ResyncEnd) uint32               = (*ingestv1.ResyncEnd).GetNow
 	_ func(*ingestv1.ResyncEnd)                      = (*ingestv1.ResyncEnd).ProtoMessage
 	_ func(*ingestv1.ResyncEnd) protoreflect.Message = (*ingestv1.ResyncEnd).ProtoReflect
@@ -3012,14 +4445,17 @@ var (
 	_ *ingestv1.UnimplementedIngestServer
 	_ func(ingestv1.UnimplementedIngestServer, grpc.BidiStreamingServer[ingestv1.FeedRequest, ingestv1.FeedResponse]) error = (ingestv1.UnimplementedIngestServer).Feed
 	_ *ingestv1.UnsafeIngestServer
-	_ func(l *ingestv1.Lease) int = ingestv1.UpsertSize
+	_ func(l *ingestv1.Lease4) int = ingestv1.Upsert4Size
+	_ func(l *ingestv1.Lease) int  = ingestv1.UpsertSize
 	_ *ingestv1.Welcome
 	_                                              = func(v *ingestv1.Welcome) *uint64 { return &v.AppliedSequence }
 	_                                              = func(v *ingestv1.Welcome) *uint32 { return &v.MaxBytesInFlight }
 	_                                              = func(v *ingestv1.Welcome) *bool { return &v.TakesReports }
+	_                                              = func(v *ingestv1.Welcome) *bool { return &v.TakesIpv4 }
 	_ func(*ingestv1.Welcome) ([]byte, []int)      = (*ingestv1.Welcome).Descriptor
 	_ func(*ingestv1.Welcome) uint64               = (*ingestv1.Welcome).GetAppliedSequence
 	_ func(*ingestv1.Welcome) uint32               = (*ingestv1.Welcome).GetMaxBytesInFlight
+	_ func(*ingestv1.Welcome) bool                 = (*ingestv1.Welcome).GetTakesIpv4
 	_ func(*ingestv1.Welcome) bool                 = (*ingestv1.Welcome).GetTakesReports
 	_ func(*ingestv1.Welcome)                      = (*ingestv1.Welcome).ProtoMessage
 	_ func(*ingestv1.Welcome) protoreflect.Message = (*ingestv1.Welcome).ProtoReflect
@@ -3063,6 +4499,7 @@ var (
 	_                                                     = func(v *peerv1.DescribeResponse) *string { return &v.TlsMode }
 	_                                                     = func(v *peerv1.DescribeResponse) *int64 { return &v.TlsNotAfter }
 	_                                                     = func(v *peerv1.DescribeResponse) *string { return &v.Policy }
+	_                                                     = func(v *peerv1.DescribeResponse) *[]uint64 { return &v.Documents }
 	_ func(*peerv1.DescribeResponse) ([]byte, []int)      = (*peerv1.DescribeResponse).Descriptor
 	_ func(*peerv1.DescribeResponse) uint64               = (*peerv1.DescribeResponse).GetAppliedIndex
 	_ func(*peerv1.DescribeResponse) uint64               = (*peerv1.DescribeResponse).GetBindings
@@ -3070,6 +4507,7 @@ var (
 	_ func(*peerv1.DescribeResponse) uint64               = (*peerv1.DescribeResponse).GetCheckpointHash
 	_ func(*peerv1.DescribeResponse) uint64               = (*peerv1.DescribeResponse).GetCheckpointIndex
 	_ func(*peerv1.DescribeResponse) string               = (*peerv1.DescribeResponse).GetClusterId
+	_ func(*peerv1.DescribeResponse) []uint64             = (*peerv1.DescribeResponse).GetDocuments
 	_ func(*peerv1.DescribeResponse) uint32               = (*peerv1.DescribeResponse).GetFormatLevel
 	_ func(*peerv1.DescribeResponse) string               = (*peerv1.DescribeResponse).GetFounders
 	_ func(*peerv1.DescribeResponse) uint64               = (*peerv1.DescribeResponse).GetFreshMs
@@ -3213,22 +4651,29 @@ var (
 // protocol/bulk
 var (
 	_ *bulk.Config
-	_                    = func(v *bulk.Config) *int { return &v.MaxConnections }
-	_                    = func(v *bulk.Config) *int { return &v.MaxConnectionsPerRequestor }
-	_                    = func(v *bulk.Config) *int { return &v.MaxQueriesPerConnection }
-	_                    = func(v *bulk.Config) *int { return &v.MaxQueriesPerRequestor }
-	_                    = func(v *bulk.Config) *time.Duration { return &v.IdleTimeout }
-	_                    = func(v *bulk.Config) *time.Duration { return &v.DataTimeout }
-	_                    = func(v *bulk.Config) *time.Duration { return &v.MaxViewAge }
-	_                    = func(v *bulk.Config) *int64 { return &v.MaxViewPinned }
-	_                    = func(v *bulk.Config) *int64 { return &v.MaxViewsKept }
-	_                    = func(v *bulk.Config) *time.Duration { return &v.DrainTimeout }
-	_                    = func(v *bulk.Config) *<-chan struct{} { return &v.Answering }
-	_                    = func(v *bulk.Config) *bulk.TLS { return &v.TLS }
-	_                    = func(v *bulk.Config) *active.Config { return &v.Active }
-	_                    = func(v *bulk.Config) *float64 { return &v.Rate }
-	_                    = func(v *bulk.Config) *int { return &v.Burst }
-	_                    = func(v *bulk.Config) *int { return &v.SendBuffer }
+	_ = func(v *bulk.Config) *int { return &v.MaxConnections }
+	_ = func(v *bulk.Config) *int { return &v.MaxConnectionsPerRequestor }
+	_ = func(v *bulk.Config) *int { return &v.MaxWaiting }
+	_ = func(v *bulk.Config) *time.Duration { return &v.MaxWait }
+	_ = func(v *bulk.Config) *int { return &v.MaxQueriesPerConnection }
+	_ = func(v *bulk.Config) *int { return &v.MaxQueriesPerRequestor }
+	_ = func(v *bulk.Config) *time.Duration { return &v.IdleTimeout }
+	_ = func(v *bulk.Config) *time.Duration { return &v.DataTimeout }
+	_ = func(v *bulk.Config) *time.Duration { return &v.MaxViewAge }
+	_ = func(v *bulk.Config) *int64 { return &v.MaxViewPinned }
+	_ = func(v *bulk.Config) *int64 { return &v.MaxViewsKept }
+	_ = func(v *bulk.Config) *time.Duration { return &v.DrainTimeout }
+	_ = func(v *bulk.Config) *<-chan struct{} { return &v.Answering }
+	_ = func(v *bulk.Config) **querylog.Log { return &v.Queries }
+	_ = func(v *bulk.Config) *bulk.TLS { return &v.TLS }
+	_ = func(v *bulk.Config) *active.Config { return &v.Active }
+	_ = func(v *bulk.Config) *float64 { return &v.Rate }
+	_ = func(v *bulk.Config) *int { return &v.Burst }
+	_ = func(v *bulk.Config) *int { return &v.SendBuffer }
+	_ *bulk.Connection
+	_                    = func(v *bulk.Connection) *netip.Addr { return &v.Address }
+	_                    = func(v *bulk.Connection) *[]string { return &v.Names }
+	_                    = func(v *bulk.Connection) *bool { return &v.Subscribed }
 	_ func() bulk.Config = bulk.DefaultConfig
 	_ time.Duration      = bulk.DefaultDataTimeout
 	_ time.Duration      = bulk.DefaultDrainTimeout
@@ -3241,6 +4686,7 @@ var (
 	_ time.Duration      = bulk.DefaultMaxViewAge
 	_                    = bulk.DefaultMaxViewPinned
 	_                    = bulk.DefaultMaxViewsKept
+	_ time.Duration      = bulk.DefaultMaxWait
 	_                    = bulk.DefaultSendBuffer
 	_ *error             = &bulk.ErrRunning
 	_                    = bulk.MetricAcceptErrors
@@ -3248,19 +4694,25 @@ var (
 	_                    = bulk.MetricClosed
 	_                    = bulk.MetricConnections
 	_                    = bulk.MetricDiscarded
+	_                    = bulk.MetricLeasesIPv4
 	_                    = bulk.MetricMessages
 	_                    = bulk.MetricOctets
 	_                    = bulk.MetricPaced
 	_                    = bulk.MetricQueries
+	_                    = bulk.MetricQueriesIPv4
 	_                    = bulk.MetricQuerySeconds
 	_                    = bulk.MetricRefused
 	_                    = bulk.MetricRunning
 	_                    = bulk.MetricStrangers
 	_                    = bulk.MetricTerminated
+	_                    = bulk.MetricWaitSeconds
+	_                    = bulk.MetricWaiting
 	_ *bulk.Metrics
 	_ func(config bulk.Config, engine *leasequery.Engine, policy *leasequery.Policy, log *slog.Logger, metrics *bulk.Metrics) *bulk.Server = bulk.New
+	_ func(config bulk.Config, engine *leasequery.Engine, policy *leasequery.Policy, log *slog.Logger, metrics *bulk.Metrics) *bulk.Server = bulk.NewIPv4
 	_ func(registry prometheus.Registerer) *bulk.Metrics                                                                                   = bulk.NewMetrics
 	_ *bulk.Server
+	_ func(*bulk.Server) []bulk.Connection                    = (*bulk.Server).Connections
 	_ func(*bulk.Server, context.Context)                     = (*bulk.Server).Drain
 	_ func(*bulk.Server) <-chan struct{}                      = (*bulk.Server).Ready
 	_ func(*bulk.Server, bulk.Config, *leasequery.Policy)     = (*bulk.Server).Reconfigure
@@ -3543,6 +4995,7 @@ var (
 	_ func(*leasequery.Answer, []byte) ([]byte, bool, error)                  = (*leasequery.Answer).Next
 	_ func(*leasequery.Answer) int64                                          = (*leasequery.Answer).Pinned
 	_ func(*leasequery.Answer)                                                = (*leasequery.Answer).ReadClock
+	_ func(*leasequery.Answer) leasequery.Result                              = (*leasequery.Answer).Result
 	_ func(*leasequery.Answer, []byte, int) ([]byte, int)                     = (*leasequery.Answer).Run
 	_ *leasequery.Batch
 	_ func(*leasequery.Batch, []byte, leasequery.Request) ([]byte, error)                        = (*leasequery.Batch).Answer
@@ -3550,6 +5003,7 @@ var (
 	_ func(*leasequery.Batch, dhcpv6.Message)                                                    = (*leasequery.Batch).Expect
 	_ func(*leasequery.Batch, context.Context) error                                             = (*leasequery.Batch).Open
 	_ func(*leasequery.Batch, []byte, leasequery.Request, dhcpv6.Status, string) ([]byte, error) = (*leasequery.Batch).Refuse
+	_ func(*leasequery.Batch) leasequery.Result                                                  = (*leasequery.Batch).Result
 	_ *leasequery.Config
 	_ = func(v *leasequery.Config) *leasequery.RelayDataMode { return &v.RelayData }
 	_ = func(v *leasequery.Config) *[]dhcpv6.OptionCode { return &v.Sensitive }
@@ -3574,7 +5028,9 @@ var (
 	_ func(*leasequery.Engine, context.Context, leasequery.Request) (*leasequery.Answer, error)       = (*leasequery.Engine).Begin
 	_ func(*leasequery.Engine) <-chan struct{}                                                        = (*leasequery.Engine).Changed
 	_ func(*leasequery.Engine) *leasequery.Batch                                                      = (*leasequery.Engine).NewBatch
+	_ func(*leasequery.Engine) (binding.View, bool)                                                   = (*leasequery.Engine).Newest
 	_ func(*leasequery.Engine, []byte, dhcpv6.Message, dhcpv6.Status, string) ([]byte, error)         = (*leasequery.Engine).Refuse
+	_ func(*leasequery.Engine) leasequery.State                                                       = (*leasequery.Engine).State
 	_ func(*leasequery.Engine, context.Context, leasequery.Request) (*leasequery.Subscription, error) = (*leasequery.Engine).Subscribe
 	_ *error                                                                                          = &leasequery.ErrClosed
 	_ *error                                                                                          = &leasequery.ErrDiscard
@@ -3605,9 +5061,12 @@ var (
 	_ func(r prometheus.Registerer) *leasequery.Metrics                         = leasequery.NewMetrics
 	_ func(requestors []leasequery.Requestor) (*leasequery.Policy, error)       = leasequery.NewPolicy
 	_ func(log *slog.Logger) *leasequery.Strangers                              = leasequery.NewStrangers
+	_ func(log *slog.Logger, warning string, key string) *leasequery.Strangers  = leasequery.NewWarning
 	_ *leasequery.Policy
 	_ func(*leasequery.Policy, netip.Addr) (*leasequery.Requestor, bool) = (*leasequery.Policy).Lookup
 	_ func(*leasequery.Policy, []string) (*leasequery.Requestor, bool)   = (*leasequery.Policy).LookupNames
+	_ dhcpv6.QueryType                                                   = leasequery.QueryByMAC
+	_ dhcpv6.QueryType                                                   = leasequery.QueryForAll
 	_ leasequery.RelayDataMode                                           = leasequery.RelayDataAlways
 	_ leasequery.RelayDataMode                                           = leasequery.RelayDataDefault
 	_ leasequery.RelayDataPlace                                          = leasequery.RelayDataInClientData
@@ -3642,12 +5101,23 @@ var (
 	_                                                          = func(v *leasequery.Requestor) *int { return &v.MaxSubscriptions }
 	_                                                          = func(v *leasequery.Requestor) *float64 { return &v.Rate }
 	_                                                          = func(v *leasequery.Requestor) *int { return &v.Burst }
+	_                                                          = func(v *leasequery.Requestor) *[]uint8 { return &v.SensitiveIPv4 }
+	_ func(*leasequery.Requestor, dhcpv6.QueryType) bool       = (*leasequery.Requestor).Allows
 	_ func(*leasequery.Requestor, float64, int) (float64, int) = (*leasequery.Requestor).Limit
 	_ func(*leasequery.Requestor, *leasequery.Requestor) bool  = (*leasequery.Requestor).SameRights
 	_ *leasequery.Restriction
-	_ = func(v *leasequery.Restriction) *[]netip.Prefix { return &v.Links }
-	_ = func(v *leasequery.Restriction) *[][]byte { return &v.RelayIDs }
-	_ = func(v *leasequery.Restriction) *[]netip.Addr { return &v.Addresses }
+	_                                                    = func(v *leasequery.Restriction) *[]netip.Prefix { return &v.Links }
+	_                                                    = func(v *leasequery.Restriction) *[][]byte { return &v.RelayIDs }
+	_                                                    = func(v *leasequery.Restriction) *[]netip.Addr { return &v.Addresses }
+	_ func(*leasequery.Restriction, []netip.Prefix) bool = (*leasequery.Restriction).HoldsLink
+	_ func(*leasequery.Restriction) bool                 = (*leasequery.Restriction).MatchesIPv4
+	_ *leasequery.Result
+	_ = func(v *leasequery.Result) *dhcpv6.QueryType { return &v.Type }
+	_ = func(v *leasequery.Result) *dhcpv6.Status { return &v.Status }
+	_ = func(v *leasequery.Result) *string { return &v.Text }
+	_ = func(v *leasequery.Result) *uint64 { return &v.Bindings }
+	_ = func(v *leasequery.Result) *bool { return &v.RelayData }
+	_ = func(v *leasequery.Result) *time.Time { return &v.DataMissing }
 	_ *leasequery.State
 	_                  = leasequery.State.Now
 	_                  = leasequery.State.ServerDUID
@@ -3672,11 +5142,76 @@ var (
 	_ func(*leasequery.Subscription, []byte) ([]byte, bool, error)                  = (*leasequery.Subscription).Next
 	_ func(*leasequery.Subscription)                                                = (*leasequery.Subscription).Pause
 	_ func(*leasequery.Subscription) int64                                          = (*leasequery.Subscription).Pinned
+	_ func(*leasequery.Subscription) leasequery.Result                              = (*leasequery.Subscription).Result
 	_ func(*leasequery.Subscription) bool                                           = (*leasequery.Subscription).Waiting
 	_ leasequery.Transport                                                          = leasequery.TCP
 	_ *leasequery.Transport
 	_                      = func(v leasequery.Transport) uint8 { return (uint8)(v) }
 	_ leasequery.Transport = leasequery.UDP
+)
+
+// protocol/querylog
+var (
+	_ querylog.Kind = querylog.Bulk
+	_ querylog.End  = querylog.Complete
+	_ querylog.Kind = querylog.Connection
+	_ querylog.End  = querylog.CutOff
+	_ *querylog.End
+	_ = func(v querylog.End) uint8 { return (uint8)(v) }
+	_ *querylog.From
+	_                             = func(v *querylog.From) *netip.Addr { return &v.Address }
+	_                             = func(v *querylog.From) *[]string { return &v.Names }
+	_                             = func(v *querylog.From) *bool { return &v.Stranger }
+	_ querylog.End                = querylog.Handshake
+	_ func(m dhcpv6.Message) bool = querylog.IsTrial
+	_ *querylog.Kind
+	_              = func(v querylog.Kind) uint8 { return (uint8)(v) }
+	_ querylog.End = querylog.Limited
+	_ *querylog.Log
+	_ func(*querylog.Log, querylog.From, *querylog.Outcome)                 = (*querylog.Log).Add
+	_ func(*querylog.Log, bool) []querylog.Record                           = (*querylog.Log).Records
+	_ func(*querylog.Log) time.Time                                         = (*querylog.Log).Since
+	_ func(*querylog.Log, querylog.From, querylog.Query) *querylog.Progress = (*querylog.Log).Subscribed
+	_ func(*querylog.Log) (uint64, uint64)                                  = (*querylog.Log).Totals
+	_ func(*querylog.Log, *querylog.Progress)                               = (*querylog.Log).Unsubscribed
+	_                                                                       = querylog.MaxOutcomes
+	_                                                                       = querylog.MaxRequestors
+	_                                                                       = querylog.MaxStrangers
+	_ func() *querylog.Log                                                  = querylog.New
+	_ *querylog.Outcome
+	_ = func(v *querylog.Outcome) *querylog.Query { return &v.Query }
+	_ = func(v *querylog.Outcome) *querylog.End { return &v.End }
+	_ = func(v *querylog.Outcome) *dhcpv6.Status { return &v.Status }
+	_ = func(v *querylog.Outcome) *string { return &v.Reason }
+	_ = func(v *querylog.Outcome) *bool { return &v.RelayData }
+	_ = func(v *querylog.Outcome) *uint64 { return &v.Leases }
+	_ = func(v *querylog.Outcome) *uint64 { return &v.Count }
+	_ = func(v *querylog.Outcome) *time.Time { return &v.First }
+	_ = func(v *querylog.Outcome) *time.Time { return &v.Last }
+	_ = func(v *querylog.Outcome) *time.Duration { return &v.Took }
+	_ = func(v *querylog.Outcome) *time.Duration { return &v.Delay }
+	_ = func(v *querylog.Outcome) *time.Time { return &v.DataMissing }
+	_ *querylog.Progress
+	_ func(*querylog.Progress, time.Time)               = (*querylog.Progress).Sending
+	_ func(*querylog.Progress, uint64, time.Time, bool) = (*querylog.Progress).Sent
+	_ *querylog.Query
+	_                                       = func(v *querylog.Query) *querylog.Kind { return &v.Kind }
+	_                                       = func(v *querylog.Query) *dhcpv6.QueryType { return &v.Type }
+	_                                       = func(v *querylog.Query) *netip.Addr { return &v.Link }
+	_                                       = func(v *querylog.Query) *[]byte { return &v.Value }
+	_                                       = func(v *querylog.Query) *bool { return &v.Trial }
+	_                                       = func(v *querylog.Query) *bool { return &v.IPv4 }
+	_ func(m dhcpv6.Message) querylog.Query = querylog.Read
+	_ *querylog.Record
+	_               = func(v *querylog.Record) *querylog.From { return &v.From }
+	_               = func(v *querylog.Record) *[]querylog.Outcome { return &v.Outcomes }
+	_ querylog.End  = querylog.Refused
+	_ querylog.End  = querylog.Running
+	_ querylog.Kind = querylog.Subscription
+	_ func() []byte = querylog.TrialDUID
+	_               = querylog.TrialVendorClass
+	_ querylog.Kind = querylog.UDP
+	_ querylog.End  = querylog.Unanswered
 )
 
 // protocol/requestor
@@ -3688,6 +5223,7 @@ var (
 	_ = func(v *requestor.ActiveQuery) *bool { return &v.Strict }
 	_ = func(v *requestor.ActiveQuery) *func(by int, c *requestor.Client) error { return &v.Found }
 	_ = func(v *requestor.ActiveQuery) **requestor.Replica { return &v.Table }
+	_ = func(v *requestor.ActiveQuery) *bool { return &v.NoTable }
 	_ *requestor.Address
 	_ = func(v *requestor.Address) *netip.Addr { return &v.Address }
 	_ = func(v *requestor.Address) *uint32 { return &v.Preferred }
@@ -3761,6 +5297,7 @@ var (
 	_ time.Duration                                                                              = requestor.DefaultUserTimeout
 	_ func(ctx context.Context, server string, config requestor.Config) (*requestor.Conn, error) = requestor.Dial
 	_ *error                                                                                     = &requestor.ErrBroken
+	_ *error                                                                                     = &requestor.ErrDataMissing
 	_ *error                                                                                     = &requestor.ErrIncomplete
 	_ *error                                                                                     = &requestor.ErrProtocol
 	_ *error                                                                                     = &requestor.ErrQuery
@@ -3793,7 +5330,11 @@ var (
 	_ func(requestor.EventKind) string = (requestor.EventKind).String
 	_ requestor.EventKind              = requestor.EventSubscribed
 	_ requestor.EventKind              = requestor.EventTerminated
-	_                                  = requestor.Forever
+	_ *requestor.Exchange
+	_ = func(v requestor.Exchange) func(ctx context.Context, server string, heard func(), found func(message []byte) error) error {
+		return (func(ctx context.Context, server string, heard func(), found func(message []byte) error) error)(v)
+	}
+	_ = requestor.Forever
 	_ *requestor.Holding
 	_ = func(v *requestor.Holding) *netip.Prefix { return &v.Prefix }
 	_ = func(v *requestor.Holding) *bool { return &v.Delegated }
@@ -3815,19 +5356,20 @@ var (
 	_ = func(v *requestor.Prefix) *uint32 { return &v.Preferred }
 	_ = func(v *requestor.Prefix) *uint32 { return &v.Valid }
 	_ *requestor.Query
-	_                                                                                                                                         = func(v *requestor.Query) *dhcpv6.QueryType { return &v.Type }
-	_                                                                                                                                         = func(v *requestor.Query) *netip.Addr { return &v.LinkAddress }
-	_                                                                                                                                         = func(v *requestor.Query) *netip.Addr { return &v.Address }
-	_                                                                                                                                         = func(v *requestor.Query) *[]byte { return &v.ClientID }
-	_                                                                                                                                         = func(v *requestor.Query) *[]byte { return &v.RelayID }
-	_                                                                                                                                         = func(v *requestor.Query) *dhcpv6.RemoteID { return &v.RemoteID }
-	_                                                                                                                                         = func(v *requestor.Query) *bool { return &v.RelayData }
-	_                                                                                                                                         = func(v *requestor.Query) *bool { return &v.BaseTime }
-	_                                                                                                                                         = func(v *requestor.Query) *[]dhcpv6.OptionCode { return &v.Options }
-	_                                                                                                                                         = func(v *requestor.Query) **uint32 { return &v.StartTime }
-	_                                                                                                                                         = func(v *requestor.Query) **uint32 { return &v.EndTime }
-	_ func(ctx context.Context, servers []string, config requestor.Config, q requestor.Query, each func(*requestor.Client) error) (err error) = requestor.QueryAny
-	_ func(ctx context.Context, servers []string, config requestor.Config, q requestor.Query, each func(*requestor.Client) error) error       = requestor.QueryUDP
+	_                                                                                                                                     = func(v *requestor.Query) *dhcpv6.QueryType { return &v.Type }
+	_                                                                                                                                     = func(v *requestor.Query) *netip.Addr { return &v.LinkAddress }
+	_                                                                                                                                     = func(v *requestor.Query) *netip.Addr { return &v.Address }
+	_                                                                                                                                     = func(v *requestor.Query) *[]byte { return &v.ClientID }
+	_                                                                                                                                     = func(v *requestor.Query) *[]byte { return &v.RelayID }
+	_                                                                                                                                     = func(v *requestor.Query) *dhcpv6.RemoteID { return &v.RemoteID }
+	_                                                                                                                                     = func(v *requestor.Query) *bool { return &v.RelayData }
+	_                                                                                                                                     = func(v *requestor.Query) *bool { return &v.BaseTime }
+	_                                                                                                                                     = func(v *requestor.Query) *[]dhcpv6.OptionCode { return &v.Options }
+	_                                                                                                                                     = func(v *requestor.Query) **uint32 { return &v.StartTime }
+	_                                                                                                                                     = func(v *requestor.Query) **uint32 { return &v.EndTime }
+	_ func(ctx context.Context, servers []string, config requestor.Config, q requestor.Query, each func(*requestor.Client) error) error   = requestor.QueryAny
+	_ func(ctx context.Context, servers []string, config requestor.Config, q requestor.Query, each func(*requestor.Client) error) error   = requestor.QueryUDP
+	_ func(ctx context.Context, servers []string, config requestor.Config, ask requestor.Exchange, each func(message []byte) error) error = requestor.Race
 	_ *requestor.Relay
 	_ = func(v *requestor.Relay) *netip.Addr { return &v.Peer }
 	_ = func(v *requestor.Relay) *[]requestor.Level { return &v.Levels }
@@ -3862,9 +5404,15 @@ var (
 	_ func(*starttls.Conn) tls.ConnectionState  = (*starttls.Conn).State
 	_ func(*starttls.Conn, []byte) (int, error) = (*starttls.Conn).Write
 	_ *starttls.Credentials
+	_ func(*starttls.Credentials) []*x509.Certificate                                           = (*starttls.Credentials).Chain
+	_ func(*starttls.Credentials, func([]*x509.Certificate) error)                              = (*starttls.Credentials).CheckChangedAuthorities
 	_ func(*starttls.Credentials, string)                                                       = (*starttls.Credentials).Count
+	_ func(*starttls.Credentials)                                                               = (*starttls.Credentials).EndRevoked
 	_ func(*starttls.Credentials, net.Conn, func(names []string) error) (*starttls.Conn, error) = (*starttls.Credentials).Handshake
+	_ func(*starttls.Credentials, context.Context, *starttls.Conn, func(why error))             = (*starttls.Credentials).OnRevoked
+	_ func(*starttls.Credentials, func(*x509.Certificate) error)                                = (*starttls.Credentials).RefuseRevoked
 	_ func(*starttls.Credentials) error                                                         = (*starttls.Credentials).Reload
+	_ func(*starttls.Credentials) []*x509.Certificate                                           = (*starttls.Credentials).RequestorAuthorities
 	_ func(*starttls.Credentials, context.Context) error                                        = (*starttls.Credentials).Run
 	_ starttls.NameKind                                                                         = starttls.DNSName
 	_ time.Duration                                                                             = starttls.DefaultHandshakeTimeout
@@ -3876,6 +5424,7 @@ var (
 	_ = func(v *starttls.Files) *string { return &v.Certificate }
 	_ = func(v *starttls.Files) *string { return &v.Key }
 	_ = func(v *starttls.Files) *string { return &v.RequestorCA }
+	_ = func(v *starttls.Files) *string { return &v.CRL }
 	_ = starttls.HandshakeCertificate
 	_ *starttls.HandshakeError
 	_                                                                                                        = func(v *starttls.HandshakeError) *string { return &v.Result }
@@ -3885,6 +5434,7 @@ var (
 	_                                                                                                        = starttls.HandshakeFailed
 	_                                                                                                        = starttls.HandshakeInjected
 	_                                                                                                        = starttls.HandshakeOK
+	_                                                                                                        = starttls.HandshakeRevoked
 	_                                                                                                        = starttls.HandshakeStranger
 	_                                                                                                        = starttls.HandshakeTimeout
 	_ func(name string) starttls.NameKind                                                                    = starttls.KindOf
@@ -3937,33 +5487,38 @@ var (
 // protocol/udp
 var (
 	_ *udp.Config
-	_                                                                                                                      = func(v *udp.Config) *int { return &v.MaxHops }
-	_                                                                                                                      = func(v *udp.Config) *time.Duration { return &v.Hold }
-	_                                                                                                                      = func(v *udp.Config) *float64 { return &v.Rate }
-	_                                                                                                                      = func(v *udp.Config) *int { return &v.Burst }
-	_                                                                                                                      = func(v *udp.Config) *<-chan struct{} { return &v.Answering }
-	_                                                                                                                      = func(v *udp.Config) *func() bool { return &v.Leader }
-	_                                                                                                                      = func(v *udp.Config) *netip.Addr { return &v.Source }
-	_                                                                                                                      = func(v *udp.Config) **net.IPConn { return &v.Raw }
-	_                                                                                                                      = func(v *udp.Config) *uint16 { return &v.RelayPort }
-	_ time.Duration                                                                                                        = udp.DefaultHold
-	_                                                                                                                      = udp.DefaultMaxHops
-	_                                                                                                                      = udp.DefaultPort
-	_ *error                                                                                                               = &udp.ErrRunning
-	_ func(ctx context.Context, address netip.AddrPort, sockets int, multicast []string) (conns []*net.UDPConn, err error) = udp.Listen
-	_                                                                                                                      = udp.MetricAnswers
-	_                                                                                                                      = udp.MetricDiscarded
-	_                                                                                                                      = udp.MetricDropped
-	_                                                                                                                      = udp.MetricFragmented
-	_                                                                                                                      = udp.MetricHeld
-	_                                                                                                                      = udp.MetricOctets
-	_                                                                                                                      = udp.MetricReadErrors
-	_                                                                                                                      = udp.MetricReceived
-	_                                                                                                                      = udp.MetricSeconds
-	_                                                                                                                      = udp.MetricSendErrors
-	_                                                                                                                      = udp.MetricViews
+	_                                                                                                            = func(v *udp.Config) *int { return &v.MaxHops }
+	_                                                                                                            = func(v *udp.Config) *time.Duration { return &v.Hold }
+	_                                                                                                            = func(v *udp.Config) *float64 { return &v.Rate }
+	_                                                                                                            = func(v *udp.Config) *int { return &v.Burst }
+	_                                                                                                            = func(v *udp.Config) *<-chan struct{} { return &v.Answering }
+	_                                                                                                            = func(v *udp.Config) *func() bool { return &v.Leader }
+	_                                                                                                            = func(v *udp.Config) *netip.Addr { return &v.Source }
+	_                                                                                                            = func(v *udp.Config) **net.IPConn { return &v.Raw }
+	_                                                                                                            = func(v *udp.Config) **querylog.Log { return &v.Queries }
+	_                                                                                                            = func(v *udp.Config) *uint16 { return &v.RelayPort }
+	_ time.Duration                                                                                              = udp.DefaultHold
+	_                                                                                                            = udp.DefaultMaxHops
+	_                                                                                                            = udp.DefaultPort
+	_ *error                                                                                                     = &udp.ErrRunning
+	_ func(ctx context.Context, address netip.AddrPort, sockets int, multicast []string) ([]*net.UDPConn, error) = udp.Listen
+	_ func(ctx context.Context, address netip.AddrPort, sockets int, multicast []string) ([]*net.UDPConn, error) = udp.ListenFreeBind
+	_ func(ctx context.Context, address netip.AddrPort) (*net.UDPConn, error)                                    = udp.ListenIPv4
+	_                                                                                                            = udp.MetricAnswers
+	_                                                                                                            = udp.MetricAnswersIPv4
+	_                                                                                                            = udp.MetricDiscarded
+	_                                                                                                            = udp.MetricDropped
+	_                                                                                                            = udp.MetricFragmented
+	_                                                                                                            = udp.MetricHeld
+	_                                                                                                            = udp.MetricOctets
+	_                                                                                                            = udp.MetricReadErrors
+	_                                                                                                            = udp.MetricReceived
+	_                                                                                                            = udp.MetricSeconds
+	_                                                                                                            = udp.MetricSendErrors
+	_                                                                                                            = udp.MetricViews
 	_ *udp.Metrics
 	_ func(config udp.Config, engine *leasequery.Engine, policy *leasequery.Policy, log *slog.Logger, metrics *udp.Metrics) *udp.Server = udp.New
+	_ func(config udp.Config, engine *leasequery.Engine, policy *leasequery.Policy, log *slog.Logger, metrics *udp.Metrics) *udp.Server = udp.NewIPv4
 	_ func(registry prometheus.Registerer) *udp.Metrics                                                                                 = udp.NewMetrics
 	_ func(ctx context.Context) (*net.IPConn, error)                                                                                    = udp.OpenRaw
 	_ *udp.Server

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# write.sh BINARY FOLDER: has the program of a release write the data that TestReleasedDataOpens opens from then on. Every kind of
+# write.sh BINARY FOLDER: lets the program of the newest release write the data that TestReleasedDataOpens opens from then on. Every kind of
 # record is in it. Data of earlier releases stays as it is. Leases that the test is to find in force last for ever.
 set -euo pipefail
 binary=$1 to=$2
@@ -39,6 +39,31 @@ push isc <<'END'
 {"address":"2001:db8:1000::b2","duid":"000300010200000000b2","iaid":1,"valid":7200}
 END
 push isc --resync --links <<<'{"address":"2001:db8:1000::b1","duid":"000300010200000000b1","iaid":1,"valid":4294967295}' # sweeps the other
+push kea4 <<'END'
+{"change":"link","link":"vlan7","prefixes":["198.51.100.0/24"],"pools":["198.51.100.10-198.51.100.99"]}
+{"address":"198.51.100.10","mac":"02:00:5e:00:53:01","valid":4294967295,"circuit_id":"text:ge-0/0/7","remote_id":"02005e0053ff","relay_id":"00030001020000000001"}
+{"address":"198.51.100.11","mac":"02:00:5e:00:53:02","client_id":"0102005e005302","valid":4294967295,"host_name":"cpe","vendor_class":"docsis3.1"}
+{"address":"198.51.100.12","client_id":"text:only-an-id","valid":4294967295}
+{"address":"198.51.100.13","mac":"02:00:5e:00:53:04","valid":3600}
+{"address":"198.51.100.14","mac":"02:00:5e:00:53:05","valid":1}
+{"change":"end","address":"198.51.100.13","mac":"02:00:5e:00:53:04","reason":"released"}
+END
+"$binary" policy get --cluster "$grpc" | grep '^version:' >"$dir/policy.yaml"
+cat >>"$dir/policy.yaml" <<'END'
+sensitive_options: [79]
+requestors:
+  - {name: access, prefixes: ["2001:db8:ffff::/48", 192.0.2.0/24], relayed: allow}
+  - {name: bng-1, names: [bng-1.example.net], relay_data: always, max_connections: 16}
+  - name: partner
+    prefixes: ["2001:db8:eeee::1/128"]
+    query_types: [relay-id, link-address]
+    restricted: {links: ["2001:db8:1000::/64"], relay_ids: ["00030001020000000001"]}
+    rate: 5
+END
+"$binary" policy apply "$dir/policy.yaml" --cluster "$grpc"
+"$binary" tls ca --days 36500 --dir "$dir/tls" # the revocation of a certificate that has expired may be dropped
+"$binary" tls requestor bng-2.example.net --days 36000 --dir "$dir/tls"
+"$binary" tls revoke "$dir/tls/bng-2.example.net.pem" --cluster "$grpc"
 checkpoint 1
 "$binary" snapshot save "$dir/first" --cluster "$grpc"
 
@@ -55,10 +80,15 @@ push isc <<'END' || [ $? = 3 ]
 {"change":"begin"}
 {"address":"2001:db8:1000::b3","duid":"000300010200000000b3","iaid":1,"valid":4294967295}
 END
+push kea4 <<<'{"address":"198.51.100.10","mac":"02:00:5e:00:53:01","valid":4294967295,"circuit_id":"text:ge-0/0/8"}'
+"$binary" relays add bng-7 2001:db8:ffff::7 --relay-id 00:03:00:01:02:00:5e:00:53:07 --cluster "$grpc"
+"$binary" tls revoke operator/lost --cluster "$grpc"
 checkpoint 2
 mkdir -p "$to"
 "$binary" snapshot save "$to/snapshot" --cluster "$grpc"
 "$binary" bindings --json --cluster "$grpc" | grep '"valid":4294967295' | sort >"$to/bindings.json"
 "$binary" sources --json --cluster "$grpc" | grep -oE '"name":"[^"]*"|"epoch":"[^"]*","sequence":[0-9]+' | paste -d, - - | sed 's/.*/{&}/' >"$to/sources.json"
+"$binary" policy get --json --cluster "$grpc" >"$to/policy.json"
+"$binary" tls revoked --json --cluster "$grpc" >"$to/revoked.json"
 kill -KILL "$(sed -nE 's/.*"pid": ([0-9]+).*/\1/p' "$dir/cluster.json")" # it would save another snapshot
 cp -r "$dir/node1" "$to/data"
