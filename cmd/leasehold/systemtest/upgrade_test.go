@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/errtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -23,8 +24,14 @@ const oldestVersion = "5469eb0"
 // firstRelease is the commit of 0.1.0, which has neither packages nor TLS between nodes.
 const firstRelease = "6f0941c"
 
+// The format levels from which a cluster keeps a policy, and IPv4 leases.
+const (
+	policyLevel = 8
+	ipv4Level   = 9
+)
+
 // releases are the commits of all releases. Their nodes and agents work beside new nodes while a cluster is upgraded.
-func releases() []string { return []string{firstRelease, "3a04e583"} }
+func releases() []string { return []string{firstRelease, "3a04e583", "92378d31"} }
 
 // formerBinary builds the program as it was at a commit, without cgo.
 func formerBinary(t *testing.T, commit string) string {
@@ -88,6 +95,10 @@ func TestRollingUpgrade(t *testing.T) {
 				restart(t, n, n == leader)
 			}
 			order := leaderLast(c, leader)
+			formerLevel, refusalOfIPv4 := formatLevel(t, leader), ingestv1.NeedsUpgrade
+			if formerLevel >= ipv4Level {
+				refusalOfIPv4 = ""
+			}
 			replace(order[0], clitest.Binary(t))
 			replace(order[0], former)
 			said := func() {}
@@ -98,18 +109,13 @@ func TestRollingUpgrade(t *testing.T) {
 			for _, n := range order {
 				if n == leader && from != oldestVersion {
 					said()
-					requireUpgradeNamed(t, c, n)
-					pushIPv4(t, c, ingestv1.NeedsUpgrade) // under the old leader
-					ctx := clitest.Deadline(t, time.Minute)
-					clitest.Until(t, ctx, "leadership is handed over", func() bool { // under load a node may take too long to take it
-						_, err := adminOf(t, order[0]).TransferLeadership(ctx, &adminv1.TransferLeadershipRequest{To: order[0].Name})
-						if err != nil {
-							t.Log(err)
-						}
-						return err == nil
-					})
+					if formerLevel < policyLevel {
+						requireUpgradeNamed(t, c, n)
+					}
+					pushIPv4(t, c, refusalOfIPv4) // under the old leader
+					handLeadershipTo(t, order[0])
 					said()
-					pushIPv4(t, c, ingestv1.NeedsUpgrade)
+					pushIPv4(t, c, refusalOfIPv4)
 				}
 				replace(n, clitest.Binary(t))
 			}
@@ -123,6 +129,76 @@ func TestRollingUpgrade(t *testing.T) {
 			l.finish()
 		})
 	}
+}
+
+// TestGoingBack has a node go back to a release with log entries that this version wrote, and then lead. A release does not know the trailer
+// of such an entry, and sends it on. The follower that gets these entries must keep them through restarts with either version.
+func TestGoingBack(t *testing.T) {
+	t.Parallel()
+	for _, release := range releases() {
+		t.Run(release, func(t *testing.T) {
+			former := formerBinary(t, release)
+			c := startConfigured(t, localcluster.Config{Binary: former, Dir: t.TempDir(), Nodes: 3, Set: []string{"drain={delay: 0s, timeout: 1s}"}})
+			order := leaderLast(c, leaderOf(t, c))
+			back, behind := order[0], order[1]
+			startAs := func(n *localcluster.Node, binary string) {
+				t.Helper()
+				errtest.Must(t, n.Kill()) // so that no snapshot takes the place of the entries
+				n.Replace(binary)
+				errtest.Must(t, n.Start())
+				errtest.Must(t, n.AwaitReady(clitest.Deadline(t, time.Minute)))
+			}
+			startAs(back, clitest.Binary(t))
+			errtest.Must(t, behind.Kill())
+			const address = "2001:db8:ffff::1"
+			push := exec.Command(former, "feed", "push", "--give-up", "1m", "--source", "former", "--cluster", back.GRPC)
+			push.Stdin = strings.NewReader(`{"address":"` + address + `","duid":"0003000102000000ff01","iaid":1,"valid":7200}` + "\n")
+			if out, err := push.CombinedOutput(); err != nil {
+				t.Fatalf("push: %v\n%s", err, out)
+			}
+			startAs(back, former)
+			handLeadershipTo(t, back)
+			for _, binary := range []string{clitest.Binary(t), former, clitest.Binary(t)} {
+				startAs(behind, binary)
+				for _, n := range c.Nodes {
+					if _, ok := listed(t, n)[address]; !ok {
+						t.Fatalf("%s lacks the lease after %s has started as %s", n.Name, behind.Name, binary)
+					}
+				}
+			}
+			requireSameState(t, c)
+		})
+	}
+}
+
+// handLeadershipTo makes a node the leader. It tries again, because under load a node may take too long to win the election.
+func handLeadershipTo(t *testing.T, n *localcluster.Node) {
+	t.Helper()
+	ctx, admin := clitest.Deadline(t, time.Minute), adminOf(t, n)
+	clitest.Until(t, ctx, n.Name+" leads", func() bool {
+		if r, err := admin.Status(ctx, &adminv1.StatusRequest{}); err == nil && r.GetLeader() == n.Name {
+			return true
+		}
+		_, err := admin.TransferLeadership(ctx, &adminv1.TransferLeadershipRequest{To: n.Name})
+		if err != nil {
+			t.Log(err)
+		}
+		return err == nil
+	})
+}
+
+// formatLevel returns the highest format level that any node of n's cluster reads; 0 if their version does not report one.
+func formatLevel(t *testing.T, n *localcluster.Node) (level uint32) {
+	t.Helper()
+	ctx, admin := clitest.Deadline(t, time.Minute), adminOf(t, n)
+	whenLed(t, ctx, "status of "+n.Name, func() error {
+		r, err := admin.Status(ctx, &adminv1.StatusRequest{})
+		for _, node := range r.GetNodes() {
+			level = max(level, node.GetMaxFormatLevel())
+		}
+		return err
+	})
+	return level
 }
 
 // pushIPv4 feeds the end of an IPv4 lease, which changes nothing that the load looks at, and wants it refused with a text, or else taken.
