@@ -13,39 +13,33 @@ const (
 	activeIdleTimeout    = active.DefaultIdleInterval
 )
 
-// Active is active leasequery (RFC 7653): requestors that subscribe to changes.
+// Active configures active leasequery (RFC 7653), with which requestors subscribe to changes.
 type Active struct {
-	Enabled                      bool          `yaml:"enabled"`
-	Insecure                     bool          `yaml:"insecure"`                        // allows it in clear as well (RFC 7653 9.1)
-	MaxSubscriptions             int           `yaml:"max_subscriptions"`               // at once on this node
-	MaxSubscriptionsPerRequestor int           `yaml:"max_subscriptions_per_requestor"` // 0: as many as in all
-	IdleInterval                 time.Duration `yaml:"idle_interval"`                   // ACTIVE_LQ_IDLE_TIMEOUT: a word at least this often
-	DataTimeout                  time.Duration `yaml:"data_timeout"`                    // ACTIVE_LQ_SEND_TIMEOUT: a requestor that reads nothing for this long is closed
-	CatchUp                      time.Duration `yaml:"catch_up"`                        // how long ends of bindings are kept; read at bootstrap only
-	Sensitive                    []uint16      `yaml:"sensitive_options"`               // option codes never shown to subscribers, besides those never shown at all
+	Enabled  bool `yaml:"enabled" reload:"start"`
+	Insecure bool `yaml:"insecure" reload:"start"` // also allow subscriptions without TLS (RFC 7653 9.1)
+	// MaxSubscriptions limits the subscriptions that this node serves at the same time.
+	MaxSubscriptions             int `yaml:"max_subscriptions" range:"1,1000000" reload:"now"`
+	MaxSubscriptionsPerRequestor int `yaml:"max_subscriptions_per_requestor" range:"0,1000000" zero:"no limit of its own" reload:"now"`
+	// IdleInterval is the longest time between two messages to a subscriber (ACTIVE_LQ_IDLE_TIMEOUT).
+	IdleInterval time.Duration `yaml:"idle_interval" range:">0" reload:"now"`
+	// DataTimeout closes the connection of a subscriber that reads nothing for this long (ACTIVE_LQ_SEND_TIMEOUT).
+	DataTimeout time.Duration `yaml:"data_timeout" range:">0" reload:"now"`
+	// CatchUp is how long ended bindings are kept for subscribers that catch up. It is used only when the cluster is created.
+	CatchUp time.Duration `yaml:"catch_up" range:"1s,24h" reload:"founding"`
+	// Sensitive lists the codes of options that are not sent to subscribers, in addition to Config.Sensitive.
+	Sensitive []uint16 `yaml:"sensitive_options" reload:"now"`
 }
 
-// active checks the configured bounds of active leasequery, and whether anybody could subscribe at all.
+// active warns of timeouts that RFC 7653 does not recommend, and of settings with which no requestor can subscribe.
 func (c *checker) active(cfg *Config) {
 	a := &cfg.Active
-	if a.MaxSubscriptions < 1 || a.MaxSubscriptions > 1_000_000 {
-		c.errorf("active.max_subscriptions", "%d, want 1 to 1000000", a.MaxSubscriptions)
-	}
-	if n := a.MaxSubscriptionsPerRequestor; n < 0 || n > 1_000_000 {
-		c.errorf("active.max_subscriptions_per_requestor", "%d, want 0 (no limit of its own) to 1000000", n)
-	}
 	switch d := a.IdleInterval; {
-	case d <= 0:
-		c.errorf("active.idle_interval", "%v, want more than 0", d)
 	case d < activeIdleTimeout:
 		c.warnf("active.idle_interval", "%v is below the %v of RFC 7653 6.4 (ACTIVE_LQ_IDLE_TIMEOUT)", d, activeIdleTimeout)
 	case d >= activeReceiveTimeout:
 		c.warnf("active.idle_interval", "%v: relays that receive nothing for %v (RFC 7653 6.4, ACTIVE_LQ_RCV_TIMEOUT) close the connection", d, activeReceiveTimeout)
 	}
-	switch d := a.DataTimeout; {
-	case d <= 0:
-		c.errorf("active.data_timeout", "%v, want more than 0", d)
-	case d < activeSendTimeout:
+	if d := a.DataTimeout; d < activeSendTimeout {
 		c.warnf("active.data_timeout", "%v is below the %v of RFC 7653 6.4 (ACTIVE_LQ_SEND_TIMEOUT)", d, activeSendTimeout)
 	}
 	if !a.Enabled {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -26,8 +25,8 @@ func (c *Config) Certificates(now time.Time) []Problem {
 
 // Certificates is Config.Certificates for an agent, as far as its files are on this machine.
 func (f *Feeder) Certificates(now time.Time) (out []Problem) {
-	f.files(func(key, path string) {
-		if strings.Contains("."+key, ".tls.") && !strings.HasSuffix(key, ".key") {
+	f.files(func(key, path string, kind fileKind) {
+		if kind == fileCertificate || kind == fileCA {
 			out = append(out, doubtful(key, path, now)...)
 		}
 	})
@@ -58,20 +57,19 @@ func doubtful(key, path string, now time.Time) (out []Problem) {
 // Unreadable names the certificates, keys and passwords of a checked configuration that the agent would refuse. It leaves out files that
 // are not on this machine, or that this user may not read.
 func (f *Feeder) Unreadable() (out []Problem) {
-	var certificateFile string // of the key that follows it
-	f.files(func(key, path string) {
+	var certificateFile string // the certificate that belongs to the next key
+	f.files(func(key, path string, kind fileKind) {
 		var err error
-		switch name := key[strings.LastIndex(key, ".")+1:]; {
-		case path == "":
-		case name == "password_file":
+		switch kind {
+		case filePassword:
 			_, err = keyfile.ReadPassword(path)
-		case name == "ca" || name == "client_ca":
+		case fileCA:
 			_, err = keyfile.ReadCertificates(path)
-		case name == "certificate":
+		case fileCertificate:
 			if _, err = keyfile.ReadCertificates(path); err == nil {
 				certificateFile = path
 			}
-		case name == "key":
+		case fileKey:
 			_, _, err = keyfile.ReadKeyPair(certificateFile, path)
 			certificateFile = ""
 		}

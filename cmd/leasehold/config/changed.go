@@ -1,76 +1,55 @@
 package config
 
 import (
+	"cmp"
 	"reflect"
-	"slices"
 	"strings"
 )
 
-// Effect says when a changed key counts.
+// Effect is the moment at which a changed value takes effect.
 type Effect uint8
 
-// The effects of a change.
+// The moments at which a change takes effect.
 const (
-	AtOnce     Effect = iota // as soon as a running node reads its configuration again
-	AtStart                  // at the node's next start
-	AtFounding               // when a cluster is founded: not for one that there is
+	AtOnce     Effect = iota // when the running node reloads its configuration
+	AtStart                  // when the node restarts
+	AtFounding               // only when a new cluster is created; an existing cluster ignores the change
 )
 
-// Change is a key whose value is another one.
+// Change is a key whose value differs between two configurations.
 type Change struct {
-	Key    string // dotted, as in the reference
+	Key    string // the dotted path, such as bulk.rate
 	Effect Effect
 }
 
-// counted are the keys, with what is below them, that count otherwise than from the next start on.
-var counted = map[string]Effect{
-	"requestors": AtOnce, "relay_data": AtOnce, "sensitive_options": AtOnce, "sensitive_options_ipv4": AtOnce, "bulk": AtOnce, "log.level": AtOnce,
-	"active.sensitive_options": AtOnce, "active.max_subscriptions": AtOnce, "active.max_subscriptions_per_requestor": AtOnce,
-	"active.idle_interval": AtOnce, "active.data_timeout": AtOnce,
-	"udp.rate": AtOnce, "udp.burst": AtOnce, "udp.max_hops": AtOnce, "udp.hold": AtOnce,
-	"cluster.tls.mode": AtOnce, "gossip.keys": AtOnce, "access": AtOnce, "findings": AtOnce,
-	"server_duid": AtFounding, "cluster.first_policy": AtFounding, "cluster.bootstrap_expect": AtFounding, "active.catch_up": AtFounding,
+// Changes returns the keys whose values differ from those in from, in the order of Config's fields.
+func (c *Config) Changes(from *Config) []Change {
+	return differences("", "", reflect.ValueOf(from).Elem(), reflect.ValueOf(c).Elem())
 }
 
-// Changes are the keys that differ from another configuration, in the order of Config's fields.
-func (c *Config) Changes(from *Config) []Change {
-	var out []Change
-	differ("", reflect.ValueOf(from).Elem(), reflect.ValueOf(c).Elem(), func(key string) {
-		out = append(out, Change{key, effectOf(key)})
-	})
+// differences returns the keys at or below key whose values differ in a and b. reload is the tag that applies to key.
+func differences(key, reload string, a, b reflect.Value) (out []Change) {
+	when, whole := strings.CutSuffix(reload, ",whole")
+	if whole || !hasKeys(a.Type()) {
+		if reflect.DeepEqual(a.Interface(), b.Interface()) {
+			return nil
+		}
+		return []Change{{key, effectOf(when)}}
+	}
+	for field, value := range a.Fields() {
+		below := join(key, field.Tag.Get("yaml"))
+		out = append(out, differences(below, cmp.Or(field.Tag.Get("reload"), reload), value, b.FieldByIndex(field.Index))...)
+	}
 	return out
 }
 
-func effectOf(key string) Effect {
-	section, _, _ := strings.Cut(key, ".")
-	for _, k := range []string{key, section} {
-		if e, ok := counted[k]; ok {
-			return e
-		}
+// effectOf converts the value of a reload tag.
+func effectOf(when string) Effect {
+	switch when {
+	case "now":
+		return AtOnce
+	case "founding":
+		return AtFounding
 	}
 	return AtStart
-}
-
-// sections are the fields that are written as mappings of keys which can change one by one.
-var sections = []reflect.Type{
-	reflect.TypeFor[Cluster](), reflect.TypeFor[Raft](), reflect.TypeFor[Endpoint](), reflect.TypeFor[Gossip](), reflect.TypeFor[ClusterTLS](), reflect.TypeFor[Audit](), reflect.TypeFor[HTTP](), reflect.TypeFor[Leasequery](),
-	reflect.TypeFor[Bulk](), reflect.TypeFor[Read](), reflect.TypeFor[Drain](), reflect.TypeFor[Active](), reflect.TypeFor[UDP](),
-	reflect.TypeFor[TLS](), reflect.TypeFor[Log](), reflect.TypeFor[Config](),
-}
-
-// differ calls f for each key of the configuration below path whose values differ.
-func differ(path string, a, b reflect.Value, f func(key string)) {
-	if !slices.Contains(sections, a.Type()) {
-		if !reflect.DeepEqual(a.Interface(), b.Interface()) {
-			f(path)
-		}
-		return
-	}
-	for i := range a.NumField() {
-		key := a.Type().Field(i).Tag.Get("yaml")
-		if path != "" {
-			key = path + "." + key
-		}
-		differ(key, a.Field(i), b.Field(i), f)
-	}
 }

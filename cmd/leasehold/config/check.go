@@ -70,8 +70,9 @@ func (c *checker) warnf(key, format string, args ...any) {
 	}
 }
 
-// check looks at every value of a node's configuration that has a bound.
+// check runs all checks of a node's configuration.
 func (c *checker) check(cfg *Config) {
+	c.tags(cfg)
 	if cfg.Name == "" {
 		c.errorf("name", "a node needs a name, unique in its cluster")
 	}
@@ -84,7 +85,7 @@ func (c *checker) check(cfg *Config) {
 	c.cluster(cfg)
 	c.listeners(cfg)
 	c.bulk(&cfg.Bulk)
-	c.times(cfg)
+	c.staleness(cfg)
 	c.active(cfg)
 	c.udp(cfg)
 	c.tls(cfg)
@@ -99,9 +100,7 @@ func (c *checker) cluster(cfg *Config) {
 	if cfg.Cluster.Name == "" {
 		c.errorf("cluster.name", "is empty")
 	}
-	if n := cfg.Cluster.BootstrapExpect; n < 0 || n > 9 {
-		c.errorf("cluster.bootstrap_expect", "%d, want 0 (only join, never create a cluster) to 9", n)
-	} else if n > 0 && n%2 == 0 {
+	if n := cfg.Cluster.BootstrapExpect; n > 0 && n%2 == 0 {
 		c.warnf("cluster.bootstrap_expect", "%d voters tolerate no more failures than %d", n, n-1)
 	}
 	if cfg.Cluster.BootstrapExpect != 1 && len(cfg.Cluster.Join) == 0 {
@@ -112,19 +111,10 @@ func (c *checker) cluster(cfg *Config) {
 	for i, j := range cfg.Cluster.Join {
 		c.hostPort(fmt.Sprintf("cluster.join[%d]", i), j)
 	}
-	if d := cfg.Cluster.AwaitAgents; d < time.Second || d > 24*time.Hour {
-		c.errorf("cluster.await_agents", "%v, want 1s to 24h", d)
-	}
 	r := cfg.Raft
 	if r.LeaderLease > r.HeartbeatTimeout || r.HeartbeatTimeout > r.ElectionTimeout || r.LeaderLease < 5*time.Millisecond {
 		c.errorf("raft.heartbeat_timeout", "want 5ms <= leader_lease (%v) <= heartbeat_timeout (%v) <= election_timeout (%v)",
 			r.LeaderLease, r.HeartbeatTimeout, r.ElectionTimeout)
-	}
-	if r.ProbeInterval != 0 && (r.ProbeInterval < 10*time.Millisecond || r.ProbeInterval > time.Minute) {
-		c.errorf("raft.probe_interval", "%v, want 10ms to 1m, or 0s for a sixth of leader_lease", r.ProbeInterval)
-	}
-	if r.ProbeMisses < 0 || r.ProbeMisses == 1 {
-		c.errorf("raft.probe_misses", "%d, want 2 or more, or 0 to switch probes off", r.ProbeMisses)
 	}
 	if r.SnapshotThreshold == 0 || r.SnapshotBytes <= 0 {
 		c.errorf("raft.snapshot_threshold", "snapshot_threshold and snapshot_bytes must be above 0")
@@ -190,63 +180,19 @@ func (c *checker) hostPort(key, s string) (host string, ok bool) {
 }
 
 func (c *checker) bulk(b *Bulk) {
-	for _, l := range []struct {
-		key string
-		n   int
-	}{
-		{"bulk.max_connections", b.MaxConnections},
-		{"bulk.max_queries_per_connection", b.MaxQueriesPerConnection},
-		{"bulk.max_queries_per_requestor", b.MaxQueriesPerRequestor},
-	} {
-		if l.n < 1 || l.n > 1_000_000 {
-			c.errorf(l.key, "%d, want 1 to 1000000", l.n)
-		}
-	}
-	if n := b.MaxConnectionsPerRequestor; n < 0 || n > 1_000_000 {
-		c.errorf("bulk.max_connections_per_requestor", "%d, want 0 (no limit of its own) to 1000000", n)
-	}
-	if n := b.MaxWaiting; n < 0 || n > 100_000 {
-		c.errorf("bulk.max_waiting", "%d, want 0 (no connection waits) to 100000", n)
-	}
-	if b.MaxWait < 0 || b.MaxWait > 300*time.Second {
-		c.errorf("bulk.max_wait", "%v, want 0s (no connection waits) to 300s, after which relays give up", b.MaxWait)
-	}
-	c.rate("bulk", b.Rate, b.Burst)
 	c.burstAlone("bulk", b.Rate, b.Burst)
 	c.rfcTimeout("bulk.idle_timeout", b.IdleTimeout)
 	c.rfcTimeout("bulk.data_timeout", b.DataTimeout)
-	if b.MaxViewAge < time.Second {
-		c.errorf("bulk.max_view_age", "%v, want at least 1s", b.MaxViewAge)
-	}
 }
 
-// rfcTimeout refuses a configured timeout of no time at all and warns below 300 s, which RFC 5460 5.6 does not recommend.
+// rfcTimeout warns of a timeout below 300 s, which RFC 5460 5.6 does not recommend.
 func (c *checker) rfcTimeout(key string, d time.Duration) {
-	switch {
-	case d <= 0:
-		c.errorf(key, "%v, want more than 0", d)
-	case d < 300*time.Second:
+	if d < 300*time.Second {
 		c.warnf(key, "%v is below the 300 s of RFC 5460 5.6, which relays rely on", d)
 	}
 }
 
-func (c *checker) times(cfg *Config) {
-	for _, d := range []struct {
-		key string
-		d   time.Duration
-		min time.Duration
-	}{
-		{"read.hold", cfg.Read.Hold, 0},
-		{"read.max_staleness", cfg.Read.MaxStaleness, 0},
-		{"drain.delay", cfg.Drain.Delay, 0},
-		{"drain.timeout", cfg.Drain.Timeout, 0},
-		{"active.catch_up", cfg.Active.CatchUp, time.Second},
-		{"cluster.clock_max_step", cfg.Cluster.ClockMaxStep, time.Second},
-	} {
-		if d.d < d.min || d.d > 24*time.Hour {
-			c.errorf(d.key, "%v, want %v to 24h", d.d, d.min)
-		}
-	}
+func (c *checker) staleness(cfg *Config) {
 	if cfg.Read.MaxStaleness < 2*(cfg.Raft.HeartbeatTimeout+cfg.Raft.ElectionTimeout) {
 		c.warnf("read.max_staleness", "%v is shorter than an election may take: queries are refused during elections", cfg.Read.MaxStaleness)
 	}

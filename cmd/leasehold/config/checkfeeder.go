@@ -3,10 +3,8 @@ package config
 import (
 	"fmt"
 	"net/netip"
-	"os"
-	"path/filepath"
+	"slices"
 	"strings"
-	"time"
 
 	"github.com/leasehold/leasehold/feed/upstream"
 	"github.com/leasehold/leasehold/protocol/requestor"
@@ -14,6 +12,7 @@ import (
 
 // feeder looks at every value of an agent's configuration.
 func (c *checker) feeder(f *Feeder) {
+	c.tags(f)
 	c.nodes(f.Cluster)
 	c.identity(&f.TLS)
 	if f.HTTP.Listen != "" {
@@ -95,23 +94,17 @@ func (c *checker) source(key string, s *Source) {
 	}
 	if s.ISC != nil {
 		kinds++
-		c.serverFile(key+".isc_dhcp.leases", &s.ISC.Leases, true)
-		c.serverFile(key+".isc_dhcp.config", &s.ISC.Config, false)
-		c.resync(key+".isc_dhcp.resync", s.ISC.Resync)
+		c.needed(key+".isc_dhcp.leases", s.ISC.Leases)
 	}
 	if s.Dnsmasq != nil {
 		kinds++
-		c.serverFile(key+".dnsmasq.leases", &s.Dnsmasq.Leases, true)
-		c.path(key+".dnsmasq.socket", &s.Dnsmasq.Socket, false)
-		c.path(key+".dnsmasq.state", &s.Dnsmasq.State, false)
+		c.needed(key+".dnsmasq.leases", s.Dnsmasq.Leases)
 		c.links(key+".dnsmasq.links", s.Dnsmasq.Links)
-		c.path(key+".dnsmasq.config", &s.Dnsmasq.Config, false)
 		if s.Dnsmasq.IPv4 && len(s.Dnsmasq.Links) > 0 {
 			c.errorf(key+".dnsmasq.links", "is for IPv6: with ipv4, set config to dnsmasq's configuration file")
 		} else if !s.Dnsmasq.IPv4 && s.Dnsmasq.Config != "" {
 			c.errorf(key+".dnsmasq.config", "is read only with ipv4: true. For IPv6, set links")
 		}
-		c.resync(key+".dnsmasq.resync", s.Dnsmasq.Resync)
 	}
 	if s.Upstream != nil {
 		kinds++
@@ -123,16 +116,12 @@ func (c *checker) source(key string, s *Source) {
 }
 
 func (c *checker) clientTLS(key string, t *ClientTLS) {
-	c.path(key+".ca", &t.CA, false)
-	c.path(key+".certificate", &t.Certificate, false)
-	c.path(key+".key", &t.Key, false)
 	if (t.Certificate == "") != (t.Key == "") {
 		c.errorf(key, "certificate and key go together")
 	}
 }
 
 func (c *checker) upstream(key string, u *Upstream) {
-	before := len(c.errors)
 	if len(u.Servers) == 0 {
 		c.errorf(key+".servers", "is empty: want the address of a server that speaks leasequery")
 	}
@@ -162,8 +151,7 @@ func (c *checker) upstream(key string, u *Upstream) {
 			c.errorf(fmt.Sprintf("%s.remote_ids[%d]", key, i), "%q: want ENTERPRISE:HEX, with 1 to 1024 octets", s)
 		}
 	}
-	c.resync(key+".every", u.Every)
-	if len(c.errors) > before {
+	if slices.ContainsFunc(c.errors, func(p Problem) bool { return concerns(key, p.Key) }) { // the source would report the same error again
 		return
 	}
 	source, err := u.Source()
@@ -211,26 +199,9 @@ func (c *checker) links(key string, links []Link) {
 	}
 }
 
-func (c *checker) resync(key string, d time.Duration) {
-	if d != 0 && (d < time.Second || d > 7*24*time.Hour) {
-		c.errorf(key, "%v, want 1s to 168h", d)
-	}
-}
-
-// path makes the path of a configured file relative to the configuration file's folder.
-func (c *checker) path(key string, p *string, needed bool) {
-	switch {
-	case *p == "" && needed:
+// needed reports an error if a required key is empty.
+func (c *checker) needed(key, value string) {
+	if value == "" {
 		c.errorf(key, "is needed")
-	case *p != "" && !filepath.IsAbs(*p):
-		*p = filepath.Join(c.folder, *p)
-	}
-}
-
-// serverFile checks the path of a DHCP server's file, as path does. The file may appear later, but a folder in its place is an error.
-func (c *checker) serverFile(key string, p *string, needed bool) {
-	c.path(key, p, needed)
-	if info, err := os.Stat(*p); err == nil && info.IsDir() {
-		c.errorf(key, "%s is a directory: name the file in it", *p)
 	}
 }

@@ -14,12 +14,7 @@ func (c *checker) kea(key string, k *Kea) {
 	if k.Push.Listen != "" && k.Control.URL == "" && k.Leases == "" {
 		c.warnf(key+".push", "push alone misses what Kea does not send (expiry, operators' commands, changes while the agent was down): set control.url or leases too")
 	}
-	c.serverFile(key+".leases", &k.Leases, false)
-	c.serverFile(key+".config", &k.Config, false)
-	c.resync(key+".resync", k.Resync)
-	if k.Page < 0 || k.Page > 10000 {
-		c.errorf(key+".page", "%d, want 1 to 10000", k.Page)
-	} else if k.Page > 1000 {
+	if k.Page > 1000 {
 		c.warnf(key+".page", "Kea answers no clients while it prepares a page: use 100 to 250")
 	}
 	if _, given := c.lines[key+".control"]; given && k.Control == (Control{}) {
@@ -33,10 +28,6 @@ func (c *checker) kea(key string, k *Kea) {
 }
 
 func (c *checker) control(key string, k *Control) {
-	if path, ok := strings.CutPrefix(k.URL, "unix:"); ok && path != "" && !filepath.IsAbs(path) {
-		c.path(key+".url", &path, false)
-		k.URL = "unix:" + path
-	}
 	local := filepath.IsAbs(k.URL) || strings.HasPrefix(k.URL, "unix:")
 	u, err := url.Parse(k.URL)
 	switch {
@@ -58,25 +49,18 @@ func (c *checker) control(key string, k *Control) {
 	case u.Scheme == "http" && k.User != "":
 		c.warnf(key+".url", "the password is sent over the network without encryption")
 	}
-	c.credentials(key, k.User, &k.PasswordFile)
+	c.credentials(key, k.User, k.PasswordFile)
 	c.clientTLS(key+".tls", &k.TLS)
 }
 
-func (c *checker) credentials(key, user string, file *string) {
-	c.path(key+".password_file", file, false)
-	if (user == "") != (*file == "") {
+func (c *checker) credentials(key, user, file string) {
+	if (user == "") != (file == "") {
 		c.errorf(key+".user", "user and password_file go together")
 	}
 }
 
 func (c *checker) push(key string, p *Push) {
-	c.credentials(key, p.User, &p.PasswordFile)
-	for _, f := range []struct {
-		key  string
-		path *string
-	}{{".tls.certificate", &p.TLS.Certificate}, {".tls.key", &p.TLS.Key}, {".tls.client_ca", &p.TLS.ClientCA}} {
-		c.path(key+f.key, f.path, false)
-	}
+	c.credentials(key, p.User, p.PasswordFile)
 	if (p.TLS.Certificate == "") != (p.TLS.Key == "") || (p.TLS.ClientCA != "" && p.TLS.Certificate == "") {
 		c.errorf(key+".tls", "certificate and key go together, and client_ca needs both")
 	}

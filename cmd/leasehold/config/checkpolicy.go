@@ -62,7 +62,7 @@ func (c *checker) policy(cfg *Config) {
 	if b, err := parseHex(cfg.ServerDUID); err != nil || len(b) > 130 || (len(b) > 0 && len(b) < 3) {
 		c.errorf("server_duid", "%q, want 3 to 130 octets in hex", cfg.ServerDUID)
 	}
-	c.firstPolicy(&cfg.Cluster.FirstPolicy)
+	c.firstPolicy(cfg.Cluster.FirstPolicy)
 	seen := &stanzas{tls: cfg.TLS.Mode, prefixes: map[netip.Prefix]string{}, names: map[string]string{}}
 	for i := range cfg.Requestors {
 		key, r := fmt.Sprintf("requestors[%d]", i), &cfg.Requestors[i]

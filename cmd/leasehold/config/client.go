@@ -29,6 +29,7 @@ func LoadClient(file string) (Client, error) {
 }
 
 func (c *checker) client(cfg *Client) {
+	c.tags(cfg)
 	if len(cfg.Cluster) > 0 || cfg.TLS == (Identity{}) {
 		c.nodes(cfg.Cluster)
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -16,51 +15,47 @@ import (
 	"github.com/leasehold/leasehold/internal/keyfile"
 )
 
-// ClusterTLS is mutual TLS on the cluster's own ports: Raft, gRPC and HTTP.
+// ClusterTLS configures mutual TLS on the cluster's own ports: Raft, gRPC and HTTP.
 type ClusterTLS struct {
-	Mode        mtls.Mode `yaml:"mode"`        // off, accept, prefer or required
-	Certificate string    `yaml:"certificate"` // PEM file: the node's certificate and what leads to its root
-	Key         string    `yaml:"key"`         // PEM file: the key of the certificate
-	CA          string    `yaml:"ca"`          // PEM file: the authorities of the cluster
-	CRL         string    `yaml:"crl"`         // file: their revocation lists
+	Mode        mtls.Mode `yaml:"mode" reload:"now"`                             // off, accept, prefer or required
+	Certificate string    `yaml:"certificate" file:"certificate" reload:"start"` // PEM file with the node's certificate and its chain
+	Key         string    `yaml:"key" file:"key" reload:"start"`                 // PEM file with the certificate's private key
+	CA          string    `yaml:"ca" file:"ca" reload:"start"`                   // PEM file with the cluster's certificate authorities
+	CRL         string    `yaml:"crl" file:"read" reload:"start"`                // file with the revocation lists of the authorities in CA
 }
 
-// Gossip is where nodes find each other, and the keys that seal what they say.
+// Gossip configures the address at which nodes discover each other, and the keys that encrypt this traffic.
 type Gossip struct {
-	Listen    string `yaml:"listen"`
-	Advertise string `yaml:"advertise"`
-	Keys      string `yaml:"keys"` // file with a key a line: the first seals, all open
+	Listen    string `yaml:"listen" reload:"start"`
+	Advertise string `yaml:"advertise" reload:"start"`
+	Keys      string `yaml:"keys" file:"read" reload:"now"` // file with one key per line; the first key encrypts, and all keys decrypt
 }
 
-// Access gives a role to the holders of certificates that name none.
+// Access gives a role to certificates that do not contain a role.
 type Access struct {
 	Role    mtls.Role `yaml:"role"`    // node, feeder, operator, reader or support
-	Names   []string  `yaml:"names"`   // of certificates: DNS names, URIs, addresses, mail addresses
-	Sources []string  `yaml:"sources"` // that a feeder may feed
+	Names   []string  `yaml:"names"`   // the names in the certificates: DNS names, URIs, IP addresses or mail addresses
+	Sources []string  `yaml:"sources"` // for the role feeder: the sources whose leases it may send
 }
 
-// Audit is where the node writes who did what.
+// Audit configures the audit log, which records who did what.
 type Audit struct {
-	File string `yaml:"file"` // JSON lines; empty: among the node's log
+	File string `yaml:"file" file:"write"` // gets one JSON object per line; if empty, the records go to the node's log
 }
 
-// clusterTLS checks TLS on the cluster's own ports, the keys of gossip and the roles. Relative paths start from the configuration's folder.
+// clusterTLS checks TLS on the cluster's own ports, the gossip keys and the roles.
 func (c *checker) clusterTLS(cfg *Config) {
 	t := &cfg.Cluster.TLS
 	if _, err := mtls.ParseMode(string(t.Mode)); err != nil {
 		c.errorf("cluster.tls.mode", "%v", err)
 	}
 	before, used := len(c.errors), t.Mode.TakesTLS()
-	for _, f := range []struct {
-		key  string
-		path *string
-	}{{"cluster.tls.certificate", &t.Certificate}, {"cluster.tls.key", &t.Key}, {"cluster.tls.ca", &t.CA}} {
-		c.absolute(f.path)
-		if used {
-			c.clusterFile(f.key, *f.path)
-		}
+	if used {
+		c.clusterFile("cluster.tls.certificate", t.Certificate)
+		c.clusterFile("cluster.tls.key", t.Key)
+		c.clusterFile("cluster.tls.ca", t.CA)
+		c.crl("cluster.tls.crl", t.CRL)
 	}
-	c.crl("cluster.tls.crl", &t.CRL, used)
 	if used && len(c.errors) == before {
 		if credentials, err := mtls.Load(cfg.ClusterCredentials()); err != nil {
 			c.errorf("cluster.tls", "%v", err)
@@ -81,14 +76,12 @@ func (c *checker) clusterTLS(cfg *Config) {
 		c.errors = append(c.errors, Problem{Line: c.line("cluster.tls"), Text: "files are missing. If `leasehold init` wrote this configuration, it also wrote them: " +
 			"copy the folder cluster/" + cfg.Name + "/etc/leasehold/cluster-tls from the machine where it ran to /etc/leasehold on this machine"})
 	}
-	c.absolute(&cfg.Audit.File)
 	for i, a := range cfg.Access {
 		c.access(fmt.Sprintf("access[%d]", i), a)
 	}
 }
 
 func (c *checker) gossipKeys(cfg *Config) {
-	c.absolute(&cfg.Gossip.Keys)
 	switch {
 	case cfg.Gossip.Keys != "":
 		if _, err := membership.ReadKeys(cfg.Gossip.Keys); err != nil {
@@ -137,13 +130,6 @@ func (c *Config) Grants() []mtls.Grant {
 		out = append(out, mtls.Grant{Role: a.Role, Names: a.Names, Sources: a.Sources})
 	}
 	return out
-}
-
-// absolute has a relative path start from the configuration file's folder.
-func (c *checker) absolute(path *string) {
-	if *path != "" && !filepath.IsAbs(*path) {
-		*path = filepath.Join(c.folder, *path)
-	}
 }
 
 // isMissing reports whether a configuration names a file that does not exist.

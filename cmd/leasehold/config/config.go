@@ -12,113 +12,132 @@ import (
 	"github.com/leasehold/leasehold/protocol/udp"
 )
 
-// Config is a node's configuration. Durations are written as in "300s" or "1m30s".
+// Config is a node's configuration. Durations are written like "300s" or "1m30s". reference.yaml explains each key.
 type Config struct {
-	Name    string `yaml:"name"`     // the node's name, unique in its cluster
-	DataDir string `yaml:"data_dir"` // where identity, Raft log and snapshots live
+	Name    string `yaml:"name" reload:"start"`     // the node's name, unique in its cluster
+	DataDir string `yaml:"data_dir" reload:"start"` // the folder for the node's identity, Raft log and snapshots
 
 	Cluster    Cluster     `yaml:"cluster"`
-	Raft       Raft        `yaml:"raft"`
+	Raft       Raft        `yaml:"raft" reload:"start"`
 	Gossip     Gossip      `yaml:"gossip"`
-	GRPC       Endpoint    `yaml:"grpc"`
-	HTTP       HTTP        `yaml:"http"`
-	Leasequery Leasequery  `yaml:"leasequery"`
-	Bulk       Bulk        `yaml:"bulk"`
-	Read       Read        `yaml:"read"`
-	Drain      Drain       `yaml:"drain"`
+	GRPC       Endpoint    `yaml:"grpc" reload:"start"`
+	HTTP       HTTP        `yaml:"http" reload:"start"`
+	Leasequery Leasequery  `yaml:"leasequery" reload:"start"`
+	Bulk       Bulk        `yaml:"bulk" reload:"now"`
+	Read       Read        `yaml:"read" reload:"start"`
+	Drain      Drain       `yaml:"drain" reload:"start"`
 	Active     Active      `yaml:"active"`
 	UDP        UDP         `yaml:"udp"`
-	TLS        TLS         `yaml:"tls"`
-	Requestors []Requestor `yaml:"requestors"`
-	RelayData  RelayData   `yaml:"relay_data"`
-	Sensitive  []uint16    `yaml:"sensitive_options"` // option codes never shown
-	Access     []Access    `yaml:"access"`            // roles of certificates that name none
-	Audit      Audit       `yaml:"audit"`
-	Findings   Findings    `yaml:"findings"`
-	ServerDUID string      `yaml:"server_duid"` // hex; read at bootstrap only
-	Insecure   bool        `yaml:"insecure"`    // lets Raft, gRPC, gossip and HTTP listen beyond loopback in clear text
+	TLS        TLS         `yaml:"tls" reload:"start"`
+	Requestors []Requestor `yaml:"requestors" reload:"now"`
+	RelayData  RelayData   `yaml:"relay_data" reload:"now,whole"`
+	Sensitive  []uint16    `yaml:"sensitive_options" reload:"now"` // codes of the DHCPv6 options that are removed from all answers
+	Access     []Access    `yaml:"access" reload:"now"`            // roles for certificates that do not contain a role
+	Audit      Audit       `yaml:"audit" reload:"start"`
+	Findings   Findings    `yaml:"findings" reload:"now,whole"`
+	ServerDUID string      `yaml:"server_duid" reload:"founding"` // in hex; used only when the cluster is created
+	Insecure   bool        `yaml:"insecure" reload:"start"`       // allows Raft, gRPC, gossip and HTTP without TLS beyond loopback
 	Log        Log         `yaml:"log"`
 
-	SensitiveIPv4 []uint16 `yaml:"sensitive_options_ipv4"` // codes of DHCPv4 options never shown
+	SensitiveIPv4 []uint16 `yaml:"sensitive_options_ipv4" reload:"now"` // codes of the DHCPv4 options that are removed from all answers
 }
 
-// Cluster says which cluster the node belongs to and how it finds it.
+// Cluster names the node's cluster, and configures how the node finds or creates it.
 type Cluster struct {
-	Name            string        `yaml:"name"`             // label of the gossip; nodes of another name are not heard
-	BootstrapExpect int           `yaml:"bootstrap_expect"` // how many nodes found the cluster together
-	Join            []string      `yaml:"join"`             // gossip addresses of other nodes, host:port
-	NonVoter        bool          `yaml:"non_voter"`        // answers relays but has no vote
-	ClockMaxStep    time.Duration `yaml:"clock_max_step"`   // how far voters' wall clocks may differ for a new leader to believe them
-	AwaitAgents     time.Duration `yaml:"await_agents"`     // how long a leader waits for an agent to connect if leases ran out during an outage
-	FirstPolicy     string        `yaml:"first_policy"`     // file with the policy of a cluster that has never had one
-	TLS             ClusterTLS    `yaml:"tls"`
+	// Name is the cluster's name. Gossip ignores nodes that have a different cluster name.
+	Name string `yaml:"name" reload:"start"`
+	// BootstrapExpect is the number of nodes that create a new cluster together.
+	BootstrapExpect int `yaml:"bootstrap_expect" range:"0,9" zero:"only join, never create a cluster" reload:"founding"`
+	// Join lists the gossip addresses of other nodes, as host:port.
+	Join []string `yaml:"join" reload:"start"`
+	// NonVoter makes a node that answers relays but does not vote in Raft.
+	NonVoter bool `yaml:"non_voter" reload:"start"`
+	// ClockMaxStep is the largest difference between the voters' wall clocks at which a new leader still trusts them.
+	ClockMaxStep time.Duration `yaml:"clock_max_step" range:"1s,24h" reload:"start"`
+	// AwaitAgents is how long a new leader waits for an agent to connect, if leases expired during an outage.
+	AwaitAgents time.Duration `yaml:"await_agents" range:"1s,24h" reload:"start"`
+	// FirstPolicy is a file with the initial policy. It is used only if the cluster has never had a policy.
+	FirstPolicy string `yaml:"first_policy" file:"read" reload:"founding"`
+
+	TLS ClusterTLS `yaml:"tls"`
 }
 
-// Raft is the node's part in consensus.
+// Raft configures the node's Raft address, timeouts and snapshots.
 type Raft struct {
-	Listen            string        `yaml:"listen"`    // host:port, TCP
-	Advertise         string        `yaml:"advertise"` // what other nodes dial; empty: as listened on
-	HeartbeatTimeout  time.Duration `yaml:"heartbeat_timeout"`
-	ElectionTimeout   time.Duration `yaml:"election_timeout"`
-	LeaderLease       time.Duration `yaml:"leader_lease"`
-	ProbeInterval     time.Duration `yaml:"probe_interval"`     // 0: a sixth of LeaderLease
-	ProbeMisses       int           `yaml:"probe_misses"`       // 0: no probes
-	SnapshotThreshold uint64        `yaml:"snapshot_threshold"` // log entries
-	SnapshotBytes     int64         `yaml:"snapshot_bytes"`     // octets of log since the last snapshot
-	TrailingLogs      uint64        `yaml:"trailing_logs"`      // log entries kept behind a snapshot
+	Listen           string        `yaml:"listen"`    // TCP address, as host:port
+	Advertise        string        `yaml:"advertise"` // the address that other nodes connect to; the default is Listen
+	HeartbeatTimeout time.Duration `yaml:"heartbeat_timeout"`
+	ElectionTimeout  time.Duration `yaml:"election_timeout"`
+	LeaderLease      time.Duration `yaml:"leader_lease"`
+
+	ProbeInterval time.Duration `yaml:"probe_interval" range:"0|10ms,1m" want:"10ms to 1m, or 0s for a sixth of leader_lease"`
+	ProbeMisses   int           `yaml:"probe_misses" range:"0|2" want:"2 or more, or 0 to switch probes off"`
+
+	SnapshotThreshold uint64 `yaml:"snapshot_threshold"` // a snapshot is taken after this many log entries
+	SnapshotBytes     int64  `yaml:"snapshot_bytes"`     // a snapshot is taken after this many octets of log
+	TrailingLogs      uint64 `yaml:"trailing_logs"`      // the number of log entries that are kept after a snapshot has replaced them
 }
 
-// Endpoint is an address to listen on and, where it differs, the one to tell others.
+// Endpoint is the address of a listener. Advertise is the address that others connect to; its default is Listen.
 type Endpoint struct {
 	Listen    string `yaml:"listen"`
 	Advertise string `yaml:"advertise"`
 }
 
-// HTTP serves /livez, /readyz and /metrics.
+// HTTP configures the listener for /livez, /readyz and /metrics.
 type HTTP struct {
 	Listen string `yaml:"listen"`
-	Pprof  bool   `yaml:"pprof"` // whether profiles of the process are served below /debug/pprof/
+	Pprof  bool   `yaml:"pprof"` // also serve Go's profiles at /debug/pprof/
 }
 
-// Leasequery is where relays ask.
+// Leasequery has the addresses at which the node receives leasequeries.
 type Leasequery struct {
 	Listen  netip.AddrPort   `yaml:"listen"`
 	AlsoTCP []netip.AddrPort `yaml:"also_tcp"` // more addresses for bulk and active leasequery
 
-	ListenIPv4 netip.AddrPort `yaml:"listen_ipv4"` // where DHCPv4 relays ask, over UDP and TCP; the zero value: nowhere
+	ListenIPv4 netip.AddrPort `yaml:"listen_ipv4"` // for DHCPv4 leasequery over UDP and TCP; the zero value turns DHCPv4 off
 }
 
-// Bulk bounds bulk leasequery over TCP (RFC 5460).
+// Bulk has the limits and timeouts of bulk leasequery over TCP (RFC 5460).
 type Bulk struct {
-	MaxConnections             int           `yaml:"max_connections"`               // BULK_LQ_MAX_CONNS
-	MaxConnectionsPerRequestor int           `yaml:"max_connections_per_requestor"` // 0: as many as in all
-	MaxWaiting                 int           `yaml:"max_waiting"`                   // connections that wait for a place; 0: none
-	MaxWait                    time.Duration `yaml:"max_wait"`
-	MaxQueriesPerConnection    int           `yaml:"max_queries_per_connection"`
-	MaxQueriesPerRequestor     int           `yaml:"max_queries_per_requestor"`
-	Rate                       float64       `yaml:"rate"`  // queries a second that one requestor may ask; 0: no limit
-	Burst                      int           `yaml:"burst"` // how many at once before Rate counts; 0: two seconds' worth
-	IdleTimeout                time.Duration `yaml:"idle_timeout"`
-	DataTimeout                time.Duration `yaml:"data_timeout"` // BULK_LQ_DATA_TIMEOUT
-	MaxViewAge                 time.Duration `yaml:"max_view_age"` // a slower answer is ended with QueryTerminated
+	// MaxConnections limits the connections of all requestors together (BULK_LQ_MAX_CONNS).
+	MaxConnections             int `yaml:"max_connections" range:"1,1000000"`
+	MaxConnectionsPerRequestor int `yaml:"max_connections_per_requestor" range:"0,1000000" zero:"no limit of its own"`
+	// MaxWaiting is how many connections may wait in a queue when a limit on connections is reached. Each waits at most MaxWait.
+	MaxWaiting int           `yaml:"max_waiting" range:"0,100000" zero:"no connection waits"`
+	MaxWait    time.Duration `yaml:"max_wait" range:"0s,300s" want:"0s (no connection waits) to 300s, after which relays give up"`
+
+	MaxQueriesPerConnection int `yaml:"max_queries_per_connection" range:"1,1000000"`
+	MaxQueriesPerRequestor  int `yaml:"max_queries_per_requestor" range:"1,1000000"`
+	// Rate limits the queries per second of one requestor; 0 means no limit. Burst queries may come at once before Rate applies.
+	Rate  float64 `yaml:"rate" range:"0,1e9" want:"0 to 1e9 queries a second"`
+	Burst int     `yaml:"burst" range:"0,1000000000" zero:"two seconds' worth"`
+
+	IdleTimeout time.Duration `yaml:"idle_timeout" range:">0"`
+	DataTimeout time.Duration `yaml:"data_timeout" range:">0"` // BULK_LQ_DATA_TIMEOUT of RFC 5460
+	MaxViewAge  time.Duration `yaml:"max_view_age" range:"1s"` // an answer that takes longer is ended with QueryTerminated
 }
 
-// Read says how fresh an answer must be.
+// Read configures how the node answers while the cluster has no leader.
 type Read struct {
-	Hold         time.Duration `yaml:"hold"`          // how long a query waits while there is no leader
-	MaxStaleness time.Duration `yaml:"max_staleness"` // then it is answered if the node was provably up to date this recently
+	// Hold is how long a query waits for a leader.
+	Hold time.Duration `yaml:"hold" range:"0s,24h"`
+	// MaxStaleness applies after Hold: the node still answers if it was known to be up to date at most this long ago.
+	MaxStaleness time.Duration `yaml:"max_staleness" range:"0s,24h"`
 }
 
-// Drain is how a node stops.
+// Drain configures the graceful shutdown of a node.
 type Drain struct {
-	Delay   time.Duration `yaml:"delay"`   // between turning not ready and refusing connections: for addresses to move
-	Timeout time.Duration `yaml:"timeout"` // how long running answers may go on after that
+	// Delay is how long the node still accepts connections after it has become not ready, so that addresses can move to other nodes.
+	Delay time.Duration `yaml:"delay" range:"0s,24h"`
+	// Timeout is how long running answers may continue after Delay.
+	Timeout time.Duration `yaml:"timeout" range:"0s,24h"`
 }
 
-// Log is how the node logs.
+// Log configures the log of a node, an agent or `leasehold routes`.
 type Log struct {
-	Level  string `yaml:"level"`  // debug, info, warn or error
-	Format string `yaml:"format"` // text or json
+	Level  string `yaml:"level" reload:"now"`    // debug, info, warn or error
+	Format string `yaml:"format" reload:"start"` // text or json
 }
 
 // Default is a node's configuration when its file is empty. What other packages have defaults for comes from there.

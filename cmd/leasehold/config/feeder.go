@@ -6,17 +6,17 @@ import (
 	"time"
 )
 
-// Feeder is the configuration of an agent that feeds a cluster from DHCP servers.
+// Feeder is the configuration of an agent, which sends the leases of DHCP servers to a cluster. feederreference.yaml explains each key.
 type Feeder struct {
-	Cluster  []string `yaml:"cluster"`  // gRPC addresses of nodes, host:port, tried in turn
-	TLS      Identity `yaml:"tls"`      // what nodes are shown; without it they are spoken to in clear text
-	Instance string   `yaml:"instance"` // the agent's name among those that share a source; empty: the host's name
-	HTTP     HTTP     `yaml:"http"`     // /livez, /readyz and /metrics; an empty listen: none
+	Cluster  []string `yaml:"cluster"`  // gRPC addresses of nodes, as host:port; they are tried in order
+	TLS      Identity `yaml:"tls"`      // the agent's client certificate; without it, the agent connects without TLS
+	Instance string   `yaml:"instance"` // distinguishes agents that share a source; the default is the host name
+	HTTP     HTTP     `yaml:"http"`     // serves /livez, /readyz and /metrics; an empty address turns the listener off
 	Log      Log      `yaml:"log"`
 	Sources  []Source `yaml:"sources"`
 }
 
-// Source is a DHCP server, or a pair that shares its leases under one name. Exactly one of its kinds is there.
+// Source is a DHCP server, or a pair of servers that share their leases, under one name. Exactly one of the pointer fields is set.
 type Source struct {
 	Name     string    `yaml:"name"`
 	Kea      *Kea      `yaml:"kea"`
@@ -25,87 +25,90 @@ type Source struct {
 	Upstream *Upstream `yaml:"upstream"`
 }
 
-// Kea says how the leases of ISC Kea are come by: at least one of leases, control and push.
+// Kea configures how the agent gets the leases of ISC Kea. At least one of Leases, Control and Push must be set.
 type Kea struct {
-	Leases  string        `yaml:"leases"`  // the lease file, which is followed
-	Config  string        `yaml:"config"`  // Kea's configuration file: its subnets become links without control
-	Control Control       `yaml:"control"` // Kea's command API
-	Push    Push          `yaml:"push"`    // where Kea's HA hook sends what changes
-	IPv4    bool          `yaml:"ipv4"`    // it is the DHCPv4 server; needed only if a control agent stands before both, and no file tells
-	Resync  time.Duration `yaml:"resync"`  // how often everything is stated again; 0: the package's choice
-	Page    int           `yaml:"page"`    // leases asked for at once; 0: the package's choice
+	Leases  string  `yaml:"leases" file:"server"` // Kea's lease file, which the agent follows
+	Config  string  `yaml:"config" file:"server"` // Kea's configuration file; without Control, the links come from its subnets
+	Control Control `yaml:"control"`              // Kea's command API
+	Push    Push    `yaml:"push"`                 // the listener to which Kea's HA hook sends lease changes
+	// IPv4 selects the DHCPv4 server. It is needed only if one control agent serves both of Kea's servers, and no file shows the family.
+	IPv4 bool `yaml:"ipv4"`
+
+	Resync time.Duration `yaml:"resync" range:"0|1s,168h"` // the time between resyncs; 0 selects the default
+	Page   int           `yaml:"page" range:"0|1,10000"`   // the number of leases requested with one command; 0 selects the default
 }
 
-// Control is where Kea's command API is.
+// Control has the address and the credentials of Kea's command API.
 type Control struct {
-	URL          string    `yaml:"url"` // unix:/path, http://… or https://…; empty: none
+	URL          string    `yaml:"url" file:"url"` // unix:/path, http://… or https://…; if empty, the API is not used
 	User         string    `yaml:"user"`
-	PasswordFile string    `yaml:"password_file"`
+	PasswordFile string    `yaml:"password_file" file:"password"`
 	TLS          ClientTLS `yaml:"tls"`
 }
 
-// ClientTLS is how an https server is trusted, and what it is shown.
+// ClientTLS configures a TLS client: how it verifies the server, and which certificate it presents.
 type ClientTLS struct {
-	CA          string `yaml:"ca"` // PEM file; empty: what the system trusts
-	Certificate string `yaml:"certificate"`
-	Key         string `yaml:"key"`
-	ServerName  string `yaml:"server_name"` // what the server's certificate must be for; empty: the host that is asked
+	CA          string `yaml:"ca" file:"ca"` // PEM file with the trusted authorities; the default is the system's list
+	Certificate string `yaml:"certificate" file:"certificate"`
+	Key         string `yaml:"key" file:"key"`
+	ServerName  string `yaml:"server_name"` // the name required in the server's certificate; the default is the host in its address
 }
 
-// Push is the listener that is a backup peer to Kea's HA hook.
+// Push configures the listener that acts as a backup peer of Kea's HA hook.
 type Push struct {
-	Listen       string    `yaml:"listen"` // host:port; empty: none
-	User         string    `yaml:"user"`   // of basic authentication; empty: none is asked for
-	PasswordFile string    `yaml:"password_file"`
+	Listen       string    `yaml:"listen"` // host:port; if empty, there is no listener
+	User         string    `yaml:"user"`   // the user for HTTP basic authentication; if empty, no password is required
+	PasswordFile string    `yaml:"password_file" file:"password"`
 	TLS          ServerTLS `yaml:"tls"`
-	Early        bool      `yaml:"early"` // answer before the cluster has it
+	Early        bool      `yaml:"early"` // answer Kea before the cluster has stored the change
 }
 
-// ServerTLS is what peers of a listener are shown, and how they are known.
+// ServerTLS configures a TLS listener: the certificate that it presents, and how it verifies clients.
 type ServerTLS struct {
-	Certificate string `yaml:"certificate"` // PEM file; empty: in clear
-	Key         string `yaml:"key"`
-	ClientCA    string `yaml:"client_ca"` // PEM file: whose certificates peers must show; empty: none
+	Certificate string `yaml:"certificate" file:"certificate"` // PEM file; if empty, the listener does not use TLS
+	Key         string `yaml:"key" file:"key"`
+	ClientCA    string `yaml:"client_ca" file:"ca"` // PEM file with the clients' authorities; if empty, clients need no certificate
 }
 
-// ISC says where ISC dhcpd keeps its leases.
+// ISC names the files of ISC dhcpd that the agent reads.
 type ISC struct {
-	Leases string        `yaml:"leases"` // dhcpd6.leases or dhcpd.leases, which is followed
-	Config string        `yaml:"config"` // dhcpd6.conf or dhcpd.conf: its subnets become links
-	Resync time.Duration `yaml:"resync"`
+	Leases string        `yaml:"leases" file:"server"`     // dhcpd6.leases or dhcpd.leases, which the agent follows
+	Config string        `yaml:"config" file:"server"`     // dhcpd6.conf or dhcpd.conf; the links come from its subnets
+	Resync time.Duration `yaml:"resync" range:"0|1s,168h"` // the time between resyncs; 0 selects the default
 }
 
-// Dnsmasq says where dnsmasq keeps its leases.
+// Dnsmasq configures how the agent gets the leases of dnsmasq.
 type Dnsmasq struct {
-	Leases string        `yaml:"leases"` // the lease file
-	Socket string        `yaml:"socket"` // where `leasehold feed dnsmasq event` sends what dnsmasq's script is told; empty: the file alone
-	State  string        `yaml:"state"`  // a file that keeps relay addresses across restarts of the agent; empty: none
-	Links  []Link        `yaml:"links"`  // of IPv6
-	IPv4   bool          `yaml:"ipv4"`   // feed its DHCPv4 leases, and not those of DHCPv6
-	Config string        `yaml:"config"` // with ipv4: its configuration file or folder, whose ranges become links
-	Resync time.Duration `yaml:"resync"`
+	Leases string `yaml:"leases" file:"server"` // dnsmasq's lease file
+	// Socket receives the events that dnsmasq's script sends with `leasehold feed dnsmasq event`. If empty, only the lease file is read.
+	Socket string        `yaml:"socket" file:"write"`
+	State  string        `yaml:"state" file:"write"`       // an optional file that keeps relay addresses across restarts of the agent
+	Links  []Link        `yaml:"links"`                    // the IPv6 links; not allowed with IPv4
+	IPv4   bool          `yaml:"ipv4"`                     // send the DHCPv4 leases instead of the DHCPv6 leases
+	Config string        `yaml:"config" file:"read"`       // only with IPv4: dnsmasq's configuration file or folder, whose ranges become links
+	Resync time.Duration `yaml:"resync" range:"0|1s,168h"` // the time between resyncs; 0 selects the default
 }
 
-// Link is a link of a source that does not tell its links.
+// Link defines a link for a source from which the agent cannot read the links.
 type Link struct {
 	Name     string   `yaml:"name"`
 	Prefixes []string `yaml:"prefixes"`
-	Relays   []string `yaml:"relays"` // link-addresses of relays beyond the prefixes
+	Relays   []string `yaml:"relays"` // the link-addresses of the link's relays, if they are outside Prefixes
 }
 
-// Upstream is a server that is asked by leasequery.
+// Upstream configures a source whose leases the agent gets from another server by leasequery.
 type Upstream struct {
-	Servers []string  `yaml:"servers"` // host or host:port (547 without one), asked in turn
-	TLS     ClientTLS `yaml:"tls"`     // STARTTLS where a certificate is given
-	// Queries are what the server is asked, one after the other: of each link by an address in each of its prefixes.
+	Servers []string  `yaml:"servers"` // host or host:port (the default port is 547); they are tried in order
+	TLS     ClientTLS `yaml:"tls"`     // STARTTLS is used if a certificate is set
+	// The next four lists are the queries, which are sent one after the other. A link is queried by one address in each of its prefixes.
 	Links     []Link   `yaml:"links"`
-	RelayIDs  []string `yaml:"relay_ids"`  // hex
-	RemoteIDs []string `yaml:"remote_ids"` // ENTERPRISE:HEX
-	ClientIDs []string `yaml:"client_ids"` // hex
+	RelayIDs  []string `yaml:"relay_ids"`  // in hex
+	RemoteIDs []string `yaml:"remote_ids"` // written as ENTERPRISE:HEX
+	ClientIDs []string `yaml:"client_ids"` // in hex
 
-	Active     bool          `yaml:"active"`     // subscribe (RFC 7653) between the full bulk leasequeries
-	Everything bool          `yaml:"everything"` // with Active: subscribe once, to all that the server has
-	Every      time.Duration `yaml:"every"`      // how often everything is asked for; 0: the package's choice
+	Active     bool          `yaml:"active"`                  // subscribe to changes (RFC 7653) between the bulk leasequeries
+	Everything bool          `yaml:"everything"`              // with Active: use one subscription for all leases of the server
+	Every      time.Duration `yaml:"every" range:"0|1s,168h"` // the time between rounds of bulk leasequeries; 0 selects the default
 }
 
 // DefaultResync is how often a source states everything again when nothing else asks for it.

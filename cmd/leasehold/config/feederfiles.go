@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"reflect"
 	"strings"
 
 	"github.com/leasehold/leasehold/feed/iscdhcp"
@@ -14,31 +15,28 @@ import (
 // Absent names the files of a checked configuration that are not there: a slip of the pen on the machine of the agent, nothing on
 // another. What the agent makes itself (the socket and the state of dnsmasq) is not among them.
 func (f *Feeder) Absent() (out []Problem) {
-	f.files(func(key, path string) {
-		if _, err := os.Stat(path); path != "" && errors.Is(err, fs.ErrNotExist) {
+	f.files(func(key, path string, _ fileKind) {
+		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 			out = append(out, Problem{Key: key, Text: fmt.Sprintf("there is no %s on this machine", path)})
 		}
 	})
 	return out
 }
 
-// files calls look for each file of an agent's configuration that others make, with its key; path may be empty.
-func (f *Feeder) files(look func(key, path string)) {
-	f.TLS.files(func(key string, path *string) { look(key, *path) })
-	for i, s := range f.Sources {
-		key := fmt.Sprintf("sources[%d].", i)
-		switch {
-		case s.Kea != nil:
-			checkKeaFiles(look, key+"kea.", s.Kea)
-		case s.ISC != nil:
-			look(key+"isc_dhcp.leases", s.ISC.Leases)
-			look(key+"isc_dhcp.config", s.ISC.Config)
-		case s.Dnsmasq != nil:
-			look(key+"dnsmasq.leases", s.Dnsmasq.Leases)
-		case s.Upstream != nil:
-			checkTLSFiles(look, key+"upstream.tls.", s.Upstream.TLS)
+// files calls visit for each configured file that the agent reads but does not create.
+func (f *Feeder) files(visit func(key, path string, kind fileKind)) {
+	walk("", reflect.ValueOf(f), "file", func(key string, v reflect.Value, tags reflect.StructTag) {
+		path, kind := v.String(), fileKind(tags.Get("file"))
+		if kind == fileURL {
+			var local bool
+			if path, local = strings.CutPrefix(path, "unix:"); !local && !strings.HasPrefix(path, "/") {
+				return
+			}
 		}
-	}
+		if path != "" && kind != fileWrite {
+			visit(key, path, kind)
+		}
+	})
 }
 
 // Orphans names the lease files of a checked configuration that Kea does not write, as far as Kea's configuration file is on this machine.
@@ -65,24 +63,4 @@ func (f *Feeder) Unseen() (out []Problem) {
 		}
 	}
 	return out
-}
-
-func checkKeaFiles(look func(key, path string), key string, k *Kea) {
-	look(key+"leases", k.Leases)
-	look(key+"config", k.Config)
-	if path, local := strings.CutPrefix(k.Control.URL, "unix:"); local || strings.HasPrefix(path, "/") {
-		look(key+"control.url", path)
-	}
-	look(key+"control.password_file", k.Control.PasswordFile)
-	checkTLSFiles(look, key+"control.tls.", k.Control.TLS)
-	look(key+"push.password_file", k.Push.PasswordFile)
-	look(key+"push.tls.certificate", k.Push.TLS.Certificate)
-	look(key+"push.tls.key", k.Push.TLS.Key)
-	look(key+"push.tls.client_ca", k.Push.TLS.ClientCA)
-}
-
-func checkTLSFiles(look func(key, path string), key string, t ClientTLS) {
-	look(key+"ca", t.CA)
-	look(key+"certificate", t.Certificate)
-	look(key+"key", t.Key)
 }

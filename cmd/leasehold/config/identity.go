@@ -2,12 +2,11 @@ package config
 
 import "github.com/leasehold/leasehold/cluster/mtls"
 
-// Identity is the certificate by which an agent, or a command, shows the nodes of a cluster who it is. The zero value is none: nodes are
-// spoken to in clear text.
+// Identity is the client certificate with which an agent or a command authenticates to the nodes. With the zero value, it connects without TLS.
 type Identity struct {
-	Certificate string `yaml:"certificate"` // PEM file: the certificate and what leads to its root
-	Key         string `yaml:"key"`         // PEM file: the key of the certificate
-	CA          string `yaml:"ca"`          // PEM file: the authorities of the cluster
+	Certificate string `yaml:"certificate" file:"certificate"` // PEM file with the certificate and its chain
+	Key         string `yaml:"key" file:"key"`                 // PEM file with the certificate's private key
+	CA          string `yaml:"ca" file:"ca"`                   // PEM file with the cluster's certificate authorities
 }
 
 // Credentials is what package mtls is told of the identity.
@@ -24,12 +23,4 @@ func (c *checker) identity(i *Identity) {
 	if !i.Whole() {
 		c.errorf("tls", "certificate, key and ca go together; `leasehold tls` makes them")
 	}
-	i.files(func(key string, path *string) { c.path(key, path, false) })
-}
-
-// files calls look for each file, with its key.
-func (i *Identity) files(look func(key string, path *string)) {
-	look("tls.certificate", &i.Certificate)
-	look("tls.key", &i.Key)
-	look("tls.ca", &i.CA)
 }

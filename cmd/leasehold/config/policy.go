@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"net/netip"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -105,6 +104,7 @@ func (p *Policy) Check() error {
 }
 
 func (c *checker) clusterPolicy(p *Policy) {
+	c.tags(p)
 	c.relayData("relay_data", p.RelayData, true)
 	c.optionsIPv4("sensitive_options_ipv4", p.SensitiveIPv4)
 	seen := &stanzas{tls: TLSOptional, prefixes: map[netip.Prefix]string{}, names: map[string]string{}}
@@ -174,17 +174,13 @@ func (c *checker) policySize(p *Policy) {
 	c.errorf(key, "the policy has %d octets as JSON, want at most %d: one stanza with a prefix can allow many relays", len(b), MaxPolicy)
 }
 
-// firstPolicy checks the file of cluster.first_policy, whose path becomes relative to the configuration file's folder. It may be missing:
-// a cluster that has a policy does not need it.
-func (c *checker) firstPolicy(file *string) {
-	if *file == "" {
+// firstPolicy checks the file of cluster.first_policy. The file may be missing, because a cluster that has a policy does not need it.
+func (c *checker) firstPolicy(file string) {
+	if file == "" {
 		return
 	}
-	if !filepath.IsAbs(*file) {
-		*file = filepath.Join(c.folder, *file)
-	}
-	if _, err := LoadPolicy(*file); errors.Is(err, fs.ErrNotExist) {
-		c.warnf("cluster.first_policy", "%s does not exist: a new node would not start with it", *file)
+	if _, err := LoadPolicy(file); errors.Is(err, fs.ErrNotExist) {
+		c.warnf("cluster.first_policy", "%s does not exist: a new node would not start with it", file)
 	} else if err != nil {
 		c.errorf("cluster.first_policy", "%v", err)
 	}

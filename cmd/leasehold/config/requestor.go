@@ -21,8 +21,8 @@ type Requestor struct {
 	Active     string         `yaml:"active" json:"active,omitempty"`        // allow or refuse: subscriptions
 
 	ActiveSensitive         []uint16 `yaml:"active_sensitive_options" json:"active_sensitive_options,omitempty"`
-	Rate                    float64  `yaml:"rate" json:"rate,omitempty"`
-	Burst                   int      `yaml:"burst" json:"burst,omitempty"`
+	Rate                    float64  `yaml:"rate" json:"rate,omitempty" range:"0,1e9" want:"0 to 1e9 queries a second"`
+	Burst                   int      `yaml:"burst" json:"burst,omitempty" range:"0,1000000000" zero:"two seconds' worth"`
 	MaxConnections          int      `yaml:"max_connections" json:"max_connections,omitempty"`
 	MaxQueriesPerConnection int      `yaml:"max_queries_per_connection" json:"max_queries_per_connection,omitempty"`
 	MaxQueries              int      `yaml:"max_queries" json:"max_queries,omitempty"`
@@ -71,7 +71,6 @@ func (c *checker) requestor(key string, r *Requestor, seen *stanzas) {
 		}
 	}
 	c.optionsIPv4(key+".sensitive_options_ipv4", r.SensitiveIPv4)
-	c.rate(key, r.Rate, r.Burst)
 	if r.MaxConnections < 0 || r.MaxQueries < 0 || r.MaxQueriesPerConnection < 0 || r.MaxSubscriptions < 0 {
 		c.errorf(key, "limits must be 0 (as for all) or more")
 	}

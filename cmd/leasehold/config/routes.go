@@ -23,9 +23,9 @@ type Routes struct {
 	TableID      uint32         `yaml:"table"` // 0: main, or the VRF's
 	VRF          string         `yaml:"vrf"`
 	Metric       uint32         `yaml:"metric"`
-	StateFile    string         `yaml:"state_file"` // empty: none
+	StateFile    string         `yaml:"state_file" file:"write"` // if empty, leases are not saved
 	Active       bool           `yaml:"active"`
-	PollInterval time.Duration  `yaml:"poll_interval"`
+	PollInterval time.Duration  `yaml:"poll_interval" range:"1s"`
 	HTTP         RoutesHTTP     `yaml:"http"`
 	Log          Log            `yaml:"log"`
 }
@@ -102,6 +102,7 @@ func (r *Routes) Table() table.Config {
 }
 
 func (c *checker) routes(r *Routes) {
+	c.tags(r)
 	if len(r.Servers) == 0 {
 		c.errorf("servers", "is empty: want the address of a server that speaks leasequery")
 	}
@@ -134,13 +135,9 @@ func (c *checker) routes(r *Routes) {
 	if r.Metric == 0 {
 		c.errorf("metric", "0 is the kernel's default of 1024, which other routes have too: want a metric of its own")
 	}
-	if r.PollInterval < time.Second {
-		c.errorf("poll_interval", "%v, want at least 1s", r.PollInterval)
-	}
 	if r.HTTP.Listen != "" {
 		c.hostPort("http.listen", r.HTTP.Listen)
 	}
-	c.path("state_file", &r.StateFile, false)
 	c.log(r.Log)
 }
 

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/leasehold/leasehold/internal/keyfile"
@@ -21,19 +20,20 @@ const (
 	TLSRequired TLSMode = "required" // a connection that does not begin with STARTTLS is closed
 )
 
-// TLS is STARTTLS on the leasequery port, TCP (RFC 7653 9.1, RFC 9325). Both sides show a certificate.
+// TLS configures STARTTLS on the TCP leasequery port (RFC 7653 9.1, RFC 9325). Both the node and the requestor present a certificate.
 type TLS struct {
-	Mode             TLSMode       `yaml:"mode"`
-	Certificate      string        `yaml:"certificate"`  // PEM file: the node's certificate and what leads to its root
-	Key              string        `yaml:"key"`          // PEM file: the key of the certificate
-	RequestorCA      string        `yaml:"requestor_ca"` // PEM file: whose certificates requestors must show
-	CRL              string        `yaml:"crl"`          // file: revocation lists of those authorities
-	HandshakeTimeout time.Duration `yaml:"handshake_timeout"`
-	MaxStrangers     int           `yaml:"max_strangers"` // connections at once, before their handshake, from addresses that no stanza has
+	Mode        TLSMode `yaml:"mode"`
+	Certificate string  `yaml:"certificate" file:"certificate"` // PEM file with the node's certificate and its chain
+	Key         string  `yaml:"key" file:"key"`                 // PEM file with the certificate's private key
+	RequestorCA string  `yaml:"requestor_ca" file:"ca"`         // PEM file with the authorities that issue the requestors' certificates
+	CRL         string  `yaml:"crl" file:"read"`                // file with the revocation lists of the authorities in RequestorCA
+
+	HandshakeTimeout time.Duration `yaml:"handshake_timeout" range:">0,5m"`
+	// MaxStrangers limits the connections that come from addresses in no stanza and have not finished their TLS handshake.
+	MaxStrangers int `yaml:"max_strangers" range:"0,1000000" zero:"none"`
 }
 
-// tls checks that the configuration names what TLS needs. The paths of its files become relative to the configuration file's
-// folder.
+// tls checks the mode of STARTTLS, and loads its files unless the mode is off.
 func (c *checker) tls(cfg *Config) {
 	t := &cfg.TLS
 	switch t.Mode {
@@ -41,26 +41,15 @@ func (c *checker) tls(cfg *Config) {
 	default:
 		c.errorf("tls.mode", "%q, want off, optional or required", t.Mode)
 	}
-	if t.HandshakeTimeout <= 0 || t.HandshakeTimeout > 5*time.Minute {
-		c.errorf("tls.handshake_timeout", "%v, want more than 0 and up to 5m", t.HandshakeTimeout)
+	if t.Mode != TLSOptional && t.Mode != TLSRequired {
+		return
 	}
-	if t.MaxStrangers < 0 || t.MaxStrangers > 1_000_000 {
-		c.errorf("tls.max_strangers", "%d, want 0 (none) to 1000000", t.MaxStrangers)
-	}
-	before, used := len(c.errors), t.Mode == TLSOptional || t.Mode == TLSRequired
-	for _, f := range []struct {
-		key  string
-		path *string
-	}{{"tls.certificate", &t.Certificate}, {"tls.key", &t.Key}, {"tls.requestor_ca", &t.RequestorCA}} {
-		if *f.path != "" && !filepath.IsAbs(*f.path) {
-			*f.path = filepath.Join(c.folder, *f.path)
-		}
-		if used {
-			c.file(f.key, *f.path)
-		}
-	}
-	c.crl("tls.crl", &t.CRL, used)
-	if !used || len(c.errors) > before {
+	before := len(c.errors)
+	c.file("tls.certificate", t.Certificate)
+	c.file("tls.key", t.Key)
+	c.file("tls.requestor_ca", t.RequestorCA)
+	c.crl("tls.crl", t.CRL)
+	if len(c.errors) > before {
 		return
 	}
 	if _, err := starttls.Load(t.Files(), nil, nil); err != nil {
@@ -74,12 +63,11 @@ func (t *TLS) Files() starttls.Files {
 }
 
 // crl checks a file of revocation lists, which is optional.
-func (c *checker) crl(key string, path *string, used bool) {
-	c.absolute(path)
-	if *path == "" || !used {
+func (c *checker) crl(key, path string) {
+	if path == "" {
 		return
 	}
-	lists, err := keyfile.ReadCRLs(*path)
+	lists, err := keyfile.ReadCRLs(path)
 	if err != nil {
 		c.errorf(key, "%v", err)
 	}

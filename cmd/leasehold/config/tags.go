@@ -1,0 +1,143 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// fileKind is the value of a field's file tag.
+type fileKind string
+
+const (
+	fileRead        fileKind = "read"        // any other file or folder that the program reads
+	fileWrite       fileKind = "write"       // a file or socket that the program creates
+	fileServer      fileKind = "server"      // a file of a DHCP server; it may appear later, but must not be a directory
+	fileURL         fileKind = "url"         // a URL, which names a file only if it is unix:PATH or an absolute path
+	filePassword    fileKind = "password"    // a file that contains a password
+	fileCA          fileKind = "ca"          // PEM certificates of trusted authorities
+	fileCertificate fileKind = "certificate" // a PEM certificate with its chain
+	fileKey         fileKind = "key"         // the PEM key of the certificate in the field before it
+)
+
+// walk calls visit for each field below v that has the named tag, in the order of the fields. key is the dotted key of v.
+func walk(key string, v reflect.Value, tag string, visit func(key string, v reflect.Value, tags reflect.StructTag)) {
+	switch v = reflect.Indirect(v); {
+	case !v.IsValid() || !hasTag(v.Type(), tag): // a policy has up to 30,000 relays, and no tags in them
+	case v.Kind() == reflect.Slice:
+		for i := range v.Len() {
+			walk(fmt.Sprintf("%s[%d]", key, i), v.Index(i), tag, visit)
+		}
+	default:
+		for field, value := range v.Fields() {
+			if field.Tag.Get(tag) != "" {
+				visit(join(key, field.Tag.Get("yaml")), value, field.Tag)
+			} else if hasTag(field.Type, tag) {
+				walk(join(key, field.Tag.Get("yaml")), value, tag, visit)
+			}
+		}
+	}
+}
+
+// hasTag reports whether any field below t has the named tag.
+func hasTag(t reflect.Type, tag string) bool {
+	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
+		t = t.Elem()
+	}
+	if !hasKeys(t) {
+		return false
+	}
+	for field := range t.Fields() {
+		if field.Tag.Get(tag) != "" || hasTag(field.Type, tag) {
+			return true
+		}
+	}
+	return false
+}
+
+// tags checks the ranges of the configuration that cfg points to, and resolves its relative paths. Call it once, before other checks.
+func (c *checker) tags(cfg any) {
+	walk("", reflect.ValueOf(cfg), "range", c.inRange)
+	walk("", reflect.ValueOf(cfg), "file", c.resolve)
+}
+
+// inRange reports an error if a number or a duration is outside its range tag.
+func (c *checker) inRange(key string, v reflect.Value, tags reflect.StructTag) {
+	r, err := parseRange(tags.Get("range"), v.Type())
+	if err != nil {
+		c.errorf(key, "cannot be checked: %v", err)
+	} else if !r.contains(v.Convert(reflect.TypeFor[float64]()).Float()) {
+		c.errorf(key, "%v, want %s", v.Interface(), cmp.Or(tags.Get("want"), r.describe(tags.Get("zero"))))
+	}
+}
+
+// valueRange is a parsed range tag.
+type valueRange struct {
+	low, high     string  // the limits as the tag writes them; high is empty if there is no upper limit
+	min, max      float64 // the same limits as numbers; durations are in nanoseconds
+	above, orZero bool    // min itself is excluded; 0 is also allowed
+}
+
+func parseRange(tag string, t reflect.Type) (r valueRange, err error) {
+	parse := func(s string) (float64, error) {
+		if t != reflect.TypeFor[time.Duration]() {
+			return strconv.ParseFloat(s, 64)
+		}
+		d, err := time.ParseDuration(s)
+		return float64(d), err
+	}
+	tag, r.orZero = strings.CutPrefix(tag, "0|")
+	tag, r.above = strings.CutPrefix(tag, ">")
+	r.low, r.high, _ = strings.Cut(tag, ",")
+	if r.min, err = parse(r.low); err == nil && r.high != "" {
+		r.max, err = parse(r.high)
+	}
+	return r, err
+}
+
+// contains reports whether x is in the range. NaN never is.
+func (r valueRange) contains(x float64) bool {
+	return x == 0 && r.orZero || (x > r.min || x == r.min && !r.above) && (r.high == "" || x <= r.max)
+}
+
+// describe returns the range in words, for an error message. zero is the meaning of 0, or empty.
+func (r valueRange) describe(zero string) string {
+	switch {
+	case r.above && r.high == "":
+		return "more than " + r.low
+	case r.above:
+		return "more than " + r.low + " and up to " + r.high
+	case zero != "" && r.high == "":
+		return r.low + " (" + zero + ") or more"
+	case zero != "":
+		return r.low + " (" + zero + ") to " + r.high
+	case r.high == "":
+		return "at least " + r.low
+	}
+	return r.low + " to " + r.high
+}
+
+// resolve makes a relative path start from the folder of the configuration file.
+func (c *checker) resolve(key string, v reflect.Value, tags reflect.StructTag) {
+	kind, path, scheme := fileKind(tags.Get("file")), v.String(), ""
+	if kind == fileURL {
+		if path, scheme = strings.TrimPrefix(path, "unix:"), "unix:"; path == v.String() {
+			return
+		}
+	}
+	if path != "" && !filepath.IsAbs(path) {
+		path = filepath.Join(c.folder, path)
+		v.SetString(scheme + path)
+	}
+	if kind != fileServer {
+		return
+	}
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		c.errorf(key, "%s is a directory: name the file in it", path)
+	}
+}
