@@ -2,18 +2,25 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"strings"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/notready"
 )
 
-// MaxReadyLine bounds what a node says of its readiness, in octets.
+// MaxReadyLine is the longest line of /readyz that is read, in octets.
 const MaxReadyLine = 64 << 10
 
-// CheckReady asks the HTTP port of a node once whether the node is ready. If it is not, the error has the reasons.
+// NotReadyError is the answer of a node or an agent that is not ready.
+type NotReadyError struct{ Reasons []string }
+
+// Error returns the line that /readyz has sent.
+func (e *NotReadyError) Error() string { return notready.Line(e.Reasons) }
+
+// CheckReady requests /readyz of a node or an agent once. If the answer has reasons for not being ready, the error is a *NotReadyError.
 func CheckReady(ctx context.Context, address string, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -33,8 +40,9 @@ func CheckReady(ctx context.Context, address string, timeout time.Duration) erro
 		return nil
 	case err != nil:
 		return fmt.Errorf("not ready: %w", err)
-	case strings.HasPrefix(string(b), "not ready"):
-		return errors.New(strings.TrimSpace(string(b)))
+	}
+	if reasons, _ := notready.ParseLine(strings.TrimSpace(string(b))); len(reasons) > 0 {
+		return &NotReadyError{Reasons: reasons}
 	}
 	return fmt.Errorf("not ready: %s", r.Status)
 }

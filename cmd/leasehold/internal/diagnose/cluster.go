@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/notready"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -43,9 +44,9 @@ func clusterRules() []Rule {
 
 const unreachable = "unreachable" // the state of a node that does not answer
 
-// says reports whether a node gives a kind of reason for not being ready.
-func says(n *adminv1.NodeStatus, kind string) bool {
-	return slices.ContainsFunc(n.GetReasons(), func(reason string) bool { return strings.HasPrefix(reason, kind+":") })
+// hasReason reports whether a node is not ready for a reason of one of the kinds.
+func hasReason(n *adminv1.NodeStatus, kinds ...notready.Kind) bool {
+	return notready.Has(n.GetReasons(), kinds...)
 }
 
 func noQuorum(o *adminv1.Overview) []*Finding {
@@ -61,7 +62,7 @@ func noQuorum(o *adminv1.Overview) []*Finding {
 		if voters++; n.GetState() == unreachable {
 			silent = append(silent, n.GetName())
 		} else { // an election takes a few seconds, in which nodes stay ready
-			stuck = stuck && (says(n, "isolated") || says(n, "no leader")) && !starting(o, n)
+			stuck = stuck && hasReason(n, notready.Isolated, notready.NoLeader) && !starting(o, n)
 		}
 	}
 	if voters == 0 || !stuck && 2*len(silent) < voters {
@@ -88,7 +89,7 @@ func notFounded(o *adminv1.Overview) []*Finding {
 		switch {
 		case n.GetState() == unreachable:
 			causes = append(causes, fmt.Sprintf("%s was found, but does not answer: all nodes must be able to reach %s (TCP).", n.GetName(), n.GetGrpcAddress()))
-		case n.GetState() != "starting" && says(n, "no leader"):
+		case n.GetState() != "starting" && hasReason(n, notready.NoLeader):
 			causes = append(causes, fmt.Sprintf("%[1]s is in a cluster that has no leader yet. If this lasts for more than a minute, it has the data of an earlier cluster: "+
 				"start the other nodes of that earlier cluster. If nobody needs that cluster, empty the data directory of %[1]s (docs/recovery.md), and set its "+
 				"cluster.bootstrap_expect to that of the new nodes: they have no cluster yet that it could join.", n.GetName()))

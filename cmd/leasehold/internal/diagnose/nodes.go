@@ -7,7 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/internal/certificate"
+	"github.com/leasehold/leasehold/internal/notready"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -48,7 +50,7 @@ func nodeRules() []Rule {
 // starting reports whether a node has started so lately that it need not be ready yet. Reading a large state takes longer than finding a leader.
 func starting(o *adminv1.Overview, n *adminv1.NodeStatus) bool {
 	grace := time.Minute
-	if says(n, "no leader") {
+	if hasReason(n, notready.NoLeader) {
 		grace = 20 * time.Second
 	}
 	return slices.ContainsFunc(o.GetFacts(), func(f *adminv1.NodeFacts) bool {
@@ -63,16 +65,16 @@ func nodeDown(o *adminv1.Overview) (out []*Finding) {
 		f := &Finding{Subject: n.GetName(), Title: n.GetName() + " is not ready", Evidence: why}
 		_, port, _ := net.SplitHostPort(n.GetRaftAddress())
 		switch {
-		case why == "" || says(n, "draining") || slices.Contains(o.GetStopping(), n.GetName()):
+		case why == "" || hasReason(n, notready.Draining) || slices.Contains(o.GetStopping(), n.GetName()):
 			continue
 		case n.GetState() == unreachable:
-			f.Title, f.Evidence = n.GetName()+" does not answer", n.GetGrpcAddress()+": "+strings.TrimPrefix(strings.TrimPrefix(why, "dial tcp "+n.GetGrpcAddress()+": "), "connect: ")
+			f.Title, f.Evidence = n.GetName()+" does not answer", n.GetGrpcAddress()+": "+cli.WithoutAddress(n.GetGrpcAddress(), why)
 			f.Cure, f.Commands = "Look whether it runs. If it does, the network or a firewall cuts it off. On "+n.GetName()+":", []string{"systemctl status leasehold", "leasehold doctor"}
-		case starting(o, n) && !says(n, "diverged") && !says(n, "removed") && !says(n, "waiting") && !says(n, "isolated"):
+		case starting(o, n) && !hasReason(n, notready.Diverged, notready.Removed, notready.Waiting, notready.Isolated):
 			continue
-		case says(n, "no leader") && o.GetStatus().GetLeader() != "":
+		case hasReason(n, notready.NoLeader) && o.GetStatus().GetLeader() != "":
 			f.Title, f.Cure = n.GetName()+" does not hear the leader", fmt.Sprintf("Open its port %s (TCP) to all nodes.", port)
-		case says(n, "waiting"):
+		case hasReason(n, notready.Waiting):
 			f.Cure, f.Commands = "Start the agents: the leader waits until they have reported which leases were renewed.", []string{"leasehold sources"}
 		}
 		if !slices.ContainsFunc(nodes, (*adminv1.NodeStatus).GetReady) {

@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/health"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/internal/notready"
 )
 
 const (
@@ -18,18 +18,18 @@ const (
 	followPause = 50 * time.Millisecond // between attempts to reach the node
 )
 
-// errSilent says that the node's process hangs: its socket is open and nothing comes.
+// errSilent means that the node's process hangs: its connection is open, but no line arrives.
 var errSilent = errors.New("the node is silent")
 
-// follower holds on to a node's stream of readiness.
+// follower reads a node's /readyz/watch stream, and reconnects when the stream ends.
 type follower struct {
 	url     string
 	silence time.Duration
 	tell    func(is readiness, why string) // must not block
 }
 
-// run follows a node's readiness, for `leasehold ready`, until ctx ends. A node that cannot be reached, whose connection
-// ends or that is silent is gone.
+// run reports each line of the stream to f.tell until ctx ends. A node counts as gone if it cannot be reached, closes the connection or sends
+// nothing.
 func (f *follower) run(ctx context.Context) {
 	transport := &http.Transport{DisableKeepAlives: true}
 	client := &http.Client{Transport: transport}
@@ -46,7 +46,7 @@ func (f *follower) run(ctx context.Context) {
 	}
 }
 
-// stream follows the readiness that a node tells over one connection to its end, and returns why it ended.
+// stream reads the lines of one connection, and returns the reason why the connection ended.
 func (f *follower) stream(ctx context.Context, client *http.Client) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -68,16 +68,15 @@ func (f *follower) stream(ctx context.Context, client *http.Client) error {
 	lines.Buffer(nil, cli.MaxReadyLine)
 	for lines.Scan() {
 		silent.Reset(f.silence)
-		why, no := strings.CutPrefix(lines.Text(), "not ready: ")
-		switch {
-		case no && isPermanent(why):
-			f.tell(isGone, why)
-		case no:
-			f.tell(notReady, why)
-		case lines.Text() == "ready":
-			f.tell(isReady, "")
-		default:
+		switch reasons, ok := notready.ParseLine(lines.Text()); {
+		case !ok:
 			return fmt.Errorf("%s: unknown line %q", f.url, lines.Text())
+		case len(reasons) == 0:
+			f.tell(isReady, "")
+		case notready.Has(reasons, notready.Diverged, notready.Draining, notready.Stopping, notready.Removed): // these do not end by themselves
+			f.tell(isGone, notready.Join(reasons))
+		default:
+			f.tell(notReady, notready.Join(reasons))
 		}
 	}
 	if err := lines.Err(); err != nil {
@@ -86,18 +85,7 @@ func (f *follower) stream(ctx context.Context, client *http.Client) error {
 	return errors.New("the node has closed the stream")
 }
 
-// isPermanent tells whether the reasons say that the node does not come back by itself.
-func isPermanent(why string) bool {
-	for reason := range strings.SplitSeq(why, "; ") {
-		switch kind, _, _ := strings.Cut(reason, ":"); kind {
-		case "diverged", "draining", "stopping", "removed":
-			return true
-		}
-	}
-	return false
-}
-
-// orCause is why a connection to the node was given up: why ctx was ended, or err if it was not.
+// orCause returns the cause of ctx if ctx has ended, and err otherwise.
 func orCause(ctx context.Context, err error) error {
 	if cause := context.Cause(ctx); cause != nil {
 		return cause

@@ -2,14 +2,15 @@ package status
 
 import (
 	"context"
+	"errors"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/monitor"
+	"github.com/leasehold/leasehold/internal/notready"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -27,17 +28,17 @@ func printFindings(ctx context.Context, w io.Writer, call *cli.AdminCall, r *adm
 	diagnose.Print(w, slices.DeleteFunc(o.GetFindings(), func(f *diagnose.Finding) bool { return f.GetSeverity() == diagnose.Note }))
 }
 
-// ownRemoved reports whether this machine's node says that it is no member any more. Its answer to Status lists only those that are.
+// ownRemoved reports whether this machine's node was removed from its cluster. The answer to Status cannot show that: it lists only members.
 func ownRemoved(ctx context.Context) bool {
 	own, err := cli.OwnNode()
 	if err != nil || own.HTTP == "" {
 		return false
 	}
-	err = cli.CheckReady(ctx, own.HTTP, time.Second)
-	return err != nil && strings.Contains(err.Error(), "removed: ")
+	answer, ok := errors.AsType[*cli.NotReadyError](cli.CheckReady(ctx, own.HTTP, time.Second))
+	return ok && notready.Has(answer.Reasons, notready.Removed)
 }
 
-// usesTLS reports whether a node takes TLS on the cluster's own ports.
+// usesTLS reports whether a node accepts TLS on the cluster's own ports.
 func usesTLS(n *adminv1.NodeStatus) bool { return n.GetTlsNotAfter() != 0 }
 
 // printFirstEnd prints, below the table, which node's certificate expires next. A finding says when it is time to renew it.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
+	"github.com/leasehold/leasehold/internal/notready"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -73,7 +74,7 @@ func newCard(title, href, remark string, rows [][]cell) card {
 	return card{link(title, href), remark, rows}
 }
 
-// state returns a cell that says how something is; coloured only if that is bad.
+// state returns a cell with the text how. The cell is coloured only if the state s is a warning or critical.
 func state(s, how string) cell {
 	if s == warning || s == critical {
 		return cell{Text: text(how).Text, Class: s}
@@ -81,13 +82,13 @@ func state(s, how string) cell {
 	return dim(how)
 }
 
-// inShort says a finding in a word or two, beside its subject.
+// inShort returns a finding in one or two words, to be shown beside its subject.
 func inShort(f *diagnose.Finding) string {
 	words := map[string]string{"source-unfed": "no agent", "relay-empty": "gets no leases", "relay-limit": "refused at a limit", "relay-gone": "not subscribed"}
 	return cmp.Or(words[f.GetId()], strings.ReplaceAll(strings.TrimPrefix(f.GetId(), f.GetAbout()+"-"), "-", " "))
 }
 
-// sourceState returns how a source is, and that in a few words.
+// sourceState returns the state of a source, and a description of a few words.
 func sourceState(o *adminv1.Overview, s *adminv1.Source) (string, string) {
 	if f := worstAbout(o, diagnose.Source, s.GetName()); f != nil {
 		return f.GetSeverity(), inShort(f)
@@ -120,13 +121,13 @@ func sourcesCard(o *adminv1.Overview) card {
 	return newCard("Sources", "sources", fmt.Sprintf("%d of %d well", well, len(rows)), rows)
 }
 
-// nodeState returns how a node is, and that in a few words.
+// nodeState returns the state of a node, and a description of a few words.
 func nodeState(o *adminv1.Overview, n *adminv1.NodeStatus) (string, string) {
 	how := "ready"
 	if !answers(n) {
 		how = "does not answer"
 	} else if len(n.GetReasons()) > 0 {
-		how, _, _ = strings.Cut(n.GetReasons()[0], ":")
+		how = string(notready.KindOf(n.GetReasons()[0]))
 	}
 	f := worstAbout(o, diagnose.Node, n.GetName())
 	if f == nil && (!n.GetReady() || o.GetStatus().GetLeader() == "") {
@@ -143,7 +144,7 @@ func nodeState(o *adminv1.Overview, n *adminv1.NodeStatus) (string, string) {
 	return good, how
 }
 
-// spare says how many more voters may fail.
+// spare returns a sentence about how many more voters may fail.
 func spare(o *adminv1.Overview) string {
 	nodes := o.GetStatus().GetNodes()
 	voters := countFunc(nodes, (*adminv1.NodeStatus).GetVoter)
