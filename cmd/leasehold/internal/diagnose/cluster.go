@@ -12,7 +12,7 @@ import (
 
 func clusterRules() []Rule {
 	return []Rule{{
-		ID: "no-quorum", About: Cluster, Severity: Critical, Alert: 30 * time.Second, Find: noQuorum,
+		ID: NoQuorum, About: Cluster, Severity: Critical, Alert: 30 * time.Second, Find: noQuorum,
 		Unless:   "leasehold_leader == 1", // a node that is cut off cannot know that the others go on
 		Means:    "No node that answers knows a leader.",
 		Effect:   "Relays get no answers, and no lease changes. A relay that restarts now cannot restore its routes.",
@@ -25,7 +25,7 @@ func clusterRules() []Rule {
 		Effect: "This node answers no relay.",
 		Cure:   "Start all nodes, and open the ports 5470 to 5472 between them.",
 	}, {
-		ID: "leader-unstable", About: Cluster, Severity: Warning, Alert: 5 * time.Minute, Find: leaderUnstable, HiddenBy: []string{"no-quorum"},
+		ID: "leader-unstable", About: Cluster, Severity: Warning, Alert: 5 * time.Minute, Find: leaderUnstable, HiddenBy: []string{NoQuorum},
 		Means:  "A node has lost its leader, or as leader its majority, four times in 15 minutes. Planned restarts do not count.",
 		Effect: "Each election holds up answers for up to two seconds.",
 		Cure:   "Look for lost packets between the nodes, a busy machine or a slow disk. Between distant sites, raise raft.leader_lease, raft.heartbeat_timeout and raft.election_timeout.",

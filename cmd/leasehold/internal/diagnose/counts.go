@@ -23,12 +23,12 @@ const StoreRelayData = `Let the DHCP server store relay data; in Kea: "store-ext
 
 func countRules() []Rule {
 	return []Rule{{
-		ID: "leases-no-relay-data", About: Cluster, Severity: Warning, Alert: time.Hour, Find: leasesWithoutRelayData,
+		ID: LeasesNoRelayData, About: Cluster, Severity: Warning, Alert: time.Hour, Find: leasesWithoutRelayData,
 		Means:  "Ten or more leases on links with a relay have no relay data. Fewer, and those on other links, are a note: their clients may need no relay.",
 		Effect: "Queries by relay-id and remote-id do not find these leases: after a restart of their relay, these customers have no route.",
 		Cure:   StoreRelayData + " Until then, a query by link-address finds all.",
 	}, {
-		ID: "leases-falling", About: Source, Severity: Warning, Find: leasesFalling,
+		ID: LeasesFalling, About: Source, Severity: Warning, Find: leasesFalling,
 		Means:  "A source or a relay-id has lost a fifth of its leases, and at least 100, in ten minutes. It is critical if nothing feeds the source, or its server cannot be read.",
 		Effect: "These customers are offline, or relays no longer learn their routes.",
 		Cure:   "Look whether clients still reach the DHCP server, and whether its agent runs.", Commands: []string{"leasehold sources"},
@@ -90,7 +90,7 @@ func leasesFalling(o *adminv1.Overview) (out []*Finding) {
 	rules := sourceRules()
 	unwell := func(source string) bool {
 		return slices.ContainsFunc(rules, func(r Rule) bool {
-			return (r.ID == "source-unfed" || r.ID == "source-unreadable") && slices.ContainsFunc(r.Find(o), func(f *Finding) bool { return f.GetSubject() == source })
+			return (r.ID == SourceUnfed || r.ID == SourceUnreadable) && slices.ContainsFunc(r.Find(o), func(f *Finding) bool { return f.GetSubject() == source })
 		})
 	}
 	for _, fall := range falls {

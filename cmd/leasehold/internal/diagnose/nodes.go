@@ -15,17 +15,17 @@ import (
 
 func nodeRules() []Rule {
 	return []Rule{{
-		ID: "node-down", About: Node, Severity: Warning, Alert: 2 * time.Minute, Find: nodeDown, HiddenBy: []string{"no-quorum"},
+		ID: NodeDown, About: Node, Severity: Warning, Alert: 2 * time.Minute, Find: nodeDown, HiddenBy: []string{NoQuorum},
 		Means:  "A member does not answer, or is not ready. A restart that takes less than a minute does not count. Critical if no node is ready.",
 		Effect: "Its relays must ask the other nodes. If a majority of the voters fails, all answers stop.",
 		Cure:   "Look at the node's own machine. See A node is not ready in docs/operations.md.", Commands: []string{"systemctl status leasehold", "leasehold doctor"},
 	}, {
-		ID: "peer-blocked", About: Node, Severity: Warning, Alert: 5 * time.Minute, Find: peerBlocked, HiddenBy: []string{"no-quorum", "node-down"},
+		ID: PeerBlocked, About: Node, Severity: Warning, Alert: 5 * time.Minute, Find: peerBlocked, HiddenBy: []string{NoQuorum, NodeDown},
 		Means:  "A node runs, but another node does not reach one of its ports.",
 		Effect: "None now. After a change of leader, agents or relays at one of these nodes may get no answers.",
 		Cure:   "Open the ports 5470 and 5471 (TCP) and 5472 (TCP and UDP) between all nodes, in both directions.",
 	}, {
-		ID: "disk", About: Node, Severity: Warning, Alert: 10 * time.Minute, Find: disk,
+		ID: Disk, About: Node, Severity: Warning, Alert: 10 * time.Minute, Find: disk,
 		Means:  "The disk has no room for two more snapshots, or more than one write in twenty took over 100 ms.",
 		Effect: "A node whose disk is full stops. A slow disk delays new leases, and can cause elections.",
 		Cure:   "Make room in the node's data directory, or move it to a disk of its own.",

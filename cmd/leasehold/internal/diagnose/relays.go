@@ -26,47 +26,47 @@ func relayRules() []Rule {
 		Means: "The cluster has leases, and its policy has neither a relay nor a stanza.", Effect: "Every query is refused. " + noRoutes,
 		Cure: "Add each relay, with the address that it asks from:", Commands: []string{"leasehold relays add NAME ADDRESS"},
 	}, {
-		ID: "relay-refused", About: Relay, Severity: Critical, Alert: time.Minute, Find: byRelay(adminv1.RelayProblem_REFUSED, 0, "%s is refused"),
+		ID: RelayRefused, About: Relay, Severity: Critical, Alert: time.Minute, Find: byRelay(adminv1.RelayProblem_REFUSED, 0, "%s is refused"),
 		Means: "A relay that the policy has got an error status, or its TLS handshake failed, and it has had no answer since.", Effect: noRoutes,
 		Cure: "Correct the relay's query or certificate, or its stanza in the policy. The finding ends with its next answer.",
 	}, {
-		ID: "relay-limit", About: Relay, Severity: Critical, Alert: time.Minute, Find: byRelay(adminv1.RelayProblem_LIMIT, retryGrace, "%s is refused at a limit"),
+		ID: RelayLimit, About: Relay, Severity: Critical, Alert: time.Minute, Find: byRelay(adminv1.RelayProblem_LIMIT, retryGrace, "%s is refused at a limit"),
 		Means: "A relay's connection or subscription was refused at a limit, and no node has accepted it for 10 s.", Effect: noRoutes,
 		Cure: "Raise the limit in each node's file, and reload: bulk.max_connections, active.max_subscriptions, udp.rate, or that of the relay's stanza.",
 	}, {
-		ID: "relay-cut-off", About: Relay, Severity: Critical, Alert: 2 * time.Minute, HiddenBy: []string{"no-quorum"},
+		ID: RelayCutOff, About: Relay, Severity: Critical, Alert: 2 * time.Minute, HiddenBy: []string{NoQuorum},
 		Find:  byRelay(adminv1.RelayProblem_CUT_OFF, retryGrace, "%s got only a part of its answer"),
 		Means: "An answer by relay-id or link-address ended early, and no node has completed one for 10 s.", Effect: "The relay has no route for the customers that were not sent.",
 		Cure: "Make the relay ask again. If it reads slowly, raise bulk.data_timeout and bulk.max_view_age.",
 	}, {
-		ID: "relay-unanswered", About: Relay, Severity: Note, HiddenBy: []string{"no-quorum"},
+		ID: RelayUnanswered, About: Relay, Severity: Note, HiddenBy: []string{NoQuorum},
 		Find:  byRelay(adminv1.RelayProblem_UNANSWERED, retryGrace, "%s gets no answer for some IPv4 addresses"),
 		Means: "Nodes leave DHCPv4 queries without an answer, because the cluster may have missed a lease. A finding about a source has the cause.", Effect: blocked,
 		Cure: "Look which source of IPv4 leases is in doubt, and start its agent:", Commands: []string{"leasehold sources"},
 	}, {
-		ID: "relay-empty", About: Relay, Severity: Warning, Alert: 5 * time.Minute, Find: byRelay(adminv1.RelayProblem_EMPTY, 0, "%s gets an empty answer"),
+		ID: RelayEmpty, About: Relay, Severity: Warning, Alert: 5 * time.Minute, Find: byRelay(adminv1.RelayProblem_EMPTY, 0, "%s gets an empty answer"),
 		Means:  "A relay asks by a relay-id that no lease has, or only for links that are not known. It is a note if no lease can be the relay's.",
 		Effect: noRoutes,
 		Cure:   "Make the relay ask by the relay-id or link-address that it puts into its clients' messages, and let the DHCP server store relay data.",
 	}, {
-		ID: "relay-gone", About: Relay, Severity: Warning, Alert: 5 * time.Minute, HiddenBy: []string{"no-quorum", "relay-limit", "relay-refused"},
+		ID: RelayGone, About: Relay, Severity: Warning, Alert: 5 * time.Minute, HiddenBy: []string{NoQuorum, RelayLimit, RelayRefused},
 		Find:  byRelay(adminv1.RelayProblem_GONE, resubscribeGrace, "%s is no longer subscribed"),
 		Means: "A relay's subscription ended 30 s ago or more, and it has none at any node.", Effect: "The relay does not learn of changes.",
 		Cure: "Look whether the relay runs, and reaches port 547 (TCP) of all nodes. If it is gone for good, remove it from the policy.",
 	}, {
-		ID: "relay-behind", About: Relay, Severity: Warning, Alert: 5 * time.Minute, Find: relayBehind,
+		ID: RelayBehind, About: Relay, Severity: Warning, Alert: 5 * time.Minute, Find: relayBehind,
 		Means: "Changes have waited a minute for a subscriber, or it got DataMissing and sent no bulk query within a minute.", Effect: "The relay has routes that are out of date.",
 		Cure: "Look at the relay's load and at the network. After DataMissing it must ask for all of its leases; a longer active.catch_up makes that rarer.",
 	}, {
-		ID: "relay-unknown", About: Cluster, Severity: Note, Find: relayUnknown,
+		ID: RelayUnknown, About: Cluster, Severity: Note, Find: relayUnknown,
 		Means: "An address that the policy does not allow has asked. Anybody can send a packet, so this is never more than a note.", Effect: "If it is a relay of yours: " + noRoutes,
 		Cure: "If the address is yours, add it:",
 	}, {
-		ID: "relay-never-asked", About: Cluster, Severity: Note, Find: relayNeverAsked,
+		ID: RelayNeverAsked, About: Cluster, Severity: Note, Find: relayNeverAsked,
 		Means:  "No node remembers a query of a relay in the policy. Many relays ask only when they start, and nodes forget at a restart.",
 		Effect: "If it has tried: " + noRoutes, Cure: NeverAsked, Commands: []string{"leasehold relays"},
 	}, {
-		ID: "relay-data-unasked", About: Cluster, Severity: Note, Find: relayDataUnasked,
+		ID: RelayDataUnasked, About: Cluster, Severity: Note, Find: relayDataUnasked,
 		Means:  "A relay's bulk query did not ask for relay data (option 47), so its answer had none.",
 		Effect: "A relay that needs the interface-id to find a customer's port cannot make the route.",
 		Cure:   "If the relay needs relay data and cannot ask for it, set relay_data: always in the policy.",

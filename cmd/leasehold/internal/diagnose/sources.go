@@ -45,30 +45,30 @@ func effectOf(s *adminv1.Source) string {
 func sourceRules() []Rule {
 	atAgent := []string{"systemctl status leasehold-feed", "leasehold doctor"}
 	return []Rule{{
-		ID: "source-unfed", About: Source, Severity: Warning, Alert: 2 * time.Minute, Find: sourceUnfed, HiddenBy: []string{"no-quorum"},
+		ID: SourceUnfed, About: Source, Severity: Warning, Alert: 2 * time.Minute, Find: sourceUnfed, HiddenBy: []string{NoQuorum},
 		Means: "A source has leases, and none of its agents is connected.", Effect: missed,
 		Cure: "Start its agent. If the DHCP server is gone for good, do nothing: its leases expire. On the agent's machine:", Commands: atAgent,
 	}, {
-		ID: "source-unreadable", About: Source, Severity: Warning, Alert: 2 * time.Minute, Find: problem("The agent cannot read the DHCP server of %s", ingestv1.ProblemUnreadable),
+		ID: SourceUnreadable, About: Source, Severity: Warning, Alert: 2 * time.Minute, Find: problem("The agent cannot read the DHCP server of %s", ingestv1.ProblemUnreadable),
 		Means: "An agent cannot read its DHCP server: the server has stopped, or its socket or lease file is not where the agent looks.", Effect: missed,
 		Cure: "Look whether the DHCP server runs, and read the agent's log. On the agent's machine:", Commands: atAgent,
 	}, {
-		ID: "source-in-doubt", About: Source, Severity: Warning, Alert: 2 * time.Minute, Find: sourceInDoubt, HiddenBy: []string{"no-quorum", "source-unfed", "source-unreadable"},
+		ID: SourceInDoubt, About: Source, Severity: Warning, Alert: 2 * time.Minute, Find: sourceInDoubt, HiddenBy: []string{NoQuorum, SourceUnfed, SourceUnreadable},
 		Means:  "A DHCPv4 server may have leases that the cluster does not have: no agent keeps up with it, or it has lost its lease file while no agent ran.",
 		Effect: missed4,
 		Cure:   "Start its agent, or read the agent's log. If the DHCP server is gone for good, run `leasehold sources forget SOURCE --all` when its leases have run out.",
 	}, {
-		ID: "source-silent", About: Source, Severity: Warning, Find: sourceSilent, HiddenBy: []string{"no-quorum", "source-unfed", "source-unreadable"},
+		ID: SourceSilent, About: Source, Severity: Warning, Find: sourceSilent, HiddenBy: []string{NoQuorum, SourceUnfed, SourceUnreadable},
 		Means:  "A source has sent no change for ten times its usual pause, and for at least findings.source_silence.",
 		Effect: "If the DHCP server has stopped or hears no clients, they get no leases. If it works, relays miss them.",
 		Cure:   "Look whether the DHCP server runs and still gives leases, and whether the agent reads the right file.",
 	}, {
-		ID: "source-lagging", About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: sourceLagging, HiddenBy: []string{"no-quorum"},
+		ID: SourceLagging, About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: sourceLagging, HiddenBy: []string{NoQuorum},
 		Means:  "An agent's changes have waited for more than a minute, or changes or records were refused in the last ten minutes.",
 		Effect: "Relays miss these leases.",
 		Cure:   "The agent's log names what was refused, and why. On the agent's machine:", Commands: []string{"journalctl -u leasehold-feed -p warning"},
 	}, {
-		ID: "source-no-relay-data", About: Source, Severity: Warning, Alert: time.Hour, Find: problem("The DHCP server of %s stores no relay data", ingestv1.ProblemNoRelayData),
+		ID: SourceNoRelayData, About: Source, Severity: Warning, Alert: time.Hour, Find: problem("The DHCP server of %s stores no relay data", ingestv1.ProblemNoRelayData),
 		Means:  "Kea does not record through which relay a client came.",
 		Effect: "Queries by relay-id and remote-id find none of its leases, and relays do not learn a client's port.",
 		Cure:   `Set "store-extended-info": true in Kea's "Dhcp6" or "Dhcp4", and reload Kea. Each lease gets its relay data when the client renews.`,

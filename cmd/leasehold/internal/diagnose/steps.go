@@ -15,23 +15,34 @@ const (
 	Unknown = "unknown"
 )
 
+// The ids of the steps, in the order in which they are checked.
+const (
+	StepLeases    = "leases"
+	StepRelayData = "relay-data"
+	StepReaches   = "reaches"
+	StepAllowed   = "allowed"
+	StepAnswer    = "answer"
+)
+
 // Step is one of the five things that must hold between a DHCP server and a relay.
 type Step struct {
 	ID       string   `json:"id"` // leases, relay-data, reaches, allowed or answer
 	Title    string   `json:"title"`
 	State    string   `json:"state"`
 	Evidence string   `json:"evidence"`
-	Short    string   `json:"-"`                 // stands for a long evidence where there is little room
-	Finding  string   `json:"finding,omitempty"` // the rule that says more about a step that has failed
+	Short    string   `json:"-"`                 // a short form of Evidence, for places with little room
+	Finding  string   `json:"finding,omitempty"` // for a failed step: the id of the rule that explains it
 	Cure     string   `json:"cure,omitempty"`
 	Commands []string `json:"commands,omitempty"`
 }
 
-// Steps goes from the DHCP server to one relay. The first step that has failed is the cause. findings are those of the cluster.
+// Steps checks the path from the DHCP server to one relay. The first failed step is the cause of the relay's problem. findings are the cluster's
+// findings.
 func Steps(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Finding) []Step {
 	steps := []Step{leasesStep(report, r, findings), relayDataStep(report, r, findings), reachesStep(report, r), allowedStep(report, r), answerStep(report, r, findings)}
 	for i, name := range [][2]string{
-		{"leases", "Its leases are here"}, {"relay-data", "Relay data is stored"}, {"reaches", "It reaches a node"}, {"allowed", "It may ask"}, {"answer", "It gets a whole answer"},
+		{StepLeases, "Its leases are here"}, {StepRelayData, "Relay data is stored"}, {StepReaches, "It reaches a node"},
+		{StepAllowed, "It may ask"}, {StepAnswer, "It gets a whole answer"},
 	} {
 		steps[i].ID, steps[i].Title = name[0], name[1]
 	}
@@ -49,7 +60,7 @@ func failedBy(r *adminv1.Relay, findings []*Finding, ids ...string) (Step, bool)
 	for _, f := range findings {
 		concerns := f.GetAbout() == Cluster || f.GetAbout() == Relay && f.GetSubject() == r.GetName() ||
 			f.GetAbout() == Source && (len(r.GetSources()) == 0 || slices.Contains(r.GetSources(), f.GetSubject()))
-		if f.GetId() == "source-in-doubt" {
+		if f.GetId() == SourceInDoubt {
 			concerns = concerns && f.GetSeverity() != Note && slices.ContainsFunc(r.GetQueries(), (*adminv1.RelayQuery).GetIpv4)
 		}
 		if concerns && slices.Contains(ids, f.GetId()) {
@@ -61,11 +72,11 @@ func failedBy(r *adminv1.Relay, findings []*Finding, ids ...string) (Step, bool)
 
 // ConcernsRelays reports whether a finding about something else can keep leases from any relay.
 func ConcernsRelays(f *Finding) bool {
-	return f.GetAbout() != Relay && (f.GetSeverity() == Critical || f.GetSeverity() == Warning && (f.GetAbout() == Source || f.GetId() == "leases-no-relay-data"))
+	return f.GetAbout() != Relay && (f.GetSeverity() == Critical || f.GetSeverity() == Warning && (f.GetAbout() == Source || f.GetId() == LeasesNoRelayData))
 }
 
 func leasesStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Finding) Step {
-	if step, ok := failedBy(r, findings, "source-unfed", "source-unreadable", "source-in-doubt", "source-silent", "source-lagging", "leases-falling"); ok {
+	if step, ok := failedBy(r, findings, SourceUnfed, SourceUnreadable, SourceInDoubt, SourceSilent, SourceLagging, LeasesFalling); ok {
 		return step
 	}
 	counts, none := report.GetCounts(), "the cluster has no leases"
@@ -94,20 +105,20 @@ func leasesStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Findi
 }
 
 func relayDataStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Finding) Step {
-	if step, ok := failedBy(r, findings, "source-no-relay-data"); ok {
+	if step, ok := failedBy(r, findings, SourceNoRelayData); ok {
 		return step
 	}
 	switch counts := report.GetCounts(); {
 	case AsksOnlyIPv4(r):
 		return option82Step(counts.GetIpv4())
 	case r.GetWithoutRelayData() >= minWithoutRelayData:
-		return failed("leases-no-relay-data", leases(r.GetWithoutRelayData())+" on its links have no relay data")
+		return failed(LeasesNoRelayData, leases(r.GetWithoutRelayData())+" on its links have no relay data")
 	case counts.GetLeases() == 0:
 		return Step{State: Unknown}
 	case counts.GetWithoutRelayData() == 0:
 		return Step{State: Passed, Evidence: "for all leases"}
 	case counts.GetWithoutRelayData() == counts.GetLeases():
-		return failed("leases-no-relay-data", WithoutRelayData(counts))
+		return failed(LeasesNoRelayData, WithoutRelayData(counts))
 	case r.GetWithoutRelayData() > 0:
 		return Step{State: Unknown, Evidence: "not for " + leases(r.GetWithoutRelayData()) + " on its links; those clients may need no relay"}
 	case r.GetLeases() == 0:
@@ -128,31 +139,43 @@ func reachesStep(report *adminv1.RelayReport, r *adminv1.Relay) Step {
 	}
 	for _, other := range report.GetTroubled() {
 		if p := ProblemOf(other, adminv1.RelayProblem_STRANGER); p != nil && len(r.GetRelayId()) > 0 && slices.Equal(other.GetRelayId(), r.GetRelayId()) {
-			return Step{State: Failed, Finding: "relay-unknown", Evidence: "no query from its addresses, but another address asks by its relay-id: " + Evidence(report, other, p),
+			return Step{State: Failed, Finding: RelayUnknown, Evidence: "no query from its addresses, but another address asks by its relay-id: " + Evidence(report, other, p),
 				Cure: "That proves nothing. If the address is this relay's, add it:", Commands: []string{"leasehold relays add " + Word(r.GetName(), "NAME") + " " + Word(p.GetQuery().GetFrom(), "ADDRESS")}}
 		}
 	}
-	return Step{State: Failed, Finding: "relay-never-asked", Cure: NeverAsked,
+	return Step{State: Failed, Finding: RelayNeverAsked, Cure: NeverAsked,
 		Evidence: fmt.Sprintf("no query has arrived from %s in the %s that the nodes remember", some(r.GetAddresses(), len(r.GetAddresses())), Span(milliseconds(report.GetNowMs()-report.GetSinceMs())))}
 }
 
 // RuleOf returns the id of the rule about a kind of problem.
 func RuleOf(kind adminv1.RelayProblem_Kind) string {
 	switch kind {
+	case adminv1.RelayProblem_REFUSED:
+		return RelayRefused
+	case adminv1.RelayProblem_LIMIT:
+		return RelayLimit
+	case adminv1.RelayProblem_CUT_OFF:
+		return RelayCutOff
+	case adminv1.RelayProblem_UNANSWERED:
+		return RelayUnanswered
+	case adminv1.RelayProblem_EMPTY:
+		return RelayEmpty
+	case adminv1.RelayProblem_GONE:
+		return RelayGone
 	case adminv1.RelayProblem_STRANGER:
-		return "relay-unknown"
-	case adminv1.RelayProblem_DATA_MISSING:
-		return "relay-behind"
+		return RelayUnknown
+	case adminv1.RelayProblem_BEHIND, adminv1.RelayProblem_DATA_MISSING:
+		return RelayBehind
 	case adminv1.RelayProblem_RELAY_DATA_UNASKED:
-		return "relay-data-unasked"
+		return RelayDataUnasked
 	}
-	return "relay-" + strings.ReplaceAll(strings.ToLower(kind.String()), "_", "-")
+	return "relay-" + strings.ToLower(kind.String()) // a kind that only a newer node knows
 }
 
 func allowedStep(report *adminv1.RelayReport, r *adminv1.Relay) Step {
 	if r.GetStranger() && len(r.GetQueries()) > 0 {
 		q := r.GetQueries()[0]
-		step := failed("relay-unknown", "it is not in the policy: "+Evidence(report, r, &adminv1.RelayProblem{Query: q}))
+		step := failed(RelayUnknown, "it is not in the policy: "+Evidence(report, r, &adminv1.RelayProblem{Query: q}))
 		step.Commands = []string{AddRelay(q.GetFrom())}
 		return step
 	}
@@ -163,7 +186,7 @@ func allowedStep(report *adminv1.RelayReport, r *adminv1.Relay) Step {
 }
 
 func answerStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Finding) Step {
-	if step, ok := failedBy(r, findings, "no-quorum"); ok {
+	if step, ok := failedBy(r, findings, NoQuorum); ok {
 		return step
 	}
 	if p := ProblemOf(r, adminv1.RelayProblem_CUT_OFF, adminv1.RelayProblem_UNANSWERED, adminv1.RelayProblem_EMPTY,

@@ -81,7 +81,7 @@ func (e *examination) disk(cfg *config.Config) {
 	facts.DiskFree, facts.SnapshotSize = monitor.Disk(cfg.DataDir)
 	if !slices.ContainsFunc(e.overview.GetFacts(), func(f *adminv1.NodeFacts) bool { return f.GetName() == cfg.Name }) {
 		for _, f := range diagnose.Find(&adminv1.Overview{Facts: []*adminv1.NodeFacts{facts}}) {
-			if f.GetId() == "disk" {
+			if f.GetId() == diagnose.Disk {
 				e.findings = append(e.findings, f)
 			}
 		}
@@ -91,9 +91,9 @@ func (e *examination) disk(cfg *config.Config) {
 	case errors.Is(err, fs.ErrPermission):
 		e.skip(cfg.DataDir, "a write to the data directory", err.Error())
 	case err != nil:
-		e.add("disk", &diagnose.Finding{Subject: cfg.Name, Severity: diagnose.Critical, Title: "The data directory cannot be written", Evidence: err.Error()})
+		e.add(diagnose.Disk, &diagnose.Finding{Subject: cfg.Name, Severity: diagnose.Critical, Title: "The data directory cannot be written", Evidence: err.Error()})
 	case took > patience:
-		e.add("disk", &diagnose.Finding{Subject: cfg.Name, Title: "The disk of " + cfg.Name + " is slow", Evidence: fmt.Sprintf("one write took %v", took.Round(time.Millisecond))})
+		e.add(diagnose.Disk, &diagnose.Finding{Subject: cfg.Name, Title: "The disk of " + cfg.Name + " is slow", Evidence: fmt.Sprintf("one write took %v", took.Round(time.Millisecond))})
 	}
 }
 
@@ -135,7 +135,7 @@ func (e *examination) peers(ctx context.Context, cfg *config.Config) {
 		}
 	}
 	if len(failed) > 0 {
-		e.add("peer-blocked", &diagnose.Finding{Subject: cfg.Name, Title: "This machine does not reach all ports of the other nodes", Evidence: errors.Join(failed...).Error(),
+		e.add(diagnose.PeerBlocked, &diagnose.Finding{Subject: cfg.Name, Title: "This machine does not reach all ports of the other nodes", Evidence: errors.Join(failed...).Error(),
 			Effect: "This node cannot be ready without a majority of the voters.", Cure: "Start these nodes, or open the ports 5470 to 5472 between all nodes."})
 	}
 }

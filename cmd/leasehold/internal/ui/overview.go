@@ -84,7 +84,10 @@ func state(s, how string) cell {
 
 // inShort returns a finding in one or two words, to be shown beside its subject.
 func inShort(f *diagnose.Finding) string {
-	words := map[string]string{"source-unfed": "no agent", "relay-empty": "gets no leases", "relay-limit": "refused at a limit", "relay-gone": "not subscribed"}
+	words := map[string]string{
+		diagnose.SourceUnfed: "no agent", diagnose.RelayEmpty: "gets no leases", diagnose.RelayLimit: "refused at a limit",
+		diagnose.RelayGone: "not subscribed",
+	}
 	return cmp.Or(words[f.GetId()], strings.ReplaceAll(strings.TrimPrefix(f.GetId(), f.GetAbout()+"-"), "-", " "))
 }
 

@@ -43,19 +43,25 @@ func firstFailed(steps []diagnose.Step) int {
 	return slices.IndexFunc(steps, func(s diagnose.Step) bool { return s.State == diagnose.Failed })
 }
 
-// failure says a step that has failed.
+// failure describes a failed step in a few words.
 func failure(s diagnose.Step) string {
-	byFinding := map[string]string{"relay-empty": "gets no leases", "relay-gone": "is no longer subscribed", "relay-limit": "is refused at a limit", "no-quorum": "gets no answer",
-		"relay-unanswered": "gets no answer for some IPv4 addresses"}
-	return cmp.Or(byFinding[s.Finding], map[string]string{"leases": "may miss leases", "relay-data": "lacks relay data", "reaches": "has never asked", "allowed": "is refused", "answer": "gets no whole answer"}[s.ID])
+	byFinding := map[string]string{
+		diagnose.RelayEmpty: "gets no leases", diagnose.RelayGone: "is no longer subscribed", diagnose.RelayLimit: "is refused at a limit",
+		diagnose.NoQuorum: "gets no answer", diagnose.RelayUnanswered: "gets no answer for some IPv4 addresses",
+	}
+	byStep := map[string]string{
+		diagnose.StepLeases: "may miss leases", diagnose.StepRelayData: "lacks relay data", diagnose.StepReaches: "has never asked",
+		diagnose.StepAllowed: "is refused", diagnose.StepAnswer: "gets no whole answer",
+	}
+	return cmp.Or(byFinding[s.Finding], byStep[s.ID])
 }
 
-// relayState returns how a relay is, by its steps, and that in a few words.
+// relayState returns the state of a relay according to its steps, and a description of a few words.
 func relayState(o *adminv1.Overview, r *adminv1.Relay, steps []diagnose.Step) (string, string) {
 	switch i := firstFailed(steps); {
 	case r.GetStranger():
 		return note, "is not in the policy"
-	case i >= 0 && steps[i].Finding == "relay-never-asked":
+	case i >= 0 && steps[i].Finding == diagnose.RelayNeverAsked:
 		return unknown, failure(steps[i])
 	case i >= 0:
 		return stepState(o, r, steps[i]), failure(steps[i])
