@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -13,16 +14,20 @@ import (
 	"github.com/leasehold/leasehold/feed"
 )
 
-// keaLook is how often it is looked whether Kea runs. A restart takes less time.
+// keaLook is the interval at which the agent checks whether Kea runs. A restart of Kea takes less time.
 const keaLook = 10 * time.Second
 
-const keaStopped = "no kea-dhcp6 runs on this machine any more; if this source's Kea ran here, it has stopped"
+// The messages about Kea's process; %s is the name of the program.
+const (
+	keaGone = "no %s runs on this machine any more; if this source's Kea ran here, it has stopped"
+	keaBack = "a %s runs on this machine again"
+)
 
-// keaProcess is a source that only follows Kea's lease file, and that says when Kea stops. In its file, Kea looks then as if no client wanted
-// anything. Only a Kea that was seen is missed, and each process kea-dhcp6 counts as one: the source's own may run on another machine.
+// keaProcess wraps a source that only follows Kea's lease file, and reports when Kea stops. In the file, a stopped Kea looks like an idle one.
+// A stop is reported only if a Kea process was seen before, because the source's Kea may run on another machine. Any process with Kea's name counts.
 //
-// Our systemd unit for agents hides Kea, which has more rights than the agent, so nothing is said there (ProtectProc=invisible). To show it would
-// show the arguments of all processes. Beside it, `control` in the agent's configuration tells whether Kea runs.
+// Our systemd unit for agents hides other users' processes (ProtectProc=invisible), so under it nothing is reported. Showing Kea would expose
+// the arguments of all processes. There, the agent detects a stop through `control` in its configuration.
 type keaProcess struct {
 	feed.Reporter
 	runs func() bool
@@ -30,38 +35,38 @@ type keaProcess struct {
 
 	mu     sync.Mutex
 	looked time.Time
-	last   bool // whether it was there at the last look
-	here   bool // the same of the last two looks that agreed: a restart, or `kea-dhcp6 -t`, is over by the second
-	seen   bool // it was here once
+	last   bool // Kea ran at the last check
+	here   bool // Kea ran at the last two checks that agreed; this ignores a restart, or `kea-dhcp6 -t`
+	seen   bool // here was true at some time
 }
 
-// watchKea makes a keaProcess of a source that has no other way to Kea than its lease file, and returns any other source as it is.
+// watchKea wraps a source in a keaProcess if the source reads only Kea's lease file. It returns other sources unchanged.
 func watchKea(s feed.Source, c config.Source, log *slog.Logger) feed.Source {
 	r, ok := s.(feed.Reporter)
 	if !ok || c.Kea == nil || c.Kea.Control.URL != "" || c.Kea.Push.Listen != "" {
 		return s
 	}
 	k := &keaProcess{Reporter: r, log: log}
-	k.runs = func() bool { return keaRuns(k.spell("kea-dhcp6")) }
+	k.runs = func() bool { return keaRuns(k.program()) }
 	return k
 }
 
 // IPv4 reports whether the process is kea-dhcp4.
 func (k *keaProcess) IPv4() bool { return isIPv4(k.Reporter) }
 
-// spell puts the name of the source's program into a text about kea-dhcp6.
-func (k *keaProcess) spell(text string) string {
+// program returns the name of the Kea server for the source's address family.
+func (k *keaProcess) program() string {
 	if k.IPv4() {
-		return strings.ReplaceAll(text, "kea-dhcp6", "kea-dhcp4")
+		return "kea-dhcp4"
 	}
-	return text
+	return "kea-dhcp6"
 }
 
-// Condition is that of the source, with a notice while Kea does not run.
+// Condition returns the source's condition, with a notice added while Kea does not run.
 func (k *keaProcess) Condition() feed.Condition {
 	c := k.Reporter.Condition()
 	if k.stopped(time.Now()) {
-		c.Notice, c.Stopped = strings.TrimPrefix(c.Notice+"; "+k.spell(keaStopped), "; "), true
+		c.Notice, c.Stopped = strings.TrimPrefix(c.Notice+"; "+fmt.Sprintf(keaGone, k.program()), "; "), true
 		c.Away = c.Away || k.IPv4() // its HA partner may give leases that this file does not get
 	}
 	return c
@@ -86,9 +91,9 @@ func (k *keaProcess) look() {
 	k.here = k.last
 	switch {
 	case !k.here:
-		k.log.Warn(k.spell(keaStopped))
+		k.log.Warn(fmt.Sprintf(keaGone, k.program()))
 	case k.seen:
-		k.log.Info(k.spell("a kea-dhcp6 runs on this machine again"))
+		k.log.Info(fmt.Sprintf(keaBack, k.program()))
 	}
 	k.seen = true
 }

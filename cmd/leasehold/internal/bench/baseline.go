@@ -65,7 +65,7 @@ func Compare(rows, baseline []Row) (worse []Worse) {
 		if r.At != 0 || b.Key == "" {
 			continue
 		}
-		if r.Unit == "octets a binding" {
+		if r.Unit == octetsPerBinding {
 			r.Ratio, b.Ratio = r.Value, b.Value
 		}
 		allowed := max(noisy(r.Key), 2*math.Hypot(r.Noise, b.Noise))
@@ -112,3 +112,6 @@ func PrintWorse(w io.Writer, worse []Worse) error {
 	}
 	return nil
 }
+
+// octetsPerBinding is the unit of the rows that measure a size.
+const octetsPerBinding = "octets a binding"

@@ -17,8 +17,8 @@ func (m *benchRun) footprint() error {
 		return err
 	}
 	per := func(octets int64) float64 { return float64(octets-m.before) / float64(m.Bindings) }
-	m.note(row("memory.largest", fmt.Sprintf("memory of a whole node, the largest of three, with %d bindings", m.Bindings), per(most), "octets a binding", 0, ""))
-	m.note(row("memory.smallest", fmt.Sprintf("memory of a whole node, the smallest of three, with %d bindings", m.Bindings), per(least), "octets a binding", 0, ""))
+	m.note(row("memory.largest", fmt.Sprintf("memory of a whole node, the largest of three, with %d bindings", m.Bindings), per(most), octetsPerBinding, 0, ""))
+	m.note(row("memory.smallest", fmt.Sprintf("memory of a whole node, the smallest of three, with %d bindings", m.Bindings), per(least), octetsPerBinding, 0, ""))
 	return nil
 }
 

@@ -41,10 +41,14 @@ func countRules() []Rule {
 
 // WithoutRelayData says how many leases have no relay data.
 func WithoutRelayData(c *adminv1.LeaseCounts) string {
-	return fmt.Sprintf("%d of %s have no relay data", c.GetWithoutRelayData(), leases(c.GetLeases()))
+	return leasesWithout(c, "relay data")
 }
 
-// NoSuchRelayID says why a query by a relay-id that no lease has finds nothing, in one or more lines.
+func leasesWithout(c *adminv1.LeaseCounts, relayData string) string {
+	return fmt.Sprintf("%d of %s have no %s", c.GetWithoutRelayData(), leases(c.GetLeases()), relayData)
+}
+
+// NoSuchRelayID explains, in one or more lines, why a DHCPv6 query by a relay-id finds no lease.
 func NoSuchRelayID(c *adminv1.LeaseCounts) string {
 	switch {
 	case c.GetLeases() == 0 && c.GetIpv4() != nil:
@@ -52,7 +56,13 @@ func NoSuchRelayID(c *adminv1.LeaseCounts) string {
 	case c.GetLeases() == 0:
 		return "the cluster has no leases"
 	}
-	lines := []string{"no lease has this relay-id"}
+	return missingRelayID(c, "lease", "option 53", "relay data")
+}
+
+// missingRelayID explains why none of the counted leases has a relay-id. The other arguments are the address family's words for a lease, for
+// the option with the relay-id, and for relay data.
+func missingRelayID(c *adminv1.LeaseCounts, lease, option, relayData string) string {
+	lines := []string{"no " + lease + " has this relay-id"}
 	if n := int(c.GetRelayIdCount()); n > 0 {
 		var ids []string
 		for _, id := range c.GetRelayIds() {
@@ -61,10 +71,10 @@ func NoSuchRelayID(c *adminv1.LeaseCounts) string {
 		lines = append(lines, "leases have these relay-ids: "+some(ids, n))
 	}
 	if c.GetWithoutRelayId() > 0 {
-		lines = append(lines, leases(c.GetWithoutRelayId())+" came through a relay that sends no relay-id (option 53)")
+		lines = append(lines, leases(c.GetWithoutRelayId())+" came through a relay that sends no relay-id ("+option+")")
 	}
 	if c.GetWithoutRelayData() > 0 {
-		lines = append(lines, WithoutRelayData(c))
+		lines = append(lines, leasesWithout(c, relayData))
 	}
 	return strings.Join(lines, "\n")
 }

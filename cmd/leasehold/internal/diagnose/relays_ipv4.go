@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leasehold/leasehold/fsm/binding"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -18,7 +19,7 @@ func AsksOnlyIPv4(r *adminv1.Relay) bool {
 	return len(r.GetQueries()) > 0 && !slices.ContainsFunc(r.GetQueries(), func(q *adminv1.RelayQuery) bool { return !q.GetIpv4() })
 }
 
-// Port names the ports at which a relay asks, or probably would.
+// Port returns the ports to which a relay sends its queries. If it has sent none, the ports are guessed from its addresses.
 func Port(r *adminv1.Relay) string {
 	ipv4, ipv6 := false, false
 	for _, q := range r.GetQueries() {
@@ -39,9 +40,9 @@ func Port(r *adminv1.Relay) string {
 	return "547"
 }
 
-// WithoutOption82 says how many IPv4 leases have no relay data.
+// WithoutOption82 returns a sentence about how many IPv4 leases have no relay data.
 func WithoutOption82(c *adminv1.LeaseCounts) string {
-	return fmt.Sprintf("%d of %s have no option 82", c.GetWithoutRelayData(), strings.Replace(leases(c.GetLeases()), " lease", " IPv4 lease", 1))
+	return fmt.Sprintf("%d of %s have no option 82", c.GetWithoutRelayData(), binding.FormatCount(c.GetLeases(), "IPv4 lease", "IPv4 leases"))
 }
 
 // countsFor returns the counts of the leases that a query is about.
@@ -68,5 +69,5 @@ func noSuchRelayID4(c *adminv1.LeaseCounts) string {
 	if c.GetLeases() == 0 {
 		return "the cluster has no IPv4 leases"
 	}
-	return strings.NewReplacer("option 53", "sub-option 12", "no lease", "no IPv4 lease", "relay data", "option 82").Replace(NoSuchRelayID(c))
+	return missingRelayID(c, "IPv4 lease", "sub-option 12", "option 82")
 }

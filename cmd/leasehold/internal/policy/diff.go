@@ -16,16 +16,18 @@ type change struct {
 	added    bool
 	what     string // "relay bng-7", "requestor partner", "relay_data"
 	value    string
-	prefixes []netip.Prefix // whom it is about
+	prefixes []netip.Prefix // the addresses of the requestor or relay
 	names    []string
+	relay    string // the name of the relay, if the change is about one
 }
 
-func (c change) String() string {
-	sign := "-"
+func (c change) String() string { return fmt.Sprintf("%s %s: %s", c.sign(), c.what, c.value) }
+
+func (c change) sign() string {
 	if c.added {
-		sign = "+"
+		return "+"
 	}
-	return fmt.Sprintf("%s %s: %s", sign, c.what, c.value)
+	return "-"
 }
 
 // diff returns what differs between two checked policies, sorted by what it is about.
@@ -59,7 +61,7 @@ func missing(a, b config.Policy, added bool) (out []change) {
 	}
 	for _, r := range a.Requestors {
 		if text := compact(r); !stanzas[text] {
-			out = append(out, change{added, "requestor " + StanzaName(r), text, r.Prefixes, r.Names})
+			out = append(out, change{added: added, what: "requestor " + StanzaName(r), value: text, prefixes: r.Prefixes, names: r.Names})
 		}
 	}
 	relays := make(map[string]*config.Relay, len(b.Relays))
@@ -72,7 +74,7 @@ func missing(a, b config.Policy, added bool) (out []change) {
 			if r.RelayID != "" {
 				value += ", relay-id " + r.RelayID
 			}
-			out = append(out, change{added: added, what: "relay " + r.Name, value: value, prefixes: r.Prefixes()})
+			out = append(out, change{added: added, what: "relay " + r.Name, value: value, prefixes: r.Prefixes(), relay: r.Name})
 		}
 	}
 	return out
@@ -85,7 +87,7 @@ func certificateNames(p config.Policy) (names []string) {
 	return names
 }
 
-// StanzaName is what messages call a checked stanza: its name, else its first prefix or name of a certificate.
+// StanzaName returns the name that messages use for a checked stanza: its name, or else its first prefix or its first certificate name.
 func StanzaName(r config.Requestor) string {
 	switch {
 	case r.Name != "":
@@ -109,7 +111,7 @@ func compact(v any) string {
 func summary(changes []change) string {
 	var parts []string
 	for _, c := range changes {
-		parts = append(parts, strings.Replace(strings.TrimSuffix(c.String(), ": "+c.value), " ", "", 1))
+		parts = append(parts, c.sign()+c.what)
 	}
 	return strings.Join(first(parts, 5), ", ")
 }

@@ -107,12 +107,11 @@ func refusedBy(there *leasequery.Policy, changes []change, f *adminv1.PolicyFile
 // stillCovered notes removed relays that a stanza of the cluster's policy still allows.
 func stillCovered(next config.Policy, changes []change, alone *leasequery.Policy) (notes []string) {
 	for _, c := range changes {
-		name, relay := strings.CutPrefix(c.what, "relay ")
-		if c.added || !relay || len(notes) > maxNotes {
+		if c.added || c.relay == "" || len(notes) > maxNotes {
 			continue
 		}
 		for _, p := range c.prefixes {
-			if r, ok := alone.Lookup(p.Addr()); ok && !slices.ContainsFunc(next.Relays, func(o config.Relay) bool { return o.Name == name }) {
+			if r, ok := alone.Lookup(p.Addr()); ok && !slices.ContainsFunc(next.Relays, func(o config.Relay) bool { return o.Name == c.relay }) {
 				notes = append(notes, fmt.Sprintf("%s may still ask: %s in the policy covers it", config.FormatPrefix(p), nameOf(r)))
 			}
 		}
@@ -120,8 +119,8 @@ func stillCovered(next config.Policy, changes []change, alone *leasequery.Policy
 	return notes
 }
 
-// defeated says what a node's file has that counts instead of a change. alone is the new policy by itself, there the same with the
-// stanzas of the file.
+// defeated returns a note for each change that a node's file overrides. alone is the new policy by itself; there is the new policy together with
+// the stanzas of the file.
 func defeated(next config.Policy, changes []change, file config.Policy, alone, there *leasequery.Policy) (notes []string) {
 	compare := func(who string, want, got *leasequery.Requestor) {
 		switch {
