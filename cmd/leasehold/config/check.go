@@ -19,6 +19,7 @@ type checker struct {
 	folder   string // that relative paths start from: the configuration file's
 	errors   []Problem
 	warnings []Problem
+	denied   bool // one of the errors is that a file could not be read for lack of permission
 }
 
 // index notes the line of each key of the configuration file below n.
@@ -59,6 +60,11 @@ func (c *checker) line(key string) int {
 }
 
 func (c *checker) errorf(key, format string, args ...any) {
+	for _, arg := range args {
+		if err, ok := arg.(error); ok && Denied(err) {
+			c.denied = true
+		}
+	}
 	if len(c.errors) <= maxProblems { // one more shows that some are left out
 		c.errors = append(c.errors, Problem{Line: c.line(key), Key: key, Text: fmt.Sprintf(format, args...)})
 	}

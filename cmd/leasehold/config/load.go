@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"reflect"
 	"regexp"
@@ -45,7 +46,8 @@ func (p Problem) String() string {
 type Error struct {
 	File     string
 	Problems []Problem // by line
-	more     bool      // some are left out
+	more     bool      // there are more problems than Problems lists
+	denied   bool      // one of the problems is that a file could not be read for lack of permission
 }
 
 // newError returns an Error with the first of the problems.
@@ -63,6 +65,12 @@ func (e *Error) Error() string {
 		lines = append(lines, e.File+": there are more errors; correct these first")
 	}
 	return strings.Join(lines, "\n")
+}
+
+// Denied reports whether loading failed because the user may not read the configuration file, or a file that the configuration names.
+func Denied(err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && e.denied || errors.Is(err, fs.ErrPermission)
 }
 
 // Load reads a node's configuration file, lays each "key=value" of sets over it, and checks the whole. Warnings are what works but
@@ -115,14 +123,13 @@ func parse[T any](file string, data []byte, sets []string, c T, check func(*chec
 	if len(problems) > 0 {
 		return none, nil, newError(file, problems)
 	}
+	var unreadable error
 	if root.Kind != 0 {
-		problems = formed(root, reflect.TypeFor[T](), loadProblems(root.Load(&c, yaml.WithKnownFields())))
+		unreadable = root.Load(&c, yaml.WithKnownFields())
+		problems = formed(root, reflect.TypeFor[T](), loadProblems(unreadable))
 	}
-	if len(problems) > maxProblems {
+	if len(problems) > maxProblems || hasDuplicateKey(unreadable) { // the library reads nothing from a mapping with a duplicate key
 		return none, nil, newError(file, problems)
-	}
-	if slices.ContainsFunc(problems, func(p Problem) bool { return strings.Contains(p.Text, twice) }) {
-		return none, nil, newError(file, problems) // the library has read nothing else of that mapping
 	}
 	ck := checker{lines: map[string]int{}, folder: filepath.Dir(file)}
 	ck.index("", root)
@@ -139,7 +146,9 @@ func parse[T any](file string, data []byte, sets []string, c T, check func(*chec
 	if len(problems) > 0 {
 		problems = append(typography(data), problems...)
 		slices.SortStableFunc(problems, func(a, b Problem) int { return a.Line - b.Line })
-		return none, nil, newError(file, problems)
+		err := newError(file, problems)
+		err.denied = ck.denied
+		return none, nil, err
 	}
 	return c, append(ck.warnings, typography(data)...), nil
 }
@@ -249,7 +258,7 @@ func loadProblems(err error) []Problem {
 	return []Problem{{Text: err.Error()}}
 }
 
-// plainYAMLError says what the YAML library says of a configuration file without the names of Go's types.
+// plainYAMLError rewrites a message of the YAML library without the names of Go's types. The library's errors differ only in their texts.
 func plainYAMLError(message string) string {
 	if rest, ok := strings.CutPrefix(message, "field "); ok {
 		if key, _, ok := strings.Cut(rest, " not found in type "); ok {
@@ -257,7 +266,7 @@ func plainYAMLError(message string) string {
 		}
 	}
 	if m := defined.FindStringSubmatch(message); m != nil {
-		return fmt.Sprintf("key %s %s: the first is in line %s", m[1], twice, m[2])
+		return fmt.Sprintf("key %s is there twice: the first is in line %s", m[1], m[2])
 	}
 	message = strings.NewReplacer("into time.Duration", "into a duration, such as 30s", "cannot construct", "cannot turn", "!!", "").Replace(message)
 	return structures.ReplaceAllStringFunc(message, func(s string) string {
@@ -268,10 +277,14 @@ func plainYAMLError(message string) string {
 	})
 }
 
-// defined is what the YAML library says of a key that a mapping has twice.
+// defined matches the YAML library's message about a duplicate key. The library has no type or code for this error.
 var defined = regexp.MustCompile(`^mapping key (".*") already defined at line (\d+)$`)
 
-const twice = "is there twice"
+// hasDuplicateKey reports whether the YAML library has found the same key twice in one mapping.
+func hasDuplicateKey(err error) bool {
+	many, ok := errors.AsType[*yaml.LoadErrors](err)
+	return ok && slices.ContainsFunc(many.Errors, func(e *yaml.LoadError) bool { return defined.MatchString(e.Message) })
+}
 
 // structures are Go's names of lists and mappings.
 var structures = regexp.MustCompile(`into (\*?config\.\w+|\[\][\w.]+)$`)

@@ -3,19 +3,19 @@ package doctor
 import (
 	"errors"
 	"io/fs"
-	"strings"
 	"syscall"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 )
 
-// file adds what reading a configuration file has shown. It returns whether the file can be used for further checks.
+// file adds the warnings and the error from loading a configuration file as findings. It reports whether the configuration can be used for
+// further checks.
 func (e *examination) file(file string, warnings []config.Problem, err error) bool {
 	switch {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
 		return false
-	case err != nil && strings.Contains(err.Error(), fs.ErrPermission.Error()): // also of the keys that it names; the service may read them
+	case config.Denied(err): // the service runs as another user, and may be able to read the files
 		e.skip(file, file, err.Error())
 		return false
 	case err != nil:
@@ -28,7 +28,7 @@ func (e *examination) file(file string, warnings []config.Problem, err error) bo
 	return err == nil
 }
 
-// notRunning adds that the service of a file does not answer.
+// notRunning adds the finding that a configured service does not answer.
 func (e *examination) notRunning(what, unit string, err error) {
 	e.add(diagnose.NotRunning, &diagnose.Finding{Subject: unit, Title: "This machine's " + what + " does not run", Evidence: err.Error(),
 		Commands: []string{"systemctl start " + unit, "journalctl -u " + unit + " -n 20"}})
