@@ -82,7 +82,7 @@ func (f *bindingFilter) printConflicts(out io.Writer, r *adminv1.ListConflictsRe
 	return w.Flush()
 }
 
-// noteConflicts tells what the list of `leasehold conflicts` may lack.
+// noteConflicts prints which conflicts may be missing from the output of `leasehold bindings --conflicts`.
 func noteConflicts(w io.Writer, r *adminv1.ListConflictsResponse) error {
 	if since := r.GetSinceMs(); since > 0 {
 		if _, err := cli.Fprintf(w, "Conflicts from before %s, when this node started or took a snapshot, appear after each source has sent all leases again.\n", atMS(since)); err != nil {
@@ -97,7 +97,7 @@ func noteConflicts(w io.Writer, r *adminv1.ListConflictsResponse) error {
 	return nil
 }
 
-// matchesConflict reports whether a disagreement between sources passes the filters of `leasehold conflicts`.
+// matchesConflict reports whether a conflict between sources passes the filters of `leasehold bindings --conflicts`.
 func (f *bindingFilter) matchesConflict(c *adminv1.Conflict) (bool, error) {
 	if f.source != "" && c.GetLost().GetSource() != f.source && c.GetWon().GetSource() != f.source {
 		return false, nil
