@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/leasehold/leasehold/internal/atomicfile"
 	"github.com/leasehold/leasehold/internal/certificate"
 )
 
@@ -26,7 +27,7 @@ type Copy struct {
 	Entries   List  `json:"entries"`
 }
 
-// Store has the list that is in force on a node. Any number of goroutines may use it. Make one with Open.
+// Store holds the revocation list that a node currently applies. It is safe for concurrent use. Create it with Open.
 type Store struct {
 	path    string
 	changed func()
@@ -36,7 +37,7 @@ type Store struct {
 	unsaved bool       // the file is older than current
 }
 
-// indexed is a copy in which a handshake finds its certificate without a search.
+// indexed is a copy of the list with an index, so that a TLS handshake need not search the list.
 type indexed struct {
 	Copy
 	byKey map[string][]Entry // by digest, and by folded name
@@ -54,7 +55,7 @@ func index(c Copy) *indexed {
 	return x
 }
 
-// Open reads the copy in a data directory, if there is one. changed is called whenever another list has come into force.
+// Open reads the copy of the list in a data directory, if there is one. The callback changed is called each time a newer list takes effect.
 func Open(dataDir string, changed func()) (*Store, error) {
 	s := &Store{path: filepath.Join(dataDir, File), changed: changed}
 	var c Copy
@@ -72,7 +73,7 @@ func Open(dataDir string, changed func()) (*Store, error) {
 // Current returns the list in force. The caller must not change its entries.
 func (s *Store) Current() Copy { return s.current.Load().Copy }
 
-// Check returns an error that wraps certificate.ErrRevoked if the list in force has a certificate. role is as for Entry.Covers.
+// Check returns an error that wraps certificate.ErrRevoked if the current list revokes the certificate. role is as for Entry.Covers.
 func (s *Store) Check(c *x509.Certificate, role string) error {
 	x := s.current.Load()
 	if len(x.Entries) == 0 {
@@ -89,8 +90,8 @@ func (s *Store) Check(c *x509.Certificate, role string) error {
 	return nil
 }
 
-// Take puts a copy into force and saves it, unless a newer one is in force: a node that replays its log passes the
-// older ones again. After an error the copy is in force but not saved, and the next call tries again.
+// Take makes c the current list and saves it, unless the current list is newer: a node that replays its log sees older lists again. After an
+// error, c is the current list but is not saved; the next call tries to save it again.
 func (s *Store) Take(c Copy) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -115,20 +116,5 @@ func (s *Store) save() error {
 	if err != nil {
 		return err
 	}
-	f, err := os.OpenFile(s.path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o640)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(raw)
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(f.Name(), s.path); err != nil {
-		return err
-	}
-	dir, err := os.Open(filepath.Dir(s.path))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return atomicfile.WriteSynced(s.path, raw, 0o640)
 }

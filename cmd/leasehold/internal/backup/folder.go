@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/atomicfile"
 )
 
 const (
@@ -18,11 +19,11 @@ const (
 	unfinished = "leasehold-unfinished"
 )
 
-// Add has save write a snapshot into a folder, and reads it again from there. Only if it is whole does it get its name, and do all but the
-// newest keep backups go. Other files stay, and so do the backups of other clusters: a new, empty cluster must not replace them.
+// Add calls save to write a snapshot into a folder, and verifies the file. Only a complete backup gets its final name; then all but the newest
+// keep backups are removed. Other files stay, and so do the backups of other clusters: a new, empty cluster must not replace them.
 func Add(folder string, keep int, now time.Time, save func(file string) error) (file string, info fsm.SnapshotInfo, err error) {
 	if err := remove(folder, 0, func(name string) bool { return strings.HasPrefix(name, "."+unfinished) || name == unfinished }); err != nil {
-		return "", info, err // of a run that was killed
+		return "", info, err // these files are left by a run that was killed
 	}
 	temporary := filepath.Join(folder, unfinished)
 	if err := save(temporary); err != nil {
@@ -33,13 +34,13 @@ func Add(folder string, keep int, now time.Time, save func(file string) error) (
 	}
 	prefix := fmt.Sprintf("leasehold-%.8s-", info.ClusterID)
 	file = filepath.Join(folder, prefix+now.UTC().Format(stamp))
-	if err := rename(temporary, file); err != nil {
+	if err := atomicfile.RenameSynced(temporary, file); err != nil {
 		return "", info, fmt.Errorf("name the backup: %w", err)
 	}
 	return file, info, remove(folder, keep-1, func(name string) bool {
 		when, ours := strings.CutPrefix(name, prefix)
 		_, err := time.Parse(stamp, when)
-		return ours && err == nil && name != filepath.Base(file) // which stays also if the clock was set back
+		return ours && err == nil && name != filepath.Base(file) // the new backup stays, even if the clock was set back
 	})
 }
 
@@ -63,16 +64,4 @@ func remove(folder string, keep int, chosen func(name string) bool) error {
 		return fmt.Errorf("remove old backups: %w", err)
 	}
 	return nil
-}
-
-// rename gives a file its name, and returns when that is on the disk.
-func rename(from, to string) error {
-	if err := os.Rename(from, to); err != nil {
-		return err
-	}
-	dir, err := os.Open(filepath.Dir(to))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
 }

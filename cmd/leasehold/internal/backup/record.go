@@ -10,12 +10,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/atomicfile"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
 const recordFile = "backup.json"
 
-// record is how the backups of a node's machine are doing.
+// record is the content of backup.json: the state of the backups on a node's machine.
 type record struct {
 	EverySeconds float64   `json:"every_seconds"`
 	Newest       time.Time `json:"newest,omitzero"`
@@ -30,8 +31,8 @@ func read(file string) (r record, err error) {
 	return r, err
 }
 
-// Note records in a node's data directory that a backup was made, or why it has failed, and that one is due every so often. It leaves a
-// directory without a node's data as it is: `leasehold snapshot restore` needs an empty one.
+// Note records in a node's data directory that a backup was made, or why it failed, and the interval between backups. It does not change a
+// directory without a node's data, because `leasehold snapshot restore` needs an empty one.
 func Note(dataDir string, every time.Duration, now time.Time, failure error) error {
 	if _, err := os.Stat(filepath.Join(dataDir, "identity.json")); errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -54,11 +55,7 @@ func write(file string, r record) error {
 	if err != nil {
 		return err
 	}
-	err = errors.Join(json.NewEncoder(f).Encode(r), f.Chmod(0o644), f.Sync(), f.Close()) // the node reads it also if root has written it
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return rename(f.Name(), file)
+	return atomicfile.CommitSynced(f, file, errors.Join(json.NewEncoder(f).Encode(r), f.Chmod(0o644))) // the node must be able to read root's file
 }
 
 // Facts returns what is recorded in a node's data directory; nil where backups are not set up.

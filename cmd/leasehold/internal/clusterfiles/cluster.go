@@ -13,9 +13,10 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/internal/atomicfile"
 )
 
-// Cluster is what `leasehold init` is told, and what it remembers of it.
+// Cluster holds the arguments of `leasehold init`, which it saves for its later runs.
 type Cluster struct {
 	Name     string         `yaml:"name"`
 	Founders int            `yaml:"founders"` // so many of the first voters found the cluster together; the others join them
@@ -87,21 +88,14 @@ func (c *Cluster) save(dir string) error {
 	if err != nil {
 		return fmt.Errorf("write down what the cluster has: %w", err)
 	}
-	if err := replace(filepath.Join(dir, memory), append([]byte(memoryTitle), data...)); err != nil {
+	if err := atomicfile.Write(filepath.Join(dir, memory), append([]byte(memoryTitle), data...), 0o644); err != nil {
 		return fmt.Errorf("write down what the cluster has: %w", err)
 	}
 	return nil
 }
 
-// replace writes a file anew. It is whole at any time.
-func replace(path string, text []byte) error {
-	if err := os.WriteFile(path+".new", text, 0o644); err != nil {
-		return err
-	}
-	return os.Rename(path+".new", path)
-}
-
-// add adds what is told now to the cluster of a folder. What is known already may be told again, but not otherwise: its files are there, and copied.
+// add adds the new arguments to the cluster saved in a folder. Known settings may be repeated but not changed, because their files are already
+// written and copied.
 func (c *Cluster) add(told *Cluster, dir string) error {
 	var errs []error
 	wrong := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }

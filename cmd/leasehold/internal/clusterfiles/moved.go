@@ -15,6 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/certfolder"
+	"github.com/leasehold/leasehold/internal/atomicfile"
 	"github.com/leasehold/leasehold/internal/certificate"
 	"github.com/leasehold/leasehold/internal/keyfile"
 )
@@ -198,5 +199,5 @@ func correctNodes(path string, line func(string) string) (changed bool, err erro
 	if text == string(old) {
 		return false, nil
 	}
-	return true, replace(path, []byte(text))
+	return true, atomicfile.Write(path, []byte(text), 0o644)
 }

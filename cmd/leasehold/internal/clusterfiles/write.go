@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/certfolder"
+	"github.com/leasehold/leasehold/internal/atomicfile"
 )
 
 // certificates is the folder with the cluster's authority, and with all that it has signed.
@@ -234,7 +235,7 @@ func (w *writer) reader(name string) (changed bool, err error) {
 	path := filepath.Join(w.dir, name, scrapeFile)
 	old, err := os.ReadFile(path)
 	w.whole[name] = err != nil
-	return err == nil && !bytes.Equal(old, text), replace(path, text)
+	return err == nil && !bytes.Equal(old, text), atomicfile.Write(path, text, 0o644)
 }
 
 // certify puts a certificate, its key and the authority's certificate into a folder of whoever is to show it.

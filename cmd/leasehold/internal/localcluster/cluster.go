@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/internal/atomicfile"
 )
 
 // stopGrace is how long a node may take to stop before it is killed: with a last snapshot on a slow disk it needs a while.
@@ -173,17 +174,13 @@ func (c *Cluster) AwaitReady(ctx context.Context) error {
 	return nil
 }
 
-// WriteFile writes cluster.json, which says where the nodes on this machine listen, at once and whole.
+// WriteFile atomically writes cluster.json, which lists the addresses of the nodes on this machine.
 func (c *Cluster) WriteFile() error {
 	b, err := json.MarshalIndent(c, "", "  ")
 	if err != nil {
 		return fmt.Errorf("encode cluster.json: %w", err)
 	}
-	file := filepath.Join(c.dir, "cluster.json")
-	if err := os.WriteFile(file+".new", append(b, '\n'), 0o644); err != nil {
-		return fmt.Errorf("write cluster.json: %w", err)
-	}
-	if err := os.Rename(file+".new", file); err != nil {
+	if err := atomicfile.Write(filepath.Join(c.dir, "cluster.json"), append(b, '\n'), 0o644); err != nil {
 		return fmt.Errorf("write cluster.json: %w", err)
 	}
 	return nil

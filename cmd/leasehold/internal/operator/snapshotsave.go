@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/atomicfile"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -83,7 +84,7 @@ func (s *saver) save(cmd *cobra.Command, call *cli.AdminCall) (fsm.SnapshotInfo,
 	return info, nil
 }
 
-// checkFree refuses a name for the file of `leasehold snapshot save` that is taken.
+// checkFree returns an error if the target file exists and may not be replaced.
 func (s *saver) checkFree() error {
 	info, err := os.Lstat(s.file)
 	switch {
@@ -99,29 +100,22 @@ func (s *saver) checkFree() error {
 	return nil
 }
 
-// name gives the temporary file of `leasehold snapshot save` its name, for good.
+// name renames the temporary file to the target, and syncs the folder.
 func (s *saver) name(temporary string) error {
-	if err := s.checkFree(); err != nil { // somebody may have taken it meanwhile
+	if err := s.checkFree(); err != nil { // another process may have created the file meanwhile
 		return err
 	}
-	if err := os.Rename(temporary, s.file); err != nil {
-		return err
-	}
-	dir, err := os.Open(filepath.Dir(s.file))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return atomicfile.RenameSynced(temporary, s.file)
 }
 
-// empty empties the file of `leasehold snapshot save` that has to be fetched anew.
+// empty truncates the temporary file, so that the snapshot can be fetched again.
 func empty(f *os.File) error {
 	_, err := f.Seek(0, io.SeekStart)
 	return errors.Join(err, f.Truncate(0))
 }
 
-// fetch streams a snapshot from a node to out and verifies it. again makes out as it was before, when another node is asked;
-// without it another is asked only as long as nothing was written.
+// fetch streams a snapshot from a node to out, and verifies it. The callback again resets out before another node is asked. If again is nil,
+// another node is asked only while nothing has been written.
 func (s *saver) fetch(ctx context.Context, call *cli.AdminCall, out io.Writer, again func() error) (info fsm.SnapshotInfo, err error) {
 	err = call.Do(ctx, func(ctx context.Context, admin adminv1.AdminClient) error {
 		if again != nil {

@@ -5,11 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"os/exec"
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/atomicfile"
 )
 
 const (
@@ -17,13 +18,13 @@ const (
 	announceRetry = time.Second     // after an announcement failed
 )
 
-// readiness is how much a node wants relays. Its number is what a track file holds.
+// readiness is how suitable a node is for the relays' queries. The track file contains this number.
 type readiness int
 
 const (
 	isReady  readiness = 0
-	notReady readiness = 1 // rather not here; but if no other node is ready, here is as good as anywhere
-	isGone   readiness = 3 // not here: it is draining, hangs or does not run
+	notReady readiness = 1 // use this node only if no other node is ready
+	isGone   readiness = 3 // never use this node: it is draining, hangs or does not run
 )
 
 // announcement is where readiness is announced.
@@ -49,12 +50,9 @@ func (a announcement) publish(ctx context.Context, r readiness) error {
 	return errors.Join(errs...)
 }
 
-// writeAtOnce replaces a file that holds a node's readiness, so that a reader sees the old text or the new.
+// writeAtOnce atomically replaces the track file.
 func writeAtOnce(path, text string) error {
-	if err := os.WriteFile(path+".new", []byte(text), 0o644); err != nil {
-		return fmt.Errorf("write track file: %w", err)
-	}
-	if err := os.Rename(path+".new", path); err != nil {
+	if err := atomicfile.Write(path, []byte(text), 0o644); err != nil {
 		return fmt.Errorf("write track file: %w", err)
 	}
 	return nil

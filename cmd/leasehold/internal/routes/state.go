@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/routes/table"
+	"github.com/leasehold/leasehold/internal/atomicfile"
 )
 
 // The state file has JSON lines: a stateHeader, then one table.Lease each. It has leases, not routes, because the indexes of interfaces
@@ -69,14 +70,7 @@ func writeState(file string, leases []*table.Lease, now time.Time) error {
 	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 		return err
 	}
-	f, err := os.OpenFile(file+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	if err := errors.Join(encodeState(f, leases, now), f.Sync(), f.Close()); err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return os.Rename(f.Name(), file)
+	return atomicfile.StreamSynced(file, 0o600, func(w io.Writer) error { return encodeState(w, leases, now) })
 }
 
 func encodeState(to io.Writer, leases []*table.Lease, now time.Time) error {
