@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/leasehold/leasehold/internal/notready"
 )
 
 // How often the node checks whether it is ready. It must poll, because no event signals that a proof of freshness has arrived or aged.
@@ -21,48 +23,48 @@ const (
 func (n *Node) Reasons() []string {
 	var out []string
 	if err := n.divergence(); err != nil {
-		out = append(out, "diverged: "+err.Error())
+		out = append(out, notready.Diverged.Reason(err.Error()))
 	}
 	if n.draining.Load() {
-		out = append(out, "draining: the node is stopping")
+		out = append(out, notready.Draining.Reason("the node is stopping"))
 	}
 	r := n.raft.Load()
 	if r == nil {
-		return append(out, "restoring: the newest snapshot is being read")
+		return append(out, notready.Restoring.Reason("the newest snapshot is being read"))
 	}
 	servers, _, err := n.configuration()
 	_, member := find(servers, n.ID())
 	switch {
 	case err != nil || r.State() == raft.Shutdown:
-		return append(out, "stopping: raft has ended")
+		return append(out, notready.Stopping.Reason("raft has ended"))
 	case n.removed.Load() || (!member && n.ClusterID() != ""):
-		out = append(out, "removed: the node is no longer a member of the cluster")
+		out = append(out, notready.Removed.Reason("the node is no longer a member of the cluster"))
 	case !member:
-		why := "joining: the node is not a member of a cluster yet"
+		why := "the node is not a member of a cluster yet"
 		if unclear := n.unclear.Load(); unclear != nil {
 			why += ": " + *unclear
 		}
-		out = append(out, why)
+		out = append(out, notready.Joining.Reason(why))
 	}
 	if n.isolated.Load() {
-		out = append(out, "isolated: no majority of the voters answers this node")
+		out = append(out, notready.Isolated.Reason("no majority of the voters answers this node"))
 	}
 	age, proven := n.Fresh()
 	if proven && age <= n.readyStaleness() {
 		return out
 	}
 	if o := n.overdue.Load(); o != nil && r.State() == raft.Leader {
-		return append(out, "waiting: "+o.String())
+		return append(out, notready.Waiting.Reason(o.String()))
 	} else if n.unconfirmed.Load() {
-		return append(out, "waiting: the leader still waits until agents have reported everything")
+		return append(out, notready.Waiting.Reason("the leader still waits until agents have reported everything"))
 	}
 	if _, id := r.LeaderWithID(); id == "" && r.State() != raft.Leader {
-		out = append(out, "no leader: the node does not know who leads the cluster")
+		out = append(out, notready.NoLeader.Reason("the node does not know who leads the cluster"))
 	}
 	if !proven {
-		return append(out, "replaying: the node has not caught up since it started")
+		return append(out, notready.Replaying.Reason("the node has not caught up since it started"))
 	}
-	return append(out, fmt.Sprintf("stale: the node was last known to be up to date %v ago", age.Round(time.Millisecond)))
+	return append(out, notready.Stale.Reason(fmt.Sprintf("the node was last known to be up to date %v ago", age.Round(time.Millisecond))))
 }
 
 // ReadinessChanged returns a channel that is closed when the kinds of reasons in Reasons change. To miss no change, get the channel first,
@@ -73,7 +75,7 @@ func (n *Node) ReadinessChanged() <-chan struct{} { return n.readiness.wait() }
 func (n *Node) watchReadiness(ctx context.Context) {
 	tick := time.NewTimer(unreadyInterval)
 	defer tick.Stop()
-	var last []string // kinds
+	var last []notready.Kind
 	for first := true; ; first = false {
 		changed := n.changed.wait()
 		reasons := n.Reasons()
@@ -98,10 +100,10 @@ func (n *Node) watchReadiness(ctx context.Context) {
 }
 
 // kindsOf returns the part before the colon of each reason of Node.Reasons. The rest may have numbers that change all the time.
-func kindsOf(reasons []string) []string {
-	out := make([]string, len(reasons))
+func kindsOf(reasons []string) []notready.Kind {
+	out := make([]notready.Kind, len(reasons))
 	for i, r := range reasons {
-		out[i], _, _ = strings.Cut(r, ":")
+		out[i] = notready.KindOf(r)
 	}
 	return out
 }

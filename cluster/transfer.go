@@ -4,10 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/leasehold/leasehold/internal/notready"
 )
 
 // TransferLeadership hands over leadership to the voter with the given id or name. If idOrName is empty, it chooses the voter that has applied
@@ -102,8 +103,8 @@ func (n *Node) transferTarget(ctx context.Context, to string) (Member, error) {
 // first brings the node up to date.
 func unfit(d Description) string {
 	for _, r := range d.Reasons {
-		switch kind, _, _ := strings.Cut(r, ":"); kind {
-		case "diverged", "draining", "restoring", "stopping":
+		switch notready.KindOf(r) {
+		case notready.Diverged, notready.Draining, notready.Restoring, notready.Stopping:
 			return r
 		}
 	}

@@ -7,8 +7,9 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/notready"
 )
 
 // Heartbeat is the longest interval between two lines of /readyz/watch. A reader that gets no line for several intervals can conclude that the
@@ -51,7 +52,7 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request) {
 		return stream.Flush() == nil
 	}
 	if s.streamChanges(r.Context(), say) {
-		say([]string{"stopping: the node is shutting down"}) // a write error only means that the reader has gone
+		say([]string{notready.Stopping.Reason("the node is shutting down")}) // a write error only means that the reader has gone
 	}
 }
 
@@ -94,9 +95,4 @@ func (s *Server) streamChanges(ctx context.Context, say func(why []string) bool)
 }
 
 // line formats the status line of /readyz: "ready", or "not ready" with the reasons.
-func line(why []string) string {
-	if len(why) == 0 {
-		return "ready\n"
-	}
-	return "not ready: " + strings.ReplaceAll(strings.Join(why, "; "), "\n", " ") + "\n"
-}
+func line(why []string) string { return notready.Line(why) + "\n" }
