@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/notfresh"
 )
 
 // After hours without a leader many leases have run out. Clients have renewed most of them, but the agents of the DHCP servers could not
@@ -50,10 +51,18 @@ type overdue struct {
 
 // String describes why the leader waits, for log messages and errors.
 func (o *overdue) String() string {
-	if len(o.revived) > 0 {
+	if o.cause() == notfresh.Restored {
 		return "the leases of " + o.sources + " may be old, because the cluster was restored or recovered; their agents have not reported everything yet"
 	}
 	return "leases of " + o.sources + " ran out while there was no leader; their agents may not have reported all renewals yet"
+}
+
+// cause returns why the leader waits for the agents.
+func (o *overdue) cause() notfresh.Cause {
+	if len(o.revived) > 0 {
+		return notfresh.Restored
+	}
+	return notfresh.Outage
 }
 
 // beginTime is called when a new leader knows the cluster time, before any other code uses it. It finds out whether leases ran out while there

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/transport"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/internal/notfresh"
 )
 
 // indexTimeout bounds one round of ReadIndex.
@@ -82,7 +84,7 @@ func (n *Node) catchUp(ctx context.Context) error {
 	if age, ok := n.Fresh(); ok && age <= n.cfg.MaxStaleness && !n.removed.Load() {
 		return nil
 	}
-	return fmt.Errorf("read: %w: %w", ErrNotFresh, last)
+	return notfresh.With(cmp.Or(notfresh.Of(last), notfresh.NoLeader), fmt.Errorf("read: %w: %w", ErrNotFresh, last))
 }
 
 // proveFresh asks for a read index and waits until it is applied here: then the node had, at the time of the call, everything
@@ -94,7 +96,7 @@ func (n *Node) proveFresh(ctx context.Context) error {
 		return err
 	}
 	if err := n.sm.Wait(ctx, ri.Index); err != nil {
-		return fmt.Errorf("wait for index %d: %w", ri.Index, err)
+		return notfresh.With(notfresh.Behind, fmt.Errorf("wait for index %d: %w", ri.Index, err))
 	}
 	if n.documentsInForce() { // otherwise a node that was down would be ready before it enforces the newest documents
 		n.freshSince(asked)
@@ -197,7 +199,7 @@ func (n *Node) noteIndex() (ReadIndex, error) {
 		return ReadIndex{}, fmt.Errorf("%w, or not ready yet", ErrNotLeader)
 	}
 	if o := n.overdue.Load(); o != nil {
-		return ReadIndex{}, fmt.Errorf("%w: %s", ErrNotFresh, o)
+		return ReadIndex{}, notfresh.With(o.cause(), fmt.Errorf("%w: %s", ErrNotFresh, o))
 	}
 	return ReadIndex{Index: r.CommitIndex(), Term: term}, nil // read after the checks: before the node led, it knew of fewer commits
 }

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/internal/notfresh"
 )
 
 // Dialer provides gRPC connections to other nodes. *rpc.Pool implements it.
@@ -53,6 +54,6 @@ func RequireCaughtUp(n *cluster.Node) error {
 		if n.IsLeader() { // it has the whole log
 			return nil
 		}
-		return fmt.Errorf("%w: the node is still starting", cluster.ErrNotFresh)
+		return notfresh.With(notfresh.Starting, fmt.Errorf("%w: the node is still starting", cluster.ErrNotFresh))
 	}
 }

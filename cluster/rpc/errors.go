@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,10 +13,14 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/notfresh"
 )
 
 // domain is the ErrorInfo domain of the reasons that this project attaches to gRPC statuses.
 const domain = "leasehold"
+
+// causeKey is the key in a status's ErrorInfo.Metadata whose value is a notfresh.Cause.
+const causeKey = "cause"
 
 // mapping joins a sentinel, its status code and the reason that names it on the wire.
 type mapping struct {
@@ -61,8 +66,11 @@ func ToStatus(err error) error {
 		if !errors.Is(err, m.err) {
 			continue
 		}
-		s := status.New(m.code, err.Error())
-		if d, detailErr := s.WithDetails(&errdetails.ErrorInfo{Reason: m.reason, Domain: domain}); detailErr == nil {
+		s, info := status.New(m.code, err.Error()), &errdetails.ErrorInfo{Reason: m.reason, Domain: domain}
+		if cause := notfresh.Of(err); cause != "" && m.err == cluster.ErrNotFresh {
+			info.Metadata = map[string]string{causeKey: string(cause)}
+		}
+		if d, detailErr := s.WithDetails(info); detailErr == nil {
 			s = d
 		}
 		return s.Err()
@@ -83,9 +91,13 @@ func FromStatus(err error) error {
 			continue
 		}
 		for _, m := range mappings() {
-			if m.reason == info.GetReason() {
-				return fmt.Errorf("%w: %w", m.err, err)
+			if m.reason != info.GetReason() {
+				continue
 			}
+			if err = fmt.Errorf("%w: %w", m.err, err); m.err == cluster.ErrNotFresh {
+				return notfresh.With(cmp.Or(notfresh.Cause(info.GetMetadata()[causeKey]), notfresh.FromOldText(s.Message())), err)
+			}
+			return err
 		}
 	}
 	switch s.Code() {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"syscall"
 	"text/tabwriter"
 	"time"
 
@@ -20,16 +21,17 @@ import (
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cluster/rpc"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/internal/notfresh"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// AdminCall is what every command that speaks to a cluster's administration has in common.
+// AdminCall has the flags that all commands share which call a cluster's admin services, and makes the calls.
 type AdminCall struct {
 	Cluster []string
-	Flag    *NodesFlag // that says the nodes; nil for calls that no command line makes
+	Flag    *NodesFlag // the flag that has set Cluster; nil if the call does not come from a command line
 	JSON    bool
 	Timeout time.Duration
-	As      *mtls.Credentials // who calls; nil: whoever Flag says, and nobody without it
+	As      *mtls.Credentials // the caller's certificate; if nil, the one from Flag is used, or none if Flag is nil too
 }
 
 // Flags adds --cluster, --json and --timeout to a command.
@@ -39,33 +41,41 @@ func (a *AdminCall) Flags(c *cobra.Command) {
 	c.Flags().DurationVar(&a.Timeout, "timeout", 10*time.Second, "give up after this long")
 }
 
+// Parts of gRPC's messages about a connection. gRPC turns such errors into a status with only a text, so there is no type to check.
+const (
+	grpcNotConnected    = "connection error: "
+	grpcDialFailed      = "Error while dialing: "
+	grpcHandshakeFailed = "authentication handshake failed: "
+	grpcNoPreface       = "error reading server preface"
+)
+
 // errNoAnswer is wrapped when a node has not answered in the time that it was given.
 var errNoAnswer = errors.New("no answer")
 
-// ErrAskNext is what a call returns when the node that it asked cannot know yet and another may.
+// ErrAskNext is returned by a callback of Ask if this node cannot know the answer yet, but another node may.
 var ErrAskNext = errors.New("it has not joined its cluster yet")
 
-// ErrAskBetter is ErrAskNext for a call that has an answer which will do. Nodes that do not connect at once are then left out.
+// ErrAskBetter is ErrAskNext for a callback that already has a usable answer. Ask then skips nodes that do not connect at once.
 var ErrAskBetter = fmt.Errorf("%w", ErrAskNext)
 
-// ErrInterrupted is wrapped, beside its cause, by what a call returns when it ended halfway and no other node can go on with it.
+// ErrInterrupted is wrapped, together with the cause, by a callback of Ask that has failed halfway, if no other node can continue the call.
 var ErrInterrupted = errors.New("interrupted")
 
-// CallError is an error of a call, written without the marks of gRPC.
+// CallError is the error of a gRPC call. Its message omits the prefixes that gRPC adds.
 type CallError struct {
 	Err   error
-	asked string // the address of the node, where what is said stands behind it
+	asked string // the node's address, which the message omits because the caller prints it first
 }
 
-// Error is what the node, or the network, said.
+// Error returns the message of the node or of the network.
 func (e CallError) Error() string {
 	message := status.Convert(e.Err).Message()
 	if why := withoutLeader(e.Err); why != "" {
 		return why
 	}
-	if _, dial, ok := strings.Cut(message, "Error while dialing: "); ok {
+	if _, dial, ok := strings.Cut(message, grpcDialFailed); ok {
 		why := WithoutAddress(e.asked, strings.TrimSuffix(dial, `"`))
-		if strings.HasSuffix(why, "connection refused") && !strings.HasSuffix(e.asked, ":"+config.GRPCPort) {
+		if strings.HasSuffix(why, syscall.ECONNREFUSED.Error()) && !strings.HasSuffix(e.asked, ":"+config.GRPCPort) {
 			why += ": " + isGRPC
 		}
 		return why
@@ -73,20 +83,20 @@ func (e CallError) Error() string {
 	if why := withoutGRPC(message); why != "" {
 		return WithoutAddress(e.asked, why)
 	}
-	if strings.Contains(message, "error reading server preface") {
+	if strings.Contains(message, grpcNoPreface) {
 		return "nobody speaks gRPC there: " + isGRPC
 	}
 	return message
 }
 
-// withoutLeader explains to operators why a node cannot answer for its cluster now; empty for any other error.
+// withoutLeader returns an explanation for the operator if a node cannot answer for its cluster at the moment. It is empty for other errors.
 func withoutLeader(err error) string {
 	switch err = rpc.FromStatus(err); {
-	case errors.Is(err, cluster.ErrNotFresh) && strings.Contains(err.Error(), "wait for index"): // a leader exists: the node has the index from it
+	case notfresh.Of(err) == notfresh.Behind:
 		return "it does not have the newest state of the cluster yet"
-	case errors.Is(err, cluster.ErrNotFresh) && strings.Contains(err.Error(), "while there was no leader"):
+	case notfresh.Of(err) == notfresh.Outage:
 		return "leases ran out while there was no leader: no node answers until the agents have reported which were renewed; `leasehold status` names the sources"
-	case errors.Is(err, cluster.ErrNotFresh) && strings.Contains(err.Error(), "restored or recovered"):
+	case notfresh.Of(err) == notfresh.Restored:
 		return "the cluster was restored or recovered: no node answers until the agents have reported everything; `leasehold status` names the sources"
 	case errors.Is(err, cluster.ErrNotFresh), errors.Is(err, cluster.ErrNoLeader):
 		return "it knows no leader: the cluster has one only while a majority of its nodes answers"
@@ -94,31 +104,31 @@ func withoutLeader(err error) string {
 	return ""
 }
 
-// nobodyThere reports whether nothing has answered at a node's address, so that no certificate can be the reason.
+// nobodyThere reports whether nothing has answered at a node's address. A certificate cannot be the cause of such an error.
 func nobodyThere(err error) bool {
 	call, _ := errors.AsType[CallError](err)
-	return errors.Is(err, errNoAnswer) || strings.Contains(status.Convert(call.Err).Message(), "Error while dialing: ")
+	return errors.Is(err, errNoAnswer) || strings.Contains(status.Convert(call.Err).Message(), grpcDialFailed)
 }
 
 // MayHaveRun reports whether a call has failed so that Ask would try the next node, although it may have been carried out.
 func MayHaveRun(err error) bool {
 	why := rpc.FromStatus(err)
 	return status.Code(err) == codes.Unavailable && withoutLeader(err) == "" && !errors.Is(why, cluster.ErrNotLeader) && !errors.Is(why, cluster.ErrBusy) &&
-		!strings.Contains(err.Error(), "connection error: ") // gRPC has not connected
+		!strings.Contains(err.Error(), grpcNotConnected)
 }
 
-// Unwrap is the error with its code.
+// Unwrap returns the gRPC error, which has the status code.
 func (e CallError) Unwrap() error { return e.Err }
 
-// Do calls f with a client of each node in turn until one can be reached and knows. A call that a node answered with an error
-// is not tried again: an operator's command fails visibly.
+// Do calls f with a client for each node in turn, until one node is reachable and can answer. If a node rejects the call, no other node is
+// tried, so that the operator sees the error.
 func (a *AdminCall) Do(ctx context.Context, f func(context.Context, adminv1.AdminClient) error) error {
 	return a.Ask(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		return f(ctx, adminv1.NewAdminClient(conn))
 	})
 }
 
-// Ask is do for calls of any service.
+// Ask is like Do, for any gRPC service.
 func (a *AdminCall) Ask(ctx context.Context, f func(context.Context, grpc.ClientConnInterface) error) error {
 	as := a.As
 	if as == nil {
@@ -174,7 +184,7 @@ func (a *AdminCall) Ask(ctx context.Context, f func(context.Context, grpc.Client
 	return all
 }
 
-// try calls f with a client of one node. It tells whether the node was reached: nothing has happened where it was not.
+// try calls f with the connection to one node. If reached is false, the node has not received the call.
 func (a *AdminCall) try(ctx context.Context, conn *grpc.ClientConn, f func(context.Context, grpc.ClientConnInterface) error) (reached bool, err error) {
 	if a.Timeout > 0 {
 		var cancel context.CancelFunc
@@ -186,7 +196,7 @@ func (a *AdminCall) try(ctx context.Context, conn *grpc.ClientConn, f func(conte
 	}
 	code := status.Code(err)
 	reached = code != codes.Unavailable && code != codes.DeadlineExceeded || conn.GetState() == connectivity.Ready
-	if until, ok := ctx.Deadline(); ok && code == codes.DeadlineExceeded && time.Until(until) < a.Timeout/10 { // this command's, not one of the node's
+	if until, ok := ctx.Deadline(); ok && code == codes.DeadlineExceeded && time.Until(until) < a.Timeout/10 { // the command's timeout, not a timeout in the node
 		err = fmt.Errorf("%w within %v (--timeout)", errNoAnswer, a.Timeout)
 	}
 	return reached, err
@@ -224,7 +234,7 @@ func YesNo(b bool) string {
 	return "no"
 }
 
-// Done tells the outcome of a command that changed something.
+// Done prints the result of a command that has changed something: object with --json, else text.
 func (a *AdminCall) Done(cmd *cobra.Command, object any, text string) error {
 	if a.JSON {
 		return PrintJSON(cmd.OutOrStdout(), object)

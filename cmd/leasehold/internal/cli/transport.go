@@ -22,7 +22,7 @@ import (
 // isGRPC asks the user whether the port is the right one.
 const isGRPC = "is it a node's grpc.listen, normally port " + config.GRPCPort + "?"
 
-// What it may mean that a connection to a node comes to nothing, and what to do.
+// Advice for a failed connection to a node. gRPC keeps only the text of such an error, so code that needs the cause searches for these constants.
 const (
 	wantsTLS   = isGRPC + " If it requires TLS, show it a certificate: --cluster-cert, --cluster-key and --cluster-ca (see leasehold --help), or tls in an agent's file"
 	wantsOther = "it does not take the certificate, and its log says why"
@@ -32,16 +32,16 @@ const (
 	isOther    = "its certificate is from none of the authorities in --cluster-ca: is it a node of this cluster?"
 )
 
-// RefusesCertificate reports whether an error of a call says that a node does not take the command's certificate. gRPC keeps only its text.
+// RefusesCertificate reports whether a call has failed because the node rejects the command's certificate.
 func RefusesCertificate(err error) bool {
 	return err != nil && strings.Contains(err.Error(), wantsOther)
 }
 
-// unheard begins what is said of a node that ends a connection before it has said anything.
+// unheard begins the error about a node that closes a connection before it has sent anything.
 const unheard = "the node ended the connection at once"
 
-// Transport returns how commands and agents connect to nodes: by TLS alone with credentials, in clear text if they are nil. Where a node
-// wants it otherwise, the error says what that may mean.
+// Transport returns the gRPC credentials for commands and agents: TLS if c is not nil, else clear text. If the node expects the other mode, the
+// error of the connection has advice.
 func Transport(c *mtls.Credentials) credentials.TransportCredentials {
 	if c == nil {
 		return transport{insecure.NewCredentials(), wantsTLS}
@@ -51,7 +51,7 @@ func Transport(c *mtls.Credentials) credentials.TransportCredentials {
 
 type transport struct {
 	credentials.TransportCredentials
-	means string // that the node ends the connection unheard
+	means string // the advice for a node that closes the connection before it has sent anything
 }
 
 // ClientHandshake connects a command to a node.
@@ -74,18 +74,18 @@ func (t transport) ClientHandshake(ctx context.Context, authority string, socket
 	return nil, nil, err
 }
 
-// Clone returns a command's credentials themselves: they do not change by use.
+// Clone returns t itself, because it is immutable.
 func (t transport) Clone() credentials.TransportCredentials { return t }
 
-// firstWord is a connection to a node that may end before the node has said anything. A node that does not take a certificate says so only
-// after the handshake (RFC 8446 4.4.2.4), and one that requires TLS does not say so at all.
+// firstWord is a connection that adds advice to the error if the node closes it before sending anything. A node rejects a certificate only after
+// the handshake (RFC 8446 4.4.2.4), and a node that requires TLS closes a clear-text connection without a message.
 type firstWord struct {
 	net.Conn
 	means string
 	heard atomic.Bool
 }
 
-// Read reads what the node says to the command.
+// Read reads from the node, and records that the node has sent something.
 func (f *firstWord) Read(b []byte) (int, error) {
 	n, err := f.Conn.Read(b)
 	if n > 0 && !f.heard.Load() {
@@ -94,7 +94,7 @@ func (f *firstWord) Read(b []byte) (int, error) {
 	return n, f.explain(err)
 }
 
-// Write sends to the node what the command says.
+// Write writes to the node.
 func (f *firstWord) Write(b []byte) (int, error) {
 	n, err := f.Conn.Write(b)
 	return n, f.explain(err)
@@ -105,28 +105,28 @@ func (f *firstWord) explain(err error) error {
 		return err
 	}
 	if plain, ok := errors.AsType[syscall.Errno](err); ok {
-		err = plain // without the addresses, which stand before it
+		err = plain // omit the addresses: the caller prints them
 	}
 	means := f.means
-	if strings.HasSuffix(err.Error(), "expired certificate") { // the alert has a type of crypto/tls alone
+	if strings.HasSuffix(err.Error(), "expired certificate") { // crypto/tls does not export the type of a received alert
 		means = ownExpired
 	}
 	return fmt.Errorf("%s (%w): %s", unheard, err, means)
 }
 
-// ended reports whether the node that a command asks has ended the connection, and not the command itself.
+// ended reports whether the node, and not the command, has closed the connection.
 func ended(err error) bool {
 	op, refused := errors.AsType[*net.OpError](err)
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) ||
 		refused && op.Op == "remote error" // an alert of TLS
 }
 
-// withoutGRPC is an error of a command's connection as it was before gRPC wrapped and quoted it.
+// withoutGRPC returns the message of a connection error without the prefix and the quotes that gRPC has added. It is empty for other messages.
 func withoutGRPC(message string) string {
-	for _, before := range []string{unheard, "authentication handshake failed: "} {
+	for _, before := range []string{unheard, grpcHandshakeFailed} {
 		if i := strings.Index(message, before); i >= 0 {
 			message = strings.TrimSuffix(message[i:], `"`)
-			return strings.ReplaceAll(strings.TrimPrefix(message, "authentication handshake failed: "), `\"`, `"`)
+			return strings.ReplaceAll(strings.TrimPrefix(message, grpcHandshakeFailed), `\"`, `"`)
 		}
 	}
 	return ""

@@ -1,0 +1,50 @@
+// Package notfresh carries the cause of a cluster.ErrNotFresh from the node to the command that shows advice for it. The node attaches the
+// cause to its error, and package rpc sends it in the details of the gRPC status.
+package notfresh
+
+import (
+	"errors"
+	"strings"
+)
+
+// Cause is why a node cannot prove that it is up to date. The values are sent between releases, so they never change.
+type Cause string
+
+// The causes. The empty Cause means that the cause is unknown.
+const (
+	NoLeader Cause = "NO_LEADER" // no leader has given the node a read index
+	Starting Cause = "STARTING"  // the node has not been ready since it started
+	Behind   Cause = "BEHIND"    // the node has a read index from the leader, but has not applied the log up to it
+	Outage   Cause = "OUTAGE"    // leases expired while there was no leader, and the leader waits for the agents
+	Restored Cause = "RESTORED"  // the cluster was restored or recovered, and the leader waits for the agents
+)
+
+type causeError struct {
+	error
+	cause Cause
+}
+
+func (e causeError) Unwrap() error { return e.error }
+
+// With attaches a cause to err, which must not be nil. The text of err does not change.
+func With(cause Cause, err error) error { return causeError{err, cause} }
+
+// Of returns the outermost cause that is attached to err, or the empty Cause.
+func Of(err error) Cause {
+	e, _ := errors.AsType[causeError](err)
+	return e.cause
+}
+
+// FromOldText returns the cause in the message of a node whose release sends no cause, or the empty Cause. The phrases are those of the first
+// three releases, and must not be changed with the messages. The commands of these releases search for the same phrases.
+func FromOldText(message string) Cause {
+	switch {
+	case strings.Contains(message, "wait for index"):
+		return Behind
+	case strings.Contains(message, "while there was no leader"):
+		return Outage
+	case strings.Contains(message, "restored or recovered"):
+		return Restored
+	}
+	return ""
+}
