@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/leasehold/leasehold/internal/certificate"
+	"github.com/leasehold/leasehold/internal/wording"
 )
 
 // Port names one of a node's ports for cluster traffic, as opposed to the ports that relays use.
@@ -142,7 +143,7 @@ func (c *Conn) dial(ctx context.Context) error {
 	c.secure = true
 	s := tls.Client(c.Conn, c.credentials.clientConfig(c.port, c.addr))
 	if err := s.HandshakeContext(ctx); err != nil {
-		return fmt.Errorf("TLS handshake with node %s: %w", c.addr, err)
+		return fmt.Errorf(wording.HandshakeWithNode+"%s: %w", c.addr, err)
 	}
 	c.stream, c.peer = s, s.ConnectionState().PeerCertificates
 	return nil

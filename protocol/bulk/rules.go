@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/semaphore"
 	"golang.org/x/time/rate"
 
+	"github.com/leasehold/leasehold/internal/wording"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
@@ -102,7 +103,7 @@ func (c *conn) judgeBy(r *rules) {
 }
 
 // notAllowed is the status text for a requestor that is not in the policy.
-const notAllowed = "this requestor is not in the server's configuration"
+const notAllowed = wording.UnknownRequestor
 
 // bar answers NotAllowed to a requestor that is not in the policy, and stops reading its TCP connection (RFC 5460 7.1).
 func (c *conn) bar(m message) error {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/wording"
 	"github.com/leasehold/leasehold/protocol/active"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
@@ -62,7 +63,7 @@ func (c *conn) subscribable() refusal {
 	case c.server.hub == nil:
 		return refusal{refusedOff, dhcpv6.StatusNotSupported, "active leasequery is not available"}
 	case !c.secure() && !c.server.config().Active.Insecure:
-		return refusal{refusedInsecure, dhcpv6.StatusNotAllowed, "active leasequery is not allowed without TLS"}
+		return refusal{refusedInsecure, dhcpv6.StatusNotAllowed, wording.ActiveNeedsTLS}
 	case c.occupied():
 		return refusal{refusedExclusive, dhcpv6.StatusMalformedQuery, "a subscription needs a connection of its own"}
 	case c.server.retiring.Load():

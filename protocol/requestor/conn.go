@@ -10,6 +10,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/wording"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -217,7 +218,7 @@ func dial(ctx context.Context, server string, config Config) (net.Conn, error) {
 	d := config.Dialer()
 	socket, err := d.DialContext(ctx, "tcp", server)
 	if err != nil {
-		return nil, fmt.Errorf("connect to %s: %w", server, err)
+		return nil, fmt.Errorf(wording.ConnectTo+"%s: %w", server, err)
 	}
 	return socket, nil
 }

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/wording"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -105,20 +106,20 @@ func (s *subscription) broke(ctx context.Context, err error) error {
 	server := s.target.name
 	switch {
 	case refusedByAlert(err):
-		return fmt.Errorf("subscription at %s: %w: %w", server, ErrTLS, err)
+		return fmt.Errorf(wording.SubscriptionAt+"%s: %w: %w", server, ErrTLS, err)
 	case errors.Is(err, os.ErrDeadlineExceeded) && !s.replied && s.watcher.config.FirstAnswer > 0:
-		return fmt.Errorf("subscription at %s: %w: %w for %v", server, ErrUnanswered, ErrStalled, s.watcher.config.FirstAnswer)
+		return fmt.Errorf(wording.SubscriptionAt+"%s: %w: %w for %v", server, ErrUnanswered, ErrStalled, s.watcher.config.FirstAnswer)
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return fmt.Errorf("subscription at %s: %w for %v (ACTIVE_LQ_RCV_TIMEOUT)", server, ErrStalled, s.watcher.config.Silence)
+		return fmt.Errorf(wording.SubscriptionAt+"%s: %w for %v (ACTIVE_LQ_RCV_TIMEOUT)", server, ErrStalled, s.watcher.config.Silence)
 	case !s.replied && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)):
-		return fmt.Errorf("subscription at %s: %w: the server closed the connection without an answer; perhaps it is still starting, does not "+
+		return fmt.Errorf(wording.SubscriptionAt+"%s: %w: the server closed the connection without an answer; perhaps it is still starting, does not "+
 			"support active leasequery, does not allow this host, or has too many subscriptions", server, ErrIncomplete)
 	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
-		return fmt.Errorf("subscription at %s: %w: the server closed the connection", server, ErrIncomplete)
+		return fmt.Errorf(wording.SubscriptionAt+"%s: %w: the server closed the connection", server, ErrIncomplete)
 	case errors.Is(err, dhcpv6.ErrShortFrame):
-		return fmt.Errorf("subscription at %s: %w: %w", server, ErrProtocol, err)
+		return fmt.Errorf(wording.SubscriptionAt+"%s: %w: %w", server, ErrProtocol, err)
 	}
-	return fmt.Errorf("subscription at %s: %w", server, err)
+	return fmt.Errorf(wording.SubscriptionAt+"%s: %w", server, err)
 }
 
 // take processes one message of the server to the subscriber.

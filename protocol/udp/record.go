@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/wording"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/querylog"
 )
@@ -40,7 +41,7 @@ func (w *worker) recordDropped(q *query, reason string, now time.Time) {
 	end, text := querylog.Refused, ""
 	switch reason {
 	case discardStranger:
-		text = "this requestor is not in the server's configuration"
+		text = wording.UnknownRequestor
 	case discardRelayed:
 		text = "its stanza does not allow relayed queries"
 	case discardDraft:

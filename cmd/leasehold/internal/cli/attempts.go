@@ -9,23 +9,24 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/internal/wording"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// attemptTeller tells people which servers did not answer, and why. What a server has said before is not said again: the first time that
-// this happens, one line says that the servers are asked again.
+// attemptTeller prints which servers did not answer, and why. It does not repeat a server's error: at the first repetition it prints one line
+// that the command tries again.
 type attemptTeller struct {
 	told   io.Writer
 	last   map[string]string
 	repeat bool
 }
 
-// NewAttemptTeller reports on a command's standard error which servers gave no answer, and why.
+// NewAttemptTeller returns an attemptTeller that writes to told, which is normally standard error.
 func NewAttemptTeller(told io.Writer) *attemptTeller {
 	return &attemptTeller{told: told, last: map[string]string{}}
 }
 
-// Report is a requestor.Config's Report: it tells the command's user of a server that gave no answer.
+// Report prints a failed attempt. Use it as requestor.Config.Report.
 func (t *attemptTeller) Report(a requestor.Attempt) {
 	why := WithoutAddress(a.Server, a.Err.Error())
 	switch {
@@ -38,17 +39,17 @@ func (t *attemptTeller) Report(a requestor.Attempt) {
 	}
 }
 
-// WithoutAddress is what went wrong with an address that a command asked, for a line that begins with that address: it is
-// not named again. The address may stand behind the name that it was found by ("node1:547 at 192.0.2.1:547").
+// WithoutAddress removes the address from the start of the error message why, for a line that already begins with the address. address may have
+// a host name before it, as in "node1:547 at 192.0.2.1:547".
 func WithoutAddress(address, why string) string {
 	address = address[strings.LastIndexByte(address, ' ')+1:]
-	for _, again := range []string{"connect to ", "subscription at ", "dial tcp ", "TLS handshake with node "} {
+	for _, again := range []string{wording.ConnectTo, wording.SubscriptionAt, "dial tcp ", wording.HandshakeWithNode} { // "dial tcp" is from package net
 		why = strings.TrimPrefix(why, again+address+": ")
 	}
 	return strings.TrimPrefix(why, "connect: ")
 }
 
-// WrongPort tells a command's user that servers were asked at the port where nodes are administered, if one was.
+// WrongPort returns a hint if one of the servers has the gRPC port instead of the leasequery port; else it is empty.
 func WrongPort(servers []string) string {
 	for _, s := range servers {
 		if strings.HasSuffix(s, ":"+config.GRPCPort) {
@@ -58,9 +59,8 @@ func WrongPort(servers []string) string {
 	return ""
 }
 
-// MeantPorts tells a command's user, of each address that was given without brackets, and that may have been meant to end
-// with a port, how that is written. Such an address is right as it stands, so this is for those that did not answer. It is
-// empty if there is none.
+// MeantPorts returns a hint for each IPv6 address without brackets whose last group may be meant as a port; else it is empty. Such an address is
+// valid, so use this only for servers that did not answer.
 func MeantPorts(given []string) string {
 	var b strings.Builder
 	for _, s := range given {

@@ -10,12 +10,12 @@ import (
 	"syscall"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
+	"github.com/leasehold/leasehold/internal/wording"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// unsubscribed tells the user of `leasehold watch` which settings of a node let requestors subscribe, where its refusal is
-// for lack of them; else it is empty.
+// unsubscribed returns advice for the user of `leasehold watch` if a node refuses the subscription because of its settings; else it is empty.
 func unsubscribed(err error, tls bool) string {
 	status, ok := errors.AsType[*requestor.StatusError](err)
 	switch {
@@ -29,7 +29,7 @@ func unsubscribed(err error, tls bool) string {
 		if failed, ok := errors.AsType[*requestor.AttemptsError](err); ok {
 			return strangers(failed)
 		}
-	case status.Status == dhcpv6.StatusNotAllowed && !tls && (strings.Contains(status.Text, "without TLS") || strings.Contains(status.Text, "in clear")): // as this version says it, or the one before
+	case status.Status == dhcpv6.StatusNotAllowed && !tls && wording.IsActiveNeedsTLS(status.Text):
 		return "; nodes allow subscriptions without TLS only if active.insecure: true is set in their configuration: set it and restart them, or use --tls"
 	}
 	return ""
@@ -37,7 +37,7 @@ func unsubscribed(err error, tls bool) string {
 
 // stranger reports whether a node refuses a query because it does not know this machine.
 func stranger(refusal *requestor.StatusError) bool {
-	return refusal.Status == dhcpv6.StatusNotAllowed && strings.Contains(refusal.Text, "not in the server's configuration")
+	return refusal.Status == dhcpv6.StatusNotAllowed && wording.IsUnknownRequestor(refusal.Text)
 }
 
 // strangers returns advice for the user of `leasehold query` if a node does not know this machine. A known requestor gets NotAllowed too,
@@ -51,8 +51,8 @@ func strangers(failed *requestor.AttemptsError) string {
 	return ""
 }
 
-// allow says how nodes let this machine ask, from that address, where it was refused. `leasehold init` does not let a node's own machine ask:
-// every user of the machine could then read all leases, without a certificate.
+// allow returns advice on how to add this machine to the policy; from is its source address. `leasehold init` does not allow a node's own
+// machine, because every user of that machine could then read all leases without a certificate.
 func allow(from netip.Addr) string {
 	who, add := "Nodes do not answer this machine. To allow it", "NAME ADDRESS"
 	switch {
@@ -87,8 +87,7 @@ func unready(failed *requestor.AttemptsError) string {
 	return ""
 }
 
-// unknown says what it means for the user of `leasehold query` that the servers know neither the address nor the link; empty if they refused
-// for another reason.
+// unknown returns an explanation for the user of `leasehold query` if all servers have answered NotConfigured; else it is empty.
 func unknown(failed *requestor.AttemptsError, q requestor.Query) string {
 	for _, a := range failed.Attempts {
 		if status, ok := errors.AsType[*requestor.StatusError](a.Err); !ok || status.Status != dhcpv6.StatusNotConfigured {
@@ -130,7 +129,7 @@ func onlyUDP(failed *requestor.AttemptsError, by dhcpv6.QueryType) string {
 	return ""
 }
 
-// elsewhere says at which port nodes answer, if nothing listens at the port that was asked.
+// elsewhere returns advice about the nodes' usual port if a connection was refused; else it is empty.
 func elsewhere(failed *requestor.AttemptsError) string {
 	for _, a := range failed.Attempts {
 		if !errors.Is(a.Err, syscall.ECONNREFUSED) {
@@ -146,7 +145,7 @@ func elsewhere(failed *requestor.AttemptsError) string {
 	return ""
 }
 
-// unrelayed says why a query by relay-id or remote-id may not find all leases; empty for other queries.
+// unrelayed returns why a query by relay-id or remote-id may not find all leases. It is empty for other queries.
 func unrelayed(by dhcpv6.QueryType) string {
 	if by != dhcpv6.QueryByRelayID && by != dhcpv6.QueryByRemoteID {
 		return ""

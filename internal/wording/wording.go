@@ -1,0 +1,29 @@
+// Package wording has the texts that one package writes and another package recognizes, where no code or error type can carry the meaning.
+// Writer and reader use the same constant.
+package wording
+
+import "strings"
+
+// Texts of the DHCPv6 status NotAllowed, which has no finer codes (RFC 5007 4.1.3). Commands also read them from nodes of other releases, so
+// they never change.
+const (
+	UnknownRequestor = "this requestor is not in the server's configuration"
+	ActiveNeedsTLS   = "active leasequery is not allowed without TLS"
+
+	firstActiveNeedsTLS = "active leasequery is not allowed in clear: use TLS" // ActiveNeedsTLS in the first release
+)
+
+// IsUnknownRequestor reports whether the text of a status means that the node's policy does not have the requestor.
+func IsUnknownRequestor(text string) bool { return strings.Contains(text, UnknownRequestor) }
+
+// IsActiveNeedsTLS reports whether the text of a status means that the node allows subscriptions only with TLS.
+func IsActiveNeedsTLS(text string) bool {
+	return strings.Contains(text, ActiveNeedsTLS) || strings.Contains(text, firstActiveNeedsTLS)
+}
+
+// Beginnings of error messages that continue with "ADDRESS: ". A command that has already printed the address removes them.
+const (
+	ConnectTo         = "connect to "
+	SubscriptionAt    = "subscription at "
+	HandshakeWithNode = "TLS handshake with node "
+)
