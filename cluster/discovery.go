@@ -129,9 +129,7 @@ func (n *Node) named(founded []settled) (named []settled, others bool) {
 
 // claiming returns the nodes whose cluster has a member at this node's address. If Peers cannot list members, it returns all nodes.
 func (n *Node) claiming(ctx context.Context, founded []settled) ([]settled, error) {
-	asker, ok := n.deps.Peers.(interface {
-		Members(ctx context.Context, addr string) ([]Member, error)
-	})
+	asker, ok := n.deps.Peers.(memberAsker)
 	if !ok {
 		return founded, nil
 	}

@@ -89,7 +89,7 @@ func (n *Node) beginTime(now binding.Time) {
 
 // lastEnded returns when a leader last ended the leases that had run out. Not every state machine knows it.
 func (n *Node) lastEnded() binding.Time {
-	if m, ok := n.sm.(interface{ Ended() binding.Time }); ok && m.Ended() != 0 {
+	if m, ok := n.sm.(expiryClock); ok && m.Ended() != 0 {
 		return m.Ended()
 	}
 	return n.sm.Clock()
@@ -216,7 +216,7 @@ func (n *Node) agentsReported(o *overdue) string {
 
 // sources returns what the state machine knows of the sources. Not every state machine knows it.
 func (n *Node) sources() []fsm.SourceState {
-	if m, ok := n.sm.(interface{ Sources() []fsm.SourceState }); ok {
+	if m, ok := n.sm.(sourceLister); ok {
 		return m.Sources()
 	}
 	return nil

@@ -83,7 +83,7 @@ func (n *Node) leaves(at raft.ServerAddress) bool {
 // hungUp reports whether an error only means that the other node has closed the connection, or cannot be reached. That node's log says why, and
 // the leader warns of members that do not answer.
 func hungUp(err error) bool {
-	if hidden, ok := err.(interface{ Cause() error }); ok { // go-msgpack wraps errors that occur in the middle of a message
+	if hidden, ok := err.(causer); ok { // go-msgpack wraps errors that occur in the middle of a message
 		err = hidden.Cause()
 	}
 	for _, end := range []error{syscall.ECONNRESET, syscall.EPIPE, syscall.ETIMEDOUT, syscall.EHOSTUNREACH, io.EOF, io.ErrUnexpectedEOF} {
@@ -102,3 +102,6 @@ func (n *Node) memberName(id raft.ServerID, at raft.ServerAddress) string {
 	}
 	return placeOf(at).name
 }
+
+// causer is an error of go-msgpack, which has no Unwrap method and does not export its type.
+type causer interface{ Cause() error }

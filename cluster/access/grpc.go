@@ -19,7 +19,7 @@ func (g *Guard) Unary(ctx context.Context, request any, info *grpc.UnaryServerIn
 		}
 	}
 	answer, err := next(ctx, request)
-	if r, ok := request.(interface{ GetExport() bool }); ok && r.GetExport() {
+	if r, ok := request.(exportRequest); ok && r.GetExport() {
 		c.action = audit.Export
 	}
 	if c.action != "" {

@@ -31,9 +31,7 @@ func object(request any) string {
 		return r.GetKind()
 	case *adminv1.ListBindingsRequest:
 		return chosen(r)
-	case interface {
-		GetTarget() *adminv1.RevocationTarget
-	}:
+	case revocationRequest:
 		return revoked(r.GetTarget())
 	}
 	return ""
@@ -41,7 +39,7 @@ func object(request any) string {
 
 // person is for whom a request says that it asks. Nobody can check that: the audit log has it beside the certificate's name.
 func person(request any) string {
-	if r, ok := request.(interface{ GetPerson() string }); ok {
+	if r, ok := request.(personRequest); ok {
 		return r.GetPerson()
 	}
 	return ""

@@ -56,7 +56,7 @@ func isPassedOn(request any) bool {
 	switch r := request.(type) {
 	case *ingestv1.FeedRequest:
 		return r.GetHello().GetForwarded()
-	case interface{ GetForwarded() bool }:
+	case forwardableRequest:
 		return r.GetForwarded()
 	}
 	return false

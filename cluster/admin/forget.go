@@ -18,11 +18,6 @@ import (
 // forgetStep is how many bindings one tick ends while the caller waits.
 const forgetStep = 16384
 
-// proposer is a node that puts entries into the log: *cluster.Node.
-type proposer interface {
-	Propose(ctx context.Context, entry []byte) (*cluster.Pending, error)
-}
-
 // Forget ends leases of a source at the operator's request (leasehold sources forget). The call is forwarded to the leader.
 func (s *Service) Forget(ctx context.Context, r *adminv1.ForgetRequest) (*adminv1.ForgetResponse, error) {
 	return atLeader(ctx, s, r.GetForwarded(), func() (*adminv1.ForgetResponse, error) {
@@ -38,8 +33,8 @@ func (s *Service) forget(ctx context.Context, name string, what store.Forget) (*
 	if !known {
 		return nil, status.Errorf(codes.NotFound, "no source called %q has sent anything. If `leasehold sources` shows it, it disappears ten minutes after its agent has stopped", name)
 	}
-	levels, ok := s.sources.(interface{ Level() uint32 })
-	if !ok || levels.Level() < fsm.StatementLevel {
+	levels := s.optional.leveler
+	if levels == nil || levels.Level() < fsm.StatementLevel {
 		return nil, status.Errorf(codes.FailedPrecondition, "the cluster's format level is below %d: not all nodes run this version yet", fsm.StatementLevel)
 	}
 	if agent := s.feeding(name, what); agent != "" {
@@ -53,7 +48,7 @@ func (s *Service) forget(ctx context.Context, name string, what store.Forget) (*
 		return nil, status.Errorf(codes.FailedPrecondition, "source %s is still sending its leases for the first time, and may have some of these too: "+
 			"try again when `leasehold sources` shows its full statement", other)
 	}
-	if n, ok := s.node.(interface{ AwaitsNews() bool }); ok && n.AwaitsNews() {
+	if n := s.optional.newsAwaiter; n != nil && n.AwaitsNews() {
 		return nil, status.Error(codes.Unavailable, "the new leader does not end leases yet: try again in a few minutes")
 	}
 	entry, err := fsm.AppendForget(nil, name, what)
@@ -71,11 +66,11 @@ func (s *Service) forget(ctx context.Context, name string, what store.Forget) (*
 		entry = fsm.AppendTick(nil, forgetStep)
 		ctx = context.WithoutCancel(ctx) // the leases end even if the caller has gone, so the agents must be asked as well
 	}
-	if r, ok := s.reports.(interface{ StartAgain() }); ok {
+	if r := s.optional.restarter; r != nil {
 		r.StartAgain()
 	}
 	// Otherwise the problems of a removed agent would be shown for ten more minutes. With Missing, the agents still feed the source.
-	if r, ok := s.reports.(interface{ Forgot(source, instance string) }); ok && !what.Missing {
+	if r := s.optional.forgetter; r != nil && !what.Missing {
 		r.Forgot(name, what.Agent)
 	}
 	all := s.passed(name)
@@ -86,8 +81,8 @@ func (s *Service) forget(ctx context.Context, name string, what store.Forget) (*
 }
 
 func (s *Service) propose(ctx context.Context, entry []byte) error {
-	p, ok := s.node.(proposer)
-	if !ok {
+	p := s.optional.proposer
+	if p == nil {
 		return cluster.ErrNotLeader
 	}
 	pending, err := p.Propose(ctx, entry)
@@ -108,9 +103,7 @@ func (s *Service) source(name string) (fsm.SourceState, bool) {
 
 // passed returns how many bindings of a source have been handed over to other sources or agents so far.
 func (s *Service) passed(source string) store.Passed {
-	if m, ok := s.sources.(interface {
-		Passed(source string) store.Passed
-	}); ok {
+	if m := s.optional.passCounter; m != nil {
 		return m.Passed(source)
 	}
 	return store.Passed{}

@@ -61,14 +61,15 @@ type Dialer interface {
 type Service struct {
 	adminv1.UnimplementedAdminServer
 	adminv1.UnimplementedSourcesServer
-	node    Node
-	sources Sources
-	reports Reports
-	peers   cluster.Peers
-	dialer  Dialer
-	log     *slog.Logger
-	hold    time.Duration // how long a call waits for a leader: leaderHold
-	stall   time.Duration // how long the client of a stream may read nothing: listStall
+	node     Node
+	sources  Sources
+	reports  Reports
+	optional optional
+	peers    cluster.Peers
+	dialer   Dialer
+	log      *slog.Logger
+	hold     time.Duration // how long a call waits for a leader: leaderHold
+	stall    time.Duration // how long the client of a stream may read nothing: listStall
 
 	led atomic.Pointer[time.Time] // when this node last began to lead; nil: not known
 }
@@ -78,7 +79,8 @@ func New(node Node, sources Sources, reports Reports, peers cluster.Peers, diale
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	return &Service{node: node, sources: sources, reports: reports, peers: peers, dialer: dialer, log: log, hold: leaderHold, stall: listStall}
+	return &Service{node: node, sources: sources, reports: reports, optional: findOptional(node, sources, reports),
+		peers: peers, dialer: dialer, log: log, hold: leaderHold, stall: listStall}
 }
 
 // leaderHold is how long a call waits for a leader: long enough for an election.

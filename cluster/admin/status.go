@@ -62,10 +62,8 @@ func (s *Service) describeAll(ctx context.Context, members []cluster.Member, has
 
 // founding returns the nodes that this node is waiting for, or nil once it is in a cluster.
 func (s *Service) founding(ctx context.Context) *adminv1.Founding {
-	n, ok := s.node.(interface {
-		Founding() (cluster.Founding, bool)
-	})
-	if !ok {
+	n := s.optional.founder
+	if n == nil {
 		return nil
 	}
 	f, waits := n.Founding()
@@ -144,8 +142,8 @@ func (s *Service) ask(ctx context.Context, m cluster.Member, hash bool) (cluster
 
 // otherClusters lists nodes of other clusters that are in this cluster's gossip, where they should not be.
 func (s *Service) otherClusters() []*adminv1.OtherCluster {
-	n, ok := s.node.(interface{ OtherClusters() []cluster.OtherCluster })
-	if !ok {
+	n := s.optional.clusterLister
+	if n == nil {
 		return nil
 	}
 	var out []*adminv1.OtherCluster

@@ -10,7 +10,6 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/forward"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/fsm/store"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -64,8 +63,8 @@ func (s *Service) FollowAgents(ctx context.Context) {
 // abandoned returns the sources that have leases and had agents, of which none is connected, with the names of these agents; nil if this node
 // does not lead.
 func (s *Service) abandoned() map[string][]string {
-	m, ok := s.sessions.(interface{ View() *store.View })
-	if leader, known := forward.Leader(s.node); !ok || !known || leader != "" {
+	m := s.optional.viewer
+	if leader, known := forward.Leader(s.node); m == nil || !known || leader != "" {
 		return nil
 	}
 	out := map[string][]string{}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/fsm/store"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -166,8 +165,8 @@ func (s *Service) Feeds(source string) (connected, current bool) {
 
 // complete reports whether each agent that has sent a resync of the source has a session. The caller holds s.local.mu.
 func (s *Service) complete(source string) bool {
-	m, ok := s.sessions.(interface{ View() *store.View })
-	if !ok {
+	m := s.optional.viewer
+	if m == nil {
 		return true
 	}
 	here := map[string]bool{}
@@ -181,8 +180,8 @@ func (s *Service) complete(source string) bool {
 
 // stating reports whether the feeder is in the middle of a resync. A resync whose agent died before its end does not count.
 func (s *Service) stating(session fsm.Session) bool {
-	m, ok := s.sessions.(interface{ View() *store.View })
-	if !ok {
+	m := s.optional.viewer
+	if m == nil {
 		return false
 	}
 	v := m.View()
@@ -192,18 +191,18 @@ func (s *Service) stating(session fsm.Session) bool {
 
 // fedLately reports whether the cluster took a batch of the source less than s.gap ago, by cluster time.
 func (s *Service) fedLately(source string) bool {
-	m, ok := s.sessions.(interface{ Clock() binding.Time })
-	return ok && m.Clock().Sub(s.source(source).LastBatch) < s.gap
+	m := s.optional.clock
+	return m != nil && m.Clock().Sub(s.source(source).LastBatch) < s.gap
 }
 
 // awaitsNews reports whether the leader must not end leases yet: see cluster.Node.AwaitsNews. That method of Node is optional.
 func (s *Service) awaitsNews() bool {
-	n, ok := s.node.(interface{ AwaitsNews() bool })
-	return ok && n.AwaitsNews()
+	n := s.optional.newsAwaiter
+	return n != nil && n.AwaitsNews()
 }
 
 // awaitsAgents reports whether agents may still connect after an outage: see cluster.Node.AwaitsAgents. That method of Node is optional.
 func (s *Service) awaitsAgents() bool {
-	n, ok := s.node.(interface{ AwaitsAgents() bool })
-	return ok && n.AwaitsAgents()
+	n := s.optional.agentAwaiter
+	return n != nil && n.AwaitsAgents()
 }

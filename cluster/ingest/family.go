@@ -17,7 +17,7 @@ import (
 
 // family returns the family of a source's leases and links, or binding.AnyFamily if it has none or Sessions lacks the method Family.
 func (s *Service) family(source string) binding.Family {
-	if m, ok := s.sessions.(interface{ Family(string) binding.Family }); ok {
+	if m := s.optional.familyFinder; m != nil {
 		return m.Family(source)
 	}
 	return binding.AnyFamily

@@ -47,17 +47,15 @@ type Sessions interface {
 	Sources() []fsm.SourceState
 }
 
-var _ interface{ TakesPools() bool } = (*fsm.FSM)(nil)
-
 // takesPools reports whether the links that feeders send are stored with their pools. That method of Sessions is optional.
 func (s *Service) takesPools() bool {
-	m, ok := s.sessions.(interface{ TakesPools() bool })
-	return ok && m.TakesPools()
+	m := s.optional.poolTaker
+	return m != nil && m.TakesPools()
 }
 
 // level is the cluster's format level, which decides what may be proposed; 0 if the implementation of Sessions does not know it.
 func (s *Service) level() uint32 {
-	if m, ok := s.sessions.(interface{ Level() uint32 }); ok {
+	if m := s.optional.leveler; m != nil {
 		return m.Level()
 	}
 	return 0
@@ -74,6 +72,7 @@ type Service struct {
 	ingestv1.UnimplementedIngestServer
 	node     Node
 	sessions Sessions
+	optional optional
 	dialer   Dialer
 	log      *slog.Logger
 	metrics  *Metrics
@@ -96,10 +95,10 @@ func New(node Node, sessions Sessions, dialer Dialer, log *slog.Logger, metrics 
 		metrics = NewMetrics(nil)
 	}
 	running, stop := context.WithCancelCause(context.Background())
-	comparer, _ := sessions.(comparer)
-	reports := newReports(log, comparer)
+	optional := findOptional(node, sessions)
+	reports := newReports(log, optional.comparer)
 	metrics.reports.Store(reports)
-	return &Service{node: node, sessions: sessions, dialer: dialer, log: log, metrics: metrics, reports: reports,
+	return &Service{node: node, sessions: sessions, optional: optional, dialer: dialer, log: log, metrics: metrics, reports: reports,
 		local: localSessions{all: map[string]map[*localSession]struct{}{}}, doubt: make(chan struct{}, 1), hold: leaderHold, gap: heldLong, running: running, stop: stop}
 }
 

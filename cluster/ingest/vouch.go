@@ -50,8 +50,8 @@ func (l *localSession) heard(r *ingestv1.Report, at time.Time) {
 
 // hasBegun reports whether the session's epoch has begun a resync. The resync in an agent's report may belong to an earlier epoch.
 func (l *localSession) hasBegun() bool {
-	m, ok := l.service.sessions.(interface{ View() *store.View })
-	if !ok {
+	m := l.service.optional.viewer
+	if m == nil {
 		return false
 	}
 	v := m.View()
@@ -118,8 +118,8 @@ func (s *Service) vouch(ctx context.Context) {
 // upToDate returns the numbers of the IPv4 sources that have a session which is up to date, in order.
 func (s *Service) upToDate() (numbers []uint16) {
 	names := s.local.upToDate(time.Now())
-	m, ok := s.sessions.(interface{ View() *store.View })
-	if len(names) == 0 || !ok || s.level() < fsm.IPv4Level {
+	m := s.optional.viewer
+	if len(names) == 0 || m == nil || s.level() < fsm.IPv4Level {
 		return nil
 	}
 	v := m.View()

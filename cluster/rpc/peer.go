@@ -24,19 +24,25 @@ type witnessNode interface {
 	ServeReadIndexFor(ctx context.Context, clusterID string, by cluster.Reader) (ri cluster.ReadIndex, proven bool, err error)
 }
 
+var _ witnessNode = (*cluster.Node)(nil)
+
 // PeerService implements the gRPC service peer.v1, which answers calls from other nodes.
 type PeerService struct {
 	peerv1.UnimplementedPeerServer
-	node Node
+	node    Node
+	witness witnessNode // the same node; nil if it lacks the method
 }
 
 // NewPeerService returns a PeerService that answers for the node n.
-func NewPeerService(n Node) *PeerService { return &PeerService{node: n} }
+func NewPeerService(n Node) *PeerService {
+	witness, _ := n.(witnessNode)
+	return &PeerService{node: n, witness: witness}
+}
 
 // ReadIndex returns a read index to another node. It fails unless this node is the leader.
 func (p *PeerService) ReadIndex(ctx context.Context, r *peerv1.ReadIndexRequest) (*peerv1.ReadIndexResponse, error) {
-	if w, ok := p.node.(witnessNode); ok && r.GetNodeId() != "" {
-		i, proven, err := w.ServeReadIndexFor(ctx, r.GetClusterId(), cluster.Reader{NodeID: r.GetNodeId(), LastIndex: r.GetLastIndex()})
+	if p.witness != nil && r.GetNodeId() != "" {
+		i, proven, err := p.witness.ServeReadIndexFor(ctx, r.GetClusterId(), cluster.Reader{NodeID: r.GetNodeId(), LastIndex: r.GetLastIndex()})
 		if err != nil {
 			return nil, err
 		}
