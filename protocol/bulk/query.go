@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
+	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/querylog"
 )
 
@@ -31,6 +32,8 @@ type runner interface {
 	// Run appends framed messages until dst has stop octets, and returns their number. If it stops earlier, call Next for the next message.
 	Run(dst []byte, stop int) (out []byte, messages int)
 }
+
+var _ runner = (*leasequery.Answer)(nil)
 
 // query is one message that gets an answer, from its arrival until the kernel has the last octet of the answer.
 type query struct {

@@ -13,6 +13,12 @@ import (
 // reporter is an answer that knows what it has said: *leasequery.Answer and *leasequery.Subscription.
 type reporter interface{ Result() leasequery.Result }
 
+var (
+	_ reporter = (*leasequery.Answer)(nil)
+	_ reporter = (*leasequery.Subscription)(nil)
+	_ reporter = counted{}
+)
+
 // note keeps what q asks for, and who asks, until it ends. Only the receiver may call it.
 func (c *conn) note(q *query, m message) {
 	if c.server.config().Queries == nil || !m.isQuery() {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"net"
 	"time"
 
 	"github.com/leasehold/leasehold/internal/certificate"
@@ -37,7 +38,7 @@ func (c *conn) secure() bool { return c.layer.tls != nil }
 // closeWrite tells the requestor over TCP that nothing more will come; with TLS it sends close_notify.
 func (c *conn) closeWrite() error {
 	if !c.secure() {
-		half, ok := c.socket.(interface{ CloseWrite() error })
+		half, ok := c.socket.(halfCloser)
 		if !ok {
 			return errors.ErrUnsupported
 		}
@@ -183,3 +184,8 @@ func (c *conn) handshake() error {
 	})
 	return nil
 }
+
+// halfCloser is a connection that can close its sending side alone.
+type halfCloser interface{ CloseWrite() error }
+
+var _ halfCloser = (*net.TCPConn)(nil)

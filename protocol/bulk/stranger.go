@@ -68,7 +68,7 @@ func (s *Server) tellStranger(socket net.Conn, peer netip.AddrPort) {
 	if _, err := socket.Write(out); err != nil {
 		return
 	}
-	if half, ok := socket.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil {
+	if half, ok := socket.(halfCloser); ok && half.CloseWrite() == nil {
 		_, _ = io.Copy(io.Discard, socket) // closing with unread input could destroy the answer on its way
 	}
 }

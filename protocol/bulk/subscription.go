@@ -28,6 +28,8 @@ type subscription interface {
 	Behind() bool
 }
 
+var _ subscription = (*leasequery.Subscription)(nil)
+
 // Reasons for ending a connection that has a subscription, in addition to those in conn.go.
 const (
 	endUnsubscribed reason = "unsubscribed" // the requestor closed its sending side, which ends a subscription at once

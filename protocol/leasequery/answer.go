@@ -280,10 +280,16 @@ func (a *Answer) Abort(dst []byte, s dhcpv6.Status, text string) ([]byte, error)
 // (RFC 5460 7.4).
 func (a *Answer) Failed() bool { return a.failed }
 
+// A view may also report how much memory it holds. optional_test.go checks that *store.View does.
+type (
+	pinCounter  interface{ Pinned() int64 }
+	keptCounter interface{ Kept() int64 }
+)
+
 // Pinned returns how many octets of old state stay in memory only because of this answer's view. It returns 0 if the view does not measure
 // this.
 func (a *Answer) Pinned() int64 {
-	if p, ok := a.view.(interface{ Pinned() int64 }); ok && !a.closed {
+	if p, ok := a.view.(pinCounter); ok && !a.closed {
 		return p.Pinned()
 	}
 	return 0
@@ -292,7 +298,7 @@ func (a *Answer) Pinned() int64 {
 // Kept returns how many octets of old state stay in memory because of this answer's view and all newer views. It returns 0 if the view does
 // not measure this.
 func (a *Answer) Kept() int64 {
-	if p, ok := a.view.(interface{ Kept() int64 }); ok && !a.closed {
+	if p, ok := a.view.(keptCounter); ok && !a.closed {
 		return p.Kept()
 	}
 	return 0

@@ -96,7 +96,7 @@ func (c *Conn) CloseWrite() error {
 	if err := c.flush(); err != nil {
 		return err
 	}
-	half, ok := c.socket.(interface{ CloseWrite() error })
+	half, ok := c.socket.(halfCloser)
 	switch {
 	case !ok:
 		return errNoHalfClose
@@ -163,3 +163,8 @@ func (c *Conn) isDirect() bool {
 	defer c.mu.Unlock()
 	return c.direct
 }
+
+// halfCloser is a connection that can close its sending side alone.
+type halfCloser interface{ CloseWrite() error }
+
+var _ halfCloser = (*net.TCPConn)(nil)

@@ -246,9 +246,15 @@ func (a *Answer) releaseNewest() {
 // Failed reports that the server could not answer: the connection then ends after the status (RFC 6926 8.5).
 func (a *Answer) Failed() bool { return a.status.Reason == leasequery.DiscardNotFresh }
 
+// A view may also report how much memory it holds. optional_test.go checks that *store.View does.
+type (
+	pinCounter  interface{ Pinned() int64 }
+	keptCounter interface{ Kept() int64 }
+)
+
 // Pinned is how many octets of old state are in memory only because of this answer's view.
 func (a *Answer) Pinned() int64 {
-	if p, ok := a.view.(interface{ Pinned() int64 }); ok {
+	if p, ok := a.view.(pinCounter); ok {
 		return p.Pinned()
 	}
 	return 0
@@ -256,7 +262,7 @@ func (a *Answer) Pinned() int64 {
 
 // Kept is how many octets of old state are in memory because of the views of this answer and of newer ones.
 func (a *Answer) Kept() int64 {
-	if p, ok := a.view.(interface{ Kept() int64 }); ok {
+	if p, ok := a.view.(keptCounter); ok {
 		return p.Kept()
 	}
 	return 0

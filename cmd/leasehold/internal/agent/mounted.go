@@ -8,12 +8,15 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/iscdhcp"
+	"github.com/leasehold/leasehold/feed/kea"
 )
 
 // mountLook is how often the mounts are read again.
 const mountLook = 10 * time.Second
 
-// mountWatch is a source that is in trouble while its lease file is mounted without its folder. It goes on sending what that file has.
+// mountWatch wraps a source, and reports trouble while the lease file is mounted without its folder. The source still sends the leases in that
+// file.
 type mountWatch struct {
 	feed.Reporter
 	leases   string
@@ -35,7 +38,7 @@ func replacedFile(c config.Source) (path, key string) {
 	return "", ""
 }
 
-// watchMount makes a mountWatch of a source that has a replacedFile, and returns any other source as it is.
+// watchMount wraps a source in a mountWatch if its server replaces the lease file. It returns other sources unchanged.
 func watchMount(s feed.Source, c config.Source, log *slog.Logger) feed.Source {
 	r, ok := s.(feed.Reporter)
 	if leases, _ := replacedFile(c); ok && leases != "" {
@@ -44,7 +47,7 @@ func watchMount(s feed.Source, c config.Source, log *slog.Logger) feed.Source {
 	return s
 }
 
-// Condition is that of the source, with the mount as its first trouble.
+// Condition returns the source's condition, with a wrong mount added as its first trouble.
 func (m *mountWatch) Condition() feed.Condition {
 	m.mu.Lock()
 	if time.Since(m.looked) >= mountLook {
@@ -60,8 +63,17 @@ func (m *mountWatch) Condition() feed.Condition {
 	return c
 }
 
-// isIPv4 reports whether a source knows that it is of IPv4.
+// familyReporter is a source that finds out by itself whether its leases are IPv4. A wrapper inside a mountWatch must forward the method.
+type familyReporter interface{ IPv4() bool }
+
+var (
+	_ familyReporter = (*kea.Server)(nil)
+	_ familyReporter = (*iscdhcp.Source)(nil)
+	_ familyReporter = (*keaProcess)(nil)
+)
+
+// isIPv4 reports whether a source is known to have IPv4 leases.
 func isIPv4(s feed.Source) bool {
-	x, ok := s.(interface{ IPv4() bool })
+	x, ok := s.(familyReporter)
 	return ok && x.IPv4()
 }

@@ -229,3 +229,6 @@ func (n *Process) RegisterGossipMetric(r prometheus.Registerer) {
 		return float64(n.gossip.Dropped())
 	}))
 }
+
+// The leasequery engine finds the methods for subscriptions and catch-up by type assertion.
+var _ leasequery.History = (*cluster.Node)(nil)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/deployment"
@@ -77,7 +78,7 @@ func (f *deployFlags) complete(cmd *cobra.Command) error {
 			continue
 		}
 		values := []string{fl.Value.String()}
-		if list, ok := fl.Value.(interface{ GetSlice() []string }); ok {
+		if list, ok := fl.Value.(pflag.SliceValue); ok {
 			values = list.GetSlice()
 		}
 		for _, v := range values {
