@@ -6,7 +6,7 @@ import (
 	"github.com/leasehold/leasehold/protocol/active"
 )
 
-// What RFC 7653 6.4 recommends, and recommends not to go below. The defaults are the same.
+// The timeouts that RFC 7653 6.4 recommends as the lowest values. They are also the defaults.
 const (
 	activeReceiveTimeout = 120 * time.Second // ACTIVE_LQ_RCV_TIMEOUT
 	activeSendTimeout    = active.DefaultDataTimeout

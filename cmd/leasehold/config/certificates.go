@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/internal/keyfile"
 )
 
-// Certificates names the certificates of a checked configuration that are not valid now, or will not be for long.
+// Certificates returns a warning for each certificate of a checked configuration that is expired, is not valid yet or expires soon.
 func (c *Config) Certificates(now time.Time) []Problem {
 	var out []Problem
 	if c.TLS.Mode == TLSOptional || c.TLS.Mode == TLSRequired {
@@ -23,7 +23,7 @@ func (c *Config) Certificates(now time.Time) []Problem {
 	return out
 }
 
-// Certificates is Config.Certificates for an agent, as far as its files are on this machine.
+// Certificates is like Config.Certificates, for those of the agent's certificates that exist on this machine.
 func (f *Feeder) Certificates(now time.Time) (out []Problem) {
 	f.files(func(key, path string, kind fileKind) {
 		if kind == fileCertificate || kind == fileCA {
@@ -33,7 +33,8 @@ func (f *Feeder) Certificates(now time.Time) (out []Problem) {
 	return out
 }
 
-// doubtful looks at the certificates in a PEM file that a configuration names; what cannot be read is told elsewhere.
+// doubtful returns a warning for each certificate in a PEM file that is not valid or expires soon. Other checks report a file that cannot be
+// read.
 func doubtful(key, path string, now time.Time) (out []Problem) {
 	list, _ := keyfile.ReadCertificates(path)
 	const day = "2006-01-02 15:04 MST"
@@ -54,8 +55,8 @@ func doubtful(key, path string, now time.Time) (out []Problem) {
 	return out
 }
 
-// Unreadable names the certificates, keys and passwords of a checked configuration that the agent would refuse. It leaves out files that
-// are not on this machine, or that this user may not read.
+// Unreadable returns a problem for each certificate, key or password file of a checked configuration whose content the agent would reject. It
+// skips files that do not exist on this machine, or that this user may not read.
 func (f *Feeder) Unreadable() (out []Problem) {
 	var certificateFile string // the certificate that belongs to the next key
 	f.files(func(key, path string, kind fileKind) {

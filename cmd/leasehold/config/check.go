@@ -13,16 +13,16 @@ import (
 	"github.com/leasehold/leasehold/cluster/mtls"
 )
 
-// checker collects what is wrong with a configuration, by key, with the lines that the keys stand on.
+// checker collects the errors and warnings of a configuration, each with its key and line.
 type checker struct {
 	lines    map[string]int
-	folder   string // that relative paths start from: the configuration file's
+	folder   string // the folder of the configuration file; relative paths start there
 	errors   []Problem
 	warnings []Problem
 	denied   bool // one of the errors is that a file could not be read for lack of permission
 }
 
-// index notes the line of each key of the configuration file below n.
+// index records the line of each key below n.
 func (c *checker) index(path string, n *yaml.Node) {
 	switch n.Kind {
 	case yaml.MappingNode:
@@ -38,7 +38,7 @@ func (c *checker) index(path string, n *yaml.Node) {
 		for i, e := range n.Content {
 			key := fmt.Sprintf("%s[%d]", path, i)
 			c.lines[key] = e.Line
-			if e.Kind == yaml.ScalarNode && e.Tag == "!!null" { // YAML's decoder would pass over it
+			if e.Kind == yaml.ScalarNode && e.Tag == "!!null" { // the YAML decoder would silently skip the entry
 				c.errorf(key, "has no value")
 			}
 			c.index(key, e)
@@ -65,7 +65,7 @@ func (c *checker) errorf(key, format string, args ...any) {
 			c.denied = true
 		}
 	}
-	if len(c.errors) <= maxProblems { // one more shows that some are left out
+	if len(c.errors) <= maxProblems { // one extra error shows newError that the list is cut short
 		c.errors = append(c.errors, Problem{Line: c.line(key), Key: key, Text: fmt.Sprintf(format, args...)})
 	}
 }
@@ -127,8 +127,7 @@ func (c *checker) cluster(cfg *Config) {
 	}
 }
 
-// listeners checks the addresses in a node's configuration, and that nothing listens beyond loopback in clear unless that is
-// wanted.
+// listeners checks a node's addresses. It refuses a listener without TLS beyond loopback, unless insecure is set.
 func (c *checker) listeners(cfg *Config) {
 	for _, e := range []struct{ key, listen, advertise string }{
 		{"raft", cfg.Raft.Listen, cfg.Raft.Advertise},

@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// feeder looks at every value of an agent's configuration.
+// feeder runs all checks of an agent's configuration.
 func (c *checker) feeder(f *Feeder) {
 	c.tags(f)
 	c.nodes(f.Cluster)
@@ -36,9 +36,9 @@ func (c *checker) feeder(f *Feeder) {
 	c.shared(f)
 }
 
-// shared looks for what two parts of a configuration cannot share, or would hardly want to.
+// shared reports an error if two listeners have the same address, and warns if two sources read the same file or URL.
 func (c *checker) shared(f *Feeder) {
-	listens, reads := map[string]string{}, map[string]string{} // by address or file: who has it
+	listens, reads := map[string]string{}, map[string]string{} // the first key that uses each address or file
 	listen := func(key, at string) {
 		if other := listens[at]; other != "" && at != "" {
 			c.errorf(key, "%s is also %s", at, other)
@@ -70,7 +70,7 @@ func (c *checker) shared(f *Feeder) {
 	}
 }
 
-// dialAddress checks an address in the configuration that others listen on.
+// dialAddress checks an address that the agent connects to.
 func (c *checker) dialAddress(key, s string) {
 	if _, ok := c.hostPort(key, s); ok && strings.HasSuffix(s, ":0") {
 		c.errorf(key, "%q: want a port other than 0", s)

@@ -17,7 +17,7 @@ func queryTypes() map[string]uint8 {
 	return map[string]uint8{"address": 1, "client-id": 2, "relay-id": 3, "link-address": 4, "remote-id": 5, "mac": 6, "all": 7}
 }
 
-// QueryTypeNumbers are the numbers of the stanza's query types; nil means all.
+// QueryTypeNumbers returns the numbers of the query types that the stanza allows; nil means all types.
 func (r *Requestor) QueryTypeNumbers() []uint8 {
 	var out []uint8
 	for _, n := range r.QueryTypes {
@@ -26,13 +26,13 @@ func (r *Requestor) QueryTypeNumbers() []uint8 {
 	return out
 }
 
-// ServerDUIDBytes is the configured server DUID; nil when the cluster is to make one.
+// ServerDUIDBytes returns the configured server DUID. If it is empty, the cluster generates one.
 func (c *Config) ServerDUIDBytes() []byte {
 	b, _ := parseHex(c.ServerDUID) // checked when the file was read
 	return b
 }
 
-// RelayIDBytes are the relay-ids of the stanza in the configuration.
+// RelayIDBytes returns RelayIDs, decoded from hex.
 func (r *Restricted) RelayIDBytes() [][]byte {
 	var out [][]byte
 	for _, s := range r.RelayIDs {
@@ -42,8 +42,8 @@ func (r *Restricted) RelayIDBytes() [][]byte {
 	return out
 }
 
-// parseHex reads octets in hex, as of a configured DUID. It also takes colons between groups of whole octets. If zeros were left out, as in
-// an address, the digits would make other octets.
+// parseHex decodes hex, such as a DUID. It also accepts colons between groups of whole octets. It refuses groups without their leading zeros, as
+// in an IPv6 address, because the digits would then give different octets.
 func parseHex(s string) ([]byte, error) {
 	b, err := binding.ParseHex(s)
 	if err == nil {
@@ -56,7 +56,7 @@ func parseHex(s string) ([]byte, error) {
 	return hex.DecodeString(strings.Join(groups, ""))
 }
 
-// policy checks what the configuration says of who may ask, and what everybody is shown.
+// policy checks the requestor stanzas, the relay data setting, the server DUID and the first policy.
 func (c *checker) policy(cfg *Config) {
 	c.relayData("relay_data", cfg.RelayData, false)
 	if b, err := parseHex(cfg.ServerDUID); err != nil || len(b) > 130 || (len(b) > 0 && len(b) < 3) {

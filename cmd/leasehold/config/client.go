@@ -12,13 +12,13 @@ import (
 	"github.com/leasehold/leasehold/cluster/mtls"
 )
 
-// Client is a user's configuration of the commands that ask a cluster.
+// Client is a user's client.yaml: the nodes that commands connect to, and the user's certificate.
 type Client struct {
-	Cluster []string `yaml:"cluster"` // gRPC addresses of nodes, host:port, tried in turn; with TLS it may be left out
-	TLS     Identity `yaml:"tls"`     // what nodes are shown
+	Cluster []string `yaml:"cluster"` // gRPC addresses of nodes, as host:port, tried in order; optional if TLS is set
+	TLS     Identity `yaml:"tls"`     // the user's client certificate
 }
 
-// LoadClient is Load for a user's file, which names the cluster for the commands.
+// LoadClient reads and checks a user's client.yaml. The error is an *Error unless the file could not be read.
 func LoadClient(file string) (Client, error) {
 	data, err := read(file)
 	if err != nil {
@@ -36,7 +36,7 @@ func (c *checker) client(cfg *Client) {
 	c.identity(&cfg.TLS)
 }
 
-// nodes looks at a configured list of nodes, and gives each its port.
+// nodes checks a list of node addresses, and adds the default port where it is missing.
 func (c *checker) nodes(list []string) {
 	if len(list) == 0 {
 		c.errorf("cluster", "is empty: want the gRPC addresses of nodes")
@@ -51,8 +51,8 @@ func (c *checker) nodes(list []string) {
 	}
 }
 
-// RequiresTLS reports whether the node of a configuration file takes TLS alone on the cluster's own ports. Nothing else in the file needs to
-// be right, and where the file cannot be read the answer is no.
+// RequiresTLS reports whether a node's configuration file sets cluster.tls.mode to required. It ignores errors in other keys, and returns false
+// if the file cannot be read.
 func RequiresTLS(file string) bool {
 	data, err := read(file)
 	if err != nil {
@@ -64,8 +64,8 @@ func RequiresTLS(file string) bool {
 	return yaml.Load(data, &c) == nil && c.Cluster.TLS.Mode == mtls.Required
 }
 
-// NodeIdentity returns the certificate of the node that a configuration file describes, if that node requires TLS and the user may read its
-// key; else the zero value.
+// NodeIdentity returns the certificate files from a node's configuration file, if the node requires TLS and the user may read the key. Otherwise
+// it returns the zero value.
 func NodeIdentity(file string) Identity {
 	data, err := read(file)
 	if err != nil || !RequiresTLS(file) {
@@ -89,7 +89,7 @@ func NodeIdentity(file string) Identity {
 	return id
 }
 
-// Local has the addresses, host:port, at which programs on the same machine reach a node; empty if unknown.
+// Local has the addresses, as host:port, at which programs on the same machine reach a node. An unknown address is empty.
 type Local struct{ GRPC, Leasequery, LeasequeryIPv4, HTTP string }
 
 // LocalNode finds out, from a node's configuration file, how programs on the same machine reach that node. Only an error in grpc.listen is

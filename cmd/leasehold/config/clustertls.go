@@ -72,7 +72,7 @@ func (c *checker) clusterTLS(cfg *Config) {
 	}
 	c.gossipKeys(cfg)
 	if used && slices.ContainsFunc([]string{t.Certificate, t.Key, t.CA, cfg.Gossip.Keys}, isMissing) {
-		// Without a key: a problem of cluster.tls would be left out beside those of the files.
+		// The problem has no key, so that parse does not drop it as a duplicate of the problems of the files.
 		c.errors = append(c.errors, Problem{Line: c.line("cluster.tls"), Text: "files are missing. If `leasehold init` wrote this configuration, it also wrote them: " +
 			"copy the folder cluster/" + cfg.Name + "/etc/leasehold/cluster-tls from the machine where it ran to /etc/leasehold on this machine"})
 	}
@@ -117,13 +117,13 @@ func (c *checker) access(key string, a Access) {
 	}
 }
 
-// ClusterCredentials is what package mtls is told of the configuration.
+// ClusterCredentials returns the node's TLS settings and roles in the form that package mtls takes.
 func (c *Config) ClusterCredentials() mtls.Config {
 	t := c.Cluster.TLS
 	return mtls.Config{Certificate: t.Certificate, Key: t.Key, CA: t.CA, CRL: t.CRL, Cluster: c.Cluster.Name, Mode: t.Mode, Grants: c.Grants()}
 }
 
-// Grants are the roles that the configuration gives.
+// Grants returns the entries of Access in the form that package mtls takes.
 func (c *Config) Grants() []mtls.Grant {
 	var out []mtls.Grant
 	for _, a := range c.Access {
@@ -155,7 +155,7 @@ func (c *checker) clusterFile(key, path string) {
 	}
 }
 
-// separateAuthorities checks that relays and the cluster do not accept each other's certificates. What cannot be read is reported elsewhere.
+// separateAuthorities checks that relays and the cluster do not accept each other's certificates. Other checks report files that cannot be read.
 func (c *checker) separateAuthorities(cfg *Config, credentials *mtls.Credentials) {
 	relays, _ := keyfile.ReadCertificates(cfg.TLS.RequestorCA)
 	if err := credentials.CheckRelayAuthorities(relays); err != nil {
@@ -164,7 +164,7 @@ func (c *checker) separateAuthorities(cfg *Config, credentials *mtls.Credentials
 	}
 	own, _ := keyfile.ReadCertificates(cfg.Cluster.TLS.CA)
 	for _, ca := range own {
-		// This way round nobody gets a role, and requestors[].names still decides who may ask.
+		// This is only a warning: no relay gets a role in the cluster, and requestors[].names still decides who may ask.
 		if slices.ContainsFunc(relays, func(relay *x509.Certificate) bool { return certificate.LeadsTo(ca, relay) }) {
 			c.warnf("tls.requestor_ca", "has the authority above %q of cluster.tls.ca, so the certificates of agents and operators are valid for relays too; "+
 				"name only the relays' own intermediate", ca.Subject)

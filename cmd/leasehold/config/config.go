@@ -140,7 +140,7 @@ type Log struct {
 	Format string `yaml:"format" reload:"start"` // text or json
 }
 
-// Default is a node's configuration when its file is empty. What other packages have defaults for comes from there.
+// Default returns the configuration of a node whose file is empty. Where another package defines a default, that default is used.
 func Default() Config {
 	node := cluster.DefaultConfig()
 	return Config{
@@ -153,7 +153,7 @@ func Default() Config {
 		GRPC:       Endpoint{Listen: "127.0.0.1:" + GRPCPort},
 		HTTP:       HTTP{Listen: "127.0.0.1:5473"},
 		Leasequery: Leasequery{Listen: netip.AddrPortFrom(netip.IPv6Unspecified(), udp.DefaultPort), AlsoTCP: []netip.AddrPort{}},
-		Bulk: Bulk{ // without MaxConnectionsPerRequestor, which follows MaxConnections
+		Bulk: Bulk{ // MaxConnectionsPerRequestor stays 0, so that only MaxConnections applies
 			MaxConnections: bulk.DefaultMaxConnections, MaxQueriesPerConnection: bulk.DefaultMaxQueriesPerConnection,
 			MaxQueriesPerRequestor: bulk.DefaultMaxQueriesPerRequestor, MaxWaiting: 2000, MaxWait: bulk.DefaultMaxWait,
 			IdleTimeout: bulk.DefaultIdleTimeout, DataTimeout: bulk.DefaultDataTimeout, MaxViewAge: bulk.DefaultMaxViewAge,

@@ -111,15 +111,15 @@ type Upstream struct {
 	Every      time.Duration `yaml:"every" range:"0|1s,168h"` // the time between rounds of bulk leasequeries; 0 selects the default
 }
 
-// DefaultResync is how often a source states everything again when nothing else asks for it.
+// DefaultResync is the default time between two resyncs of a source, if nothing else causes one.
 const DefaultResync = time.Hour
 
-// DefaultFeeder is an agent's configuration when its file is empty.
+// DefaultFeeder returns the configuration of an agent whose file is empty.
 func DefaultFeeder() Feeder {
 	return Feeder{Cluster: []string{"127.0.0.1:" + GRPCPort}, HTTP: HTTP{Listen: "127.0.0.1:5474"}, Log: Log{Level: "info", Format: "text"}}
 }
 
-// LoadFeeder is Load for an agent's configuration file.
+// LoadFeeder is like Load, for an agent's configuration file.
 func LoadFeeder(file string, sets []string) (Feeder, []Problem, error) {
 	data, err := read(file)
 	if err != nil {
@@ -128,12 +128,13 @@ func LoadFeeder(file string, sets []string) (Feeder, []Problem, error) {
 	return ParseFeeder(file, data, sets)
 }
 
-// ParseFeeder is LoadFeeder for the content of an agent's configuration file.
+// ParseFeeder is like LoadFeeder, but takes the file's content.
 func ParseFeeder(file string, data []byte, sets []string) (Feeder, []Problem, error) {
 	return parse(file, data, sets, DefaultFeeder(), (*checker).feeder)
 }
 
-// Check looks at an agent's configuration that no file has, and makes its paths absolute. The error is an *Error.
+// Check checks an agent's configuration that comes from the command line, and makes its paths absolute. If the configuration is wrong, the error
+// is an *Error.
 func (f *Feeder) Check() (warnings []Problem, err error) {
 	folder, err := os.Getwd()
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/leasehold/leasehold/feed/kea"
 )
 
-// Absent names the files of a checked configuration that are not there: a slip of the pen on the machine of the agent, nothing on
-// another. What the agent makes itself (the socket and the state of dnsmasq) is not among them.
+// Absent returns a warning for each file of a checked configuration that does not exist. On the agent's machine that is probably a typing error;
+// on another machine it is normal. Files that the agent creates (the socket and the state file for dnsmasq) are skipped.
 func (f *Feeder) Absent() (out []Problem) {
 	f.files(func(key, path string, _ fileKind) {
 		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
@@ -39,20 +39,21 @@ func (f *Feeder) files(visit func(key, path string, kind fileKind)) {
 	})
 }
 
-// Orphans names the lease files of a checked configuration that Kea does not write, as far as Kea's configuration file is on this machine.
+// Orphans returns a problem for each configured lease file that Kea does not write according to Kea's configuration file. A source is skipped if
+// that file is not on this machine.
 func (f *Feeder) Orphans() (out []Problem) {
 	for i, s := range f.Sources {
 		if s.Kea == nil || s.Kea.Leases == "" || s.Kea.Config == "" {
 			continue
 		}
-		if err := kea.CheckLeases(s.Kea.Leases, s.Kea.Config); errors.Is(err, kea.ErrOrphan) { // another error is the agent's to tell: it goes on without links
+		if err := kea.CheckLeases(s.Kea.Leases, s.Kea.Config); errors.Is(err, kea.ErrOrphan) { // the agent logs other errors, and runs without links
 			out = append(out, Problem{Key: fmt.Sprintf("sources[%d].kea.leases", i), Text: err.Error()})
 		}
 	}
 	return out
 }
 
-// Unseen names the configurations of dhcpd, as far as they are on this machine, with hosts that cannot be fed.
+// Unseen returns a warning for each dhcpd configuration file on this machine that has hosts with fixed addresses, which the agent cannot send.
 func (f *Feeder) Unseen() (out []Problem) {
 	for i, s := range f.Sources {
 		if s.ISC == nil || s.ISC.Config == "" {

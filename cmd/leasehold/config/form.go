@@ -12,8 +12,8 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// formed says in the words of the configuration which keys are not known, and which values are not of the form that their keys want. What
-// the YAML library said of the file is kept for the lines of which there is nothing to say here.
+// formed returns a problem for each unknown key and each value of the wrong type, in the configuration's own terms. said has the YAML library's
+// problems; they are kept for lines that get no better message.
 func formed(root *yaml.Node, t reflect.Type, said []Problem) []Problem {
 	if len(said) == 0 {
 		return nil
@@ -32,7 +32,7 @@ func formed(root *yaml.Node, t reflect.Type, said []Problem) []Problem {
 	return f.problems
 }
 
-// former collects what has the wrong form.
+// former collects unknown keys and values of the wrong type.
 type former struct {
 	top      reflect.Type // of the whole configuration
 	problems []Problem
@@ -81,8 +81,7 @@ func (f *former) field(path string, name, value *yaml.Node, t reflect.Type) {
 	f.errorf(name, "", "key %q is not known%s", name.Value, f.instead(path, name.Value, t))
 }
 
-// instead names the key of the configuration that somebody may have meant: one of the same place that is spelt nearly so, or
-// one of that name elsewhere.
+// instead returns a hint for an unknown key: a key of the same mapping with a similar spelling, or a key with this name in another mapping.
 func (f *former) instead(path, name string, t reflect.Type) string {
 	if hint := elsewhere[name]; hint != "" && path == "" {
 		return hint
@@ -106,7 +105,7 @@ func (f *former) instead(path, name string, t reflect.Type) string {
 	return ": " + cmp.Or(path, "the file") + " has " + strings.Join(here, ", ")
 }
 
-// find is the path of the configuration's first key of the name.
+// find returns the dotted path of the first key below t that has the name.
 func find(path string, t reflect.Type, name string) string {
 	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
 		if t.Kind() == reflect.Slice {
@@ -136,12 +135,12 @@ func join(path, key string) string {
 	return path + "." + key
 }
 
-// hasKeys tells whether a type is written in the configuration as a mapping of keys.
+// hasKeys reports whether a type is written as a mapping of keys.
 func hasKeys(t reflect.Type) bool {
 	return t.Kind() == reflect.Struct && t.NumField() > 0 && t.Field(0).Tag.Get("yaml") != ""
 }
 
-// wanted is the form that a type's values have in the configuration.
+// wanted describes the values of a type, for an error message.
 func wanted(t reflect.Type) string {
 	switch t {
 	case reflect.TypeFor[time.Duration]():
@@ -197,7 +196,7 @@ func keysOf(t reflect.Type) string {
 	return strings.Join(keys, ", ")
 }
 
-// had shows a value of the configuration file that has the wrong form.
+// had describes a value of the wrong type, for an error message.
 func had(n *yaml.Node) string {
 	switch n.Kind {
 	case yaml.MappingNode:
@@ -212,8 +211,7 @@ func had(n *yaml.Node) string {
 	return fmt.Sprintf("%q", n.Value)
 }
 
-// editDistance is how many letters are to be put in, taken out, replaced, or swapped with the next, to make b of a. It finds
-// the key that was meant when one is misspelt.
+// editDistance returns how many letters must be inserted, deleted, replaced or swapped with their neighbour to turn a into b.
 func editDistance(a, b string) int {
 	before, last := make([]int, len(b)+1), make([]int, len(b)+1)
 	for j := range last {
@@ -237,8 +235,7 @@ func editDistance(a, b string) int {
 	return last[len(b)]
 }
 
-// concerns tells whether one key of the configuration is the other, or holds it: what is wrong with the one has been said
-// with the other.
+// concerns reports whether two dotted keys are equal, or one is below the other.
 func concerns(a, b string) bool {
 	if len(a) > len(b) {
 		a, b = b, a

@@ -9,12 +9,12 @@ type Identity struct {
 	CA          string `yaml:"ca" file:"ca"`                   // PEM file with the cluster's certificate authorities
 }
 
-// Credentials is what package mtls is told of the identity.
+// Credentials returns the identity in the form that package mtls takes, with TLS required.
 func (i Identity) Credentials() mtls.Config {
 	return mtls.Config{Certificate: i.Certificate, Key: i.Key, CA: i.CA, Mode: mtls.Required}
 }
 
-// Whole reports whether all files are named, or none.
+// Whole reports whether either all three files are set, or none.
 func (i Identity) Whole() bool {
 	return i == Identity{} || i.Certificate != "" && i.Key != "" && i.CA != ""
 }

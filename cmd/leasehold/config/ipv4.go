@@ -8,7 +8,7 @@ import (
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
-// ipv4 checks what a node's file says about DHCPv4 leasequery.
+// ipv4 checks a node's settings for DHCPv4 leasequery.
 func (c *checker) ipv4(cfg *Config) {
 	const key = "leasequery.listen_ipv4"
 	c.optionsIPv4("sensitive_options_ipv4", cfg.SensitiveIPv4)
@@ -29,12 +29,12 @@ func (c *checker) ipv4(cfg *Config) {
 	}
 }
 
-// NoIPv4 is what is wrong with a stanza for which SeesNoIPv4 is true.
+// NoIPv4 is the error message for a stanza for which SeesNoIPv4 is true.
 const NoIPv4 = "can match no IPv4 lease, because DHCPv4 servers do not store the relay's address: add IPv4 prefixes to links, or relay_ids; " +
 	"or remove the IPv4 prefixes of this requestor"
 
-// SeesNoIPv4 reports whether a stanza lets IPv4 addresses ask, but restricts them to what no IPv4 lease can match. Nodes refuse their
-// DHCPv4 queries.
+// SeesNoIPv4 reports whether a stanza allows IPv4 source addresses, but has a restriction that no IPv4 lease can match. Nodes refuse the DHCPv4
+// queries of such a requestor.
 func (r *Requestor) SeesNoIPv4() bool {
 	return r.Restricted != nil && slices.ContainsFunc(r.Prefixes, func(p netip.Prefix) bool { return p.Addr().Is4() }) &&
 		!(&leasequery.Restriction{Links: r.Restricted.Links, RelayIDs: r.Restricted.RelayIDBytes()}).MatchesIPv4()

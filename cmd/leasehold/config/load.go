@@ -22,14 +22,14 @@ const maxFile = 4 << 20
 // maxProblems is how many errors, and how many warnings, are reported: with aliases a small file can have millions.
 const maxProblems = 100
 
-// Problem is one thing wrong, or doubtful, in a configuration.
+// Problem is one error or warning about a configuration.
 type Problem struct {
 	Line int    // 1-based; 0 when the key is not in the file
 	Key  string // dotted path; empty for a syntax error
 	Text string
 }
 
-// String is the problem in a configuration file as "line 12: bulk.max_connections: …".
+// String formats the problem as "line 12: bulk.max_connections: …".
 func (p Problem) String() string {
 	var b strings.Builder
 	if p.Line > 0 {
@@ -42,10 +42,10 @@ func (p Problem) String() string {
 	return b.String()
 }
 
-// Error is everything wrong with one configuration.
+// Error lists all errors of one configuration.
 type Error struct {
 	File     string
-	Problems []Problem // by line
+	Problems []Problem // sorted by line
 	more     bool      // there are more problems than Problems lists
 	denied   bool      // one of the problems is that a file could not be read for lack of permission
 }
@@ -55,7 +55,7 @@ func newError(file string, problems []Problem) *Error {
 	return &Error{File: file, Problems: problems[:min(len(problems), maxProblems)], more: len(problems) > maxProblems}
 }
 
-// Error lists the problems of a configuration file, one a line.
+// Error returns one line for each problem.
 func (e *Error) Error() string {
 	lines := make([]string, 0, len(e.Problems))
 	for _, p := range e.Problems {
@@ -73,8 +73,8 @@ func Denied(err error) bool {
 	return ok && e.denied || errors.Is(err, fs.ErrPermission)
 }
 
-// Load reads a node's configuration file, lays each "key=value" of sets over it, and checks the whole. Warnings are what works but
-// deserves a thought. The error is an *Error unless the file could not be read.
+// Load reads a node's configuration file, applies each "key=value" of sets to it, and checks the result. It also returns warnings about settings
+// that work but are doubtful. The error is an *Error unless the file could not be read.
 func Load(file string, sets []string) (Config, []Problem, error) {
 	data, err := read(file)
 	if err != nil {
@@ -83,12 +83,12 @@ func Load(file string, sets []string) (Config, []Problem, error) {
 	return Parse(file, data, sets)
 }
 
-// Parse is Load for the content of a node's configuration file.
+// Parse is like Load, but takes the file's content. file is used in messages and for relative paths.
 func Parse(file string, data []byte, sets []string) (Config, []Problem, error) {
 	return parse(file, data, sets, Default(), (*checker).check)
 }
 
-// LoadInto reads another YAML file of the product into c, with the same words about what is wrong in it.
+// LoadInto reads any other YAML file into a copy of c, which has the defaults. It reports unknown keys and wrong types as Load does.
 func LoadInto[T any](file string, c T) (T, error) {
 	data, err := read(file)
 	if err != nil {
@@ -106,7 +106,7 @@ func read(file string) ([]byte, error) {
 	return data, nil
 }
 
-// parse lays the configuration file's content, and sets, over c and checks the whole.
+// parse applies the file's content and then sets to the defaults in c, and checks the result.
 func parse[T any](file string, data []byte, sets []string, c T, check func(*checker, *T)) (T, []Problem, error) {
 	var none T
 	root, problems := document(data)
@@ -134,7 +134,7 @@ func parse[T any](file string, data []byte, sets []string, c T, check func(*chec
 	ck := checker{lines: map[string]int{}, folder: filepath.Dir(file)}
 	ck.index("", root)
 	check(&ck, &c)
-	unread := map[int]bool{} // lines whose value was not read: what is wrong with it has been said
+	unread := map[int]bool{} // lines whose value could not be read; they already have an error
 	for _, p := range problems {
 		unread[p.Line] = true
 	}
@@ -183,7 +183,7 @@ func document(data []byte) (*yaml.Node, []Problem) {
 // Bounds of a YAML document. No mapping of a configuration has nearly so many keys, and the library compares each with all others.
 const (
 	maxKeys   = 200
-	maxValues = 4 << 20 // when aliases are replaced: more than a file without them can have
+	maxValues = 4 << 20 // counted after aliases are expanded; a file without aliases cannot reach it
 )
 
 // oversized finds a document that would take long to decode.
@@ -238,7 +238,7 @@ func isBlank(data []byte) bool {
 	return true
 }
 
-// loadProblems takes an error of the YAML library about a configuration file apart.
+// loadProblems converts an error of the YAML library to a list of problems.
 func loadProblems(err error) []Problem {
 	if err == nil {
 		return nil
@@ -286,10 +286,10 @@ func hasDuplicateKey(err error) bool {
 	return ok && slices.ContainsFunc(many.Errors, func(e *yaml.LoadError) bool { return defined.MatchString(e.Message) })
 }
 
-// structures are Go's names of lists and mappings.
+// structures matches Go's names of list and mapping types in a message of the YAML library.
 var structures = regexp.MustCompile(`into (\*?config\.\w+|\[\][\w.]+)$`)
 
-// elsewhere says of a key that is not known where it is.
+// elsewhere has hints for unknown keys that belong in another kind of file.
 var elsewhere = map[string]string{
 	"sources":  ": is this an agent's file (leasehold feed --config, config check --feed)?",
 	"data_dir": ": is this a node's file (leasehold server --config, config check without --feed)?",

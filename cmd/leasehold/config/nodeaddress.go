@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// GRPCPort is the port of a node's gRPC where an address names none.
+// GRPCPort is the default port of a node's gRPC listener.
 const GRPCPort = "5470"
 
-// NodeAddress is where a node's gRPC is dialled, as host:port. What was given, on the command line or in a configuration
-// file, may be a name or an IP address, an IPv6 address with or without brackets, each with or without a port.
+// NodeAddress converts the address of a node, from the command line or a file, to host:port. given is a host name or an IP address, with or
+// without a port. An IPv6 address without a port needs no brackets.
 func NodeAddress(given string) (string, error) {
 	s := strings.TrimSpace(given)
 	bare := s

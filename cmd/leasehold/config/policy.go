@@ -13,14 +13,14 @@ import (
 
 // Limits on the cluster's policy.
 const (
-	MaxPolicy = 3 << 20 // octets, as JSON: about 30,000 relays
-	maxName   = 64      // octets of the name of a relay
+	MaxPolicy = 3 << 20 // the largest size as JSON, in octets; enough for about 30,000 relays
+	maxName   = 64      // the longest name of a relay, in octets
 )
 
-// Policy is who may ask, and what they see: the cluster's policy, or what a node's file adds to it. The cluster stores it as JSON, so a
-// new field that restricts a requestor needs a new format level: older nodes would ignore it.
+// Policy defines who may send queries, and which data they get. It is either the cluster's policy, or the additions in a node's file. The
+// cluster stores it as JSON, so a new field that restricts a requestor needs a new format level: older nodes would ignore the field.
 type Policy struct {
-	Version    uint64      `yaml:"version" json:"version"` // of the cluster's policy that this one is, or was made from
+	Version    uint64      `yaml:"version" json:"version"` // the version of the cluster's policy that this copy is based on
 	RelayData  RelayData   `yaml:"relay_data" json:"relay_data,omitzero"`
 	Sensitive  []uint16    `yaml:"sensitive_options" json:"sensitive_options,omitempty"`
 	Requestors []Requestor `yaml:"requestors" json:"requestors,omitempty"`
@@ -29,14 +29,15 @@ type Policy struct {
 	SensitiveIPv4 []uint16 `yaml:"sensitive_options_ipv4" json:"sensitive_options_ipv4,omitempty"`
 }
 
-// Relay is a relay by name. It may ask from its addresses: with the rights of the stanza that covers them, else for everything.
+// Relay is a named relay that may send queries from its addresses. If a stanza covers an address, the relay has the rights of that stanza;
+// otherwise it may query everything.
 type Relay struct {
 	Name      string   `yaml:"name" json:"name"`
 	Addresses []string `yaml:"addresses" json:"addresses"`         // addresses or prefixes
-	RelayID   string   `yaml:"relay_id" json:"relay_id,omitempty"` // hex
+	RelayID   string   `yaml:"relay_id" json:"relay_id,omitempty"` // in hex
 }
 
-// Prefixes are the addresses of a checked relay.
+// Prefixes returns the addresses of a checked relay as prefixes.
 func (r *Relay) Prefixes() []netip.Prefix {
 	out := make([]netip.Prefix, len(r.Addresses))
 	for i, a := range r.Addresses {
@@ -45,13 +46,13 @@ func (r *Relay) Prefixes() []netip.Prefix {
 	return out
 }
 
-// RelayIDBytes is the relay-id of a checked relay; empty if it is not known.
+// RelayIDBytes returns the decoded relay-id of a checked relay. It is empty if none is configured.
 func (r *Relay) RelayIDBytes() []byte {
 	b, _ := parseHex(r.RelayID)
 	return b
 }
 
-// parsePrefix reads a prefix, or an address as the prefix that has it alone.
+// parsePrefix parses a prefix. A single address becomes a /32 or /128 prefix.
 func parsePrefix(s string) (netip.Prefix, error) {
 	if strings.Contains(s, "/") {
 		return netip.ParsePrefix(s)
@@ -64,7 +65,7 @@ func parsePrefix(s string) (netip.Prefix, error) {
 	return netip.PrefixFrom(a, a.BitLen()), err
 }
 
-// FormatPrefix writes a prefix as people write a relay's: one that has a single address as that address.
+// FormatPrefix formats a prefix, and omits the length if the prefix is a single address.
 func FormatPrefix(p netip.Prefix) string {
 	if p.IsSingleIP() {
 		return p.Addr().String()
@@ -72,7 +73,7 @@ func FormatPrefix(p netip.Prefix) string {
 	return p.String()
 }
 
-// Policy is what a node's file adds to the cluster's policy. A default value of relay_data counts as not set.
+// Policy returns the additions of a node's file to the cluster's policy. A default value of relay_data counts as not set.
 func (c *Config) Policy() Policy {
 	p, usual := Policy{Requestors: c.Requestors, Sensitive: c.Sensitive, SensitiveIPv4: c.SensitiveIPv4}, Default().RelayData
 	if c.RelayData.Mode != usual.Mode {
@@ -94,7 +95,7 @@ func LoadPolicy(file string) (Policy, error) {
 	return p, err
 }
 
-// Check checks a policy that is not from a file, and spells its relays' addresses and relay-ids in the usual way. The error is an *Error.
+// Check checks a policy that does not come from a file, and normalizes the addresses and relay-ids of its relays. The error is an *Error.
 func (p *Policy) Check() error {
 	var c checker
 	if c.clusterPolicy(p); len(c.errors) > 0 {
@@ -123,7 +124,7 @@ func (c *checker) clusterPolicy(p *Policy) {
 	c.policySize(p)
 }
 
-// printable refuses a name that logs and tables could not show as it is.
+// printable refuses a name with characters that logs and tables cannot show.
 func (c *checker) printable(key, name string) {
 	if !utf8.ValidString(name) || strings.ContainsFunc(name, func(r rune) bool { return !strconv.IsGraphic(r) }) {
 		c.errorf(key, "%+q has a control character", name)

@@ -11,8 +11,7 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// Source converts the stanza to the configuration of the upstream source: its servers, and what to ask them for. Only the agent knows Own,
-// the cluster's own DUID, and adds it.
+// Source converts u to the configuration of package upstream: the servers and the queries. The caller must add Own, the cluster's DUID.
 func (u *Upstream) Source() (upstream.Config, error) {
 	out := upstream.Config{Servers: u.Servers, Active: u.Active, Everything: u.Everything, Every: u.Every}
 	for i := range u.Links {
@@ -37,7 +36,7 @@ func (u *Upstream) Source() (upstream.Config, error) {
 	return out, err
 }
 
-// Definition converts the link to the form in which the cluster gets it.
+// Definition converts the link to the form that the agent sends to the cluster, and validates it.
 func (l *Link) Definition() (*binding.Link, error) {
 	out := &binding.Link{Label: l.Name, Names: []string{l.Name}}
 	for _, s := range l.Prefixes {

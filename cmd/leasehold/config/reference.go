@@ -11,11 +11,11 @@ var feederReference []byte
 //go:embed routesreference.yaml
 var routesReference []byte
 
-// RoutesReference is the commented reference configuration of `leasehold routes`.
+// RoutesReference returns the commented reference configuration of `leasehold routes`.
 func RoutesReference() []byte { return append([]byte(nil), routesReference...) }
 
-// FeederReference is the commented reference configuration of an agent.
+// FeederReference returns the commented reference configuration of an agent.
 func FeederReference() []byte { return append([]byte(nil), feederReference...) }
 
-// Reference is the commented reference configuration: every key with its default.
+// Reference returns the commented reference configuration of a node, which has every key with its default.
 func Reference() []byte { return append([]byte(nil), reference...) }

@@ -2,32 +2,32 @@ package config
 
 import "go.yaml.in/yaml/v4"
 
-// RelayDataMode says when OPTION_LQ_RELAY_DATA is sent.
+// RelayDataMode selects when a node sends OPTION_LQ_RELAY_DATA.
 type RelayDataMode string
 
 // The relay data modes.
 const (
-	OnRequest RelayDataMode = "on-request" // when the query's option request option asks for it
+	OnRequest RelayDataMode = "on-request" // only if the query's Option Request option lists it
 	Always    RelayDataMode = "always"
 )
 
-// RelayDataPlace says where OPTION_LQ_RELAY_DATA stands in a LEASEQUERY-REPLY over UDP.
+// RelayDataPlace selects the position of OPTION_LQ_RELAY_DATA in a LEASEQUERY-REPLY over UDP.
 type RelayDataPlace string
 
 // The places of relay data.
 const (
 	InClientData RelayDataPlace = "client-data" // inside OPTION_CLIENT_DATA
-	InMessage    RelayDataPlace = "message"     // beside it
+	InMessage    RelayDataPlace = "message"     // in the message, next to OPTION_CLIENT_DATA
 )
 
-// RelayData says when and where relay data is sent. In the file it is either the mode alone or a mapping; empty fields are as for
-// all requestors.
+// RelayData configures when and where relay data is sent. The file has either the mode alone or a mapping. In a requestor stanza, an empty field
+// means that the general setting applies.
 type RelayData struct {
 	Mode  RelayDataMode  `yaml:"mode" json:"mode,omitempty"`
 	Place RelayDataPlace `yaml:"place" json:"place,omitempty"`
 }
 
-// UnmarshalYAML reads how relay data is shown: `always` and `{mode: always, place: message}`.
+// UnmarshalYAML accepts both forms of the setting: `always` and `{mode: always, place: message}`.
 func (r *RelayData) UnmarshalYAML(n *yaml.Node) error {
 	if n.Kind == yaml.ScalarNode {
 		return n.Load(&r.Mode)
@@ -36,7 +36,7 @@ func (r *RelayData) UnmarshalYAML(n *yaml.Node) error {
 	return n.Load((*plain)(r), yaml.WithKnownFields())
 }
 
-// relayData checks a configured setting of relay data. Only in a stanza its fields may be empty.
+// relayData checks a relay data setting. Its fields may be empty only in a stanza.
 func (c *checker) relayData(key string, r RelayData, stanza bool) {
 	mode, place := key+".mode", key+".place"
 	if _, mapping := c.lines[mode]; !mapping {

@@ -8,17 +8,17 @@ import (
 	"github.com/leasehold/leasehold/internal/certificate"
 )
 
-// Requestor is a stanza of the requestor policy: who may ask, and what.
+// Requestor is a stanza of the policy: it identifies requestors by source prefix or certificate name, and sets their rights and limits.
 type Requestor struct {
 	Name       string         `yaml:"name" json:"name,omitempty"`
 	Prefixes   []netip.Prefix `yaml:"prefixes" json:"prefixes,omitempty"`
-	Names      []string       `yaml:"names" json:"names,omitempty"`             // DNS names, URIs, addresses or mail addresses in the certificate that it shows over TLS
-	QueryTypes []string       `yaml:"query_types" json:"query_types,omitempty"` // address, client-id, relay-id, link-address, remote-id, mac, all; empty: any
-	Restricted *Restricted    `yaml:"restricted" json:"restricted,omitempty"`   // absent: sees everything
+	Names      []string       `yaml:"names" json:"names,omitempty"`             // DNS names, URIs, IP or mail addresses in its TLS certificate
+	QueryTypes []string       `yaml:"query_types" json:"query_types,omitempty"` // address, client-id, relay-id, link-address, remote-id, mac, all; if empty, every type
+	Restricted *Restricted    `yaml:"restricted" json:"restricted,omitempty"`   // if nil, the requestor sees all leases
 	Sensitive  []uint16       `yaml:"sensitive_options" json:"sensitive_options,omitempty"`
-	RelayData  RelayData      `yaml:"relay_data" json:"relay_data,omitzero"` // empty: as for all
-	Relayed    string         `yaml:"relayed" json:"relayed,omitempty"`      // allow or refuse: relayed queries over UDP
-	Active     string         `yaml:"active" json:"active,omitempty"`        // allow or refuse: subscriptions
+	RelayData  RelayData      `yaml:"relay_data" json:"relay_data,omitzero"` // if empty, the general setting applies
+	Relayed    string         `yaml:"relayed" json:"relayed,omitempty"`      // allow or refuse relayed queries over UDP
+	Active     string         `yaml:"active" json:"active,omitempty"`        // allow or refuse subscriptions
 
 	ActiveSensitive         []uint16 `yaml:"active_sensitive_options" json:"active_sensitive_options,omitempty"`
 	Rate                    float64  `yaml:"rate" json:"rate,omitempty" range:"0,1e9" want:"0 to 1e9 queries a second"`
@@ -31,14 +31,15 @@ type Requestor struct {
 	SensitiveIPv4 []uint16 `yaml:"sensitive_options_ipv4" json:"sensitive_options_ipv4,omitempty"`
 }
 
-// Restricted names what a requestor relays; it sees nothing else. An empty stanza means: what came through the address it asks from.
+// Restricted limits a requestor to the leases that match one of the lists. If all lists are empty, the requestor sees only the leases that were
+// relayed through its own source address.
 type Restricted struct {
-	Links     []netip.Prefix `yaml:"links" json:"links,omitempty"`         // prefixes that hold the link
-	RelayIDs  []string       `yaml:"relay_ids" json:"relay_ids,omitempty"` // hex
-	Addresses []netip.Addr   `yaml:"addresses" json:"addresses,omitempty"` // a relay's link-address, or the peer-address of the level above
+	Links     []netip.Prefix `yaml:"links" json:"links,omitempty"`         // prefixes that contain the lease's link
+	RelayIDs  []string       `yaml:"relay_ids" json:"relay_ids,omitempty"` // in hex
+	Addresses []netip.Addr   `yaml:"addresses" json:"addresses,omitempty"` // a relay's link-address, or its address as the next relay's peer-address
 }
 
-// stanzas is what the check of one stanza knows of the others.
+// stanzas records the prefixes and names of the stanzas checked so far, to find duplicates.
 type stanzas struct {
 	tls      TLSMode
 	prefixes map[netip.Prefix]string // the key of the stanza that has it
@@ -77,7 +78,7 @@ func (c *checker) requestor(key string, r *Requestor, seen *stanzas) {
 	c.restricted(key+".restricted", r)
 }
 
-// What a stanza says of relayed queries and of subscriptions.
+// The values of Requestor.Relayed and Requestor.Active.
 const (
 	Allow  = "allow"
 	Refuse = "refuse"
@@ -97,8 +98,7 @@ func (c *checker) prefix(key, stanza string, p netip.Prefix, seen *stanzas) {
 	seen.prefixes[p] = stanza
 }
 
-// certificateName checks a name in a requestor's stanza that a certificate may bear. DNS names are the same without regard
-// to case.
+// certificateName checks one certificate name of a stanza. DNS names are compared without regard to case.
 func (c *checker) certificateName(key, stanza, name string, seen *stanzas) {
 	switch {
 	case name == "":
@@ -113,7 +113,7 @@ func (c *checker) certificateName(key, stanza, name string, seen *stanzas) {
 	seen.names[same] = stanza
 }
 
-// reachable warns of a requestor's stanza, or a part of one, that can never count.
+// reachable warns of a stanza, or a part of one, that can never match a query.
 func (c *checker) reachable(key string, r *Requestor, mode TLSMode) {
 	if len(r.Names) == 0 {
 		return
@@ -129,8 +129,8 @@ func (c *checker) reachable(key string, r *Requestor, mode TLSMode) {
 	}
 }
 
-// written reports whether a key is in the configuration file. YAML reads a key without a value as if it were absent. So a requestor that
-// somebody wanted to restrict would be allowed everything.
+// written reports whether a key is in the file. YAML reads a key without a value as absent, so without this check an empty restriction would
+// allow everything.
 func (c *checker) written(key string) bool {
 	_, ok := c.lines[key]
 	return ok

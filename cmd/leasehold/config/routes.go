@@ -14,13 +14,13 @@ import (
 
 // Routes is the configuration of `leasehold routes`; routesreference.yaml explains each key.
 type Routes struct {
-	Servers      []string       `yaml:"servers"` // host or host:port (547 without one), asked in turn
-	TLS          ClientTLS      `yaml:"tls"`     // STARTTLS where a certificate is given
+	Servers      []string       `yaml:"servers"` // host or host:port (the default port is 547); they are tried in order
+	TLS          ClientTLS      `yaml:"tls"`     // STARTTLS is used if a certificate is set
 	Interfaces   []string       `yaml:"interfaces"`
 	FurtherLinks []FurtherLink  `yaml:"further_links"`
 	InterfaceIDs InterfaceIDs   `yaml:"interface_ids"`
 	Unreachable  []netip.Prefix `yaml:"unreachable"`
-	TableID      uint32         `yaml:"table"` // 0: main, or the VRF's
+	TableID      uint32         `yaml:"table"` // the routing table; 0 selects the main table, or the VRF's table
 	VRF          string         `yaml:"vrf"`
 	Metric       uint32         `yaml:"metric"`
 	StateFile    string         `yaml:"state_file" file:"write"` // if empty, leases are not saved
@@ -30,24 +30,24 @@ type Routes struct {
 	Log          Log            `yaml:"log"`
 }
 
-// RoutesHTTP is where `leasehold routes` serves its metrics.
+// RoutesHTTP configures the listener at which `leasehold routes` serves its metrics.
 type RoutesHTTP struct {
-	Listen string `yaml:"listen"` // host:port; empty: nowhere
+	Listen string `yaml:"listen"` // host:port; if empty, there is no listener
 }
 
-// FurtherLink is a link behind a further relay.
+// FurtherLink is a link whose clients are behind another relay. Interface is needed only if this router's relay sets link-address :: for it.
 type FurtherLink struct {
 	Prefix    netip.Prefix `yaml:"prefix"`
 	Interface string       `yaml:"interface"`
 }
 
-// InterfaceIDs says what the Interface-Ids of the router's relay mean (RFC 8415 21.18).
+// InterfaceIDs maps the Interface-Id options of the router's relay (RFC 8415 21.18) to interfaces.
 type InterfaceIDs struct {
 	Names bool      `yaml:"names"`
 	Fixed []FixedID `yaml:"fixed"`
 }
 
-// FixedID is an Interface-Id that never changes: Number or Hex.
+// FixedID maps one Interface-Id to an interface. Exactly one of Number and Hex must be set.
 type FixedID struct {
 	Interface string  `yaml:"interface"`
 	Number    *uint32 `yaml:"number"`
@@ -65,7 +65,7 @@ func (f FixedID) forms() []string {
 	return nil
 }
 
-// DefaultRoutes is the configuration of `leasehold routes` when its file is empty. Its metric lets a static route (1024) win.
+// DefaultRoutes returns the configuration of `leasehold routes` whose file is empty. With its metric, a static route (metric 1024) is preferred.
 func DefaultRoutes() Routes {
 	return Routes{
 		Interfaces: []string{"*"}, Metric: 1139, StateFile: "/var/lib/leasehold-routes/routes.json", Active: true, PollInterval: 5 * time.Minute,
@@ -73,7 +73,7 @@ func DefaultRoutes() Routes {
 	}
 }
 
-// LoadRoutes is Load for the file of `leasehold routes`.
+// LoadRoutes is like Load, for the file of `leasehold routes`.
 func LoadRoutes(file string, sets []string) (Routes, []Problem, error) {
 	data, err := read(file)
 	if err != nil {
@@ -82,12 +82,12 @@ func LoadRoutes(file string, sets []string) (Routes, []Problem, error) {
 	return ParseRoutes(file, data, sets)
 }
 
-// ParseRoutes is LoadRoutes for the content of that file.
+// ParseRoutes is like LoadRoutes, but takes the file's content.
 func ParseRoutes(file string, data []byte, sets []string) (Routes, []Problem, error) {
 	return parse(file, data, sets, DefaultRoutes(), (*checker).routes)
 }
 
-// Table is the part of the configuration that decides what the routes are.
+// Table returns the settings that package table needs to compute the routes.
 func (r *Routes) Table() table.Config {
 	c := table.Config{Interfaces: r.Interfaces, IDsAreNames: r.InterfaceIDs.Names, IDs: map[string]string{}, Unreachable: r.Unreachable, Metric: r.Metric}
 	for _, l := range r.FurtherLinks {

@@ -7,7 +7,7 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// set lays one "dotted.key=value" over the configuration file's document; the value is YAML.
+// set applies one "dotted.key=value" to the YAML document. The value is parsed as YAML.
 func set(root *yaml.Node, s string) *Problem {
 	key, text, ok := strings.Cut(s, "=")
 	if !ok || key == "" {
@@ -65,8 +65,8 @@ func put(m *yaml.Node, key string, value *yaml.Node) {
 	m.Content = append(m.Content, &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: key}, value)
 }
 
-// Overlay lays each "key=value" of sets over a configuration file's content and gives the new content. Comments are kept. The
-// result is not checked: Parse does that.
+// Overlay applies each "key=value" of sets to the content of a configuration file, and returns the new content. It keeps comments. It does not
+// check the result; use Parse for that.
 func Overlay(data []byte, sets []string) ([]byte, error) {
 	root, problems := document(data)
 	for _, s := range sets {

@@ -10,13 +10,13 @@ import (
 	"github.com/leasehold/leasehold/protocol/starttls"
 )
 
-// TLSMode says whether requestors may, or must, speak TLS on the leasequery port.
+// TLSMode selects whether requestors may, or must, use TLS on the leasequery port.
 type TLSMode string
 
 // The modes of TLS (RFC 7653 9.1).
 const (
 	TLSOff      TLSMode = "off"      // STARTTLS is refused with TLSConnectionRefused
-	TLSOptional TLSMode = "optional" // in clear as well
+	TLSOptional TLSMode = "optional" // connections without TLS are also served
 	TLSRequired TLSMode = "required" // a connection that does not begin with STARTTLS is closed
 )
 
@@ -57,7 +57,7 @@ func (c *checker) tls(cfg *Config) {
 	}
 }
 
-// Files are the files that the configuration names for TLS.
+// Files returns the configured files in the form that package starttls takes.
 func (t *TLS) Files() starttls.Files {
 	return starttls.Files{Certificate: t.Certificate, Key: t.Key, RequestorCA: t.RequestorCA, CRL: t.CRL}
 }
@@ -78,7 +78,7 @@ func (c *checker) crl(key, path string) {
 	}
 }
 
-// file wants a configured file to be there.
+// file checks that a file which STARTTLS needs is configured and exists.
 func (c *checker) file(key, path string) {
 	if path == "" {
 		c.errorf(key, "is needed for tls.mode optional and required: a PEM file; `leasehold tls` makes them")
