@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+
+	"github.com/leasehold/leasehold/internal/atomicfile"
 )
 
 // maxPeersFile is the largest peers file that is read, in octets.
@@ -71,11 +73,7 @@ func writePeers(path string, peers []Peer) error {
 	if err != nil {
 		return fmt.Errorf("encode known peers: %w", err)
 	}
-	tmp := path + ".new"
-	if err := os.WriteFile(tmp, append(b, '\n'), 0o640); err != nil {
-		return fmt.Errorf("write known peers: %w", err)
-	}
-	if err := os.Rename(tmp, path); err != nil {
+	if err := atomicfile.Write(path, append(b, '\n'), 0o640); err != nil {
 		return fmt.Errorf("write known peers: %w", err)
 	}
 	return nil

@@ -6,30 +6,19 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+
+	"github.com/leasehold/leasehold/internal/atomicfile"
 )
 
 // replaceFile replaces a file in the node's data directory so that a crash leaves the old or the new one: it writes beside it, syncs,
 // renames, and syncs the directory.
-func replaceFile(path string, b []byte) (err error) {
+func replaceFile(path string, b []byte) error {
 	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".new-*")
 	if err != nil {
 		return err
 	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, os.Remove(f.Name()))
-		}
-	}()
-	if _, err = f.Write(b); err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err != nil {
-		return err
-	}
-	if err = os.Rename(f.Name(), path); err != nil {
-		return err
-	}
-	return syncDir(filepath.Dir(path))
+	_, err = f.Write(b)
+	return atomicfile.CommitSynced(f, path, err)
 }
 
 func copyFile(from, to string) (err error) {
@@ -50,12 +39,4 @@ func copyFile(from, to string) (err error) {
 		return fmt.Errorf("copy %q: %w", from, err)
 	}
 	return nil
-}
-
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/cluster/internal/raftlogger"
+	"github.com/leasehold/leasehold/internal/atomicfile"
 )
 
 // planFile says, in the data directory, that a recovery was begun. While it is there the node does not start.
@@ -106,7 +107,7 @@ func (s *Storage) EndRecovery(id Identity) error {
 	if err := os.Remove(filepath.Join(s.dir, planFile)); err != nil {
 		return fmt.Errorf("end recovery: %w", err)
 	}
-	return syncDir(s.dir)
+	return atomicfile.SyncDir(s.dir)
 }
 
 // backup copies identity, log and snapshots of a stopped node into a new folder. What is never written again is linked where
@@ -140,5 +141,5 @@ func backup(dir, to string) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("copy %q: %w", from, err)
 	}
-	return errors.Join(syncDir(to), syncDir(dir))
+	return errors.Join(atomicfile.SyncDir(to), atomicfile.SyncDir(dir))
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/cluster/raftlog"
+	"github.com/leasehold/leasehold/internal/atomicfile"
 )
 
 // The files of a snapshot: Raft's two, and ours.
@@ -322,7 +323,7 @@ func (s *snapshotStore) drop(names []name) error {
 		if err := os.Rename(path, path+unfinished); err != nil {
 			return fmt.Errorf("delete old snapshot: %w", err)
 		}
-		if err := errors.Join(syncDir(s.dir), os.RemoveAll(path+unfinished)); err != nil {
+		if err := errors.Join(atomicfile.SyncDir(s.dir), os.RemoveAll(path+unfinished)); err != nil {
 			return fmt.Errorf("delete old snapshot: %w", err)
 		}
 	}
