@@ -113,7 +113,7 @@ func plainReason(err error) string {
 	if errors.Is(err, context.DeadlineExceeded) {
 		return "timed out"
 	}
-	if _, dial, ok := strings.Cut(err.Error(), "Error while dialing: "); ok {
+	if _, dial, ok := strings.Cut(err.Error(), "Error while dialing: "); ok { // gRPC keeps only the text of a failed dial
 		return strings.TrimSuffix(dial, `"`)
 	}
 	type rpcError interface {
