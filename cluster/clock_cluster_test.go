@@ -110,6 +110,7 @@ func TestLeaderThatHasJustStartedAsksWhoRanOn(t *testing.T) {
 // soon as it hears them, and says what that ended.
 func TestTimeAgreedOnByAMajorityIsTaken(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	w := newWrongClocks(t, 3, clustertest.SlowElections)
 	put(t, w.Cluster, func() []byte { return lease(t, 1, 1, 0, 10, 3600) })
 	put(t, w.Cluster, func() []byte { return lease(t, 1, 2, 10, 5, 1<<20) })

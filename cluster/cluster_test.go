@@ -190,6 +190,7 @@ func TestKilledLeaderIsReplaced(t *testing.T) {
 
 func TestStopHandsOverLeadership(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections})
 	old := c.Leader()
 	term := old.Node().Term()
@@ -331,6 +332,7 @@ func TestLogGoneStartsNothing(t *testing.T) {
 
 func TestHandoverToAChosenNode(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections})
 	leader, to := c.Leader(), c.Followers()[1]
 	if _, err := leader.Node().TransferLeadership(deadline(t), to.Node().Name()); err != nil {
@@ -347,6 +349,7 @@ func TestHandoverToAChosenNode(t *testing.T) {
 
 func TestSnapshotByBytesAndInstall(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	c := clustertest.New(t, clustertest.Options{Config: func(_ int, c *cluster.Config) {
 		clustertest.SlowElections(0, c)
 		c.SnapshotBytes, c.TrailingLogs, c.SnapshotInterval = 64<<10, 4, time.Hour

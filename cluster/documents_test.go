@@ -77,6 +77,7 @@ func TestNodeThatWasAwayIsNotReadyBeforeItObeys(t *testing.T) {
 
 func TestChangeOfADocumentReturnsWhenAllObey(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	var obeyed [3]atomic.Uint64
 	var asked atomic.Int32
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections, Opened: func(m *clustertest.Member, n *cluster.Node) {

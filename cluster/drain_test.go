@@ -40,6 +40,7 @@ func (l *lines) String() string {
 // TestLastTwoDrain: the third voter is dead, and the two that are left stop together.
 func TestLastTwoDrain(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections})
 	leader, followers := c.Leader(), c.Followers()
 	followers[0].Kill()
@@ -84,6 +85,7 @@ func TestDrainWhileLeadershipIsOnItsWay(t *testing.T) {
 // TestRestartsFasterThanDrains: each node stops as soon as the one before is back, while that one's drain was not waited for.
 func TestRestartsFasterThanDrains(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections})
 	term := c.Leader().Node().Term()
 	for i, m := range c.Members() {
@@ -100,6 +102,7 @@ func TestRestartsFasterThanDrains(t *testing.T) {
 // TestPlannedStopIsNoError stops one node after the other, as operators do. No node logs an error because of that.
 func TestPlannedStopIsNoError(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	var errors lines
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections, Deps: func(_ *clustertest.Member, d *cluster.Deps) {
 		d.Logger = slog.New(slog.NewTextHandler(&errors, &slog.HandlerOptions{Level: slog.LevelError}))

@@ -82,6 +82,7 @@ func TestMembersSwapAddresses(t *testing.T) {
 // was wiped. The new node's gRPC address and name tell which one. The other stays a member, because it may still have its data.
 func TestNewNodeReplacesOneMember(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	for name, movedIsWiped := range map[string]bool{"the one that moved": true, "the one that was there": false} {
 		t.Run(name, func(t *testing.T) {
 			c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections})

@@ -15,6 +15,7 @@ import (
 // voter do not hear of it. Before the growth these two were a majority. Now the old leader must not let that voter confirm its term.
 func TestReplacedLeaderOfAGrownCluster(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections})
 	old, voter := c.Leader(), c.Followers()[0]
 	for range 2 {

@@ -18,6 +18,7 @@ import (
 // it. Then the others elect another leader, which does not know of the removal: the node is still a member.
 func TestUncommittedRemovalIsNotFinal(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	c := clustertest.New(t, clustertest.Options{Voters: 5, Config: clustertest.SlowElections})
 	old, removed := c.Leader(), c.Followers()[0]
 	c.Until("the format level is raised", func() bool { return old.FSM().Level() == fsm.MaxLevel }) // until then the leader changes no membership

@@ -32,6 +32,7 @@ func (q idleQuestions) AskIndex(ctx context.Context, id raft.ServerID, addr raft
 // TestFollowerSaysWhetherItHasReaders follows what the leader hears: it tells only followers with readers of each commit.
 func TestFollowerSaysWhetherItHasReaders(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	var idle, busy atomic.Int64
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections, Deps: func(_ *clustertest.Member, d *cluster.Deps) {
 		intercept := d.Intercept

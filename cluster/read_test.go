@@ -89,6 +89,7 @@ func TestViewShowsWhatWasCommittedBefore(t *testing.T) {
 // take itself for up to date, which is what Raft's LastContact would say.
 func TestOneWayCutIsSeenAsStale(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	c := clustertest.New(t, clustertest.Options{Config: func(i int, c *cluster.Config) {
 		clustertest.SlowElections(i, c)
 		shortHold(i, c)
@@ -198,6 +199,7 @@ func TestReadIndexRefusesAnotherCluster(t *testing.T) {
 // TestReadsShareARound asks many times at once: the voters are asked far less often.
 func TestReadsShareARound(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections})
 	leader := c.Leader()
 	release := make(chan struct{})
@@ -238,6 +240,7 @@ func TestReadsShareARound(t *testing.T) {
 // voter gets a proven index.
 func TestVoterConfirmsTheTermItself(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections})
 	leader, voter := c.Leader(), c.Followers()[0]
 	for _, tc := range []struct {
@@ -278,6 +281,7 @@ func (f formerLeader) ReadIndexFor(ctx context.Context, addr, clusterID string, 
 // TestVoterRefusesAFormerLeader: a voter that has moved on to another term does not confirm that of an earlier leader.
 func TestVoterRefusesAFormerLeader(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	var over atomic.Bool
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections, Deps: func(_ *clustertest.Member, d *cluster.Deps) {
 		d.Peers = formerLeader{d.Peers.(cluster.WitnessPeers), &over}

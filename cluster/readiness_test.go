@@ -65,6 +65,7 @@ func TestReadinessIsTold(t *testing.T) {
 // TestDrainingLeaderGivesAwayAndAnswers sees that a leader that drains hands over at once, and goes on as a follower.
 func TestDrainingLeaderGivesAwayAndAnswers(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections})
 	putLease(t, c, 1, 0, 1)
 	old, term := c.Leader(), c.Leader().Node().Term()
@@ -102,6 +103,7 @@ func TestDrainingLeaderGivesAwayAndAnswers(t *testing.T) {
 // there that stays.
 func TestLeadershipDoesNotGoRound(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections})
 	leader, followers := c.Leader(), c.Followers()
 	term := leader.Node().Term()

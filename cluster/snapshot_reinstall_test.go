@@ -28,6 +28,7 @@ func untilCompacted(t *testing.T, c *clustertest.Cluster, leader, away *clustert
 // than the follower's state, again and again.
 func TestLostAnswerAfterSnapshot(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	c := clustertest.New(t, clustertest.Options{Config: func(_ int, c *cluster.Config) {
 		clustertest.SlowElections(0, c)
 		c.SnapshotBytes, c.TrailingLogs, c.SnapshotInterval = 64<<10, 4, time.Hour

@@ -39,6 +39,7 @@ func requireAnswers(t *testing.T, c *clustertest.Cluster) {
 // and to hand over leadership.
 func TestStopAnswersEverybody(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections})
 	next, release := c.Followers()[0], make(chan struct{})
 	node := next.Node()

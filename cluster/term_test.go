@@ -45,6 +45,7 @@ func TestBatchIsAppliedOnceAcrossLeaders(t *testing.T) {
 // term's commit as its own, a follower that has not heard of that term would apply an entry that was never committed.
 func TestOldLeaderTellsOfNoLaterCommits(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections})
 	putLease(t, c, 1, 0, 1)
 	old := c.Leader()
@@ -63,6 +64,7 @@ func TestOldLeaderTellsOfNoLaterCommits(t *testing.T) {
 // TestOldLeaderSendsNothing: the test sends as a goroutine of Raft does that has run longer than its node leads.
 func TestOldLeaderSendsNothing(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	var links sync.Map // the transport of each member
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections, Deps: func(m *clustertest.Member, d *cluster.Deps) {
 		wire := d.Intercept
@@ -245,6 +247,7 @@ func (s *spy) RequestPreVote(id raft.ServerID, a raft.ServerAddress, req *raft.R
 // TestManyProposalsInFlightStayInOrder proposes many batches without waiting between them.
 func TestManyProposalsInFlightStayInOrder(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	c := clustertest.New(t, clustertest.Options{Config: func(_ int, c *cluster.Config) {
 		c.MaxInFlight, c.MaxEntry = 64<<10, 32<<10
 		clustertest.SlowElections(0, c)
@@ -279,6 +282,7 @@ func TestManyProposalsInFlightStayInOrder(t *testing.T) {
 
 func TestProposalsAreRefused(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections})
 	if _, err := c.Followers()[0].Node().Propose(deadline(t), lease(t, 1, 1, 0, 1, 60)); !errors.Is(err, cluster.ErrNotLeader) {
 		t.Errorf("propose at a follower: %v", err)

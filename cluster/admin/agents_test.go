@@ -80,6 +80,7 @@ func (g *group) listed(i int) *adminv1.SourcesResponse {
 // TestAgentsAreListedAtAnyNode: what agents report through any node is listed at every node, also after another node has come to lead.
 func TestAgentsAreListedAtAnyNode(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	g := newGroup(t, 3)
 	lead := g.Leader().Index
 	first, second := (lead+1)%3, (lead+2)%3
@@ -224,6 +225,7 @@ func TestForgetKeepsLeasesOfARenamedSource(t *testing.T) {
 // TestSourcesWithoutLeader: the list is there, and says what is missing.
 func TestSourcesWithoutLeader(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	g := newGroup(t, 3)
 	g.propose("kea", 1, has(0, "2001:db8::1/128", "client", nil))
 	g.RequireSameState()

@@ -26,6 +26,7 @@ import (
 
 func TestClusterIsAdministeredAtAnyNode(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	g := newGroup(t, 3)
 	g.propose("kea", 1, has(binding.NA, "2001:db8::1/128", "client", nil))
 	ctx := patient(t)

@@ -33,6 +33,7 @@ func received(stream grpc.ServerStreamingClient[adminv1.SaveSnapshotResponse]) (
 // TestSaveSnapshotAtAnyNode: what any node streams is whole, has what was acknowledged before, and is the same state.
 func TestSaveSnapshotAtAnyNode(t *testing.T) {
 	slowtest.Skip(t)
+	t.Parallel()
 	g := newGroup(t, 3)
 	const n = 5000
 	fill(g, n)
