@@ -6,13 +6,33 @@ PROTO       := $(shell find proto -name '*.proto')
 LONGEST     := ./cmd/leasehold/systemtest ./cluster ./feed/feedtest ./cluster/ingest ./feed/kea # packages whose tests take longest: first, so that the others fill up what they leave idle
 WATCHED     := /(fsm|protocol)(/|$$)
 MODELS      := /(fsm|fsm/store|protocol/leasequery)$$
-RACE        := GOGC=400 $(GO) test -exec 'env -u GOGC' -vet=off -race -shuffle=on -p 3 -parallel 3 -timeout 20m
 BROWSER     := internal/tools/browser
 FUZZTIME    ?= 20s
 DEBIAN      := protobuf-compiler tshark iproute2 nftables keepalived bird2 kea-dhcp6-server kea-dhcp4-server kea-ctrl-agent kea-admin isc-dhcp-server isc-dhcp-relay isc-dhcp-client iputils-ping dnsmasq-base postgresql prometheus jq systemd chromium
 KEA         ?= bookworm trixie sid # releases of Debian, which have Kea 2.2, 2.6 and 3.0
 DIST        ?= deb/amd64 deb/arm64 rpm/amd64 rpm/arm64
 PROGRAMS    := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 freebsd/amd64 freebsd/arm64
+
+# As the program is built, so that it and the tests share what is compiled.
+export GOFLAGS := $(sort $(shell $(GO) env GOFLAGS) -trimpath)
+
+# A part is one run of go test. It prints its own failures, and leaves its results in RESULTS for the last lines of $(call parts,...).
+# The compiler gets more memory, which saves a fifth of its time, and a low priority, so that it does not hold up the clusters of running tests.
+RESULTS     ?= $(CURDIR)/.tools/results
+GOTESTSUM   := $(GO) tool -modfile=internal/tools/gotestsum/go.mod gotestsum
+TOOLEXEC    := -toolexec 'nice env GOGC=400'
+PART         = $(GOTESTSUM) --format pkgname --format-hide-empty-pkg --jsonfile $(RESULTS)/$@.json --raw-command -- \
+		$(GO) test $(if $(IN),-C $(IN)) -json -vet=off -count=1 $(TOOLEXEC)
+RACE         = $(PART) -race -gcflags=all=-dwarf=false -shuffle=on -p 2 -parallel 3 -timeout 20m
+
+# $(call parts,FLAGS OF MAKE,PARTS) runs all parts, also after a failure, and ends with what passed, failed and was skipped.
+define parts
+	@rm -rf $(RESULTS) && mkdir -p $(RESULTS)
+	@$(MAKE) --no-print-directory -k $(1) $(2); status=$$?; echo; echo "== all parts of make $@"; \
+		$(GOTESTSUM) --format none --hide-summary output --raw-command -- cat $(RESULTS)/*.json; \
+		for part in $(2); do [ -e $(RESULTS)/$$part.passed ] && echo "passed: $$part" || echo "FAILED: $$part"; done; exit $$status
+endef
+PASSED       = @touch $(RESULTS)/$@.passed
 
 .PHONY: help build run screenshot demo quick test race bench faults interop fuzz verify lint proto tidy clean packages dist release
 
@@ -37,40 +57,75 @@ demo: build ## a three-node cluster on this machine, fed, asked, killed and aske
 quick: ## the tests that need neither root nor much time
 	CGO_ENABLED=0 $(GO) test -vet=off -short -p 3 -parallel 3 ./...
 
-test: packages ## every test, with the race detector for the state and the protocols
-	$(if $(PACKAGES),$(GO) test -race -shuffle=on $(PACKAGES),$(MAKE) -j2 test-watched test-others test-browser)
+TEST_PARTS  := test-others test-race test-browser test-race-models
+test: export RAPID_CHECKS ?= 30
+test: packages ## every test, with the race detector for the state and the protocols; long properties and large sizes run small
+ifdef PACKAGES
+	$(GO) test -race -shuffle=on $(PACKAGES)
+else
+	$(call parts,-j3,$(TEST_PARTS))
+endif
 
 race: packages ## every test with the race detector, which takes half an hour: before a release
 	$(GO) test -vet=off -race -shuffle=on -p 2 -parallel 3 -timeout 40m ./...
 
-# What many goroutines read while it changes. The long properties of MODELS use one goroutine: test-others runs them, many times faster.
-.PHONY: test-watched test-others test-browser
-test-watched:
-	all="$$($(GO) list ./...)" && $(RACE) ./protocol/bulk $$(grep -E '$(WATCHED)' <<<"$$all" | grep -vE '$(MODELS)') && \
-		$(RACE) -short $$(grep -E '$(MODELS)' <<<"$$all")
+.PHONY: $(TEST_PARTS) test-tools
+# First, or the tests that build the program would compile the same packages beside go test. go run keeps the program in the build cache.
+test-tools:
+	-GOGC=400 CGO_ENABLED=0 $(GO) run -exec true ./cmd/leasehold
+	GOGC=400 $(GOTESTSUM) --version
 
 # Without cgo, as make verify and the program are built. Tests mostly wait, so more run at once than there are processors; make verify vets.
-test-others:
-	all="$$($(GO) list ./...)" && CGO_ENABLED=0 $(GO) test -vet=off -shuffle=on -p 3 -parallel 3 -timeout 24m \
+test-others: test-tools
+	all="$$($(GO) list ./...)" && CGO_ENABLED=0 $(PART) -shuffle=on -p 4 -parallel 6 -timeout 30m \
 		$(LONGEST) $$(grep -E '$(MODELS)' <<<"$$all") $$(grep -vE '$(WATCHED)' <<<"$$all")
+	$(PASSED)
 
-# The web page, in Chromium. It begins when test-watched has ended, beside the rest of test-others.
-test-browser:
-	CGO_ENABLED=0 $(GO) test -C $(BROWSER) -vet=all -count=1 -timeout 20m
+# What many goroutines read while it changes. The long properties of MODELS use one goroutine: test-others runs them, many times faster.
+test-race: test-tools
+	all="$$($(GO) list ./...)" && $(RACE) ./protocol/bulk $$(grep -E '$(WATCHED)' <<<"$$all" | grep -vE '$(MODELS)')
+	$(PASSED)
+
+test-race-models: test-tools
+	all="$$($(GO) list ./...)" && $(RACE) -short $$(grep -E '$(MODELS)' <<<"$$all")
+	$(PASSED)
+
+# The web page, in Chromium. The library that drives it is large, and need not be fast.
+test-browser: IN = $(BROWSER)
+test-browser: test-tools
+	CGO_ENABLED=0 $(PART) -gcflags='github.com/chromedp/...=-N -l -dwarf=false' -timeout 20m
+	$(PASSED)
 
 bench: build ## the benchmark, beside its references in the same run; it fails if a ratio got worse than the committed one
 	./bin/leasehold bench --out bench/latest.json --baseline cmd/leasehold/internal/bench/baseline.json
 
+FAULT_PARTS := $(TEST_PARTS) faults-path-5s faults-path-15s faults-path-60s faults-kea-files faults-kea-pair faults-long faults-elections
 faults: DEBIAN += buildah
-faults: packages ## what lasts too long for make test: the path to relays interrupted for 5, 15 and 60 s, two Keas cut apart for 2 minutes, a million leases for a node that joins, what takes long to compile
-	@set -e; for outage in 5s 15s 60s; do \
-		LEASEHOLD_OUTAGE=$$outage $(GO) test -count=1 -timeout 10m -run '^TestInterruptedPath$$' -v ./protocol/bulk; done
-	LEASEHOLD_ROUNDS=1 $(GO) test -count=1 -timeout 20m -run '^(TestSetOpenedWhileKeaRotates|TestEveryStepOfKeaBetweenAnyTwoOfTheFollower)$$' ./feed/kea
-	LEASEHOLD_OUTAGE=2m $(GO) test -count=1 -timeout 10m -run '^TestPairCutApart$$' -v ./feed/feedtest
-	@mkdir -p .tools
-	$(GO) build -modfile=internal/tools/grpcurl/go.mod -o .tools/ github.com/fullstorydev/grpcurl/cmd/grpcurl
-	PATH="$(CURDIR)/.tools:$$PATH" LEASEHOLD_LONG=1 $(GO) test -count=1 -timeout 20m -run '^(TestIngestPageWorks|TestCoredhcpExample|TestKubernetes|TestCompose|TestPullAlone|TestDelay|TestRate|TestRejoinUnderLoad|TestNoFindingInARollingRestart|TestUnstableLeaderIsFoundAndLogged|TestClosedPortIsFound|TestSilentSourceIsFound|TestBenchTellsWhatNodesDid)$$' -v ./cmd/leasehold/systemtest ./feed/feedtest
-	LEASEHOLD_LONG=1 $(GO) test -count=1 -timeout 40m -run '^(TestUDPWhileTheLeaderIsKilled|TestLeaderLinkDown|TestLeaderOfMixedClusterIsReplaced|TestNoElectionUnderLoad|TestNoElectionByARejectedFollower|TestNoElectionWithDelay)$$' -v ./cmd/leasehold/systemtest
+faults: export LEASEHOLD_WHOLE = 1
+faults: packages ## make test at its whole size; then what lasts too long for it: interrupted paths, two Keas cut apart, a million leases, what takes long to compile
+	$(call parts,-j1,$(FAULT_PARTS))
+
+.PHONY: faults-kea-files faults-kea-pair faults-long faults-elections
+faults-path-%: test-tools
+	LEASEHOLD_OUTAGE=$* CGO_ENABLED=0 $(PART) -timeout 10m -run '^TestInterruptedPath$$' ./protocol/bulk
+	$(PASSED)
+
+faults-kea-files: test-tools
+	LEASEHOLD_ROUNDS=1 CGO_ENABLED=0 $(PART) -timeout 20m -run '^(TestSetOpenedWhileKeaRotates|TestEveryStepOfKeaBetweenAnyTwoOfTheFollower)$$' ./feed/kea
+	$(PASSED)
+
+faults-kea-pair: test-tools
+	LEASEHOLD_OUTAGE=2m CGO_ENABLED=0 $(PART) -timeout 10m -run '^TestPairCutApart$$' ./feed/feedtest
+	$(PASSED)
+
+faults-long: test-tools
+	GOGC=400 CGO_ENABLED=0 $(GO) build -modfile=internal/tools/grpcurl/go.mod -o .tools/ github.com/fullstorydev/grpcurl/cmd/grpcurl
+	PATH="$(CURDIR)/.tools:$$PATH" LEASEHOLD_LONG=1 CGO_ENABLED=0 $(PART) -timeout 20m -run '^(TestIngestPageWorks|TestCoredhcpExample|TestKubernetes|TestCompose|TestPullAlone|TestDelay|TestRate|TestRejoinUnderLoad|TestNoFindingInARollingRestart|TestUnstableLeaderIsFoundAndLogged|TestClosedPortIsFound|TestSilentSourceIsFound|TestBenchTellsWhatNodesDid)$$' ./cmd/leasehold/systemtest ./feed/feedtest
+	$(PASSED)
+
+faults-elections: test-tools
+	LEASEHOLD_LONG=1 CGO_ENABLED=0 $(PART) -timeout 40m -run '^(TestUDPWhileTheLeaderIsKilled|TestLeaderLinkDown|TestLeaderOfMixedClusterIsReplaced|TestNoElectionUnderLoad|TestNoElectionByARejectedFollower|TestNoElectionWithDelay)$$' ./cmd/leasehold/systemtest
+	$(PASSED)
 
 # No part of make test: Debian replaces these packages, so the result can change without a commit.
 interop: DEBIAN += mariadb-server wide-dhcpv6-relay dibbler-relay
@@ -92,9 +147,10 @@ verify: export GOGC = 400
 verify: packages ## formatting, vet, lint, the shape of the tree, what was released, generated code and reference, go.mod
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo "not gofmt'd:"; gofmt -l $$(git ls-files '*.go'); exit 1; }
 	$(GO) vet ./...
+	$(GO) vet -C $(BROWSER)
 	$(MAKE) lint
 	$(GO) test -vet=off -count=1 ./internal/repotest
-	$(GO) test -vet=off -count=1 -run '^(TestReleased.*|TestReferenceIsCurrent|TestNewerFilesAreNotDamaged|TestRollingUpgrade)$$' ./cmd/leasehold ./cluster ./cmd/leasehold/systemtest
+	LEASEHOLD_WHOLE=1 $(GO) test -vet=off -count=1 -run '^(TestReleased.*|TestReferenceIsCurrent|TestNewerFilesAreNotDamaged|TestRollingUpgrade|TestGoingBack)$$' ./cmd/leasehold ./cluster ./cmd/leasehold/systemtest
 	@$(MAKE) proto && git diff --exit-code -- proto || { echo "generated code is out of date: make proto"; exit 1; }
 	$(GO) mod tidy -diff
 	$(GO) mod verify

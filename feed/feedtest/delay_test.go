@@ -4,21 +4,19 @@ package feedtest
 
 import (
 	"context"
-	"os"
 	"slices"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // TestDelay measures how long after Kea's Reply a relay that asks another node than the leader is told of the lease, while Kea
 // gives 1,000 leases a second. It prints; it asserts only that every lease arrives.
 func TestDelay(t *testing.T) {
-	if os.Getenv("LEASEHOLD_LONG") == "" {
-		t.Skip("it measures, and takes long: make faults runs it, with LEASEHOLD_LONG")
-	}
+	slowtest.SkipUnlessLong(t, "it measures, and takes long")
 	t.Run("push", func(t *testing.T) {
 		delay(t, func(kea *netlab.Host) KeaConfig { c := pushed(kea); c.Threads = 16; return c }, func(k *Kea) []string {
 			return []string{"--push", k.Host.Addr4.String() + pushPort, "--control", "unix:" + k.Socket}

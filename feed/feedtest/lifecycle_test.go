@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // program is the program, built once.
@@ -201,9 +202,7 @@ func TestFollower(t *testing.T) {
 }
 
 func TestPullAlone(t *testing.T) {
-	if os.Getenv("LEASEHOLD_LONG") == "" {
-		t.Skip("TestPushAndPull and TestEveryWayAtOnce pull too: make faults runs this one, with LEASEHOLD_LONG")
-	}
+	slowtest.SkipUnlessLong(t, "TestPushAndPull and TestEveryWayAtOnce pull too")
 	lifecycle(t, func(*netlab.Host) KeaConfig { return KeaConfig{LFC: 1} }, func(k *Kea) []string {
 		return []string{"--control", "unix:" + k.Socket, "--resync", resync(time.Second)}
 	})

@@ -16,6 +16,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // TestRate measures how many clients a second a Kea serves that sends each change to the cluster, against two beside it, in turns: one
@@ -24,9 +25,7 @@ import (
 //
 // The Keas have one processor, the cluster, the agent and the clients the others, as if they were other machines.
 func TestRate(t *testing.T) {
-	if os.Getenv("LEASEHOLD_LONG") == "" {
-		t.Skip("it measures, and takes long: make faults runs it, with LEASEHOLD_LONG")
-	}
+	slowtest.SkipUnlessLong(t, "it measures, and takes long")
 	threads := func(c KeaConfig) KeaConfig { c.Threads = runtime.NumCPU(); return c } // Kea's own default, of the hook too
 	s := newScene(t, func(kea *netlab.Host) KeaConfig { return threads(pushed(kea)) }, func(k *Kea) []string {
 		return []string{"--push", k.Host.Addr4.String() + pushPort, "--push-early", "--control", "unix:" + k.Socket}

@@ -1,7 +1,10 @@
-// Package slowtest keeps slow tests out of `go test -short`, which is what `make quick` runs.
+// Package slowtest sorts tests by how long they take. make quick skips slow tests, make test runs them small, and make faults runs them whole.
 package slowtest
 
-import "testing"
+import (
+	"os"
+	"testing"
+)
 
 // Skip skips the test with -short. It is for tests that take more than about a second, and for properties that check which cases
 // occurred: with -short, rapid tries only a fifth of them.
@@ -10,4 +13,24 @@ func Skip(tb testing.TB) {
 	if testing.Short() {
 		tb.Skip("too slow for -short")
 	}
+}
+
+// SkipUnlessLong skips the test unless the environment variable LEASEHOLD_LONG is set. The reason says why make test leaves the test out.
+// make faults must name the test.
+func SkipUnlessLong(tb testing.TB, reason string) {
+	tb.Helper()
+	if os.Getenv("LEASEHOLD_LONG") == "" {
+		tb.Skip(reason + ": make faults runs it, with LEASEHOLD_LONG")
+	}
+}
+
+// Whole reports whether tests run at their whole size: whether the environment variable LEASEHOLD_WHOLE is set, as it is in make faults.
+func Whole() bool { return os.Getenv("LEASEHOLD_WHOLE") != "" }
+
+// Size returns whole if Whole reports true, else small. A test must check the same things at both sizes.
+func Size[T any](small, whole T) T {
+	if Whole() {
+		return whole
+	}
+	return small
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 	"github.com/leasehold/leasehold/internal/waittest"
 	"github.com/leasehold/leasehold/protocol/starttls"
 )
@@ -222,7 +223,7 @@ func TestRule14StalledReaderInTLS(t *testing.T) {
 
 // A connection costs at most 256 KiB, whatever its requestor does: here it has sent the beginning of the longest message and reads nothing.
 func TestRule14StalledReadersInTLSAreBounded(t *testing.T) {
-	const conns = 40
+	conns := slowtest.Size(8, 40)
 	s, p := tlsServer(t, large(t), Config{MaxConnections: conns, MaxConnectionsPerRequestor: conns, MaxQueriesPerRequestor: conns, SendBuffer: 1 << 20})
 	config := p.requestor(t, "x.example")
 	half := msg(msgQuery, 2, opt(65000, make([]byte, 65000)))
@@ -236,7 +237,7 @@ func TestRule14StalledReadersInTLSAreBounded(t *testing.T) {
 	stalled := 0.0
 	waittest.Until(t, "nothing moves any more", func() bool {
 		n := s.metric(t, MetricOctets, "")
-		same := n == stalled && n > 0 && s.metric(t, MetricRunning, "") == conns
+		same := n == stalled && n > 0 && s.metric(t, MetricRunning, "") == float64(conns)
 		stalled = n
 		return same
 	})

@@ -1,7 +1,6 @@
 package systemtest
 
 import (
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -11,13 +10,12 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/bench"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // TestBenchTellsWhatNodesDid runs a small benchmark. Its notes name the nodes' work, so the metrics that it reads are there.
 func TestBenchTellsWhatNodesDid(t *testing.T) {
-	if os.Getenv("LEASEHOLD_LONG") == "" {
-		t.Skip("it takes all processors for a minute: make faults runs it, with LEASEHOLD_LONG")
-	}
+	slowtest.SkipUnlessLong(t, "it takes all processors for a minute")
 	binary, file := clitest.Binary(t), filepath.Join(t.TempDir(), "figures.json")
 	cmd := exec.CommandContext(t.Context(), binary, "bench", "--bindings", "2000", "--only", "subscriptions,addresses,links", "--dir", ".", "--windows", "2", "--against", binary, "--out", file)
 	cmd.Dir = t.TempDir()

@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // service is what deploy/container/compose.yaml says of a node.
@@ -39,9 +40,7 @@ type service struct {
 
 // TestCompose runs the services of deploy/container/compose.yaml, each on a host of a lab that has IPv4 alone, as Docker's networks do.
 func TestCompose(t *testing.T) {
-	if os.Getenv("LEASEHOLD_LONG") == "" {
-		t.Skip("to build an image takes long: make faults runs it, with LEASEHOLD_LONG")
-	}
+	slowtest.SkipUnlessLong(t, "to build an image takes long")
 	t.Parallel()
 	dir, folder := t.TempDir(), filepath.Join(clitest.Repository(t), "deploy/container")
 	text, err := os.ReadFile(filepath.Join(folder, "compose.yaml"))

@@ -19,6 +19,7 @@ import (
 	"github.com/leasehold/leasehold/feed/synthetic"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
@@ -111,7 +112,7 @@ func replaceByProbes(t *testing.T, lose func(*localcluster.Node) error) error {
 
 // TestUDPWhileTheLeaderIsKilled: the followers answer every query, although none is sent again.
 func TestUDPWhileTheLeaderIsKilled(t *testing.T) {
-	long(t, "on a busy machine an election can take longer than udp.hold")
+	slowtest.SkipUnlessLong(t, "on a busy machine an election can take longer than udp.hold")
 	c := startCluster(t, 3, "udp.rate=0")
 	source := feedFew(t, c)
 	once := requestor.Config{ClientID: cli.NewDUID(), Tries: 1, MinBackoff: 3 * time.Second}
@@ -150,7 +151,7 @@ func TestUDPWhileTheLeaderIsKilled(t *testing.T) {
 // TestLeaderLinkDown measures the time from the loss of the leader's link to a complete answer at a follower, in turns with a cluster of the
 // latest release. It prints; it asserts only that the answer comes.
 func TestLeaderLinkDown(t *testing.T) {
-	long(t, "it measures")
+	slowtest.SkipUnlessLong(t, "it measures")
 	release := releases()[len(releases())-1]
 	builds := []func() time.Duration{linkDownRounds(t, clitest.Binary(t)), linkDownRounds(t, formerBinary(t, release))}
 	var took [2][]time.Duration
@@ -191,7 +192,7 @@ func linkDownRounds(t *testing.T, binary string) func() time.Duration {
 // TestLeaderOfMixedClusterIsReplaced: beside a node of each release, a killed leader is replaced whichever version it has. The old nodes get
 // no connection that they do not know.
 func TestLeaderOfMixedClusterIsReplaced(t *testing.T) {
-	long(t, "it builds every release")
+	slowtest.SkipUnlessLong(t, "it builds every release")
 	c := startConfigured(t, localcluster.Config{Binary: formerBinary(t, firstRelease), Dir: t.TempDir(), Nodes: len(releases()) + 3, Set: []string{provenOnly}})
 	source, old := feedFew(t, c), c.Nodes[:len(releases())]
 	for i, n := range c.Nodes[1:] {

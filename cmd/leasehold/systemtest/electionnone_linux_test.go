@@ -26,6 +26,7 @@ import (
 	"github.com/leasehold/leasehold/feed/synthetic"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -34,7 +35,7 @@ const othersCauseElections = "other tests on the machine could cause an election
 // TestNoElectionUnderLoad: the leader stays under full ingest, while other programs keep every processor busy and disks stall for 300 ms now
 // and then: that of each node in turn, then all at once. LEASEHOLD_SOAK says for how long.
 func TestNoElectionUnderLoad(t *testing.T) {
-	long(t, othersCauseElections)
+	slowtest.SkipUnlessLong(t, othersCauseElections)
 	needMounts(t, "mkfs.ext4", "mount")
 	span, images := clustertest.SoakFor(t, 30*time.Second), t.TempDir()
 	c := onDisks(t, 3, func(t *testing.T, dir string) { mountImage(t, filepath.Join(images, filepath.Base(dir)), dir, 16<<30) })
@@ -175,7 +176,7 @@ func (c *nsCluster) requireNoElection(t *testing.T, fault func(leader *nsNode)) 
 // TestNoElectionByARejectedFollower: the leader's firewall resets all connections of one follower, also those that are open. To that follower
 // the leader looks dead.
 func TestNoElectionByARejectedFollower(t *testing.T) {
-	long(t, othersCauseElections)
+	slowtest.SkipUnlessLong(t, othersCauseElections)
 	c := startNSCluster(t, 3)
 	c.requireNoElection(t, func(leader *nsNode) {
 		for _, rejected := range without(c.Nodes, leader) { // each in turn: one of them is the first candidate
@@ -203,7 +204,7 @@ func TestNoElectionByARejectedFollower(t *testing.T) {
 // TestNoElectionWithDelay: with the default configuration and 40 ms of delay in each direction, the leader stays, at rest and under ingest.
 // So does the next one after a handover, although the connections for its probes have to be made first.
 func TestNoElectionWithDelay(t *testing.T) {
-	long(t, othersCauseElections)
+	slowtest.SkipUnlessLong(t, othersCauseElections)
 	const delay = 40 * time.Millisecond
 	c := newNSCluster(t, 3)
 	c.Lab.Delay(delay, c.Lab.Hosts()...)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 func TestFullDiskIsFound(t *testing.T) {
@@ -26,7 +27,7 @@ func TestFullDiskIsFound(t *testing.T) {
 }
 
 func TestClosedPortIsFound(t *testing.T) {
-	long(t, "a port counts as closed after 20 s")
+	slowtest.SkipUnlessLong(t, "a port counts as closed after 20 s")
 	c := startNSCluster(t, 3)
 	one, two, three := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	c.Lead(t, one)

@@ -23,6 +23,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/monitor"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
 
@@ -71,14 +72,6 @@ func (p patient) await(there bool, parts ...string) (status int) {
 		return found == there && (there || status != 2)
 	})
 	return status
-}
-
-// long skips a test that only make faults runs.
-func long(t *testing.T, why string) {
-	t.Helper()
-	if os.Getenv("LEASEHOLD_LONG") == "" {
-		t.Skip(why + ": make faults runs it, with LEASEHOLD_LONG")
-	}
 }
 
 func TestFindingsAboutNodes(t *testing.T) {
@@ -130,7 +123,7 @@ func TestFindingsAboutNodes(t *testing.T) {
 
 // TestNoFindingInARollingRestart asks every node all the time, while an agent feeds and a relay subscribes.
 func TestNoFindingInARollingRestart(t *testing.T) {
-	long(t, "on a busy machine nodes really do not answer in time")
+	slowtest.SkipUnlessLong(t, "on a busy machine nodes really do not answer in time")
 	c := startCluster(t, 3, "drain.delay=1s", "active={enabled: true, insecure: true}")
 	steer(t, c, "kea", "k").state(1, 1, time.Minute, "2001:db8::1")
 	relay := exec.CommandContext(t.Context(), clitest.Binary(t), "watch", "--requestor-id", "0003000102005e005307", "--server", strings.Join(c.Leasequery(), ","))
@@ -211,7 +204,7 @@ func TestDoctorOnAMachine(t *testing.T) {
 }
 
 func TestUnstableLeaderIsFoundAndLogged(t *testing.T) {
-	long(t, "it needs many elections")
+	slowtest.SkipUnlessLong(t, "it needs many elections")
 	c := startCluster(t, 3, quick...)
 	desk := patient{t: t, cluster: c.GRPC()}
 	clitest.Until(t, clitest.Deadline(t, 5*time.Minute), "the log has the finding", func() bool {

@@ -19,6 +19,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -158,7 +159,7 @@ func TestFindingsAboutServers(t *testing.T) {
 }
 
 func TestSilentSourceIsFound(t *testing.T) {
-	long(t, "a source is silent after ten of its usual pauses")
+	slowtest.SkipUnlessLong(t, "a source is silent after ten of its usual pauses")
 	c := startCluster(t, 1, "findings.source_silence=1s")
 	desk, s := patient{t: t, cluster: c.GRPC()}, steer(t, c, "kea", "k")
 	for i, tick := 0, time.Tick(250*time.Millisecond); i < 60; i++ {

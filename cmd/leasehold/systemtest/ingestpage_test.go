@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // unreachable tells whether the go command failed because no module proxy could be reached.
@@ -105,9 +106,7 @@ func TestFeederExample(t *testing.T) {
 // TestCoredhcpExample builds, vets and tests deploy/examples/coredhcp, a module of its own, and lets its coredhcp feed a cluster. It is
 // done in a copy, in which the go command may follow what this module requires.
 func TestCoredhcpExample(t *testing.T) {
-	if os.Getenv("LEASEHOLD_LONG") == "" {
-		t.Skip("coredhcp takes long to compile: make faults runs it, with LEASEHOLD_LONG")
-	}
+	slowtest.SkipUnlessLong(t, "coredhcp takes long to compile")
 	t.Parallel()
 	c := startCluster(t, 3)
 	root, err := filepath.Abs("../../..")

@@ -48,11 +48,7 @@ func newInstallPage(t *testing.T, onDesk ...string) *installPage {
 	}
 	binary, lab := clitest.Binary(t), netlab.New(t)
 	p := &installPage{t: t, lab: lab, dir: t.TempDir(), sent: t.TempDir(), desk: lab.Host("desk"), relay: lab.Host("relay"), nodes: map[string]*netlab.Machine{}}
-	build := exec.Command("../../../deploy/package/build", p.dir, "deb/amd64")
-	build.Env = append(os.Environ(), "PROGRAM="+binary, "VERSION=v1.0.0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build the package: %v\n%s", err, out)
-	}
+	buildPackage(t, p.dir, "amd64", binary, "v1.0.0")
 	errtest.Must(t, os.Mkdir(filepath.Join(p.dir, "bin"), 0o755))
 	errtest.Must(t, os.Symlink(binary, filepath.Join(p.dir, "bin/leasehold")))
 	errtest.Must(t, os.WriteFile(filepath.Join(p.dir, "bin/scp"), fmt.Appendf(nil, installPageSCP, p.sent), 0o755))

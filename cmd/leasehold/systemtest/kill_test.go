@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/feed/synthetic"
 	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/randtest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // roundsOf is how often a test of random moments is repeated: LEASEHOLD_ROUNDS, or a few times.
@@ -44,11 +45,11 @@ func wantListed(s *synthetic.Source) map[string]string {
 	return out
 }
 
-// TestKillAnyNodeDuringIngest kills a node with -9 at random moments of an ingest of 200,000 bindings, and brings it back. The
+// TestKillAnyNodeDuringIngest kills a node with -9 at random moments of a large ingest, and brings it back. The
 // feeder ends with exactly the right set on all nodes. Then all nodes are killed at once: what was acknowledged is there again.
 func TestKillAnyNodeDuringIngest(t *testing.T) {
 	t.Parallel()
-	const leases = 200_000
+	leases := slowtest.Size(40_000, 200_000)
 	c := startCluster(t, 3)
 	seed := randtest.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
@@ -60,7 +61,7 @@ func TestKillAnyNodeDuringIngest(t *testing.T) {
 			t.Fatal(err)
 		}
 		feedWhileKilling(t, c, source, rng)
-		if n := requireSameState(t, c); n != leases {
+		if n := requireSameState(t, c); n != uint64(leases) {
 			t.Errorf("round %d: %d bindings, want %d", round, n, leases)
 		}
 	}

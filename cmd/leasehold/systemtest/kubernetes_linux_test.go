@@ -19,6 +19,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // object is as much of what Kubernetes is sent as it takes to run the pods of a StatefulSet.
@@ -93,9 +94,7 @@ type kubernetes struct {
 // TestKubernetes does what docs/containers.md says, word for word. Kubernetes' types take each object, and the nodes their configuration. Then
 // the pods run, find each other, and are moved to new addresses: one alone, and all at once. What relays are answered stays.
 func TestKubernetes(t *testing.T) {
-	if os.Getenv("LEASEHOLD_LONG") == "" {
-		t.Skip("the API of Kubernetes takes a minute to compile: make faults does it, with LEASEHOLD_LONG")
-	}
+	slowtest.SkipUnlessLong(t, "the API of Kubernetes takes a minute to compile")
 	t.Parallel()
 	k := &kubernetes{t: t, dir: t.TempDir(), files: t.TempDir()}
 	k.hosts = filepath.Join(k.dir, "hosts")

@@ -30,14 +30,8 @@ func newPackaged(t *testing.T) *packaged {
 	files := t.TempDir()
 	root := filepath.Join(files, "root")
 	former := formerBinary(t, firstRelease)
-	for name, program := range map[string]string{"former": former, "new": clitest.Binary(t)} {
-		version := map[string]string{"former": "v1.0.0", "new": "v1.0.0-1-gabc"}[name]
-		cmd := exec.Command("../../../deploy/package/build", filepath.Join(root, name), "deb/"+runtime.GOARCH)
-		cmd.Env = append(os.Environ(), "PROGRAM="+program, "VERSION="+version)
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("build a package: %v\n%s", err, out)
-		}
-	}
+	buildPackage(t, filepath.Join(root, "former"), runtime.GOARCH, former, "v1.0.0")
+	buildPackage(t, filepath.Join(root, "new"), runtime.GOARCH, clitest.Binary(t), "v1.0.0-1-gabc")
 	errtest.Must(t, os.MkdirAll(filepath.Join(root, "byhand"), 0o755))
 	copyProgram(t, former, filepath.Join(root, "byhand/leasehold"))
 	unit, err := exec.Command("git", "show", firstRelease+":deploy/systemd/leasehold.service").Output()

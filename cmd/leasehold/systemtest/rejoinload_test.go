@@ -2,7 +2,6 @@ package systemtest
 
 import (
 	"context"
-	"os"
 	"slices"
 	"sync"
 	"testing"
@@ -14,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/synthetic"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
@@ -24,9 +24,7 @@ import (
 // data, without an election or a lost answer, and in the end all states are equal. LEASEHOLD_BINDINGS is the number of bindings: 10 million need 12
 // GB of memory.
 func TestRejoinUnderLoad(t *testing.T) {
-	if os.Getenv("LEASEHOLD_LONG") == "" {
-		t.Skip("other tests on the machine could cause an election: make faults runs it, with LEASEHOLD_LONG")
-	}
+	slowtest.SkipUnlessLong(t, "other tests on the machine could cause an election")
 	bindings := amount(t, "LEASEHOLD_BINDINGS", 1_000_000)
 	c := startCluster(t, 3, "udp.rate=0")
 	source, err := synthetic.New(synthetic.Config{Leases: bindings, Relays: 20, Seed: 1, Valid: 86400})

@@ -20,21 +20,20 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// racingNode runs a node that the race detector watches, fed with the sample.
+// racingNode runs a node that is fed with the sample. In make faults it is built with the race detector, which compiles everything once more.
 func racingNode(t *testing.T, set ...string) *localcluster.Node {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("whole processes are left out of short runs")
-	}
-	binary := filepath.Join(t.TempDir(), "leasehold")
-	build := exec.Command("go", "build", "-race", "-o", binary, clitest.Program)
-	build.Env = append(os.Environ(), "CGO_ENABLED=1")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build: %v\n%s", err, out)
+	binary := clitest.Binary(t)
+	if slowtest.Whole() {
+		binary = filepath.Join(t.TempDir(), "leasehold")
+		build := exec.Command("go", "build", "-race", "-o", binary, clitest.Program)
+		build.Env = append(os.Environ(), "CGO_ENABLED=1")
+		runBuild(t, "with the race detector", build)
 	}
 	n := startConfigured(t, localcluster.Config{Binary: binary, Dir: t.TempDir(), Nodes: 1, Set: set}).Nodes[0]
 	t.Cleanup(func() {

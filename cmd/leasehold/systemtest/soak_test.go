@@ -43,10 +43,10 @@ func TestRandomFaultsOfProcesses(t *testing.T) {
 		name  string
 		bound time.Duration
 	}{{"proven", 0}, {"bounded", 3 * time.Second}} {
-		for begin, n := time.Now(), uint64(0); time.Since(begin) < clustertest.SoakFor(t, 16*time.Second)/2 && !t.Failed(); n += soakChapters {
+		for begin, n := time.Now(), uint64(0); time.Since(begin) < clustertest.SoakFor(t, slowtest.Size(8*time.Second, 16*time.Second))/2 && !t.Failed(); n += soakChapters {
 			t.Run(tc.name, func(t *testing.T) {
 				f := newFaultLab(t, seed+n+uint64(i)<<32, tc.bound)
-				for chapter := uint64(0); chapter < soakChapters && time.Since(begin) < clustertest.SoakFor(t, 16*time.Second)/2 && !t.Failed(); chapter++ {
+				for chapter := uint64(0); chapter < soakChapters && time.Since(begin) < clustertest.SoakFor(t, slowtest.Size(8*time.Second, 16*time.Second))/2 && !t.Failed(); chapter++ {
 					f.chapter(seed + n + chapter)
 				}
 				t.Logf("%d batches acknowledged, %d queries answered, %d refused, %d sessions or connections broken",

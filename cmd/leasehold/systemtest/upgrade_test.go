@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -33,47 +33,13 @@ const (
 // releases are the commits of all releases. Their nodes and agents work beside new nodes while a cluster is upgraded.
 func releases() []string { return []string{firstRelease, "3a04e583", "92378d31"} }
 
-// formerBinary builds the program as it was at a commit, without cgo.
-func formerBinary(t *testing.T, commit string) string {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("whole processes are left out of short runs")
-	}
-	if err := exec.Command("git", "rev-parse", "--quiet", "--verify", commit+"^{commit}").Run(); err != nil {
-		t.Skipf("the repository's history is not there: no commit %s", commit)
-	}
-	dir := t.TempDir()
-	unpack := exec.Command("tar", "-x", "-C", dir)
-	archive := exec.Command("git", "archive", "--format=tar", commit)
-	archive.Dir = filepath.Join("..", "..", "..") // below the root git takes only what is below
-	var err error
-	if unpack.Stdin, err = archive.StdoutPipe(); err != nil {
-		t.Fatal(err)
-	}
-	if err := unpack.Start(); err != nil {
-		t.Fatalf("unpack %s: %v", commit, err)
-	}
-	if err := archive.Run(); err != nil {
-		t.Fatalf("read %s out of the history: %v", commit, err)
-	}
-	if err := unpack.Wait(); err != nil {
-		t.Fatalf("unpack %s: %v", commit, err)
-	}
-	binary := filepath.Join(dir, "leasehold-"+strings.NewReplacer("/", "-", "~", "-", "^", "-").Replace(commit))
-	build := exec.Command("go", "build", "-trimpath", "-o", binary, "./cmd/leasehold") // what both versions have alike is compiled once
-	build.Dir, build.Env = dir, append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-buildvcs=false")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build %s: %v\n%s", commit, err, out)
-	}
-	return binary
-}
-
-// formerVersions are the commits that a cluster is upgraded from: LEASEHOLD_UPGRADE_FROM, such as oldestVersion, or every release.
+// formerVersions are the commits that a cluster is upgraded from: LEASEHOLD_UPGRADE_FROM, such as oldestVersion, or else every release.
+// make test takes only the first release, which other tests build anyway; make verify and make faults take all.
 func formerVersions() []string {
 	if from := os.Getenv("LEASEHOLD_UPGRADE_FROM"); from != "" {
 		return strings.Fields(from)
 	}
-	return releases()
+	return slowtest.Size([]string{firstRelease}, releases())
 }
 
 // TestRollingUpgrade replaces the version that all nodes run, one node after the other and the leader last, while requestors ask
@@ -135,7 +101,7 @@ func TestRollingUpgrade(t *testing.T) {
 // of such an entry, and sends it on. The follower that gets these entries must keep them through restarts with either version.
 func TestGoingBack(t *testing.T) {
 	t.Parallel()
-	for _, release := range releases() {
+	for _, release := range formerVersions() {
 		t.Run(release, func(t *testing.T) {
 			former := formerBinary(t, release)
 			c := startConfigured(t, localcluster.Config{Binary: former, Dir: t.TempDir(), Nodes: 3, Set: []string{"drain={delay: 0s, timeout: 1s}"}})

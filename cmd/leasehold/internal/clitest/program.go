@@ -59,9 +59,10 @@ func Binary(t testing.TB) string {
 	return filepath.Join(built.dir, "leasehold")
 }
 
-// build builds the program into a file, for the tests that run it.
+// build builds the program into a file, for the tests that run it. Unlike go build, go run keeps the linked program in the build cache, so the
+// test packages share one link.
 func build(file string) error {
-	cmd := exec.Command("go", "build", "-trimpath", "-o", file, Program)
+	cmd := exec.Command("go", "run", "-trimpath", "-exec", "cp", Program, file)
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build the program: %w\n%s", err, out)
