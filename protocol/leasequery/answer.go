@@ -51,6 +51,7 @@ type Answer struct {
 	leaving     bool           // whether the client's link is not, or no longer, one that the query selects
 	formerly    netip.Addr     // the link-address that may have selected the client's link through a binding that has ended
 	span        *changes       // the changes that a query for a span of time asks for; otherwise nil
+	asked       netip.Addr     // in a query by address for a span of time: the address in the query
 	emptied     *emptied       // in a query for a span of time: the links that have only ended bindings to send, if any
 	walks       int            // in a query for a span of time: the number of finished passes over the clients
 	other       binding.Client // another client, looked up for the answer about the current one

@@ -27,7 +27,7 @@ func (a *Answer) holdersOf(e *binding.Entry, q binding.Query) binding.Cursor {
 }
 
 // gets reports whether the requestor gets a binding in force that holdersOf has found. It does if the binding is sent together with one that
-// matches the query. newest is the newest change of all that is sent together. The client o is overwritten.
+// the requestor follows. newest is the newest change of all that is sent together. The client o is overwritten.
 func (a *Answer) gets(o *binding.Client, sought binding.Entry) (newest uint64, ok bool) {
 	h := a.holders
 	if h.link != o.Link || string(h.duid) != string(o.DUID) || h.at != a.now {
@@ -47,7 +47,7 @@ type received []receivedChain
 type receivedChain struct {
 	chain  binding.Chain
 	newest uint64 // the newest change of all that is sent together
-	gets   bool   // whether a binding in force matches the query
+	gets   bool   // whether Answer.follows is true for a binding in force
 }
 
 // note finds out what the requestor gets of a client with these entries, which must all be such as it may see.
@@ -64,8 +64,18 @@ func (r *received) note(a *Answer, w *without, entries []binding.Entry) {
 			}
 		}
 		c.newest = max(c.newest, e.Change)
-		c.gets = c.gets || a.inForce(e) && a.matches(e)
+		c.gets = c.gets || a.inForce(e) && a.follows(e)
 	}
+}
+
+// follows reports whether an entry matches the query, or would match a subscription with the same query. The two differ in a query by address
+// for a span of time: its answer selects one address or prefix, but a subscription gets every prefix that contains the address. The result
+// must not depend on which prefix resolveChanged is trying, because holders caches it for the whole answer.
+func (a *Answer) follows(e *binding.Entry) bool {
+	if a.asked.IsValid() {
+		return e.Prefix.Contains(a.asked)
+	}
+	return a.matches(e)
 }
 
 // of returns what the requestor gets of the bindings with this relay chain; nil if the client has none.

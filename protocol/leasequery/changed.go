@@ -126,7 +126,7 @@ func (a *Answer) walkAgain() bool {
 // there are none, those of the longest delegated prefix around it. If there are none either, the answer is that of resolveAddress.
 func (a *Answer) resolveChanged(address netip.Addr, links []binding.LinkID) *refusal {
 	r := a.resolveAddress(address, links)
-	a.cursor, a.found = nil, false
+	a.cursor, a.found, a.asked = nil, false, address
 	if r != nil && !isUnicast(address) {
 		return r
 	}

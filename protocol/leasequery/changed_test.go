@@ -105,11 +105,13 @@ func (w *watched) toldIn(v binding.View, p period, matches func(*binding.Client,
 		parts := partsOf(&c, func(e *binding.Entry) bool { return w.permits(v, c.Link, e) })
 		now := map[keyed]int{} // the part that has something in force
 		live := make([]bool, len(parts))
+		followed := make([]bool, len(parts)) // live, or reported to a subscription by the same address
 		for i, part := range parts {
 			for _, e := range part {
 				if e.State == binding.Active && binding.Remaining(e.Valid, e.LastTransaction, v.Clock()) > 0 {
 					now[keyOf(e)] = i
 					live[i] = live[i] || selected(e) && matches(&c, e)
+					followed[i] = followed[i] || live[i] || w.kind == byAddress && e.Prefix.Contains(w.address)
 				}
 			}
 		}
@@ -129,12 +131,12 @@ func (w *watched) toldIn(v binding.View, p period, matches func(*binding.Client,
 				rest := binding.Remaining(e.Valid, e.LastTransaction, v.Clock())
 				at, has := now[keyOf(e)]
 				if e.State == binding.Active {
-					if live[i] && rest > 0 {
+					if followed[i] && rest > 0 {
 						told[keyOf(e)] = fmt.Sprintf("%d/%d", min(rest, binding.Remaining(e.Preferred, e.LastTransaction, v.Clock())), rest)
 					}
 				} else if p.holds(e) {
 					touched, ended = true, ended || selected(e) && matches(&c, asIn(part, e))
-					if !has || at != i && !live[at] && !left {
+					if !has || at != i && !followed[at] && !left {
 						told[keyOf(e)] = "0/0"
 					}
 				}
@@ -147,7 +149,7 @@ func (w *watched) toldIn(v binding.View, p period, matches func(*binding.Client,
 				what := fmt.Sprintf("%q %s", c.DUID, name)
 				keeps[what] = keeps[what] || lifetimes != "0/0"
 				later[name] = later[name] || lifetimes != "0/0" && p.end != 0 && newest.Changed.BaseTime() > p.end
-				if touched && (live[i] || ended) {
+				if touched && (live[i] || ended && lifetimes == "0/0") {
 					out = append(out, what+" "+lifetimes)
 				}
 			}
@@ -259,6 +261,7 @@ func (w *watched) checkSpan(t *rapid.T, n *node, p period, counts map[string]int
 	slices.Sort(got)
 	slices.Sort(want)
 	if d := cmp.Diff(want, got, cmpopts.EquateEmpty()); d != "" && (answer.Status == 0 || len(want) > 0) {
+		n.show(t, w)
 		t.Fatalf("%v, %+v: status %d (-want +got):\n%s", w, p, answer.Status, d)
 	}
 	if answer.Status != 0 {

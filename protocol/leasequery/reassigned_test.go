@@ -63,3 +63,32 @@ func TestBulkKeepsALeaseThatAnotherClientHasNow(t *testing.T) {
 		})
 	}
 }
+
+// A bulk query by address selects one prefix, but a subscription by address gets every prefix that contains the address. So the answer must not
+// report an old end of another such prefix that is leased again: the requestor would think that the new lease has ended.
+func TestBulkByAddressOmitsTheEndOfANestedPrefixThatIsLeasedAgain(t *testing.T) {
+	const outer, inner, unrelated = "2001:db8:a00::/48", "2001:db8:a00::/56", "2001:db8:b00::/56"
+	ask := query(cat(start(1000), opt(optEndTime, secondsAt(3000))), lq(byAddress, "::", iaAddr("2001:db8:a00::2", 0, 0)))
+	for name, c := range map[string]struct {
+		kept, released string // prefixes of client-a
+		firstLink      string // where client-a has the kept prefix at first; then it has both on link two
+		owner          string // gets the released prefix on link one, after END_TIME
+		want           []byte
+	}{
+		"inner prefix":                      {outer, inner, "two", "client-b", clientData("client-a", 4, iaPrefix(outer, 3596, 7196))},
+		"inner prefix, outer one has moved": {outer, inner, "one", "client-b", clientData("client-a", 4, iaPrefix(outer, 3596, 7196))},
+		"outer prefix":                      {inner, outer, "two", "client-b", clientData("client-a", 4, iaPrefix(inner, 3596, 7196))},
+		"outer prefix, same client":         {inner, outer, "two", "client-a", clientData("client-a", 4, iaPrefix(inner, 3596, 7196))},
+		"prefix that does not have the address": {outer, unrelated, "two", "client-b",
+			clientData("client-a", 3, cat(iaPrefix(outer, 3596, 7196), iaPrefix(unrelated, 0, 0)))},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := playing(t)
+			p.at(0, p.leased(binding.PD, c.kept, "client-a", on(c.firstLink)))
+			p.at(1000, p.leased(binding.PD, c.kept, "client-a", on("two")), p.leased(binding.PD, c.released, "client-a", on("two")))
+			p.at(1000, p.gone(binding.Released, binding.PD, c.released, "client-a"))
+			p.at(3000, p.leased(binding.PD, c.released, c.owner, on("one")))
+			p.expectBulk(ask, reply(c.want), done())
+		})
+	}
+}
