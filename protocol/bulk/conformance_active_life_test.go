@@ -173,10 +173,12 @@ func TestRFC7653ResetEndsASubscription(t *testing.T) {
 // A subscriber that reads nothing for ACTIVE_LQ_SEND_TIMEOUT is closed.
 func TestRFC7653StalledSubscriberIsClosed(t *testing.T) {
 	m := activeHouse(t)
-	s := serveState(t, m, inClear(func(c *Config) { c.Active.DataTimeout = 300 * time.Millisecond }), leasequery.Config{})
+	s := serveState(t, m, inClear(), leasequery.Config{})
 	w := dialWire(t, s.addr)
 	w.send(subscribe(1))
 	w.expect(subscribed(1, base(0)))
+	// The short timeout is set after the REPLY, because a busy machine may need longer than this to send the REPLY.
+	s.Reconfigure(inClear(func(c *Config) { c.Active.DataTimeout = 300 * time.Millisecond }), policyOf(t))
 	closed := func() bool { return s.metric(t, active.MetricEnded, string(endStalled)) == 1 }
 	for n := 0; !closed(); n += 1000 {
 		var batch []binding.Change

@@ -212,8 +212,10 @@ func TestRule19CertificatesAreReadAnew(t *testing.T) {
 
 // Rule 14, in TLS: who reads nothing for BULK_LQ_DATA_TIMEOUT is closed, and everything is given back.
 func TestRule14StalledReaderInTLS(t *testing.T) {
-	s, p := tlsServer(t, large(t), Config{DataTimeout: 300 * time.Millisecond})
+	s, p := tlsServer(t, large(t), Config{})
 	w, _ := dialTLS(t, s, p.requestor(t, "x.example"))
+	// The short timeout is set after the handshake, because a busy machine may need longer than this to answer STARTTLS.
+	s.Reconfigure(Config{DataTimeout: 300 * time.Millisecond}, policyOf(t, byName("x.example")))
 	w.send(lqMsg(1, lq(qLink, "2001:db8:ffff::1")))
 	waittest.Until(t, "closed as stalled", func() bool { return s.metric(t, MetricClosed, string(endStalled)) == 1 })
 	waittest.Until(t, "given back", func() bool {
