@@ -9,17 +9,17 @@ import (
 	"github.com/leasehold/leasehold/fsm/store"
 )
 
-// Result is the outcome of applying one log entry. It is the same on every node.
+// Result is the outcome of applying one log entry. Every node computes the same Result.
 type Result struct {
 	Index        uint64
 	Clock        binding.Time // cluster time after the entry
 	Counts       store.Counts
 	Duplicate    bool   // the batch had been applied before, and was skipped
-	Expected     uint64 // if not 0, the batch was out of order, and this sequence number is expected next
-	UnknownEpoch bool   // the epoch is unknown, and this is not its first batch: begin a new epoch with a resync
-	Superseded   bool   // the entry ends a resync that was replaced by a newer one, or never began: nothing is swept
-	Void         bool   // Superseded because the format level rose to StatementLevel during the resync: repeat it
-	More         bool   // a tick reached its limit, and more work is due
+	Expected     uint64 // if not 0, the batch came out of order, and Expected is the sequence number that the feeder must send next
+	UnknownEpoch bool   // the batch continues an epoch that the cluster does not know; the feeder must begin a new epoch with a resync
+	Superseded   bool   // the entry is the end of a resync, but that resync never began or a newer one replaced it; nothing is swept
+	Void         bool   // set with Superseded if the format level rose to StatementLevel during the resync; the feeder must repeat the resync
+	More         bool   // the entry is a tick that reached its work limit, so another tick is needed
 	Err          error  // why the entry was refused; wraps ErrTooManySources, ErrSettled or ErrOutdated
 }
 

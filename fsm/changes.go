@@ -8,11 +8,11 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// Change is a change that is about to be written to the log. It carries an age instead of a time. Apply converts the age to
-// LastTransaction, so the clock of the source does not matter.
+// Change is a binding.Change that is about to be written to the log. It carries the age of the last transaction instead of an absolute
+// time. Apply computes LastTransaction from this age, so the clock of the source does not matter.
 type Change struct {
 	binding.Change
-	AgeMS int64 // milliseconds from LastTransaction to the moment the entry is proposed; LastTransaction itself is not read
+	AgeMS int64 // milliseconds between the client's last transaction and the proposal of the log entry; used instead of LastTransaction
 }
 
 // The payload of a changes entry is a session, the number of changes, a varint, and the changes. One change:

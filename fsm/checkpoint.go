@@ -13,14 +13,14 @@ import (
 
 // Checkpoint is the rolling hash over all log entries that a state machine has applied, up to and including Index.
 type Checkpoint struct {
-	Index uint64 // log index of a checkpoint entry, or of the level entry that started the hashing; 0 if there is none yet
+	Index uint64 // log index of a checkpoint entry, or of the TypeLevel entry that started the hashing; 0 if there is no checkpoint yet
 	Hash  uint64
 }
 
 // String returns the checkpoint's log index, and its hash in hexadecimal.
 func (c Checkpoint) String() string { return fmt.Sprintf("%d:%016x", c.Index, c.Hash) }
 
-// ErrDiverged is wrapped by the error of a state machine whose applied log entries differ from those of a majority of the voters.
+// ErrDiverged means that this node has applied different log entries than a majority of the voters. DivergedError wraps it.
 var ErrDiverged = errors.New("diverged from the cluster")
 
 // DivergedError reports that the log entries applied on this node differ from those applied by a majority of the voters. It does not
@@ -43,9 +43,9 @@ func (e *DivergedError) Error() string {
 // Unwrap returns ErrDiverged.
 func (e *DivergedError) Unwrap() error { return ErrDiverged }
 
-// Check compares c, the checkpoint of this node, with the checkpoint that a majority agreed on. The node must have applied the log up to
-// agreed.Index. Check returns a *DivergedError if they differ. It returns nil if agreed is older than c: the hash of c covers the same
-// entries, so a later check finds any difference.
+// Check compares c, the checkpoint of this node, with the checkpoint that a majority of the voters agreed on. Call Check only after this
+// node has applied the log up to agreed.Index. Check returns a *DivergedError if the two checkpoints differ. It returns nil if the agreed
+// checkpoint is older than c. This is safe: the hash of c also covers the older entries, so a later check finds any difference.
 func (c Checkpoint) Check(agreed Checkpoint) error {
 	if c.Index > agreed.Index || c == agreed {
 		return nil
@@ -53,16 +53,20 @@ func (c Checkpoint) Check(agreed Checkpoint) error {
 	return &DivergedError{Own: c, Agreed: agreed}
 }
 
-// AppendCheckpoint appends a log entry with the newest checkpoint of a majority of the voters. Each state machine compares this checkpoint
-// with its own, and then saves its current hash as the next checkpoint. The entry needs format level 2 or higher.
+// AppendCheckpoint appends a log entry that carries the newest checkpoint on which a majority of the voters agrees. Each node that applies
+// the entry compares this checkpoint with the node's own checkpoint. The node then saves its current hash as the next checkpoint. The entry
+// needs format level 2 or higher.
 func AppendCheckpoint(dst []byte, agreed Checkpoint) []byte {
 	dst = binary.AppendUvarint(appendEntryHeader(dst, TypeCheckpoint), agreed.Index)
 	return binary.BigEndian.AppendUint64(dst, agreed.Hash)
 }
 
-// Checkpoint returns the newest checkpoint. It stays the same until the next checkpoint entry, so nodes can be compared while they apply
-// entries. due reports whether the leader should propose another checkpoint entry: enough was applied since this checkpoint, or this
-// checkpoint covers enough entries and is not confirmed yet.
+// Checkpoint returns the newest checkpoint. The checkpoint changes only at the next checkpoint entry, so nodes can be compared while they
+// apply other entries.
+//
+// The result due reports whether the leader should propose another checkpoint entry. It is true if enough entries were applied after this
+// checkpoint. It is also true if enough entries were applied between the previous checkpoint and this one, because only the next checkpoint
+// entry verifies them.
 func (f *FSM) Checkpoint() (c Checkpoint, due bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

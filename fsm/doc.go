@@ -1,11 +1,11 @@
 // Package fsm is the replicated state machine of a node. It encodes the entries of the Raft log (the Append functions), applies them to the
 // binding store, and tracks the sources and their sessions. It also writes, reads and verifies snapshots: package store encodes the
-// bindings, and this package wraps them in blocks with checksums.
+// bindings, and package fsm wraps the encoded data in blocks with checksums.
 //
-// The same log gives the same state, byte for byte, on every node and after any restart. So Apply reads no wall clock, no random number,
-// no configuration of the node and no map order. The leader stamps the time into each entry, and settings that Apply reads are entries
-// themselves. Everything is checked before it is proposed. A node that cannot read an entry stops, because skipping it would make the
-// node differ from the others.
+// The state machine is deterministic: the same log gives the same state, byte for byte, on every node and after any restart. So Apply does
+// not depend on the wall clock, random numbers, the node's configuration or the iteration order of maps. The leader writes the time into
+// each entry. Settings that Apply needs are also stored as log entries. Every entry is validated before it is proposed. A node stops if it
+// cannot read an entry, because skipping the entry would make the node differ from the other nodes.
 //
-// DESIGN.md says why entries, sessions and snapshots look as they do.
+// DESIGN.md explains the design of entries, sessions and snapshots.
 package fsm

@@ -9,13 +9,13 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// DocumentLevel is the lowest format level at which documents may be proposed.
+// DocumentLevel is the lowest format level that allows log entries with a Document, such as the policy.
 const DocumentLevel = documentLevel
 
 // Limits on a document.
 const (
-	MaxDocument = 2 << 20 // octets of Document.Data
-	MaxAuthor   = 255     // octets of Document.Author
+	MaxDocument = 2 << 20 // maximum octets of Document.Data
+	MaxAuthor   = 255     // maximum octets of Document.Author
 
 	maxDocumentEntry = entryHeader + 3*binary.MaxVarintLen64 + 1 + MaxAuthor + MaxDocument
 )
@@ -48,7 +48,7 @@ type documents struct {
 	replaced chan struct{} // closed when a document changes
 }
 
-// Document returns the newest document of a kind that has been applied.
+// Document returns the newest version of the document of this kind that this node has applied.
 func (f *FSM) Document(kind DocumentKind) Document { return f.documents.Load().byKind[kind] }
 
 // DocumentsChanged returns a channel that is closed at the next change of any document. Call it before reading a document, so that no
@@ -62,9 +62,10 @@ func (f *FSM) setDocuments(byKind [DocumentKinds]Document) {
 }
 
 // AppendDocument appends a log entry that replaces a document. The entry takes effect only if d.Version is the current version plus 1;
-// otherwise its Result has ErrOutdated. d.Time is ignored. The returned error wraps binding.ErrInvalid.
+// otherwise Result.Err wraps ErrOutdated. d.Time is ignored. The returned error wraps binding.ErrInvalid.
 //
-// The payload: the kind, 1 octet; the version, a varint; author and data, each after its length, a varint.
+// The entry's payload consists of the kind (1 octet), the version (a varint), the author and the data. Author and data are each preceded by
+// their length, a varint.
 func AppendDocument(dst []byte, kind DocumentKind, d Document) ([]byte, error) {
 	switch {
 	case kind >= DocumentKinds:

@@ -11,9 +11,9 @@ import (
 
 // Limits on one entry of the log.
 const (
-	MaxEntry   = 256 << 10 // octets, header included; an entry with a document has MaxDocument instead
-	MaxChanges = 1024      // changes in an entry
-	MaxSource  = 255       // octets of a source's name
+	MaxEntry   = 256 << 10 // maximum octets of a log entry, including its header; for an entry with a document, MaxDocument applies instead
+	MaxChanges = 1024      // maximum number of changes in a log entry
+	MaxSource  = 255       // maximum octets of a source's name
 )
 
 // ErrCorrupt is wrapped by every error about a damaged or malformed log entry or snapshot.
@@ -33,7 +33,7 @@ const (
 	TypeTick        Type = 4  // advances cluster time, and expires and sweeps bindings
 	TypeSettings    Type = 5  // settings of the cluster
 	TypeLevel       Type = 6  // raises the format level; since level 2
-	TypeCheckpoint  Type = 7  // the rolling hash of a majority of the voters; since level 2
+	TypeCheckpoint  Type = 7  // carries the hash of the applied log on which a majority of the voters agrees; since level 2
 	TypeForget      Type = 8  // an operator ends bindings of a source; since level 6
 	TypeDocument    Type = 9  // an operator replaces a document; since level 8
 	TypeVouch       Type = 10 // the leader lists the IPv4 sources whose agents are up to date; since level 9
@@ -86,8 +86,8 @@ func appendEntryHeader(dst []byte, t Type) []byte {
 	return append(dst, make([]byte, entryHeader-offClock)...)
 }
 
-// Seal writes the clock and the checksum into a log entry that one of the Append functions has made. The leader does so just before it
-// hands the entry to Raft: an entry that was not sealed is corrupt.
+// Seal writes the cluster time and the checksum into a log entry that one of the Append functions has built. The leader calls Seal just
+// before it hands the entry to Raft. An entry that was not sealed is treated as corrupt.
 func Seal(entry []byte, clock binding.Time) {
 	binary.BigEndian.PutUint64(entry[offClock:], uint64(min(max(clock, 0), maxClock)))
 	binary.BigEndian.PutUint32(entry[offCRC:], checksum(entry))
@@ -152,7 +152,7 @@ func open(entry, room []byte) (opened, error) {
 type EntryError struct {
 	Index uint64 // log index of the entry
 	Type  Type   // type of the entry; 0 if it could not be read
-	Err   error  // wraps ErrCorrupt, or ErrVersion if a newer version could apply it
+	Err   error  // wraps ErrCorrupt, or ErrVersion if a newer version of the program could apply the entry
 }
 
 // Error names the log entry that cannot be applied, and says why.

@@ -7,11 +7,12 @@ import (
 	"github.com/leasehold/leasehold/fsm/store"
 )
 
-// StatementLevel is the lowest format level at which a resync (statement) names its agent, and at which AppendForget may be used.
+// StatementLevel is the lowest format level at which a resync carries the name of its agent, and at which AppendForget may be used.
+// "Statement" is the code's name for a resync.
 const StatementLevel = provenLevel
 
-// PassLevel is the lowest format level at which forgetting a source or agent does not end a lease that another source or agent has also
-// reported. The lease passes to that second reporter.
+// PassLevel is the lowest format level at which a lease can be transferred when the operator removes (forgets) a source or agent. If a
+// second source or agent has also reported the lease, the lease does not end: the second one becomes its owner.
 const PassLevel = boundedLevel
 
 // The payload of a forget entry is the source's name and the agent's name, each after its length, and one octet of flags. The flag

@@ -21,14 +21,14 @@ type Config struct {
 	// Applied is called on Raft's goroutine after every batch of entries and after a restore, with the newest applied index and the cluster
 	// time. It may be nil.
 	Applied func(index uint64, clock binding.Time)
-	// Halt is called for an entry that cannot be applied, with an *EntryError. It must stop the process and not return; if it
-	// does return, or is nil, the state machine panics.
+	// Halt is called with an *EntryError when a log entry cannot be applied. Halt must stop the process and must not return. If Halt
+	// returns, or is nil, the state machine panics.
 	Halt func(error)
 	// Diverged is called on Raft's goroutine, with a *DivergedError, for each checkpoint entry that differs from this node's checkpoint.
-	// After it returns, the node must not serve any data from the state machine. If Diverged is nil, the state machine panics instead.
+	// After such a call, the node must not serve any data from the state machine. If Diverged is nil, the state machine panics instead.
 	Diverged func(error)
-	// FeedSize is the number of recent changes that Feed keeps; 0 means watch.DefaultSize. It affects only readers on this node: they read
-	// older changes from the store.
+	// FeedSize is the number of recent changes that FSM.Feed keeps in memory; 0 means watch.DefaultSize. The size affects only readers on
+	// this node. A reader that needs older changes gets them from the store.
 	FeedSize int
 }
 
@@ -87,7 +87,7 @@ func (f *FSM) Applied() uint64 {
 }
 
 // Wait blocks until the log entry with this index, or a later one, has been applied. A View taken afterwards contains the entry. If ctx
-// ends first, the error wraps its cause.
+// ends first, the error wraps context.Cause(ctx).
 func (f *FSM) Wait(ctx context.Context, index uint64) error { return f.waiters.wait(ctx, index) }
 
 // View returns the state after the newest applied entry. The caller must call Release on it.
@@ -100,29 +100,30 @@ func (f *FSM) Feed() *watch.Feed { return f.feed }
 // Clock returns the cluster time after the newest applied entry (RFC 7653 BASE_TIME), or 0 before the first entry.
 func (f *FSM) Clock() binding.Time { return binding.Time(f.clock.Load()) }
 
-// Settings returns the cluster's settings, or the zero value before the cluster is founded.
+// Settings returns the cluster's settings, or the zero value if the cluster has not been created yet.
 func (f *FSM) Settings() Settings {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.settings.clone()
 }
 
-// Session returns the sequence number of the newest applied batch in a source's epoch. known is false if the state machine does not
-// remember the epoch.
+// Session returns the sequence number of the newest applied batch in a source's epoch. The result known is false if the state machine has
+// no record of the epoch.
 func (f *FSM) Session(name string, epoch uint64) (applied uint64, known bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.sources.applied(name, epoch)
 }
 
-// MaintenanceDue reports whether a tick is due: work is left over, or one second of cluster time has passed since a tick finished all work.
+// MaintenanceDue reports whether a tick is due. A tick is due if there is unfinished work, or one second of cluster time after the last
+// tick that finished all work.
 func (f *FSM) MaintenanceDue() bool {
 	done := f.maintained.Load()
 	return done == 0 || f.clock.Load() >= done+maintainEvery
 }
 
-// Ended returns the cluster time at which a leader last ended expired leases, or 0 if it is unknown. It can be behind Clock: while a leader
-// waits for renewals, cluster time advances but no lease ends.
+// Ended returns the cluster time of the last tick that was allowed to expire leases, or 0 if that time is unknown. The result can be
+// earlier than Clock: a leader may postpone expiry while it waits for sources to report renewals, and cluster time advances meanwhile.
 func (f *FSM) Ended() binding.Time { return binding.Time(f.ended.Load()) }
 
 // maintainEvery is the interval between checks for due work, in milliseconds of cluster time.
@@ -131,8 +132,8 @@ const maintainEvery = 1000
 // Changed returns the number of changes, including ends, that have taken effect since the node started. The counter is not replicated.
 func (f *FSM) Changed() uint64 { return f.changed.Load() }
 
-// Conflicts returns the bindings about which sources disagree, as far as this node has seen. The list is not replicated, and Restore clears
-// it.
+// Conflicts returns the bindings about which sources disagree, as far as this node has seen. The list is not replicated, and is empty after
+// Restore.
 func (f *FSM) Conflicts() store.Conflicts { return f.store.Load().Conflicts() }
 
 // ConflictTotals returns the number of conflicts between sources since the node started, by kind.
@@ -140,14 +141,14 @@ func (f *FSM) ConflictTotals() map[binding.ConflictKind]uint64 {
 	return f.store.Load().ConflictTotals()
 }
 
-// Comparisons returns, for each agent of the source, counts of the stored bindings that its newest resync did not list. The counts are not
-// replicated.
+// Comparisons returns one store.Comparison for each agent of the source. A Comparison counts the stored bindings that the agent's newest
+// resync did not list. The counts are not replicated.
 func (f *FSM) Comparisons(source string) []store.Comparison {
 	return f.store.Load().Comparisons(source)
 }
 
-// Passed returns how many bindings of a source did not end, but passed to another source or agent that had also reported them. The counts
-// are not replicated, and begin at 0 when the node starts or restores a snapshot.
+// Passed counts the bindings of a source that were transferred instead of ended. A binding is transferred if another source or agent has
+// also reported it. The counts are not replicated, and begin at 0 when the node starts or restores a snapshot.
 func (f *FSM) Passed(source string) store.Passed { return f.store.Load().Passed(source) }
 
 // SourceState is the status of one source in the state machine.
@@ -157,12 +158,12 @@ type SourceState struct {
 	Resyncing  bool         // whether a resync has begun and not yet ended
 	Sweeping   bool         // whether a sweep is ending the bindings that the resync did not list
 	LastBatch  binding.Time // cluster time of the source's newest batch
-	LastResync binding.Time // cluster time at which the newest complete resync ended; 0 for never
-	Epochs     []EpochState // the remembered epochs, the least recently active first
+	LastResync binding.Time // cluster time at which the newest complete resync ended; 0 if no resync was completed
+	Epochs     []EpochState // the epochs that the state machine remembers, sorted by last activity, oldest first
 
 	Family    binding.Family
-	Vouched   binding.Time // IPv4 only: until when the leader vouches for the source; see store.Source
-	LostUntil binding.Time // IPv4 only: until when leases that the server has lost may be valid; see store.Source
+	Vouched   binding.Time // IPv4 only: the source counts as up to date until this time; see store.Source
+	LostUntil binding.Time // IPv4 only: the server may have lost leases that stay valid until this time; see store.Source
 }
 
 // EpochState is the progress of one epoch (one run of a source's feeder).
@@ -171,8 +172,8 @@ type EpochState struct {
 	Applied uint64 // sequence number of the newest applied batch
 }
 
-// Sources returns every source that has reported, sorted by name. After `leasehold sources forget --all` a source is listed until its
-// leases have ended.
+// Sources returns every source that has sent data, sorted by name. A source that was removed with `leasehold sources forget --all` stays in
+// the list until its leases have ended.
 func (f *FSM) Sources() []SourceState {
 	v := f.View()
 	defer v.Release()

@@ -14,7 +14,7 @@ import (
 // To add a level, add a constant here and its snapshot version to snapshotVersions. Code that proposes a newer type of entry must check
 // FSM.Level first.
 const (
-	FirstLevel    uint32 = 1 // changes, resyncs, ticks and settings
+	FirstLevel    uint32 = 1 // the initial format level: allows log entries with changes, resyncs, ticks and settings
 	hashedLevel   uint32 = 2 // applied entries are hashed, checkpoints compare the hashes; levels can be raised
 	lastLevel     uint32 = 3 // ends that no source reports keep the client's last transaction
 	sweptLevel    uint32 = 4 // any source may send a swept lease again
@@ -35,8 +35,8 @@ func (f *FSM) Level() uint32 { return f.level.Load() }
 // MaxLevel returns the highest format level that this state machine supports.
 func (f *FSM) MaxLevel() uint32 { return MaxLevel }
 
-// AppendLevel appends a log entry that raises the active format level. Propose it only if every member of the cluster supports the level:
-// any other member stops at this entry.
+// AppendLevel appends a log entry that raises the active format level. Propose the entry only if every member of the cluster supports the
+// new level. A member that does not support the level stops at this entry.
 func AppendLevel(dst []byte, level uint32) []byte {
 	return binary.AppendUvarint(appendEntryHeader(dst, TypeLevel), uint64(level))
 }

@@ -14,9 +14,9 @@ const PackedLevel = provenLevel
 // varint. It came with level 6.
 const flagPacked = 2
 
-// AppendPacked appends a copy of entry, which another Append function has built, with a compressed payload. A batch of leases repeats
-// relays, clients and times, so it shrinks to two fifths. This saves network traffic and disk space on every node. If compression would not
-// make the entry shorter, it is copied unchanged.
+// AppendPacked compresses the payload of a log entry, and appends the compressed entry to dst. The input is an entry that another Append
+// function has built. A batch of leases shrinks to about 40 % of its size, because relays, clients and times repeat. This saves network
+// traffic and disk space on every node. If compression would not make the entry shorter, the entry is copied unchanged.
 func AppendPacked(dst, entry []byte) []byte {
 	from := len(dst)
 	dst = append(dst, entry[:entryHeader]...)

@@ -85,8 +85,9 @@ const (
 	beginIPv4
 )
 
-// AppendStatementBegin is like AppendResyncBegin, but the entry also describes the agent and its server. st.Epoch is ignored in favour of
-// s.Epoch. The entry needs format level StatementLevel, or IPv4Level if st.Once or st.IPv4 is set. The error wraps binding.ErrInvalid.
+// AppendStatementBegin is like AppendResyncBegin, but the entry also describes the agent and its DHCP server. The epoch is taken from
+// s.Epoch; st.Epoch is ignored. The entry needs format level StatementLevel, or IPv4Level if st.Once or st.IPv4 is set. The error wraps
+// binding.ErrInvalid.
 func AppendStatementBegin(dst []byte, s Session, st store.Statement) ([]byte, error) {
 	if len(st.Agent) > MaxSource {
 		return dst, fmt.Errorf("%w: agent name of %d octets, want at most %d", binding.ErrInvalid, len(st.Agent), MaxSource)
@@ -129,14 +130,15 @@ func AppendResyncEnd(dst []byte, s Session) ([]byte, error) {
 	return appendSessionEntry(dst, TypeResyncEnd, s)
 }
 
-// AppendStatementEnd is like AppendResyncEnd, but adds now after the session, in 4 octets. now is the DHCP server's clock in seconds modulo
-// 2^32, or 0 if it is unknown. The entry needs format level StatementLevel. The error wraps binding.ErrInvalid.
+// AppendStatementEnd is like AppendResyncEnd, but the entry also carries the DHCP server's clock, in 4 octets after the session. The
+// argument now is that clock in seconds modulo 2^32, or 0 if the clock is unknown. The entry needs format level StatementLevel. The error
+// wraps binding.ErrInvalid.
 func AppendStatementEnd(dst []byte, s Session, now uint32) ([]byte, error) {
 	return AppendStatementEndWith(dst, s, store.StatementEnd{Now: now})
 }
 
-// AppendStatementEndWith is like AppendStatementEnd, but takes a whole store.StatementEnd. If end.Dated is set, the age of the server's
-// data follows in 4 octets, and the entry needs format level IPv4Level.
+// AppendStatementEndWith is like AppendStatementEnd, but takes a whole store.StatementEnd. If end.Dated is set, the entry also carries
+// end.DataAge, in 4 more octets. Such an entry needs format level IPv4Level.
 func AppendStatementEndWith(dst []byte, s Session, end store.StatementEnd) ([]byte, error) {
 	dst, err := AppendResyncEnd(dst, s)
 	if err != nil {
@@ -155,7 +157,8 @@ func appendSessionEntry(dst []byte, t Type, s Session) ([]byte, error) {
 	return appendSession(appendEntryHeader(dst, t), s), nil
 }
 
-// AppendTick appends a tick: a log entry that advances cluster time, and does due work such as expiry on at most limit bindings.
+// AppendTick appends a tick: a log entry that advances cluster time and does pending work, such as expiry. The argument limit is the
+// maximum number of bindings that the tick may change.
 func AppendTick(dst []byte, limit uint32) []byte {
 	return binary.AppendUvarint(appendEntryHeader(dst, TypeTick), uint64(min(limit, maxTick)))
 }

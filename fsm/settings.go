@@ -12,12 +12,12 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// Settings holds the replicated settings of the cluster: the values that must be the same on every node, because Apply or the answers
-// depend on them.
+// Settings holds the replicated settings of the cluster. These values must be the same on every node, because FSM.Apply or the leasequery
+// answers depend on them.
 type Settings struct {
-	ClusterID  string        // a UUID in lower case (RFC 9562 4); set once, when the cluster is founded
+	ClusterID  string        // the cluster's id, a UUID in lower case (RFC 9562 4); set once, when the cluster is created
 	ServerDUID []byte        // the DUID in OPTION_SERVERID of answers (RFC 8415 11), 3 to 130 octets; set once
-	CatchUp    time.Duration // for how long ends and the order of changes are kept for active leasequery; whole milliseconds, 1 s to 24 h
+	CatchUp    time.Duration // how long the change history, with ended bindings, is kept for active leasequery; 1 s to 24 h, in whole milliseconds
 }
 
 // The minimum and maximum of Settings.CatchUp, and the value that applies until the cluster is founded.
@@ -47,7 +47,7 @@ func (s Settings) Validate() error {
 	return nil
 }
 
-// AppendSettings appends a log entry with the cluster's settings. The first such entry in a log founds the cluster. Later entries cannot
+// AppendSettings appends a log entry with the cluster's settings. The first such entry in a log creates the cluster. Later entries cannot
 // change ClusterID or ServerDUID. The error wraps binding.ErrInvalid.
 func AppendSettings(dst []byte, s Settings) ([]byte, error) {
 	if err := s.Validate(); err != nil {

@@ -88,8 +88,8 @@ func (s *snapshot) Release() { s.view.Release() }
 // Restore replaces the state with a snapshot. It first reads and verifies the whole snapshot, so after an error the state is unchanged.
 // Views taken earlier stay valid.
 //
-// Restore refuses a snapshot that is older than the state. Raft would have to apply all later entries again, but the log may no longer have
-// them. Also, readers that have seen a later index would get older data.
+// Restore refuses a snapshot that is older than the current state, for two reasons. Raft would have to apply all later entries again, but
+// these entries may already be deleted from the log. Also, readers that have seen a later index would get older data.
 func (f *FSM) Restore(from io.ReadCloser) error {
 	defer from.Close()
 	r, err := readSnapshot(from)

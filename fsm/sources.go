@@ -13,10 +13,10 @@ import (
 // Limits on the sources and epochs that the state machine remembers.
 const (
 	MaxSources = 1024 // maximum number of sources in a cluster
-	MaxEpochs  = 8    // epochs remembered for each source; a further epoch replaces the least recently active one
+	MaxEpochs  = 8    // maximum number of epochs remembered for each source; beyond that, a new epoch replaces the least recently used one
 )
 
-// ErrTooManySources is the error for a batch of a new source when the cluster already has MaxSources sources.
+// ErrTooManySources is returned for a batch from a new source if the cluster already has MaxSources sources.
 var ErrTooManySources = errors.New("too many sources")
 
 // source holds the state of a source's sessions.

@@ -6,25 +6,30 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// Succession describes the point from which a state continues after FSM.Succeed.
+// Succession is the result of FSM.Succeed: the log position and the time from which a restored cluster continues.
 type Succession struct {
 	Index        uint64       // index of the newest log entry in the state
 	Term         uint64       // term of the newest log entry in the state
 	HistorySince binding.Time // the new start of the history, and the new cluster time
 }
 
-// Succeed prepares the state to continue after its later log entries were lost, as when a cluster is restored from an old snapshot or from
-// the log of a surviving node. Subscribers and feeders may have seen the lost entries, so they must notice the loss:
+// Succeed prepares the state for further use after the newest log entries were lost. This happens when a cluster is restored from an old
+// snapshot, or from the log of a surviving node. Subscribers and feeders may have seen the lost entries, so Succeed makes them notice the
+// loss:
 //
-//   - Subscribers may hold base times up to now. The history restarts after now, so each subscriber gets DataMissing and reads everything
-//     again (RFC 7653 8.4.1). now is the wall clock in milliseconds since 1970; the state's own clock is used if it is later. BASE_TIME has
-//     whole seconds, so the history begins at the next second. Cluster time continues from there.
-//   - Feeders may hold higher sequence numbers than the state. All epochs are forgotten, so each feeder learns that its epoch is unknown,
+//   - A subscriber may have received any BASE_TIME up to the present. Succeed restarts the history after the present, so each subscriber gets
+//     DataMissing and reads everything again (RFC 7653 8.4.1). BASE_TIME has whole seconds, so the history begins at the next full second.
+//     Cluster time continues from that second.
+//   - A feeder may have higher sequence numbers than the state. Succeed deletes all epochs, so each feeder learns that its epoch is unknown,
 //     and starts again with a resync.
 //
-// If clusterID is not empty, it becomes the cluster's id. It must be a UUID in lower case; otherwise the error wraps binding.ErrInvalid.
+// The argument now is the present time by the wall clock, in milliseconds since 1970. If the state's cluster time is later, Succeed uses
+// the cluster time instead.
 //
-// Call Succeed offline, on a state to which no more log entries will be applied. It must not run concurrently with Apply.
+// If clusterID is not empty, it becomes the cluster's id. clusterID must be a UUID in lower case; otherwise the error wraps
+// binding.ErrInvalid.
+//
+// Call Succeed offline, on a state to which no more log entries will be applied. Succeed must not run concurrently with Apply.
 func (f *FSM) Succeed(now binding.Time, clusterID string) (Succession, error) {
 	if clusterID != "" {
 		if _, err := parseUUID(clusterID); err != nil {

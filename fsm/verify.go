@@ -9,7 +9,7 @@ import (
 
 // SnapshotInfo holds the header fields and the size of a snapshot.
 type SnapshotInfo struct {
-	ClusterID string       // a UUID; empty if the snapshot was taken before the cluster was founded
+	ClusterID string       // the cluster's id, a UUID; empty if the snapshot was taken before the cluster was created
 	Level     uint32       // the format level at which the snapshot was written
 	Index     uint64       // index of the newest log entry in the snapshot
 	Term      uint64       // term of the newest log entry in the snapshot
@@ -17,9 +17,9 @@ type SnapshotInfo struct {
 	Size      uint64       // size of the snapshot in octets
 }
 
-// VerifySnapshot reads a whole snapshot and checks its integrity: every checksum, the order and number of the blocks, and that no data
-// follows them. It keeps one block in memory at a time. Unlike Restore, it does not decode the content of the blocks. The error wraps
-// ErrCorrupt, ErrVersion (a newer version wrote the snapshot), or an error of r.
+// VerifySnapshot reads a whole snapshot and checks its integrity. It checks every checksum, the order and number of the blocks, and that no
+// data follows the last block. It keeps one block in memory at a time. Unlike Restore, it does not decode the content of the blocks. The
+// error wraps ErrCorrupt, ErrVersion (a newer program version wrote the snapshot), or a read error from r.
 func VerifySnapshot(r io.Reader) (SnapshotInfo, error) {
 	b, h, err := newBlockReader(r)
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 // IPv4Level is the lowest format level at which IPv4 leases, IPv4 links and the entries of AppendVouch may be proposed.
 const IPv4Level = ipv4Level
 
-// AppendVouch appends a log entry that lists, by number, all IPv4 sources whose agents are up to date: see store.Store.Vouch. The payload
-// is the sorted numbers, each a varint. A new Raft term has the same effect as an entry with an empty list.
+// AppendVouch appends a log entry that lists all IPv4 sources whose agents are up to date: see store.Store.Vouch. The entry's payload is
+// the sorted source numbers, each as a varint. The start of a new Raft term has the same effect as an entry with an empty list.
 func AppendVouch(dst []byte, sources []uint16) []byte {
 	dst = appendEntryHeader(dst, TypeVouch)
 	for _, number := range slices.Sorted(slices.Values(sources)) {

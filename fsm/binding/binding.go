@@ -8,14 +8,14 @@ import (
 
 // Size limits of one binding. They limit the use of memory and the size of a log entry.
 const (
-	MaxDUID     = 130   // octets (RFC 8415 11.1: 2 of type, 128 of identifier)
-	MaxOptions  = 4096  // octets of client options kept with a binding
-	MaxLinkName = 255   // octets of the name that a source gives to a link
-	MaxChain    = 16384 // octets of an encoded relay chain; a longer one is left out
-	MaxHops     = 32    // relays in a chain (RFC 8415 7.6: HOP_COUNT_LIMIT is 8; older relays used 32)
+	MaxDUID     = 130   // maximum octets of a DUID (RFC 8415 11.1: 2 for the type, 128 for the identifier)
+	MaxOptions  = 4096  // maximum octets of the client options that are stored with a binding
+	MaxLinkName = 255   // maximum octets of the name that a source gives to a link
+	MaxChain    = 16384 // maximum octets of an encoded relay chain; a longer chain is omitted from the binding
+	MaxHops     = 32    // maximum number of relays in a chain (RFC 8415 7.6: HOP_COUNT_LIMIT is 8; older relays used 32)
 )
 
-// ErrInvalid is wrapped by every error about a binding, link or change that may not be stored.
+// ErrInvalid means that a binding, link or change is invalid and must not be stored. Every validation error wraps it.
 var ErrInvalid = errors.New("invalid")
 
 // LinkID is the number of a link in the replicated link table. Numbers are assigned in the order of the log. 0 means no link.
@@ -35,20 +35,20 @@ func (k Key) String() string {
 	return k.Prefix.Addr().String()
 }
 
-// Binding is a lease of one address or delegated prefix, as a source reports it. Its slices may point into a buffer of the code that
-// created it.
+// Binding is a lease of one address or delegated prefix, as a source reports it. Its slices may share memory with a buffer that belongs to
+// the creator of the Binding.
 type Binding struct {
 	Kind            Kind
-	Prefix          netip.Prefix // /128 for NA and TA; an IPv4 address with /32: see Lease4
-	DUID            []byte       // 1 to MaxDUID opaque octets
+	Prefix          netip.Prefix // the leased prefix or address; an IPv6 address (NA, TA) has length 128, an IPv4 address 32 (see Lease4)
+	DUID            []byte       // the client's id: 1 to MaxDUID opaque octets
 	IAID            uint32
 	Preferred       uint32 // preferred lifetime in seconds, counted from LastTransaction; may be Infinity
 	Valid           uint32 // valid lifetime in seconds, counted from LastTransaction; at least 1, may be Infinity
 	LastTransaction Time   // when the client last spoke to its server, in cluster time (RFC 5007 4.3.4)
 	Stamp           uint32 // time of the last transaction by the source's clock, in seconds modulo 2^32; 0 if unknown
-	LinkName        []byte // the source's name for the link; empty when it has none
+	LinkName        []byte // the name that the source uses for the link; empty if the source sent no name
 	Chain           Chain  // the relays that forwarded the client's message; empty if there were none, or if they are unknown
-	Options         []byte // client options as DHCPv6 code, length, value triples, in order
+	Options         []byte // the client's DHCPv6 options in their original order, each encoded as code, length and value
 }
 
 // Key returns the address or delegated prefix that identifies the binding.

@@ -70,7 +70,7 @@ func (c *Change) Validate() error {
 	return fmt.Errorf("%w: event %d", ErrInvalid, uint8(c.Event))
 }
 
-// Family returns the family of a valid change. The removal of a link has AnyFamily.
+// Family returns the address family of a valid change. For a RemoveLink event, it returns AnyFamily.
 func (c *Change) Family() Family {
 	switch c.Event {
 	case DefineLink:

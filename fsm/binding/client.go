@@ -2,8 +2,8 @@ package binding
 
 import "net/netip"
 
-// Entry is one active or ended binding of a client on a link, as read from a view. Its slices point into the view, and are valid until the
-// cursor moves to the next client.
+// Entry is one active or ended binding of a client on a link, as read from a view. The slices of an Entry point into the view's memory, and
+// are valid until the cursor moves to the next client.
 type Entry struct {
 	Kind            Kind
 	State           State // Active, or the reason why the binding ended
@@ -11,15 +11,16 @@ type Entry struct {
 	IAID            uint32
 	Preferred       uint32 // preferred lifetime in seconds, counted from LastTransaction
 	Valid           uint32 // valid lifetime in seconds, counted from LastTransaction
-	LastTransaction Time   // the client's last transaction; if a source reported the end of the binding, the time of the end
+	LastTransaction Time   // time of the client's last transaction; or the time at which the binding ended, if a source reported that end
 	Changed         Time   // cluster time of the last change of this entry (RFC 7653: time of change)
-	Change          uint64 // number of the last change of this entry
+	Change          uint64 // sequence number of the last change of this entry (see History)
 	Source          uint16 // number of the source that owns the binding
 	Chain           Chain
 	Options         []byte // client options
 }
 
-// Client holds the bindings of one client on one link. Answers are made of such units (RFC 5460 5.2.1). A cursor fills and reuses it.
+// Client holds the bindings of one client on one link. A leasequery answer groups bindings in the same way (RFC 5460 5.2.1). A cursor
+// reuses one Client value for all its results.
 type Client struct {
 	Link    LinkID
 	DUID    []byte
@@ -37,27 +38,29 @@ const (
 	ByRelayID     By = 3 // QUERY_BY_RELAY_ID: Query.Value is the relay's DUID
 	ByLinkAddress By = 4 // QUERY_BY_LINK_ADDRESS: selects all clients on Query.Links
 	ByRemoteID    By = 5 // QUERY_BY_REMOTE_ID: Query.Value is enterprise number and remote-id
-	ByMAC         By = 6 // IPv4 only (RFC 4388 6.3): Query.Value is from AppendDUID4
+	ByMAC         By = 6 // query by MAC address, IPv4 only (RFC 4388 6.3): Query.Value is the result of AppendDUID4
 )
 
 // Query selects clients. A client matches if one of its active entries matches.
 //
-// For IPv4, Value is the value of option 61 (ByClientID), or of a sub-option of option 82 (ByRelayID, ByRemoteID). If a client-id consists
-// of a hardware address, the client with that hardware address is returned last, regardless of its link.
+// For IPv4, Value is the value of option 61 (ByClientID), or of a sub-option of option 82 (ByRelayID, ByRemoteID). An IPv4 client-id may
+// consist of a hardware address. A query for such a client-id returns the client with that hardware address last, regardless of the
+// client's link.
 type Query struct {
 	By    By
 	Key   Key      // the address or prefix to look for, with ByAddress
 	Value []byte   // the id to look for, with ByClientID, ByRelayID, ByRemoteID and ByMAC
-	Links []LinkID // limits the query to these links, sorted; nil means all links, but none with ByLinkAddress
+	Links []LinkID // limits the query to these links; must be sorted. nil selects all links, except that with ByLinkAddress it selects none
 	Ended bool     // whether ended entries match too
-	Only  bool     // with ByAddress: the cursor may omit a client's entries for other keys, of which there can be thousands
+	Only  bool     // with ByAddress: allows the cursor to return only the entries for Key; a client can have thousands of other entries
 
 	Family Family // limits the query to this family. All entries of a client on a link have the same family
 }
 
 // Cursor iterates over the clients that a query selects. The order is the same on every node: by link, then by client.
 type Cursor interface {
-	// Next fills c with the next client and all its entries on one link. It returns false at the end. c is valid until the next call.
+	// Next stores the next client in *c, with all entries of that client on one link. It returns false if there are no more clients. *c is
+	// valid until the next call.
 	Next(c *Client) bool
 }
 
@@ -68,13 +71,14 @@ type View interface {
 	Index() uint64
 	// Clock returns the cluster time after the newest applied log entry.
 	Clock() Time
-	// SelectLinks appends to dst, sorted, the links that the link-address of a query selects. A link is selected if it lists the address as
-	// a relay address, if its prefix is the longest match, or if it has a binding whose Chain.LinkAddress equals the address.
+	// SelectLinks finds the links that the link-address of a query selects, and appends them to dst in sorted order. A link is selected in
+	// three cases: the link lists the address as a relay address; the link's prefix is the longest match for the address; or the link has a
+	// binding whose Chain.LinkAddress equals the address.
 	SelectLinks(dst []LinkID, linkAddress netip.Addr) []LinkID
 	// LinkHolding returns the link whose prefix is the longest match for the address.
 	LinkHolding(a netip.Addr) (LinkID, bool)
-	// Representative returns an address that stands for the link: the lowest address in its prefixes that is not inside a longer prefix of
-	// another link.
+	// Representative returns an address that identifies the link. This is the lowest address in the link's prefixes, not counting addresses
+	// that are inside a longer prefix of another link.
 	Representative(id LinkID) netip.Addr
 	// LinkPrefixes returns the link's prefixes, sorted, or nil for an unknown link. The caller must not change them.
 	LinkPrefixes(id LinkID) []netip.Prefix
@@ -84,6 +88,6 @@ type View interface {
 	FindDelegated(a netip.Addr) (Key, LinkID, bool)
 	// Select returns a cursor over the clients that match the query.
 	Select(q Query) Cursor
-	// Release lets the store free the memory that it keeps for this view.
+	// Release ends the use of this view, so that the store can free the view's memory.
 	Release()
 }

@@ -2,8 +2,8 @@ package binding
 
 import "fmt"
 
-// Age says whether a source's report is older or newer than the stored binding of the same address or prefix. It compares the times of the
-// last transactions (RFC 5007 4.3.4).
+// Age says whether a source's report is older or newer than the stored binding of the same address or prefix. The times of the last
+// transactions are compared (RFC 5007 4.3.4).
 type Age uint8
 
 // The possible ages of a report, compared with the stored binding.
@@ -13,7 +13,8 @@ const (
 	Newer
 )
 
-// CompareAge compares t, the transaction time of a report, with known, the transaction time of the stored binding.
+// CompareAge compares two transaction times. The argument t is the time in a source's report, and the argument known is the time in the
+// stored binding.
 func CompareAge(t, known Time) Age {
 	switch {
 	case t < known:
@@ -31,11 +32,12 @@ type News struct {
 	Age        Age   // age of the report compared with the stored binding, by last transaction time
 	Ended      bool  // whether the stored binding has ended
 	Expiry     bool  // whether the report is an End because the valid lifetime has run out
-	Swept      bool  // whether the stored binding has ended because its owner's resync did not list it
-	Higher     bool  // whether the reporting source's name sorts after the owner's; this breaks a tie between sources
+	Swept      bool  // whether the stored binding has ended because it was missing from a resync of the source that owned it
+	Higher     bool  // whether the name of the reporting source sorts after the name of the binding's owner; this breaks a tie
 }
 
-// Wins reports whether the report replaces the stored binding. Each row of the table is a case of "report / stored binding":
+// Wins reports whether the report replaces the stored binding. Each row of the table names the kind of report, and then the state of the
+// stored binding ("live" means active):
 //
 //	               same source   another source, by age of its report
 //	                             older    equal                          newer
@@ -46,7 +48,7 @@ type News struct {
 //	expiry / live  takes effect  ignored, of any age
 //	end / ended    ignored       ignored  ignored                        ignored
 //
-// Within one source, the order of its reports decides, regardless of its clock. Between sources, the newest last transaction decides (RFC
+// Within one source, the later report wins, regardless of the source's clock. Between sources, the newest last transaction wins (RFC
 // 5007 4.3.4). A sweep or an expiry only shows that one source has not heard from the client. So a swept binding never blocks another
 // report, and an expiry does not end a lease that another source owns. An end must also match the client and IAID of the stored binding;
 // the caller checks this first.
@@ -69,9 +71,9 @@ type ConflictKind uint8
 
 // The ways in which the losing report can differ from the stored binding.
 const (
-	ClientKind   ConflictKind = iota + 1 // the address belongs to another client, or to another identity association
-	LifetimeKind                         // the losing lease would expire later than the stored one
-	EndedKind                            // the stored binding has ended
+	ClientKind   ConflictKind = iota + 1 // the two sources give the address to different clients, or to different identity associations
+	LifetimeKind                         // the lease in the losing report would expire later than the stored lease
+	EndedKind                            // the losing report has an active lease, but the stored binding has ended
 )
 
 // String returns the name of the kind of conflict in lower case.
@@ -103,6 +105,6 @@ type Conflict struct {
 	Key         Key
 	Kind        ConflictKind
 	Lost, Won   Claim
-	Tie         bool // whether both claims have the same time, so that the end or the higher source name won
+	Tie         bool // whether both claims have the same time; in a tie an end wins, or else the source whose name sorts last
 	First, Last Time // cluster times of the first and of the latest losing report
 }

@@ -2,7 +2,8 @@ package binding
 
 import "fmt"
 
-// FormatCount returns a number with its noun, for messages: one if n is 1, otherwise many. Examples: "1 lease", "2 leases".
+// FormatCount formats n with a noun, for messages: "1 lease", "2 leases". The argument one is the singular of the noun, and the argument
+// many is the plural.
 func FormatCount[N int | int64 | uint64](n N, one, many string) string {
 	if n == 1 {
 		return "1 " + one

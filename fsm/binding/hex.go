@@ -20,8 +20,11 @@ func FormatDUID(duid []byte) string {
 	return string(out)
 }
 
-// ParseHex reads octets written as hex, as DHCP servers, routers and people write DUIDs: "000200ab", "00:02:00:ab", "00-02-00-AB" (Windows),
-// "00 02 00 ab", "0x000200ab" (RouterOS), "0002.00ab" (as Cisco writes MAC addresses). Leading zeros may be missing in what begins as a DUID: "0:2:0:0:0:9:ab" (ISC dhcpd).
+// ParseHex parses hexadecimal octets, in the forms in which DHCP servers, routers and people write DUIDs: "000200ab", "00:02:00:ab",
+// "00-02-00-AB" (Windows), "00 02 00 ab", "0x000200ab" (RouterOS) and "0002.00ab" (as Cisco writes MAC addresses).
+//
+// Octets without leading zeros, as in "0:2:0:0:0:9:ab" (ISC dhcpd), are accepted only if the text begins with a DUID type and is long
+// enough for a DUID.
 func ParseHex(s string) ([]byte, error) {
 	out, ok := AppendHex(make([]byte, 0, len(s)/2), strings.TrimSpace(s))
 	if ok {
@@ -79,8 +82,9 @@ const shortestDUID = 2 + 4 + 1
 // separators are the characters allowed between two octets. One text must use the same separator throughout.
 const separators = ":- "
 
-// AppendHex appends the octets of a DUID in any form that ParseHex reads, except those with dots or without leading zeros. It does not
-// allocate when dst has room for them. If the text is not hex, ok is false, and some octets may have been appended.
+// AppendHex parses hexadecimal text, such as a DUID, and appends the octets to dst. It accepts the same forms as ParseHex, with two
+// exceptions: no dots, and no octets without leading zeros. It does not allocate if dst has enough capacity. If the text is invalid, ok is
+// false, and some octets may have been appended.
 func AppendHex[T string | []byte](dst []byte, text T) (out []byte, ok bool) {
 	if len(text) >= 2 && text[0] == '0' && text[1]|0x20 == 'x' {
 		text = text[2:]

@@ -1,9 +1,10 @@
 package binding
 
-// Mark identifies one change of a client on a link.
+// Mark is a reference to one change of a client's bindings on a link. It holds the sequence number of the change and the client's position
+// in the store.
 type Mark struct {
-	Change uint64 // the number of the change
-	Place  uint64 // the client's position in the store, for History.At; opaque, and equal in all marks of a client
+	Change uint64 // the sequence number of the change; see History
+	Place  uint64 // the client's position in the store, for History.At; opaque, and the same for all changes of the client on this link
 }
 
 // changeBits is the number of low bits in a change number that count the changes within one millisecond of cluster time.
@@ -12,8 +13,8 @@ const changeBits = 20
 // ChangeTime returns the cluster time at which the change with this number was made (RFC 7653 6.3.2: time of change).
 func ChangeTime(change uint64) Time { return Time(change >> changeBits) }
 
-// ChangesFrom converts the cluster time t to a change number, for readers of a History. Exactly the changes made at t or later have higher
-// numbers.
+// ChangesFrom converts the cluster time t to a change number, for readers of a History. All changes made at t or later have a higher number
+// than the result. No earlier change has a higher number.
 func ChangesFrom(t Time) uint64 {
 	if t <= 0 {
 		return 0
@@ -28,41 +29,47 @@ type History interface {
 	View
 	// Change returns the number of the newest change.
 	Change() uint64
-	// HistorySince returns the time since which the history is complete: no change and no ended binding has been forgotten.
+	// HistorySince returns the time from which the history is complete. The store still has every change and every ended binding since that
+	// time.
 	HistorySince() Time
-	// HistoryAfter returns the change number after which the history is complete. A reader at this number or a higher one has missed
-	// nothing. HistorySince cannot show this for a reader that has already seen the newest end, if that end is pruned while the reader
-	// waits.
+	// HistoryAfter returns the change number after which the history is complete. A reader that has read up to this number, or further, has
+	// missed nothing. HistoryAfter is more exact than HistorySince. The difference matters if a reader has already seen the newest ended
+	// binding, and the store prunes that binding while the reader waits.
 	HistoryAfter() uint64
-	// LinksChanged returns a counter that grows whenever the definition of a link changes, so that a query's link-address may select other
-	// links. The counter is local to this node.
+	// LinksChanged returns a counter that grows whenever the definition of a link changes. After such a change, the link-address of a query
+	// may select different links. The counter is local to this node.
 	LinksChanged() uint64
-	// Oldest appends to dst, up to its capacity, the oldest marks with a change number above after, in order. Each stored end has a mark.
-	// The active bindings of a client have one mark for each relay chain: the newest. If nothing is appended, there are no such marks.
+	// Oldest appends to dst the oldest changes whose number is higher than the argument after. It appends them in order, until dst is at
+	// its capacity. Each stored ended binding counts as one change. For a client's active bindings, only the newest change for each relay
+	// chain counts. If Oldest appends nothing, there are no such changes.
 	Oldest(after uint64, dst []Mark) []Mark
-	// At fills out with the client that has an entry whose last change is m, including the client's ended bindings. It returns false if
-	// there is no such entry: the entry has changed again and has a later mark, or it was removed. out is valid until the next call.
+	// At finds the entry whose last change is m, and stores that entry's client in *out, including the client's ended bindings. At returns
+	// false if the entry has changed again since m, or was removed. *out is valid until the next call.
 	At(m Mark, out *Client) bool
 }
 
-// Tracker is a History that can report what has happened to a client since an earlier view. Subscriptions need it for clients with
-// thousands of ended bindings: if each change read all of them again, the work would grow with the square of the number of changes.
+// Tracker is a History that can report what has happened to a client since an earlier view. Subscriptions need a Tracker for clients with
+// thousands of ended bindings. Without one, a subscription would read all these bindings again at each change, and the work would be
+// quadratic in the number of changes.
 type Tracker interface {
 	History
-	// Since fills c with the entries of the client c.DUID at m.Place that changed after m. If m.Change is 0, it returns all entries,
-	// including ended ones. alone is false if another client has the same place. c is valid until the next call.
+	// Since reads one client, which is identified by c.DUID and by the store position m.Place. It stores in *c the client's entries that
+	// changed after m. If m.Change is 0, it stores all entries, including ended ones. The result is false if another client shares that
+	// position. *c is valid until the next call.
 	Since(m Mark, c *Client) (alone bool)
-	// Keeps reports whether this view still has end, an ended binding of the client c.DUID at place that was read from an earlier view.
+	// Keeps reports whether this view still contains the ended binding *end, which the caller has read from an earlier view. c.DUID and the
+	// argument place (see Mark.Place) identify the client.
 	Keeps(place uint64, c *Client, end *Entry) bool
 }
 
 // Feed reports changes of bindings as this node applies them.
 type Feed interface {
-	// After appends to dst, up to its capacity, the changes with a number above after, in order. ok is false if the feed does not reach
-	// back that far; use History.Oldest then.
+	// After appends to dst the changes whose number is higher than the argument after. It appends them in order, until dst is at its
+	// capacity. ok is false if the feed has already dropped some of these changes; use History.Oldest then.
 	//
-	// A view contains all returned changes if it is taken after the call, or if its Change is at least their highest number. A view may
-	// also contain changes that the feed does not have yet. So a reader is up to date only when its position has reached the view's Change.
+	// A view that is taken after the call contains all returned changes. So does any view whose History.Change is at least the highest
+	// returned number. A view may also contain changes that the feed does not have yet. So a reader is up to date only when it has read up
+	// to the view's History.Change.
 	After(after uint64, dst []Mark) (marks []Mark, ok bool)
 	// Changed returns a channel that is closed when the next change has been applied. A view taken then contains the change. Call Changed
 	// before reading, so that no change is missed.

@@ -8,7 +8,7 @@ type Kind uint8
 // The kinds of binding.
 const (
 	NA Kind = iota // IA_NA, a non-temporary address (RFC 8415 21.4)
-	TA             // IA_TA, a temporary address (RFC 8415 21.5; gone in RFC 9915)
+	TA             // IA_TA, a temporary address (RFC 8415 21.5; removed in RFC 9915)
 	PD             // IA_PD, a delegated prefix (RFC 8415 21.21)
 )
 
@@ -31,8 +31,8 @@ type State uint8
 // The states of a binding. In all states but Active the binding has ended. Ended bindings are kept for a while for active leasequery (RFC
 // 7653).
 const (
-	Active     State = iota // the lease is valid; an ordinary query returns only this state
-	Expired                 // its valid lifetime has run out
+	Active     State = iota // the lease is valid; an ordinary query returns only bindings in this state
+	Expired                 // the valid lifetime of the lease has run out
 	Released                // the client released the lease (RFC 8415 18.2.7)
 	Declined                // the client found the address in use (RFC 8415 18.2.8)
 	Deleted                 // an operator deleted the lease, or the source removed it for another reason

@@ -8,15 +8,17 @@ import (
 	"net/netip"
 )
 
-// Lease4 holds the fields of a DHCPv4 lease, except its times and its link. It is stored as a Binding:
+// Lease4 holds the fields of a DHCPv4 lease, except its times and its link. A Lease4 is stored in these fields of a Binding:
 //
-//	Kind, Prefix  NA, the address with length 32
-//	DUID          see AppendDUID4; the IAID is 0
-//	Options       DHCPv4's options 61, 12, 60 and 82, in this order, each with a code and a length of two octets. Option 61 is empty if the
-//	              client-id is htype and chaddr, as nearly all are
-//	Chain         none
+//	Kind     NA
+//	Prefix   the address, with length 32
+//	DUID     see AppendDUID4; the IAID is 0
+//	Options  the DHCPv4 options 61, 12, 60 and 82, in this order. Code and length have two octets each. Nearly every client-id consists
+//	         of htype and chaddr; for such a client-id, option 61 is stored with an empty value
+//	Chain    empty
 //
-// The hardware address identifies the client, because a client-id may be missing, and a server may drop it from a running lease.
+// The hardware address identifies the client. The client-id is not suitable: it may be missing, and a server may remove it from an active
+// lease.
 type Lease4 struct {
 	Address         netip.Addr
 	HardwareType    uint8  // htype (RFC 2131 2)
@@ -29,16 +31,16 @@ type Lease4 struct {
 
 // Size limits of the fields of a Lease4, in octets. They ensure that every answer fits into one packet.
 const (
-	MaxHardwareAddress = 16  // the size of chaddr
-	MaxOption4         = 255 // client-id, host name and vendor class, each
-	MaxRelayAgentInfo  = 510 // two whole options (RFC 3396)
+	MaxHardwareAddress = 16  // maximum octets of a hardware address: the size of the chaddr field
+	MaxOption4         = 255 // maximum octets of a client-id, of a host name, and of a vendor class
+	MaxRelayAgentInfo  = 510 // maximum octets of option 82: two concatenated options of 255 octets (RFC 3396)
 )
 
 // Sub-options of option 82.
 const (
-	SubOptionCircuitID = 1  // RFC 3046 3.1
-	SubOptionRemoteID  = 2  // RFC 3046 3.2
-	SubOptionRelayID   = 12 // RFC 6925 4
+	SubOptionCircuitID = 1  // the Agent Circuit ID sub-option of option 82 (RFC 3046 3.1)
+	SubOptionRemoteID  = 2  // the Agent Remote ID sub-option of option 82 (RFC 3046 3.2)
+	SubOptionRelayID   = 12 // the Relay Identifier sub-option of option 82 (RFC 6925 4)
 )
 
 const (
@@ -51,9 +53,11 @@ const (
 	duid4ClientID = 0xfffe
 )
 
-// AppendDUID4 appends the id that a DHCPv4 client has in place of a DUID: ff ff, htype and chaddr. Without a chaddr, the id is ff fe and
-// the SHA-256 of the client-id. If both are missing, nothing is appended. A DHCPv6 client can send the same octets as its DUID, so only the
-// address shows the family of a binding.
+// AppendDUID4 appends the id that the store uses as the DUID of a DHCPv4 client. The id consists of the octets ff ff, htype and chaddr. For
+// a client without a chaddr, it consists of ff fe and the SHA-256 of the client-id. If the client has neither a chaddr nor a client-id,
+// nothing is appended.
+//
+// A DHCPv6 client can have a DUID with the same octets. So use the address of a binding, not its DUID, to tell IPv4 from IPv6.
 func AppendDUID4(dst []byte, hardwareType uint8, hardwareAddress, clientID []byte) []byte {
 	switch {
 	case len(hardwareAddress) > 0:
@@ -96,8 +100,9 @@ func appendOption(dst []byte, code uint16, value []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(dst, uint32(code)<<16|uint32(len(value))), value...)
 }
 
-// ReadLease4 decodes a Lease4 from the address, DUID and options of an IPv4 Binding or Entry. The result points into duid and options. If
-// duid is nil, the lease has no hardware address, and a client-id that consists of the hardware address is missing too.
+// ReadLease4 decodes a Lease4 from the address, DUID and options of an IPv4 Binding or Entry. The result shares memory with the arguments
+// duid and options. If duid is nil, the result has no hardware address. In that case it also lacks the client-id, if the client-id consists
+// of the hardware address.
 func ReadLease4(address netip.Addr, duid, options []byte) Lease4 {
 	l := Lease4{Address: address}
 	if len(duid) > 3 && binary.BigEndian.Uint16(duid) == duid4Hardware {
@@ -146,8 +151,8 @@ func SubOption(info []byte, code uint8) []byte {
 	return nil
 }
 
-// ID returns the lease's client-id, remote-id or relay-id, as selected by by, for comparison with Query.Value. It returns nil if the lease
-// has none.
+// ID returns the lease's client-id, remote-id or relay-id, for comparison with Query.Value. The query type in the argument selects which of
+// them. ID returns nil if the lease has no such id.
 func (l *Lease4) ID(by By) []byte {
 	if by == ByClientID {
 		return l.ClientID
@@ -155,8 +160,8 @@ func (l *Lease4) ID(by By) []byte {
 	return subOptionFor(by, l.RelayAgentInfo)
 }
 
-// ReadID4 returns the same as ReadLease4 followed by Lease4.ID, but faster: it does not decode the rest of the lease. A query by relay-id
-// calls it for each lease.
+// ReadID4 returns the same result as ReadLease4 followed by Lease4.ID. It is faster, because it does not decode the rest of the lease. A
+// query by relay-id calls ReadID4 for each lease.
 func ReadID4(duid, options []byte, by By) []byte {
 	if by == ByClientID {
 		return ReadLease4(netip.Addr{}, duid, options).ClientID

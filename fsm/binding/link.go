@@ -14,8 +14,8 @@ const (
 )
 
 // Link is the definition of one link in a source's configuration (Kea: a subnet, or a whole shared network). A link is identified by its
-// set of prefixes: sources that define the same set share one link. All its prefixes and addresses have the same family. An IPv4 link is
-// one subnet.
+// set of prefixes: sources that define the same set share one link. All prefixes and addresses of a link have the same address family. An
+// IPv4 link is one subnet.
 type Link struct {
 	Label    string         // the name that operators see; unique within the source
 	Names    []string       // the values of Binding.LinkName that refer to this link (Kea: subnet ids)
@@ -23,8 +23,9 @@ type Link struct {
 	Relays   []netip.Addr   // addresses that relays on this link use as link-address
 	Pools    []netip.Prefix // pools of delegated prefixes (Kea: pd-pools) or of IPv4 addresses, without host bits
 
-	// Complete means that Prefixes and Relays cover the address, or the relay's link-address, of every lease on the link. If a lease names
-	// this link but is not covered, its link name is out of date, and the lease is put on another link.
+	// Complete means that Prefixes and Relays cover every lease on the link: they contain either the leased address or the link-address of
+	// the lease's relay. A lease may carry the name of this link without being covered. Then that name is treated as out of date, and the
+	// lease is put on another link.
 	Complete bool
 }
 

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// AppendRange converts the range of IPv4 addresses from first to last into the fewest prefixes, as Link.Pools needs it, and appends them in
-// order. It appends nothing if last is before first, or if one of them is not IPv4.
+// AppendRange converts an inclusive range of IPv4 addresses into the shortest list of prefixes, the form that Link.Pools needs. It appends
+// the prefixes to dst in order. It appends nothing if the range is reversed, or if either address is not IPv4.
 func AppendRange(dst []netip.Prefix, first, last netip.Addr) []netip.Prefix {
 	if !first.Is4() || !last.Is4() {
 		return dst
@@ -74,7 +74,7 @@ type Vacancy uint8
 
 // The cases of an address without a lease.
 const (
-	InDoubt  Vacancy = iota // a server may have leased the address without the cluster knowing: no answer is sent
+	InDoubt  Vacancy = iota // a server may have a lease for the address that the cluster does not know; no answer is sent
 	Unpooled                // the address is in no pool, and may be static: DHCPLEASEUNKNOWN
 	Free                    // the address is in a pool, and its server has not leased it: DHCPLEASEUNASSIGNED
 )
@@ -85,14 +85,15 @@ type Pool struct {
 	Prefix netip.Prefix
 }
 
-// View4 is a View with the methods that DHCPv4 leasequery needs for negative answers. Their parameter now is cluster time.
+// View4 is a View with the methods that DHCPv4 leasequery needs for negative answers. In these methods, the argument now is the current
+// cluster time.
 type View4 interface {
 	View
 	// Stated4 reports whether any IPv4 source has completed a resync. Until then the cluster cannot answer that a client has no lease.
 	Stated4() bool
 	// Vacancy returns the status of an IPv4 address, assuming that it has no active lease.
 	Vacancy(a netip.Addr, now Time) Vacancy
-	// AppendPools appends the pools in which an address without a lease is Free. They include leased addresses, are sorted by address, and
-	// do not overlap.
+	// AppendPools appends to dst the pools whose unleased addresses have the status Free. The pools are whole: leased addresses are not cut
+	// out. The pools are sorted by address, and do not overlap.
 	AppendPools(dst []Pool, now Time) []Pool
 }

@@ -33,8 +33,9 @@ func (t Time) Sub(u Time) time.Duration { return time.Duration(t-u) * time.Milli
 // FromWall converts the wall-clock time w to a Time.
 func FromWall(w time.Time) Time { return Time(w.UnixMilli()) }
 
-// Remaining returns how many seconds of a lifetime are left at now, if the lifetime began at the transaction time lt. Infinity stays
-// Infinity. The result is 0 if the lifetime has run out, and the full lifetime if lt is in the future.
+// Remaining returns the remaining seconds of a lifetime. The argument lt is the time at which the lifetime began (the last transaction),
+// and the argument now is the current time. The result is 0 if the lifetime has run out, and the full lifetime if lt is in the future. A
+// lifetime of Infinity stays Infinity.
 func Remaining(lifetime uint32, lt, now Time) uint32 {
 	if lifetime == Infinity {
 		return Infinity
@@ -49,7 +50,8 @@ func Remaining(lifetime uint32, lt, now Time) uint32 {
 	return lifetime - uint32(elapsed)
 }
 
-// Expiry returns the time at which a lifetime, in seconds, runs out if it began at lt. ok is false if the lifetime is Infinity.
+// Expiry returns the time at which a lifetime runs out. The lifetime is in seconds, and begins at the time lt (the last transaction). ok is
+// false if the lifetime is Infinity.
 func Expiry(lifetime uint32, lt Time) (at Time, ok bool) {
 	if lifetime == Infinity {
 		return 0, false

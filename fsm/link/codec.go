@@ -129,8 +129,8 @@ func appendText(dst []byte, s string) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(s))), s...)
 }
 
-// ParseTable decodes a link table that AppendBinary wrote, including its counts of client records. Its memory use is proportional to the
-// length of b. The error wraps ErrCorrupt and names the link or source.
+// ParseTable decodes a link table that AppendBinary wrote, including the number of client records on each link. The memory that ParseTable
+// needs is proportional to len(b). The error wraps ErrCorrupt and names the link or source.
 func ParseTable(b []byte) (*Table, error) {
 	r := reader{rest: b, whole: len(b)}
 	t := New()

@@ -36,22 +36,22 @@ type reference struct {
 	definition *definition
 }
 
-// Effect describes a change of link definitions, so that the caller can find the bindings that may have to move to another link. Its lists
-// are sorted and have no duplicates.
+// Effect describes a change of link definitions. The caller uses it to find the bindings that may have to move to another link. The lists
+// in an Effect are sorted and have no duplicates.
 type Effect struct {
 	Source   string         // the source whose definitions changed
 	Names    []string       // the source's link names whose meaning has changed
-	Prefixes []netip.Prefix // prefixes whose configured link has changed or is gone
+	Prefixes []netip.Prefix // prefixes that belong to a different configured link after the change, or to none
 	Relays   []netip.Addr   // relay addresses that were added to a link or removed from one
 	Pools    []netip.Prefix // pools that were added to a link or removed from one
-	Changed  bool           // whether anything changed, even if it is only a label and no binding moves
+	Changed  bool           // whether anything changed; also true if only a label changed and no binding has to move
 }
 
 // None reports whether nothing in the table of links has changed.
 func (e Effect) None() bool { return !e.Changed }
 
-// Define adds the valid link definition l for the source name. It replaces the source's definition with the same label, if there is one. It
-// keeps no reference to l.
+// Define adds the link definition l to the source with the given name. l must be valid. If the source already has a definition with the
+// same label, l replaces that definition. Define keeps no reference to l.
 func (t *Table) Define(name string, l *binding.Link) Effect {
 	prefixes := canonical(l.Prefixes, comparePrefixes)
 	next := &definition{
@@ -73,7 +73,8 @@ func (t *Table) Define(name string, l *binding.Link) Effect {
 	return t.replace(name, old, next)
 }
 
-// Remove removes a source's definition of a link. A link that no source defines stays while it has client records.
+// Remove removes a source's definition of a link. The link itself stays in the table while another source defines it, or while it has
+// client records.
 func (t *Table) Remove(name, label string) Effect {
 	if d := t.definition(name, label); d != nil {
 		return t.replace(name, d, nil)

@@ -85,7 +85,7 @@ func (l *Links) record(id binding.LinkID) *record {
 	return &l.chunks[at].records[int(id)%chunkLinks]
 }
 
-// Len returns the number of links, both configured and made up.
+// Len returns the number of links. It counts the links that sources define, and the links that Table.Home has created automatically.
 func (l *Links) Len() int { return l.n }
 
 // All iterates over the links in the order of their numbers.
@@ -104,10 +104,14 @@ func (l *Links) All() iter.Seq[binding.LinkID] {
 	}
 }
 
-// Select appends to dst, sorted and without duplicates, the links that the link-address of a query selects. A link is selected if it lists
-// the address as a relay address, or if its prefix is the longest match. Several links can have that prefix: two DHCP servers may serve one
-// subnet, and only one of them has it in a shared network. While bindings move after a change of links, the links that the address selected
-// before the change are included.
+// Select finds the links that the link-address of a query selects, and appends them to dst, sorted and without duplicates. A link is
+// selected if it lists the address as a relay address, or if the link's prefix is the longest match for the address.
+//
+// Several links can have that prefix. For example, two DHCP servers serve one subnet, and only one server has the subnet in a shared
+// network.
+//
+// After a change of link definitions, bindings need some time to move to their new links. During that time, Select also includes the links
+// that the address selected before the change.
 func (l *Links) Select(dst []binding.LinkID, a netip.Addr) []binding.LinkID {
 	if !a.IsValid() {
 		return dst
@@ -134,8 +138,8 @@ func (l *Links) holding(dst []binding.LinkID, k prefixKey) []binding.LinkID {
 	return dst
 }
 
-// Holding returns the link whose prefix is the longest match for the address. Configured links take precedence over all other links. If two
-// links have the same prefix, the one with the lower Identity is returned.
+// Holding returns the link whose prefix is the longest match for the address. Links that a source defines take precedence over all other
+// links. If two links have the same prefix, the one with the lower Identity is returned.
 func (l *Links) Holding(a netip.Addr) (binding.LinkID, bool) {
 	_, id, ok := l.holder(a)
 	return id, ok
@@ -169,7 +173,8 @@ func (l *Links) Pools(id binding.LinkID) []netip.Prefix {
 	return nil
 }
 
-// Labels returns the link's labels as "source/label", sorted. A link that no source defines has none. The caller must not change them.
+// Labels returns the link's labels as "source/label", sorted. A link has no labels if no source defines it. The caller must not change the
+// slice.
 func (l *Links) Labels(id binding.LinkID) []string {
 	if r := l.record(id); r.set != nil {
 		return r.set.labels
@@ -180,9 +185,9 @@ func (l *Links) Labels(id binding.LinkID) []string {
 // Configured reports whether a source defines the link.
 func (l *Links) Configured(id binding.LinkID) bool { return l.record(id).configured() }
 
-// Identity returns the canonical encoding of the link's prefix set: for each prefix, in sorted order, 16 octets of address and one of
-// length. IPv4 prefixes are IPv4-mapped. The result is the same on every node, and does not depend on the link's number. The caller must
-// not change it.
+// Identity returns the canonical encoding of the link's prefix set. The prefixes are sorted, and each is encoded as the address (16 octets)
+// and the length (1 octet). IPv4 prefixes are IPv4-mapped. The result is the same on every node, and does not depend on the link's number.
+// The caller must not change the result.
 func (l *Links) Identity(id binding.LinkID) []byte {
 	if r := l.record(id); r.set != nil {
 		return r.set.identity
@@ -201,9 +206,10 @@ func (l *Links) appendIdentity(dst []byte, id binding.LinkID) []byte {
 	return appendPrefix(dst, r.prefix)
 }
 
-// Representative returns an address that selects this link in a query: the lowest address in its prefixes that is not inside a longer
-// prefix of another link. If other links cover all its prefixes, it returns the link's lowest relay address, or else the lowest address of
-// its first prefix. It returns the zero Addr for an unknown link.
+// Representative returns an address that selects this link in a query. This is the lowest address in the link's prefixes, not counting
+// addresses that are inside a longer prefix of another link. If there is no such address, the result is the link's lowest relay address. If
+// the link has no relay address either, the result is the lowest address of the link's first prefix. For an unknown link, the result is the
+// zero Addr.
 func (l *Links) Representative(id binding.LinkID) netip.Addr {
 	r := l.record(id)
 	if !r.used() {

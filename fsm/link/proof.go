@@ -17,8 +17,9 @@ func (x extent) equal(y extent) bool {
 	return x.complete == y.complete && slices.Equal(x.pools, y.pools)
 }
 
-// PreferProof switches on the rule of format level 6: Home looks at a binding's address, relay and pool before the link name that its
-// source sends. From then on, definitions keep their pools. PreferProof also starts a review of all stored bindings: see Review.
+// PreferProof enables the rule of format level 6 for choosing the link of a binding. Home then prefers the binding's address, relay and
+// pool to the link name that the source sends. From then on, the table also stores the pools of link definitions. PreferProof also requests
+// a check of the link of every stored binding: see Review.
 func (t *Table) PreferProof() {
 	if !t.proven {
 		t.proven, t.homes = true, nil

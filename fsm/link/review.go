@@ -13,8 +13,9 @@ import (
 // link-address no longer selects. A relay that queries meanwhile must still get these bindings. So during a review, a link-address also
 // selects the links that it selected before the change.
 
-// DeferMoves switches on the rule of format level 7: while a review is due, Select also returns the links that a link-address selected
-// before the change.
+// DeferMoves enables the rule of format level 7 for changes of link definitions. After such a change, a review (see Review) moves bindings
+// to their new links, a part at a time. Until the review ends, Select also returns the links that a link-address selected before the
+// change.
 func (t *Table) DeferMoves() {
 	if !t.deferred {
 		t.deferred = true
@@ -22,8 +23,9 @@ func (t *Table) DeferMoves() {
 	}
 }
 
-// ReviewAgain requests a review of all bindings, because some may belong on another link. After DeferMoves, a running review is finished
-// first. Otherwise frequent changes could keep the review from ever reaching the last bindings.
+// ReviewAgain requests a review: a scan of all bindings that moves each binding to its correct link. If DeferMoves was called and a review
+// is running, the new review starts after the running one ends. Otherwise frequent changes could restart the review so often that it never
+// reaches the last bindings.
 func (t *Table) ReviewAgain() {
 	if t.deferred && t.review > 0 {
 		t.again = true
@@ -33,10 +35,12 @@ func (t *Table) ReviewAgain() {
 	t.setReviewing(true)
 }
 
-// Review returns the position in the store at which the review of the bindings' links continues. due is false if no review is pending.
+// Review returns the position in the store at which the review continues. A review is a scan of all bindings that moves each binding to its
+// correct link. The result due is false if no review is pending.
 func (t *Table) Review() (from uint64, due bool) { return t.review, t.reviewing }
 
-// Reviewed records the progress of the review. If more is true, the review continues at the position next. Otherwise it is complete.
+// Reviewed records the progress of the review (see Review). If the argument more is true, the review continues at the store position in the
+// argument next. Otherwise the review is complete.
 func (t *Table) Reviewed(next uint64, more bool) {
 	if more {
 		t.review = next
@@ -47,7 +51,8 @@ func (t *Table) Reviewed(next uint64, more bool) {
 	t.review, t.again = 0, false
 }
 
-// Moving reports whether some bindings may still be on the wrong link after a change of links. It is always false before DeferMoves.
+// Moving reports whether some bindings may still be on the wrong link after a change of link definitions. It always returns false until
+// Table.DeferMoves is called.
 func (l *Links) Moving() bool { return l.moving }
 
 // setReviewing notes whether a review is due. At its end the former links are forgotten.

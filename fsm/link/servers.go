@@ -7,13 +7,14 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// Server is a source that defines an IPv4 link, with its pools on that link. Two servers may share a subnet, each with different pools.
+// Server describes a source that defines an IPv4 link, and that source's pools on the link. Two servers may share a subnet, each with
+// different pools.
 type Server struct {
 	Source string
 	Pools  []netip.Prefix // the source's pools on the link, sorted
 }
 
-// Servers returns the sources that define an IPv4 link, or nil for any other link. The caller must not change them.
+// Servers returns the sources that define an IPv4 link. It returns nil for any other link. The caller must not change the slice.
 func (l *Links) Servers(id binding.LinkID) []Server {
 	if r := l.record(id); r.set != nil {
 		return r.set.servers
@@ -21,7 +22,7 @@ func (l *Links) Servers(id binding.LinkID) []Server {
 	return nil
 }
 
-// Containing iterates over all configured links with a prefix that contains the address, longest prefix first.
+// Containing iterates over the links that a source defines and that have a prefix containing the address. The longest prefix comes first.
 func (l *Links) Containing(a netip.Addr) iter.Seq[binding.LinkID] {
 	return func(yield func(binding.LinkID) bool) {
 		k := addrKey(a)

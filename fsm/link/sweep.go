@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// BeginSweep begins a resync of a source's link definitions. EndSweep removes the definitions that the source has not sent again by then.
+// BeginSweep begins a resync of a source's link definitions. The source must send each definition again before EndSweep is called; EndSweep
+// removes all other definitions of the source.
 func (t *Table) BeginSweep(name string) {
 	if s := t.sources[name]; s != nil {
 		for _, d := range s.definitions {

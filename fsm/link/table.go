@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// Table holds the links, and each source's definitions of them. It is not safe for concurrent use; readers use Snapshot.
+// Table holds all links, and the link definitions of each source. A Table is not safe for concurrent use; readers use Snapshot.
 type Table struct {
 	links   Links  // the newest state; parts that a snapshot shares are copied before they change
 	taken   *Links // the snapshot of the newest state, until the next change
@@ -71,17 +71,17 @@ func (t *Table) Snapshot() *Links {
 // it starts at an arbitrary value.
 func (t *Table) Changes() uint64 { return t.changes }
 
-// Len returns the number of links, both configured and made up.
+// Len returns the number of links. It counts the links that sources define, and the links that Home has created automatically.
 func (t *Table) Len() int { return t.links.n }
 
 // Configured reports whether a source defines the link.
 func (t *Table) Configured(id binding.LinkID) bool { return t.links.Configured(id) }
 
-// Acquire increments the link's reference count, when a client record is added to the link.
+// Acquire increments the link's reference count. Call it when a client record is added to the link.
 func (t *Table) Acquire(id binding.LinkID) { *t.records.at(id)++ }
 
-// Release decrements the link's reference count, when a client record leaves the link. A link without records and without a definition is
-// removed.
+// Release decrements the link's reference count. Call it when a client record is removed from the link. If the link then has no records,
+// and no source defines it, the link is removed.
 func (t *Table) Release(id binding.LinkID) {
 	n := t.records.at(id)
 	if *n == 0 {

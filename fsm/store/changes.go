@@ -9,9 +9,10 @@ import (
 	"github.com/leasehold/leasehold/internal/prefetch"
 )
 
-// Changes iterates over the IPv6 clients that have changed after a given change, in the order of answers: by link, then by client. It
-// serves catching up (RFC 7653 8.4) and bulk queries with a time range. Each client is returned with all its entries, including ended ones,
-// even if it has no active binding. Pages without changes are skipped.
+// Changes iterates over the IPv6 clients that have changed after a given change. The clients are sorted as in answers: by link, then by
+// client. Changes is used for the catch-up phase of active leasequery (RFC 7653 8.4), and for bulk queries with a time range. Each client
+// is returned with all its entries, including ended ones, even if the client has no active binding. Pages of the store without changes are
+// skipped.
 //
 // The clients are not in the order of their changes. So a reader that is interrupted must start again from the same change number.
 type Changes struct {
@@ -21,21 +22,22 @@ type Changes struct {
 	begun  bool
 }
 
-// Changes returns an iterator over the clients that have changed after the change with the number after; 0 selects all. Change numbers grow
-// in the order of the log. ChangeAt converts a time to a change number.
+// Changes returns an iterator over the clients that have a change with a higher number than the argument. The argument 0 selects all
+// clients. Change numbers grow in the order of the log. ChangeAt converts a time to a change number.
 func (v *View) Changes(after uint64) *Changes {
 	return &Changes{cursor: Cursor{st: v.state}, after: after}
 }
 
-// ChangeAt converts the cluster time t to a change number for View.Changes. Exactly the changes made at t or later have higher numbers.
+// ChangeAt converts the cluster time t to a change number for View.Changes. All changes made at t or later have a higher number than the
+// result. No earlier change has a higher number.
 func ChangeAt(t binding.Time) uint64 {
 	return binding.ChangesFrom(t)
 }
 
-// Newest returns the number of the newest change of the client that Next returned last.
+// Newest returns the highest change number of the current client: the client from the last call of Next.
 func (c *Changes) Newest() uint64 { return c.newest }
 
-// Next fills out with the next client that has changed. It returns false at the end.
+// Next stores the next changed client in *out. It returns false if there are no more clients.
 func (c *Changes) Next(out *binding.Client) bool {
 	p := &c.cursor.path
 	st := c.cursor.st
@@ -101,9 +103,10 @@ func (p *path) nextChanged(after uint64) bool {
 	}
 }
 
-// BeginHistory restarts the history at t, or at the store's clock if that is later. The clock and the change numbers continue from there. A
-// reader that asks for earlier changes learns that the history does not reach back so far (RFC 7653 8.4.1). It is for a store that has lost
-// changes which readers may have seen. It is never called to apply a log entry.
+// BeginHistory restarts the change history at the time t, or at the store's clock if the clock is later. The clock and the change numbers
+// continue from that time. A reader that asks for earlier changes learns that they are not available (RFC 7653 8.4.1).
+//
+// Call BeginHistory if the store has lost changes, and readers may already have seen those changes. No log entry ever causes this call.
 func (s *Store) BeginHistory(t binding.Time) {
 	s.begin(s.index, t)
 	defer s.mu.Unlock()
@@ -113,12 +116,12 @@ func (s *Store) BeginHistory(t binding.Time) {
 
 var _ binding.Tracker = (*View)(nil)
 
-// LinksChanged returns a counter that grows whenever a query's link-address may select other links than before. The counter is local to
-// this node, and keeps growing when the store is replaced from a snapshot.
+// LinksChanged returns a counter of the changes after which the link-address of a query may select different links. The counter is local to
+// this node, and keeps growing when the store is restored from a snapshot.
 func (v *View) LinksChanged() uint64 { return v.linksChanged }
 
-// At fills out with the IPv6 client that has an entry whose last change is m, including the client's ended bindings. It returns false if
-// there is none. It allocates only if out is too small.
+// At finds the IPv6 entry whose last change is m, and stores that entry's client in *out, including the client's ended bindings. At returns
+// false if there is no such entry. It allocates only if the slices in *out are too small.
 func (v *View) At(m binding.Mark, out *binding.Client) bool {
 	c := Cursor{st: v.state}
 	p := &c.path
@@ -151,9 +154,11 @@ func (r record) has(change uint64) bool {
 	return false
 }
 
-// Since fills c with the entries of the client c.DUID at m.Place that changed after m, or with all its entries if m.Change is 0. It reads
-// only pages that have changed since m. This is enough, because every change gives an entry a new mark, except the pruning of an old end.
-// alone is false if Since saw another client at the same place.
+// Since reads one client, which is identified by c.DUID and by the store position m.Place. It stores in *c the client's entries that
+// changed after m, or all entries if m.Change is 0. The result is false if Since saw another client at the same position.
+//
+// Since reads only the pages that have changed after m. This is enough, because every change gives the entry a new change number. The only
+// exception is the pruning of an old ended binding.
 func (v *View) Since(m binding.Mark, c *binding.Client) (alone bool) {
 	w := Cursor{st: v.state}
 	p := &w.path
@@ -181,18 +186,20 @@ func (v *View) Since(m binding.Mark, c *binding.Client) (alone bool) {
 	return alone
 }
 
-// Keeps reports whether this view still has end, an ended binding of the client c.DUID at place that was read from an earlier view.
+// Keeps reports whether this view still contains the ended binding *end, which the caller has read from an earlier view. c.DUID and the
+// argument place (see binding.Mark.Place) identify the client.
 func (v *View) Keeps(place uint64, c *binding.Client, end *binding.Entry) bool {
 	var p path
 	o := order{kind: end.Kind, octets: end.Prefix.Addr().As16(), bits: uint8(end.Prefix.Bits()), mark: end.Change}
 	return p.locate(v.clients.root, v.clients.height, place, c.DUID, &o) && p.record().has(end.Change)
 }
 
-// Oldest appends to dst, up to its capacity, the oldest marks with a change number above after, in order. Each stored end has a mark. The
-// active bindings of a client have one mark for each relay chain: the newest. If nothing is appended, there are no such marks.
+// Oldest appends to dst the oldest changes whose number is higher than the argument after. It appends them in order, until dst is at its
+// capacity. Each stored ended binding counts as one change. For a client's active bindings, only the newest change for each relay chain
+// counts. If Oldest appends nothing, there are no such changes.
 //
-// No index is sorted by change. So Oldest reads every page with a newer change, regardless of the capacity of dst. A reader that is far
-// behind should ask for many thousands of marks at once.
+// The store has no index by change number. So Oldest reads every page with a newer change, regardless of the capacity of dst. A reader that
+// is far behind should ask for many thousands of changes in one call.
 func (v *View) Oldest(after uint64, dst []binding.Mark) []binding.Mark {
 	from := len(dst)
 	o := oldest{after: after, marks: dst[from:from:cap(dst)]}

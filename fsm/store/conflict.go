@@ -166,8 +166,8 @@ func (d *disputes) compact() {
 // Conflicts lists the bindings about which sources disagree, as far as one store has seen.
 type Conflicts struct {
 	Rows    []binding.Conflict // sorted by address, prefix length, and name of the losing source
-	Since   binding.Time       // conflicts last reported before this time are not in Rows; 0 if Rows is complete
-	Dropped uint64             // rows dropped because the table was full, since the node started
+	Since   binding.Time       // Rows lacks the conflicts whose last report was before this time; 0 if Rows is complete
+	Dropped uint64             // number of rows that were dropped since the node started, because the table was full
 	Total   map[binding.ConflictKind]uint64
 }
 

@@ -42,7 +42,8 @@ func (v *View) Walk(q binding.Query) *Cursor {
 	return c
 }
 
-// Reselect is like Select, but reuses old, a cursor that the caller no longer needs. This avoids an allocation.
+// Reselect is like Select, but avoids an allocation by reusing the cursor in the argument old. The caller must have finished using that
+// cursor.
 func (v *View) Reselect(old binding.Cursor, q binding.Query) binding.Cursor {
 	c, ours := old.(*Cursor)
 	if !ours {
@@ -101,7 +102,7 @@ func (c *Cursor) goOnByMAC() bool {
 	return true
 }
 
-// Next fills out with the next client and all its entries on one link. It returns false at the end.
+// Next stores the next client in *out, with all entries of that client on one link. It returns false if there are no more clients.
 func (c *Cursor) Next(out *binding.Client) bool {
 	for c.lead() {
 		if c.fill(out) {

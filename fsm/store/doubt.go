@@ -32,8 +32,8 @@ func (t *trust) granted(valid uint32) {
 	}
 }
 
-// Vouch records that the agents of the listed sources are up to date. numbers holds the source numbers, sorted. All other IPv4 sources that
-// depend on an agent are in doubt from now on.
+// Vouch records that the agents of the listed sources are up to date. The argument numbers is the sorted list of these sources' numbers.
+// Every other IPv4 source is in doubt from this moment, unless that source needs no agent (see Statement.Once).
 func (s *Store) Vouch(index uint64, clock binding.Time, numbers []uint16) {
 	s.begin(index, clock)
 	defer s.mu.Unlock()
@@ -119,13 +119,13 @@ var _ binding.View4 = (*View)(nil)
 // Stated4 reports whether any IPv4 source has completed a resync.
 func (v *View) Stated4() bool { return v.trust().stated }
 
-// Vacancy returns the status of an IPv4 address, assuming that it has no active lease. The first matching rule applies:
+// Vacancy returns the status of an IPv4 address, assuming that the address has no active lease. The first matching rule applies:
 //
-//	it is in a pool of a source that is not in doubt           Free: servers that share a pool share its leases
-//	it is in a pool of a source in doubt                       InDoubt
-//	it is in subnets whose sources are all in doubt            InDoubt: it may be reserved
-//	a source without subnets is in doubt, or Stated4 is false  InDoubt
-//	otherwise                                                  Unpooled
+//	the address is in a pool of a source that is not in doubt   Free: servers that share a pool also share its leases
+//	the address is in a pool of a source in doubt               InDoubt
+//	the address is in subnets whose sources are all in doubt    InDoubt: the address may be reserved for a client
+//	a source without subnets is in doubt, or Stated4 is false   InDoubt
+//	otherwise                                                   Unpooled
 func (v *View) Vacancy(a netip.Addr, now binding.Time) binding.Vacancy {
 	t := v.trust()
 	var served, sure, pooled bool
@@ -144,8 +144,8 @@ func (v *View) Vacancy(a netip.Addr, now binding.Time) binding.Vacancy {
 	return binding.Unpooled
 }
 
-// AppendPools appends the pools in which an address without a lease is Free. They include leased addresses, are sorted by address, and do
-// not overlap.
+// AppendPools appends to dst the pools whose unleased addresses have the status binding.Free. The pools are whole: leased addresses are not
+// cut out. The pools are sorted by address, and do not overlap.
 func (v *View) AppendPools(dst []binding.Pool, now binding.Time) []binding.Pool {
 	t, from := v.trust(), len(dst)
 	for id := range v.links.All() {

@@ -6,9 +6,9 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// Maintain does the work of one tick. It ends expired bindings, sweeps the bindings that a resync did not list, prunes ends that are older
-// than the history, and moves bindings after a change of links. limit bounds the number of entries that it changes. more reports whether
-// work is left.
+// Maintain does the work of one tick. It ends expired bindings, and sweeps the bindings that a resync did not list. It deletes ended
+// bindings that are too old for the history. After a change of link definitions, it moves bindings to their new links. The argument limit
+// bounds the number of entries that Maintain changes. The result more reports whether work remains.
 func (s *Store) Maintain(index uint64, clock binding.Time, limit int) (c Counts, more bool) {
 	s.begin(index, clock)
 	defer s.mu.Unlock()

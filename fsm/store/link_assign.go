@@ -32,8 +32,8 @@ func (s *Store) homeBeside(e *entry, anchor binding.LinkID) binding.LinkID {
 	return s.links.Home(f)
 }
 
-// PreferProof switches on a rule of format level 6: a lease's address, relay and pool decide its link before the link name that its source
-// sends (see link.Table.Home). Maintain moves the stored bindings, a part at a time.
+// PreferProof enables a rule of format level 6 for choosing the link of a lease. The lease's address, relay and pool take precedence over
+// the link name that the source sends (see link.Table.Home). Maintain moves the stored bindings to their new links, a part at a time.
 //
 // Deprecated: use SetLevel(6), which also switches on the rules of the levels below.
 func (s *Store) PreferProof() {

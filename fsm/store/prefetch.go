@@ -233,11 +233,13 @@ type marks struct {
 // keepMarks is the largest capacity at which the list is reused. A changed link may move millions of bindings in one log entry.
 const keepMarks = 1 << 17
 
-// CollectMarks makes the store record its changes for TakeMarks, at most limit at a time. Only the writer may call it.
+// CollectMarks makes the store record each change as a binding.Mark, for TakeMarks. The argument limit is the maximum number of changes
+// that are kept between two calls of TakeMarks. Only the writer goroutine may call CollectMarks.
 func (s *Store) CollectMarks(limit int) { s.marks = marks{limit: limit} }
 
 // TakeMarks returns the changes since the previous call, in order. The slice is valid until the next write. If there were more changes than
-// the limit of CollectMarks, lost is not 0, and the changes up to that number are missing. Only the writer may call it.
+// the limit of CollectMarks, the oldest changes were dropped. The result lost is the number of the newest dropped change, or 0 if none was
+// dropped. Only the writer goroutine may call TakeMarks.
 func (s *Store) TakeMarks() (made []binding.Mark, lost uint64) {
 	m := &s.marks
 	made, lost = m.made, m.lost
@@ -248,7 +250,7 @@ func (s *Store) TakeMarks() (made []binding.Mark, lost uint64) {
 	return made, lost
 }
 
-// Change returns the number of the newest change. Only the writer may call it.
+// Change returns the number of the newest change. Only the writer goroutine may call this method.
 func (s *Store) Change() uint64 { return s.mark }
 
 // nextMark numbers the next change, which is of a client at the place.
@@ -264,8 +266,8 @@ func (s *Store) nextMark(lh uint64) uint64 {
 	return s.mark
 }
 
-// Continue prepares a freshly restored store to replace old. LinksChanged keeps growing, marks are collected with the same limit, and the
-// conflict counters carry over. The list of conflicts starts empty. Only the writer may call it.
+// Continue prepares a freshly restored store to replace the store in the argument. The new store takes over the LinksChanged counter, the
+// limit of CollectMarks, and the conflict counters. The list of conflicts starts empty. Only the writer goroutine may call Continue.
 func (s *Store) Continue(old *Store) {
 	s.linksBefore = old.linksChanged() + 1
 	s.CollectMarks(old.marks.limit)

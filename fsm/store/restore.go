@@ -37,8 +37,8 @@ type restorer struct {
 	used    chan []byte // buffers of finished parts, for reuse
 }
 
-// Restore builds a new store from a snapshot that View.WriteTo wrote. It validates the structure of all data; the checksums are in the
-// blocks of package fsm. Errors about the content wrap ErrSnapshot.
+// Restore builds a new store from a snapshot that View.WriteTo wrote. It validates the structure of all data. It does not verify checksums:
+// package fsm does that. Errors about the content wrap ErrSnapshot.
 func Restore(r io.Reader) (*Store, error) { return restore(r, hasher{}) }
 
 func restore(r io.Reader, h hasher) (*Store, error) {

@@ -9,12 +9,12 @@ import (
 // Statement describes a resync: a complete list of a DHCP server's leases, sent by one session of an agent.
 type Statement struct {
 	Epoch  uint64 // epoch of the session; 0 if unknown
-	Agent  string // name of the agent, as several may share a source; empty if unknown
-	Memory uint64 // a number that stays the same while the server has lost no leases; 0 if unknown
+	Agent  string // name of the agent, because several agents may share a source; empty if unknown
+	Memory uint64 // a number that changes when the DHCP server may have lost leases; 0 if unknown
 	Links  bool   // whether the resync includes the source's link definitions
-	All    bool   // whether the list is complete for the whole source: all other leases end, whichever agent sent them
-	Once   bool   // whether a one-time command sends it, so that no agent is expected; from format level 9 on
-	IPv4   bool   // whether the server is known to be DHCPv4, even if the list is empty; from format level 9 on
+	All    bool   // whether the resync lists all leases of the source; then unlisted leases end, even if another agent sent them
+	Once   bool   // whether the resync comes from a command that runs once, so no running agent is expected; from format level 9 on
+	IPv4   bool   // whether the source is known to be a DHCPv4 server, even if the resync has no leases; from format level 9 on
 }
 
 // statement is a resync, together with all that its session has reported since. Each binding has a generation, which identifies the
@@ -49,8 +49,8 @@ func (p proof) covers(stamp uint32) bool {
 	return p.any && (d < 0 || d == 0 && !p.back)
 }
 
-// JudgeSilence switches on a rule of format level 6: a resync ends only the leases that its server is known to have removed. Without this
-// rule, a resync ends every lease that it does not list.
+// JudgeSilence enables a rule of format level 6: a resync ends an unlisted lease only if the DHCP server is known to have removed the
+// lease. Without this rule, a resync ends every unlisted lease.
 //
 // Deprecated: use SetLevel(6), which also switches on the rules of the levels below.
 func (s *Store) JudgeSilence() {
@@ -209,8 +209,8 @@ func (src *source) restate(p packed) {
 	src.stated[src.speaks]++
 }
 
-// BeginStatement begins a resync (statement) of the source name. It cancels an unfinished resync of the same session. Resyncs of other
-// sessions continue.
+// BeginStatement begins a resync of the source with the given name ("statement" is the code's name for a resync). It cancels an unfinished
+// resync of the same session. Resyncs of other sessions continue.
 func (s *Store) BeginStatement(index uint64, clock binding.Time, name string, st Statement) {
 	s.begin(index, clock)
 	defer s.mu.Unlock()
@@ -262,14 +262,14 @@ func (src *source) separate(done map[uint64]bool) {
 	}
 }
 
-// EndStatement ends the resync of the session with this epoch, and reports whether the session had an open resync. Omitted bindings that
-// are known to have ended are removed by Maintain, a part at a time. Omitted links are removed at once. now is the DHCP server's clock in
-// seconds modulo 2^32, or 0 if it is unknown.
+// EndStatement ends the resync of the session with this epoch, and reports whether that session had a resync in progress. Links that the
+// resync did not list are removed at once. Bindings that the resync did not list are removed only if they are known to have ended; Maintain
+// removes them, a part at a time. The argument now is the DHCP server's clock in seconds modulo 2^32, or 0 if the clock is unknown.
 func (s *Store) EndStatement(index uint64, clock binding.Time, name string, epoch uint64, now uint32) bool {
 	return s.EndStatementWith(index, clock, name, epoch, StatementEnd{Now: now})
 }
 
-// StatementEnd holds the facts about the DHCP server that a source sends at the end of a resync.
+// StatementEnd holds information about the DHCP server. A source sends this information at the end of a resync.
 type StatementEnd struct {
 	Now     uint32 // the server's clock, in seconds modulo 2^32; 0: not known
 	Dated   bool   // whether DataAge is known; from format level 9 on

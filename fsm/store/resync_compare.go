@@ -9,16 +9,17 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// Comparison counts the stored bindings of a source that an agent's newest resync did not list. It is information for operators, and is not
-// replicated: after a restart, a node has it again after the agent's next resync.
+// Comparison counts the stored bindings of a source that an agent's newest resync did not list. The counts are information for operators,
+// and are not replicated. A node that restarts has no Comparison for an agent until that agent's next resync.
 type Comparison struct {
 	Agent   string
-	Missing uint64       // bindings that the agent's server had and may have lost; they are kept until they expire
-	Until   binding.Time // cluster time at which the last missing binding expires; 0 if one never expires
+	Missing uint64       // bindings that the agent's server once had, and may have lost; the cluster keeps them until they expire
+	Until   binding.Time // cluster time at which the last missing binding expires; 0 if any missing binding has an infinite lifetime
 	Others  []Others     // bindings that only other agents have sent, sorted by agent
 }
 
-// Others counts the bindings that another agent of the source has sent, and that the compared agent's server does not have.
+// Others is part of a Comparison. It counts the bindings that another agent of the same source has sent. The DHCP server of
+// Comparison.Agent does not have these bindings.
 type Others struct {
 	Agent    string
 	Bindings uint64
@@ -109,12 +110,15 @@ func (s *Store) Comparisons(source string) []Comparison {
 	return slices.SortedFunc(maps.Values(src.agents), func(a, b Comparison) int { return cmp.Compare(a.Agent, b.Agent) })
 }
 
-// Overdue counts, by source, the bindings that expired at or before the time by, and that Maintain has not ended yet. It reads only pages
-// in which something is due.
+// Overdue counts, for each source, the expired bindings that Maintain has not ended yet. The first argument is the cut-off time: bindings
+// that expire later are not counted. Overdue reads only the pages that have pending work.
 //
-// It does not count the bindings of clients that have left. renewed returns the time until which the cluster received a source's renewals.
-// A client has left if it had not renewed by that time, although four fifths of the valid lifetime were over (RFC 8415 section 14.2). But a
-// binding that expired at or before the time left always counts: an earlier leader had kept it, because it too was waiting for renewals.
+// Overdue skips the bindings of clients that seem to have left the network. The callback renewed returns the time up to which the cluster
+// has received a source's renewals. A client seems to have left if it had not renewed by that time, although 80 % of the valid lifetime had
+// elapsed (RFC 8415 section 14.2).
+//
+// The second argument sets an exception: a binding that expired at or before that time is never skipped. An earlier leader had kept such a
+// binding, because that leader was also waiting for renewals.
 func (v *View) Overdue(by, left binding.Time, renewed func(source string) binding.Time) map[string]uint64 {
 	bySource, from := map[uint16]uint64{}, map[uint16]binding.Time{}
 	v.clients.root.overdue(v.clients.height, by, v.history, func(e packed) {
@@ -136,9 +140,9 @@ func (v *View) Overdue(by, left binding.Time, renewed func(source string) bindin
 	return out
 }
 
-// Stating reports whether a session of the source has an open resync that is younger than within. The age limit is needed because a resync
-// may never end. Below format level 6, the store knows neither the session nor the start time of a resync, so any open resync of the source
-// counts.
+// Stating reports whether the source's session with this epoch has a resync in progress. The argument within is an age limit: a resync that
+// began longer ago does not count, because a resync may never end. Below format level 6, the store knows neither the session nor the start
+// time of a resync, so any unfinished resync of the source counts.
 func (v *View) Stating(name string, epoch uint64, within time.Duration) bool {
 	i := slices.IndexFunc(v.resyncs, func(x source) bool { return x.name == name })
 	if i < 0 {
@@ -154,8 +158,8 @@ func (v *View) HasBegun(name string, epoch uint64) bool {
 	return slices.ContainsFunc(v.resyncs, func(x source) bool { return x.name == name && x.newest(epoch) != nil })
 }
 
-// Agents returns the names of the agents whose resyncs of the source the store remembers, except resyncs with Statement.All. The list may
-// contain duplicates.
+// Agents returns the agent name of each resync that the store remembers for the source. Resyncs with Statement.All are skipped. The list
+// may contain duplicates.
 func (v *View) Agents(name string) (agents []string) {
 	i := slices.IndexFunc(v.resyncs, func(x source) bool { return x.name == name })
 	if i < 0 {

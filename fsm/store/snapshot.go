@@ -58,7 +58,8 @@ type snapshotWriter struct {
 	chunk   []entry
 }
 
-// ErrStale is returned by WriteTo if the view came from Store.View instead of Store.Snapshot, and the store has changed since.
+// ErrStale is returned by WriteTo if the store has changed after the view was taken. This happens only with a view from Store.View, never
+// with a view from Store.Snapshot.
 var ErrStale = errors.New("view has no link table: take it by Snapshot")
 
 // WriteTo writes a snapshot of the view, which Restore can read. A view from Store.Snapshot can be written at any time. A view from
@@ -199,8 +200,8 @@ func readPosition(b []byte) (at position) {
 	return at
 }
 
-// Hash returns a hash over the active bindings, their links, the sources that own them, and the link definitions. It does not depend on the
-// order of reports, on the numbers of links and sources, or on ended bindings. Two states with the same hash give the same answers,
+// Hash returns a hash of the active bindings with their links and owning sources, and of the link definitions. The hash does not depend on
+// the order of reports, on the numeric ids of links and sources, or on ended bindings. Two states with the same hash give the same answers,
 // possibly in another order. Hash reads every record.
 func (v *View) Hash() [32]byte {
 	var sum [4]uint64

@@ -51,8 +51,8 @@ type Source struct {
 	LastResync binding.Time
 
 	Family    binding.Family
-	Vouched   binding.Time // IPv4 only: the source is in doubt after this time, unless the leader vouches again; 0 if it never vouched
-	LostUntil binding.Time // IPv4 only: the source is in doubt until this time, because its server may have lost leases that the cluster never had
+	Vouched   binding.Time // IPv4 only: the source is in doubt after this time, unless the leader vouches again; 0 if no leader ever vouched
+	LostUntil binding.Time // IPv4 only: the source is in doubt until this time, because its server may have lost leases before reporting them
 }
 
 // source finds a source by name, or numbers a new one; nil when there are no more numbers.
@@ -107,7 +107,7 @@ func (s *Store) Sources() []Source {
 	return out
 }
 
-// Sweeping returns the sorted names of the sources whose sweep has work left.
+// Sweeping returns the sorted names of the sources that have an unfinished sweep.
 func (s *Store) Sweeping() []string {
 	var out []string
 	for _, src := range s.sources {
@@ -119,9 +119,9 @@ func (s *Store) Sweeping() []string {
 	return out
 }
 
-// BeginResync begins a resync of the source name. Bindings that the source does not send again before EndResync are swept. It cancels an
-// earlier resync that has not ended, or whose sweep has not finished. If links is true, the source also sends all its links. From format
-// level 6 on, it calls BeginStatement without agent, epoch or memory.
+// BeginResync begins a resync of the source with the given name. Bindings that the source does not send again before EndResync are swept.
+// BeginResync cancels an earlier resync if that resync, or its sweep, has not finished. If the argument links is true, the source also
+// sends all its link definitions. From format level 6 on, BeginResync calls BeginStatement, with an empty Agent, Epoch and Memory.
 func (s *Store) BeginResync(index uint64, clock binding.Time, name string, links bool) {
 	if s.judges {
 		s.BeginStatement(index, clock, name, Statement{Links: links})
@@ -144,8 +144,8 @@ func (s *Store) BeginResync(index uint64, clock binding.Time, name string, links
 	}
 }
 
-// EndResync ends the resync of the source name. Maintain then removes the bindings that were not sent, a part at a time. Links that were
-// not sent are removed at once. It does nothing if no resync is open.
+// EndResync ends the resync of the source with the given name. Links that the resync did not list are removed at once. Bindings that the
+// resync did not list are removed later by Maintain, a part at a time. EndResync does nothing if no resync is in progress.
 func (s *Store) EndResync(index uint64, clock binding.Time, name string) {
 	if s.judges {
 		s.EndStatement(index, clock, name, 0, 0)

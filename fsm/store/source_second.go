@@ -150,13 +150,15 @@ func (s *Store) pass(src *source, m move) bool {
 	return true
 }
 
-// Passed counts the bindings of a source that a sweep did not end, because another source or agent had also reported them.
+// Passed counts the bindings of a source that a sweep transferred instead of ending them. A binding is transferred if another source or
+// agent has also reported it.
 type Passed struct {
-	Sources uint64 // bindings that passed to another source
-	Agents  uint64 // bindings that passed to another agent of the same source
+	Sources uint64 // number of bindings that were transferred to another source
+	Agents  uint64 // number of bindings that were transferred to another agent of the same source
 }
 
-// Passed returns the counts of a source since this store was made or restored. It may be called from any goroutine.
+// Passed returns how many bindings of the source were transferred to another source or agent. Counting starts when the store is created or
+// restored. Any goroutine may call this method.
 func (s *Store) Passed(name string) Passed {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -40,22 +40,23 @@ func (s *Store) end(src *source, c *binding.Change) outcome {
 	return changed
 }
 
-// KeepLastTransaction switches on the rule of format level 3: an end that no source reported keeps the time of the client's last
-// transaction. Without this rule, it has the time of the end instead.
+// KeepLastTransaction enables the rule of format level 3. The rule concerns bindings that end without a report from a source, for example
+// by expiry. Such a binding keeps the time of the client's last transaction. Without the rule, that time is replaced by the time at which
+// the binding ended.
 //
 // Deprecated: use SetLevel(3), which also switches on the rules of the levels below.
 func (s *Store) KeepLastTransaction() { s.keepLast = true }
 
-// ReviveSwept switches on the rule of format level 4: any source may send a swept lease again. Without this rule, a swept lease blocks the
-// reports of other sources that are older than the sweep.
+// ReviveSwept enables the rule of format level 4: any source may report a swept lease again, and the lease becomes active. Without this
+// rule, a report from another source is ignored if the report is older than the sweep.
 //
 // Deprecated: use SetLevel(4), which also switches on the rules of the levels below.
 func (s *Store) ReviveSwept() { s.revive = true }
 
-// TakeExpiryForSilence switches on the rules of format level 5. An expiry does not count as a transaction of the client, even if a source
-// reports it. It ends only a lease that the reporting source owns. Reports of other sources are compared with the client's last
-// transaction, not with the time of the expiry. Also, a binding that a sweep is about to end is not moved to another link, which the sweep
-// may have passed.
+// TakeExpiryForSilence enables the rules of format level 5. An expiry does not count as a transaction of the client, even if a source
+// reports the expiry. A reported expiry ends a lease only if the reporting source owns the lease. Reports of other sources are compared
+// with the client's last transaction, not with the time of the expiry. Also, a binding is not moved to another link if a sweep is about to
+// end the binding: the sweep may already have finished that link, and would miss the binding.
 //
 // Deprecated: use SetLevel(5), which also switches on the rules of the levels below.
 func (s *Store) TakeExpiryForSilence() { s.silent = true }
@@ -127,14 +128,16 @@ func (s *Store) supersede(lh uint64, duid []byte, e *entry) {
 	}
 }
 
-// Forget selects the bindings of a source that an operator wants to end. The zero value selects all its bindings, and its links too.
+// Forget selects which bindings of a source are ended at an operator's request. The zero value selects all bindings of the source, and also
+// the source's link definitions.
 type Forget struct {
-	Missing bool   // only missing bindings: the servers had them and may have lost them, and their newest resyncs omit them
-	Agent   string // only bindings that this agent sent last; empty means any agent
+	Missing bool   // select only bindings that a DHCP server may have lost: the server once had them, but its newest resync omits them
+	Agent   string // select only bindings whose latest report came from this agent; empty means any agent
 }
 
-// Forget ends bindings of a source at an operator's request. Maintain removes them, a part at a time. Bindings that are sent later stay.
-// From format level 7 on, a lease that another source or agent has also reported passes to that reporter.
+// Forget ends bindings of a source at an operator's request. Maintain removes these bindings, a part at a time. Bindings that the source
+// sends after this call are kept. From format level 7 on, a lease does not end if a second source or agent has also reported it: the lease
+// is transferred to that source or agent.
 func (s *Store) Forget(index uint64, clock binding.Time, name string, what Forget) {
 	s.begin(index, clock)
 	defer s.mu.Unlock()

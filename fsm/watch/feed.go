@@ -7,7 +7,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// DefaultSize is the default number of changes that a Feed keeps: one minute at 4,000 changes a second, in 4 MiB.
+// DefaultSize is the default number of changes that a Feed keeps. At 4,000 changes a second, this covers one minute. It needs 4 MiB.
 const DefaultSize = 1 << 18
 
 // firstSize is the initial capacity of a Feed's ring buffer. The buffer grows as changes arrive.
@@ -17,7 +17,8 @@ const firstSize = 1 << 10
 const stretch = 1 << 12
 
 // Feed keeps the newest changes in a ring buffer, and implements binding.Feed. One goroutine writes; any goroutine may read. Publish and
-// After share one mutex, and hold it only to copy one batch or a limited part of the buffer. So neither blocks the other for long.
+// After share one mutex, but lock it only while they copy one batch or a limited part of the buffer. So neither method blocks the other for
+// long.
 type Feed struct {
 	size int // how many changes are kept at most
 
@@ -33,7 +34,7 @@ type Feed struct {
 
 var _ binding.Feed = (*Feed)(nil)
 
-// New returns an empty feed that keeps the newest size changes. A size of 0 means DefaultSize.
+// New returns an empty feed. The argument is the maximum number of changes that the feed keeps; 0 means DefaultSize.
 func New(size int) *Feed {
 	if size <= 0 {
 		size = DefaultSize
@@ -45,7 +46,8 @@ func New(size int) *Feed {
 func (f *Feed) Size() int { return f.size }
 
 // Publish appends the changes that the state machine has just applied, and wakes waiting readers if there is anything new. The changes must
-// already be visible in new views. If lost is not 0, the changes up to that number are missing, and the feed drops its older changes.
+// already be visible in new views. The argument lost is normally 0. Any other value means that the changes up to that change number are
+// missing; the feed then drops its older changes.
 func (f *Feed) Publish(marks []binding.Mark, lost uint64) {
 	if len(marks) == 0 && lost == 0 {
 		return
@@ -59,7 +61,8 @@ func (f *Feed) Publish(marks []binding.Mark, lost uint64) {
 	f.wake()
 }
 
-// Restart empties the feed after the state was replaced, as by a snapshot. newest is the number of the newest change in the new state.
+// Restart empties the feed. Call it after the state was replaced, for example by a snapshot. The argument is the number of the newest
+// change in the new state.
 func (f *Feed) Restart(newest uint64) {
 	f.mu.Lock()
 	f.begin, f.kept, f.since = 0, 0, newest
@@ -103,8 +106,8 @@ func (f *Feed) grow(n int) {
 // at is the i-th applied change in the feed, from the oldest.
 func (f *Feed) at(i int) binding.Mark { return f.ring[(f.begin+i)%len(f.ring)] }
 
-// After appends to dst, up to its capacity, the changes with a number above after, in order. ok is false if the feed does not reach back
-// that far.
+// After appends to dst the changes whose number is higher than the argument after. It appends them in order, until dst is at its capacity.
+// ok is false if the feed has already dropped some of these changes.
 func (f *Feed) After(after uint64, dst []binding.Mark) (marks []binding.Mark, ok bool) {
 	marks = dst
 	for {
@@ -134,8 +137,8 @@ func (f *Feed) after(after uint64, dst []binding.Mark) ([]binding.Mark, bool) {
 	return append(dst, f.ring[:n-first]...), true
 }
 
-// Changed returns a channel that is closed when the next changes are in the feed. Call it before After; otherwise a change between the two
-// calls does not wake the reader.
+// Changed returns a channel that is closed when new changes arrive in the feed. Call Changed first, and then Feed.After. In the opposite
+// order, a change between the two calls would not wake the reader.
 func (f *Feed) Changed() <-chan struct{} {
 	f.wait.Lock()
 	defer f.wait.Unlock()
