@@ -12,17 +12,18 @@ const (
 // Config enables subscriptions and sets their limits. The zero Config refuses every subscription. A number or duration that is zero or
 // negative gets its default.
 type Config struct {
-	// Enabled allows subscriptions. RFC 7653 9.1 requires them to be off until they are configured. If it is false, a subscription gets the
-	// status NotSupported.
+	// Enabled allows subscriptions. RFC 7653 9.1 requires subscriptions to be off by default. If Enabled is false, a request for a subscription
+	// gets the status NotSupported.
 	Enabled bool
-	// Insecure allows subscriptions without TLS, for which RFC 7653 9.1 requires a separate setting. If it is false, a requestor without TLS
-	// gets the status NotAllowed.
+	// Insecure allows subscriptions without TLS. RFC 7653 9.1 requires a separate setting for them. If Insecure is false, a requestor that
+	// subscribes without TLS gets the status NotAllowed.
 	Insecure bool
-	// MaxSubscriptions limits the number of concurrent subscriptions. Each needs a separate connection, which also counts toward the limit of
-	// connections. Above the limit a requestor gets QueryTerminated, because another server may still accept it.
+	// MaxSubscriptions limits the number of concurrent subscriptions. Each subscription needs a separate connection, which also counts toward
+	// the server's connection limit. When MaxSubscriptions is reached, a new subscription gets the status QueryTerminated, which makes the
+	// requestor try another server.
 	MaxSubscriptions int
-	// MaxSubscriptionsPerRequestor limits the subscriptions of one requestor. The requestor's stanza in the policy can override it. Zero means
-	// MaxSubscriptions.
+	// MaxSubscriptionsPerRequestor limits the subscriptions of one requestor. The requestor's entry in the policy can override this limit. Zero
+	// means the value of MaxSubscriptions.
 	MaxSubscriptionsPerRequestor int
 	// IdleInterval is ACTIVE_LQ_IDLE_TIMEOUT: when nothing has changed for this long, a subscription sends a keepalive message.
 	IdleInterval time.Duration
@@ -31,7 +32,7 @@ type Config struct {
 	DataTimeout time.Duration
 }
 
-// WithDefaults returns a copy of c in which every number or duration that is zero or negative has its default.
+// WithDefaults returns a copy of c with defaults filled in. A number or duration gets its default if it is zero or negative.
 func (c Config) WithDefaults() Config {
 	if c.MaxSubscriptions <= 0 {
 		c.MaxSubscriptions = DefaultMaxSubscriptions

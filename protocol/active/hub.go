@@ -44,8 +44,8 @@ type Hub struct {
 	members map[Member]struct{}
 }
 
-// NewHub returns a Hub. changed must return a channel that is closed when the next change has been applied, as binding.Feed.Changed does.
-// metrics may be nil.
+// NewHub returns a Hub. The callback changed must return a channel that is closed when the node has applied the next change;
+// binding.Feed.Changed is such a function. metrics may be nil.
 func NewHub(config Config, changed func() <-chan struct{}, metrics *Metrics) *Hub {
 	if metrics == nil {
 		metrics = NewMetrics(nil)
@@ -57,9 +57,10 @@ func NewHub(config Config, changed func() <-chan struct{}, metrics *Metrics) *Hu
 	}
 }
 
-// Join adds the subscription m to the Hub and counts it in s, the Share of its requestor. limit is the requestor's maximum number of
-// subscriptions; 0 means Config.MaxSubscriptionsPerRequestor. Join returns "" on success, otherwise RefusedLimit or RefusedRequestor. A new
-// member must check for changes once by itself; after that the Hub wakes it.
+// Join adds the subscription m to the Hub. s is the counter of the requestor's subscriptions, and Join increments it. The argument limit is
+// the requestor's maximum number of subscriptions; 0 means Config.MaxSubscriptionsPerRequestor. Join returns "" on success, otherwise
+// RefusedLimit or RefusedRequestor. After Join, the subscription must check for changes once without waiting for a wake-up. The Hub wakes
+// it for later changes.
 func (h *Hub) Join(m Member, s *Share, limit int) (why string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -93,11 +94,12 @@ func (h *Hub) Leave(m Member, s *Share) {
 	}
 }
 
-// Begin waits until the calling subscription may search a backlog of old changes. Callers are served in order. Begin returns false if ctx
-// ends first; otherwise the caller must call End after the search.
+// Begin acquires a slot for searching a backlog of old changes, and waits if no slot is free. Callers get their slots in order of arrival.
+// Begin returns false if ctx ends first; otherwise the caller must call End after the search.
 //
-// At most half of the CPUs do this work at a time. Without the limit, a hundred subscriptions that reconnect after a failure would keep the
-// node from proving that it is up to date. The node would then end them, and they would reconnect again.
+// The number of slots is half the number of CPUs. The limit matters when a hundred subscriptions reconnect after a failure. Without it,
+// their searches would use so much CPU time that the node could not prove that it is up to date. The node would then end the subscriptions,
+// and they would reconnect again.
 func (h *Hub) Begin(ctx context.Context) bool {
 	select {
 	case h.turns <- struct{}{}:

@@ -25,7 +25,7 @@ type Metrics struct {
 	Idle          prometheus.Counter
 }
 
-// NewMetrics creates the metrics of subscriptions and registers them. If registry is nil, they are counted but not published.
+// NewMetrics creates the metrics of subscriptions and registers them. If registry is nil, the metrics are counted but not published.
 func NewMetrics(registry prometheus.Registerer) *Metrics {
 	counter := func(name, help string) prometheus.Counter {
 		return prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})

@@ -162,7 +162,7 @@ func (a *admission) close() {
 	}
 }
 
-// Connection is an open TCP connection of a requestor that the policy knows.
+// Connection describes an open TCP connection from a requestor that is listed in the policy.
 type Connection struct {
 	Address    netip.Addr
 	Names      []string // the names in the requestor's TLS certificate

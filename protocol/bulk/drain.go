@@ -9,9 +9,9 @@ import (
 )
 
 // Retire prepares the server for a planned stop. The server still accepts connections and answers queries, but does not keep connections
-// open. It closes a connection that has been idle for a second (RFC 5460 7.4), and a busy connection right after its last answer. The
-// requestor then reconnects for its next query, and reaches the node that has the server's address by then. Subscriptions end with
-// QueryTerminated, and new ones are refused. Retire may be called more than once, from any goroutine.
+// open. It closes an idle connection after one second (RFC 5460 7.4). It closes a busy connection right after its last answer. The
+// requestor then reconnects for its next query. If the server's address has moved to another node, the requestor reaches that node.
+// Subscriptions end with QueryTerminated, and new ones are refused. Retire may be called more than once, from any goroutine.
 func (s *Server) Retire() {
 	s.retiring.Store(true)
 	s.admission.each((*conn).retire)
@@ -25,9 +25,9 @@ func (s *Server) idleTimeout() time.Duration {
 	return s.config().IdleTimeout
 }
 
-// Drain stops accepting connections and reading queries, ends subscriptions with QueryTerminated (RFC 7653 8.4), and waits until every
-// connection is closed. Running answers may continue until ctx ends; then each ends with QueryTerminated (RFC 5460 5.5). Drain may be
-// called more than once, from any goroutine.
+// Drain shuts the server down gracefully. It stops accepting connections, stops reading queries, and ends subscriptions with
+// QueryTerminated (RFC 7653 8.4). Then it waits until every connection is closed. Running answers may continue until ctx ends; any that
+// remain then end with QueryTerminated (RFC 5460 5.5). Drain may be called more than once, from any goroutine.
 func (s *Server) Drain(ctx context.Context) {
 	s.beginDrain()
 	idle := make(chan struct{})

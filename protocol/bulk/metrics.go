@@ -52,7 +52,7 @@ type Metrics struct {
 	leasesIPv4   *prometheus.CounterVec
 }
 
-// NewMetrics creates the metrics of the TCP server and registers them. If registry is nil, they are counted but not published.
+// NewMetrics creates the metrics of the TCP server and registers them. If registry is nil, the metrics are counted but not published.
 func NewMetrics(registry prometheus.Registerer) *Metrics {
 	gauge := func(name, help string) prometheus.Gauge {
 		return prometheus.NewGauge(prometheus.GaugeOpts{Name: name, Help: help})

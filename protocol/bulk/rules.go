@@ -26,13 +26,13 @@ type rules struct {
 // config returns the configuration of bulk leasequery that applies now.
 func (s *Server) config() *Config { return &s.rules.Load().config }
 
-// Reconfigure replaces the server's policy, limits and timeouts, also for open connections. It ignores the fields TLS, Answering, Queries,
-// DrainTimeout, SendBuffer, Active.Enabled and Active.Insecure of config, which keep the values given to New. It is safe for concurrent
-// use.
+// Reconfigure replaces the server's policy, limits and timeouts. The new values also apply to open connections. These fields of config are
+// ignored, and keep the values given to New: TLS, Answering, Queries, DrainTimeout, SendBuffer, Active.Enabled and Active.Insecure.
+// Reconfigure is safe for concurrent use.
 //
 // Running answers continue under the old policy. But if a requestor is not in the new policy, its running answers end with QueryTerminated,
-// and its next query on an idle connection gets NotAllowed. If a requestor's rights have changed, its subscriptions end with DataMissing
-// and then QueryTerminated, so that it subscribes again and asks for all bindings.
+// and its next query on an idle connection gets NotAllowed. If a requestor's rights have changed, its subscriptions get DataMissing and
+// then end with QueryTerminated. The requestor then subscribes again and asks for all bindings.
 func (s *Server) Reconfigure(config Config, policy *leasequery.Policy) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -57,8 +57,8 @@ type Server struct {
 	drained  bool
 }
 
-// New returns a TCP server for DHCPv6 (RFC 5460) that uses engine to answer the requestors in policy. Call Run to start it. log and metrics
-// may be nil.
+// New returns a TCP server for DHCPv6 (RFC 5460). The server answers the requestors that the policy lists, and the engine builds the
+// answers. Call Run to start the server. The arguments log and metrics may be nil.
 func New(config Config, engine *leasequery.Engine, policy *leasequery.Policy, log *slog.Logger, metrics *Metrics) *Server {
 	s := newServer(config, policy, log, metrics)
 	s.family = &ipv6{refusal: engine.Refuse, answer: func(ctx context.Context, r leasequery.Request) (answer, error) {
@@ -81,8 +81,8 @@ func New(config Config, engine *leasequery.Engine, policy *leasequery.Policy, lo
 	return s
 }
 
-// NewIPv4 is like New, but for DHCPv4 (RFC 6926). The server can share engine, policy and metrics with a DHCPv6 server. It ignores
-// config.TLS and config.Active.
+// NewIPv4 is like New, but for DHCPv4 (RFC 6926). The same engine, policy and metrics can also be given to a DHCPv6 server. The DHCPv4
+// server ignores config.TLS and config.Active.
 func NewIPv4(config Config, engine *leasequery.Engine, policy *leasequery.Policy, log *slog.Logger, metrics *Metrics) *Server {
 	config.TLS, config.Active = TLS{}, active.Config{}
 	s := newServer(config, policy, log, metrics)
@@ -120,7 +120,7 @@ func (s *Server) Ready() <-chan struct{} { return s.ready }
 
 // Run accepts connections from listener until ctx ends or Drain is called, and then closes the listener. Running answers may continue for
 // DrainTimeout; any that remain end with QueryTerminated. Run returns nil when every connection is closed. It returns an error if other
-// code closes the listener. It counts other accept errors and retries.
+// code closes the listener. After any other error from Accept, Run counts the error and tries again.
 func (s *Server) Run(ctx context.Context, listener net.Listener) error {
 	if err := s.start(listener); err != nil {
 		return err

@@ -22,9 +22,9 @@ type TLS struct {
 	// HandshakeTimeout limits the time from STARTTLS to the end of the handshake. For an unknown source address, the time counts from the start
 	// of the connection. Zero or less means 10 s.
 	HandshakeTimeout time.Duration
-	// MaxStrangers limits the open connections from source addresses that are not in the policy. Such a connection counts toward this limit,
-	// and no other, until its certificate identifies a requestor. Zero means 16. A negative value allows none, so that even a requestor with a
-	// certificate needs a known address.
+	// MaxStrangers limits the open connections from source addresses that are not in the policy. Such a connection counts only toward this
+	// limit, until its TLS certificate identifies a requestor. Zero means 16. A negative value allows no such connections: then even a
+	// requestor with a certificate must connect from an address in the policy.
 	MaxStrangers int
 }
 

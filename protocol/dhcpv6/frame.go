@@ -11,11 +11,12 @@ const MaxFrame = 65535
 // frameHeaderOctets is the length field in front of each message over TCP (RFC 5460 5.1).
 const frameHeaderOctets = 2
 
-// ErrShortFrame is returned for a TCP frame that is too short for a DHCPv6 message header. The rest of the stream may then be invalid too.
+// ErrShortFrame is returned for a TCP frame that is too short for a DHCPv6 message header. After such a frame, the rest of the stream may
+// be invalid too.
 var ErrShortFrame = errors.New("frame shorter than 4 octets")
 
 // AppendFrame appends a DHCPv6 message as a frame (RFC 5460 5.1): its length in two octets, then the message. If the message exceeds
-// MaxFrame, it returns dst unchanged and ErrTooLong.
+// MaxFrame, AppendFrame returns ErrTooLong and does not change dst.
 func AppendFrame(dst []byte, m Message) ([]byte, error) {
 	n := m.Length()
 	if n > MaxFrame {
@@ -24,8 +25,8 @@ func AppendFrame(dst []byte, m Message) ([]byte, error) {
 	return m.AppendBinary(append(dst, byte(n>>8), byte(n)))
 }
 
-// OpenFrame begins a frame by appending a placeholder for its length. The caller then appends the DHCPv6 message, and passes mark to
-// CloseFrame, which fills in the length.
+// OpenFrame begins a frame: it appends a placeholder for the length prefix to dst. The result mark is the offset at which the message will
+// begin. The caller then appends the DHCPv6 message, and calls CloseFrame with mark to fill in the length.
 func OpenFrame(dst []byte) (out []byte, mark int) {
 	return append(dst, 0, 0), len(dst) + frameHeaderOctets
 }

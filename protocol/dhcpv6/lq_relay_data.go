@@ -3,7 +3,7 @@ package dhcpv6
 import "net/netip"
 
 // LQRelayData is the value of OPTION_LQ_RELAY_DATA (RFC 5007 4.1.2.4). Peer is the address from which the DHCP server received the
-// outermost relay message. Message is that relay message, without the client's message inside it.
+// outermost relay message. Message is that relay message, with the client's own message removed.
 type LQRelayData struct {
 	Peer    netip.Addr
 	Message []byte // a RELAY-FORW message; parse it with ParseRelayChain

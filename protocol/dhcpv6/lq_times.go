@@ -1,7 +1,7 @@
 package dhcpv6
 
-// BaseTime is the value of OPTION_LQ_BASE_TIME (RFC 7653 6.3.1): seconds since 2000-01-01T00:00:00Z, modulo 2^32; other times in
-// the message count from it.
+// BaseTime is the value of OPTION_LQ_BASE_TIME (RFC 7653 6.3.1): seconds since 2000-01-01T00:00:00Z, modulo 2^32. Other times in the
+// message are relative to this time.
 type BaseTime uint32
 
 // ParseBaseTime reads the value of OPTION_LQ_BASE_TIME: 4 octets.
@@ -17,7 +17,8 @@ func (t BaseTime) AppendBinary(dst []byte) ([]byte, error) {
 // Length is the length of OPTION_LQ_BASE_TIME in octets, header included.
 func (t BaseTime) Length() int { return optionHeaderOctets + 4 }
 
-// StartTime is the value of OPTION_LQ_START_TIME (RFC 7653 6.3.2). It asks only for changes at or after this time, in the unit of BaseTime.
+// StartTime is the value of OPTION_LQ_START_TIME (RFC 7653 6.3.2). It restricts a query to changes at or after this time. Like BaseTime, it
+// is in seconds since 2000-01-01T00:00:00Z.
 type StartTime uint32
 
 // ParseStartTime reads the value of OPTION_LQ_START_TIME: 4 octets.
@@ -33,7 +34,8 @@ func (t StartTime) AppendBinary(dst []byte) ([]byte, error) {
 // Length is the length of OPTION_LQ_START_TIME in octets, header included.
 func (t StartTime) Length() int { return optionHeaderOctets + 4 }
 
-// EndTime is the value of OPTION_LQ_END_TIME (RFC 7653 6.3.3). It asks only for changes at or before this time, in the unit of BaseTime.
+// EndTime is the value of OPTION_LQ_END_TIME (RFC 7653 6.3.3). It restricts a query to changes at or before this time. Like BaseTime, it is
+// in seconds since 2000-01-01T00:00:00Z.
 type EndTime uint32
 
 // ParseEndTime reads the value of OPTION_LQ_END_TIME: 4 octets.

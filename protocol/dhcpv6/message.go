@@ -15,8 +15,8 @@ type Message struct {
 	Options       Options // points into the buffer that was parsed
 }
 
-// ParseMessage reads a DHCPv6 message and checks that its options fit into it. It does not check the contents of the options. The error is
-// a *ParseError. Use ParseRelayMessage for relay messages, which have another format.
+// ParseMessage reads a DHCPv6 message and checks that no option extends beyond the end of the message. It does not check the contents of
+// the options. The error is a *ParseError. Use ParseRelayMessage for relay messages, which have another format.
 func ParseMessage(b []byte) (Message, error) {
 	if len(b) < messageHeaderOctets {
 		return Message{}, parseError(optionNone, len(b), ErrTruncated)
@@ -36,7 +36,7 @@ func (m Message) AppendBinary(dst []byte) ([]byte, error) {
 // Length is the DHCPv6 message's length in octets.
 func (m Message) Length() int { return messageHeaderOctets + len(m.Options) }
 
-// AppendHeader appends the header of a DHCPv6 message whose options the caller appends next.
+// AppendHeader appends the header of a DHCPv6 message to dst. The caller then appends the options.
 func AppendHeader(dst []byte, t MessageType, id TransactionID) []byte {
 	return append(dst, byte(t), id[0], id[1], id[2])
 }

@@ -5,7 +5,7 @@ import (
 	"iter"
 )
 
-// Options is a run of options as octets (RFC 8415 21.1):
+// Options is a sequence of encoded DHCPv6 options (RFC 8415 21.1):
 //
 //	 0                   1                   2                   3
 //	+-------------------------------+-------------------------------+
@@ -13,7 +13,7 @@ import (
 //	+-------------------------------+-------------------------------+
 //	|                    option-data (option-len octets)            |
 //
-// Reading it copies nothing.
+// The methods that read options do not copy any data.
 type Options []byte
 
 // Validate checks that o consists of complete DHCPv6 options. The error is a *ParseError with offsets from the start of o.
@@ -86,7 +86,7 @@ func (o Options) Count(code OptionCode) int {
 	return n
 }
 
-// AppendOption appends one DHCPv6 option. If the value exceeds 65,535 octets, it returns dst unchanged and ErrTooLong.
+// AppendOption appends one DHCPv6 option. If the value exceeds 65,535 octets, AppendOption returns ErrTooLong and does not change dst.
 func AppendOption(dst []byte, code OptionCode, value []byte) ([]byte, error) {
 	if len(value) > maxOptionValue {
 		return dst, ErrTooLong
@@ -99,14 +99,14 @@ func appendOptionHeader(dst []byte, code OptionCode, length int) []byte {
 	return append(dst, byte(code>>8), byte(code), byte(length>>8), byte(length))
 }
 
-// OpenOption begins a DHCPv6 option by appending its header. The caller then appends the value, and passes mark to CloseOption, which fills
-// in the length. Calls can be nested.
+// OpenOption begins a DHCPv6 option: it appends the option's header to dst. The result mark is the offset at which the value will begin.
+// The caller then appends the value, and calls CloseOption with mark to fill in the length. Calls can be nested.
 func OpenOption(dst []byte, code OptionCode) (out []byte, mark int) {
 	return append(dst, byte(code>>8), byte(code), 0, 0), len(dst) + optionHeaderOctets
 }
 
-// CloseOption sets the length of the DHCPv6 option that OpenOption began. If the value exceeds 65,535 octets, it removes the option from
-// dst and returns ErrTooLong.
+// CloseOption sets the length of the DHCPv6 option that OpenOption began. If the value exceeds 65,535 octets, CloseOption removes the
+// option from dst and returns ErrTooLong.
 func CloseOption(dst []byte, mark int) ([]byte, error) {
 	n := len(dst) - mark
 	if n > maxOptionValue {

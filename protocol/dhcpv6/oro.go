@@ -18,7 +18,7 @@ func parseCodes[T ~[]byte](code OptionCode, value []byte) (T, error) {
 	return T(value), nil
 }
 
-// NewORO returns an OPTION_ORO with the option codes.
+// NewORO returns an OPTION_ORO that contains the given option codes.
 func NewORO(codes ...OptionCode) ORO {
 	var o ORO
 	for _, c := range codes {
@@ -38,7 +38,7 @@ func (o ORO) Codes() iter.Seq[OptionCode] {
 	}
 }
 
-// Has reports whether the OPTION_ORO names the code.
+// Has reports whether the OPTION_ORO contains the given option code.
 func (o ORO) Has(code OptionCode) bool {
 	for c := range o.Codes() {
 		if c == code {

@@ -19,7 +19,8 @@ type RelayMessage struct {
 	Options     Options // points into the buffer that was parsed
 }
 
-// ParseRelayMessage reads one level of a relayed message and checks the framing of its options. The error is a *ParseError.
+// ParseRelayMessage reads the outermost relay message in b, but not the message nested inside it. It checks that no option extends beyond
+// the end of b. The error is a *ParseError.
 func ParseRelayMessage(b []byte) (RelayMessage, error) { return parseLevel(b, 0) }
 
 // parseLevel is ParseRelayMessage for a message at offset base of a larger one. base is added to the offsets in errors.
@@ -45,7 +46,8 @@ func isRelay(b []byte) bool {
 	return len(b) > 0 && (MessageType(b[0]) == MessageRelayForward || MessageType(b[0]) == MessageRelayReply)
 }
 
-// Inner returns the message inside this relay level: the value of its first OPTION_RELAY_MSG.
+// Inner returns the message that is nested inside the relay message m: the value of the first OPTION_RELAY_MSG. ok is false if m has no
+// such option.
 func (m RelayMessage) Inner() (b []byte, ok bool) { return m.Options.First(OptionRelayMessage) }
 
 // AppendBinary appends the relay message. It never fails.
@@ -56,14 +58,14 @@ func (m RelayMessage) AppendBinary(dst []byte) ([]byte, error) {
 // Length is the relay message's length in octets.
 func (m RelayMessage) Length() int { return relayHeaderOctets + len(m.Options) }
 
-// AppendRelayHeader appends the header of a relay message whose options the caller appends next.
+// AppendRelayHeader appends the header of a relay message to dst. The caller then appends the options.
 func AppendRelayHeader(dst []byte, t MessageType, hops uint8, link, peer netip.Addr) []byte {
 	return appendAddress(appendAddress(append(dst, byte(t), hops), link), peer)
 }
 
-// ParseRelayChain parses nested relay messages. It returns the relay messages, outermost first, and the message inside the innermost one.
-// inner is nil if the innermost relay message has no OPTION_RELAY_MSG. With more than 32 levels, the error wraps ErrTooDeep. Offsets in
-// errors count from the start of b.
+// ParseRelayChain parses nested relay messages. The result levels lists the relay messages, outermost first. The result inner is the
+// message inside the innermost relay message; it is nil if the innermost relay message has no OPTION_RELAY_MSG. With more than 32 levels,
+// the error wraps ErrTooDeep. Offsets in errors count from the start of b.
 func ParseRelayChain(b []byte) (levels []RelayMessage, inner []byte, err error) {
 	base := 0
 	for len(levels) < hopCountLimit {

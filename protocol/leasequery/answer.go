@@ -104,8 +104,9 @@ func (a *Answer) resume(dst []byte) {
 	}
 }
 
-// ReadClock makes the answer read the clock again, so that the next messages have current lifetimes. If several answers take turns writing
-// into one buffer, call it before each turn: Next cannot detect whether its earlier messages in a shared buffer were sent.
+// ReadClock makes the answer read the clock again, so that the next messages have current lifetimes. If several answers write into one
+// shared buffer in turn, call ReadClock before each answer's turn. With a shared buffer, Next cannot detect that the earlier messages were
+// sent, and so cannot know that it should read the clock.
 func (a *Answer) ReadClock() { a.ticks = 0 }
 
 // tick reads the clock for the lifetimes in the answer, at every clockEvery-th call.
@@ -261,8 +262,8 @@ func (a *Answer) tell(dst []byte, start int) []byte {
 	return dst
 }
 
-// Abort appends a message that ends the answer early with a status: a LEASEQUERY-REPLY if none was sent yet, otherwise a LEASEQUERY-DONE
-// (RFC 5460 7.2).
+// Abort appends a message that ends the answer early with a status: a LEASEQUERY-REPLY if it is the first message of the answer, otherwise
+// a LEASEQUERY-DONE (RFC 5460 7.2).
 func (a *Answer) Abort(dst []byte, s dhcpv6.Status, text string) ([]byte, error) {
 	if a.closed || a.phase == ended {
 		return dst, ErrClosed
@@ -277,8 +278,8 @@ func (a *Answer) Abort(dst []byte, s dhcpv6.Status, text string) ([]byte, error)
 	return dhcpv6.StatusCode{Status: s, Text: text}.AppendBinary(dst)
 }
 
-// Failed reports whether the server was unable to answer the query. The caller must then close the connection after it has sent the status
-// (RFC 5460 7.4).
+// Failed reports whether the server was unable to answer the query. If so, the caller must send the message with the status, and then close
+// the connection (RFC 5460 7.4).
 func (a *Answer) Failed() bool { return a.failed }
 
 // A view may also report how much memory it holds. optional_test.go checks that *store.View does.
@@ -287,8 +288,8 @@ type (
 	keptCounter interface{ Kept() int64 }
 )
 
-// Pinned returns how many octets of old state stay in memory only because of this answer's view. It returns 0 if the view does not measure
-// this.
+// Pinned returns how many octets of old state stay in memory only because of this answer's view. It returns 0 if the view cannot report its
+// memory use.
 func (a *Answer) Pinned() int64 {
 	if p, ok := a.view.(pinCounter); ok && !a.closed {
 		return p.Pinned()
@@ -296,8 +297,8 @@ func (a *Answer) Pinned() int64 {
 	return 0
 }
 
-// Kept returns how many octets of old state stay in memory because of this answer's view and all newer views. It returns 0 if the view does
-// not measure this.
+// Kept returns how many octets of old state stay in memory because of this answer's view and all newer views. It returns 0 if the view
+// cannot report its memory use.
 func (a *Answer) Kept() int64 {
 	if p, ok := a.view.(keptCounter); ok && !a.closed {
 		return p.Kept()

@@ -14,9 +14,10 @@ type plainCursor interface {
 	AppendPlain(dst []byte, stop int, head []byte, now binding.Time) (out []byte, clients, bindings int)
 }
 
-// Run is a fast path for Next. It appends the next messages of the answer, each with its TCP length prefix (RFC 5460 5.1), while dst is
-// shorter than stop octets, and returns the number of messages. It handles only plain clients: those for which the answer has bindings but
-// no client options or relay data. It writes the same messages as Next, several times faster. Call Next for the message that follows.
+// Run is a fast path for Next: it builds the same messages several times faster. It appends the next messages of the answer to dst, each
+// with its TCP length prefix (RFC 5460 5.1), and returns the number of messages. It stops when len(dst) reaches the limit in the argument
+// "stop". Run handles only clients for which the answer contains bindings alone, without client options or relay data. After Run, call Next
+// for the next message.
 func (a *Answer) Run(dst []byte, stop int) (out []byte, messages int) {
 	c, ok := a.cursor.(plainCursor)
 	if !ok || !a.isPlain() {

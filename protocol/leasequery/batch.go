@@ -8,7 +8,7 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// Batch answers queries over UDP (RFC 5007). Queries that arrive together are answered from one view, without an allocation for each query.
+// Batch answers queries over UDP (RFC 5007). Queries that arrive together are answered from one view, with no memory allocation per query.
 // A Batch is reusable: call Open, then Answer or Refuse for each query, then Close. It is not safe for concurrent use.
 type Batch struct {
 	engine     *Engine
@@ -22,8 +22,8 @@ type Batch struct {
 	told       [dhcpv6.QueryByClientID + 1]batchTold // counters by query type; index 0 is for the types that UDP does not support
 }
 
-// ExpectAhead is the maximum number of queries to pass to Batch.Expect before answering them. With more, the prefetched data of the first
-// queries would be evicted from the CPU caches before it is used.
+// ExpectAhead is how many queries the caller should announce with Batch.Expect, at most, before it answers them. If more queries were
+// announced, the data prefetched for the first ones would be evicted from the CPU caches before it is used.
 const ExpectAhead = 64
 
 // addressFetcher is a view that can prefetch the bindings of many addresses at once.
@@ -39,8 +39,8 @@ type batchTold struct{ queries, clients, bindings uint64 }
 func (e *Engine) NewBatch() *Batch { return &Batch{engine: e} }
 
 // Open gets the view from which the next queries are answered. The view contains every write that was acknowledged before the call. Open
-// returns an error if this node cannot prove that it is up to date, or if ctx ends. After an error, the batch can still refuse queries that
-// are malformed or not allowed.
+// returns an error if this node cannot prove that it is up to date, or if ctx ends. After such an error, the Batch can still build refusals
+// for queries that are malformed or not allowed.
 func (b *Batch) Open(ctx context.Context) error {
 	view, err := b.engine.state.View(ctx)
 	b.serverDUID = b.engine.state.ServerDUID()
@@ -52,8 +52,9 @@ func (b *Batch) Open(ctx context.Context) error {
 	return nil
 }
 
-// Expect announces a LEASEQUERY that will be passed to Answer soon. The message may be malformed. Memory access takes most of the time of
-// an answer, so the batch prefetches the bindings for all announced queries by address when it answers the first query.
+// Expect announces a LEASEQUERY that the caller will soon give to Answer. The message may be malformed. The next call of Answer prefetches
+// the bindings for all announced queries of type QUERY_BY_ADDRESS into the CPU caches. This is faster, because an answer spends most of its
+// time waiting for memory.
 func (b *Batch) Expect(m dhcpv6.Message) {
 	value, _ := m.Options.First(dhcpv6.OptionLQQuery)
 	lq, err := dhcpv6.ParseLQQuery(value)
@@ -74,7 +75,8 @@ func (b *Batch) fetch() {
 	b.expected = b.expected[:0]
 }
 
-// Answer appends the one message that answers a LEASEQUERY over UDP. The error wraps ErrDiscard when the query gets no answer.
+// Answer builds the reply to a LEASEQUERY and appends it to dst. Over UDP, the reply is a single message. The error wraps ErrDiscard if the
+// query must get no reply.
 func (b *Batch) Answer(dst []byte, r Request) ([]byte, error) {
 	if len(b.expected) > 0 {
 		b.fetch()
@@ -99,8 +101,8 @@ func (b *Batch) Answer(dst []byte, r Request) ([]byte, error) {
 	return b.tell(dst)
 }
 
-// Refuse appends the one message that answers a LEASEQUERY over UDP with a status. The error wraps ErrDiscard when the query gets no
-// answer.
+// Refuse builds a reply that refuses a LEASEQUERY over UDP with the status s, and appends the reply to dst. The error wraps ErrDiscard if
+// the query must get no reply.
 func (b *Batch) Refuse(dst []byte, r Request, s dhcpv6.Status, text string) ([]byte, error) {
 	if err := b.engine.acceptable(r.Message); err != nil {
 		return dst, err

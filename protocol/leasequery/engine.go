@@ -11,17 +11,17 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// Config holds the general settings for answers. A requestor's stanza in the policy can override the relay data settings and hide more
+// Config holds the general settings for answers. A requestor's entry in the policy can override the relay data settings and hide more
 // options.
 type Config struct {
 	RelayData RelayDataMode       // when answers include relay data; the default is RelayDataOnRequest
-	Sensitive []dhcpv6.OptionCode // options that no requestor gets, neither in client data nor in relay data
+	Sensitive []dhcpv6.OptionCode // options that are hidden from all requestors, both in client data and in relay data
 	Metrics   *Metrics            // nil disables metrics
 	Logger    *slog.Logger        // nil disables logging
 
-	RelayDataPlace  RelayDataPlace      // where relay data is placed over UDP; the default is RelayDataInClientData
+	RelayDataPlace  RelayDataPlace      // where relay data is placed in a UDP answer; the default is RelayDataInClientData
 	ActiveSensitive []dhcpv6.OptionCode // options that are hidden from subscriptions, in addition to Sensitive (RFC 7653 9.3)
-	MaxStaleness    time.Duration       // subscriptions end if the node has not proved for this long that it is up to date; 0 means 10 s
+	MaxStaleness    time.Duration       // subscriptions end if the node's last proof of being up to date is older than this; 0 means 10 s
 }
 
 // Engine answers leasequeries from the replicated state. It is safe for concurrent use.
@@ -32,7 +32,7 @@ type Engine struct {
 	relays relaysOfChanges // the relay-ids of changes, shared by subscriptions by relay-id
 }
 
-// New makes an engine that answers leasequeries from state.
+// New returns an Engine that answers leasequeries with data from the given State.
 func New(config Config, state State) *Engine {
 	if config.Metrics == nil {
 		config.Metrics = NewMetrics(nil)
@@ -47,7 +47,8 @@ func New(config Config, state State) *Engine {
 func (e *Engine) State() State { return e.state }
 
 // Begin starts the answer to a LEASEQUERY. The caller must close the Answer. The error wraps ErrDiscard if the message gets no answer; any
-// other error comes from ctx. A node that cannot prove that it is up to date answers QueryTerminated over TCP (RFC 5460 7.2).
+// other error comes from ctx. If the node cannot prove that it is up to date, a query over TCP gets the status QueryTerminated
+// (RFC 5460 7.2).
 func (e *Engine) Begin(ctx context.Context, r Request) (*Answer, error) {
 	if err := e.acceptable(r.Message); err != nil {
 		return nil, err
@@ -132,8 +133,8 @@ func (e *Engine) foreign(m dhcpv6.Message) bool {
 	return ok && !bytes.Equal(v, e.state.ServerDUID())
 }
 
-// Refuse appends the one message that refuses m with a status: a LEASEQUERY-REPLY, or a REPLY to STARTTLS (RFC 7653 8.2). The error wraps
-// ErrDiscard when m gets no answer.
+// Refuse builds a reply that refuses the message m with the status s, and appends the reply to dst. The reply is a LEASEQUERY-REPLY, or a
+// REPLY if m is STARTTLS (RFC 7653 8.2). The error wraps ErrDiscard if m must get no reply.
 func (e *Engine) Refuse(dst []byte, m dhcpv6.Message, s dhcpv6.Status, text string) ([]byte, error) {
 	kind := dhcpv6.MessageLeasequeryReply
 	if m.Type == dhcpv6.MessageStartTLS { // its options are ignored (RFC 7653 6.2.2)

@@ -6,16 +6,17 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// History is a State that also provides its changes, as subscriptions (RFC 7653) need. The views that its View method returns implement
-// binding.History.
+// History is a State that also provides a stream of changes. Subscriptions (RFC 7653) need this stream. The View method of a History
+// returns views that implement binding.History.
 type History interface {
 	State
-	// Latest returns a view of the newest state that this node has applied, without checking that it is up to date. The caller must release the
-	// view.
+	// Latest returns a view of the newest state that this node has applied. It does not check that the node is up to date. The caller must
+	// release the view.
 	Latest() binding.History
 	// Feed returns the stream of changes that this node applies.
 	Feed() binding.Feed
-	// Fresh returns how long ago this node last proved that it had all committed entries. ok is false if it has never proved that.
+	// Fresh returns the time since this node last proved that it was up to date, which means that it had all committed log entries. ok is false
+	// if the node has never proved that.
 	Fresh() (age time.Duration, ok bool)
 }
 
@@ -38,8 +39,9 @@ func (e *Engine) stale(h History, catchingUp bool) bool {
 	return !ok || age > bound && !catchingUp
 }
 
-// Newest returns a view of this node's newest state, for an answer whose view has become old. The caller must release the view. ok is false
-// if the state does not implement History, or if the node has not proved within Config.MaxStaleness that it is up to date.
+// Newest returns a view of this node's newest state. Use it when the view of a running answer has become old. The caller must release the
+// returned view. ok is false if the state does not implement History, or if the node has not proved within Config.MaxStaleness that it is
+// up to date.
 func (e *Engine) Newest() (_ binding.View, ok bool) {
 	h, ok := e.state.(History)
 	if !ok || e.stale(h, false) {
@@ -66,8 +68,9 @@ func (e *Engine) clock() (at binding.Time, ok bool) {
 	return at, at != 0
 }
 
-// Changed returns a channel that is closed when this node has applied the next change. One goroutine can wait on it for many subscriptions;
-// each subscription finds the changes at its next call of Next. The channel is nil if the state does not implement History.
+// Changed returns a channel that is closed when this node has applied the next change. One goroutine can wait on the channel and then wake
+// many subscriptions. Each subscription finds the changes when its Next method is called. The channel is nil if the state does not
+// implement History.
 func (e *Engine) Changed() <-chan struct{} {
 	if h, ok := e.state.(History); ok {
 		return h.Feed().Changed()

@@ -19,11 +19,11 @@ type RelayDataMode uint8
 const (
 	RelayDataDefault   RelayDataMode = iota // use the mode in the engine's Config
 	RelayDataOnRequest                      // send relay data only if the query's OPTION_ORO asks for it
-	RelayDataAlways                         // send relay data with every client that came through a relay
+	RelayDataAlways                         // send relay data for every client whose message came through a relay
 )
 
-// RelayDataPlace selects where OPTION_LQ_RELAY_DATA is placed in a LEASEQUERY-REPLY over UDP. RFC 5007 4.1.2.4 can be read in two ways.
-// Over TCP the option is always inside OPTION_CLIENT_DATA.
+// RelayDataPlace selects where OPTION_LQ_RELAY_DATA is placed in a LEASEQUERY-REPLY over UDP. The setting exists because RFC 5007 4.1.2.4
+// is ambiguous about the position. Over TCP the option is always inside OPTION_CLIENT_DATA.
 type RelayDataPlace uint8
 
 // The possible positions of OPTION_LQ_RELAY_DATA in a reply.
@@ -33,21 +33,21 @@ const (
 	RelayDataInMessage                          // at the top level of the message, next to OPTION_CLIENT_DATA
 )
 
-// Requestor is one stanza (entry) of the policy. It identifies requestors by source address or certificate name, and sets their rights and
-// limits.
+// Requestor is one entry of the policy, also called a stanza. It identifies requestors by source address or certificate name, and sets
+// their rights and limits.
 type Requestor struct {
 	Name       string
-	Prefixes   []netip.Prefix      // source addresses that the stanza applies to
-	Names      []string            // names in TLS client certificates that the stanza applies to
+	Prefixes   []netip.Prefix      // source addresses that this policy entry applies to
+	Names      []string            // names in TLS client certificates that this policy entry applies to
 	QueryTypes []dhcpv6.QueryType  // the allowed query types; empty allows all
 	Restricted *Restriction        // limits the bindings that the requestor sees; nil means no limit
 	Sensitive  []dhcpv6.OptionCode // options hidden from the requestor, in addition to Config.Sensitive
 	RelayData  RelayDataMode
-	Relayed    bool // whether the requestor's UDP queries are also answered when they are relayed
+	Relayed    bool // whether the server also answers this requestor's UDP queries that arrive inside Relay-forward messages
 
 	RelayDataPlace  RelayDataPlace
 	NoActive        bool                // whether the requestor's subscriptions (RFC 7653) are refused
-	ActiveSensitive []dhcpv6.OptionCode // options hidden in subscriptions, in addition to Sensitive and the lists in Config
+	ActiveSensitive []dhcpv6.OptionCode // options hidden from subscriptions, in addition to Sensitive and the options that Config hides
 
 	MaxConnections          int // limit of open TCP connections; 0 means the server's default
 	MaxQueriesPerConnection int // limit of concurrent queries on one connection; 0 means the server's default
@@ -55,7 +55,7 @@ type Requestor struct {
 	MaxSubscriptions        int // limit of concurrent subscriptions; 0 means the server's default
 
 	Rate  float64 // limit of queries per second, counted separately for TCP and UDP; 0 means the server's default
-	Burst int     // burst size of the rate limit; 0 means the server's default, or two seconds of Rate if Rate is set
+	Burst int     // burst size of the rate limit; 0 means 2 * Rate if Rate is set, otherwise the server's default
 
 	SensitiveIPv4 []uint8 // codes of the DHCPv4 options (RFC 2132) that are hidden from the requestor
 }
@@ -74,15 +74,15 @@ func (r *Requestor) Allows(q dhcpv6.QueryType) bool {
 // ErrPolicy is wrapped by every error about an invalid policy.
 var ErrPolicy = errors.New("requestor policy")
 
-// Policy maps source addresses and certificate names to the stanzas of requestors. The zero Policy has no stanzas. A Policy is immutable
-// and safe for concurrent use.
+// Policy maps source addresses and certificate names to policy entries (type Requestor). The zero Policy has no entries. A Policy is
+// immutable and safe for concurrent use.
 type Policy struct {
 	table *bart.Table[*Requestor]
 	names map[string]named
 }
 
-// NewPolicy builds a Policy from the stanzas. If a prefix or name is invalid or appears twice, the error wraps ErrPolicy and names the
-// stanza.
+// NewPolicy builds a Policy from the given entries. If a prefix or name is invalid or appears twice, the error wraps ErrPolicy and
+// identifies the entry.
 func NewPolicy(requestors []Requestor) (*Policy, error) {
 	p := &Policy{table: &bart.Table[*Requestor]{}}
 	for i := range requestors {
@@ -103,7 +103,7 @@ func NewPolicy(requestors []Requestor) (*Policy, error) {
 	return p, nil
 }
 
-// Lookup returns the stanza for a source address, by longest prefix match. ok is false if no stanza matches.
+// Lookup returns the policy entry for a source address, by longest prefix match. ok is false if no entry matches.
 func (p *Policy) Lookup(a netip.Addr) (r *Requestor, ok bool) {
 	if p == nil || p.table == nil {
 		return nil, false
@@ -111,9 +111,8 @@ func (p *Policy) Lookup(a netip.Addr) (r *Requestor, ok bool) {
 	return p.table.Lookup(a.Unmap())
 }
 
-// Limit returns the requestor's rate limit in queries per second, and its burst size. The arguments are the server's defaults. If the
-// stanza sets Rate, Limit returns the stanza's Rate and Burst, even if Burst is 0. If the stanza sets only Burst, Limit returns the default
-// rate with that burst.
+// Limit returns the requestor's rate limit in queries per second, and its burst size. The arguments are the server's defaults. If r.Rate is
+// set, Limit returns r.Rate and r.Burst, even if r.Burst is 0. If only r.Burst is set, Limit returns the default rate and r.Burst.
 func (r *Requestor) Limit(rate float64, burst int) (float64, int) {
 	switch {
 	case r.Rate > 0:
@@ -124,8 +123,8 @@ func (r *Requestor) Limit(rate float64, burst int) (float64, int) {
 	return rate, burst
 }
 
-// SameRights reports whether two stanzas allow the same queries and show the same data over TCP. It ignores their addresses, names and
-// limits.
+// SameRights reports whether two policy entries allow the same queries, and let a requestor see the same data over TCP. It ignores the
+// addresses, names and limits of the entries.
 func (r *Requestor) SameRights(other *Requestor) bool {
 	rights := func(r *Requestor) Requestor {
 		return Requestor{

@@ -30,9 +30,9 @@ func (p *Policy) addNames(place int, r *Requestor) error {
 	return nil
 }
 
-// LookupNames returns the stanza for the names in a verified certificate (RFC 7653 9.1). If several stanzas match, the first one in the
-// policy wins; the order in the certificate does not matter. DNS names are compared without regard to case, IP addresses by value, and URIs
-// and mail addresses octet by octet. ok is false if no stanza has any of the names.
+// LookupNames returns the policy entry for the names in a verified certificate (RFC 7653 9.1). If several entries match, it returns the one
+// that comes first in the policy; the order of the names in the certificate does not matter. DNS names are compared case-insensitively. IP
+// addresses are compared by value. URIs and mail addresses must match exactly. ok is false if no entry has any of the names.
 func (p *Policy) LookupNames(names []string) (r *Requestor, ok bool) {
 	if p == nil {
 		return nil, false

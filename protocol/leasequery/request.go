@@ -43,26 +43,26 @@ func (t Transport) room() int {
 	return maxMessage
 }
 
-// Request is a received message together with its sender and the sender's policy.
+// Request is a received message together with its sender and the sender's entry in the policy.
 type Request struct {
 	Message   dhcpv6.Message // must stay valid until Begin returns; the engine keeps no reference to it
 	Peer      netip.AddrPort // the sender's address and port
-	Requestor *Requestor     // the sender's stanza; nil allows every query and shows every binding
+	Requestor *Requestor     // the sender's entry in the policy; with nil, the sender may send every query and see every binding
 	Over      Transport
 	Envelope  int // over UDP: octets to reserve for the relay messages that will wrap the answer
 }
 
-// ErrDiscard is wrapped by the error for a message that gets no answer at all.
+// ErrDiscard means that a received message is discarded and gets no answer at all. Errors that report this wrap ErrDiscard.
 var ErrDiscard = errors.New("message discarded")
 
 // Reasons for discarding a message, used in DiscardError.Reason (RFC 5007 4.2.2, 4.4.1; RFC 8415 16).
 const (
 	DiscardNoClientID      = "no-client-id"
-	DiscardLongClientID    = "client-id-too-long" // the client-id has over 130 octets: too long for a DUID (RFC 8415 11.1), and for the reply
+	DiscardLongClientID    = "client-id-too-long" // the client-id exceeds 130 octets (the DUID limit, RFC 8415 11.1), so a reply cannot echo it
 	DiscardForeignServerID = "foreign-server-id"
 	DiscardNoQuery         = "no-lq-query"
 	DiscardType            = "message-type"
-	DiscardNotFresh        = "not-up-to-date" // the node may be out of date; UDP only, where silence makes the requestor ask another server
+	DiscardNotFresh        = "not-up-to-date" // UDP only: the node may be out of date; without an answer, the requestor asks another server
 )
 
 // DiscardError is the error for a message that gets no answer. It holds the reason and wraps ErrDiscard.

@@ -7,12 +7,12 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// Restriction limits a requestor to the bindings that it relays. A binding is visible if it matches any of the fields. An empty Restriction
-// shows the bindings that were relayed through the requestor's source address.
+// Restriction limits which bindings a requestor can see, normally to the bindings of the clients behind that relay. A binding is visible if
+// it matches any of the fields. If all fields are empty, a binding is visible if it was relayed through the requestor's source address.
 type Restriction struct {
-	Links     []netip.Prefix // shows bindings on links that have a prefix inside one of these prefixes
-	RelayIDs  [][]byte       // shows bindings whose relay chain has one of these relay-ids
-	Addresses []netip.Addr   // shows bindings whose relay chain has one of these addresses as a relay's link-address or source
+	Links     []netip.Prefix // a binding is visible if a prefix of its link lies inside one of these prefixes
+	RelayIDs  [][]byte       // a binding is visible if its relay chain contains one of these relay-ids
+	Addresses []netip.Addr   // a binding is visible if one of these is the link-address or source address of a relay in its relay chain
 }
 
 // MatchesIPv4 reports whether the restriction can match any IPv4 lease. DHCPv4 servers do not store the address of a lease's relay, so only
@@ -21,7 +21,7 @@ func (r *Restriction) MatchesIPv4() bool {
 	return len(r.RelayIDs) > 0 || slices.ContainsFunc(r.Links, func(p netip.Prefix) bool { return p.Addr().Is4() })
 }
 
-// HoldsLink reports whether the restriction shows all bindings on a link that has the given prefixes.
+// HoldsLink reports whether the restriction makes all bindings on a link visible. The argument lists the prefixes of the link.
 func (r *Restriction) HoldsLink(prefixes []netip.Prefix) bool { return holdsLink(r.Links, prefixes) }
 
 // restrictor applies a Restriction to the bindings of one answer.

@@ -9,7 +9,7 @@ import (
 // Result summarizes what an answer or a subscription has sent so far.
 type Result struct {
 	Type        dhcpv6.QueryType
-	Status      dhcpv6.Status // the status that refused or ended the query; Success if there was none
+	Status      dhcpv6.Status // the status code with which the query was refused or ended; Success if no such code was sent
 	Text        string        // the message text of Status
 	Bindings    uint64
 	RelayData   bool      // whether relay data is included with the clients

@@ -2,8 +2,8 @@ package leasequery
 
 import "github.com/leasehold/leasehold/protocol/dhcpv6"
 
-// AcceptStartTLS appends the REPLY that accepts a STARTTLS message. The REPLY has no status, which allows the requestor to begin its TLS
-// handshake (RFC 7653 9.1). The client-id of m is copied into the REPLY; its other options are ignored (RFC 7653 6.2.2).
+// AcceptStartTLS appends the REPLY that accepts a STARTTLS message. The REPLY contains no status code. This means that the requestor may
+// begin its TLS handshake (RFC 7653 9.1). The client-id of m is copied into the REPLY; the other options of m are ignored (RFC 7653 6.2.2).
 func (e *Engine) AcceptStartTLS(dst []byte, m dhcpv6.Message) []byte {
 	return e.appendIdentities(dhcpv6.AppendHeader(dst, dhcpv6.MessageReply, m.TransactionID), m)
 }

@@ -16,8 +16,8 @@ const (
 	strangerBurst = 20               // burst size, in log lines
 )
 
-// Strangers logs rate-limited warnings about requestors that are not in the policy. These are mostly relays that the operator forgot to
-// configure, which would otherwise go unnoticed. Create one with NewStrangers. It is safe for concurrent use.
+// Strangers logs rate-limited warnings about requestors that are not in the policy. Most of them are relays that the operator forgot to
+// configure. Without the warning, the operator would not notice the mistake. Create one with NewStrangers. It is safe for concurrent use.
 type Strangers struct {
 	log func(from netip.Addr)
 
@@ -26,7 +26,7 @@ type Strangers struct {
 	named map[netip.Addr]time.Time // when each address was last logged
 }
 
-// NewStrangers makes a Strangers, which logs requestors that the policy does not know.
+// NewStrangers returns a Strangers, which logs warnings about requestors that are not in the policy.
 func NewStrangers(log *slog.Logger) *Strangers {
 	return newStrangers(func(from netip.Addr) {
 		log.Warn("refused a requestor that is not in the configuration; if it is yours, run: leasehold relays add NAME ADDRESS",
@@ -34,7 +34,8 @@ func NewStrangers(log *slog.Logger) *Strangers {
 	})
 }
 
-// NewWarning is like NewStrangers, with the same rate limits, but logs the given warning. key is the log attribute for the address.
+// NewWarning is like NewStrangers, with the same rate limits, but logs the given warning. The argument key is the name of the log attribute
+// that holds the source address.
 func NewWarning(log *slog.Logger, warning, key string) *Strangers {
 	return newStrangers(func(from netip.Addr) { log.Warn(warning, key, from.String()) })
 }
@@ -43,8 +44,8 @@ func newStrangers(log func(netip.Addr)) *Strangers {
 	return &Strangers{log: log, lines: rate.NewLimiter(rate.Every(strangerEvery), strangerBurst), named: map[netip.Addr]time.Time{}}
 }
 
-// Asked logs a warning about a query from an unknown address, at most once an hour for each address. It never blocks, so it skips some
-// addresses during a flood.
+// Asked logs a warning about a query from an unknown address, at most once an hour for each address. Asked never blocks, so during a flood
+// of queries some addresses are not logged.
 func (s *Strangers) Asked(from netip.Addr) {
 	if !s.mu.TryLock() {
 		return

@@ -13,8 +13,9 @@ import (
 // may have got a base time that this node has not reached yet.
 const ahead = 5000
 
-// Subscribe starts a subscription for an ACTIVELEASEQUERY (RFC 7653 6.2.1). The caller must close the Subscription. A refused subscription
-// sends a single message with the status. The error wraps ErrDiscard if the message gets no answer; any other error comes from ctx.
+// Subscribe starts a subscription for an ACTIVELEASEQUERY (RFC 7653 6.2.1). The caller must close the Subscription. If the request is
+// refused, Subscribe still returns a Subscription, whose only message contains the error status. The error wraps ErrDiscard if the message
+// gets no answer; any other error comes from ctx.
 func (e *Engine) Subscribe(ctx context.Context, r Request) (*Subscription, error) {
 	if r.Message.Type != dhcpv6.MessageActiveLeasequery {
 		return nil, &DiscardError{Reason: DiscardType}
@@ -194,12 +195,12 @@ func (s *Subscription) lose(why lost, format string, args ...any) {
 	s.answer.engine.config.Metrics.lost(why)
 }
 
-// LoseSight appends a message with the status DataMissing (RFC 7653 8.4.1). Call it when the requestor's rights have changed: the requestor
-// may now see other leases, and a subscription would not report them until they change.
+// LoseSight appends a message with the status DataMissing (RFC 7653 8.4.1). Call it when the requestor's rights have changed. The requestor
+// may then be allowed to see other leases, but the subscription would not report those leases until they change.
 //
-// Afterwards call only Abort, whose message has the same base time. All changes before that time were sent, so the next subscription misses
-// none. LoseSight needs no view, so it also works on a node that is out of date. If the subscription was refused or has ended, LoseSight
-// appends nothing, and more is false.
+// After LoseSight, call only Abort. The messages of both have the same base time (OPTION_LQ_BASE_TIME). All changes before that time have
+// been sent, so a new subscription that starts from that time misses no change. LoseSight needs no view, so it also works on a node that is
+// out of date. If the subscription was refused or has ended, LoseSight appends nothing and returns more == false.
 func (s *Subscription) LoseSight(dst []byte) (out []byte, more bool, err error) {
 	if s.closed || s.Failed() {
 		return dst, false, nil

@@ -11,8 +11,8 @@ import (
 var unspecified = netip.IPv6Unspecified()
 
 // Subscription answers one ACTIVELEASEQUERY (RFC 7653). It keeps a position in the sequence of changes, and advances it as it builds
-// messages. It has no queue, and holds no view while it waits: a slow requestor gets the newest state of the clients that have changed. No
-// method is safe for concurrent use, not even Changed, Waiting and Behind.
+// messages. It does not queue changes, and holds no view while it waits. So a slow requestor gets only the newest state of each changed
+// client. No method is safe for concurrent use, not even Changed, Waiting and Behind.
 type Subscription struct {
 	answer  Answer // builds the messages, and holds the requestor's rights
 	history History
@@ -66,13 +66,15 @@ func (s *Subscription) refuse(r *refusal) *Subscription {
 	return s
 }
 
-// Next appends at most one message of the subscription to dst, without the TCP length prefix. more is false when the subscription has
-// ended; the caller then sends the message and closes the connection. Next returns ErrClosed if the subscription had already ended.
+// Next appends at most one message of the subscription to dst, without the TCP length prefix. The result "more" is false when the
+// subscription has ended; the caller then sends the message and closes the connection. Next returns ErrClosed if the subscription had
+// already ended.
 //
-// If Next appends nothing, check Waiting. If Waiting is true, there is nothing to send until the channel of Changed is closed. If it is
-// false, Next has reached its limit of changes to search in one call, and must be called again.
+// If Next appends nothing, check Waiting. If Waiting is true, there is nothing to send until the channel returned by Changed is closed. If
+// Waiting is false, call Next again: one call searches only a limited number of changes.
 //
-// Call Next about once a second even if nothing changes: it ends the subscription when this node cannot prove that it is up to date.
+// Call Next about once a second even if nothing changes, so that Next can end the subscription when this node cannot prove that it is up to
+// date.
 func (s *Subscription) Next(dst []byte) (out []byte, more bool, err error) {
 	if s.closed || s.over {
 		return dst, false, ErrClosed
@@ -165,7 +167,8 @@ func (s *Subscription) appendMissing(dst []byte) ([]byte, error) {
 }
 
 // Idle is like Next, but if there is nothing to send, it appends a keepalive message: a LEASEQUERY-DATA without client data (RFC 7653 8.4).
-// It also does so if more changes remain to be searched. The base time is then the time of the last change searched.
+// Idle also appends a keepalive message if Next has found nothing to send yet, but has not searched all changes. In that case the message's
+// base time is the time of the last change that was searched.
 func (s *Subscription) Idle(dst []byte) (out []byte, more bool, err error) {
 	out, more, err = s.Next(dst)
 	if err != nil || !more || len(out) > len(dst) {
@@ -177,15 +180,16 @@ func (s *Subscription) Idle(dst []byte) (out []byte, more bool, err error) {
 	return out, true, nil
 }
 
-// Waiting reports whether the last call of Next found that all changes were sent. The caller can then wait on the channel of Changed.
+// Waiting reports whether the last call of Next found that all changes were sent. The caller can then wait on the channel returned by
+// Changed.
 func (s *Subscription) Waiting() bool { return s.waiting }
 
 // Changed returns a channel that is closed when there may be new changes since the last call of Next. It is nil before the first call of
 // Next.
 func (s *Subscription) Changed() <-chan struct{} { return s.changed }
 
-// Behind reports whether the subscription has a backlog of changes to search, because it is catching up from its start time or because its
-// requestor reads slowly.
+// Behind reports whether the subscription has a backlog of changes to search. This happens while it catches up from its start time, or when
+// its requestor reads slowly.
 func (s *Subscription) Behind() bool { return s.catchingUp || s.recalling }
 
 // Pause releases the subscription's view, so that old state can be freed. Call it whenever Next will not be called for a while. The next
@@ -203,8 +207,8 @@ func (s *Subscription) Pinned() int64 { return s.answer.Pinned() }
 // Kept returns how many octets of old state stay in memory because of this subscription's view and all newer views.
 func (s *Subscription) Kept() int64 { return s.answer.Kept() }
 
-// Abort appends the message that ends the subscription with a status: a LEASEQUERY-REPLY if none was sent, otherwise a LEASEQUERY-DONE (RFC
-// 7653 8.4), with the base time from which the requestor can continue.
+// Abort appends the message that ends the subscription with a status. The message is a LEASEQUERY-REPLY if it is the first of the
+// subscription, otherwise a LEASEQUERY-DONE (RFC 7653 8.4). It contains the base time from which the requestor can resume.
 func (s *Subscription) Abort(dst []byte, status dhcpv6.Status, text string) ([]byte, error) {
 	if s.closed || s.over {
 		return dst, ErrClosed

@@ -13,8 +13,8 @@ import (
 
 // Size limits of a Log. When a limit is reached, the least recently written entry is evicted.
 const (
-	MaxRequestors = 4096 // maximum number of source addresses that the policy allows
-	MaxStrangers  = 256  // maximum number of other source addresses; addresses that sent trial queries have a separate limit of the same size
+	MaxRequestors = 4096 // maximum number of records for source addresses that are in the policy
+	MaxStrangers  = 256  // maximum number of records for addresses outside the policy; senders of test queries have a table of the same size
 	MaxOutcomes   = 16   // maximum number of outcomes for one source address
 )
 
@@ -53,11 +53,11 @@ func New() *Log {
 func (l *Log) Since() time.Time { return l.since }
 
 // Totals returns the number of queries that were answered completely, and the number that were refused or cut off. It does not count
-// senders outside the policy, trial queries, or subscriptions that ended.
+// queries from senders outside the policy, or test queries (see TrialDUID). The end of a subscription does not count as a failure.
 func (l *Log) Totals() (answers, failures uint64) { return l.answers.Load(), l.failures.Load() }
 
-// Add records the outcome of a query. It copies o, so the caller may reuse it. For a UDP query from outside the policy, Add does not wait
-// for the lock, so some of these outcomes are dropped during a flood.
+// Add records the outcome of a query. It copies o, so the caller may reuse o. If a UDP query came from a sender that is not in the policy,
+// Add does not wait for the log's mutex. So during a flood of such queries, some outcomes are not recorded.
 func (l *Log) Add(from From, o *Outcome) {
 	if l == nil {
 		return
@@ -87,8 +87,8 @@ func (l *Log) Add(from From, o *Outcome) {
 	t.mu.Unlock()
 }
 
-// Records returns a copy of all records, including running subscriptions. If brief is true, outcomes that differ only in the queried value
-// (such as the address or link) are reduced to the newest one.
+// Records returns a copy of all records, including running subscriptions. A record can have several outcomes that differ only in the
+// queried value (such as the address or link). If the argument brief is true, only the newest of these outcomes is returned.
 func (l *Log) Records(brief bool) (out []Record) {
 	for _, t := range []*table{&l.requestors, &l.strangers, &l.trials} {
 		out = t.appendRecords(out, brief)
@@ -207,7 +207,8 @@ type Progress struct {
 	missing atomic.Int64 // when it last got DataMissing, in the same unit
 }
 
-// Subscribed adds a subscription to the log, where it appears as Running until Unsubscribed is called. It does not copy q.Value.
+// Subscribed adds a subscription to the log, where it appears as Running until Unsubscribed is called. The log keeps a reference to
+// q.Value, not a copy.
 func (l *Log) Subscribed(from From, q Query) *Progress {
 	if l == nil {
 		return nil
@@ -229,15 +230,16 @@ func (l *Log) Unsubscribed(p *Progress) {
 	delete(l.running, p)
 }
 
-// Sending records that changes have been waiting to be sent since the given time. If changes were already waiting, the earlier time is
-// kept.
+// Sending records that the subscription has unsent changes. The argument is the time when these changes began to wait. If older changes are
+// still waiting, Sending keeps their earlier time.
 func (p *Progress) Sending(since time.Time) {
 	if p != nil {
 		p.waiting.CompareAndSwap(0, since.UnixNano())
 	}
 }
 
-// Sent records how many leases the subscription has sent, and when it last got DataMissing. all is true if no more changes are waiting.
+// Sent records how many leases the subscription has sent, and when it last sent the status DataMissing. Set the argument "all" to true if
+// no more changes are waiting to be sent.
 func (p *Progress) Sent(leases uint64, dataMissing time.Time, all bool) {
 	if p == nil {
 		return

@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// Kind is the way in which a requestor asked: bulk query, subscription or UDP query.
+// Kind is the kind of a request: bulk query, subscription or UDP query.
 type Kind uint8
 
 // The kinds of queries.
@@ -20,7 +20,7 @@ const (
 	Connection                   // a TCP connection that ended before a query was read
 )
 
-// End says how a query ended.
+// End is the way in which a query ended, such as Complete or Refused.
 type End uint8
 
 // The ways in which a query can end.
@@ -80,15 +80,15 @@ func Read(m dhcpv6.Message) Query {
 // trialPrefix begins a DUID-UUID (RFC 6355) whose UUID has version 8, which is for a vendor's own layout (RFC 9562 5.8).
 const trialPrefix = "\x00\x04lhtry\x00\x80\x00\x80"
 
-// TrialDUID returns a new random DUID for a test query that a person sends. Such a query is answered like any other, but is recorded
-// separately, so that a typing error does not look like a relay with a problem.
+// TrialDUID returns a new random DUID that identifies a query as a test query sent by a person. The server answers such a query like any
+// other, but records it separately. So a person's typing error does not look like a problem of a relay.
 func TrialDUID() []byte {
 	duid := make([]byte, 18)
 	rand.Read(duid[copy(duid, trialPrefix):])
 	return duid
 }
 
-// IsTrial reports whether a message was sent with a TrialDUID.
+// IsTrial reports whether a message is a test query, which means that its client-id came from TrialDUID.
 func IsTrial(m dhcpv6.Message) bool {
 	duid, _ := m.Options.First(dhcpv6.OptionClientID)
 	return bytes.HasPrefix(duid, []byte(trialPrefix))
@@ -104,7 +104,7 @@ type Outcome struct {
 	End       End
 	Status    dhcpv6.Status // the status code sent; Success if the answer had none
 	Reason    string        // human-readable reason why the query did not complete
-	RelayData bool          // whether the answer included relay data for the leases that have it
+	RelayData bool          // whether the answer included the relay data of its leases, where available
 	Leases    uint64
 	Count     uint64    // the number of merged queries; 0 counts as 1
 	First     time.Time // when the first of the merged queries ended; set by the Log
@@ -112,7 +112,7 @@ type Outcome struct {
 	Took      time.Duration
 
 	Delay       time.Duration // how long the changes of a Running subscription have been waiting to be sent
-	DataMissing time.Time     // when a Running subscription last got the status DataMissing (RFC 7653 8.4.1)
+	DataMissing time.Time     // when a Running subscription last sent the status DataMissing (RFC 7653 8.4.1)
 }
 
 // lists reports whether the query is one by which a relay gets all of its leases. Others are about one customer.

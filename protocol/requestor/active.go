@@ -15,31 +15,36 @@ var ErrDataMissing = errors.New("the server no longer has all changes")
 
 // ActiveQuery describes the subscription that Watch requests (RFC 7653 6.2.1).
 type ActiveQuery struct {
-	// Query selects the changes. It can have any type of bulk query, or no type to select every change. StartTime is the point to resume from,
-	// and must be a base time from a server of the same cluster; nil means now. EndTime must not be set (RFC 7653 6.3.3). BaseTime need not be
-	// set, because base times are always requested.
+	// Query selects the changes to report. Its Type can be any bulk query type, or 0 to select every change. StartTime is the time to resume
+	// from; nil means now. StartTime must be a base time (OPTION_LQ_BASE_TIME) that a server of the same cluster has sent. EndTime must not be
+	// set (RFC 7653 6.3.3). BaseTime need not be set, because Watch always requests base times.
 	Query
-	// Full makes Watch also report all existing bindings before EventCatchUpComplete, as it does after missing data. If StartTime is set, the
-	// changes since that time come first, including the ends of bindings that are not in Table.
+	// Full makes Watch report all existing bindings before EventCatchUpComplete, not only the changes. Watch fetches them with bulk queries, as
+	// it does after EventDataMissing. If StartTime is set, Watch first reports the changes since that time. These changes include ended
+	// bindings, even if Table does not contain them.
 	Full bool
-	// Recover lists the bulk queries that Watch sends after missing data, if the subscription has no query type. RFC 5460 has no query for all
-	// bindings, so the caller must list queries that together cover them, for example one for each link. If Recover is empty, Watch only looks
-	// up the bindings that it already knows, and sets Partial in EventCatchUpComplete. A subscription with a query type recovers with its own
-	// query, and Recover must then be empty.
+	// Recover lists the bulk queries that Watch sends to fetch the bindings again after EventDataMissing. It is only for a subscription without
+	// a query type. RFC 5460 has no query for all bindings, so the listed queries together must cover all bindings: for example, list one query
+	// for each link. If Recover is empty, Watch looks up only the bindings that it already knows, and sets Event.Partial in
+	// EventCatchUpComplete. If the subscription has a query type, Watch sends the subscription's query as the bulk query, and Recover must be
+	// empty.
 	Recover []Query
-	// Strict makes a recovery fail, and be retried later, if a server answers one of its bulk queries with NotConfigured. Without Strict, that
-	// status counts as an empty answer, so the known bindings for that query have ended.
+	// Strict selects how Watch treats the status NotConfigured during a recovery (the bulk queries after EventDataMissing). If Strict is true,
+	// the recovery fails and is retried later. If Strict is false, the status counts as an empty answer, so Watch treats the known bindings for
+	// that query as ended.
 	Strict bool
-	// Found is an optional callback for each readable client in the bulk answers of a recovery. It is called even if there is no event for the
-	// client, because the subscription has already reported the same or newer data. by is the position of the query in Recover, counted from 1,
-	// or 0 if Recover is empty. Like the handler, Found is never called concurrently. It is called before the client's event. If it returns an
-	// error, Watch ends and returns that error.
+	// Found is an optional callback for a recovery (the bulk queries after EventDataMissing). Watch calls it for each client in the bulk
+	// answers, except for clients that cannot be parsed. If the client causes an event, Found is called before the event. Found is also called
+	// if there is no event because the subscription has already reported the same or newer data.
+	//
+	// The argument "by" is the position in Recover of the query that found the client, counted from 1, or 0 if Recover is empty. Like the
+	// handler of Watch, Found is never called concurrently. If Found returns an error, Watch ends and returns that error.
 	Found func(by int, c *Client) error
-	// Table stores the subscription's bindings, so that Watch can find out which of them ended while data was missing. The caller may read it
-	// at any time. If Table is nil, Watch creates one.
+	// Table stores the subscription's bindings. After EventDataMissing, Watch uses the table to find out which bindings have ended in the
+	// meantime. The caller may read the table at any time. If Table is nil, Watch creates one.
 	Table *Replica
-	// NoTable makes Watch store no bindings, for a caller that keeps only some of them. Watch then cannot recover missing data, and returns
-	// ErrDataMissing instead. NoTable cannot be combined with Full.
+	// NoTable makes Watch store no bindings. Use it if the caller needs to keep only some of the bindings. If the server then reports missing
+	// data, Watch cannot recover the data and returns ErrDataMissing. NoTable cannot be combined with Full.
 	NoTable bool
 }
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// ServerPort is where servers listen for leasequeries, over UDP and over TCP (RFC 8415 7.2, RFC 5460 5.1).
+// ServerPort is the port on which servers listen for leasequeries, over UDP and over TCP (RFC 8415 7.2, RFC 5460 5.1).
 const ServerPort = "547"
 
 // ServerAddress normalizes a server's address to host:port. The host can be a name or an IP address, and the port defaults to ServerPort.

@@ -9,23 +9,24 @@ import (
 )
 
 // Client holds the data of one client on one link, from the OPTION_CLIENT_DATA of one message (RFC 5007 4.1.2.2). Several messages can
-// describe the same client, at least one for each of its relay chains. So a binding that is absent from one message has not necessarily
-// ended. The slices point into the message, and are valid only until the callback that received the Client returns.
+// describe the same client: the server sends at least one message for each of the client's relay chains. So if a binding is absent from one
+// message, the binding may still be active. The slices point into the message. They are valid only during the call of the callback that
+// receives the Client.
 type Client struct {
 	DUID            []byte // the client's DUID, from OPTION_CLIENTID
 	LastTransaction uint32 // seconds since the client's last transaction with its DHCP server, from OPTION_CLT_TIME
 	Addresses       []Address
 	Prefixes        []Prefix
 	Options         []Option // all other options in OPTION_CLIENT_DATA, in the order received
-	HasRelay        bool     // whether the message had OPTION_LQ_RELAY_DATA, which fills Relay
+	HasRelay        bool     // whether the message had OPTION_LQ_RELAY_DATA; if so, Relay holds its contents
 	Relay           Relay
 	HasBaseTime     bool   // whether the message had OPTION_LQ_BASE_TIME
 	BaseTime        uint32 // seconds since 2000-01-01T00:00:00Z, modulo 2^32 (RFC 7653 6.3.1)
-	// Flaw is the parse error that Config.Tolerant has allowed, or nil. If only the relay data is malformed, HasRelay is false. If the client
-	// data is malformed, Unreadable is true.
+	// Flaw is the parse error if the message was malformed but was accepted because of Config.Tolerant. Otherwise it is nil. If only the relay
+	// data is malformed, HasRelay is false. If the client data is malformed, Unreadable is true.
 	Flaw error
-	// Unreadable is true if the client data could not be parsed. The client's bindings are then unknown, and DUID is set only if it could be
-	// read.
+	// Unreadable is true if the client data could not be parsed. The client's bindings are then unknown, and DUID is set only if the client-id
+	// could be parsed.
 	Unreadable bool
 
 	levels   []Option // backing array for the options of all Relay.Levels

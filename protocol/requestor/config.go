@@ -11,8 +11,8 @@ import (
 
 // Defaults of Config.
 const (
-	// DefaultDialTimeout is long enough for the TCP SYN packets that are sent at 0, 1 and 3 s. A virtual address may move to another node
-	// during that time.
+	// DefaultDialTimeout is long enough for three TCP SYN packets, which are sent after 0, 1 and 3 s. So a connection can still succeed if the
+	// server's virtual address moves to another node during that time.
 	DefaultDialTimeout = 4 * time.Second
 	DefaultDataTimeout = 300 * time.Second // BULK_LQ_DATA_TIMEOUT (RFC 5460 5.6)
 	DefaultUserTimeout = 5 * time.Second
@@ -30,25 +30,26 @@ const (
 type Config struct {
 	// ClientID is the requestor's own DUID, sent in every query (RFC 5007 4.1.1: MUST); 1 to 130 octets. It has no default.
 	ClientID []byte
-	// DialTimeout limits the time to make one connection, and to look up one name.
+	// DialTimeout is the timeout for opening one connection. It is also the timeout for one lookup of a host name.
 	DialTimeout time.Duration
 	// DataTimeout is BULK_LQ_DATA_TIMEOUT of RFC 5460 5.6: how long the requestor waits for a server to accept a query or to send more data.
 	DataTimeout time.Duration
-	// FirstAnswer, if not 0, is the timeout for a server's first message after a query or subscription. When it expires, the attempt fails with
-	// ErrUnanswered. This detects servers that accept more connections than they serve. With 0, only DataTimeout and Silence apply.
+	// FirstAnswer is the timeout for the server's first message after the requestor has sent a query or asked for a subscription. When the
+	// timeout expires, the attempt fails with ErrUnanswered. This detects servers that accept more connections than they serve. 0 disables this
+	// timeout; then only DataTimeout and Silence apply.
 	FirstAnswer time.Duration
 	// UserTimeout is TCP_USER_TIMEOUT: how long the query or the keepalive probes may stay unacknowledged. Probes are sent every second while
 	// no data arrives. This timeout detects a dead host, before or during its answer. It does not detect a server process that hangs on a
 	// working host: see Patience.
 	UserTimeout time.Duration
-	// Silence is ACTIVE_LQ_RCV_TIMEOUT of RFC 7653 6.4: how long Watch waits for the next complete message before it gives up on the server.
-	// Servers send a keepalive message every 60 s. The RFC says that this timeout SHOULD NOT be less than 120 s.
+	// Silence is ACTIVE_LQ_RCV_TIMEOUT of RFC 7653 6.4: how long Watch waits for the next complete message before it treats the server as
+	// failed. Servers send a keepalive message every 60 s. The RFC says that this timeout SHOULD NOT be less than 120 s.
 	Silence time.Duration
-	// Patience is how long QueryAny waits for a silent server before it also asks the next server. It keeps waiting for the silent server, up
-	// to DataTimeout, and uses the first complete answer.
+	// Patience is how long QueryAny waits for a silent server before it also asks the next server. QueryAny still waits for the silent server,
+	// for at most DataTimeout, and uses the first complete answer.
 	Patience time.Duration
-	// TLS makes every connection use TLS (RFC 7653 8.2). The server's certificate must contain the server's name or address, as it was given.
-	// Nil means no TLS.
+	// TLS makes every connection use TLS (RFC 7653 8.2). The server's certificate must contain the host name or address by which the caller
+	// named the server. Nil means no TLS.
 	TLS *starttls.Client
 	// ReceiveBuffer is SO_RCVBUF in octets; 0 means the system's default.
 	ReceiveBuffer int
@@ -56,25 +57,28 @@ type Config struct {
 	Rounds int
 	// Keep is an optional pool that keeps connections open for the next query. If it is nil, each query opens a new connection.
 	Keep *Connections
-	// SourcePort is the local UDP port of QueryUDP. If it is 0 or cannot be opened, any free port is used. ClientPort works with all servers,
-	// but needs root or CAP_NET_BIND_SERVICE. Some servers send their answers only to ClientPort, whatever port the query came from.
+	// SourcePort is the local UDP port of QueryUDP. If it is 0, or if the port cannot be opened, QueryUDP uses any free port. Some servers
+	// always send their answers to port 546 (ClientPort), regardless of the query's source port. So ClientPort works with all servers, but
+	// opening it needs root or CAP_NET_BIND_SERVICE.
 	SourcePort int
 	// Tries is LQ_MAX_RC of RFC 5007 4.1.4: how many times QueryUDP sends a query to one server.
 	Tries int
-	// MinBackoff is how long QueryAny waits before its second round; RFC 5460 5.5 requires at least a short wait. Each further wait is twice as
-	// long, up to MaxBackoff, with a jitter of 10 % (RFC 8415 15). Watch waits in the same way between its rounds, but its default for
-	// MaxBackoff is ACTIVE_LQ_IDLE_TIMEOUT (60 s). For QueryUDP, MinBackoff is LQ_TIMEOUT and MaxBackoff is LQ_MAX_RT (RFC 5007 4.1.4).
+	// MinBackoff and MaxBackoff set the exponential backoff between rounds. In one round, each server is asked once. QueryAny waits MinBackoff
+	// before its second round; RFC 5460 5.5 requires at least a short wait. Each further wait is twice as long, up to MaxBackoff, with a jitter
+	// of 10 % (RFC 8415 15). Watch uses the same backoff, but its default for MaxBackoff is ACTIVE_LQ_IDLE_TIMEOUT (60 s). For QueryUDP,
+	// MinBackoff is LQ_TIMEOUT and MaxBackoff is LQ_MAX_RT (RFC 5007 4.1.4).
 	MinBackoff, MaxBackoff time.Duration
 	// SpoolMemory is how many octets of an answer QueryAny keeps in memory; the rest goes to a temporary file.
 	SpoolMemory int
 	// SpoolDir is the folder for the temporary file of an answer that exceeds SpoolMemory. Empty means the system's temporary folder.
 	SpoolDir string
-	// Stream makes QueryAny pass each client to its callback on arrival, instead of after the complete answer. If an answer is interrupted
-	// after its first client, QueryAny then fails, because another server would repeat the answer from the start.
+	// Stream makes QueryAny call its callback as soon as each client arrives, instead of waiting for the complete answer. With Stream, QueryAny
+	// fails if an answer is interrupted after its first client. It cannot ask another server, because that server would repeat the answer from
+	// the start.
 	Stream bool
-	// Tolerant accepts an answer in which a client or its relay data is malformed, and reports that client with Client.Flaw set. Without
-	// Tolerant such an answer fails with ErrProtocol. Use it for servers that send some malformed messages, because their other messages are
-	// still useful (RFC 5007 4.3.3).
+	// Tolerant makes the requestor accept an answer even if the data or relay data of a client is malformed. Such a client is reported with
+	// Client.Flaw set. Without Tolerant, the query fails with ErrProtocol. Use Tolerant for a server that sends some malformed messages,
+	// because the server's other messages are still useful (RFC 5007 4.3.3).
 	Tolerant bool
 	// Server is an optional callback that checks the server's DUID. It is called for every valid LEASEQUERY-REPLY, before any client of the
 	// answer is reported. If it returns an error, the attempt fails. duid points into the message, so copy it to keep it. Several goroutines
@@ -85,9 +89,10 @@ type Config struct {
 	// call Discarded at once.
 	Discarded func(server string, why error)
 	// Report is an optional callback for every failed attempt. It is also called when a server is silent and the next server is asked too;
-	// Attempt.Err then wraps ErrSilent. Watch also calls it for every subscription that ends. QueryAny and Watch make one call at a time.
+	// Attempt.Err then wraps ErrSilent. Watch also calls Report for every subscription that ends. QueryAny and Watch never call Report
+	// concurrently.
 	Report func(Attempt)
-	// Dial, if not nil, replaces the default TCP dialer. Host names are then passed to it without a lookup.
+	// Dial, if not nil, replaces the default TCP dialer. Dial then receives host names unresolved.
 	Dial func(ctx context.Context, server string) (net.Conn, error)
 	// Lookup, if not nil, replaces the system's resolver for host names.
 	Lookup func(ctx context.Context, host string) ([]netip.Addr, error)

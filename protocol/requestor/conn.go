@@ -17,8 +17,8 @@ import (
 // readBuffer is the size of the read buffer: enough for the largest frame and the data that follows it.
 const readBuffer = 128 << 10
 
-// Conn is a requestor's TCP connection to one server. It runs one query at a time: most servers can answer several concurrently, but some
-// lose queries that arrive together. It is not safe for concurrent use.
+// Conn is a requestor's TCP connection to one server. It runs only one query at a time. Most servers can answer several queries
+// concurrently, but some servers lose queries that arrive together. A Conn is not safe for concurrent use.
 type Conn struct {
 	server string
 	config Config
@@ -33,8 +33,8 @@ type Conn struct {
 	until  time.Time // when the expected message must be complete; zero: each read has DataTimeout
 }
 
-// Dial connects to a server over TCP. See ServerAddress for the syntax of server. If Config.TLS is set, the error may wrap ErrTLSRefused or
-// ErrTLS.
+// Dial connects to a server over TCP. See ServerAddress for the syntax of the server's address. If Config.TLS is set, the error may wrap
+// ErrTLSRefused or ErrTLS.
 func Dial(ctx context.Context, server string, config Config) (*Conn, error) {
 	if config.Dial == nil {
 		var err error
@@ -92,11 +92,12 @@ func (r timedReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Query sends q and calls the callback each for every client of the answer, as it arrives. The Client is valid only during the call. If the
-// callback returns an error, Query stops and returns that error. Query returns nil if the answer was complete, even if it was empty.
+// Query sends the query q. It calls the callback (the argument "each") for every client in the answer, as soon as the client arrives. The
+// Client is valid only during the call. If the callback returns an error, Query stops and returns that error. Query returns nil if the
+// answer was complete, even if it was empty.
 //
-// Other errors are a *StatusError, or wrap ErrIncomplete, ErrStalled, ErrTLS, ErrProtocol, ErrQuery, ErrBroken or the context's error. The
-// connection stays usable only after a *StatusError or ErrQuery.
+// Any other error is a *StatusError, or wraps ErrIncomplete, ErrStalled, ErrTLS, ErrProtocol, ErrQuery, ErrBroken or the context's error.
+// The connection stays usable only after a *StatusError or ErrQuery.
 func (c *Conn) Query(ctx context.Context, q Query, each func(*Client) error) error {
 	a, err := c.ask(ctx, q)
 	if err != nil {

@@ -1,6 +1,6 @@
-// Package requestor is the client side of leasequery over TCP (bulk and active) and UDP. It sends a query of any type, and passes the
-// clients in the answer to a callback, one by one. QueryAny and QueryUDP ask several servers in turn until one has answered completely.
-// Connections keeps TCP connections open for the next query. Watch subscribes to changes, and stores the reported bindings in a Replica.
+// Package requestor is the client side of leasequery over TCP (bulk and active) and UDP. It sends a query of any type, and calls a callback
+// for each client in the answer. QueryAny and QueryUDP ask several servers in turn until one has answered completely. The type Connections
+// is a pool that keeps TCP connections open for the next query. Watch subscribes to changes, and stores the reported bindings in a Replica.
 //
 // The package follows RFC 5460 section 6, RFC 5007 4.3 (what a reply must contain) and RFC 7653 6.3 (base, start and end times). These RFCs
 // have no way to resume an answer: an interrupted answer is requested again from the start, and only LEASEQUERY-DONE shows that an answer
@@ -12,6 +12,6 @@
 //
 //   - Its address has moved to another host. That host resets the connection at the next keepalive probe, within a second.
 //   - Its host is down. The connection fails when nothing has been acknowledged for Config.UserTimeout.
-//   - Its kernel works, but the server process hangs. Only a timeout detects this, and RFC 5460 5.6 recommends at least 300 s. So after
-//     Config.Patience, QueryAny also asks the next server, while it keeps waiting for the first.
+//   - Its host works, but the server process hangs. Only a timeout detects this, and RFC 5460 5.6 recommends a timeout of at least 300 s.
+//     So after Config.Patience, QueryAny also asks the next server, while it keeps waiting for the first server.
 package requestor

@@ -13,21 +13,23 @@ import (
 var (
 	// ErrIncomplete means that the connection ended before the answer was complete (RFC 5460 6.3.1).
 	ErrIncomplete = errors.New("answer incomplete")
-	// ErrTurnedAway means that the server accepted a connection and closed it without an answer. An error that wraps it also wraps
-	// ErrIncomplete.
+	// ErrTurnedAway means that the server accepted a connection and closed it without an answer. Every error that wraps ErrTurnedAway also
+	// wraps ErrIncomplete.
 	ErrTurnedAway = errors.New("server closed the connection without an answer; perhaps it is still starting, does not allow this host, or " +
 		"allows fewer connections or queries")
 	// ErrProtocol means that the server's answer is malformed or violates the protocol. The connection is then unusable.
 	ErrProtocol = errors.New("malformed answer")
 	// ErrStalled means that the server sent nothing for Config.DataTimeout (BULK_LQ_DATA_TIMEOUT, RFC 5460 6.3).
 	ErrStalled = errors.New("server sent nothing")
-	// ErrUnanswered means that the server accepted a connection, but sent nothing within Config.FirstAnswer, or did not answer STARTTLS.
+	// ErrUnanswered means that the server accepted a connection but did not answer on it. Either the server sent nothing within
+	// Config.FirstAnswer, or it did not answer STARTTLS.
 	ErrUnanswered = errors.New("server accepted the connection, but does not answer on it; perhaps it serves only a few connections at once")
 	// ErrSilent means that the server has sent nothing for Config.Patience. The next server, if there is one, is then asked too.
 	ErrSilent = errors.New("server is silent")
-	// ErrQuery means that a query cannot be sent: it is invalid or lacks a value that its type needs, or no valid server was given.
+	// ErrQuery means that a query cannot be sent. The query is invalid, or it lacks a value that its query type needs, or the caller gave no
+	// valid server address.
 	ErrQuery = errors.New("query cannot be sent")
-	// ErrBroken means that an earlier query left the connection unusable.
+	// ErrBroken means that the connection cannot be used, because an earlier query on it failed.
 	ErrBroken = errors.New("connection is broken")
 )
 
@@ -94,7 +96,7 @@ func (e *AttemptsError) Error() string {
 	return b.String()
 }
 
-// Unwrap returns the errors of the attempts at all servers.
+// Unwrap returns the errors of all attempts.
 func (e *AttemptsError) Unwrap() []error {
 	errs := make([]error, len(e.Attempts))
 	for i, a := range e.Attempts {

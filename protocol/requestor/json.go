@@ -48,7 +48,7 @@ type jsonLevel struct {
 	Options  []jsonOption `json:"options"`
 }
 
-// AppendJSON appends c as one JSON object, without a line end:
+// AppendJSON appends c as one JSON object, without a trailing newline:
 //
 //	{"duid":"00:01:…","last_transaction_seconds":12,
 //	 "addresses":[{"address":"2001:db8::1","preferred":3600,"valid":7200}],

@@ -8,17 +8,17 @@ import (
 )
 
 // Connections is a pool that keeps connections to servers open between queries. Many servers allow only a few connections, and RFC 5460
-// allows consecutive queries on one connection. Set the pool as Config.Keep for all queries that should share it, and close it after the
-// last query. It is safe for concurrent use: a connection runs one query at a time, and a new one is opened if none is free. The zero value
-// is ready to use.
+// allows consecutive queries on one connection. To share the pool between queries, set Config.Keep to it. Close the pool after the last
+// query. The pool is safe for concurrent use. Each connection runs one query at a time, and the pool opens a new connection if none is
+// free. The zero value is ready to use.
 type Connections struct {
 	mu     sync.Mutex
 	idle   map[string]*Conn // at most one idle connection for each address
 	single map[string]bool  // addresses of servers that do not answer a second query
 }
 
-// Reach opens a connection to the server unless the pool already has an idle one, so that the next query need not wait for it. It returns
-// an error if the server cannot be reached.
+// Reach opens a connection to the server in advance, so that the next query need not wait for a connection. It opens none if the pool
+// already has an idle connection to that server. It returns an error if the server cannot be reached.
 func (k *Connections) Reach(ctx context.Context, server string, config Config) error {
 	config = config.withDefaults()
 	all, err := newServers([]string{server}, config)

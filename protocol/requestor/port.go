@@ -14,7 +14,7 @@ import (
 )
 
 // ClientPort is the UDP port of DHCPv6 clients (RFC 8415 7.2). ISC dhcpd, dhcpkit and other servers send the answer to a leasequery to this
-// port, whatever port the query came from.
+// port, regardless of the query's source port.
 const ClientPort = 546
 
 // maxDatagram is the buffer size for any answer over UDP, in octets.

@@ -8,15 +8,17 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// QueryAny asks the servers in turn until one has answered completely. It then calls the callback each for every client of that answer.
+// QueryAny asks the servers in turn until one has answered completely. It then calls the callback (the argument "each") for every client in
+// that answer.
 //
 // If a server cannot be reached, closes the connection early, or answers with an error status, QueryAny sends the query to the next server.
-// If a server sends nothing for Config.Patience, QueryAny also asks the next server, uses the first complete answer, and drops the others.
-// After the last server it pauses and begins another round, skipping the servers that have rejected the query itself. All addresses of a
-// host name are tried in turn. If no answer is complete, the error is an *AttemptsError, or wraps the context's error or ErrQuery.
+// If a server sends nothing for Config.Patience, QueryAny also asks the next server. It uses the first complete answer and drops the other
+// answers. After the last server, QueryAny pauses and then asks the servers again. It skips servers that have rejected the query with a
+// status that a retry would not change. All addresses of a host name are tried in turn. If no answer is complete, the error is an
+// *AttemptsError, or wraps the context's error or ErrQuery.
 //
-// With Config.Stream, clients are passed to the callback as they arrive. An answer that is interrupted after its first client then makes
-// QueryAny fail at once.
+// With Config.Stream, the callback is called as soon as each client arrives. If such an answer is interrupted after its first client,
+// QueryAny fails at once.
 func QueryAny(ctx context.Context, servers []string, config Config, q Query, each func(*Client) error) error {
 	config = config.withDefaults()
 	if _, err := q.message(dhcpv6.TransactionID{}, config.ClientID); err != nil {
@@ -38,13 +40,13 @@ func QueryAny(ctx context.Context, servers []string, config Config, q Query, eac
 	})
 }
 
-// Exchange is the function with which Race sends a query to one server, given as address and port. It must call heard whenever the server
-// sends data, and found with each message of the answer (4 to 65,535 octets). It returns nil when the answer is complete. If found returns
-// an error, Exchange must return that error.
+// Exchange is the function that Race calls to send a query to one server. The argument server is an address with a port. The function must
+// call heard() whenever the server sends data. It must call found(message) for each message of the answer (4 to 65,535 octets), and must
+// return any error that this callback returns. It returns nil when the answer is complete.
 type Exchange func(ctx context.Context, server string, heard func(), found func(message []byte) error) error
 
-// Race is like QueryAny, but for another protocol, such as DHCPv4. It calls ask to query each server, and passes the messages of the first
-// complete answer to the callback each. A message is valid only during the call.
+// Race is like QueryAny, but for another protocol, such as DHCPv4. It uses the function "ask" to query each server. It calls the callback
+// (the argument "each") for every message of the first complete answer. A message is valid only until the callback returns.
 func Race(ctx context.Context, servers []string, config Config, ask Exchange, each func(message []byte) error) error {
 	return hedge(ctx, servers, config.withDefaults(), func(ctx context.Context, a *attempt) error {
 		return ask(ctx, a.target.address, a.markAlive, func(message []byte) error {

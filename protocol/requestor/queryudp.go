@@ -12,12 +12,12 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// QueryUDP sends a query by address or by client-id over UDP (RFC 5007 4.3.2), and calls the callback each for every client of the first
-// answer. If a server refuses the query, or does not answer within LQ_TIMEOUT (Config.MinBackoff), QueryUDP also asks the next server. It
-// keeps retransmitting to silent servers, up to LQ_MAX_RC times (Config.Tries).
+// QueryUDP sends a query by address or by client-id over UDP (RFC 5007 4.3.2). It calls the callback (the argument "each") for every client
+// in the first answer. If a server refuses the query, or does not answer within LQ_TIMEOUT (Config.MinBackoff), QueryUDP also asks the next
+// server. It keeps retransmitting to silent servers, up to LQ_MAX_RC times (Config.Tries).
 //
-// If the answer is a list of links (OPTION_LQ_CLIENT_LINK), QueryUDP sends a query for each link, first to the server that sent the list.
-// If no server answers, the error is an *AttemptsError, or wraps the context's error or ErrQuery.
+// If the answer is a list of links (OPTION_LQ_CLIENT_LINK), QueryUDP sends a query for each link. It sends these queries first to the
+// server that returned the list. If no server answers, the error is an *AttemptsError, or wraps the context's error or ErrQuery.
 func QueryUDP(ctx context.Context, servers []string, config Config, q Query, each func(*Client) error) error {
 	config = config.withDefaults()
 	config.Dial = nil // UDP has no connections

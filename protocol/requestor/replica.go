@@ -19,13 +19,13 @@ const infinite = math.MaxUint32
 // ErrTableFull is returned when a server reports more bindings than a Replica may hold.
 var ErrTableFull = errors.New("more bindings than the table may hold")
 
-// Holding is one binding in a Replica. Times are seconds since 2000-01-01T00:00:00Z in the server's time.
+// Holding is one binding in a Replica. Times are seconds since 2000-01-01T00:00:00Z by the server's clock.
 type Holding struct {
 	Prefix          netip.Prefix // the delegated prefix, or the address as a /128
-	Delegated       bool         // whether it is a delegated prefix rather than an address
+	Delegated       bool         // true for a delegated prefix, false for an address
 	DUID            string       // the client's DUID as raw octets
 	ValidUntil      int64        // end of the valid lifetime, or Forever
-	PreferredUntil  int64        // end of the preferred lifetime, or Forever; 0 if it had already ended when the binding was reported
+	PreferredUntil  int64        // end of the preferred lifetime, or Forever; 0 if that lifetime was already over when the binding was reported
 	LastTransaction int64
 }
 
@@ -67,8 +67,9 @@ type record struct {
 	ended     bool   // the binding has ended; such a record is kept only while a gap is open
 }
 
-// Replica is a table of the bindings that a subscription has reported, with the newest data for each address and prefix. Watch maintains
-// one. To maintain another, pass the events of Watch to Apply. It is safe for concurrent use.
+// Replica is a table of the bindings that a subscription has reported, with the newest data for each address and prefix. Watch keeps its
+// own Replica up to date (ActiveQuery.Table). To keep a second Replica up to date, call its Apply method with every event from Watch. A
+// Replica is safe for concurrent use.
 type Replica struct {
 	mu    sync.Mutex
 	limit int
@@ -80,7 +81,7 @@ type Replica struct {
 	late  map[place]record // ends reported in this gap for leases that the table had for another client before the gap
 }
 
-// NewReplica returns an empty Replica that holds at most limit bindings; 0 means DefaultMaxBindings.
+// NewReplica returns an empty Replica with the given maximum number of bindings. A limit of 0 means DefaultMaxBindings.
 func NewReplica(limit int) *Replica {
 	return &Replica{limit: orDefault(limit, DefaultMaxBindings), words: map[place]record{}, seed: maphash.MakeSeed()}
 }
@@ -92,8 +93,8 @@ func (r *Replica) Base() (base uint32, ok bool) {
 	return r.base.seconds, r.base.known
 }
 
-// Holdings returns all bindings that were not reported as ended: first the addresses, then the prefixes, both sorted. A binding whose
-// ValidUntil has passed is included until the server reports its end.
+// Holdings returns all bindings that were not reported as ended: first the addresses, then the prefixes, both sorted. Even if its
+// ValidUntil is in the past, a binding is included until the server reports that it has ended.
 func (r *Replica) Holdings() []Holding {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -115,8 +116,8 @@ func (r *Replica) Holdings() []Holding {
 	return out
 }
 
-// Apply updates the table with an event from Watch. Pass it every event. It returns ErrTableFull if the table reaches its limit; the
-// bindings of the event that were already stored remain.
+// Apply updates the table with an event from Watch. Call it for every event. It returns ErrTableFull if the table reaches its limit. The
+// event may then be applied only in part: bindings that Apply has already stored stay in the table.
 func (r *Replica) Apply(e *Event) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()

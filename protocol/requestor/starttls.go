@@ -21,16 +21,16 @@ var (
 	// connection, or sent nothing. If it sent a status, the error also wraps a *StatusError.
 	ErrTLSRefused = errors.New("server refuses TLS")
 	// ErrTLS means that the TLS handshake failed: one side rejected the other's certificate, or they have no TLS version or cipher suite in
-	// common. With TLS 1.3, a rejection by the server is seen only when its first answer is read.
+	// common. With TLS 1.3, the requestor notices a rejection by the server only when it tries to read the first answer.
 	ErrTLS = errors.New("no TLS connection")
 )
 
 // maxReply is the longest REPLY to STARTTLS that is accepted, in octets: it has two identities and a status.
 const maxReply = 1 << 10
 
-// StartTLS starts TLS on a connection on which nothing was sent yet (RFC 7653 8.2). server is host:port, and the server's certificate must
-// contain this host. The error wraps ErrTLSRefused, ErrTLS, ErrProtocol or the context's error; after an error the socket is closed. Dial
-// calls StartTLS itself if Config.TLS is set.
+// StartTLS sends STARTTLS and performs the TLS handshake (RFC 7653 8.2). The connection must be new, with no data sent yet. The argument
+// server is host:port, and the server's certificate must contain this host. The error wraps ErrTLSRefused, ErrTLS, ErrProtocol or the
+// context's error; after an error the socket is closed. Dial calls StartTLS itself if Config.TLS is set.
 func StartTLS(ctx context.Context, socket net.Conn, server string, client *starttls.Client) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, starttls.DefaultHandshakeTimeout)
 	defer cancel()

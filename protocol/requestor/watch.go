@@ -17,19 +17,21 @@ const (
 	steady = 10
 )
 
-// Watch subscribes to q at one of the servers (RFC 7653 8) and passes every event to handler, until ctx ends. If the subscription ends for
-// any reason, or no message arrives for Config.Silence, Watch subscribes at the next server. It resumes from the newest base time that it
-// has reported, so changes in that second are reported again, and none is skipped. All servers must belong to one cluster, with one clock.
-// Watch tries the next server at once, and pauses after it has tried them all (RFC 8415 15).
+// Watch subscribes to the changes that q selects (RFC 7653 8), at one of the servers. It calls the handler for every event, until ctx ends.
+// If the subscription ends for any reason, or no message arrives for Config.Silence, Watch subscribes at the next server. It resumes from
+// the newest base time that it has reported. So no change is skipped, but the changes in that second are reported again. All servers must
+// belong to one cluster, so that they share one clock. Watch tries the next server at once, and pauses after it has tried all servers
+// (RFC 8415 15).
 //
-// After EventDataMissing, Watch fetches the missing bindings with a bulk query on a second connection to the same server, and meanwhile
-// keeps reporting changes. It reports known bindings as ended if neither the bulk answer nor a change contains them, and then reports
-// EventCatchUpComplete. Watch knows only the bindings that it has reported itself, or that are in q.Table. So a caller that keeps its own
-// table over several calls of Watch must, at that EventCatchUpComplete, remove the bindings that the current call has not reported.
+// After EventDataMissing, Watch fetches the missing bindings with a bulk query on a second connection to the same server. Meanwhile it
+// keeps reporting changes. If a known binding appears neither in the bulk answer nor in a change, Watch reports the binding as ended.
+// Finally it reports EventCatchUpComplete. Watch knows only the bindings that the current call has reported, and those in q.Table. A caller
+// may keep its own table over several calls of Watch. At this EventCatchUpComplete, such a caller must remove every binding that the
+// current call has not reported.
 //
-// Watch returns an *AttemptsError if every server refuses the subscription or TLS (RFC 7653 8.6.1). Any other error comes from handler, or
-// wraps the context's error, ErrQuery, ErrTableFull or ErrDataMissing. handler is called for one event at a time, but not always from the
-// same goroutine. While handler runs, the server has to wait.
+// Watch returns an *AttemptsError if every server refuses the subscription or refuses TLS (RFC 7653 8.6.1). Any other error comes from the
+// handler, or wraps the context's error, ErrQuery, ErrTableFull or ErrDataMissing. The handler is called for one event at a time, but not
+// always from the same goroutine. While the handler runs, the server has to wait.
 func Watch(ctx context.Context, servers []string, config Config, q ActiveQuery, handler func(*Event) error) error {
 	config.MaxBackoff = orDefault(config.MaxBackoff, activeIdle)
 	config = config.withDefaults()

@@ -77,8 +77,8 @@ func (c *Client) current() (*tls.Config, error) {
 	return c.last.Clone(), err
 }
 
-// Handshake performs the client side of a TLS handshake on socket. server is the server that was dialed, as host:port or host. If ctx ends
-// first, the handshake fails and the socket is closed.
+// Handshake performs the client side of a TLS handshake on socket. The argument server is the address that was dialed, as host:port or
+// host. If ctx ends first, the handshake fails and the socket is closed.
 func (c *Client) Handshake(ctx context.Context, socket net.Conn, server string) (*tls.Conn, error) {
 	config, unread := c.current()
 	if config.ServerName = c.files.ServerName; config.ServerName == "" {

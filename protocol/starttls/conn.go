@@ -22,7 +22,8 @@ const (
 )
 
 var (
-	// ErrTruncated is returned when the peer closed the TCP connection without close_notify, so its data may be incomplete (RFC 8446 6.1).
+	// ErrTruncated is returned when the peer closed the TCP connection without close_notify, so the received data may be incomplete
+	// (RFC 8446 6.1).
 	ErrTruncated = errors.New("TLS connection closed without close_notify")
 	// ErrProtocol is returned when the received data is not valid TLS, or when the peer reports an error with a TLS alert.
 	ErrProtocol = errors.New("invalid TLS data")
@@ -32,7 +33,7 @@ var (
 	errNoHalfClose = errors.New("the sending side of the socket cannot be closed")
 )
 
-// Conn is the server side of a TLS connection. Unlike a *tls.Conn, it stays usable after a write deadline has passed: the next Write
+// Conn is the server side of a TLS connection. Unlike a *tls.Conn, it stays usable after a write deadline has expired: the next Write
 // continues where the interrupted one stopped. So the caller may set deadlines on the socket at any time. To allow this, crypto/tls writes
 // into a bounded buffer, and Write copies that buffer to the socket. One goroutine may read while another writes.
 type Conn struct {
@@ -56,7 +57,7 @@ func (c *Conn) State() tls.ConnectionState { return c.tls.ConnectionState() }
 
 // Read reads decrypted data from the requestor. It returns io.EOF after close_notify, and ErrTruncated if the socket ended without
 // close_notify. For invalid TLS data the error wraps ErrProtocol. Other errors come from the socket. Read can be called again after a
-// deadline has passed.
+// deadline has expired.
 func (c *Conn) Read(p []byte) (int, error) {
 	n, err := c.tls.Read(p)
 	switch {
@@ -70,9 +71,9 @@ func (c *Conn) Read(p []byte) (int, error) {
 	return n, fmt.Errorf("%w: %w", ErrProtocol, err)
 }
 
-// Write encrypts up to 32 KiB from the start of p and writes it to the socket. n is the number of octets of p that were sent, which can be
-// less than len(p) without an error. If a deadline interrupts Write, no data is lost: call Write again with p[n:], to which more data may
-// be appended.
+// Write encrypts up to 32 KiB from the start of p, and writes the result to the socket. It returns n, the number of octets of p that were
+// sent. n can be less than len(p) even without an error. If a deadline interrupts Write, no data is lost: call Write again with p[n:]. The
+// caller may append more data to p[n:] before that call.
 func (c *Conn) Write(p []byte) (n int, err error) {
 	if c.waiting == 0 {
 		if err := c.flush(); err != nil {

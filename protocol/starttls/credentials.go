@@ -18,9 +18,9 @@ const DefaultHandshakeTimeout = 10 * time.Second
 // pollEvery is how often Run checks the files for changes.
 const pollEvery = 10 * time.Second
 
-// Credentials holds the server's certificate and key, and the CAs that verify requestors. Each handshake uses the files that were loaded
-// last. A reload does not affect established connections, unless it revokes their certificate. Create one with Load. It is safe for
-// concurrent use.
+// Credentials holds the server's certificate and key, and the CAs that verify requestors. Each handshake uses the most recently loaded
+// files. A reload affects an established connection only if the new files revoke the requestor's certificate. Use Load to create a
+// Credentials value. It is safe for concurrent use.
 type Credentials struct {
 	log     *slog.Logger
 	metrics *Metrics
@@ -34,8 +34,8 @@ type Credentials struct {
 	warnings, caWarnings certificate.EndWarnings
 }
 
-// Load reads the certificate files of the leasequery port. An expired certificate is logged, but is not an error: requestors will refuse
-// it, but the node can still answer without TLS. log and metrics may be nil.
+// Load reads the certificate files of the leasequery port. If the certificate has expired, Load logs this but returns no error. Requestors
+// will refuse the certificate, but the node can still answer without TLS. The arguments log and metrics may be nil.
 func Load(files Files, log *slog.Logger, metrics *Metrics) (*Credentials, error) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -56,8 +56,8 @@ func Load(files Files, log *slog.Logger, metrics *Metrics) (*Credentials, error)
 // RequestorAuthorities returns the current CA certificates that verify requestors. The caller must not modify them.
 func (c *Credentials) RequestorAuthorities() []*x509.Certificate { return c.store.Current().CA }
 
-// CheckChangedAuthorities sets a callback that validates the requestors' CA certificates at each reload. If accept returns an error, the
-// reload fails. Call CheckChangedAuthorities before Run and Reload.
+// CheckChangedAuthorities sets a callback that validates the requestors' CA certificates at each reload. If the callback returns an error,
+// the reload fails. Call CheckChangedAuthorities before Run and Reload.
 func (c *Credentials) CheckChangedAuthorities(accept func([]*x509.Certificate) error) {
 	c.accept = accept
 }
@@ -77,8 +77,8 @@ func (c *Credentials) showEnds() {
 }
 
 // Run checks the certificate files every 10 seconds and reloads them if they have changed. It returns nil when ctx ends. If the new files
-// are invalid, Run logs and counts the error once, and the previous files stay in use. Run also logs a warning when a certificate expires
-// soon.
+// are invalid, Run logs and counts the error once, and the previous files stay in use. Run also logs a warning when a certificate will
+// expire soon.
 func (c *Credentials) Run(ctx context.Context) error {
 	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()

@@ -11,7 +11,7 @@ type Files struct {
 	Certificate string // file with the server's certificate, followed by any intermediate certificates
 	Key         string // file with the certificate's private key
 	RequestorCA string // file with the CA certificates that verify requestors
-	CRL         string // optional file with the revocation lists of these CAs, in PEM or DER
+	CRL         string // optional file with the certificate revocation lists of the CAs in RequestorCA, in PEM or DER
 }
 
 func (f Files) open(check func(*keyfile.Material) error) (*keyfile.Store, error) {

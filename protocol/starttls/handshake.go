@@ -16,17 +16,18 @@ const (
 	HandshakeTimeout     = "timeout"     // the handshake did not finish in time, or the server had to close the connection
 	HandshakeCertificate = "certificate" // the requestor's certificate is not from a trusted CA, has expired, or is not a client certificate
 	HandshakeRevoked     = "revoked"     // the requestor's certificate is revoked
-	HandshakeStranger    = "stranger"    // neither a name in the certificate nor the source address is in the policy
+	HandshakeStranger    = "stranger"    // the policy lists neither the source address nor any name in the certificate
 	HandshakeInjected    = "injected"    // the requestor sent data before STARTTLS was answered
 	HandshakeFailed      = "failed"      // any other failure, such as no certificate, an old TLS version, or data that is not TLS
 )
 
-// ErrStranger is the error that the verify callback of Credentials.Handshake returns if the policy has none of the certificate's names.
+// ErrStranger means that the policy lists none of the names in a requestor's certificate. The callback that is given to
+// Credentials.Handshake returns it.
 var ErrStranger = errors.New("no requestor in the policy matches the certificate")
 
 // HandshakeError is the error of a failed TLS handshake on the server's side.
 type HandshakeError struct {
-	Result string // one of the Handshake constants
+	Result string // the kind of failure: one of the result constants, such as HandshakeTimeout
 	Err    error  // the cause
 }
 
@@ -36,10 +37,12 @@ func (e *HandshakeError) Error() string { return fmt.Sprintf("TLS handshake: %v"
 // Unwrap returns the cause of the failed handshake.
 func (e *HandshakeError) Unwrap() error { return e.Err }
 
-// Handshake performs the server side of a TLS handshake on socket. The caller must set the socket's deadlines first. verify is called with
-// the names in the requestor's verified certificate (see Names). If verify returns an error, such as ErrStranger, the handshake fails.
+// Handshake performs the server side of a TLS handshake on socket. The caller must set the socket's deadlines first. Handshake calls the
+// callback "verify" with the names in the requestor's verified certificate (see Names). If the callback returns an error, such as
+// ErrStranger, the handshake fails.
 //
-// Any error is a *HandshakeError. The requestor has then already been sent an alert, and the caller must send nothing more.
+// Any error is a *HandshakeError. After an error the caller must send nothing more, because Handshake has already sent a TLS alert to the
+// requestor.
 func (c *Credentials) Handshake(socket net.Conn, verify func(names []string) error) (*Conn, error) {
 	conn := &Conn{socket: socket, buffers: &c.buffers, direct: true}
 	conn.tls = tls.Server(wire{conn}, c.config(verify))
@@ -55,8 +58,8 @@ func (c *Credentials) Handshake(socket net.Conn, verify func(names []string) err
 	return conn, nil
 }
 
-// Count adds a handshake result to the metrics. Use it for a connection that failed before Handshake was called. result is one of the
-// Handshake constants.
+// Count adds a handshake result to the metrics. Use it for a connection that failed before Handshake was called. The argument is one of the
+// result constants, such as HandshakeTimeout.
 func (c *Credentials) Count(result string) { c.metrics.handshakes.WithLabelValues(result).Inc() }
 
 func handshakeResult(err error) string {

@@ -17,7 +17,8 @@ type Metrics struct {
 	reloads, handshakes  *prometheus.CounterVec
 }
 
-// NewMetrics makes the metrics of TLS on the leasequery port and registers them; with a nil registry they are counted, but not published.
+// NewMetrics creates the metrics of TLS on the leasequery port and registers them. If registry is nil, the metrics are counted but not
+// published.
 func NewMetrics(registry prometheus.Registerer) *Metrics {
 	gauge := func(name, help string) prometheus.Gauge {
 		return prometheus.NewGauge(prometheus.GaugeOpts{Name: name, Help: help})

@@ -2,13 +2,13 @@ package starttls
 
 import "fmt"
 
-// Mode says whether requestors may use TLS on the leasequery port, or must (RFC 7653 9.1).
+// Mode selects whether TLS on the leasequery port is off, optional or required (RFC 7653 9.1).
 type Mode uint8
 
 // The TLS modes of the leasequery port.
 const (
 	Off      Mode = iota // STARTTLS is refused with TLSConnectionRefused; the connection stays open without TLS
-	Optional             // TLS is offered; requestors whose source address is in the policy may also ask without it
+	Optional             // TLS is offered; a requestor may also query without TLS if its source address is in the policy
 	Required             // a connection that does not begin with STARTTLS is closed
 )
 

@@ -21,6 +21,6 @@ const (
 	MailName    = certificate.MailName    // noc@example.net
 )
 
-// KindOf determines from its syntax which kind of subject alternative name a string is. It returns NoName if the string is not a valid
+// KindOf returns the kind of a subject alternative name, based on the syntax of the string. It returns NoName if the string is not a valid
 // name.
 func KindOf(name string) NameKind { return certificate.KindOf(name) }

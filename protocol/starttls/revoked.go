@@ -17,8 +17,8 @@ type watch struct {
 	end   func(why error)
 }
 
-// RefuseRevoked sets a callback that checks requestors' certificates for revocation, in addition to Files.CRL. If revoked returns an error,
-// the handshake fails. Call RefuseRevoked before the first handshake.
+// RefuseRevoked sets a callback that checks requestors' certificates for revocation, in addition to Files.CRL. If the callback returns an
+// error, the handshake fails. Call RefuseRevoked before the first handshake.
 func (c *Credentials) RefuseRevoked(revoked func(*x509.Certificate) error) { c.revoked = revoked }
 
 // checkRevoked returns why the requestor that has shown this chain is refused; nil if it is not revoked.
@@ -29,8 +29,8 @@ func (c *Credentials) checkRevoked(chain []*x509.Certificate) error {
 	return c.revoked(chain[0])
 }
 
-// OnRevoked registers the callback end, which is called if the requestor's certificate on conn is revoked before ctx ends. end must not
-// block, and may be called more than once.
+// OnRevoked registers a callback (the argument "end") for the connection conn. The callback is called if the requestor's certificate is
+// revoked before ctx ends. The callback must not block, and may be called more than once.
 func (c *Credentials) OnRevoked(ctx context.Context, conn *Conn, end func(why error)) {
 	w, open := &watch{conn.State().PeerCertificates, end}, &c.open
 	open.mu.Lock()
@@ -49,8 +49,9 @@ func (c *Credentials) OnRevoked(ctx context.Context, conn *Conn, end func(why er
 	}
 }
 
-// EndRevoked checks all connections that were registered with OnRevoked, and calls the end callback of each one whose certificate is
-// revoked. Call it when the callback of RefuseRevoked may reject more certificates. A reload of the CRL file calls it automatically.
+// EndRevoked checks the certificates of all connections that were registered with OnRevoked. For each revoked certificate, it calls the
+// callback that was registered for the connection. Call EndRevoked whenever the callback of RefuseRevoked may have begun to reject more
+// certificates. A reload of the CRL file calls EndRevoked automatically.
 func (c *Credentials) EndRevoked() {
 	c.open.mu.Lock()
 	defer c.open.mu.Unlock()

@@ -21,15 +21,17 @@ const (
 	ipv6MulticastAll = 29
 )
 
-// Listen opens the given number of UDP sockets at address; 0 opens one for each CPU. The sockets share the address (SO_REUSEPORT), so that
-// the kernel distributes requestors among them. Port 0 means any free port. On each interface named in multicast, Listen also joins the
-// groups All_DHCP_Relay_Agents_and_Servers and All_DHCP_Servers, with separate sockets. If another program has a socket at any of these
-// addresses, the error wraps syscall.EADDRINUSE.
+// Listen opens UDP sockets at the given address. The argument "sockets" is the number of sockets; 0 means one socket for each CPU. The
+// sockets share the address (SO_REUSEPORT), so that the kernel distributes requestors among them. Port 0 means any free port. The argument
+// multicast lists interface names. On each of these interfaces, Listen also joins the multicast groups All_DHCP_Relay_Agents_and_Servers
+// and All_DHCP_Servers, with separate sockets. If another program has a socket at any of these addresses, the error wraps
+// syscall.EADDRINUSE.
 func Listen(ctx context.Context, address netip.AddrPort, sockets int, multicast []string) ([]*net.UDPConn, error) {
 	return listen(ctx, address, sockets, multicast, false)
 }
 
-// ListenFreeBind is like Listen, but the machine need not have the address yet (IP_FREEBIND). Use it for a virtual address.
+// ListenFreeBind is like Listen, but the address does not have to be assigned to this machine yet (IP_FREEBIND). Use it for a virtual
+// address.
 func ListenFreeBind(ctx context.Context, address netip.AddrPort, sockets int, multicast []string) ([]*net.UDPConn, error) {
 	return listen(ctx, address, sockets, multicast, true)
 }
@@ -73,9 +75,10 @@ func listen(ctx context.Context, address netip.AddrPort, sockets int, multicast 
 	return append(conns, groups...), err
 }
 
-// ListenIPv4 opens the UDP socket for DHCPv4 queries. The machine need not have the address yet. There is only one socket, and it does not
-// share its port: with SO_REUSEADDR or SO_REUSEPORT it could bind next to a DHCP server and take the messages of that server's clients. The
-// error wraps syscall.EADDRINUSE if another program uses the port at this address or at the wildcard address.
+// ListenIPv4 opens the UDP socket for DHCPv4 queries. The address does not have to be assigned to this machine yet. There is only one
+// socket, and it does not share its port. With SO_REUSEADDR or SO_REUSEPORT, it could bind to the port of a running DHCP server, and would
+// then receive messages that are meant for that server. The error wraps syscall.EADDRINUSE if another program uses the port at this address
+// or at the wildcard address.
 func ListenIPv4(ctx context.Context, address netip.AddrPort) (*net.UDPConn, error) {
 	l := net.ListenConfig{Control: func(network, address string, raw syscall.RawConn) error {
 		var err error // Go allows broadcasts, and a giaddr may be the broadcast address of a requestor's subnet

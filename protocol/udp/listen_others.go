@@ -12,7 +12,8 @@ import (
 
 // Systems other than Linux get one socket, and answers are not fragmented for the smallest link: enough for a test.
 
-// Listen opens one UDP socket for queries at address. It returns an error if multicast is not empty, because multicast needs Linux.
+// Listen opens one UDP socket for queries at the given address. Multicast is supported only on Linux, so Listen returns an error if the
+// argument multicast lists any interface.
 func Listen(ctx context.Context, address netip.AddrPort, _ int, multicast []string) ([]*net.UDPConn, error) {
 	if len(multicast) > 0 {
 		return nil, errors.New("multicast is answered on Linux only")
@@ -43,7 +44,7 @@ func (s *Server) followInterfaces([]*net.UDPConn) func(context.Context) {
 	return func(context.Context) {}
 }
 
-// ListenFreeBind is the same as Listen on systems other than Linux: the machine must already have the address.
+// ListenFreeBind is the same as Listen on systems other than Linux: the address must already be assigned to this machine.
 func ListenFreeBind(ctx context.Context, address netip.AddrPort, sockets int, multicast []string) ([]*net.UDPConn, error) {
 	return Listen(ctx, address, sockets, multicast)
 }

@@ -76,7 +76,7 @@ type Metrics struct {
 	answersIPv4 [leasequery.QueryByMAC + 1][3]prometheus.Counter // by the types of query and answer
 }
 
-// NewMetrics makes the metrics of the UDP server and registers them; with a nil registry they are counted, but not published.
+// NewMetrics creates the metrics of the UDP server and registers them. If registry is nil, the metrics are counted but not published.
 func NewMetrics(registry prometheus.Registerer) *Metrics {
 	counter := func(name, help string) prometheus.Counter {
 		return prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})

@@ -32,8 +32,8 @@ type Server struct {
 	running   atomic.Bool
 }
 
-// New returns a UDP server for DHCPv6 (RFC 5007) that uses engine to answer the requestors in policy. Call Run to start it. log and metrics
-// may be nil.
+// New returns a UDP server for DHCPv6 (RFC 5007). The server answers the requestors that the policy lists, and the engine builds the
+// answers. Call Run to start the server. The arguments log and metrics may be nil.
 func New(config Config, engine *leasequery.Engine, policy *leasequery.Policy, log *slog.Logger, metrics *Metrics) *Server {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -47,8 +47,8 @@ func New(config Config, engine *leasequery.Engine, policy *leasequery.Policy, lo
 	return s
 }
 
-// NewIPv4 is like New, but for DHCPv4 (RFC 4388, RFC 6148). Run it with a socket from ListenIPv4. The server can share engine, policy and
-// metrics with a DHCPv6 server. It ignores MaxHops, Leader, Source and Raw of config.
+// NewIPv4 is like New, but for DHCPv4 (RFC 4388, RFC 6148). Run it with a socket from ListenIPv4. The same engine, policy and metrics can
+// also be given to a DHCPv6 server. The DHCPv4 server ignores the Config fields MaxHops, Leader, Source and Raw.
 func NewIPv4(config Config, engine *leasequery.Engine, policy *leasequery.Policy, log *slog.Logger, metrics *Metrics) *Server {
 	config.RelayPort = cmp.Or(config.RelayPort, dhcpv4.ServerPort)
 	s := New(config, engine, policy, log, metrics)
@@ -68,8 +68,8 @@ type rules struct {
 // config returns the configuration of leasequery over UDP that applies now.
 func (s *Server) config() *Config { return &s.rules.Load().config }
 
-// Reconfigure replaces the server's policy and the settings MaxHops, Hold, Rate and Burst, from the next datagram on. The other fields of
-// Config keep the values given to New. It is safe for concurrent use.
+// Reconfigure replaces the server's policy and the settings MaxHops, Hold, Rate and Burst. The new values apply to all later datagrams. The
+// other fields of Config keep the values given to New. Reconfigure is safe for concurrent use.
 func (s *Server) Reconfigure(config Config, policy *leasequery.Policy) {
 	config = config.withDefaults()
 	for {
@@ -86,9 +86,9 @@ func (s *Server) Reconfigure(config Config, policy *leasequery.Policy) {
 // Ready returns a channel that is closed once Run reads queries from its sockets.
 func (s *Server) Ready() <-chan struct{} { return s.ready }
 
-// Run answers the queries that arrive at the sockets until ctx ends. It then answers the queries that it has already read, waiting at most
-// Config.Hold, closes the sockets and Config.Raw, and returns nil. It returns an error if a socket cannot be read, or if other code closes
-// a socket.
+// Run answers the queries that arrive at the sockets until ctx ends. Run then still answers the queries that it has already read, for at
+// most Config.Hold. Finally it closes the sockets and Config.Raw, and returns nil. It returns an error if a socket cannot be read, or if
+// other code closes a socket.
 func (s *Server) Run(ctx context.Context, sockets ...*net.UDPConn) error {
 	if s.running.Swap(true) {
 		return ErrRunning

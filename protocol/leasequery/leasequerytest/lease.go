@@ -20,7 +20,8 @@ func Prefix(s string) netip.Prefix {
 	return netip.PrefixFrom(netip.MustParseAddr(s), 128)
 }
 
-// DefineLink returns a change for the real store that defines a link with the given name, prefixes and relay addresses.
+// DefineLink returns a binding.Change that defines a link with the given name, prefixes and relay addresses. Tests apply it to the real
+// store.
 func DefineLink(name string, prefixes []string, relays ...string) binding.Change {
 	l := &binding.Link{Label: name, Names: []string{name}}
 	for _, p := range prefixes {
@@ -32,8 +33,8 @@ func DefineLink(name string, prefixes []string, relays ...string) binding.Change
 	return binding.Change{Event: binding.DefineLink, Link: l}
 }
 
-// Lease returns a change for the real store that adds a binding. The preferred lifetime is 3,600 seconds, the valid lifetime is 7,200
-// seconds, and the client's last transaction was 100 seconds before Now.
+// Lease returns a binding.Change that adds a binding. Tests apply it to the real store. The preferred lifetime is 3,600 seconds, the valid
+// lifetime is 7,200 seconds, and the client's last transaction was 100 seconds before Now.
 func Lease(kind binding.Kind, prefix, duid string, chain binding.Chain, options ...[]byte) binding.Change {
 	return binding.Change{Event: binding.Upsert, Binding: binding.Binding{
 		Kind: kind, Prefix: Prefix(prefix), DUID: []byte(duid), IAID: 1, Preferred: 3600, Valid: 7200,
@@ -41,8 +42,10 @@ func Lease(kind binding.Kind, prefix, duid string, chain binding.Chain, options 
 	}}
 }
 
-// Leased returns the OPTION_IAADDR that an answer at Now has for an address added with Lease. Both lifetimes are 100 seconds shorter.
+// Leased returns the OPTION_IAADDR that a test should expect in an answer at the time Now, if the address was added with Lease. Both
+// lifetimes are 100 seconds shorter than those that Lease sets.
 func Leased(a string) []byte { return IAAddr(a, 3500, 7100) }
 
-// Delegated returns the OPTION_IAPREFIX that an answer at Now has for a prefix added with Lease. Both lifetimes are 100 seconds shorter.
+// Delegated returns the OPTION_IAPREFIX that a test should expect in an answer at the time Now, if the prefix was added with Lease. Both
+// lifetimes are 100 seconds shorter than those that Lease sets.
 func Delegated(p string) []byte { return IAPrefix(p, 3500, 7100) }

@@ -84,8 +84,8 @@ func Query(kind int, link string, options ...[]byte) []byte {
 	return Opt(OptQuery, []byte{byte(kind)}, Addr(link), Cat(options...))
 }
 
-// ClientData encodes an OPTION_CLIENT_DATA that contains, in this order: OPTION_CLIENTID with duid, the bindings, OPTION_CLT_TIME with ago
-// (seconds since the last transaction), and the options in rest.
+// ClientData encodes an OPTION_CLIENT_DATA. It contains the arguments in this order: duid as OPTION_CLIENTID, the encoded bindings, the
+// argument "ago" (seconds since the last transaction) as OPTION_CLT_TIME, and the remaining options.
 func ClientData(duid string, ago uint32, bindings []byte, rest ...[]byte) []byte {
 	return Opt(OptClientData, Opt(OptClientID, []byte(duid)), bindings, Opt(OptCLT, U32(ago)), Cat(rest...))
 }

@@ -15,7 +15,7 @@ import (
 type Link struct {
 	ID       binding.LinkID
 	Prefixes []netip.Prefix
-	Relays   []netip.Addr // relay addresses that select the link when a query uses them as its link-address
+	Relays   []netip.Addr // relay addresses; a query with one of them as its link-address selects this link
 }
 
 // Binding is one binding in the test state, with its client and its link.
@@ -65,8 +65,8 @@ func compare(a, b Binding) int {
 		a.Prefix.Addr().Compare(b.Prefix.Addr()), cmp.Compare(a.Prefix.Bits(), b.Prefix.Bits()), cmp.Compare(a.State, b.State))
 }
 
-// SetTime sets the time that View.Clock returns (clock) and the cluster time that Now returns (now). now must not be before clock. Existing
-// views keep their Clock.
+// SetTime sets the two times of the test state. The first argument is the time that View.Clock returns. The second is the cluster time,
+// which State.Now returns; it must not be earlier than the first. The Clock of existing views does not change.
 func (s *State) SetTime(clock, now binding.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -90,7 +90,7 @@ func (s *State) Now() binding.Time {
 // ServerDUID returns the state's fixed server DUID.
 func (s *State) ServerDUID() []byte { return s.duid }
 
-// OpenViews returns how many views of the test state were not released.
+// OpenViews returns how many views of the test state have not been released yet.
 func (s *State) OpenViews() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()

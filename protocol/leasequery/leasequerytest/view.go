@@ -21,10 +21,10 @@ var _ binding.View = (*View)(nil)
 // Index always returns 1, because the test state has no Raft log.
 func (v *View) Index() uint64 { return 1 }
 
-// Clock returns the clock value of State.SetTime at the moment when the view was taken.
+// Clock returns the state's clock at the moment when the view was taken. The first argument of State.SetTime sets that clock.
 func (v *View) Clock() binding.Time { return v.clock }
 
-// SelectLinks appends to dst the ids of the links that the link-address a selects.
+// SelectLinks finds the links that match the given link-address of a query, and appends their ids to dst.
 func (v *View) SelectLinks(dst []binding.LinkID, a netip.Addr) []binding.LinkID {
 	var out []binding.LinkID
 	for _, l := range v.links {
@@ -57,8 +57,8 @@ func (v *View) LinkHolding(a netip.Addr) (id binding.LinkID, ok bool) {
 	return id, ok
 }
 
-// Representative returns the lowest address for which LinkHolding returns this link. That is the first address of one of the link's
-// prefixes, or the first address after a longer prefix of another link inside it.
+// Representative returns the lowest address for which LinkHolding returns this link. Usually this is the first address of one of the link's
+// prefixes. But that prefix may begin with a longer prefix of another link; the result is then the first address after the longer prefix.
 func (v *View) Representative(id binding.LinkID) netip.Addr {
 	best := netip.Addr{}
 	for _, p := range v.LinkPrefixes(id) {

@@ -42,7 +42,8 @@ func New(name string, valid time.Duration) (*Authority, Pair, error) {
 	return a, pair, err
 }
 
-// Parse loads an Authority from its certificate and key. The pair can come from New, or from any certificate authority with an ECDSA key.
+// Parse loads an Authority from its certificate and key. They can come from New, or can belong to any other certificate authority that has
+// an ECDSA key.
 func Parse(p Pair) (*Authority, error) {
 	pair, err := tls.X509KeyPair(p.Certificate, p.Key)
 	if err != nil {

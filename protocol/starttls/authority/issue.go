@@ -22,10 +22,10 @@ type Usage uint8
 const (
 	Server    Usage = iota // TLS server: a node's leasequery port
 	Requestor              // TLS client: a requestor
-	Member                 // TLS server and client on the cluster's own ports: nodes, feeders, operators
+	Member                 // both TLS server and TLS client, on the cluster's own ports: for nodes, feeders and operators
 )
 
-// ErrNames is wrapped by the error of Issue if the Order has no names, or an invalid name.
+// ErrNames means that an Order has no names, or has an invalid name. Issue returns an error that wraps it.
 var ErrNames = errors.New("names of a certificate")
 
 // Order describes the certificate that Issue creates.

@@ -16,14 +16,14 @@ const (
 type Endpoint struct {
 	Addr  netip.Addr // the IP address, without a zone
 	Port  uint16
-	Scope uint32 // interface index of a link-local address, else 0
+	Scope uint32 // the interface index if Addr is link-local, otherwise 0
 }
 
 // Datagram is a datagram that was received.
 type Datagram struct {
 	Octets    []byte // the payload; valid until the next call of Reader.Read
 	From      Endpoint
-	Local     netip.Addr // the destination address, or the interface's address for an IPv4 broadcast; :: if unknown
+	Local     netip.Addr // the destination address; for an IPv4 broadcast, the address of the interface; :: if unknown
 	Interface uint32     // index of the receiving interface; 0 if unknown
 	Truncated bool       // whether the payload was cut off because it did not fit into the buffer
 }

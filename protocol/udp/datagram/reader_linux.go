@@ -97,8 +97,9 @@ func (in *Reader) At(i int) Datagram {
 	return d
 }
 
-// Overflow returns the number of datagrams that the kernel has dropped because the socket's buffer was full, modulo 2^32. The value is
-// taken from the datagram that At returned last. It needs the socket option SO_RXQ_OVFL.
+// Overflow returns the number of datagrams that the kernel has dropped because the socket's buffer was full, modulo 2^32. The kernel
+// reports this counter with each datagram, and Overflow returns the value from the most recent call of At. The socket option SO_RXQ_OVFL
+// must be set.
 func (in *Reader) Overflow() uint32 { return in.overflow }
 
 // ancillary reads the control messages that came with a datagram.
