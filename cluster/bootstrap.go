@@ -221,11 +221,12 @@ func foundersView(servers []raft.Server) string {
 
 // Founding describes which nodes a new node is waiting for before it creates or joins a cluster.
 type Founding struct {
-	Expect int      // how many nodes create the cluster together; 0 if a cluster exists already, or this node never creates one
+	Expect int      // how many nodes create the cluster together; 0 if a cluster exists already, or if this node may only join one
 	Nodes  []Member // the nodes that are running, including this one, sorted by name
 }
 
-// Founding returns the nodes that this node expects and has found so far. ok is false before Raft runs, and once the node is in a cluster.
+// Founding returns how many nodes this node expects for creating a cluster, and which nodes it has found so far. ok is false if Raft has not
+// started yet, or if the node is already in a cluster.
 func (n *Node) Founding() (f Founding, ok bool) {
 	if _, member := n.server(n.ID()); member || n.ClusterID() != "" || n.raft.Load() == nil {
 		return f, false

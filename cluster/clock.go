@@ -128,8 +128,8 @@ func compareWallClocks(reports []wallReport, voters int, maxStep time.Duration, 
 	return median, agreed
 }
 
-// Clock keeps cluster time on one node: the timestamp of the newest applied log entry plus the monotonic time since it was applied. It never
-// reads the wall clock.
+// Clock keeps cluster time on one node. The time is the timestamp of the newest applied log entry, plus the monotonic time that has elapsed
+// since the node applied that entry. A Clock never reads the wall clock.
 type Clock struct {
 	latest atomic.Pointer[reading]
 }

@@ -15,40 +15,40 @@ type Config struct {
 	DataDir         string // directory for the identity, the Raft log and snapshots; created if missing
 	ClusterName     string // nodes with another cluster name are ignored
 	BootstrapExpect int    // how many nodes create the cluster together; 0: this node only joins
-	NonVoter        bool   // if true, the node answers relays but has no vote
+	NonVoter        bool   // if true, the node answers the queries of relays, but does not vote in Raft
 	RaftAddress     string // host:port that other nodes dial for Raft; empty: the listener's address
 	GRPCAddress     string // host:port that other nodes dial for gRPC
 	Version         string // the program's version, which Describe reports
 
-	HeartbeatTimeout  time.Duration // a follower starts an election after one to two times this long without a leader
-	ElectionTimeout   time.Duration // a candidate starts a new election after one to two times this long without a result
-	LeaderLease       time.Duration // a leader steps down after this long without a majority; must exceed the disk's worst stall
+	HeartbeatTimeout  time.Duration // a follower starts an election if it hears from no leader for 1 to 2 times this duration
+	ElectionTimeout   time.Duration // a candidate starts a new election if it has no result after 1 to 2 times this duration
+	LeaderLease       time.Duration // a leader steps down if it reaches no majority for this long; must exceed the longest disk stall
 	ProbeInterval     time.Duration // how often a voter probes its leader; 0: a sixth of LeaderLease
-	ProbeMisses       int           // unanswered probes in a row after which the leader counts as lost; 0: no probes or early elections
+	ProbeMisses       int           // the leader counts as failed after this many unanswered probes in a row; 0 disables probes and early elections
 	SnapshotThreshold uint64        // a snapshot is taken after this many new log entries
-	SnapshotBytes     int64         // a snapshot is taken at the latest when the log has grown by this many octets
+	SnapshotBytes     int64         // a snapshot is also taken when the log has grown by this many octets
 	SnapshotInterval  time.Duration // how often SnapshotThreshold is checked
 	TrailingLogs      uint64        // how many log entries are kept after a snapshot
 	MaxAppendEntries  int           // maximum number of log entries in one message and in one disk write
 
 	ReadHold      time.Duration // how long View waits for a leader
-	MaxStaleness  time.Duration // without a leader, View still succeeds if the node was up to date at most this long ago
-	ProofInterval time.Duration // how often the node proves that it is up to date
+	MaxStaleness  time.Duration // if there is no leader, View still succeeds for this long after the node was last up to date
+	ProofInterval time.Duration // how often the node checks with the leader that it has all committed entries
 
-	ClockMaxStep       time.Duration // a new leader trusts the median wall clock only if a majority of the voters is this close to it
+	ClockMaxStep       time.Duration // a new leader uses the voters' median wall clock only if most of their clocks are within this distance of the median
 	TickInterval       time.Duration // an idle leader proposes a tick after this long, to advance cluster time
-	OutageGap          time.Duration // this long without a leader is an outage: the next leader may wait for agents (see AwaitsNews)
+	OutageGap          time.Duration // minimum time without a leader that counts as an outage; the next leader may then wait for agents (see AwaitsNews)
 	AwaitAgents        time.Duration // after an outage, how long the leader waits for an agent of each source to connect
 	AwaitBatch         time.Duration // after an outage, how long the leader waits for the next batch of an agent that is catching up
 	AwaitNews          time.Duration // after an outage, the longest time that the leader waits for agents to catch up
-	MaintainLimit      uint32        // maximum number of entries that one tick expires, sweeps or prunes; other writes wait meanwhile
-	MaxInFlight        int64         // maximum octets of proposals that are not yet committed and applied
+	MaintainLimit      uint32        // maximum number of bindings that one tick changes, for example by expiry or sweeping; other writes wait meanwhile
+	MaxInFlight        int64         // maximum total size in octets of the proposed log entries that are not yet applied
 	MaxEntry           int           // maximum size in octets of a log entry that Propose accepts
-	FoundAlone         time.Duration // with BootstrapExpect 1, how long a node waits for the nodes in cluster.join before it creates a cluster
-	JoinInterval       time.Duration // how often a node tries to create or join a cluster, or to correct its address and vote
+	FoundAlone         time.Duration // with BootstrapExpect 1: a node creates a cluster if the addresses in cluster.join do not answer for this long
+	JoinInterval       time.Duration // how often a node tries to create or join a cluster, or to update its address and voter status in the membership
 	AdmitInterval      time.Duration // how often the leader checks whether a non-voter can be promoted to voter
-	PromoteAfter       time.Duration // how long a non-voter must stay caught up before it gets a vote
-	CheckpointInterval time.Duration // how often the nodes compare hashes of the entries that they have applied, if there are new ones
+	PromoteAfter       time.Duration // how long a non-voter must stay up to date before it is promoted to voter
+	CheckpointInterval time.Duration // how often the nodes compare hashes of their applied log entries; skipped if no entries were added
 	ShutdownTimeout    time.Duration // at shutdown, how long Run waits for Raft to answer pending requests
 	RaftStallTimeout   time.Duration // how long a proposal may wait for room in Raft's queue before it fails with ErrBusy
 

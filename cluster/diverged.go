@@ -18,8 +18,9 @@ import (
 )
 
 // Diverged takes the node out of service because its state machine has applied different entries than a majority of the voters. err wraps
-// fsm.ErrDiverged. Diverged may be called from any goroutine. After it returns, the node serves no views or read indexes, accepts no
-// proposals, takes no snapshots, and refuses to start again from its data directory. Run hands over leadership and returns the error.
+// fsm.ErrDiverged. Diverged may be called from any goroutine. After Diverged returns, the node serves no views or read indexes, accepts no
+// proposals, takes no snapshots, and refuses to start again from its data directory. Node.Run then hands over leadership and returns the
+// error.
 func (n *Node) Diverged(err error) {
 	err = fmt.Errorf("data directory %q: node %s: %w: the node stops; set cluster.bootstrap_expect: 0 and empty the directory so that it joins again with a new id", n.cfg.DataDir, n.ID(), err)
 	if !n.diverged.CompareAndSwap(nil, &err) {

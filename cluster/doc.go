@@ -5,11 +5,14 @@
 //
 // Open makes a Node, and Node.Run runs it. These rules always hold:
 //
-//   - A node id never outlives its log. An empty data directory gets a new id; a directory that has an id but no log does not start.
+//   - A node keeps its id only as long as it keeps its Raft log. A node with an empty data directory gets a new id. A node that has an id
+//     but has lost its log refuses to start.
 //   - Only the leader changes the membership, and never because of gossip.
-//   - After ErrNotLeader or ErrBusy a proposal is certainly not in the log. After ErrUnknown it may be. Nothing is retried here.
-//   - A read first takes the commit index; then a majority of the voters confirms the leader's term.
-//   - Any error of the disk with the log ends the node.
+//   - If a proposal fails with ErrNotLeader or ErrBusy, it is certainly not in the log. If it fails with ErrUnknown, it may or may not be
+//     in the log. This package does not retry proposals.
+//   - For a read, the leader first records its commit index (the "read index"). Then a majority of the voters confirms that the leader's
+//     term is still current.
+//   - Any I/O error on the disk that holds the log stops the node.
 //
 // DESIGN.md gives the reasons.
 package cluster

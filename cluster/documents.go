@@ -32,7 +32,8 @@ func newEnforcer(sm StateMachine) *enforcer {
 	return &enforcer{store: store, done: newBroadcast(), editing: make(chan struct{}, 1)}
 }
 
-// Document returns the newest document of a kind that this node has applied.
+// Document returns the newest version of a document that this node has applied. A document is versioned data that operators set for the whole
+// cluster, such as the policy. The argument kind selects the document.
 func (n *Node) Document(kind fsm.DocumentKind) fsm.Document {
 	if n.documents.store == nil {
 		return fsm.Document{}
@@ -40,11 +41,12 @@ func (n *Node) Document(kind fsm.DocumentKind) fsm.Document {
 	return n.documents.store.Document(kind)
 }
 
-// EnforceDocument sets the function that puts documents of a kind in force on this node. It must be called before Run.
+// EnforceDocument sets the callback that activates a document of the given kind on this node. A document is versioned data that operators set
+// for the whole cluster, such as the policy. EnforceDocument must be called before Run.
 //
-// The function is called for each newer version, from one goroutine; versions that follow each other quickly may be skipped. While the log is
-// replayed, the function may get old versions. A node that starts or catches up is not ready until the function has returned for the newest
-// version. If the function fails, the error is logged and the node continues: otherwise one bad document would stop all nodes.
+// The callback is called for each newer version, from one goroutine; versions that follow each other quickly may be skipped. While the log is
+// replayed, the callback may get old versions. A node that starts or catches up is not ready until the callback has returned for the newest
+// version. If the callback fails, the error is logged and the node continues: otherwise one bad document would stop all nodes.
 func (n *Node) EnforceDocument(kind fsm.DocumentKind, enforce func(fsm.Document) error) {
 	n.documents.enforce[kind] = enforce
 }
@@ -103,10 +105,11 @@ func (n *Node) awaitDocuments(ctx context.Context) error {
 	return nil
 }
 
-// ChangeDocument calls change with the newest version of a document, and stores the result as the next version. This node must be the leader.
-// If change returns nil data, the document stays unchanged. ChangeDocument returns the document once it is in force on every ready member.
+// ChangeDocument updates a document, such as the policy. It passes the newest version to the callback "change", and stores the callback's
+// result as the next version. This node must be the leader. If the callback returns nil data, the document stays unchanged. ChangeDocument
+// returns the document once every ready member has activated it.
 //
-// Errors: the error of change; ErrTooOld, which names the members to upgrade; ErrNotLeader, ErrBusy, ErrUnknown, binding.ErrInvalid, or the
+// Errors: the callback's error; ErrTooOld, which names the members to upgrade; ErrNotLeader, ErrBusy, ErrUnknown, binding.ErrInvalid, or the
 // error of ctx.
 func (n *Node) ChangeDocument(ctx context.Context, kind fsm.DocumentKind, author string, change func(fsm.Document) ([]byte, error)) (fsm.Document, error) {
 	d, err := n.storeDocument(ctx, kind, author, change)

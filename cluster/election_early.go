@@ -40,10 +40,12 @@ func (n *Node) status() transport.Status {
 	return s
 }
 
-// EarlyElections returns how many elections this node has started before Raft's own timeout, because a majority had lost the leader.
+// EarlyElections returns how many elections this node has started without waiting for Raft's timeout. A node starts such an election when a
+// majority of the voters has detected that the leader is unreachable.
 func (n *Node) EarlyElections() uint64 { return n.earlyElections.Load() }
 
-// LostLeaders returns how many times this node's probes lost the leader and an election followed, whichever node was the candidate.
+// LostLeaders returns how many times this node's probes found the leader unreachable and an election followed. Elections that another node
+// started count too.
 func (n *Node) LostLeaders() uint64 { return n.lostLeaders.Load() }
 
 // restraint slows early elections that follow each other, until Raft's own timeout comes first.

@@ -17,7 +17,8 @@ var (
 	// ErrUnknown means that the proposal may or may not be committed: leadership was lost, the node stopped, or the caller stopped waiting. It
 	// is safe to propose a batch again, because the state machine detects duplicates by their sequence numbers.
 	ErrUnknown = errors.New("outcome unknown")
-	// ErrNotFresh means that the node could neither reach a leader nor prove that it was up to date recently.
+	// ErrNotFresh means that the node's state may be stale: the node could not reach a leader, and has no recent confirmation that its
+	// state is up to date.
 	ErrNotFresh = errors.New("cannot prove that the state is up to date")
 	// ErrNoLeader means that this node knows of no leader that it can reach.
 	ErrNoLeader = errors.New("no leader")
@@ -31,7 +32,7 @@ var (
 	ErrNoMember = errors.New("no such member")
 	// ErrLastVoter means that the member is the last voter, so it cannot be removed or lose its vote.
 	ErrLastVoter = errors.New("last voter")
-	// ErrQuorum means that a membership change was refused, because no majority of the remaining voters answers.
+	// ErrQuorum means that a membership change was refused, because the voters that answer would not be a majority after the change.
 	ErrQuorum = errors.New("the cluster would lose its quorum")
 	// ErrInvalid means that a request has an invalid argument, such as a malformed address or an ambiguous name.
 	ErrInvalid = errors.New("invalid request")

@@ -116,12 +116,13 @@ func (o *overdue) all(ranOut map[string]uint64) map[string]uint64 {
 	return out
 }
 
-// AwaitsNews reports whether this node is a leader that must not end leases yet: it does not know cluster time, or agents may still have
-// renewals to report after an outage. While it is true, the caller must not propose ticks that end leases.
+// AwaitsNews reports whether this node is a leader that must not end leases yet. There are two reasons: the leader does not know cluster time
+// yet, or, after an outage, agents may still have lease renewals (the "news") to report. While AwaitsNews returns true, the caller must not
+// propose ticks that end leases.
 func (n *Node) AwaitsNews() bool { return n.clockOpen.Load() || n.overdue.Load() != nil }
 
-// AwaitsAgents reports whether this node is a leader that waits for renewals after an outage, and the time for agents to connect is not over
-// yet.
+// AwaitsAgents reports whether this node, as the leader, is still waiting for agents to connect and report lease renewals after an outage. It
+// returns false once the timeout for connecting has expired.
 func (n *Node) AwaitsAgents() bool {
 	o := n.overdue.Load()
 	return o != nil && n.instant()-o.began < n.patience(o.ranOut)

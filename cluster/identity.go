@@ -8,8 +8,8 @@ import (
 const PeersFile = "peers.json"
 
 // Identity identifies a node for as long as the node keeps its Raft log. It is stored in identity.json, beside the log. Its fields are NodeID
-// (a UUID, the Raft server id), ClusterID (set once the node has been a member) and HasLog (set once the node has had a Raft log, and so may
-// have voted).
+// (a UUID, the Raft server id), ClusterID (set once the node has been a member) and HasLog. HasLog is set once the node has had a Raft log,
+// which means that the node may have voted.
 type Identity = storage.Identity
 
 func (n *Node) identity() Identity {

@@ -25,7 +25,7 @@ type Inspection struct {
 }
 
 // Inspect reads the data directory of a stopped node. It makes only the changes that the next start would also make: it deletes incomplete
-// snapshots, and log entries that a snapshot has replaced. It returns an error if the node is running.
+// snapshots, and it deletes log entries that a snapshot has replaced. Inspect returns an error if the node is running.
 func Inspect(dir string, logger *slog.Logger) (_ Inspection, err error) {
 	id, st, err := storage.OpenStopped(dir, logger)
 	if err != nil {

@@ -18,9 +18,9 @@ import (
 // maxLag is how many log entries a non-voter may be behind and still count as caught up.
 const maxLag = 256
 
-// Join admits a new node as a non-voter, or updates the address of an existing member. This node must be the leader. A node that asks for a
-// vote gets it once it has caught up; a voter that asks for no vote loses its vote. If a new node has the address of a member, that member's
-// disk was wiped, so the member is removed first.
+// Join admits a new node as a non-voter, or updates the address of an existing member. This node must be the leader. If r.Voter is true, the
+// node is promoted to voter once it has caught up. If r.Voter is false and the node is a voter, it becomes a non-voter. If a new node has
+// the address of an existing member, Join assumes that the member's disk was wiped, and removes the member first.
 //
 // Errors: ErrNotLeader, ErrInvalid, ErrWrongCluster, ErrRemoved, ErrLastVoter, ErrQuorum, ErrTooOld, ErrUnknown.
 func (n *Node) Join(ctx context.Context, r JoinRequest) (clusterID string, err error) {

@@ -141,7 +141,8 @@ func lookup(members []Member, idOrName string) (Member, error) {
 	return Member{}, fmt.Errorf("%w: %d members have the name %q: use an id instead, such as %s", ErrInvalid, len(named), idOrName, named[0].ID)
 }
 
-// Leader returns the leader that this node knows of, or false if it knows of none. It also works while the node restores its newest snapshot.
+// Leader returns the leader that this node knows of, or false if it knows of none. Leader also works while this node is restoring its newest
+// snapshot.
 func (n *Node) Leader() (Member, bool) {
 	r := n.voting.Load()
 	if r == nil {

@@ -25,11 +25,11 @@ import (
 // Deps holds the dependencies of a node. Logger, Clock and Listener are required.
 type Deps struct {
 	Logger    *slog.Logger
-	Clock     *Clock            // keeps cluster time; the state machine must report every applied entry to it
+	Clock     *Clock            // keeps cluster time; the state machine must report every applied entry to Clock.Applied
 	Listener  net.Listener      // accepts Raft connections; Run closes it
 	TLS       *mtls.Credentials // credentials for Raft connections; nil: clear text
 	Peers     Peers             // calls other nodes; may be nil only in a cluster of one node
-	Discovery Discovery         // finds other nodes; Run runs it; may be nil only in a cluster of one node
+	Discovery Discovery         // finds other nodes; Node.Run starts it; may be nil only in a cluster of one node
 	Wall      func() time.Time  // reads the wall clock; nil: time.Now
 	// Feeds reports whether an agent of the source is connected, and whether the source's agents have sent all changes that they know of. It
 	// is called only on the leader. If it is nil, the leader never waits for agents.
@@ -154,7 +154,7 @@ func Open(cfg Config, sm StateMachine, deps Deps) (*Node, error) {
 }
 
 // Ready returns a channel that is closed when the node can answer queries for the first time: it has restored its snapshot, replayed its log
-// and proved that it is up to date. Use Reasons to find out whether the node is ready at a later time.
+// and confirmed with the leader that it is up to date. Use Reasons to find out whether the node is ready at a later time.
 func (n *Node) Ready() <-chan struct{} { return n.ready }
 
 // ID returns the node's id, a UUID that is also its Raft server id.
@@ -169,16 +169,17 @@ func (n *Node) ClusterID() string { return n.identity().ClusterID }
 // ServerDUID returns the DUID that all nodes put into their answers (OPTION_SERVERID), or nil before the cluster is created.
 func (n *Node) ServerDUID() []byte { return n.sm.Settings().ServerDUID }
 
-// Now returns cluster time: the timestamp of the newest applied log entry plus the monotonic time since it was applied.
+// Now returns cluster time: the timestamp of the newest applied log entry plus the monotonic time that has elapsed since the node applied
+// that entry.
 func (n *Node) Now() binding.Time { return n.deps.Clock.Now() }
 
 // LeaderChanged returns a channel that is closed when the leader changes, or when this node starts or stops accepting proposals. To miss no
 // change, get the channel first, then check the state, then wait on the channel.
 func (n *Node) LeaderChanged() <-chan struct{} { return n.changed.wait() }
 
-// Drain begins a planned stop. The node becomes not ready, and hands over leadership to another voter whenever it is the leader. Everything
-// else keeps working, including proposals while the node still leads. Call Drain some time before cancelling Run's context, so that relays can
-// move to other nodes.
+// Drain begins a planned stop. The node becomes not ready, and hands over leadership to another voter if it is the leader or becomes the
+// leader later. Everything else keeps working: while the node is still the leader, it also accepts proposals. Call Drain some time before
+// cancelling Run's context, so that relays can move to other nodes.
 func (n *Node) Drain() {
 	if !n.draining.Swap(true) {
 		if err := n.announce(); err != nil {
@@ -267,7 +268,7 @@ type StateMachine interface {
 	Wait(ctx context.Context, index uint64) error
 	// View returns the state after the newest applied log entry. The caller must release the view.
 	View() *store.View
-	// Feed returns the stream of changes. A change appears in it only once View includes that change.
+	// Feed returns the stream of changes. A change appears in the stream only after View includes that change.
 	Feed() *watch.Feed
 	// Clock returns the timestamp of the newest applied log entry.
 	Clock() binding.Time
@@ -279,8 +280,9 @@ type StateMachine interface {
 	Level() uint32
 	// MaxLevel returns the highest format level that the state machine can read.
 	MaxLevel() uint32
-	// Checkpoint returns the newest checkpoint (a hash of the applied entries). due reports whether enough was applied since then to propose
-	// another. If a checkpoint in the log differs from its own, the state machine must call Node.Diverged before it exposes later entries.
+	// Checkpoint returns the newest checkpoint (a hash of the applied entries). The result "due" is true if enough entries were applied since that
+	// checkpoint to propose a new one. If a checkpoint in the log differs from the hash that the state machine has computed, the state machine
+	// must call Node.Diverged before it makes later entries visible.
 	Checkpoint() (c fsm.Checkpoint, due bool)
 }
 

@@ -23,11 +23,13 @@ type Peers interface {
 	Join(ctx context.Context, addr string, r JoinRequest) (clusterID string, err error)
 }
 
-// WitnessPeers extends Peers with a faster read: the asking voter confirms the leader's term itself, so the leader need not ask other voters.
+// WitnessPeers extends Peers with a faster way to get a read index. The voter that sends the request acts as a witness: it confirms by itself
+// that the leader's term is still current. So the leader does not need to ask other voters.
 type WitnessPeers interface {
 	Peers
-	// ReadIndexFor is like ReadIndex; by identifies the asking node. If proven is false, the asking node must check its own term after the
-	// answer arrives: the index is valid only if that term is not newer than ri.Term.
+	// ReadIndexFor is like ReadIndex, but also identifies the requesting node, in the Reader argument. If the result "proven" is false, the
+	// requesting node must check its own term after the answer arrives. The index is then valid only if the node's term is not newer than
+	// ri.Term.
 	ReadIndexFor(ctx context.Context, addr, clusterID string, by Reader) (ri ReadIndex, proven bool, err error)
 }
 
@@ -35,7 +37,7 @@ type WitnessPeers interface {
 type Reader struct {
 	NodeID    string
 	LastIndex uint64 // the index of the newest entry in the node's log
-	Idle      bool   // the node has no readers, so it needs no immediate notice of later commits; not sent over gRPC
+	Idle      bool   // the node is serving no reads, so the leader need not notify it of each commit; not sent over gRPC
 }
 
 // Discovery finds other nodes. *membership.Gossip implements it. Its results are only hints: they never change the membership.
@@ -52,7 +54,8 @@ type Discovery interface {
 	Learn(peers ...membership.Peer)
 }
 
-// ReadIndex is the leader's answer to a read request. A node that has applied Index has every entry that was committed before the request.
+// ReadIndex is the leader's answer to a read request. Once a node has applied the log up to Index, its state includes every entry that was
+// committed before the request.
 type ReadIndex struct {
 	Index uint64 // the leader's commit index
 	Term  uint64 // the leader's term
@@ -63,7 +66,7 @@ type TermReport struct {
 	NodeID string
 	Term   uint64
 	Wall   time.Time
-	Clock  binding.Time // cluster time by the node's monotonic clock; 0 if it has not been up to date since its start, or is an older version
+	Clock  binding.Time // cluster time by the node's monotonic clock; 0 if the node was never up to date since it started, or runs an older version
 }
 
 // Description is the status that a node reports about itself.
@@ -84,26 +87,26 @@ type Description struct {
 	RaftAddress     string
 	GRPCAddress     string
 	HasState        bool   // whether the node has a Raft log or a snapshot
-	Founders        string // digest of the nodes with which it would create a cluster; empty before its first attempt, and in a cluster
-	Level           uint32 // the format level active in the node's log; 0 from an older version means level 1
-	MaxLevel        uint32 // the highest format level that the node can read; 0 from an older version means level 1
+	Founders        string // hash of the list of nodes that would create a cluster together; empty before the first attempt, or if HasState is true
+	Level           uint32 // the format level that is active in the node's log; an older version sends 0, which means level 1
+	MaxLevel        uint32 // the highest format level that the node can read; an older version sends 0, which means level 1
 	Checkpoint      fsm.Checkpoint
-	WallOffset      time.Duration             // the node's wall clock minus cluster time; 0 from an older version
-	TLSMode         mtls.Mode                 // TLS mode of the cluster's own ports; empty from a version without TLS on these ports
+	WallOffset      time.Duration             // the node's wall clock minus cluster time; 0 if the node runs an older version
+	TLSMode         mtls.Mode                 // TLS mode of the cluster's ports; empty if the node's version has no TLS on these ports
 	TLSNotAfter     time.Time                 // earliest expiry of the certificates and authorities for the cluster's ports; zero if there are none
-	Policy          string                    // digest of the node's policy for requestors; empty from an older version
-	Documents       [fsm.DocumentKinds]uint64 // for each kind of document, the version that is in force on the node
+	Policy          string                    // hash of the node's policy for requestors; empty if the node runs an older version
+	Documents       [fsm.DocumentKinds]uint64 // for each kind of fsm.Document (such as the policy), the version that is active on the node
 }
 
-// JoinRequest asks the leader to admit a node, or to update a member's addresses, name or vote.
+// JoinRequest asks the leader to admit a node, or to update a member's addresses, name or voter status.
 type JoinRequest struct {
 	ID          string
 	Name        string
 	RaftAddress string // host:port that other nodes dial for Raft
 	GRPCAddress string // host:port that other nodes dial for gRPC
-	Voter       bool   // whether the node wants a vote once it has caught up
+	Voter       bool   // whether the node wants to become a voter once it has caught up
 	ClusterID   string // the id of the node's cluster; empty if the node was never in one
-	MaxLevel    uint32 // the highest format level that the node can read; 0: the leader asks the node
+	MaxLevel    uint32 // the highest format level that the node can read; if 0, the leader asks the node for the level
 }
 
 // Member is a node in the cluster's replicated membership (the Raft configuration).

@@ -33,8 +33,9 @@ type Pending struct {
 // Done returns a channel that is closed when the proposal has succeeded or failed, so that Wait does not block.
 func (p *Pending) Done() <-chan struct{} { return p.done }
 
-// Wait blocks until the entry is committed by a majority and applied on this node, and returns the state machine's result. After ErrNotLeader
-// or ErrBusy the entry is certainly not in the log. After ErrUnknown, which is also returned when ctx ends first, it may be.
+// Wait blocks until the entry is committed by a majority and applied on this node, and returns the state machine's result. If Wait returns
+// ErrNotLeader or ErrBusy, the entry is certainly not in the log. If Wait returns ErrUnknown, the entry may or may not be in the log. Wait
+// also returns ErrUnknown when ctx ends first.
 func (p *Pending) Wait(ctx context.Context) (fsm.Result, error) {
 	select {
 	case <-p.done:
@@ -63,8 +64,8 @@ func newProposer(maxInFlight int64, asked *questions) *proposer {
 }
 
 // Propose writes the cluster time into an entry encoded by package fsm, and queues the entry for the log. It returns without waiting for the
-// commit; entries proposed from one goroutine stay in order. The node takes ownership of entry: the caller must not use it again. Propose
-// blocks while Config.MaxInFlight is reached, and while a newly started leader does not know cluster time.
+// commit; entries proposed from one goroutine stay in order. The node takes ownership of the slice entry: the caller must not use the slice
+// again. Propose blocks while the limit Config.MaxInFlight is reached, and while a newly started leader does not know cluster time.
 //
 // Errors: ErrNotLeader, ErrBusy, ErrInvalid, ErrNotRunning, or the error of ctx. After any of them the entry is certainly not in the log.
 func (n *Node) Propose(ctx context.Context, entry []byte) (*Pending, error) {

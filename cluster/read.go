@@ -20,12 +20,12 @@ import (
 // indexTimeout bounds one round of ReadIndex.
 const indexTimeout = 2 * time.Second
 
-// View returns a view that includes every entry committed before the call. It asks the leader for a read index, and waits until this node has
-// applied that index. The caller must release the view.
+// View returns a view that includes every entry committed before the call. It asks the leader for its commit index (the "read index"), and
+// waits until this node has applied the log up to that index. The caller must release the view.
 //
-// Without a leader, View waits up to Config.ReadHold. Then it still returns a view if the node was proven up to date within
-// Config.MaxStaleness; otherwise it returns ErrNotFresh. It returns the error of ctx if ctx ends first, and fsm.ErrDiverged if the node has
-// diverged.
+// Without a leader, View waits up to Config.ReadHold. After that, View still succeeds if the node was confirmed to be up to date at most
+// Config.MaxStaleness ago; otherwise View returns ErrNotFresh. View returns the error of ctx if ctx ends first, and fsm.ErrDiverged if the
+// node has applied different entries than the majority (see Diverged).
 func (n *Node) View(ctx context.Context) (binding.View, error) { return n.History(ctx) }
 
 // History is like View, but the result also gives access to the changes in log order.
@@ -41,7 +41,7 @@ func (n *Node) History(ctx context.Context) (binding.History, error) {
 // that the state is recent enough to serve, and must release the result.
 func (n *Node) Latest() binding.History { return n.sm.View() }
 
-// Feed returns the stream of lease changes that this node applies. A change appears in it only once a new view includes that change.
+// Feed returns the stream of lease changes that this node applies. A change appears in the stream only after new views include that change.
 func (n *Node) Feed() binding.Feed {
 	n.noteRead() // keeps the node from counting as idle while its subscribers are busy, not waiting
 	return n.sm.Feed()
@@ -104,12 +104,13 @@ func (n *Node) proveFresh(ctx context.Context) error {
 	return n.confirmMembership(before, ri)
 }
 
-// ReadIndex returns a log index that covers every entry committed before the call. It works on any node. Calls that arrive while a request to
-// the leader is in progress share the next request. Errors: ErrNoLeader, ErrNotLeader, ErrNotRunning, or the error of the peer or of ctx.
+// ReadIndex returns a log index that covers every entry committed before the call. It works on any node. While a request to the leader is in
+// progress, new calls wait, and are then answered together by one further request. Errors: ErrNoLeader, ErrNotLeader, ErrNotRunning, or the
+// error of the peer or of ctx.
 func (n *Node) ReadIndex(ctx context.Context) (ReadIndex, error) { return n.reads.join(ctx) }
 
-// ServeReadIndex answers another node's request for a read index. This node must be the leader, and clusterID is the asking node's cluster.
-// Errors: ErrNotLeader, ErrWrongCluster, ErrNotRunning, or the error of ctx.
+// ServeReadIndex answers another node's request for a read index. This node must be the leader, and clusterID is the cluster id of the
+// requesting node. Errors: ErrNotLeader, ErrWrongCluster, ErrNotRunning, or the error of ctx.
 func (n *Node) ServeReadIndex(ctx context.Context, clusterID string) (ReadIndex, error) {
 	if err := n.sameCluster(clusterID); err != nil {
 		return ReadIndex{}, err
@@ -117,12 +118,12 @@ func (n *Node) ServeReadIndex(ctx context.Context, clusterID string) (ReadIndex,
 	return n.proofs.join(ctx)
 }
 
-// ServeReadIndexFor is like ServeReadIndex; by identifies the asking node. Unless by.Idle is set, the leader then notifies that node of each
-// commit immediately.
+// ServeReadIndexFor is like ServeReadIndex, but its Reader argument identifies the requesting node. Unless Reader.Idle is set, the leader
+// afterwards notifies that node of each commit immediately.
 //
-// If the asking node and the leader together are a majority of the voters, the leader asks no other voter, and proven is false. The index is
-// then valid only if the asking node is not in a newer term when the answer arrives. This is as safe as a confirmation that the leader
-// requests, because the node checks its term after the call began (see proveIndex).
+// If the requesting node and the leader together are a majority of the voters, the leader asks no other voter, and the result "proven" is
+// false. The index is then valid only if the requesting node is not in a newer term when the answer arrives. This check is as safe as a
+// confirmation by other voters, because the requesting node checks its term after the call began (see proveIndex).
 func (n *Node) ServeReadIndexFor(ctx context.Context, clusterID string, by Reader) (ri ReadIndex, proven bool, err error) {
 	if err := n.sameCluster(clusterID); err != nil {
 		return ReadIndex{}, false, err

@@ -9,8 +9,9 @@ import (
 	"time"
 )
 
-// Fresh returns how long ago the node last proved that it had every committed entry. It returns false if there was no such proof yet, or if
-// the node has diverged (see Diverged). The age is measured on the node's monotonic clock, so changes of wall clocks do not affect it.
+// Fresh returns how long ago the node last confirmed with the leader that it had every committed entry. Fresh returns false if there was no
+// such confirmation yet, or if the node has applied different entries than the majority (see Diverged). The age is measured on the node's
+// monotonic clock, so changes of wall clocks do not affect it.
 func (n *Node) Fresh() (time.Duration, bool) {
 	at := n.freshAt.Load()
 	if at < 0 || n.divergence() != nil {

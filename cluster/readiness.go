@@ -18,8 +18,9 @@ const (
 	readyInterval   = 250 * time.Millisecond
 )
 
-// Reasons returns why relays should not query this node; it is empty if the node is ready. Each reason begins with its kind and a colon, such
-// as "stale:". A short election is not a reason: the node answers while its last proof of freshness is recent enough.
+// Reasons returns why relays should not query this node; the list is empty if the node is ready. Each reason begins with its kind and a
+// colon, such as "stale:". A short election is not a reason: the node keeps answering if it was confirmed to be up to date recently enough
+// (see Fresh).
 func (n *Node) Reasons() []string {
 	var out []string
 	if err := n.divergence(); err != nil {
@@ -67,8 +68,9 @@ func (n *Node) Reasons() []string {
 	return append(out, notready.Stale.Reason(fmt.Sprintf("the node was last known to be up to date %v ago", age.Round(time.Millisecond))))
 }
 
-// ReadinessChanged returns a channel that is closed when the kinds of reasons in Reasons change. To miss no change, get the channel first,
-// then call Reasons, then wait on the channel. It may be called before, during and after Run.
+// ReadinessChanged returns a channel that is closed when a kind of reason (such as "stale") appears in the result of Reasons or disappears
+// from it. To miss no change, get the channel first, then call Reasons, then wait on the channel. ReadinessChanged may be called before,
+// during and after Run.
 func (n *Node) ReadinessChanged() <-chan struct{} { return n.readiness.wait() }
 
 // watchReadiness signals every change of Reasons until ctx ends. Only this function polls; all other code waits for its signal.

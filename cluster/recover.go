@@ -18,13 +18,14 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// Recovery holds the arguments of Recover: the surviving node from which a cluster continues after it has permanently lost its quorum.
+// Recovery holds the arguments of Recover. They describe one surviving node of a cluster that has permanently lost its quorum. The cluster
+// continues with the data of this node.
 type Recovery struct {
 	DataDir     string   // the data directory of the surviving node, which must be stopped
 	Name        string   // the surviving node's name
 	RaftAddress string   // host:port that other nodes will dial for Raft
 	GRPCAddress string   // host:port that other nodes will dial for gRPC
-	Lost        []string // names or ids of all other members, including survivors that will be emptied and join again
+	Lost        []string // names or ids of all other members, including other survivors, which must join again with empty data directories
 	Peers       Peers    // used to check that the lost members do not answer; nil: no check
 }
 
@@ -37,19 +38,20 @@ type Recovered struct {
 	Members      []Member     // the new membership: only this node, as a voter
 }
 
-// Recover turns one survivor of a cluster that has lost its quorum into a cluster of one node, which the other nodes then join. Run it
-// offline, on the survivor with the newest log: the one with the highest last term and, among those, the highest last index. That log has
-// every committed entry that any survivor has. Afterwards all its entries count as committed, even if no quorum ever stored them. Entries that
-// only the lost members had are gone. Subscribers and feeders may know of such lost changes, so the history starts again, and every feeder
-// must send all its leases again.
+// Recover repairs a cluster that has lost its quorum. It turns one surviving node into a cluster of one node, and the other nodes then join
+// this cluster. Run Recover offline, on the survivor with the newest log: the one with the highest last term and, among those, the highest
+// last index. That log has every committed entry that any survivor has. Afterwards all its entries count as committed, even if no quorum ever
+// stored them. Entries that only the lost members had are gone. Subscribers and feeders may know of such lost changes, so the history of
+// changes starts again, and every feeder must send all its leases again.
 //
 // Only one survivor may keep its log. Two survivors can have different entries at the same index, neither of them committed; if both kept
-// theirs, the nodes would differ forever.
+// their logs, the nodes would differ forever.
 //
-// The survivor gets a new id. A member that was thought lost may come back with its old log, and still believe in the old quorum. It can
-// neither reach nor disturb this node, because each Raft connection names the id that it is meant for.
+// The survivor gets a new id. A lost member may come back with its old log and the old membership. Such a member can neither reach nor
+// disturb the survivor: each Raft connection names the id of its target, and the member knows only the old id.
 //
-// If a recovery is interrupted, the next call finishes it by the same plan, unless a lost member answers again.
+// If a recovery is interrupted, the next call finishes it with the plan that the first call saved. That call fails if a lost member answers
+// again.
 func Recover(ctx context.Context, r Recovery, logger *slog.Logger) (_ Recovered, err error) {
 	id, st, err := storage.OpenStopped(r.DataDir, logger)
 	if err != nil {

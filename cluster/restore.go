@@ -17,7 +17,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// Restoration holds the arguments of Restore: the node on which a new cluster starts from a saved snapshot.
+// Restoration holds the arguments of Restore. They describe the first node of the new cluster that Restore creates from a saved snapshot.
 type Restoration struct {
 	DataDir     string // the node's data directory, which must be missing or empty; the node must be stopped
 	Name        string // the node's name
@@ -39,12 +39,12 @@ type Restored struct {
 }
 
 // Restore creates a new cluster from a saved snapshot, offline, with this node as its only voter. Other nodes then join with empty data
-// directories. The new cluster has a new id, so that no node of the old cluster can take part in it, but keeps the server DUID and the
-// settings. Its history begins at the time of the call, and it knows no feeder's epoch: see fsm.FSM.Succeed.
+// directories. The new cluster has a new id, so that no node of the old cluster can join it. The server DUID and the settings stay the same.
+// The history of changes begins at the time of the call, and the epochs of all feeders are forgotten: see fsm.FSM.Succeed.
 //
 // The whole snapshot is read and verified before anything is written. An error leaves no files behind. A crash leaves a directory without an
-// identity, from which no node starts. Errors wrap fsm.ErrCorrupt for a damaged snapshot, fsm.ErrVersion for a snapshot of a newer version,
-// and ErrInvalid for a directory that is not empty or an invalid address.
+// identity file, and a node refuses to start from such a directory. Errors wrap fsm.ErrCorrupt for a damaged snapshot, fsm.ErrVersion for a
+// snapshot of a newer version, and ErrInvalid for a directory that is not empty or an invalid address.
 func Restore(ctx context.Context, r Restoration, from io.Reader, logger *slog.Logger) (_ Restored, err error) {
 	id := Identity{NodeID: uuid.NewString(), ClusterID: uuid.NewString(), HasLog: true}
 	self := JoinRequest{ID: id.NodeID, Name: r.Name, RaftAddress: r.RaftAddress, GRPCAddress: r.GRPCAddress}

@@ -23,8 +23,8 @@ const (
 )
 
 // Run opens the log, restores the newest snapshot, and takes part in the cluster until ctx ends or a fatal error occurs. Then it hands over
-// leadership, waits for pending requests, and closes everything. It returns nil if ctx ended it. Otherwise it returns the fatal error, such as
-// a failure of the log's disk or a log that belongs to another cluster.
+// leadership, waits for pending requests, and closes everything. Run returns nil if it stopped because ctx ended. Otherwise it returns the
+// fatal error, such as a failure of the log's disk or a log that belongs to another cluster.
 func (n *Node) Run(ctx context.Context) (err error) {
 	watch, endWatch := context.WithCancel(context.WithoutCancel(ctx))
 	var watching sync.WaitGroup

@@ -13,9 +13,10 @@ import (
 // entry is applied.
 const snapshotPatience = 5 * time.Second
 
-// Snapshot takes a snapshot of this node's state, and returns a reader for it, in the format of fsm.VerifySnapshot and Restore. If consistent
-// is true, the snapshot includes every entry committed before the call; otherwise it has the node's current state. The snapshot is written to
-// the node's disk as its newest one, so a slow reader holds no state in memory. The caller must close the reader.
+// Snapshot takes a snapshot of this node's state, and returns a reader for the snapshot. fsm.VerifySnapshot and Restore can read this format.
+// If the argument consistent is true, the snapshot includes every entry committed before the call; otherwise it has the node's current state.
+// The snapshot is written to the node's disk as the node's newest snapshot, and is read from there. So a slow reader does not keep old state
+// in memory. The caller must close the reader.
 //
 // ctx limits the time for taking the snapshot, not for reading it. Errors are those of View, or Raft's reason for refusing a snapshot.
 func (n *Node) Snapshot(ctx context.Context, consistent bool) (io.ReadCloser, error) {

@@ -1,9 +1,9 @@
 // Package access authorizes calls on the cluster's ports by the caller's role. rules.go lists each gRPC method and each HTTP
 // route with the roles that may call it. A call without a rule is refused.
 //
-//   - Roles are enforced once cluster.tls.mode is required. In earlier modes a caller without the right role is allowed, and a
-//     warning is logged.
-//   - The node that receives a call authorizes it. When the node forwards the call to the leader, it adds the caller's name for
-//     the audit log. The leader accepts this name only from nodes, and the name grants no rights.
+//   - Roles are enforced only if cluster.tls.mode is "required". In the other modes, a caller without the right role is allowed,
+//     and a warning is logged.
+//   - A call is authorized by the node that receives it. When the node forwards the call to the leader, it adds the caller's name
+//     for the audit log. The leader accepts this name only from nodes, and the name grants no rights.
 //   - Calls that change the cluster, and refused calls, are written to the audit log; see package audit.
 package access

@@ -15,7 +15,7 @@ import (
 
 // Reports gives the admin service access to the agents' reports. *ingest.Service implements it.
 type Reports interface {
-	// Reports returns the newest report of every agent that has reported to this node while it was the leader.
+	// Reports returns the newest report of each agent. Only reports that this node received as the leader are included.
 	Reports() []ingest.Report
 }
 
@@ -53,8 +53,9 @@ func (s *Service) addAgents(ctx context.Context, forwarded bool, out *adminv1.So
 	}
 }
 
-// FollowLeadership records when this node becomes the leader, until ctx ends. Sources reports how long the leader has led, because a new
-// leader knows the state of agents only after they have reconnected to it.
+// FollowLeadership runs until ctx ends, and records the time whenever this node becomes the leader. The method Sources uses this time to
+// report how long the node has been the leader. This matters because a new leader knows the state of an agent only after the agent has
+// reconnected.
 func (s *Service) FollowLeadership(ctx context.Context) {
 	for led := uint64(0); ; {
 		changed := s.node.LeaderChanged()

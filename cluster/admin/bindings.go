@@ -27,7 +27,8 @@ const chainOctetsPerMessage = 1 << 20
 // listStall is how long the client of a list may read nothing before the call ends: the list keeps a view, and with it memory.
 const listStall = 30 * time.Second
 
-// ListBindings streams all active bindings that match the request's filters. They come from one view, so they show one point in time.
+// ListBindings streams all active bindings that match the request's filters. All bindings come from one view, so the list shows the state at
+// one point in time.
 func (s *Service) ListBindings(r *adminv1.ListBindingsRequest, stream grpc.ServerStreamingServer[adminv1.ListBindingsResponse]) error {
 	view, err := s.view(stream.Context(), r.GetConsistent())
 	if err != nil {

@@ -35,7 +35,7 @@ type Node interface {
 	Join(ctx context.Context, r cluster.JoinRequest) (clusterID string, err error)
 	Remove(ctx context.Context, idOrName string) error
 	TransferLeadership(ctx context.Context, idOrName string) (cluster.Member, error)
-	// View returns a view that includes every entry committed before the call.
+	// View returns a view that includes every log entry that was committed before the call.
 	View(ctx context.Context) (binding.View, error)
 	// StaleView returns this node's current state, without asking the leader.
 	StaleView() *store.View
@@ -45,7 +45,7 @@ type Node interface {
 
 // Sources is the part of the state machine (*fsm.FSM) that the admin service uses.
 type Sources interface {
-	// Sources returns the state of every source that has fed the cluster.
+	// Sources returns the state of every source that has sent leases to the cluster.
 	Sources() []fsm.SourceState
 	// Conflicts returns the bindings about which sources disagree, as this node has recorded them.
 	Conflicts() store.Conflicts
@@ -132,7 +132,7 @@ func (s *Service) hasOtherVoter() bool {
 }
 
 // Remove removes a member from the cluster. The call is forwarded to the leader. If the member is the leader itself, it first hands over
-// leadership to another voter, which then removes it.
+// leadership to another voter. The new leader then removes the member.
 func (s *Service) Remove(ctx context.Context, r *adminv1.RemoveRequest) (*adminv1.RemoveResponse, error) {
 	return atLeader(ctx, s, r.GetForwarded(), func() (*adminv1.RemoveResponse, error) {
 		if r.GetId() == "" {

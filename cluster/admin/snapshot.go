@@ -12,8 +12,8 @@ import (
 // snapshotPiece is the number of snapshot octets in one message.
 const snapshotPiece = 256 << 10
 
-// SaveSnapshot streams a snapshot of this node's state to the client. It keeps only one piece of the snapshot in memory, besides the
-// connection's buffers.
+// SaveSnapshot streams a snapshot of this node's state to the client. Apart from the connection's buffers, only one chunk of the
+// snapshot (256 KiB) is in memory at a time.
 func (s *Service) SaveSnapshot(r *adminv1.SaveSnapshotRequest, stream grpc.ServerStreamingServer[adminv1.SaveSnapshotResponse]) error {
 	from, err := s.node.Snapshot(stream.Context(), r.GetConsistent())
 	if err != nil {

@@ -21,7 +21,7 @@ func (s *Service) catchUp(ctx context.Context) {
 	v.Release()
 }
 
-// Sources lists the sources that have fed the cluster, with the reports of their agents.
+// Sources lists the sources that have sent leases to the cluster, with the reports of their agents.
 func (s *Service) Sources(ctx context.Context, r *adminv1.SourcesRequest) (*adminv1.SourcesResponse, error) {
 	if !r.GetForwarded() { // a forwarded call needs only the reports
 		s.catchUp(ctx)

@@ -25,7 +25,7 @@ type Log struct {
 }
 
 // Open opens the audit file at path for appending, and creates it with mode 0600 if it does not exist. If path is empty, the
-// records go to log with the message "audit", regardless of the log level.
+// records go to the logger in the argument log, with the message "audit", regardless of the log level.
 func Open(path string, log *slog.Logger) (*Log, error) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -64,8 +64,8 @@ func (l *Log) Write(r Record) {
 	_ = l.own.Handle(ctx, line) // an error of the ordinary log cannot be reported anywhere
 }
 
-// Reopen opens the audit file again, for use after a program such as logrotate has moved it. If opening fails, the previous file
-// stays in use.
+// Reopen opens the audit file again. Call Reopen after a program such as logrotate has moved the file. If opening fails, the
+// previous file stays in use.
 func (l *Log) Reopen() error {
 	if l == nil || l.file == nil {
 		return nil

@@ -50,8 +50,8 @@ type Record struct {
 	Node    string // the name of the node that writes the line
 	Who     Who    // the caller; zero for a local action on the node's machine
 	Action  Action
-	On      string // the object of the action: a member, a source, or the kind of bindings listed; empty for the cluster or the node
-	For     string // the person on whose behalf the caller, such as the web page, claims to ask; not verified
+	On      string // what the action applies to: a member, a source, or the kind of bindings listed; empty for the whole cluster or this node
+	For     string // the user for whom the caller (such as the web page) makes the request; the caller supplies this name, and it is not verified
 	Times   int    // how often the action occurred since the last line of the same kind; 0 and 1 both mean once
 	Err     error  // why the action failed or was refused; nil if it succeeded
 	Refused bool   // the caller was not authorized; Err has the reason

@@ -83,7 +83,8 @@ func Start(tb testing.TB, o Options) *Cluster {
 	return c
 }
 
-// Add starts another node, which joins the cluster. If change is not nil, it modifies the node's configuration at every start.
+// Add starts another node, which joins the cluster. If the function change is not nil, it is called to modify the node's
+// configuration at every start.
 func (c *Cluster) Add(change func(*cluster.Config)) *Member {
 	c.tb.Helper()
 	p, err := newPort()
@@ -154,13 +155,15 @@ func (c *Cluster) stop() {
 	}
 }
 
-// Until waits until a condition of the test cluster is true.
+// Until waits until the function condition returns true. It fails the test after the timeout Patience. The argument "what" describes
+// the condition in the failure message.
 func (c *Cluster) Until(what string, condition func() bool) {
 	c.tb.Helper()
 	Until(c.tb, what, condition)
 }
 
-// Until waits until a condition is true, looking every few milliseconds; the test ends when it stays false.
+// Until calls the function condition every few milliseconds until it returns true. Until fails the test after the timeout Patience.
+// The argument "what" describes the condition in the failure message.
 func Until(tb testing.TB, what string, condition func() bool) {
 	tb.Helper()
 	tick := time.NewTicker(5 * time.Millisecond)
@@ -172,8 +175,8 @@ func Until(tb testing.TB, what string, condition func() bool) {
 	}
 }
 
-// Leader waits until a running node is the leader and accepts proposals, and returns that node. If among is not empty, only those
-// nodes are considered. If two nodes claim to be leader, the one with the higher term is returned.
+// Leader waits until a running node is the leader and accepts proposals, and returns that node. If nodes are given as arguments,
+// only those nodes are considered. If two nodes claim to be leader, the one with the higher term is returned.
 func (c *Cluster) Leader(among ...*Member) *Member {
 	c.tb.Helper()
 	if len(among) == 0 {

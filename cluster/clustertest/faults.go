@@ -25,7 +25,7 @@ const (
 	Join            Kind = "join"
 )
 
-// ErrDropped is wrapped by the error that the sender of a dropped message gets.
+// ErrDropped means that a test has dropped a message. The sender of the message gets an error that wraps ErrDropped.
 var ErrDropped = errors.New("dropped by a test")
 
 // Message describes a message between two nodes, for a Hook. From and To are values of Member.Index.
@@ -66,7 +66,8 @@ func (c *Cluster) Intercept(h Hook) {
 	c.faults.hook = h
 }
 
-// Cut drops all messages from node from to node to, until Heal. The other direction is not affected.
+// Cut drops all messages in one direction between two nodes, until Heal is called. The first argument is the index of the sender,
+// and the second is the index of the receiver. The other direction is not affected.
 func (c *Cluster) Cut(from, to int) {
 	c.faults.mu.Lock()
 	defer c.faults.mu.Unlock()

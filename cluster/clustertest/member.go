@@ -17,7 +17,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// Member is one node of a test cluster. It stays the same when the node is restarted.
+// Member is one node of a test cluster. The same Member represents the node across restarts.
 type Member struct {
 	Index int
 	Dir   string // the node's data directory
@@ -40,13 +40,13 @@ type Member struct {
 	err    error
 }
 
-// Node returns the cluster.Node of the latest start, even if it has stopped.
+// Node returns the cluster.Node that the member started most recently, even if that node has stopped.
 func (m *Member) Node() *cluster.Node { return m.last.Load() }
 
 // Running returns the running cluster.Node, or nil while the member is stopped.
 func (m *Member) Running() *cluster.Node { return m.running.Load() }
 
-// FSM returns the state machine of the latest start.
+// FSM returns the state machine of the node that the member started most recently.
 func (m *Member) FSM() *fsm.FSM { return m.state.Load() }
 
 // GRPCAddress returns the node's gRPC address, which is a fake one unless Options.GRPC is set.

@@ -42,8 +42,9 @@ func (r *Rule) matches(m Message) bool {
 		(len(r.Kinds) == 0 || slices.Contains(r.Kinds, m.Kind))
 }
 
-// Weather applies the rules to all messages between nodes, and replaces any hook set by Intercept. The first matching rule
-// applies to a message. The random delays and drops depend on seed, and on the order in which the messages arrive.
+// Weather simulates an unreliable network: it delays and drops messages between nodes according to the rules. It replaces any hook
+// set by Intercept. For each message, the first matching rule applies. The random delays and drops depend on seed, and on the order
+// in which the messages arrive.
 func (c *Cluster) Weather(seed uint64, rules ...Rule) {
 	w := &weather{rules: rules, rng: rand.New(rand.NewPCG(seed, 0))}
 	c.Intercept(w.pass)

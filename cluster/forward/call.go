@@ -18,8 +18,9 @@ type Dialer interface {
 	Conn(addr string) (*grpc.ClientConn, error)
 }
 
-// Call runs a request on the leader. If n is the leader, it calls the function here. Otherwise it calls the function there, once, with a
-// connection to the leader. See Await for forwarded and hold.
+// Call runs a request on the leader. It takes two callbacks, named "here" and "there". If n is the leader, Call runs the callback
+// "here". Otherwise Call runs the callback "there" once, with a connection to the leader. The argument "forwarded" is true if another node
+// has already forwarded the request to n. The argument "hold" is the timeout for finding a leader; see Await.
 func Call[T any](ctx context.Context, n Node, dialer Dialer, forwarded bool, hold time.Duration,
 	here func() (T, error), there func(grpc.ClientConnInterface) (T, error),
 ) (T, error) {
@@ -45,7 +46,8 @@ func Call[T any](ctx context.Context, n Node, dialer Dialer, forwarded bool, hol
 }
 
 // RequireCaughtUp returns an error that wraps cluster.ErrNotFresh if n has never been ready and is not the leader. Such a node must not
-// forward calls: it may not know yet that the caller's certificate is revoked, and the leader trusts forwarded calls.
+// forward calls: the node may not know yet that the caller's certificate is revoked, and the leader trusts forwarded calls without
+// checking that certificate.
 func RequireCaughtUp(n *cluster.Node) error {
 	select {
 	case <-n.Ready():

@@ -1,4 +1,5 @@
-// Package forward finds the leader and forwards to it the calls that only the leader can carry out.
+// Package forward forwards calls to the leader. Some calls can be carried out only by the leader, so any other node finds the
+// leader and forwards them.
 //
-// A call is forwarded at most once: the node that receives a forwarded call carries it out or refuses it.
+// A call is forwarded at most once: a node that receives a forwarded call either executes the call or refuses it.
 package forward

@@ -12,7 +12,7 @@ import (
 type Node interface {
 	// ID returns this node's id.
 	ID() string
-	// IsLeader reports whether this node leads and is ready to take proposals.
+	// IsLeader reports whether this node is the leader and accepts proposals for new log entries.
 	IsLeader() bool
 	// Leader returns the leader that this node knows of, or false if it knows of none.
 	Leader() (cluster.Member, bool)
@@ -29,10 +29,11 @@ func Leader(n Node) (addr string, ok bool) {
 	return m.GRPCAddress, ok && m.ID != n.ID() && m.GRPCAddress != ""
 }
 
-// Await is like Leader, but waits up to hold for a leader, for example during an election. forwarded means that another node has already
-// forwarded the call to n, so n must be the leader.
+// Await is like Leader, but waits until there is a leader, for example during an election. The argument "hold" is the timeout for this wait.
+// The argument "forwarded" is true if another node has already forwarded the call to n. In that case Await fails unless n is the leader.
 //
-// Errors: cluster.ErrNoLeader after hold, cluster.ErrNotLeader if the call was forwarded to the wrong node, or the cause of ctx if ctx ends.
+// Errors: cluster.ErrNoLeader after the timeout, cluster.ErrNotLeader if the call was forwarded to the wrong node, or the cause of ctx if
+// ctx ends.
 func Await(ctx context.Context, n Node, forwarded bool, hold time.Duration) (addr string, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, hold, fmt.Errorf("waited %v for a leader: %w", hold, cluster.ErrNoLeader))
 	defer cancel()

@@ -40,9 +40,9 @@ type Server struct {
 	own      chan struct{} // a separate semaphore for local readers, so that remote readers cannot lock them out
 }
 
-// New returns a health server; Run starts it. The server calls reasons for each request: it returns why relays should not query the node, or
-// nothing if the node is ready. changed returns a channel that is closed when the reasons may have changed. If changed is nil, /readyz/watch
-// checks the reasons only once per Heartbeat.
+// New returns a health server; Run starts it. The server calls the callback "reasons" for each request. That callback returns why relays should
+// not query the node, or an empty list if the node is ready. The callback "changed" returns a channel that is closed when this list may have
+// changed. If that callback is nil, /readyz/watch checks the list only once per Heartbeat.
 func New(reasons func() []string, changed func() <-chan struct{}, metrics prometheus.Gatherer, log *slog.Logger) *Server {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -73,8 +73,8 @@ func (s *Server) ServeProfiles() {
 	s.mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
 }
 
-// Secure enables TLS with the credentials c, which identifies clients, and wraps all handlers in guard, which authorises each request. It must
-// be called after ServeProfiles and before Run.
+// Secure enables TLS with the credentials c, so that clients are identified by their certificates. The argument guard is a middleware that
+// authorises each request; Secure wraps all handlers in it. Call Secure after ServeProfiles and before Run.
 func (s *Server) Secure(c *mtls.Credentials, guard func(http.Handler) http.Handler) {
 	s.tls = c
 	s.http.Handler, s.http.ConnContext = guard(s.mux), mtls.ConnContext
@@ -83,7 +83,7 @@ func (s *Server) Secure(c *mtls.Credentials, guard func(http.Handler) http.Handl
 // Ready returns a channel that is closed once Run has started to serve.
 func (s *Server) Ready() <-chan struct{} { return s.ready }
 
-// Run serves HTTP on the listener until ctx ends, and closes the listener. It returns nil if ctx ended it.
+// Run serves HTTP on the listener until ctx ends, and closes the listener. It returns nil if it stopped because ctx ended.
 func (s *Server) Run(ctx context.Context, l net.Listener) error {
 	s.http.Handler = markBusy(connlimit.Of(l), s.http.Handler)
 	if s.tls != nil {

@@ -42,8 +42,9 @@ func (a *absence) text() string {
 
 func instant(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
-// FollowAgents runs until ctx ends. While this node is the leader, it detects sources that have lost their last agent. It also vouches for the
-// IPv4 sources whose agents are up to date, which allows nodes to answer that an address is free.
+// FollowAgents runs until ctx ends. While this node is the leader, it detects sources whose agents have all disconnected. It also vouches for
+// each IPv4 source whose agents are up to date: it confirms that the cluster has all leases of that source. This confirmation allows nodes to
+// answer that an address is free.
 func (s *Service) FollowAgents(ctx context.Context) {
 	var vouching sync.WaitGroup
 	defer vouching.Wait()

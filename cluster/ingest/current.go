@@ -149,9 +149,11 @@ func (s *localSessions) has(source string) bool {
 	return len(s.all[source]) > 0
 }
 
-// Feeds implements cluster.Deps.Feeds on the leader. connected reports whether an agent of the source has a session. current reports whether
-// all connected agents have sent all changes that they know of. While the leader waits for agents to connect after an outage, current also
-// requires a session of every agent that fed the source before: perhaps only one server of a pair knows of a renewal.
+// Feeds implements cluster.Deps.Feeds on the leader. The result "connected" is true if an agent of the source has a session. The result
+// "current" is true if, in addition, all connected agents have sent all changes that they know of.
+//
+// After an outage, the leader waits for agents to connect. During this wait, the result "current" is false until all known agents of the
+// source have a session. The reason is that only one DHCP server of a pair may know of a renewal.
 func (s *Service) Feeds(source string) (connected, current bool) {
 	s.local.mu.Lock()
 	defer s.local.mu.Unlock()

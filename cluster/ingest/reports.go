@@ -179,16 +179,17 @@ func (r *reports) list() []Report {
 	return out
 }
 
-// Reports returns the newest report of every agent that has a session with this node as leader, or had one in the last ten minutes. It adds a
-// report for each missing agent (see FollowAgents). The result is sorted by source and instance.
+// Reports returns the newest report of every agent that is connected to this node as the leader, or was connected in the last ten minutes. If
+// all agents of a source have disconnected (see FollowAgents), Reports adds a report for each missing agent. The result is sorted by source
+// and instance.
 func (s *Service) Reports() []Report { return s.reports.list() }
 
-// StartAgain asks all connected agents for a resync. It is called after an operator has made the cluster forget leases: another source may
-// have the same leases, and may have lost them to the forgotten source.
+// StartAgain asks all connected agents for a resync. It is called after an operator has made the cluster forget the leases of a source.
+// Another source may have the same leases, although the cluster had stored them under the forgotten source. The resync restores these leases.
 func (s *Service) StartAgain() { s.local.startAgain() }
 
-// Forgot deletes the reports of a source's disconnected agents; if instance is not empty, only that agent's report. It is called after an
-// operator has made the cluster forget the leases of that source or agent.
+// Forgot deletes the reports of a source's disconnected agents. If the argument instance is not empty, Forgot deletes only the report of the
+// agent with that instance name. Forgot is called after an operator has made the cluster forget the leases of that source or agent.
 func (s *Service) Forgot(source, instance string) {
 	s.reports.mu.Lock()
 	defer s.reports.mu.Unlock()

@@ -41,9 +41,9 @@ type Node interface {
 
 // Sessions is the part of the state machine (*fsm.FSM) that the ingest service uses.
 type Sessions interface {
-	// Session returns the sequence number of the newest applied batch in a source's epoch. known is false if the epoch is unknown.
+	// Session returns the sequence number of the newest applied batch in a source's epoch. The result "known" is false if the epoch is unknown.
 	Session(source string, epoch uint64) (applied uint64, known bool)
-	// Sources returns the state of every source that has fed the cluster.
+	// Sources returns the state of every source that has sent leases to the cluster.
 	Sources() []fsm.SourceState
 }
 

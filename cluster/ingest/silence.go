@@ -18,7 +18,7 @@ import (
 const (
 	LostLeases = "lost-leases" // a DHCP server's resync lacks leases that the server had before
 	SharedName = "shared-name" // two DHCP servers that do not share their leases use the same source name
-	PairCut    = "pair-cut"    // both DHCP servers of a pair are in the state partner-down, so each serves alone
+	PairCut    = "pair-cut"    // both DHCP servers of a pair are in the state partner-down, so each assigns leases without the other
 	SameAgent  = "same-agent"  // two agents of a source use the same instance name
 )
 

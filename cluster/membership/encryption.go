@@ -9,8 +9,8 @@ import (
 
 // Encryption configures the encryption of gossip. The zero value means clear text only.
 //
-// A running cluster switches from clear text in three steps: set Keys and TakeClear, then also set Seal, then unset TakeClear.
-// Finish each step on all nodes before the next one.
+// A running cluster switches from clear text to encrypted gossip in three steps: set Keys and TakeClear, then also set Seal, then
+// unset TakeClear. Finish each step on all nodes before the next one.
 type Encryption struct {
 	Keys      [][]byte // AES keys of 16, 24 or 32 octets; the first key encrypts, and all keys decrypt; see ReadKeys
 	Seal      bool     // encrypt the messages that this node sends

@@ -36,8 +36,8 @@ type Config struct {
 	// Deprecated: use Encryption.
 	SecretKey []byte
 
-	// Accepted is called with each accepted TCP connection. It may close this connection or earlier ones to limit their number. It
-	// may be nil.
+	// Accepted is called with each accepted TCP connection. To limit the number of connections, the callback may close the new
+	// connection or earlier ones. Accepted may be nil.
 	Accepted func(net.Conn)
 }
 
@@ -95,8 +95,8 @@ func New(cfg Config) (*Gossip, error) {
 	return g, nil
 }
 
-// Announce sets the metadata that gossip sends to other nodes about this node. It fails if the encoded metadata exceeds 512
-// octets. The id must be the same in every call.
+// Announce sets the metadata that gossip sends to other nodes about this node. It fails if the encoded metadata exceeds 512 octets.
+// self.ID must be the same in every call.
 func (g *Gossip) Announce(self Peer) error {
 	meta, err := self.meta()
 	if err != nil {
@@ -133,7 +133,8 @@ func (g *Gossip) Addr() string {
 // partWait is the delay before gossip restarts without the nodes of another cluster. More such nodes may be detected meanwhile.
 const partWait = time.Second
 
-// Run runs the gossip protocol until ctx ends. Call Announce first. Stopping sends no leave message: the node stays a member.
+// Run runs the gossip protocol until ctx ends. Call Announce first. When Run stops, it does not announce that the node leaves,
+// because the node stays a member of the cluster.
 func (g *Gossip) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		if err := g.takePart(ctx); err != nil {

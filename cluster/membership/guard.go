@@ -75,8 +75,8 @@ func (g *Gossip) drop(from net.Addr, why error) {
 	})
 }
 
-// Dropped returns the number of gossip messages that were dropped since New, because they were malformed or did not match this
-// node's encryption settings.
+// Dropped returns the number of gossip messages that were dropped since New was called. A message is dropped if it is malformed or
+// does not match this node's encryption settings.
 func (g *Gossip) Dropped() uint64 { return g.dropped.Load() }
 
 // took reports an accepted clear-text message to Config.Clear.

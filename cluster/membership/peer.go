@@ -10,7 +10,7 @@ const (
 	Alive   = "alive"
 	Dead    = "dead"
 	Left    = "left"
-	Unknown = "unknown" // remembered, but not seen in the gossip since the start
+	Unknown = "unknown" // the peer is known from an earlier run or from Learn, but has not appeared in the gossip since this node started
 )
 
 // Peer describes a node: the metadata that it announces by gossip, and its last known state.
@@ -19,7 +19,7 @@ type Peer struct {
 	Name          string `json:"name,omitempty"`    // the node's name, as shown to operators
 	RaftAddress   string `json:"raft,omitempty"`    // host:port of the node's Raft listener
 	GRPCAddress   string `json:"grpc,omitempty"`    // host:port of the node's gRPC listener
-	Expect        int    `json:"expect,omitempty"`  // number of nodes that it waits for to bootstrap a cluster; 0: it only joins
+	Expect        int    `json:"expect,omitempty"`  // how many nodes this node expects for creating a cluster; 0: the node only joins
 	Voter         bool   `json:"voter,omitempty"`   // whether the node wants to be a voter
 	HasState      bool   `json:"state,omitempty"`   // whether the node has a Raft log or a snapshot
 	ClusterID     string `json:"cluster,omitempty"` // the id of the node's cluster; empty until it is in a cluster

@@ -16,7 +16,7 @@ const lookupTimeout = 2 * time.Second
 type Seed struct {
 	Address string
 	Peers   []string // ids of the other nodes found at the address; empty if none was found
-	Self    bool     // whether the address leads to this node
+	Self    bool     // whether the address belongs to this node itself
 	Hidden  bool     // a node answers but cannot be identified, for example behind a load balancer that forwards no UDP
 }
 

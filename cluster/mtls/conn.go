@@ -33,7 +33,7 @@ const firstOfTLS = 0x16
 var ErrClear = errors.New("TLS is required here, and the peer speaks clear text; give it a certificate of the cluster")
 
 // Conn is a connection on one of the cluster's ports, with TLS or in clear text. The handshake runs within the first Read or Write, so
-// that a listener never waits for one.
+// that a listener never waits for a handshake.
 type Conn struct {
 	net.Conn
 	credentials *Credentials
@@ -54,8 +54,9 @@ func (c *Credentials) Server(socket net.Conn, port Port) *Conn {
 	return &Conn{Conn: socket, credentials: c, port: port}
 }
 
-// Client wraps a socket that was dialled to the node at addr (host:port). The mode decides between TLS and clear text. In the
-// modes Accept and Prefer, if the node refused the previous connection, Client uses the other of the two.
+// Client wraps a socket that was dialled to the node at addr (host:port). The mode decides between TLS and clear text. The modes Accept
+// and Prefer have a fallback: if that node has recently refused TLS, Client uses clear text, and if it has recently refused clear text,
+// Client uses TLS.
 func (c *Credentials) Client(socket net.Conn, port Port, addr string) *Conn {
 	return &Conn{Conn: socket, credentials: c, port: port, addr: addr}
 }
@@ -172,8 +173,8 @@ func (c *Conn) Write(b []byte) (int, error) {
 	return c.stream.Write(b)
 }
 
-// Close closes the socket immediately, without the TLS close_notify alert, which could block on a peer that does not read. No
-// data is truncated unnoticed, because Raft, gRPC and HTTP delimit their messages.
+// Close closes the socket immediately, without the TLS close_notify alert. Sending the alert could block if the peer does not read. The
+// peer still detects truncated data, because Raft, gRPC and HTTP delimit their messages.
 func (c *Conn) Close() error {
 	c.credentials.open.remove(c)
 	return c.Conn.Close()
@@ -182,8 +183,8 @@ func (c *Conn) Close() error {
 // NetConn returns the socket below TLS.
 func (c *Conn) NetConn() net.Conn { return c.Conn }
 
-// Identity returns the identity of the peer of an accepted connection. ok is false in clear text, and if an HTTP client sent no
-// certificate or a certificate without a role.
+// Identity returns the identity of the peer of an accepted connection. ok is false if the connection is in clear text. It is also false
+// if an HTTP client sent no certificate or a certificate without a role.
 func (c *Conn) Identity() (i Identity, ok bool) { return c.identity, c.identity.Role != "" }
 
 // PeerCertificate returns the peer's certificate, or nil if the peer sent none.

@@ -17,20 +17,22 @@ import (
 // pollEvery is how often Run checks the files for changes.
 const pollEvery = 10 * time.Second
 
-// Config names the certificate of a node, a feeder or an operator, and the certificate authorities that it trusts.
+// Config holds the TLS settings of a node, a feeder or an operator: the files with its certificate and key, and with the
+// certificate authorities that it trusts.
 type Config struct {
 	Certificate string       // path of a PEM file with the local certificate, followed by its intermediate certificates
 	Key         string       // path of a PEM file with the private key
 	CA          string       // path of a PEM file with the cluster's authorities: both the old and the new one during a rotation
 	CRL         string       // path of a file with the authorities' revocation lists, in PEM or DER; optional
-	Cluster     string       // the cluster's name, on a node; a client leaves it empty, and the name is taken from its certificate
+	Cluster     string       // on a node: the cluster's name; a client leaves this field empty, and uses the name in its certificate
 	Mode        Mode         // a node's TLS mode; feeders and operators always use Required
 	Grants      []Grant      // on a node: the roles for peers whose certificates contain no role
 	Logger      *slog.Logger // nil discards the log
 	Metrics     *Metrics     // nil: no metrics are exported
 
-	// RelayAuthorities returns the authorities that the node currently trusts for relays' certificates. Certificates from these
-	// authorities are rejected on the cluster's ports, and TLS files that would make them valid there are refused. It may be nil.
+	// RelayAuthorities returns the authorities that the node currently trusts for relays' certificates. The cluster's ports reject
+	// certificates from these authorities. Loading TLS files fails if the files would make such certificates valid on the cluster's
+	// ports. RelayAuthorities may be nil.
 	RelayAuthorities func() []*x509.Certificate
 
 	// Revoked returns an error if a peer's certificate is revoked; see also Credentials.EndRevoked. If Revoked is nil, only the CRL
@@ -130,8 +132,8 @@ func (c *Credentials) Strict() *Credentials {
 	return strict
 }
 
-// Reconfigure changes the TLS mode and the grants at run time. Run then closes, one at a time, the open connections that the new
-// settings do not allow.
+// Reconfigure changes the TLS mode and the role assignments (see Grant) at run time. If the new settings do not allow some open
+// connections, Run then closes those connections one at a time.
 func (c *Credentials) Reconfigure(mode Mode, grants []Grant) {
 	r := *c.rules.Load()
 	r.mode, r.grants = mode, grants

@@ -3,11 +3,11 @@
 // starttls handles TLS with relays.
 //
 //   - Only TLS 1.3 is supported. TLS and clear text share a port; the first octet of a connection shows which one is used.
-//   - The role is a URI in the certificate's subject alternative name: leasehold://CLUSTER/ROLE/NAME. Grants assign roles to
-//     certificates without such a URI, for example from the operator's existing authority.
+//   - The role is a URI in the certificate's subject alternative name: leasehold://CLUSTER/ROLE/NAME. Some certificates have no
+//     such URI, for example those from the operator's existing authority. A Grant assigns a role to them.
 //   - A node checks another node's authority, cluster and role, but not its host name. So a node needs no new certificate when
 //     its address changes.
 //   - A running cluster can switch from clear text to TLS; see Mode.
-//   - The files are reloaded when they change. Connections whose peer then fails verification are closed one at a time.
-//     Connections with a revoked certificate are closed immediately.
+//   - The TLS files are reloaded when they change. If the new files make a peer's certificate invalid, the connections of that peer
+//     are closed one at a time. Connections with a revoked certificate are closed immediately.
 package mtls

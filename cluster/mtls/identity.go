@@ -20,7 +20,7 @@ type Role string
 // The roles that a certificate can give its holder.
 const (
 	Node     Role = "node"     // a member of the cluster
-	Feeder   Role = "feeder"   // sends leases, but only for the sources in its identity
+	Feeder   Role = "feeder"   // sends leases, but only for the sources listed in Identity.Sources
 	Operator Role = "operator" // administers the cluster
 	Reader   Role = "reader"   // reads status and metrics
 	Support  Role = "support"  // a reader who may also search for clients
@@ -49,8 +49,9 @@ func (i Identity) equal(other Identity) bool {
 	return i.Cluster == other.Cluster && i.Role == other.Role && i.Name == other.Name && slices.Equal(i.Sources, other.Sources)
 }
 
-// URI returns the identity as it is written in a certificate: leasehold://CLUSTER/ROLE/NAME. Unless a feeder's only source is its
-// name, the sources follow as a query: ?source=kea-a&source=kea-b.
+// URI returns the identity as it is written in a certificate: leasehold://CLUSTER/ROLE/NAME. For a feeder, the sources follow as a query
+// string: ?source=kea-a&source=kea-b. The query string is omitted if the feeder has only one source, and that source has the same name as
+// the feeder.
 func (i Identity) URI() string {
 	u := Scheme + "://" + escapeCluster(i.Cluster) + "/" + string(i.Role) + "/" + url.PathEscape(i.Name)
 	if i.Role == Feeder && !slices.Equal(i.Sources, []string{i.Name}) && len(i.Sources) > 0 {
@@ -103,7 +104,7 @@ func unescapeCluster(host string) (string, error) {
 	return url.PathUnescape(strings.ReplaceAll(host, "=", "%"))
 }
 
-// Grant assigns a role to certificates that contain none, such as those from the operator's existing certificate authority.
+// Grant assigns a role to certificates that contain no role, such as certificates from the operator's existing certificate authority.
 type Grant struct {
 	Role    Role
 	Names   []string // the DNS names, URIs, IP addresses or mail addresses that get the role (see certificate.Names)

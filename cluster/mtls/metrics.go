@@ -51,7 +51,7 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 
 func (m *Metrics) show(c *Credentials) { m.notAfter.Set(float64(c.NotAfter().Unix())) }
 
-// CountClear increments the metric MetricClear for a peer that uses clear text, and so would be refused in the mode Required.
+// CountClear increments the metric MetricClear for a peer that uses clear text. The mode Required would refuse such a peer.
 func (c *Credentials) CountClear(port Port, peer net.Addr) {
 	host, m := hostOf(peer), c.metrics
 	m.mu.Lock()

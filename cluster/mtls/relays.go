@@ -9,8 +9,8 @@ import (
 	"github.com/leasehold/leasehold/internal/keyfile"
 )
 
-// CheckRelayAuthorities returns an error if a relay's certificate from one of these authorities would also be valid on the
-// cluster's ports.
+// CheckRelayAuthorities checks the certificate authorities for relays, given as the argument. It returns an error if a certificate
+// from one of these authorities would also be valid on the cluster's ports.
 func (c *Credentials) CheckRelayAuthorities(relays []*x509.Certificate) error {
 	return checkSeparate(c.store.Current(), relays)
 }

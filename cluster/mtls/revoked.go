@@ -23,8 +23,8 @@ func (c *Credentials) checkRevoked(chain []*x509.Certificate) error {
 	return c.revoked(chain[0], i.Role)
 }
 
-// EndRevoked immediately closes all incoming and outgoing connections whose peer has a revoked certificate. Call it when the set
-// of certificates that Config.Revoked rejects has changed.
+// EndRevoked immediately closes all incoming and outgoing connections whose peer has a revoked certificate. Call EndRevoked
+// whenever the callback Config.Revoked begins to reject a different set of certificates.
 func (c *Credentials) EndRevoked() {
 	c.open.mu.Lock()
 	conns := slices.Collect(maps.Keys(c.open.conns))

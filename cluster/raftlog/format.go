@@ -6,7 +6,8 @@ import (
 	"fmt"
 )
 
-// ErrNewer is wrapped by the error of Open for an undamaged file whose format only a newer version can read.
+// ErrNewer means that the file is not damaged, but has a format that only a newer version can read. Open returns an error that wraps
+// ErrNewer.
 var ErrNewer = errors.New("written by a newer version")
 
 // format is the format of the files that this version writes, and the newest that it reads. Data that older versions may ignore,

@@ -20,7 +20,8 @@ import (
 var (
 	// ErrDamaged is wrapped by every error about a corrupt file: its content differs from what was written.
 	ErrDamaged = errors.New("damaged")
-	// ErrKeyNotFound is returned for a key that the stable store does not have. Raft compares its text, so the text must not change.
+	// ErrKeyNotFound is returned for a key that the stable store does not have. Raft recognises this error by its message, so the message must
+	// not change.
 	ErrKeyNotFound = errors.New("not found")
 	// ErrInUse is wrapped by the error of Open when another process has locked the file.
 	ErrInUse = errors.New("another process has it open")
@@ -36,7 +37,8 @@ var (
 	keySnapshot = []byte("Snapshot")
 )
 
-// Log is a raft.LogStore and a raft.StableStore in one file: a BoltStore of raft-boltdb, and the checks that find damage in it.
+// Log is a raft.LogStore and a raft.StableStore in one file. It wraps a BoltStore of raft-boltdb, and adds checks that detect corruption of
+// the file.
 type Log struct {
 	store    *raftboltdb.BoltStore
 	path     string
@@ -144,9 +146,9 @@ func (l *Log) FirstIndex() (uint64, error) { return l.extent.Load().first, nil }
 // LastIndex returns the index of the newest entry, or 0 if the log is empty.
 func (l *Log) LastIndex() (uint64, error) { return l.extent.Load().last, nil }
 
-// Require checks that the log has no gap after floor, the index of the newest snapshot. Call it once, before the log is used. From then on,
-// GetLog reports a missing entry after floor as ErrDamaged instead of raft.ErrLogNotFound. Gaps up to floor are normal: Raft leaves one when
-// it installs a snapshot.
+// Require checks that no log entry is missing after the newest snapshot. The argument floor is the index of that snapshot. Call Require
+// once, before the log is used. From then on, if an entry after this index is missing, GetLog returns ErrDamaged instead of
+// raft.ErrLogNotFound. Gaps up to this index are normal: Raft creates a gap when it installs a snapshot.
 func (l *Log) Require(floor uint64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -157,7 +159,8 @@ func (l *Log) Require(floor uint64) error {
 	return nil
 }
 
-// Advance raises the floor that Require set to the index of a newer snapshot. A lower index is ignored.
+// Advance replaces the snapshot index that was given to Require with the index of a newer snapshot. Entries up to the new index may then be
+// missing from the log. A lower index is ignored.
 func (l *Log) Advance(floor uint64) {
 	for old := l.floor.Load(); old < floor && !l.floor.CompareAndSwap(old, floor); old = l.floor.Load() {
 	}

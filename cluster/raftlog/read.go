@@ -7,8 +7,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// GetLog reads the entry at index and verifies its checksum. It returns raft.ErrLogNotFound if there is no such entry, and an error that wraps
-// ErrDamaged if the entry is corrupt, or is missing although Require has asked for it.
+// GetLog reads the entry at index, verifies its checksum, and stores the entry in *into. It returns raft.ErrLogNotFound if there is no such
+// entry. It returns an error that wraps ErrDamaged if the entry is corrupt, or if an entry after the newest snapshot is missing (see
+// Require).
 func (l *Log) GetLog(index uint64, into *raft.Log) error {
 	verified, err := l.read(index, into)
 	if verified || err != nil && err != raft.ErrLogNotFound || err != nil && !l.required(index) {

@@ -7,8 +7,9 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
-// Set stores a value, such as Raft's vote, on disk, followed by a checksum of 8 octets. A program that reads the file with raft-boltdb alone
-// takes these octets for part of the value. A vote then matches no candidate, so the node grants no further vote in that term, which is safe.
+// Set stores a value, such as Raft's vote, on disk, followed by a checksum of 8 octets. A program that uses raft-boltdb without this package
+// treats the checksum as part of the value. For such a program the stored vote matches no candidate, so the program grants no further vote in
+// that term. This is safe.
 func (l *Log) Set(key, value []byte) error {
 	return l.write("write to", func(tx uint64) (spans, error) {
 		if err := l.announce(l.spans.extent(tx + 2)); err != nil {
@@ -35,7 +36,7 @@ func (l *Log) Get(key []byte) (value []byte, err error) {
 	return value, nil
 }
 
-// SetUint64 stores a number, such as Raft's term, on disk, in a form that raft-boltdb alone can read too.
+// SetUint64 stores a number, such as Raft's term, on disk. A program that uses raft-boltdb without this package can also read the number.
 func (l *Log) SetUint64(key []byte, n uint64) error {
 	return l.Set(key, binary.BigEndian.AppendUint64(nil, n))
 }

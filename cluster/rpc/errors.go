@@ -53,8 +53,8 @@ func mappings() []mapping {
 	}
 }
 
-// ToStatus converts err to a gRPC status error. If err wraps one of the project's sentinel errors, the status names it, so that FromStatus can
-// restore it. A nil error, or an error that is already a status, is returned unchanged.
+// ToStatus converts err to a gRPC status error. If err wraps one of the project's sentinel errors, the status includes the name of that
+// sentinel error, so that FromStatus can restore the error. A nil error, or an error that is already a status, is returned unchanged.
 func ToStatus(err error) error {
 	if err == nil {
 		return nil
@@ -78,8 +78,8 @@ func ToStatus(err error) error {
 	return status.Error(codes.Internal, err.Error())
 }
 
-// FromStatus reverses ToStatus. If the status names a sentinel error, the result wraps that error. Otherwise the codes Canceled and
-// DeadlineExceeded wrap the matching error of package context. Any other error is returned unchanged.
+// FromStatus reverses ToStatus. If the status names a sentinel error, the result wraps that error. Otherwise, if the status code is Canceled
+// or DeadlineExceeded, the result wraps the matching error of package context. Any other error is returned unchanged.
 func FromStatus(err error) error {
 	s, ok := status.FromError(err)
 	if err == nil || !ok {

@@ -31,15 +31,17 @@ const (
 	minClientPing      = pingInterval / 2
 )
 
-// Dialer returns the TCP dialer that Vigilant uses. Its keepalive settings detect a failed node within seconds.
+// Dialer returns the TCP dialer for gRPC connections to a node (see the function Vigilant). The dialer's keepalive settings detect a failed
+// node within seconds.
 func Dialer() net.Dialer {
 	return net.Dialer{KeepAliveConfig: net.KeepAliveConfig{
 		Enable: true, Idle: keepAliveIdle, Interval: keepAliveInterval, Count: keepAliveCount,
 	}}
 }
 
-// Vigilant returns the dial options that every gRPC client of a node needs, besides credentials. With them the client detects a failed node
-// within seconds, and resolves the node's name again for each new connection, in case its address has changed.
+// Vigilant returns the dial options that every gRPC client of a node needs, besides credentials. With these options the client detects a
+// failed node within seconds. The client also resolves the node's host name again for each new connection, in case the node's address has
+// changed.
 func Vigilant() []grpc.DialOption {
 	return []grpc.DialOption{
 		grpc.WithResolvers(byName{resolver.Get("passthrough")}),

@@ -43,7 +43,8 @@ func (p *Peers) ReadIndex(ctx context.Context, addr, clusterID string) (cluster.
 	return ri, err
 }
 
-// ReadIndexFor is like ReadIndex; by identifies the asking node. If proven is false, that node must confirm the leader's term itself.
+// ReadIndexFor is like ReadIndex, but also identifies the requesting node, in the Reader argument. If the result "proven" is false, the
+// requesting node must confirm by itself that the leader's term is still current.
 func (p *Peers) ReadIndexFor(ctx context.Context, addr, clusterID string, by cluster.Reader) (ri cluster.ReadIndex, proven bool, err error) {
 	c, err := p.peer(addr)
 	if err != nil {
@@ -95,7 +96,7 @@ func (p *Peers) Describe(ctx context.Context, addr string, stateHash bool) (clus
 	return d, nil
 }
 
-// Members asks a node over gRPC for the replicated membership as it knows it.
+// Members asks the node at addr for its copy of the replicated membership.
 func (p *Peers) Members(ctx context.Context, addr string) ([]cluster.Member, error) {
 	conn, err := p.pool.Conn(addr)
 	if err != nil {
@@ -113,7 +114,7 @@ func (p *Peers) Members(ctx context.Context, addr string) ([]cluster.Member, err
 	return out, nil
 }
 
-// Join sends a join request to the node at addr, which forwards it to the leader. It returns the cluster's id.
+// Join sends a join request to the node at addr. That node forwards the request to the leader. Join returns the cluster's id.
 func (p *Peers) Join(ctx context.Context, addr string, j cluster.JoinRequest) (clusterID string, err error) {
 	conn, err := p.pool.Conn(addr)
 	if err != nil {

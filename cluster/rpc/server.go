@@ -102,8 +102,8 @@ func (s *Server) SetServing(serving bool) {
 	s.health.SetServingStatus("", state)
 }
 
-// Run serves gRPC on the listener until ctx ends, and closes the listener. Calls in progress then have five seconds to finish. Run returns nil
-// if ctx ended it.
+// Run serves gRPC on the listener until ctx ends, and closes the listener. Calls in progress then have five seconds to finish. Run returns
+// nil if it stopped because ctx ended.
 func (s *Server) Run(ctx context.Context, l net.Listener) error {
 	defer s.end()
 	s.limiter = connlimit.Of(l)

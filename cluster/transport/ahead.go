@@ -9,9 +9,10 @@ import "github.com/hashicorp/raft"
 // before the leader goes back, this transport sends the follower the entries after the end of the follower's log. If the follower accepts
 // them, the two logs are the same.
 
-// KnowLog sets the callback that returns the term of the entry at index in this node's log. The callback must return ok == false
-// unless the node is still the leader of the term given as leads. A former leader may already hold entries of its successor;
-// mixed with its older entries, they would describe a log that no node ever had.
+// KnowLog sets the callback that returns the term of the entry at index in this node's log. The callback's second argument is the term in
+// which this node is sending as the leader. The callback must return ok == false if the node is not the leader of that term any more. The
+// reason is that a former leader may already hold entries from the next leader. A message that mixes those entries with older ones would
+// describe a log that no node ever had.
 func (t *Transport) KnowLog(term func(index, leads uint64) (term uint64, ok bool)) {
 	t.term.Store(&term)
 }

@@ -14,10 +14,10 @@ import (
 	"github.com/leasehold/leasehold/cluster/mtls"
 )
 
-// CommitNotifier sends a leader's commit index immediately to followers that are serving reads. Raft alone sends the index with
-// its next message, up to 20 ms later, and followers do not apply the entries until then. The notification is an ordinary
-// AppendEntries without entries, whose previous entry is the newest committed one. A follower that lacks this entry, or is in
-// another term, refuses the message.
+// CommitNotifier sends a leader's commit index immediately to followers that are serving reads. Raft alone sends the index with its
+// next message, up to 20 ms later, and followers do not apply the entries until then. The notification is an ordinary AppendEntries
+// request without entries. Its field PrevLogEntry is the index of the newest committed entry. A follower that lacks this entry, or
+// is in another term, refuses the message.
 type CommitNotifier struct {
 	leader    Leader
 	sender    *Transport
@@ -34,7 +34,7 @@ type Leader struct {
 	Cluster string             // the cluster's name
 	ID      raft.ServerID      // the leader's server id
 	Address raft.ServerAddress // the leader's address in the Raft configuration
-	Term    uint64             // the leader's term; it must have committed an entry in this term
+	Term    uint64             // the leader's term; the leader must already have a committed entry from this term
 	TLS     *mtls.Credentials  // credentials for connections to followers; nil: clear text
 }
 
@@ -46,8 +46,8 @@ type follower struct {
 	busy  bool   // a message to the follower is in flight
 }
 
-// NewCommitNotifier returns a CommitNotifier, which sends nothing before Run. committed must return the leader's commit index.
-// intercept lets tests wrap the transport to inject faults; it may be nil.
+// NewCommitNotifier returns a CommitNotifier, which sends nothing before Run. The callback "committed" must return the leader's
+// commit index. The callback intercept lets tests wrap the transport to inject faults, and may be nil.
 func NewCommitNotifier(l Leader, committed func() uint64, intercept func(raft.Transport) raft.Transport, log *slog.Logger, raftLog hclog.Logger) (*CommitNotifier, error) {
 	layer, err := NewLayer(newDeaf(), string(l.Address), l.Cluster, string(l.ID), log)
 	if err != nil {
@@ -64,9 +64,10 @@ func NewCommitNotifier(l Leader, committed func() uint64, intercept func(raft.Tr
 	return c, nil
 }
 
-// Follow subscribes a server to commit notifications, until one of them fails. If idle is true, the server is notified only up to
-// the current commit index: a message for each commit would be a tenth of its work. reaches is the last index of the server's
-// log, including entries in flight. A new server is not added if reaches is below the commit index.
+// Follow subscribes a server to commit notifications. The subscription ends when a notification fails. If the argument idle is
+// true, the server is notified only up to the current commit index, because a message for each commit would make up a tenth of an
+// idle server's work. The argument "reaches" is the last index of the server's log, including entries that are still being sent. If
+// this index is below the commit index, Follow does not add a new subscription.
 func (c *CommitNotifier) Follow(id raft.ServerID, addr raft.ServerAddress, reaches uint64, idle bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

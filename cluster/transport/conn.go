@@ -12,7 +12,7 @@ import (
 // goroutine that also votes and appends. TCP keepalive detects a sender whose host is gone, but not one whose process hangs.
 const stallTimeout = 20 * time.Second
 
-// ErrStalled is wrapped by the error about a peer that stopped in the middle of a message.
+// ErrStalled means that a peer stopped sending in the middle of a message. The connection's error wraps ErrStalled.
 var ErrStalled = errors.New("peer stalled in the middle of a message")
 
 // conn is an accepted connection. It counts towards MaxConns until it is closed, and fails when a message stalls. One goroutine

@@ -15,8 +15,8 @@ import (
 // ErrDeposed is returned to Raft for a message whose sender is no longer the leader, because a later term has begun.
 var ErrDeposed = errors.New("the sender no longer leads: it knows of a later term")
 
-// KnowTerm sets the callback that returns this node's current Raft term, or 0 if the term is not known yet. The transport then
-// does not send entries, heartbeats or snapshots of an earlier term. current must be safe for concurrent use.
+// KnowTerm sets the callback that returns this node's current Raft term, or 0 if the term is not known yet. The transport then does not
+// send entries, heartbeats or snapshots of an earlier term. The callback must be safe for concurrent use.
 func (t *Transport) KnowTerm(current func() uint64) { t.current.Store(&current) }
 
 // deposed reports whether this node's current term is later than term.

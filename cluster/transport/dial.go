@@ -12,8 +12,8 @@ import (
 	"github.com/leasehold/leasehold/cluster/mtls"
 )
 
-// Dial connects to a server, given as id@host:port, and sends the preamble. Both steps must finish within timeout, or within 3
-// seconds if that is shorter. After HangUp, Dial fails immediately.
+// Dial connects to a server, given as id@host:port, and sends the preamble, which names the cluster and the target server. The time
+// limit for both steps together is the argument timeout, but at most 3 seconds. After HangUp, Dial fails immediately.
 func (l *Layer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	return l.connect(context.Background(), to, timeout, magicRaft)
 }

@@ -61,10 +61,10 @@ type Layer struct {
 
 var _ raft.StreamLayer = (*Layer)(nil)
 
-// NewLayer returns a Layer that accepts connections on ln, starting with the first call of Accept. advertise is this server's
-// address, and begins with the host:port that other nodes dial; if it is empty, the address of ln is used. cluster is the
-// cluster's name and id is this node's server id, at most 255 octets each. The layer closes connections that are meant for
-// another cluster or server.
+// NewLayer returns a Layer that accepts connections on ln, starting with the first call of Accept. The argument advertise is this
+// server's address, and begins with the host:port that other nodes dial. If this argument is empty, the address of ln is used. The
+// arguments cluster and id are the cluster's name and this node's server id, at most 255 octets each. The layer closes connections
+// that are meant for another cluster or server.
 func NewLayer(ln net.Listener, advertise, cluster, id string, logger *slog.Logger) (*Layer, error) {
 	if len(cluster) > maxName || len(id) > maxName {
 		return nil, fmt.Errorf("cluster name of %d octets, server id of %d, want at most %d", len(cluster), len(id), maxName)
@@ -96,7 +96,8 @@ func (a address) String() string { return string(a) }
 // Addr returns the Raft address that this node advertises.
 func (l *Layer) Addr() net.Addr { return l.address }
 
-// Accept waits for a Raft connection whose preamble names this cluster and server. After Close it returns net.ErrClosed.
+// Accept waits for a Raft connection whose first message (the preamble) names this cluster and server. After Close it returns
+// net.ErrClosed.
 func (l *Layer) Accept() (net.Conn, error) {
 	l.start.Do(func() { l.begin(l.listen) })
 	select {

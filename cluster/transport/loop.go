@@ -51,13 +51,13 @@ func (t *Transport) Needed() (index uint64, ok bool) {
 	return index, ok
 }
 
-// ErrReplaced is returned to Raft when a snapshot was not sent because the leader has already deleted the entries after it. This
-// happens if the leader takes a new snapshot while Raft is still reading the old one: Raft reads a snapshot completely before
-// sending it. Raft then retries with the newest snapshot.
+// ErrReplaced is returned to Raft when a snapshot was not sent because the leader has already deleted the log entries that follow
+// the snapshot. This happens if the leader takes a new snapshot while Raft is still reading the old one: Raft reads a snapshot
+// completely before sending it. Raft then retries with the newest snapshot.
 var ErrReplaced = errors.New("not sent: a newer snapshot has replaced it")
 
 // KeepLog sets the callback that reports whether the leader's log still has the entry at index. If the callback returns true, the
-// log must keep that entry for as long as Needed returns its index.
+// log must keep that entry for as long as the method Needed returns the entry's index.
 func (t *Transport) KeepLog(reaches func(index uint64) bool) { t.reaches.Store(&reaches) }
 
 // need records the last entry that a server has, or will have after its snapshot arrives.

@@ -17,8 +17,8 @@ var ErrRestoring = errors.New("this node cannot lead before it has restored its 
 
 // Pacing holds the callbacks that slow Raft down while the state machine is behind. They must be safe for concurrent use.
 type Pacing struct {
-	Commits func() uint64 // returns the highest commit index that may be passed to Raft; 0 while the newest snapshot is being restored
-	MayLead func() bool   // reports whether the node could work as leader; if not, it asks for no votes and refuses leadership transfers
+	Commits func() uint64 // returns the highest commit index that Raft may learn of; 0 while the newest snapshot is being restored
+	MayLead func() bool   // reports whether the node could work as leader; if not, the node requests no votes and refuses leadership transfers
 }
 
 // paced is the transport that Raft uses. It applies Pacing to the messages.
@@ -31,7 +31,8 @@ type paced struct {
 	inbox chan raft.RPC
 }
 
-// Pace returns the transport to give to Raft, which applies pacing to the messages. link is t itself, or a wrapper around t.
+// Pace returns the transport that the caller must give to Raft. This transport uses the callbacks in Pacing to slow Raft down while the
+// state machine is behind. The argument link is t itself, or a wrapper around t.
 func (t *Transport) Pace(link raft.Transport, pacing Pacing) raft.Transport {
 	p := &paced{Transport: link, WithPreVote: t, WithClose: t, Pacing: pacing, layer: t.layer, inbox: t.inbox}
 	if l, ok := link.(raft.WithPreVote); ok {

@@ -6,7 +6,8 @@ import (
 	"io"
 )
 
-// ErrPreamble is wrapped by the error for a connection whose preamble is malformed, or names another cluster or server.
+// ErrPreamble means that the first message of a connection (the preamble) is malformed, or names another cluster or server. The
+// connection's error wraps ErrPreamble.
 var ErrPreamble = errors.New("bad preamble")
 
 // The magic is the first octets of a connection, and identifies its purpose.

@@ -30,8 +30,9 @@ type Status struct {
 
 // Prober checks that the processes of other nodes are running. *Transport implements it.
 type Prober interface {
-	// Probe connects to a server, probes it repeatedly, and calls answered with each answer. It waits for interval between an answer
-	// and the next probe. It returns when ctx ends, or as soon as the connection fails or is closed. The error is never nil.
+	// Probe connects to a server, probes it repeatedly, and passes each answer to the callback "answered". The argument interval is the
+	// pause between an answer and the next probe. Probe returns when ctx ends, or as soon as the connection fails or is closed. The
+	// error is never nil.
 	Probe(ctx context.Context, id raft.ServerID, addr raft.ServerAddress, interval time.Duration, answered func(Status)) error
 }
 
@@ -58,7 +59,7 @@ func parseStatus(b *[statusOctets]byte) Status {
 	}
 }
 
-// AnswerProbes sets the callback that answers the probes of other nodes. Call it before Raft starts. status must not block.
+// AnswerProbes sets the callback that answers the probes of other nodes. Call it before Raft starts. The callback must not block.
 func (t *Transport) AnswerProbes(status func() Status) { t.layer.status.Store(&status) }
 
 // answerProbes answers the probes of one node until the node closes the connection.

@@ -29,7 +29,7 @@ type IndexRequest struct {
 
 // IndexAnswer is the answer to an IndexRequest.
 type IndexAnswer struct {
-	Index    uint64 // the read index; 0 if the request had TermOnly
+	Index    uint64 // the read index; 0 if IndexRequest.TermOnly was set
 	Term     uint64
 	Unproven bool // the requesting node must confirm that Term is still current before it uses Index
 }

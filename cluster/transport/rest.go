@@ -12,11 +12,13 @@ import (
 // repetition, and the leader then pauses until its log grows. The mark is NoRetryBackoff, which Raft reads only in a refusal.
 // Older versions neither set nor read it.
 
-// RestFor lets this node, as leader, send only heartbeats for up to d to a follower that has all entries and the commit index.
-// Call it before Raft starts. The caller must then call Stored whenever entries are appended to the log.
+// RestFor reduces the traffic of an idle leader. If a follower has all entries and knows the commit index, the leader pauses
+// replication to that follower and sends only heartbeats. The argument d is the longest pause. Call RestFor before Raft starts. The
+// caller must then call Stored whenever entries are appended to the log.
 func (t *Transport) RestFor(d time.Duration) { t.rest.limit = d }
 
-// Stored notifies the transport that index is the last index of this node's log. It wakes pipelines that are paused by RestFor.
+// Stored notifies the transport that index is the last index of this node's log. This resumes replication to followers for which it
+// was paused; see RestFor.
 func (t *Transport) Stored(index uint64) {
 	t.rest.mu.Lock()
 	defer t.rest.mu.Unlock()

@@ -44,7 +44,7 @@ var (
 	_ raft.WithClose   = (*Transport)(nil)
 )
 
-// New starts Raft's transport over the layer. Close it after Raft was shut down.
+// New starts Raft's transport over the layer. Close the transport after Raft has shut down.
 func New(layer *Layer, logger hclog.Logger) *Transport {
 	t := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream:                  layer,
@@ -63,13 +63,14 @@ func New(layer *Layer, logger hclog.Logger) *Transport {
 // (hashicorp/raft#695).
 func (t *Transport) SetHeartbeatHandler(func(raft.RPC)) {}
 
-// ErrHeld is returned to Raft for a leader's message that was not sent because the disk with the log does not respond; see
-// Transport.Hold.
+// ErrHeld is returned to Raft when the transport does not send a leader's message, because the disk that stores the leader's log
+// does not respond. See Transport.Hold.
 var ErrHeld = errors.New("not sent: the disk with the log does not respond")
 
-// Hold makes the transport refuse to send a leader's entries and heartbeats while held returns true, so that the other nodes
-// elect a new leader. Raft writes its log on one goroutine and sends from others. Without Hold, a leader whose disk hangs would
-// keep sending heartbeats and stay leader, although the cluster can commit nothing. held must be safe for concurrent use.
+// Hold sets a callback that blocks a leader's messages. While the callback returns true, the transport sends no entries and no
+// heartbeats, so that the other nodes elect a new leader. Raft writes its log on one goroutine and sends messages from other
+// goroutines. Without Hold, a leader whose disk hangs would keep sending heartbeats and stay leader, although the cluster can
+// commit nothing. The callback must be safe for concurrent use.
 func (t *Transport) Hold(held func() bool) { t.hold.Store(&held) }
 
 func (t *Transport) held() bool {
@@ -78,7 +79,7 @@ func (t *Transport) held() bool {
 }
 
 // AddressEnd separates the host:port in a server's address from an optional suffix. The transport ignores the suffix; package
-// cluster uses it.
+// cluster uses the suffix.
 const AddressEnd = "/"
 
 // target returns the address to pass to Layer.Dial: id@host:port, optionally followed by AddressEnd and a suffix.
@@ -111,7 +112,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, req
 	return err
 }
 
-// RequestVote asks the server with the id for its vote in Raft's election.
+// RequestVote asks the server with the given id for its vote in Raft's election.
 func (t *Transport) RequestVote(id raft.ServerID, addr raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
 	return pastStale(func() error { return t.NetworkTransport.RequestVote(id, target(id, addr), req, resp) })
 }
@@ -128,8 +129,8 @@ func pastStale(call func() error) error {
 	}
 }
 
-// RequestPreVote asks a server whether it would vote for this node. It records a separate metric, because Raft's metrics count a
-// pre-vote as a vote.
+// RequestPreVote asks a server whether it would vote for this node. It records a separate metric, because Raft's metrics do not
+// distinguish pre-votes from votes.
 func (t *Transport) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	defer metrics.MeasureSince([]string{"raft", "rpc", "requestPreVote"}, time.Now())
 	return pastStale(func() error { return t.NetworkTransport.RequestPreVote(id, target(id, addr), req, resp) })

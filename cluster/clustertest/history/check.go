@@ -18,14 +18,15 @@ var ErrUndecided = errors.New("history not decided in time")
 // Violation is the error for a group whose history is not linearizable.
 type Violation struct {
 	Group int
-	// Culprit describes the first read, in the order of return times, that makes the history non-linearizable. It is empty if the
-	// writes alone are not linearizable.
+	// Culprit describes the first read that makes the history non-linearizable. Reads are ordered by the time at which they returned.
+	// Culprit is empty if the writes alone are not linearizable.
 	Culprit string
-	// Around describes up to 40 operations that overlap the culprit in time, or up to 40 writes if there is no culprit.
+	// Around describes up to 40 operations that ran at the same time as the read in Culprit. If Culprit is empty, Around describes up
+	// to 40 writes.
 	Around []string
 }
 
-// Error names the group and the culprit, and lists the operations around it.
+// Error names the group and the read that breaks linearizability (Culprit), and lists the operations in Around.
 func (v *Violation) Error() string {
 	what := v.Culprit
 	if what == "" {

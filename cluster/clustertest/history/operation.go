@@ -28,7 +28,8 @@ func One(key int) Keys { return 1 << key }
 // Has reports whether the set contains key.
 func (k Keys) Has(key int) bool { return k&One(key) != 0 }
 
-// Write is one batch of changes. It sets each key in Keys to its version in To; version 0 ends the binding.
+// Write is one batch of changes. The field Keys selects the keys to change, and the field To holds their new versions. Version 0
+// ends the binding.
 type Write struct {
 	Chain    int    // the chain that the batch belongs to, from 0 to MaxChains-1
 	Sequence uint32 // the batch's number within its chain, starting at 1
@@ -36,11 +37,12 @@ type Write struct {
 	To       Versions
 }
 
-// Read is the result of a query: each key in Keys had the version given in Saw.
+// Read is the result of a query. The field Keys selects the keys that were read, and the field Saw holds the versions that the
+// query returned.
 type Read struct {
 	Keys  Keys
 	Saw   Versions
-	Bound time.Duration // the allowed staleness, counted back from the call; 0 for a strict read
+	Bound time.Duration // how much older than the start of the read the state may be; 0 if the state must be current
 }
 
 // operation is a write or a read with its times on the clock of its Recorder.

@@ -17,7 +17,8 @@ type group struct {
 	ops     []operation
 }
 
-// NewRecorder returns a Recorder with one group for each element of initial, which holds the group's initial versions.
+// NewRecorder returns a Recorder with one group for each element of the argument initial. Each element holds the initial versions
+// of its group's keys.
 func NewRecorder(initial []Versions) *Recorder {
 	r := &Recorder{origin: time.Now(), groups: make([]group, len(initial))}
 	for i := range initial {
@@ -26,15 +27,16 @@ func NewRecorder(initial []Versions) *Recorder {
 	return r
 }
 
-// Now returns the monotonic time since the recorder was created. Call it just before an operation, and pass the result as call.
+// Now returns the monotonic time since the recorder was created. Call Now just before an operation. The result is the start time
+// that Wrote, WroteAt, Lost and Saw take in their argument call.
 func (r *Recorder) Now() time.Duration { return time.Since(r.origin) }
 
-// Wrote records a batch that the client sent at the time call, and that has just been acknowledged.
+// Wrote records a batch that has just been acknowledged. The argument call is the time at which the client sent the batch.
 func (r *Recorder) Wrote(group, client int, call time.Duration, w Write) {
 	r.add(group, operation{write: &w, client: client, call: call, ret: r.Now()})
 }
 
-// WroteAt is like Wrote, for a batch that was acknowledged at the earlier time ret.
+// WroteAt is like Wrote, for a batch that was acknowledged earlier. The argument ret is the time of the acknowledgement.
 func (r *Recorder) WroteAt(group, client int, call, ret time.Duration, w Write) {
 	r.add(group, operation{write: &w, client: client, call: call, ret: ret})
 }
@@ -44,7 +46,7 @@ func (r *Recorder) Lost(group, client int, call time.Duration, w Write) {
 	r.add(group, operation{write: &w, client: client, call: call, ret: r.Now(), unknown: true})
 }
 
-// Saw records a read that the client started at the time call, and that has just completed.
+// Saw records a read that has just completed. The argument call is the time at which the client started the read.
 func (r *Recorder) Saw(group, client int, call time.Duration, read Read) {
 	r.add(group, operation{read: read, client: client, call: call - read.Bound, ret: r.Now()})
 }

@@ -19,8 +19,8 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 )
 
-// Node is a cluster node on a netlab host. After Start, the embedded Process controls it, with methods such as Kill, Freeze and
-// Stop.
+// Node is a cluster node on a netlab host. After Start, a test controls the node with the methods of the embedded Process, such as
+// Kill, Freeze and Stop.
 type Node struct {
 	*netlab.Process
 	Name       string

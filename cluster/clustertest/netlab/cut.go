@@ -20,8 +20,8 @@ func (l *Lab) layCuts() {
 }`)
 }
 
-// Cut drops all frames that host from sends to host to. The other direction is not affected, and both interfaces stay up.
-// Repeating a cut is no error.
+// Cut drops all frames that the first host sends to the second host. The other direction is not affected, and both interfaces stay
+// up. Repeating a cut is no error.
 func (l *Lab) Cut(from, to *Host) {
 	l.tb.Helper()
 	l.nft(fmt.Sprintf("add element bridge lab cut { %q . %q }", from.port, to.port))
@@ -44,7 +44,8 @@ func (l *Lab) Isolate(h *Host) {
 	}
 }
 
-// Partition drops all frames between hosts on different sides. Traffic within a side, and of hosts on no side, is not affected.
+// Partition splits the network. Each argument is one side, a group of hosts. All frames between hosts of different sides are
+// dropped. Traffic within a side is not affected, nor is the traffic of a host that belongs to no side.
 func (l *Lab) Partition(sides ...[]*Host) {
 	l.tb.Helper()
 	for i, side := range sides {
@@ -71,13 +72,13 @@ func (l *Lab) Heal() {
 	l.nft("flush set bridge lab cut")
 }
 
-// LinkDown pulls the host's cable: its interface loses its carrier and keeps its addresses.
+// LinkDown simulates unplugging the host's network cable: the interface loses its carrier, but keeps its addresses.
 func (h *Host) LinkDown() {
 	h.lab.tb.Helper()
 	h.lab.ip("-n", h.lab.wires, "link", "set", h.port, "down")
 }
 
-// LinkUp plugs the host's cable in again.
+// LinkUp undoes LinkDown: the host's interface gets its carrier back.
 func (h *Host) LinkUp() {
 	h.lab.tb.Helper()
 	h.lab.ip("-n", h.lab.wires, "link", "set", h.port, "up")

@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Delay adds the latency d to every frame between the hosts, in each direction, until the test ends. Not every kernel has netem,
-// so the test process forwards these frames instead of the bridge. As a result, Cut has no effect between these hosts.
+// Delay adds the latency d to every frame between the hosts, in each direction, until the test ends. Not every kernel has netem, so
+// these frames bypass the bridge, and the test process forwards them. As a result, Cut has no effect between these hosts.
 func (l *Lab) Delay(d time.Duration, hosts ...*Host) {
 	l.tb.Helper()
 	var carrying sync.WaitGroup

@@ -21,7 +21,7 @@ const Interface = "eth0"
 
 var hostName = regexp.MustCompile(`^[a-z][a-z0-9]{0,11}$`)
 
-// Host is a machine of the lab: a network namespace with loopback and an interface, Interface, on the lab's bridge.
+// Host is a machine of the lab: a network namespace with a loopback interface and one interface (eth0) on the lab's bridge.
 type Host struct {
 	Name  string
 	Addr  netip.Addr // the IPv6 address of Interface, in 2001:db8:547::/64; usable immediately
@@ -116,7 +116,7 @@ func onThread(f func()) {
 	<-done
 }
 
-// Dial connects from this host, using d. The address must contain an IP address, not a host name.
+// Dial opens a connection from this host with the dialer d. The argument address must contain an IP address, not a host name.
 func (h *Host) Dial(ctx context.Context, d net.Dialer, network, address string) (c net.Conn, err error) {
 	err = h.Do(func() (err error) {
 		c, err = d.DialContext(ctx, network, address)

@@ -29,8 +29,8 @@ type Lab struct {
 	hosts []*Host
 }
 
-// New creates a lab without hosts, and removes it when the test ends. It skips the test with -short, or if root, ip or nft is
-// missing.
+// New creates a lab without hosts, and removes it when the test ends. It skips the test if the flag -short is set, if the test does
+// not run as root, or if the program ip or nft is missing.
 func New(tb testing.TB) *Lab {
 	tb.Helper()
 	if testing.Short() {

@@ -55,8 +55,9 @@ type Machine struct {
 	first *Process // unshare, whose child is the machine's systemd
 }
 
-// Machines creates and boots one Machine for each name. Each sees the files of the real machine, overlaid with the contents of
-// the folder files. It skips the test if the system cannot run such containers.
+// Machines creates and boots one Machine for each name. Each Machine sees the file system of the real machine, with an overlay. The
+// argument files is the directory that holds the overlay's contents. Machines skips the test if the system cannot run such
+// containers.
 func (l *Lab) Machines(files string, names ...string) (all []*Machine) {
 	l.tb.Helper()
 	if _, err := os.Stat("/lib/systemd/systemd"); err != nil {

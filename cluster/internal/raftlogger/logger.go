@@ -1,5 +1,5 @@
-// Package raftlogger writes the messages of hashicorp/raft as slog records. It lowers the level of warnings that are normal in every
-// election, start and stop, so that an operator who looks for warnings finds only real trouble.
+// Package raftlogger writes the messages of hashicorp/raft as slog records. Some of Raft's warnings are normal in every election,
+// start and stop. The package logs these at a lower severity, so that the remaining warnings indicate real problems.
 package raftlogger
 
 import (

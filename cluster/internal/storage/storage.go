@@ -1,6 +1,5 @@
-// Package storage manages the data directory of a node: its identity, the Raft log with term and vote, and the snapshots. All
-// files are verified, and a directory with damaged files does not open. After a failed write to the log file, all further writes
-// are refused.
+// Package storage manages the data directory of a node: its identity, the Raft log with term and vote, and the snapshots. All files are
+// verified, and opening a directory with damaged files fails. After a failed write to the log file, all further writes are refused.
 //
 // A node calls LoadIdentity, Open and Storage.StartRaft. Offline, OpenStopped opens a directory for inspection or recovery, and
 // Create builds a directory from a saved snapshot. cluster/DESIGN.md gives the reasons.
