@@ -1,3 +1,3 @@
-// Package adminv1 is the gRPC API that operators use to administer and monitor a cluster, through any node. It is generated from the .proto
-// files in this folder, which document it.
+// Package adminv1 is the gRPC API that operators use to administer and monitor a cluster, through any node. The package is generated from
+// the .proto files in this folder; see these files for the documentation.
 package adminv1

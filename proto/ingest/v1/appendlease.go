@@ -36,8 +36,8 @@ const (
 // UpsertSize returns the number of octets that AppendUpsert appends.
 func UpsertSize(l *Lease) int { return sizeMessage(leaseSize(l)) }
 
-// AppendUpsert appends the encoding of a Change with the lease as its upsert. The octets are the same as from proto.Marshal. The link name
-// must be UTF-8.
+// AppendUpsert appends to dst an encoded Change whose field upsert is the given lease. The result is the same as with proto.Marshal. The
+// lease's link name must be valid UTF-8.
 func AppendUpsert(dst []byte, l *Lease) []byte {
 	dst = binary.AppendUvarint(append(dst, tagUpsert), uint64(leaseSize(l)))
 	dst = appendNumber(dst, tagKind, uint64(l.Kind))

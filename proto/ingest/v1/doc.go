@@ -1,3 +1,3 @@
-// Package ingestv1 is the gRPC API through which a feeder, which runs beside a DHCP server, sends leases to any node of a cluster. Most of
-// it is generated from ingest.proto, which documents it.
+// Package ingestv1 is the gRPC API for sending leases to any node of a cluster. Its clients are feeders, which run beside a DHCP server.
+// Most of the package is generated from ingest.proto; see that file for the documentation.
 package ingestv1

@@ -27,8 +27,8 @@ const (
 // Upsert4Size returns the number of octets that AppendUpsert4 appends.
 func Upsert4Size(l *Lease4) int { return sizeMessage(lease4Size(l)) }
 
-// AppendUpsert4 appends the encoding of a Change with the lease as its upsert4. The octets are the same as from proto.Marshal. The link
-// name must be UTF-8.
+// AppendUpsert4 appends to dst an encoded Change whose field upsert4 is the given lease. The result is the same as with proto.Marshal. The
+// lease's link name must be valid UTF-8.
 func AppendUpsert4(dst []byte, l *Lease4) []byte {
 	dst = binary.AppendUvarint(append(dst, tagUpsert4), uint64(lease4Size(l)))
 	dst = appendOctets(dst, tag4Address, l.Address)

@@ -18,8 +18,9 @@ type LeaseReader struct {
 	relays []*RelayLevel // reused; grows to the longest chain so far, up to maxRelays
 }
 
-// Read decodes an encoded Change that contains a Lease. The result points into change, and is valid until the next Read. Read returns nil
-// for any other change, and for a change with fields that this version does not write; use proto.Unmarshal for these.
+// Read decodes an encoded Change that contains a Lease. The result shares memory with the argument, and is valid until the next call of
+// Read. Read returns nil if the Change contains no Lease, or has fields that this version does not write. In these cases, decode the Change
+// with proto.Unmarshal.
 func (r *LeaseReader) Read(change []byte) *Lease {
 	w := wire{rest: change}
 	if w.octet() != tagUpsert {

@@ -7,6 +7,6 @@ const (
 	RefusalNeedsUpgrade = "NEEDS_UPGRADE" // the cluster does not accept IPv4 yet
 )
 
-// NeedsUpgrade is the message for operators when a cluster does not accept IPv4 yet.
+// NeedsUpgrade is the error message for operators if a cluster must be upgraded before it accepts IPv4 leases.
 const NeedsUpgrade = "this cluster cannot store IPv4 leases yet: upgrade all its nodes. `leasehold status` shows their versions and the format level, " +
 	"which must be 9 or higher"
