@@ -24,7 +24,8 @@ type Active struct {
 	IdleInterval time.Duration `yaml:"idle_interval" range:">0" reload:"now"`
 	// DataTimeout closes the connection of a subscriber that reads nothing for this long (ACTIVE_LQ_SEND_TIMEOUT).
 	DataTimeout time.Duration `yaml:"data_timeout" range:">0" reload:"now"`
-	// CatchUp is how long ended bindings are kept for subscribers that catch up. It is used only when the cluster is created.
+	// CatchUp is how long ended bindings are kept, so that a subscriber can get the changes that it missed. The value is used only when the
+	// cluster is created.
 	CatchUp time.Duration `yaml:"catch_up" range:"1s,24h" reload:"founding"`
 	// Sensitive lists the codes of options that are not sent to subscribers, in addition to Config.Sensitive.
 	Sensitive []uint16 `yaml:"sensitive_options" reload:"now"`

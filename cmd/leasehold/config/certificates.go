@@ -11,7 +11,8 @@ import (
 	"github.com/leasehold/leasehold/internal/keyfile"
 )
 
-// Certificates returns a warning for each certificate of a checked configuration that is expired, is not valid yet or expires soon.
+// Certificates returns a warning for each configured certificate that has expired, is not valid yet or expires soon. The configuration must
+// already be validated.
 func (c *Config) Certificates(now time.Time) []Problem {
 	var out []Problem
 	if c.TLS.Mode == TLSOptional || c.TLS.Mode == TLSRequired {
@@ -23,7 +24,8 @@ func (c *Config) Certificates(now time.Time) []Problem {
 	return out
 }
 
-// Certificates is like Config.Certificates, for those of the agent's certificates that exist on this machine.
+// Certificates returns warnings about the validity periods of the agent's certificates, as Config.Certificates does for a node. It skips files
+// that do not exist on this machine.
 func (f *Feeder) Certificates(now time.Time) (out []Problem) {
 	f.files(func(key, path string, kind fileKind) {
 		if kind == fileCertificate || kind == fileCA {
@@ -55,8 +57,8 @@ func doubtful(key, path string, now time.Time) (out []Problem) {
 	return out
 }
 
-// Unreadable returns a problem for each certificate, key or password file of a checked configuration whose content the agent would reject. It
-// skips files that do not exist on this machine, or that this user may not read.
+// Unreadable reads the configured certificate, key and password files, and returns a problem for each file that the agent would reject. It
+// skips files that do not exist on this machine, or that this user may not read. The configuration must already be validated.
 func (f *Feeder) Unreadable() (out []Problem) {
 	var certificateFile string // the certificate that belongs to the next key
 	f.files(func(key, path string, kind fileKind) {

@@ -22,7 +22,7 @@ type Change struct {
 	Effect Effect
 }
 
-// Changes returns the keys whose values differ from those in from, in the order of Config's fields.
+// Changes compares c with the configuration in the argument from. It returns the keys whose values differ, in the order of Config's fields.
 func (c *Config) Changes(from *Config) []Change {
 	return differences("", "", reflect.ValueOf(from).Elem(), reflect.ValueOf(c).Elem())
 }

@@ -17,7 +17,7 @@ func queryTypes() map[string]uint8 {
 	return map[string]uint8{"address": 1, "client-id": 2, "relay-id": 3, "link-address": 4, "remote-id": 5, "mac": 6, "all": 7}
 }
 
-// QueryTypeNumbers returns the numbers of the query types that the stanza allows; nil means all types.
+// QueryTypeNumbers returns the numbers of the query types that this requestor may use; nil means all types.
 func (r *Requestor) QueryTypeNumbers() []uint8 {
 	var out []uint8
 	for _, n := range r.QueryTypes {

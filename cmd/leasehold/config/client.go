@@ -64,8 +64,8 @@ func RequiresTLS(file string) bool {
 	return yaml.Load(data, &c) == nil && c.Cluster.TLS.Mode == mtls.Required
 }
 
-// NodeIdentity returns the certificate files from a node's configuration file, if the node requires TLS and the user may read the key. Otherwise
-// it returns the zero value.
+// NodeIdentity returns the paths of the certificate files from a node's configuration file. It returns the zero value if the node does not
+// require TLS, or if the user may not read the private key.
 func NodeIdentity(file string) Identity {
 	data, err := read(file)
 	if err != nil || !RequiresTLS(file) {
@@ -92,8 +92,8 @@ func NodeIdentity(file string) Identity {
 // Local has the addresses, as host:port, at which programs on the same machine reach a node. An unknown address is empty.
 type Local struct{ GRPC, Leasequery, LeasequeryIPv4, HTTP string }
 
-// LocalNode finds out, from a node's configuration file, how programs on the same machine reach that node. Only an error in grpc.listen is
-// reported; other errors leave addresses empty.
+// LocalNode finds out, from a node's configuration file, how programs on the same machine reach that node. An invalid grpc.listen is an error.
+// If another listener's setting is invalid, the address of that listener is empty.
 func LocalNode(file string) (at Local, err error) {
 	data, err := read(file)
 	if err != nil {

@@ -31,16 +31,16 @@ type Gossip struct {
 	Keys      string `yaml:"keys" file:"read" reload:"now"` // file with one key per line; the first key encrypts, and all keys decrypt
 }
 
-// Access gives a role to certificates that do not contain a role.
+// Access assigns a role to certificates by the names in them. It is for certificates that do not contain a role themselves.
 type Access struct {
 	Role    mtls.Role `yaml:"role"`    // node, feeder, operator, reader or support
 	Names   []string  `yaml:"names"`   // the names in the certificates: DNS names, URIs, IP addresses or mail addresses
-	Sources []string  `yaml:"sources"` // for the role feeder: the sources whose leases it may send
+	Sources []string  `yaml:"sources"` // only for the role feeder: the sources whose leases the feeder may send
 }
 
 // Audit configures the audit log, which records who did what.
 type Audit struct {
-	File string `yaml:"file" file:"write"` // gets one JSON object per line; if empty, the records go to the node's log
+	File string `yaml:"file" file:"write"` // path of the audit log, with one JSON object per line; if empty, the node's log is used
 }
 
 // clusterTLS checks TLS on the cluster's own ports, the gossip keys and the roles.

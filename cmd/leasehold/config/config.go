@@ -36,7 +36,7 @@ type Config struct {
 	Audit      Audit       `yaml:"audit" reload:"start"`
 	Findings   Findings    `yaml:"findings" reload:"now,whole"`
 	ServerDUID string      `yaml:"server_duid" reload:"founding"` // in hex; used only when the cluster is created
-	Insecure   bool        `yaml:"insecure" reload:"start"`       // allows Raft, gRPC, gossip and HTTP without TLS beyond loopback
+	Insecure   bool        `yaml:"insecure" reload:"start"`       // allows Raft, gRPC, gossip and HTTP without TLS on non-loopback addresses
 	Log        Log         `yaml:"log"`
 
 	SensitiveIPv4 []uint16 `yaml:"sensitive_options_ipv4" reload:"now"` // codes of the DHCPv4 options that are removed from all answers
@@ -50,11 +50,13 @@ type Cluster struct {
 	BootstrapExpect int `yaml:"bootstrap_expect" range:"0,9" zero:"only join, never create a cluster" reload:"founding"`
 	// Join lists the gossip addresses of other nodes, as host:port.
 	Join []string `yaml:"join" reload:"start"`
-	// NonVoter makes a node that answers relays but does not vote in Raft.
+	// NonVoter means that the node does not vote in Raft. The node still answers relays.
 	NonVoter bool `yaml:"non_voter" reload:"start"`
-	// ClockMaxStep is the largest difference between the voters' wall clocks at which a new leader still trusts them.
+	// ClockMaxStep limits how much the wall clocks of the voters may differ. A new leader trusts their median time only if a majority of the
+	// clocks is this close to the median.
 	ClockMaxStep time.Duration `yaml:"clock_max_step" range:"1s,24h" reload:"start"`
-	// AwaitAgents is how long a new leader waits for an agent to connect, if leases expired during an outage.
+	// AwaitAgents applies if leases expired while the cluster had no leader. Clients may have renewed these leases, so the new leader waits this
+	// long for the agents to connect.
 	AwaitAgents time.Duration `yaml:"await_agents" range:"1s,24h" reload:"start"`
 	// FirstPolicy is a file with the initial policy. It is used only if the cluster has never had a policy.
 	FirstPolicy string `yaml:"first_policy" file:"read" reload:"founding"`
@@ -75,7 +77,7 @@ type Raft struct {
 
 	SnapshotThreshold uint64 `yaml:"snapshot_threshold"` // a snapshot is taken after this many log entries
 	SnapshotBytes     int64  `yaml:"snapshot_bytes"`     // a snapshot is taken after this many octets of log
-	TrailingLogs      uint64 `yaml:"trailing_logs"`      // the number of log entries that are kept after a snapshot has replaced them
+	TrailingLogs      uint64 `yaml:"trailing_logs"`      // the number of log entries that are kept although a snapshot includes them
 }
 
 // Endpoint is the address of a listener. Advertise is the address that others connect to; its default is Listen.
@@ -109,7 +111,8 @@ type Bulk struct {
 
 	MaxQueriesPerConnection int `yaml:"max_queries_per_connection" range:"1,1000000"`
 	MaxQueriesPerRequestor  int `yaml:"max_queries_per_requestor" range:"1,1000000"`
-	// Rate limits the queries per second of one requestor; 0 means no limit. Burst queries may come at once before Rate applies.
+	// Rate limits the queries per second of one requestor; 0 means no limit. Burst is the number of queries that may arrive at once before Rate
+	// applies.
 	Rate  float64 `yaml:"rate" range:"0,1e9" want:"0 to 1e9 queries a second"`
 	Burst int     `yaml:"burst" range:"0,1000000000" zero:"two seconds' worth"`
 
@@ -128,9 +131,10 @@ type Read struct {
 
 // Drain configures the graceful shutdown of a node.
 type Drain struct {
-	// Delay is how long the node still accepts connections after it has become not ready, so that addresses can move to other nodes.
+	// Delay is how long the node still accepts connections after it starts to report "not ready". In this time, virtual addresses and routes can
+	// move to other nodes.
 	Delay time.Duration `yaml:"delay" range:"0s,24h"`
-	// Timeout is how long running answers may continue after Delay.
+	// Timeout is how long the node may take, after Delay, to finish the answers that are in progress.
 	Timeout time.Duration `yaml:"timeout" range:"0s,24h"`
 }
 
@@ -140,7 +144,8 @@ type Log struct {
 	Format string `yaml:"format" reload:"start"` // text or json
 }
 
-// Default returns the configuration of a node whose file is empty. Where another package defines a default, that default is used.
+// Default returns a node's default configuration, which an empty file also gives. Where another package defines a default, that default is
+// used.
 func Default() Config {
 	node := cluster.DefaultConfig()
 	return Config{

@@ -7,7 +7,7 @@
 //
 // # Adding a key
 //
-// A key is a struct field. Its tags declare the checks that involve no other key; a test fails if a tag is missing.
+// A key is a struct field. The field's tags declare the checks that do not depend on other keys; a test fails if a tag is missing.
 //
 //	range:"1,32"      the lowest and the highest value of a number or a duration; without the second there is no upper limit
 //	range:">0,5m"     the value must be above 0

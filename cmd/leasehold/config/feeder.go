@@ -31,7 +31,8 @@ type Kea struct {
 	Config  string  `yaml:"config" file:"server"` // Kea's configuration file; without Control, the links come from its subnets
 	Control Control `yaml:"control"`              // Kea's command API
 	Push    Push    `yaml:"push"`                 // the listener to which Kea's HA hook sends lease changes
-	// IPv4 selects the DHCPv4 server. It is needed only if one control agent serves both of Kea's servers, and no file shows the family.
+	// IPv4 selects Kea's DHCPv4 server. It is needed only if one Kea control agent serves both DHCPv4 and DHCPv6, and neither Leases nor Config
+	// shows the address family.
 	IPv4 bool `yaml:"ipv4"`
 
 	Resync time.Duration `yaml:"resync" range:"0|1s,168h"` // the time between resyncs; 0 selects the default
@@ -80,7 +81,8 @@ type ISC struct {
 // Dnsmasq configures how the agent gets the leases of dnsmasq.
 type Dnsmasq struct {
 	Leases string `yaml:"leases" file:"server"` // dnsmasq's lease file
-	// Socket receives the events that dnsmasq's script sends with `leasehold feed dnsmasq event`. If empty, only the lease file is read.
+	// Socket is the path of the unix socket on which the agent receives lease events. dnsmasq's script sends them with `leasehold feed dnsmasq
+	// event`. If Socket is empty, only the lease file is read.
 	Socket string        `yaml:"socket" file:"write"`
 	State  string        `yaml:"state" file:"write"`       // an optional file that keeps relay addresses across restarts of the agent
 	Links  []Link        `yaml:"links"`                    // the IPv6 links; not allowed with IPv4
@@ -89,7 +91,7 @@ type Dnsmasq struct {
 	Resync time.Duration `yaml:"resync" range:"0|1s,168h"` // the time between resyncs; 0 selects the default
 }
 
-// Link defines a link for a source from which the agent cannot read the links.
+// Link defines a link in the agent's configuration. It is for sources whose links the agent cannot read from the DHCP server.
 type Link struct {
 	Name     string   `yaml:"name"`
 	Prefixes []string `yaml:"prefixes"`
@@ -100,7 +102,8 @@ type Link struct {
 type Upstream struct {
 	Servers []string  `yaml:"servers"` // host or host:port (the default port is 547); they are tried in order
 	TLS     ClientTLS `yaml:"tls"`     // STARTTLS is used if a certificate is set
-	// The next four lists are the queries, which are sent one after the other. A link is queried by one address in each of its prefixes.
+	// The next four lists are the queries, which are sent one after the other. For a link, the agent sends one query by link-address for each
+	// prefix of the link.
 	Links     []Link   `yaml:"links"`
 	RelayIDs  []string `yaml:"relay_ids"`  // in hex
 	RemoteIDs []string `yaml:"remote_ids"` // written as ENTERPRISE:HEX
@@ -111,10 +114,10 @@ type Upstream struct {
 	Every      time.Duration `yaml:"every" range:"0|1s,168h"` // the time between rounds of bulk leasequeries; 0 selects the default
 }
 
-// DefaultResync is the default time between two resyncs of a source, if nothing else causes one.
+// DefaultResync is the default interval between the scheduled resyncs of a source. Other events can cause a resync earlier.
 const DefaultResync = time.Hour
 
-// DefaultFeeder returns the configuration of an agent whose file is empty.
+// DefaultFeeder returns an agent's default configuration, which an empty file also gives.
 func DefaultFeeder() Feeder {
 	return Feeder{Cluster: []string{"127.0.0.1:" + GRPCPort}, HTTP: HTTP{Listen: "127.0.0.1:5474"}, Log: Log{Level: "info", Format: "text"}}
 }
@@ -133,8 +136,8 @@ func ParseFeeder(file string, data []byte, sets []string) (Feeder, []Problem, er
 	return parse(file, data, sets, DefaultFeeder(), (*checker).feeder)
 }
 
-// Check checks an agent's configuration that comes from the command line, and makes its paths absolute. If the configuration is wrong, the error
-// is an *Error.
+// Check validates an agent's configuration that was built from command-line flags, and makes the paths in it absolute. If the configuration is
+// invalid, the error is an *Error.
 func (f *Feeder) Check() (warnings []Problem, err error) {
 	folder, err := os.Getwd()
 	if err != nil {

@@ -12,8 +12,9 @@ import (
 	"github.com/leasehold/leasehold/feed/kea"
 )
 
-// Absent returns a warning for each file of a checked configuration that does not exist. On the agent's machine that is probably a typing error;
-// on another machine it is normal. Files that the agent creates (the socket and the state file for dnsmasq) are skipped.
+// Absent returns a warning for each configured file that does not exist. The configuration must already be validated. On the agent's machine a
+// missing file is probably a typing error; on another machine it is normal. Files that the agent creates (the socket and the state file for
+// dnsmasq) are skipped.
 func (f *Feeder) Absent() (out []Problem) {
 	f.files(func(key, path string, _ fileKind) {
 		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
@@ -39,8 +40,8 @@ func (f *Feeder) files(visit func(key, path string, kind fileKind)) {
 	})
 }
 
-// Orphans returns a problem for each configured lease file that Kea does not write according to Kea's configuration file. A source is skipped if
-// that file is not on this machine.
+// Orphans compares the lease file of each Kea source with Kea's own configuration file. It returns a problem for each lease file that Kea does
+// not write. A source is skipped if Kea's configuration file is not on this machine.
 func (f *Feeder) Orphans() (out []Problem) {
 	for i, s := range f.Sources {
 		if s.Kea == nil || s.Kea.Leases == "" || s.Kea.Config == "" {
@@ -53,7 +54,8 @@ func (f *Feeder) Orphans() (out []Problem) {
 	return out
 }
 
-// Unseen returns a warning for each dhcpd configuration file on this machine that has hosts with fixed addresses, which the agent cannot send.
+// Unseen returns a warning for each dhcpd configuration file that has hosts with fixed addresses. The agent cannot send the leases of such
+// hosts. Only files on this machine are checked.
 func (f *Feeder) Unseen() (out []Problem) {
 	for i, s := range f.Sources {
 		if s.ISC == nil || s.ISC.Config == "" {

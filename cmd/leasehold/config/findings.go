@@ -7,12 +7,14 @@ import (
 
 // Findings configures which problems a node reports about its cluster.
 type Findings struct {
-	// SourceSilence is the shortest time without a change after which a source can be reported as silent.
+	// SourceSilence is a minimum time: a source is reported as silent only if it has sent no change for at least this long. 0 turns the report
+	// off.
 	SourceSilence time.Duration `yaml:"source_silence" range:"0" zero:"never a finding"`
 	Silence       []Silence     `yaml:"silence"`
 }
 
-// Silence lowers matching findings to notes. A note is not logged and raises no alert.
+// Silence mutes a finding, which is a problem that a node reports about its cluster. A finding that matches ID and Subject gets the severity
+// "note", so it is not logged and raises no alert.
 type Silence struct {
 	ID      string `yaml:"id"`
 	Subject string `yaml:"subject"` // the name of a node, source or relay; empty matches every subject

@@ -29,18 +29,18 @@ func (c *checker) ipv4(cfg *Config) {
 	}
 }
 
-// NoIPv4 is the error message for a stanza for which SeesNoIPv4 is true.
+// NoIPv4 is the error message for a requestor whose restriction can match no IPv4 lease. See Requestor.SeesNoIPv4.
 const NoIPv4 = "can match no IPv4 lease, because DHCPv4 servers do not store the relay's address: add IPv4 prefixes to links, or relay_ids; " +
 	"or remove the IPv4 prefixes of this requestor"
 
-// SeesNoIPv4 reports whether a stanza allows IPv4 source addresses, but has a restriction that no IPv4 lease can match. Nodes refuse the DHCPv4
-// queries of such a requestor.
+// SeesNoIPv4 reports whether the requestor may query from IPv4 addresses, but has a restriction that can match no IPv4 lease. Nodes refuse the
+// DHCPv4 queries of such a requestor.
 func (r *Requestor) SeesNoIPv4() bool {
 	return r.Restricted != nil && slices.ContainsFunc(r.Prefixes, func(p netip.Prefix) bool { return p.Addr().Is4() }) &&
 		!(&leasequery.Restriction{Links: r.Restricted.Links, RelayIDs: r.Restricted.RelayIDBytes()}).MatchesIPv4()
 }
 
-// HasIPv4Keys reports whether a policy has a key or a value that versions without DHCPv4 do not know.
+// HasIPv4Keys reports whether the policy uses a key or a value that needs DHCPv4 support. Older Leasehold versions do not know these settings.
 func (p *Policy) HasIPv4Keys() bool {
 	return len(p.SensitiveIPv4) > 0 || slices.ContainsFunc(p.Requestors, func(r Requestor) bool {
 		return len(r.SensitiveIPv4) > 0 || slices.Contains(r.QueryTypes, "mac") || slices.Contains(r.QueryTypes, "all")

@@ -73,8 +73,8 @@ func Denied(err error) bool {
 	return ok && e.denied || errors.Is(err, fs.ErrPermission)
 }
 
-// Load reads a node's configuration file, applies each "key=value" of sets to it, and checks the result. It also returns warnings about settings
-// that work but are doubtful. The error is an *Error unless the file could not be read.
+// Load reads and validates a node's configuration file. Each element of the argument sets has the form "key=value", and overrides that key of
+// the file. Load also returns warnings about settings that work but may be mistakes. The error is an *Error unless the file could not be read.
 func Load(file string, sets []string) (Config, []Problem, error) {
 	data, err := read(file)
 	if err != nil {
@@ -83,12 +83,13 @@ func Load(file string, sets []string) (Config, []Problem, error) {
 	return Parse(file, data, sets)
 }
 
-// Parse is like Load, but takes the file's content. file is used in messages and for relative paths.
+// Parse is like Load, but takes the file's content. The argument file is only a path, which is used in messages and for relative paths.
 func Parse(file string, data []byte, sets []string) (Config, []Problem, error) {
 	return parse(file, data, sets, Default(), (*checker).check)
 }
 
-// LoadInto reads any other YAML file into a copy of c, which has the defaults. It reports unknown keys and wrong types as Load does.
+// LoadInto reads a YAML file into a value of any type T. The argument c has the defaults; the result is a copy of c with the values of the
+// file. Unknown keys and wrong types are reported as in Load.
 func LoadInto[T any](file string, c T) (T, error) {
 	data, err := read(file)
 	if err != nil {

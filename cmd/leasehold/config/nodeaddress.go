@@ -10,8 +10,8 @@ import (
 // GRPCPort is the default port of a node's gRPC listener.
 const GRPCPort = "5470"
 
-// NodeAddress converts the address of a node, from the command line or a file, to host:port. given is a host name or an IP address, with or
-// without a port. An IPv6 address without a port needs no brackets.
+// NodeAddress converts the address of a node, from the command line or a file, to host:port. The argument is a host name or an IP address, with
+// or without a port. An IPv6 address without a port needs no brackets.
 func NodeAddress(given string) (string, error) {
 	s := strings.TrimSpace(given)
 	bare := s

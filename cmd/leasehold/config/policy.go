@@ -13,12 +13,13 @@ import (
 
 // Limits on the cluster's policy.
 const (
-	MaxPolicy = 3 << 20 // the largest size as JSON, in octets; enough for about 30,000 relays
+	MaxPolicy = 3 << 20 // the maximum size of a policy as JSON, in octets; enough for about 30,000 relays
 	maxName   = 64      // the longest name of a relay, in octets
 )
 
-// Policy defines who may send queries, and which data they get. It is either the cluster's policy, or the additions in a node's file. The
-// cluster stores it as JSON, so a new field that restricts a requestor needs a new format level: older nodes would ignore the field.
+// Policy defines who may send queries, and which data they get. A Policy value is either the cluster's policy, or the rules that a node's
+// configuration file adds to that policy. The cluster stores its policy as JSON, so a new field that restricts a requestor needs a new format
+// level: older nodes would ignore the field.
 type Policy struct {
 	Version    uint64      `yaml:"version" json:"version"` // the version of the cluster's policy that this copy is based on
 	RelayData  RelayData   `yaml:"relay_data" json:"relay_data,omitzero"`
@@ -29,15 +30,15 @@ type Policy struct {
 	SensitiveIPv4 []uint16 `yaml:"sensitive_options_ipv4" json:"sensitive_options_ipv4,omitempty"`
 }
 
-// Relay is a named relay that may send queries from its addresses. If a stanza covers an address, the relay has the rights of that stanza;
-// otherwise it may query everything.
+// Relay is a named relay that may send queries from its addresses. If a Requestor entry of the policy matches the relay's address, the relay
+// has the rights of that entry. Otherwise the relay may query everything.
 type Relay struct {
 	Name      string   `yaml:"name" json:"name"`
 	Addresses []string `yaml:"addresses" json:"addresses"`         // addresses or prefixes
 	RelayID   string   `yaml:"relay_id" json:"relay_id,omitempty"` // in hex
 }
 
-// Prefixes returns the addresses of a checked relay as prefixes.
+// Prefixes returns the relay's addresses as prefixes. The relay must already be validated.
 func (r *Relay) Prefixes() []netip.Prefix {
 	out := make([]netip.Prefix, len(r.Addresses))
 	for i, a := range r.Addresses {
@@ -46,7 +47,7 @@ func (r *Relay) Prefixes() []netip.Prefix {
 	return out
 }
 
-// RelayIDBytes returns the decoded relay-id of a checked relay. It is empty if none is configured.
+// RelayIDBytes returns RelayID, decoded from hex. The result is empty if no relay-id is configured. The relay must already be validated.
 func (r *Relay) RelayIDBytes() []byte {
 	b, _ := parseHex(r.RelayID)
 	return b
@@ -73,7 +74,8 @@ func FormatPrefix(p netip.Prefix) string {
 	return p.String()
 }
 
-// Policy returns the additions of a node's file to the cluster's policy. A default value of relay_data counts as not set.
+// Policy returns the rules that the node's configuration file adds to the cluster's policy. If relay_data has its default value, it is treated
+// as not set.
 func (c *Config) Policy() Policy {
 	p, usual := Policy{Requestors: c.Requestors, Sensitive: c.Sensitive, SensitiveIPv4: c.SensitiveIPv4}, Default().RelayData
 	if c.RelayData.Mode != usual.Mode {

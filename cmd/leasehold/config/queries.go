@@ -11,7 +11,8 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// Source converts u to the configuration of package upstream: the servers and the queries. The caller must add Own, the cluster's DUID.
+// Source converts u to the configuration of package upstream: the servers and the queries. The caller must then set the field Own, a function
+// that returns the cluster's DUID.
 func (u *Upstream) Source() (upstream.Config, error) {
 	out := upstream.Config{Servers: u.Servers, Active: u.Active, Everything: u.Everything, Every: u.Every}
 	for i := range u.Links {
@@ -36,7 +37,7 @@ func (u *Upstream) Source() (upstream.Config, error) {
 	return out, err
 }
 
-// Definition converts the link to the form that the agent sends to the cluster, and validates it.
+// Definition converts the link to the form that the agent sends to the cluster, and validates the result.
 func (l *Link) Definition() (*binding.Link, error) {
 	out := &binding.Link{Label: l.Name, Names: []string{l.Name}}
 	for _, s := range l.Prefixes {

@@ -7,7 +7,7 @@ type RelayDataMode string
 
 // The relay data modes.
 const (
-	OnRequest RelayDataMode = "on-request" // only if the query's Option Request option lists it
+	OnRequest RelayDataMode = "on-request" // only if the query requests it in its Option Request option
 	Always    RelayDataMode = "always"
 )
 
@@ -20,8 +20,8 @@ const (
 	InMessage    RelayDataPlace = "message"     // in the message, next to OPTION_CLIENT_DATA
 )
 
-// RelayData configures when and where relay data is sent. The file has either the mode alone or a mapping. In a requestor stanza, an empty field
-// means that the general setting applies.
+// RelayData configures when and where relay data is sent. In YAML it is written either as the mode alone, or as a mapping with mode and place.
+// In a Requestor, an empty field means that the top-level relay_data setting applies.
 type RelayData struct {
 	Mode  RelayDataMode  `yaml:"mode" json:"mode,omitempty"`
 	Place RelayDataPlace `yaml:"place" json:"place,omitempty"`

@@ -8,15 +8,16 @@ import (
 	"github.com/leasehold/leasehold/internal/certificate"
 )
 
-// Requestor is a stanza of the policy: it identifies requestors by source prefix or certificate name, and sets their rights and limits.
+// Requestor is one entry (a "stanza") in the policy's list of requestors. It identifies requestors by source prefix or certificate name, and
+// sets their rights and limits.
 type Requestor struct {
 	Name       string         `yaml:"name" json:"name,omitempty"`
 	Prefixes   []netip.Prefix `yaml:"prefixes" json:"prefixes,omitempty"`
-	Names      []string       `yaml:"names" json:"names,omitempty"`             // DNS names, URIs, IP or mail addresses in its TLS certificate
+	Names      []string       `yaml:"names" json:"names,omitempty"`             // DNS names, URIs, IP or mail addresses in the requestor's certificate
 	QueryTypes []string       `yaml:"query_types" json:"query_types,omitempty"` // address, client-id, relay-id, link-address, remote-id, mac, all; if empty, every type
 	Restricted *Restricted    `yaml:"restricted" json:"restricted,omitempty"`   // if nil, the requestor sees all leases
 	Sensitive  []uint16       `yaml:"sensitive_options" json:"sensitive_options,omitempty"`
-	RelayData  RelayData      `yaml:"relay_data" json:"relay_data,omitzero"` // if empty, the general setting applies
+	RelayData  RelayData      `yaml:"relay_data" json:"relay_data,omitzero"` // if empty, the top-level relay_data setting applies
 	Relayed    string         `yaml:"relayed" json:"relayed,omitempty"`      // allow or refuse relayed queries over UDP
 	Active     string         `yaml:"active" json:"active,omitempty"`        // allow or refuse subscriptions
 
@@ -34,9 +35,9 @@ type Requestor struct {
 // Restricted limits a requestor to the leases that match one of the lists. If all lists are empty, the requestor sees only the leases that were
 // relayed through its own source address.
 type Restricted struct {
-	Links     []netip.Prefix `yaml:"links" json:"links,omitempty"`         // prefixes that contain the lease's link
+	Links     []netip.Prefix `yaml:"links" json:"links,omitempty"`         // matches links that have a prefix inside one of these
 	RelayIDs  []string       `yaml:"relay_ids" json:"relay_ids,omitempty"` // in hex
-	Addresses []netip.Addr   `yaml:"addresses" json:"addresses,omitempty"` // a relay's link-address, or its address as the next relay's peer-address
+	Addresses []netip.Addr   `yaml:"addresses" json:"addresses,omitempty"` // matches a relay's link-address or source (the next relay's peer-address)
 }
 
 // stanzas records the prefixes and names of the stanzas checked so far, to find duplicates.

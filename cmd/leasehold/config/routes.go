@@ -35,7 +35,8 @@ type RoutesHTTP struct {
 	Listen string `yaml:"listen"` // host:port; if empty, there is no listener
 }
 
-// FurtherLink is a link whose clients are behind another relay. Interface is needed only if this router's relay sets link-address :: for it.
+// FurtherLink is a link that is not attached to this router: its clients are behind another relay. Interface is needed only if this router's
+// relay forwards their messages with the unspecified link-address (::).
 type FurtherLink struct {
 	Prefix    netip.Prefix `yaml:"prefix"`
 	Interface string       `yaml:"interface"`
@@ -65,7 +66,8 @@ func (f FixedID) forms() []string {
 	return nil
 }
 
-// DefaultRoutes returns the configuration of `leasehold routes` whose file is empty. With its metric, a static route (metric 1024) is preferred.
+// DefaultRoutes returns the default configuration of `leasehold routes`. The default metric is above 1024, the metric of a static route, so the
+// kernel prefers a static route.
 func DefaultRoutes() Routes {
 	return Routes{
 		Interfaces: []string{"*"}, Metric: 1139, StateFile: "/var/lib/leasehold-routes/routes.json", Active: true, PollInterval: 5 * time.Minute,

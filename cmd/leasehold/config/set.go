@@ -65,8 +65,8 @@ func put(m *yaml.Node, key string, value *yaml.Node) {
 	m.Content = append(m.Content, &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: key}, value)
 }
 
-// Overlay applies each "key=value" of sets to the content of a configuration file, and returns the new content. It keeps comments. It does not
-// check the result; use Parse for that.
+// Overlay overrides keys in the YAML text of a configuration file, and returns the new text. Each element of the argument sets has the form
+// "key=value". Comments are kept. Overlay does not validate the result; use Parse for that.
 func Overlay(data []byte, sets []string) ([]byte, error) {
 	root, problems := document(data)
 	for _, s := range sets {

@@ -29,7 +29,8 @@ type TLS struct {
 	CRL         string  `yaml:"crl" file:"read"`                // file with the revocation lists of the authorities in RequestorCA
 
 	HandshakeTimeout time.Duration `yaml:"handshake_timeout" range:">0,5m"`
-	// MaxStrangers limits the connections that come from addresses in no stanza and have not finished their TLS handshake.
+	// MaxStrangers limits the connections from unknown addresses that have not finished their TLS handshake. An address is unknown if no Requestor
+	// entry lists it.
 	MaxStrangers int `yaml:"max_strangers" range:"0,1000000" zero:"none"`
 }
 

@@ -1,3 +1,3 @@
-// Package dev implements `leasehold dev` and `leasehold demo`. Both run a cluster on this machine. The demo also feeds it leases,
-// queries it, kills a node, and queries it again.
+// Package dev implements `leasehold dev` and `leasehold demo`. Both run a cluster on this machine. The demo also sends leases to the cluster,
+// sends queries, kills a node, and repeats the queries.
 package dev

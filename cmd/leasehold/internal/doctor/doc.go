@@ -1,3 +1,3 @@
-// Package doctor implements `leasehold doctor`. It shows the cluster's findings, and runs checks of the local machine, which also
-// work while no node is running.
+// Package doctor implements `leasehold doctor`. The command shows the problems that the cluster has detected, and checks the local machine. The
+// local checks also work while no node is running.
 package doctor

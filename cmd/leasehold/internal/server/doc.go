@@ -1,2 +1,3 @@
-// Package server implements `leasehold server`: it makes a node of the cluster from its configuration, and runs, reloads and stops it.
+// Package server implements `leasehold server`: it builds a cluster node from a configuration, runs the node, reloads the configuration, and
+// stops the node.
 package server

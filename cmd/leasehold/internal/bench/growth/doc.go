@@ -1,3 +1,3 @@
-// Package growth estimates the hardware that a given number of customers needs, from the benchmark's results. It measures nothing
+// Package growth uses the benchmark's results to estimate how much hardware is needed for a given number of customers. It measures nothing
 // itself.
 package growth

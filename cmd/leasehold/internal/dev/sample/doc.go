@@ -1,4 +1,3 @@
-// Package sample simulates the network of `leasehold dev --sample`. Only the clients and relays are invented. Real agents feed
-// the leases, and the relays send real queries and subscriptions, so everything that the cluster reports about them has really
-// happened.
+// Package sample simulates the network of `leasehold dev --sample`. Only the clients and relays are invented. Real agents send the leases, and
+// the simulated relays send real queries and subscriptions. So the cluster's reports about agents and relays describe real events.
 package sample

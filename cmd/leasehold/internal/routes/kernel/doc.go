@@ -1,6 +1,6 @@
-// Package kernel reads, changes and watches the IPv6 routes of Linux, by netlink. It touches only routes in one table that have
-// the routing protocol number Protocol. The caller decides which routes should exist. It needs Linux 4.20 or later; on other
-// systems Open fails.
+// Package kernel reads, changes and watches the IPv6 routes of Linux, by netlink. It works on one routing table, and only on routes whose
+// routing protocol number is the constant Protocol. The caller decides which routes should exist. The package needs Linux 4.20 or later; on
+// other systems Open fails.
 package kernel
 
 // Protocol marks our routes. Neither iproute2 nor a routing daemon uses the number.

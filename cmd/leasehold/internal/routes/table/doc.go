@@ -1,3 +1,3 @@
-// Package table computes the routes that a relay needs for its delegated prefixes (RFC 8987 4.2) from the leases that leasequery
-// reports, and compares them with the kernel's routes. It does no I/O, and reads no clock.
+// Package table computes the routes that a relay needs for its delegated prefixes (RFC 8987 4.2). Its input is the leases that leasequery
+// reports. It also compares the computed routes with the kernel's routes. It does no I/O, and reads no clock.
 package table
