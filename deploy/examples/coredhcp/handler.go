@@ -18,9 +18,8 @@ type Config struct {
 	Source      string   // name of this DHCP server in the cluster
 	Cluster     []string // gRPC addresses of nodes, host:port
 	DialOptions []grpc.DialOption
-	// Wait is how long a reply may wait until a majority of the nodes has stored its leases. After this timeout the reply is
-	// dropped, and the client retries. With 0, replies do not wait, and the leases of the last milliseconds are lost if the program
-	// ends.
+	// Wait is how long a reply may wait until a majority of the nodes has stored the leases in the reply. After this timeout the reply is dropped,
+	// and the client retries. With 0, replies do not wait, and the leases of the last milliseconds are lost if the program ends.
 	Wait   time.Duration
 	Logger *slog.Logger
 }
@@ -54,8 +53,8 @@ func New(config Config) (*Handler, error) {
 // Run sends coredhcp's leases to the cluster until ctx ends.
 func (h *Handler) Run(ctx context.Context) error { return h.agent.Run(ctx) }
 
-// Handle is the DHCPv6 handler for coredhcp. It queues the leases that resp grants, or that the client releases or declines. It
-// never changes the reply, but drops it if the queue stays full or Config.Wait runs out.
+// Handle is the DHCPv6 handler for coredhcp. It queues the leases that resp grants, or that the client releases or declines. Handle never
+// changes the reply. It drops the reply if the queue stays full, or if the timeout Config.Wait expires.
 func (h *Handler) Handle(req, resp dhcpv6.DHCPv6) (dhcpv6.DHCPv6, bool) {
 	changes, err := changesOf(req, resp)
 	switch {
