@@ -20,10 +20,11 @@ import (
 
 // Errors that end Run.
 var (
-	// ErrGaveUp is wrapped when the cluster has acknowledged nothing for Config.GiveUp. The error also wraps the last error of each node that was
-	// tried.
+	// ErrGaveUp means that the timeout Config.GiveUp has expired without an acknowledgement from the cluster. The returned error wraps ErrGaveUp,
+	// and also wraps the last error of each node that was tried.
 	ErrGaveUp = errors.New("no node of the cluster accepted anything")
-	// ErrRefused is wrapped when the cluster refuses more than a single change: the source's name, or the begin or end of a resync.
+	// ErrRefused is wrapped when the cluster refuses the source's name, or the begin or end of a resync. A single refused change does not cause
+	// this error.
 	ErrRefused = errors.New("the cluster refuses the feed")
 )
 
@@ -72,8 +73,8 @@ func (a *Agent) log() *slog.Logger { return a.config.Logger.With("source", a.con
 func (a *Agent) Totals() Totals { return a.totals.read(a.now()) }
 
 // Run sends the source's changes to the cluster. It returns nil when the source has finished and the cluster has acknowledged everything.
-// Otherwise it returns the source's error, the cause of the end of ctx, or an error that wraps ErrGaveUp, ErrRefused or ErrNeedsUpgrade. Call Run
-// only once. When ctx ends, the pending changes are still sent, for at most Config.Linger.
+// Otherwise it returns the source's error, context.Cause(ctx), or an error that wraps ErrGaveUp, ErrRefused or ErrNeedsUpgrade. Call Run only
+// once. When ctx ends, the pending changes are still sent, for at most Config.Linger.
 func (a *Agent) Run(ctx context.Context) error {
 	a.totals.start(a.now())
 	a.outage.begin(a.now())

@@ -15,8 +15,8 @@ import (
 
 // Limits of the contract (proto/ingest/v1, message Changes).
 const (
-	MaxBatchChanges = 1024      // the most changes in a batch
-	MaxBatchOctets  = 192 << 10 // the most octets of a batch's encoded changes
+	MaxBatchChanges = 1024      // the maximum number of changes in a batch
+	MaxBatchOctets  = 192 << 10 // the maximum size of the encoded changes in a batch, in octets
 	maxSourceName   = 255       // the most octets of a source's name
 )
 
@@ -32,15 +32,15 @@ type Config struct {
 	Logger      *slog.Logger      // nil: nothing is logged
 	Progress    Progress          // is notified of acknowledged leases; may be nil
 	Metrics     *Metrics          // exports the agent's metrics; may be nil
-	Advice      string            // advice for the operator, which is logged while no node accepts the feed
+	Advice      string            // advice for the operator; it is logged while no node accepts the agent's changes
 
-	BatchChanges int // the most changes in a batch, 1 to MaxBatchChanges
-	BatchOctets  int // the most octets of a batch's changes, up to MaxBatchOctets; a larger change is sent in its own batch
-	MaxPending   int // the most octets of unacknowledged batches, sent or not; at this limit the source waits
+	BatchChanges int // maximum number of changes in a batch, 1 to MaxBatchChanges
+	BatchOctets  int // maximum size of a batch's changes in octets, up to MaxBatchOctets; a larger change is sent in its own batch
+	MaxPending   int // maximum total size of unacknowledged batches (sent or queued) in octets; at this limit the source blocks
 
 	AnswerTimeout time.Duration // if a node does not answer within this time, the agent tries the next node
-	BackoffMin    time.Duration // wait before the second round over all addresses; doubles each round, jittered
-	BackoffMax    time.Duration // the longest wait between two rounds
+	BackoffMin    time.Duration // first pause after all nodes have failed; it doubles after each round of attempts, with jitter
+	BackoffMax    time.Duration // longest pause between two rounds of attempts to reach a node
 	Linger        time.Duration // how long pending changes may still be sent after ctx has ended
 	ReportEvery   time.Duration // interval of the agent's reports to the cluster; at most a second for an IPv4 source
 	GiveUp        time.Duration // Run returns ErrGaveUp when nothing was acknowledged for this time; 0: never
@@ -48,7 +48,7 @@ type Config struct {
 	Epoch func() uint64 // returns the number of a new epoch, never 0; nil: a random number
 
 	// Certificate returns when the agent's certificate or its CA expires, and the certificate's lifetime. The agent reports both to the cluster.
-	// It is nil if the agent has no certificate.
+	// The field is nil if the agent has no certificate.
 	Certificate func() (end time.Time, lifetime time.Duration)
 }
 

@@ -1,32 +1,32 @@
-// Package feed sends the leases of a DHCP server to a Leasehold cluster. An Agent runs beside the server. It takes the changes that a
-// Source reports, puts them into numbered batches, sends the batches as proto/ingest/v1 describes, and keeps each batch until the cluster
-// has acknowledged it.
+// Package feed sends the leases of a DHCP server to a Leasehold cluster. An Agent runs beside the server. The agent takes the changes that a
+// Source reports, puts them into numbered batches, sends the batches as proto/ingest/v1 describes, and keeps each batch until the cluster has
+// acknowledged it.
 //
 //	Source.Run → Sink (encodes, makes batches) → window (batches not acknowledged yet) → session (one stream to one node)
 //
-// In a resync (the code calls it a Statement), a source sends all leases of its server between a begin and an end. The cluster then ends
-// the leases that the resync lacks, unless the server may have lost them: see Statement.
+// In a resync (the code calls it a Statement), a source sends all leases of its server between a begin and an end. The cluster then ends the
+// leases that the resync lacks, but keeps a missing lease if the server may have lost it: see Statement.
 //
 // These rules always hold:
 //
-//   - Every change that a source sends is either acknowledged by the cluster (a majority has it on disk, and it was applied exactly once),
-//     or logged and counted as refused.
-//   - The memory for changes is limited. When the cluster is slow, the source has to wait.
+//   - Every change that a source sends is either acknowledged by the cluster, or logged and counted as refused. An acknowledged change is on
+//     the disks of a majority of the nodes, and was applied exactly once.
+//   - The buffer for changes has a limited size. When the cluster is slow, the source has to wait.
 //   - No change is delayed: a batch is sent when it is full, or when the source calls Flush because it has no more changes at the moment.
 //
-// Times are sent as ages, relative to the moment when the batch was begun. Each time that a batch is sent, it also carries the time since
-// that moment. So a wrong clock on the DHCP server's machine, or a long wait for a new leader, does not change the times of a lease.
+// Times are sent as ages, relative to the moment when the batch was created. Each transmission of a batch also carries the age of the batch
+// itself. So a wrong clock on the DHCP server's machine, or a long wait for a new leader, does not change the times of a lease.
 //
-// When a session ends, the agent connects to the next node, and continues with the first batch that the cluster lacks. While no node
-// answers, the source continues until Config.MaxPending is reached, and then waits without a time limit. If the cluster has forgotten the
-// batch numbers, the source starts again with a resync. When its context ends, the agent still tries to send the pending changes, for at
-// most Config.Linger. An agent reports its state to the cluster (ingestv1.Report), to its process (Agent.Status, Agent.Reasons) and to
-// Prometheus (Metrics).
+// When a session (the stream to one node) ends, the agent connects to the next node, and continues with the first batch that the cluster lacks.
+// While no node answers, the source continues until Config.MaxPending is reached, and then waits without a time limit. If the cluster has
+// forgotten the batch numbers, the source starts again with a resync. When the agent's context ends, the agent still tries to send the pending
+// changes, for at most Config.Linger. An agent reports its state to the cluster (ingestv1.Report), to its process (Agent.Status, Agent.Reasons)
+// and to Prometheus (Metrics).
 //
-// A source is either IPv6 or IPv4: its first resync or change sets the family. IPv4 data is not sent to a cluster that does not support it.
-// The agent of an IPv4 source reports every second, because the cluster calls an address free only while it knows that it would learn of a
-// new lease.
+// A source is either IPv6 or IPv4: its first resync or change sets the family. IPv4 data is not sent to a cluster that does not support it. The
+// agent of an IPv4 source reports its state every second. The cluster needs these reports: it answers that an address is free only while it is
+// sure that no new lease is missing.
 //
-// Sources can use Persistent, which restarts a source that fails, and Troubles, which collects errors for Condition. The packages below
-// this one are sources for particular DHCP servers. Package synthetic generates leases.
+// Sources can use Persistent, which restarts a source that fails, and Troubles, which collects errors for Condition. The subpackages are
+// sources for particular DHCP servers. Package synthetic generates leases.
 package feed

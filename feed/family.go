@@ -13,11 +13,12 @@ import (
 )
 
 var (
-	// ErrOtherFamily is wrapped when a source sends leases or links of the wrong address family: it has sent the other family before, or the
-	// cluster stores the other family under its name. The current resync is not ended, so that no lease is removed.
+	// ErrOtherFamily is wrapped when a source sends leases or links of the wrong address family. Either the source has sent the other family
+	// before, or the cluster stores the other family under the source's name. The current resync is then not completed, so that no lease is
+	// removed.
 	ErrOtherFamily = errors.New("a source is either IPv6 or IPv4")
-	// ErrNeedsUpgrade is wrapped when a one-time command (ingestv1.CommandEpoch) has IPv4 leases for a cluster that does not support IPv4. A
-	// long-running agent waits for the upgrade instead.
+	// ErrNeedsUpgrade is wrapped when a command that runs once (see ingestv1.CommandEpoch) tries to send IPv4 leases to a cluster that does not
+	// support IPv4. A long-running agent waits for the upgrade instead.
 	ErrNeedsUpgrade = errors.New(ingestv1.NeedsUpgrade)
 )
 
@@ -50,7 +51,7 @@ func familyName(f ingestv1.Family) string {
 	return "IPv6"
 }
 
-// FamilyOf returns the address family of a change. The removal of a link has none.
+// FamilyOf returns the address family of a change. A change that removes a link has no family.
 func FamilyOf(c *ingestv1.Change) ingestv1.Family {
 	switch c := c.GetChange().(type) {
 	case *ingestv1.Change_Upsert, *ingestv1.Change_End:

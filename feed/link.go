@@ -5,7 +5,7 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// DefineLink returns the change that defines link in the cluster. A Source passes it to Sink.Change.
+// DefineLink returns the change that defines the given link in the cluster. A Source passes this change to Sink.Change.
 func DefineLink(link *binding.Link) *ingestv1.Change {
 	l := &ingestv1.Link{Label: link.Label, Names: link.Names}
 	for _, p := range link.Prefixes {

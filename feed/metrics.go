@@ -51,7 +51,7 @@ func describeMetrics() map[string]*prometheus.Desc {
 	return out
 }
 
-// Metrics is the Prometheus collector for agents. For each source name it exports the agent that was started last.
+// Metrics is the Prometheus collector for agents. For each source name it exports the metrics of the agent that was started last.
 type Metrics struct {
 	descs  map[string]*prometheus.Desc
 	mu     sync.Mutex

@@ -9,8 +9,8 @@ import (
 )
 
 // CheckMount returns an error if the lease file at path is mounted without its folder, as by `docker run -v FILE:FILE` or a subPath of
-// Kubernetes. Such a mount keeps showing the old file after the server has replaced it, which Kea and dhcpd do regularly. CheckMount returns nil
-// if it cannot determine how the file is mounted.
+// Kubernetes. Kea and dhcpd regularly replace their lease file, and such a mount then still shows the old file. CheckMount returns nil if it
+// cannot determine how the file is mounted.
 func CheckMount(path string) error {
 	file, err := filepath.Abs(path)
 	if err == nil {

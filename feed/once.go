@@ -16,9 +16,9 @@ var errStated = errors.New("everything was stated")
 // onceSource runs a source until the end of its first resync.
 type onceSource struct{ Reporter }
 
-// Once returns a source that reads a DHCP server's files once. Its Run returns nil when s has completed a resync, and an error as soon as s
-// reports Condition.Trouble. The resync is the same as the first one of a long-running agent, and ends no more leases: a file that was read once
-// does not prove that the leases that it lacks have ended.
+// Once wraps the source s, so that a DHCP server's files are read only once. The wrapper's Run returns nil when s has completed a resync. It
+// returns an error as soon as s reports Condition.Trouble. The resync removes only the leases that the first resync of a long-running agent
+// would remove: a single reading of a file does not prove that a missing lease has ended.
 func Once(s Reporter) Reporter { return onceSource{s} }
 
 // Run sends one resync. See Source.

@@ -32,15 +32,15 @@ var _ Reporter = (*PersistentSource)(nil)
 // errAgain cancels a run because Again was called.
 var errAgain = errors.New("a resync was requested")
 
-// Persistent wraps source in a PersistentSource. During the pause after a failure, the error is its Condition.Trouble. Its Run returns when the
-// wrapped source has finished without an error, or when the context ends. A nil logger logs nothing.
+// Persistent wraps the source in a PersistentSource. After a failure the wrapper pauses, and reports the error in Condition.Trouble. The
+// wrapper's Run returns when the wrapped source has finished without an error, or when the context ends. A nil logger logs nothing.
 func Persistent(source Source, log *slog.Logger) *PersistentSource {
 	log = cmp.Or(log, slog.New(slog.DiscardHandler))
 	return &PersistentSource{source: source, log: log, again: make(chan struct{}, 1)}
 }
 
-// Again requests a resync: it cancels the run of the wrapped source, which restarts at once. A call between two runs applies to the next run.
-// Again is safe for concurrent use.
+// Again requests a resync: it cancels the current run of the wrapped source, and the source is restarted at once. A call between two runs
+// applies to the next run. Again is safe for concurrent use.
 func (p *PersistentSource) Again() {
 	select {
 	case p.again <- struct{}{}:
@@ -48,7 +48,7 @@ func (p *PersistentSource) Again() {
 	}
 }
 
-// Run runs the wrapped source, and restarts it until it returns nil or ctx ends.
+// Run runs the wrapped source, and restarts the source after each failure. Run returns when the source returns nil, or when ctx ends.
 func (p *PersistentSource) Run(ctx context.Context, sink Sink) error {
 	for wait := persistMin; ; wait = min(2*wait, persistMax) {
 		p.set("")

@@ -24,8 +24,9 @@ const maxTrouble = 1024
 // Status returns the agent's current state. It is safe for concurrent use.
 func (a *Agent) Status() Status { return a.status.read(a.now()) }
 
-// Reasons returns why the agent is not ready, as texts for the operator: it has no session, the cluster has not acknowledged a complete resync in
-// this epoch, or the source cannot read its server. The agent is ready if the list is empty.
+// Reasons returns why the agent is not ready, as texts for the operator. There are three reasons: the agent has no session with a node; the
+// cluster has not acknowledged a complete resync in this epoch; the source cannot read its DHCP server. The agent is ready if the list is
+// empty.
 func (a *Agent) Reasons() []string { return a.status.reasons() }
 
 // ReadinessChanged returns a channel that is closed when the result of Reasons next changes. A change of the source's Condition.Trouble is

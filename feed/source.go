@@ -9,23 +9,24 @@ import (
 
 // Source reads the leases of a DHCP server and sends them to a Sink.
 type Source interface {
-	// Run first sends one resync to the sink: BeginResync, the links if it knows them, every lease, EndResync. A source that follows its server
-	// then sends changes until ctx ends. A source that has finished returns nil.
+	// Run first sends one resync to the sink: BeginResync, the links (if the source knows them), every lease, EndResync. A source that follows its
+	// server then sends changes until ctx ends. A source that has finished returns nil.
 	//
-	// When the cluster has forgotten the session, the agent calls Run again with a new sink. Two calls never overlap. Run must return an error of
-	// the sink unchanged.
+	// If the cluster has lost the agent's session (its batch numbers), the agent calls Run again with a new sink. Two calls never overlap. If a
+	// method of the sink returns an error, Run must return that error unchanged.
 	Run(ctx context.Context, sink Sink) error
 }
 
-// Sink receives the changes of a source, in order. Only one goroutine may use it. Its methods block while too much is unacknowledged. They return
-// an error when ctx ends, or an error that wraps ErrOtherFamily.
+// Sink receives the changes of a source, in order. Only one goroutine may use it. Its methods block while the unacknowledged data is at its
+// limit (Config.MaxPending). They return an error when ctx ends, or an error that wraps ErrOtherFamily.
 type Sink interface {
 	// Expect announces how many changes the next resync will have, for the progress display. The call is optional.
 	Expect(changes int64)
-	// BeginResync begins a resync; links is true if the resync includes the source's links. The function BeginStatement does the same, and also
-	// specifies which leases end if the resync lacks them.
+	// BeginResync begins a resync. The argument links is true if the resync includes the source's links. The function BeginStatement is an
+	// alternative, with which the source can also control which missing leases end.
 	BeginResync(ctx context.Context, links bool) error
-	// EndResync ends the resync. The cluster removes the leases that the resync lacks, if they are known to have ended: see Statement.
+	// EndResync completes the resync. The cluster then removes each lease that the resync lacks, if that lease is known to have ended: see
+	// Statement.
 	EndResync(ctx context.Context) error
 	// Now returns the reference time for the ages in the next change: age = Now - the time of the event.
 	Now() time.Time
@@ -34,9 +35,9 @@ type Sink interface {
 	Change(ctx context.Context, c *ingestv1.Change) error
 	// Flush sends the pending changes without waiting for a full batch. A source calls it when it has no more changes at the moment.
 	Flush(ctx context.Context) error
-	// Receipt flushes, and returns a channel that is closed when the cluster has acknowledged all earlier changes. These then survive the failure
-	// of any minority of the nodes. The channel stays open while the cluster is unreachable, and for ever if the agent restarts Run, so the
-	// caller must also wait for ctx.
+	// Receipt flushes, and returns a channel that is closed when the cluster has acknowledged all earlier changes. These changes then survive the
+	// failure of any minority of the nodes. The channel stays open while the cluster is unreachable. If the agent restarts Run, the channel is
+	// never closed. So the caller must also wait for ctx.Done.
 	Receipt(ctx context.Context) (<-chan struct{}, error)
 }
 
@@ -49,10 +50,10 @@ type Condition struct {
 	Away     bool          // whether the source may be missing the server's new leases; many changes may follow later
 
 	Notice      string // a remark for the operator about a source that works, shown after Trouble; empty: none
-	NoRelayData bool   // whether Notice includes that the server does not store relay data
-	Stopped     bool   // whether Notice includes that the server seems to have stopped
+	NoRelayData bool   // whether Notice warns that the server does not store relay data
+	Stopped     bool   // whether Notice warns that the server seems to have stopped
 
-	PairState string // the server's state in its high-availability pair, as the server names it; empty: none, or not known
+	PairState string // the server's state in its high-availability pair, in the server's own words; empty: no pair, or unknown
 }
 
 // Reporter is a Source that can report its Condition.
@@ -64,7 +65,7 @@ type Reporter interface {
 
 // Progress receives the progress of long work, for example to draw a progress bar. Its methods may be called from several goroutines.
 type Progress interface {
-	// Stage begins a stage of the work, with its name, the unit that is counted, and the total. A negative total is unknown.
+	// Stage begins a stage of the work, with its name, the unit that is counted, and the total. A negative value means that the total is unknown.
 	Stage(name, unit string, total int64)
 	// Add reports that n more units are done.
 	Add(n int64)

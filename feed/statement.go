@@ -14,26 +14,28 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// Statement describes a resync: a list of all leases of a server. It determines which leases end because the list lacks them. This needs care: a
-// server may have lost a lease that its client still uses, and if the cluster ends a lease too early, the client loses its routes.
+// Statement describes a resync: a list of all leases of a server. The fields determine whether the cluster ends a lease that is missing from
+// the list. A missing lease may still be in use, because the server may have lost data. If the cluster ends a lease too early, the client loses
+// its routes.
 type Statement struct {
 	Links bool // whether the resync includes the source's links
 
 	// Family is the server's address family, if the source knows it. Otherwise the first change sets the family.
 	Family ingestv1.Family
 
-	// Memory identifies the server's current lease data; it comes from NewMemory. Use the same number for as long as the server has certainly
-	// lost no data. Use a new number when it may have lost some: it was restarted, or its lease file was replaced. If a lease was sent with this
-	// memory, and a later resync with the same memory lacks it, the lease has ended. 0 means unknown: then a missing lease has ended only if the
-	// resync repeats another lease, unchanged, that is at least as new.
+	// Memory is a number from NewMemory that identifies the server's current lease data. Keep the same number while it is certain that the server
+	// has lost no data. Use a new number when the server may have lost data: after its restart, or when its lease file was replaced. If a lease
+	// was sent with this number, and is missing from a later resync with the same number, the lease has ended. 0 means unknown. With 0, a missing
+	// lease has ended only if the resync contains another known lease that is unchanged and at least as new.
 	Memory uint64
 
-	// All means that the resync is complete for the whole source: every other lease of the source ends, whichever agent has sent it.
+	// All means that the resync has all leases of the source. Every lease of the source that is not in the resync ends, even if another agent has
+	// sent that lease.
 	All bool
 
-	// Clock means that Lease.Stamp is a time by the server's clock, which is ahead of this machine's clock by Skew. A lease that has expired by
-	// the server's clock does not end because the resync lacks it, since that clock may have been set forward. The lease expires by cluster time
-	// instead.
+	// Clock means that Lease.Stamp is a time on the server's clock. Skew is how far the server's clock is ahead of this machine's clock. The
+	// server's clock may have been set forward. So if a missing lease has expired on the server's clock, the resync does not end it; the lease
+	// expires by cluster time instead.
 	Clock bool
 	Skew  time.Duration
 }
@@ -41,8 +43,8 @@ type Statement struct {
 // NewMemory returns a random number for Statement.Memory, never 0.
 func NewMemory() uint64 { return randomEpoch() }
 
-// BeginStatement begins a resync, as Sink.BeginResync does, and passes its description s to the sink. If the sink has no method BeginStatement,
-// it calls Sink.BeginResync, and only s.Links is used.
+// BeginStatement begins a resync, as Sink.BeginResync does, and passes the description s to the sink. If the sink has no method BeginStatement,
+// Sink.BeginResync is called instead, and only s.Links is used.
 func BeginStatement(ctx context.Context, sink Sink, s Statement) error {
 	if to, ok := sink.(statementSink); ok {
 		return to.BeginStatement(ctx, s)
@@ -69,9 +71,10 @@ func (s *sink) BeginStatement(ctx context.Context, st Statement) error {
 	return s.window.push(ctx, &batch{content: resyncBegin, body: mem.SliceBuffer(st.encode()), taken: s.now()})
 }
 
-// DataSince passes the time of the oldest transaction in the server's lease file to the sink, including transactions of ended leases. Call it
-// before the end of an IPv4 resync. oldest is in seconds since 1970 by the server's clock, or 0 for an empty file. The cluster uses it to detect
-// that the file was lost while no agent ran, with leases that clients still use. It does nothing if the sink has no method DataSince.
+// DataSince gives the sink the time of the oldest transaction in the server's lease file. Transactions of ended leases are included. The time
+// is in seconds since 1970 on the server's clock, or 0 for an empty file. Call DataSince before the end of an IPv4 resync. With this time the
+// cluster can detect that the lease file was lost while no agent was running; clients may still use the lost leases. DataSince does nothing if
+// the sink has no method of that name.
 func DataSince(sink Sink, oldest int64) {
 	if to, ok := sink.(dataAgeSink); ok {
 		to.DataSince(oldest)
@@ -81,9 +84,9 @@ func DataSince(sink Sink, oldest int64) {
 // DataSince stores the time for the end of the next resync.
 func (s *sink) DataSince(oldest int64) { s.oldest = &oldest }
 
-// ClockSetForward notifies the sink that the DHCP server's clock was set forward. It is needed only if the server runs on another machine: the
-// sink watches this machine's clock itself. Until all earlier leases have expired, no lease ends because a resync lacks it. It does nothing if
-// the sink has no method ClockSetForward.
+// ClockSetForward notifies the sink that the DHCP server's clock was set forward. The call is needed only if the server runs on another
+// machine: the sink watches this machine's clock itself. After the call, resyncs do not end missing leases until all leases from before the
+// clock change have expired. ClockSetForward does nothing if the sink has no method of that name.
 func ClockSetForward(sink Sink) {
 	if to, ok := sink.(clockSink); ok {
 		to.ClockSetForward()

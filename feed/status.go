@@ -8,11 +8,11 @@ import (
 
 // Status is the state of an agent, for the operator and for metrics.
 type Status struct {
-	Node       string        // address of the node that has the session; empty: there is no session
+	Node       string        // address of the node to which the agent is connected; empty: there is no session
 	Lag        time.Duration // age of the oldest unacknowledged change; 0 if there is none
 	LastChange time.Time     // when the source sent its newest change; zero: never
 	LastResync time.Time     // when the cluster last acknowledged the end of a resync; zero: never
-	Condition  Condition     // the source's condition, at most a second old; zero if the source is no Reporter
+	Condition  Condition     // the source's condition, at most a second old; zero if the source does not implement Reporter
 }
 
 // agentStatus holds the data of Status for several goroutines, and notifies watchers of changes.

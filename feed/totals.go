@@ -9,30 +9,30 @@ import (
 
 // Totals has the counters of an Agent.
 type Totals struct {
-	Leases  uint64 // leases acknowledged, in the present epoch
-	Ends    uint64 // ends of leases acknowledged, in the present epoch
-	Links   uint64 // definitions and removals of links acknowledged, in the present epoch
-	Resyncs uint64 // ends of resyncs acknowledged, since Run began
+	Leases  uint64 // acknowledged leases, in the current epoch
+	Ends    uint64 // acknowledged ends of leases, in the current epoch
+	Links   uint64 // acknowledged definitions and removals of links, in the current epoch
+	Resyncs uint64 // resyncs whose end the cluster has acknowledged, since Run began
 	Refused uint64 // changes that could not be sent, or that the cluster refused
 
 	Batches  uint64 // batches sent, including retransmissions
 	Octets   uint64 // octets of the batches sent
 	Sessions uint64 // sessions that a node has accepted
-	Epochs   uint64 // starts of the source; more than 1 means that the cluster has lost a session
-	Rewinds  uint64 // requests of a node to send batches again
+	Epochs   uint64 // total size of the sent batches, in octets
+	Rewinds  uint64 // times that a node asked the agent to send batches again
 
 	Counts   Counts        // results of the changes, from the acknowledgements
 	Index    uint64        // log index of the newest acknowledgement
 	Duration time.Duration // time from the start of Run until now, or until Run ended
 }
 
-// Counts has the results of changes in the cluster, as its acknowledgements report them. It lacks the changes that were acknowledged only by the
-// welcome message of a resumed session.
+// Counts counts the agent's changes by their effect in the cluster. The numbers come from the cluster's acknowledgements. After a reconnect,
+// the node's welcome message may acknowledge changes without giving their effect; these changes are not counted.
 type Counts struct {
 	Changed   uint64 // changes that stored or ended a lease
 	Unchanged uint64 // changes equal to what was stored
-	Ignored   uint64 // changes older than the report of another source, and ends that matched no lease
-	Swept     uint64 // leases removed by the end of a resync
+	Ignored   uint64 // changes that were older than another source's data, and ends that matched no lease
+	Swept     uint64 // leases that were removed because a resync lacked them
 }
 
 // Rate returns the number of acknowledged leases per second.

@@ -32,9 +32,9 @@ const answerOK = "ok"
 var ErrEvent = errors.New("event refused")
 
 // SendEvent sends an event of dnsmasq's dhcp-script to the agent that listens on the unix socket. args are the script's arguments: add, old or
-// del; the DUID or MAC address; the address; the name. environment is the script's environment ("NAME=value"); only the variables that begin with
-// DNSMASQ_ are sent. SendEvent returns when the agent has stored the event. While no agent listens, it retries until ctx ends. The error wraps
-// ErrEvent, or is a connection error.
+// del; the DUID or MAC address; the address; the name. The argument environment is the script's environment ("NAME=value"); only the variables
+// that begin with DNSMASQ_ are sent. SendEvent returns when the agent has stored the event. While no agent listens, SendEvent retries until ctx
+// ends. The error wraps ErrEvent, or is a connection error.
 //
 // An event that is not about a lease is not sent. An event about a DHCPv4 lease is sent only once, and a failure is ignored, because there may be
 // no agent for IPv4.

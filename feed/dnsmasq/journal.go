@@ -66,8 +66,8 @@ func openJournal(path string) (*journal, map[netip.Addr]lease, error) {
 	return m, leases, m.rewrite(leases)
 }
 
-// Recall loads the state file (Config.State) of another agent, which may be running. It does not write to that file. The leases in dnsmasq's file
-// then keep the relay data and times that the other agent knows. Call it before Run.
+// Recall loads the state file (Config.State) of another agent, which may be running. It does not write to that file. This source then sends
+// dnsmasq's leases with the relay data and times that the other agent has saved. Call Recall before Run.
 func (s *Source) Recall(state string) error {
 	if _, err := os.Stat(state); err != nil { // for an agent of its own a new file is no error
 		return fmt.Errorf("read state file: %w", err)

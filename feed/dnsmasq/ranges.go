@@ -19,9 +19,10 @@ import (
 const maxConfig = 64 << 20
 
 // ReadConfig reads the IPv4 links from the dhcp-range lines of dnsmasq's configuration, including the files that conf-file and conf-dir name.
-// Each subnet is one link, labelled "subnet PREFIX", with the ranges as its pools. path may be a folder, as for conf-dir.
+// Each subnet is one link, labelled "subnet PREFIX", with the ranges as its pools. The path may be a folder, as for conf-dir.
 //
-// A range without a netmask gets the subnet of the local interface that contains it, or else its classful network, as in dnsmasq.
+// A range without a netmask is treated as in dnsmasq. If the range is in the subnet of a local interface, that subnet is used. Otherwise the
+// classful network of the range is used.
 func ReadConfig(path string) ([]binding.Link, error) {
 	r := configReader{read: map[string]bool{}}
 	read := r.file

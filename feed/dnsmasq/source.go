@@ -33,7 +33,7 @@ type Config struct {
 	Links  []binding.Link  // links to send, if any; their Names are not used, because dnsmasq's leases name no link
 	Resync time.Duration   // interval between scheduled resyncs; 0: DefaultResync
 	Logger *slog.Logger    // nil: nothing is logged
-	Report func(LineError) // called once for each unusable line, not again while it stays in the file; nil: it is logged
+	Report func(LineError) // called once for each unusable line, even if the file is read again; nil: the error is logged
 
 	IPv4   bool   // send the DHCPv4 leases instead of the DHCPv6 leases; dnsmasq has both in one file
 	Config string // only with IPv4: path of dnsmasq's configuration, whose ranges become links (see ReadConfig); empty: only Links are sent

@@ -1,4 +1,4 @@
-// Package doorbell notifies a program when a file changes that another program writes.
+// Package doorbell watches a file, and notifies the caller when another program changes the file.
 //
 // It uses the kernel's notifications for the file's folder. In some cases the kernel sends none: on a network file system, for a symbolic link to
 // a file elsewhere, or when the limit of watches is reached. So each wait also has a timeout, after which the caller must check the file.
@@ -24,12 +24,12 @@ type Wakeup int
 // The reasons why Wait returns.
 const (
 	Late    Wakeup = iota // the timeout has expired
-	Changed               // the file has changed, or a file whose name begins with the file's name
-	Rung                  // a value was received from the channel ring
+	Changed               // the watched file has changed, or another file whose name starts with that file's name
+	Rung                  // a value arrived on the channel that was given to Wait
 )
 
-// Bell watches one file, and the files in the same folder whose names begin with its name. These are usually rotated files, or temporary files
-// that will replace it. A Bell is not safe for concurrent use.
+// Bell watches one file. It also watches files in the same folder whose names start with that file's name. These are usually rotated files, or
+// temporary files that will replace the watched file. A Bell is not safe for concurrent use.
 type Bell struct {
 	folder  string
 	name    string
@@ -91,8 +91,8 @@ func (b *Bell) watch() {
 	b.watched, b.told = now, false
 }
 
-// Wait blocks until the file may have changed, a value arrives on ring, or the timeout most expires. It returns an error only when ctx ends: the
-// cause.
+// Wait blocks until the file may have changed, a value arrives on the channel ring, or the timeout (the last argument) expires. It returns an
+// error only when ctx ends; the error is context.Cause(ctx).
 func (b *Bell) Wait(ctx context.Context, ring <-chan struct{}, most time.Duration) (Wakeup, error) {
 	var events <-chan fsnotify.Event
 	var failures <-chan error

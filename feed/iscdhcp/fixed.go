@@ -41,8 +41,8 @@ func (f *fixedHosts) unseen() error {
 		binding.FormatCount(f.hosts, "host with "+what+" is", "hosts with "+what+" are"), ErrFixedHosts)
 }
 
-// CheckHosts reads a configuration file of dhcpd. If it has hosts with fixed addresses, which cannot be fed, the error wraps ErrFixedHosts and
-// gives their number. Any other error means that the file cannot be read.
+// CheckHosts reads a configuration file of dhcpd. The agent cannot send the leases of hosts with fixed addresses. If the file has such hosts,
+// the error wraps ErrFixedHosts and gives the number of hosts. Any other error means that the file cannot be read.
 func CheckHosts(path string) error {
 	c, err := readConfig(path)
 	if err != nil {

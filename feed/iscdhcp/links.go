@@ -25,15 +25,15 @@ const (
 var ErrMeaning = errors.New("not a usable configuration")
 
 // ReadConfig reads the links from a configuration file of dhcpd and from the files that it includes. A shared network is one link with the
-// prefixes of all its subnets, labelled "shared-network NAME". Any other subnet is a link labelled "subnet PREFIX". Both may be inside groups. A
-// link's pools are the ranges of its prefix6 statements. A duplicate label gets a number. The error is a *RecordError, or the error of opening a
-// file.
+// prefixes of all its subnets, labelled "shared-network NAME". Any other subnet is a link labelled "subnet PREFIX". Shared networks and subnets
+// may be inside group statements. A link's pools are the ranges of its prefix6 statements. A number is added to a duplicate label. The error is
+// a *RecordError, or the error of opening a file.
 //
-// An included file with a relative name is searched in the folder of the including file, and in the folders above. A subnet that cannot be a
-// link, such as ::/0, is ignored, as is the rest of the configuration.
+// An included file with a relative name is looked up in the folder of the including file, and in its parent folders. A subnet that cannot be a
+// link, such as ::/0, is ignored. All other settings are ignored too.
 //
-// A configuration without subnet6 is for dhcpd -4. Each of its subnets is a link, also in a shared network. A link's pools are then its ranges,
-// without the fixed addresses of hosts.
+// A configuration without subnet6 is for dhcpd -4. Each of its subnets is a link, even if the subnet is in a shared network. A link's pools are
+// then its ranges, without the fixed addresses of hosts.
 func ReadConfig(path string) ([]binding.Link, error) {
 	c, err := readConfig(path)
 	if err != nil {

@@ -36,7 +36,7 @@ type Config struct {
 	Variables []Variable         // the variables in which dhcpd stores relay data; nil: DefaultVariables
 	Resync    time.Duration      // interval between scheduled resyncs; 0: DefaultResync
 	Logger    *slog.Logger       // nil: nothing is logged
-	Report    func(*RecordError) // called for each record that is unusable, wholly or in part; nil: it is logged
+	Report    func(*RecordError) // called for each record that is wholly or partly unusable; nil: the error is logged
 }
 
 // bell waits for a change of the lease file.

@@ -25,11 +25,11 @@ const (
 // MaxRelays is the highest value of Variable.Relay.
 const MaxRelays = binding.MaxHops
 
-// Variable describes a variable that `on commit { set NAME = … }` in dhcpd's configuration stores with a lease.
+// Variable describes a variable that dhcpd stores with a lease. dhcpd's configuration sets the variable with `on commit { set NAME = … }`.
 type Variable struct {
 	Name  string // NAME in the set statement
 	Holds Holds  // the kind of relay data in the variable
-	Relay int    // for an option: the relay that added it, as in v6relay(), from 1 (nearest to the client) to MaxRelays; else 0
+	Relay int    // the relay that added the option, from 1 (nearest to the client) to MaxRelays, as in v6relay(); 0 if Holds is no option
 	Hex   bool   // the value is text from binary-to-ascii(16, 8, ":", …), not raw octets
 }
 

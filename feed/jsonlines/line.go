@@ -17,11 +17,11 @@ var ErrLine = errors.New("bad line")
 // LineError describes which line was refused, and why.
 type LineError struct {
 	Line  int    // line number, from 1
-	Field string // the invalid JSON member; empty if the error is about the whole line
+	Field string // name of the invalid JSON field; empty if the error is about the whole line
 	Err   error  // the cause; it wraps ErrLine
 }
 
-// Error returns the line number and the member, followed by the cause.
+// Error returns the line number and the name of the JSON field, followed by the cause.
 func (e *LineError) Error() string {
 	if e.Field == "" {
 		return fmt.Sprintf("line %d: %v", e.Line, e.Err)

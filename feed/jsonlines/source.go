@@ -32,10 +32,10 @@ var (
 // Config has the input and the options of a Source. Its callbacks are called by the goroutine of Run.
 type Config struct {
 	Input  io.Reader // the JSON lines
-	Resync bool      // the whole input is one resync: the source's other leases are removed. An empty input removes nothing
+	Resync bool      // treat the whole input as one resync, which removes the source's other leases; an empty input removes nothing
 	Links  bool      // with Resync: the resync also has all links of the source
-	// Acknowledged is called with a line number when the cluster has acknowledged that line and all earlier ones, except refused lines. It may be
-	// nil.
+	// Acknowledged is called with a line number when the cluster has acknowledged that line and all earlier ones, except refused lines. The
+	// callback may be nil.
 	Acknowledged func(line int)
 	Report       func(*LineError) // called for each refused line, in order; may be nil
 	Logger       *slog.Logger     // logs the first hundred refused lines, then one every 30 s; nil: nothing is logged
@@ -148,7 +148,8 @@ func (s *Source) Totals() Totals {
 func (s *Source) Condition() feed.Condition { return feed.Condition{Refused: s.refused.Load()} }
 
 // Run sends the changes in the JSON lines, until the input ends and the cluster has acknowledged everything. It returns an error when ctx ends,
-// or an error that wraps ErrInput or ErrStatementLost. It starts a goroutine that reads the input, and that ends with the input or after Close.
+// or an error that wraps ErrInput or ErrStatementLost. Run starts a goroutine that reads the input. The goroutine exits at the end of the
+// input, or after Close.
 func (s *Source) Run(ctx context.Context, sink feed.Sink) error {
 	s.start.Do(func() { go s.readAll() })
 	if s.open {

@@ -13,8 +13,9 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 )
 
-// CheckLeases reads Kea's configuration file to check that Kea writes the lease file at the path leases. If Kea does not, the error wraps
-// ErrOrphan and names both files. Any other error means that the configuration cannot be read.
+// CheckLeases checks that Kea is configured to write the given lease file. The arguments are the paths of the lease file and of Kea's
+// configuration file. If Kea does not write that lease file, the error wraps ErrOrphan and names both files. Any other error means that the
+// configuration cannot be read.
 func CheckLeases(leases, keaConfig string) error {
 	text, err := keaconfig.OpenConfig(keaConfig)
 	if err != nil {
@@ -24,11 +25,12 @@ func CheckLeases(leases, keaConfig string) error {
 	return keaconfig.ReadDatabase(text).Follows(leases)
 }
 
-// ErrNoUpdates means that the source expects pushes, but Kea's configuration turns them off.
+// ErrNoUpdates means that the source expects lease updates from Kea's HA hook, but Kea's configuration has "send-lease-updates": false.
 var ErrNoUpdates = control.ErrNoUpdates
 
-// CheckPush returns ErrNoUpdates if Kea's configuration turns off pushes. It asks Kea, and reads the configuration file if Kea does not
-// answer; kea may be nil, and keaConfig empty. A configuration that cannot be read is no error here.
+// CheckPush returns ErrNoUpdates if Kea's HA hook is configured to send no lease updates. It asks Kea for the configuration, and reads the file
+// keaConfig if Kea does not answer. The argument kea may be nil, and keaConfig may be empty. If the configuration cannot be read, CheckPush
+// returns nil.
 func CheckPush(ctx context.Context, kea *Control, keaConfig string) error {
 	for _, from := range []control.LinkReader{{Control: kea}, {File: keaConfig}} {
 		from.Logger = slog.New(slog.DiscardHandler)

@@ -20,21 +20,22 @@ import (
 
 // Config has the files and options of a Memfile.
 type Config struct {
-	// Files are the lease files. Each is read with the files that Kea's lease file cleanup (LFC) has set aside. If several have a lease of the
-	// same address, the last file counts.
+	// Files are the paths of the lease files. The older files that Kea's lease file cleanup (LFC) keeps next to each one are read too. If several
+	// files have a lease for the same address, the lease in the last file is used.
 	Files      []string
 	KeaConfig  string                // Kea's configuration file, whose subnets become links; empty: no links are sent
-	IPv4       bool                  // the files must be of the DHCPv4 server; if false, the first file sets the family
-	ShiftTimes bool                  // replay the files as if their newest transaction were now
+	IPv4       bool                  // require DHCPv4 lease files; if false, the first file sets the address family
+	ShiftTimes bool                  // shift all times so that the newest transaction in the files happens now
 	Logger     *slog.Logger          // nil: nothing is logged
 	Progress   feed.Progress         // is notified of the octets read; may be nil
-	Report     func(*scan.LineError) // called for each line that is skipped or loses a field; nil: the first hundred are logged
+	Report     func(*scan.LineError) // called for each line that is wholly or partly unusable; nil: the first hundred are logged
 }
 
 // Memfile is a feed.Source that reads Kea's lease files once.
 //
-// It does not send expired leases, so the end of the resync ends them in the cluster too. But if such a lease had not expired when Kea wrote its
-// newest lease, this machine's clock may be ahead. In that case no lease ends.
+// It does not send expired leases, so the resync removes them from the cluster too. There is one exception: a lease has expired by this
+// machine's clock, but was still valid at the time of the newest lease in the files. Then this machine's clock may be ahead, so no lease is
+// removed.
 type Memfile struct {
 	config Config
 	family scan.SourceFamily
@@ -74,18 +75,19 @@ func (m *Memfile) Totals() leasefile.Totals {
 
 var _ feed.Reporter = (*Memfile)(nil)
 
-// Condition returns the notice of the latest run, if it had one. It is safe for concurrent use.
+// Condition returns the remark for the operator (feed.Condition.Notice) from the latest run, if there is one. It is safe for concurrent use.
 func (m *Memfile) Condition() (c feed.Condition) {
 	c.Trouble, c.Notice, c.NoRelayData, c.Away = problem.List{}.Add(strayLeases.With(m.strays.notice())).Summary(m.family.Get() == scan.IPv4)
 	return c
 }
 
-// Run sends the links and all valid leases of Kea's files as one resync, and returns. If a line cannot be used, or a lease may have expired only
-// by this machine's clock, Run sends the leases as single changes instead, so that no missing lease ends. Run returns an error for a file that
-// cannot be read at all. The error names the file; a *ConfigError also names the place in Kea's configuration.
+// Run sends the links and all valid leases of Kea's files as one resync, and returns. In two cases Run sends single changes instead, so that
+// the cluster removes no missing lease: if a line cannot be used, or if a lease may look expired only because this machine's clock is ahead.
+// Run returns an error for a file that cannot be read at all. The error names the file; a *ConfigError also names the place in Kea's
+// configuration.
 //
-// An agent may feed the same source at the same time. A lease that it has sent before the resync began ends if the resync lacks it. So Run reads
-// the files again if Kea has written to them before the cluster acknowledged the begin.
+// An agent may feed the same source at the same time. The resync also removes the leases that this agent sent earlier, if they are not in the
+// resync. So Run waits until the cluster has acknowledged the begin of the resync. If Kea has changed the files by then, Run reads them again.
 func (m *Memfile) Run(ctx context.Context, sink feed.Sink) (err error) {
 	m.family.Claim(leasefile.FamilyOf(m.config.Files[0]))
 	var links []binding.Link

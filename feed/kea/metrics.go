@@ -62,7 +62,8 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 	return m
 }
 
-// Follow adds s to the collector, with source as the value of the label source. It replaces an earlier Server of that name.
+// Follow adds the Server s to the collector. Its metrics get the label "source", with the given name as the value. An earlier Server with the
+// same name is replaced.
 func (m *Metrics) Follow(source string, s *Server) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

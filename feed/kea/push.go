@@ -27,8 +27,8 @@ const (
 	pushDrain     = 2 * time.Second         // time for running requests to finish at shutdown
 )
 
-// Serve receives the pushes of Kea's HA hook, as its backup peer. It returns nil when ctx ends, and at once if ServerConfig.Push is nil. It
-// returns an error if the listener fails. Call it once, concurrently with Run.
+// Serve acts as a backup peer of Kea's HA hook, and receives the lease updates that the hook sends. It returns nil when ctx ends, or
+// immediately if ServerConfig.Push is nil. It returns an error if the listener fails. Call Serve once, concurrently with Run.
 func (s *Server) Serve(ctx context.Context) error {
 	if s.config.Push == nil {
 		return nil

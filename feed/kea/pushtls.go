@@ -12,16 +12,16 @@ import (
 	"github.com/leasehold/leasehold/internal/keyfile"
 )
 
-// PushFiles has the paths of the PEM files for TLS on the listener for pushes.
+// PushFiles has the paths of the PEM files for a TLS listener. The listener receives the lease updates of Kea's HA hook.
 type PushFiles struct {
 	Certificate string // the listener's certificate, with its intermediate certificates
 	Key         string // the private key of Certificate
-	ClientCA    string // the CAs that may issue Kea's client certificate; empty: none is required
+	ClientCA    string // the CAs that may issue Kea's client certificate; empty: Kea needs no client certificate
 }
 
-// TLS returns the TLS configuration of the listener for Kea's pushes. The files are read again for each connection, so renewed certificates are
-// used without a restart. While the files are invalid, for example during a write, the last valid contents are used. The error wraps ErrConfig
-// and names the file.
+// TLS returns the TLS configuration of the listener for Kea's lease updates. The files are read again for each connection, so renewed
+// certificates are used without a restart. While the files are invalid, for example during a write, the last valid contents are used. The error
+// wraps ErrConfig and names the file.
 func (f PushFiles) TLS(log *slog.Logger) (*tls.Config, error) {
 	log = cmp.Or(log, slog.New(slog.DiscardHandler))
 	last, err := f.read()

@@ -10,8 +10,8 @@ import (
 //go:embed testdata/kea-3.3/kea-leases6.csv testdata/kea-3.3/kea.conf
 var recordedFiles embed.FS
 
-// WriteRecorded writes a recorded lease file of a real Kea 3.3 and its configuration into folder, and returns their paths. It is for
-// demonstrations.
+// WriteRecorded writes two sample files into the given folder, and returns their paths: a lease file that was recorded from a real Kea 3.3, and
+// that Kea's configuration. The files are for demonstrations.
 func WriteRecorded(folder string) (leases, config string, err error) {
 	leases, config = filepath.Join(folder, "kea-leases6.csv"), filepath.Join(folder, "kea.conf")
 	for _, file := range []string{leases, config} {

@@ -39,7 +39,7 @@ type ConfigError = keaconfig.ConfigError
 // same id.
 var ErrMeaning = keaconfig.ErrMeaning
 
-// ErrOrphan is wrapped when Kea does not write the lease file that the source follows, so the file is out of date.
+// ErrOrphan is wrapped when the source follows a lease file that Kea does not write. Such a file is out of date.
 var ErrOrphan = keaconfig.ErrOrphan
 
 // Errors in the comments and include directives of a configuration, which are Kea's extensions of JSON.
@@ -54,20 +54,21 @@ type Place = keaconfig.Place
 // ReadConfig reads the links that a Kea configuration file describes. A shared network is one link with the prefixes of all its subnets, labelled
 // "shared-network NAME". Any other subnet is a link labelled "subnet ID". The error is a *ConfigError, or the error of opening the file.
 //
-// A link's names are the ids of its subnets, by which leases refer to it. Its relays are the addresses under "relay" in the network and in its
-// subnets. Its pools are the pd-pools of its subnets; they are not among its prefixes, because delegated prefixes are not on the link. A link is
-// complete unless Kea may identify a relay by an interface-id alone. The rest of the configuration is ignored.
+// A link's names are the ids of its subnets; a lease refers to its link by such an id. The link's relays are the addresses under "relay" in the
+// network and in its subnets. The link's pools are the pd-pools of its subnets. The pools are not included in the link's prefixes, because
+// delegated prefixes are not on the link. Link.Complete is true unless Kea may identify a relay by an interface-id alone. The rest of the
+// configuration is ignored.
 //
-// A subnet without an id, which Kea before 3.0 numbers itself, gives a link without that name, and a Warning. A link that exceeds the cluster's
-// size limits is left out, with a Warning.
+// A subnet may have no id; Kea before 3.0 then assigns one. ReadConfig returns a Warning for such a subnet, and the link gets no name for it. A
+// link that exceeds the cluster's size limits is skipped, with a Warning.
 //
-// For the DHCPv4 server, each subnet is a link with its pools and without relays, also in a shared network.
+// For the DHCPv4 server, each subnet is a link with its pools and without relays, even if the subnet is in a shared network.
 func ReadConfig(path string) ([]binding.Link, []Warning, error) { return keaconfig.ReadConfig(path) }
 
 // Warning describes a part of a configuration that is skipped.
 type Warning = keaconfig.Warning
 
-// ErrMissing means that a lease in JSON lacks a required member.
+// ErrMissing means that a lease in JSON lacks a required field.
 var ErrMissing = record.ErrMissing
 
 // CommandError means that Kea, or a proxy or control agent in front of it, has refused a command or failed to execute it.
@@ -98,7 +99,8 @@ var (
 	ErrUnsupported  = control.ErrUnsupported
 )
 
-// DefaultPoll is the default interval between resyncs if the source has only the command API, which reports no changes in between.
+// DefaultPoll is the default interval between resyncs if the command API is the source's only input. That API reports no changes between
+// resyncs.
 const DefaultPoll = control.DefaultPoll
 
 // ErrRotating is wrapped when Kea kept rotating its lease files while they were being opened.

@@ -24,24 +24,26 @@ import (
 // ServerConfig specifies how a Server gets the leases of one Kea, or of an HA pair. At least one of Leases, Control and Push must be set.
 type ServerConfig struct {
 	Leases    string           // path of the lease file to follow; may be empty
-	KeaConfig string           // Kea's configuration file, whose subnets become links if Control does not return them; may be empty
+	KeaConfig string           // path of Kea's configuration file, for the links if Control does not return them; may be empty
 	Control   *control.Control // client of Kea's command API; may be nil
 
 	// IPv4 selects Kea's DHCPv4 server. If it is false, the family is learned from the lease file, the command API, the configuration file or the
-	// first push. A control agent in front of both servers is asked for the DHCPv6 server, unless one of the files is of the DHCPv4 server.
+	// first lease update from Kea. If one Kea control agent serves both DHCPv4 and DHCPv6, the source uses DHCPv6, unless the lease file or the
+	// configuration file belongs to the DHCPv4 server.
 	IPv4 bool
 
-	Push         net.Listener // listener for the pushes of Kea's HA hook; may be nil. Serve closes it
-	PushUser     string       // user for HTTP basic authentication of pushes; empty: no authentication
+	Push         net.Listener // listener for the lease updates ("pushes") of Kea's HA hook; may be nil. Serve closes it
+	PushUser     string       // user that Kea must send to the Push listener (HTTP basic authentication); empty: no authentication
 	PushPassword string       // password of PushUser
-	PushTLS      *tls.Config  // TLS for pushes, see PushFiles; nil: plain HTTP
-	// PushEarly answers a push as soon as it is queued, before the cluster has acknowledged it. Kea has only one request in flight on a
-	// connection, so it then pushes faster and queues less. Use it with wait-backup-ack false, where no client waits for the answer. If the agent
-	// crashes, its first resync replaces the queued pushes, so PushEarly needs Leases or Control.
+	PushTLS      *tls.Config  // TLS configuration of the Push listener, see PushFiles; nil: plain HTTP
+	// PushEarly makes the Server answer Kea's lease update as soon as the update is queued, before the cluster has acknowledged it. Kea has only
+	// one request in flight on a connection, so Kea then sends faster and queues less. Use PushEarly if Kea has "wait-backup-ack": false, so that
+	// no DHCP client waits for the answer. If the agent crashes, the queued updates are lost, and the next resync must restore them. So PushEarly
+	// needs Leases or Control.
 	PushEarly bool
 
-	// Resync is the interval between scheduled resyncs. If it is 0, the interval is DefaultPoll with Control alone, and DefaultResync with a
-	// lease file. With Control and Push it lies between the two, so that Kea spends a hundredth of its time on listing leases.
+	// Resync is the interval between scheduled resyncs. If it is 0, the interval is DefaultPoll with Control alone, and DefaultResync with a lease
+	// file. With Control and Push, the interval is between these two values, and is chosen so that Kea spends 1 % of its time on listing leases.
 	Resync time.Duration
 	Page   int          // leases per page of the command API; 0: 200
 	Logger *slog.Logger // nil: nothing is logged
@@ -49,12 +51,13 @@ type ServerConfig struct {
 	now func() time.Time
 }
 
-// DefaultResync is the default interval between scheduled resyncs, for a source that also learns of changes in between.
+// DefaultResync is the default interval between scheduled resyncs, if the source also receives the changes between resyncs.
 const DefaultResync = time.Hour
 
-// Server is a feed.Source that follows a running Kea. It combines up to three inputs: the pushes of Kea's HA hook, which it receives as a backup
-// peer; the lease file; and the pages of Kea's command API. Resyncs come from the command API if it is configured, and otherwise from the lease
-// file. The command API also supplies the leases of lines that cannot be read.
+// Server is a feed.Source that follows a running Kea. It combines up to three inputs: the lease file, the lease lists of Kea's command API, and
+// the lease updates ("pushes") of Kea's HA hook. For the pushes, the Server acts as a backup peer of Kea. Resyncs come from the command API if
+// it is configured, and otherwise from the lease file. If a line of the lease file cannot be read, the Server gets that lease from the command
+// API.
 //
 // Two methods run concurrently: the program calls Serve once, and the agent calls Run. Pushes that arrive between two calls of Run are queued.
 type Server struct {

@@ -135,10 +135,10 @@ func newestOf(rows []record.Row) (at int64) {
 
 // ServerTotals has the counters of a Server, since it was created.
 type ServerTotals struct {
-	Requests uint64 // requests to the listener for pushes, including unreadable ones
+	Requests uint64 // HTTP requests to the listener for Kea's lease updates, including unreadable ones
 	Unread   uint64 // requests that could not be read
 	Turned   uint64 // connections that were closed because there were too many
-	Pushed   uint64 // leases and ends that arrived in pushes
+	Pushed   uint64 // leases and ends of leases that Kea's HA hook has sent
 	Refused  uint64 // leases that could not be used, from any input
 	Degraded uint64 // leases that were sent without their relay data or name, because these were invalid
 	Late     uint64 // requests answered with an error because the cluster did not acknowledge in time

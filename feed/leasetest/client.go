@@ -23,7 +23,7 @@ type Relay struct {
 
 // Client is a DHCPv6 client behind simulated relays. It is not safe for concurrent use.
 type Client struct {
-	Conn   net.PacketConn // the socket of the relay nearest to the server (port 547), or without relays of the client (port 546)
+	Conn   net.PacketConn // socket of the relay nearest to the server (port 547); if there are no relays, the client's socket (port 546)
 	Server net.Addr
 	DUID   dhcpv6.DUID
 	IAID   [4]byte
@@ -139,7 +139,8 @@ func (c *Client) Lease(ctx context.Context) (*dhcpv6.Message, error) {
 	return c.Tell(ctx, dhcpv6.MessageTypeRequest, offer)
 }
 
-// Tell sends a Request, Renew, Rebind, Release or Decline to the DHCP server, for the leases in the earlier answer of. It returns the Reply.
+// Tell sends a Request, Renew, Rebind, Release or Decline to the DHCP server, and returns the Reply. The last argument is an earlier answer of
+// the server; the new message is about the leases in that answer.
 func (c *Client) Tell(ctx context.Context, kind dhcpv6.MessageType, of *dhcpv6.Message) (*dhcpv6.Message, error) {
 	m, err := c.message(kind, of)
 	if err != nil {

@@ -76,9 +76,9 @@ func (s *dhcpdState) take(name, value string) {
 	}
 }
 
-// ReadDHCPD parses a whole lease file that dhcpd wrote on a little-endian machine. It returns the leases that are active in the last block of
-// their kind, key and address, and have not expired at now. It understands only the exact lines that dhcpd writes: it is a simple reference
-// against which tests compare feed/iscdhcp. It returns an error for a malformed key (IAID and DUID).
+// ReadDHCPD parses a whole lease file that dhcpd wrote on a little-endian machine. For each kind, key (IAID and DUID) and address, only the
+// last block is used. ReadDHCPD returns the leases that are active and have not expired at the given time. It understands only the exact lines
+// that dhcpd writes: it is a simple reference against which tests compare feed/iscdhcp. It returns an error for a malformed key.
 func ReadDHCPD(text string, now time.Time) (map[netip.Prefix]DHCPDLease, error) {
 	type id struct{ kind, key, address string }
 	last := map[id]dhcpdState{}

@@ -2,8 +2,8 @@ package leasetest
 
 import "strings"
 
-// ReadDnsmasq parses the IPv6 leases in a lease file of dnsmasq. It returns the five fields of each line, by address with the suffix /128. It is
-// a simple reference against which tests compare feed/dnsmasq.
+// ReadDnsmasq parses the IPv6 leases in a lease file of dnsmasq. It returns a map from "ADDRESS/128" to the five fields of that address's line.
+// The function is a simple reference against which tests compare feed/dnsmasq.
 func ReadDnsmasq(text string) map[string][]string {
 	out := map[string][]string{}
 	_, v6, _ := strings.Cut("\n"+text, "\nduid ")

@@ -9,7 +9,7 @@ import (
 
 // Kea is the installation of Kea that tests run: the first kea-dhcp6 in PATH, or else the one in /usr/sbin.
 type Kea struct {
-	Release int // 100 times the major number, plus the minor one: 206 for 2.6.3
+	Release int // Kea's version as 100 * major + minor: 206 for 2.6.3
 	bin     string
 }
 
@@ -48,7 +48,7 @@ func (k Kea) Hook(name string) string {
 	return file
 }
 
-// Schema returns the path of the SQL file that `kea-admin db-init` loads. database is "pgsql" or "mysql".
+// Schema returns the path of the SQL file that `kea-admin db-init` loads. The argument is "pgsql" or "mysql".
 func (k Kea) Schema(database string) string {
 	return filepath.Join(k.bin, "../share/kea/scripts", database, "dhcpdb_create."+database)
 }

@@ -7,9 +7,9 @@ import (
 	"golang.org/x/text/encoding/unicode"
 )
 
-// SavedAgain yields variants of a lease file's text, as editors and Windows may save it. text must end with a newline. The variants have a
-// byte-order mark or are UTF-16, use each kind of line end, have trailing spaces, and end with a newline, without one, or with blank lines. Each
-// pair of these properties occurs together. The key describes the variant.
+// SavedAgain yields variants of a lease file's text, as editors and Windows may save it. The input must end with a newline. The variants have a
+// byte-order mark or are UTF-16, use each kind of line end, have trailing spaces, and end with a newline, without one, or with blank lines.
+// Every pair of these properties occurs in at least one variant. The iterator yields a description of the variant, and the variant's text.
 func SavedAgain(text string) iter.Seq2[string, string] {
 	encodings := []struct {
 		name   string
@@ -40,5 +40,5 @@ func SavedAgain(text string) iter.Seq2[string, string] {
 	}
 }
 
-// NoLastEnd is part of the key of each variant of SavedAgain whose last line has no newline.
+// NoLastEnd appears in the description that SavedAgain yields for a variant, if the variant's last line has no newline.
 const NoLastEnd = ", no last line end"

@@ -21,8 +21,9 @@ type Lease struct {
 	Transaction time.Time        // time of the last transaction, by the sink's clock
 }
 
-// Sink is a feed.Sink for tests. It stores leases by address or prefix, as a cluster would. An end that names a client removes only that client's
-// lease. The end of a resync removes the leases that the resync lacks, except those that were sent with another memory (see feed.Statement).
+// Sink is a feed.Sink for tests. It stores leases by address or prefix, as a cluster would. If an End change names a client, only that client's
+// lease is removed. A completed resync removes the leases that it lacks, but keeps leases that were sent with a different
+// feed.Statement.Memory.
 type Sink struct {
 	mu      sync.Mutex
 	changed chan struct{} // closed at the next change
@@ -37,7 +38,7 @@ type Sink struct {
 	now     time.Time
 }
 
-// NewSink returns an empty Sink. Its method Now always returns now, or the real time if now is zero.
+// NewSink returns an empty Sink. The Sink's clock is fixed at the given time. If that time is zero, the Sink uses the real clock.
 func NewSink(now time.Time) *Sink {
 	return &Sink{changed: make(chan struct{}), leases: map[netip.Prefix]Lease{}, memory: map[netip.Prefix]uint64{}, now: now}
 }
@@ -80,7 +81,7 @@ func (s *Sink) BeginStatement(_ context.Context, st feed.Statement) error {
 	return nil
 }
 
-// EndResync ends the resync, and removes the leases that it has ended.
+// EndResync completes the resync, and removes the leases that the resync lacks, with the exceptions described at Sink.
 func (s *Sink) EndResync(context.Context) error {
 	s.do(func() {
 		for key := range s.leases {
@@ -186,7 +187,8 @@ func (s *Sink) seen() Seen {
 	return Seen{leases, append([]*ingestv1.Link(nil), s.links...), append([]*ingestv1.End(nil), s.ends...), append([]string(nil), s.steps...), s.resyncs, s.begun}
 }
 
-// Await waits until so returns true for the sink's contents. If ctx ends first, the error has the text what and describes the contents.
+// Await waits until the given function returns true for the sink's contents. If ctx ends first, Await returns an error. The error begins with
+// the string argument, and lists the steps that the sink has received.
 func (s *Sink) Await(ctx context.Context, what string, so func(Seen) bool) error {
 	for {
 		s.mu.Lock()

@@ -14,9 +14,9 @@ const enterprise = 32473
 
 // Relay is a generated relay.
 type Relay struct {
-	ID     []byte       // its DUID, as in Relay-Id: 14 octets
-	Link   netip.Addr   // its link-address
-	Prefix netip.Prefix // the /64 of its link
+	ID     []byte       // the relay's DUID, as in the Relay-Id option: 14 octets
+	Link   netip.Addr   // the relay's link-address
+	Prefix netip.Prefix // the /64 prefix of the relay's link
 }
 
 // Client is a generated DHCPv6 client, with one address and one delegated prefix.
@@ -24,11 +24,11 @@ type Client struct {
 	DUID        []byte
 	IAID        uint32 // the IAID of both bindings
 	Address     netip.Addr
-	Prefix      netip.Prefix // its delegated prefix, a /56
-	Relay       int          // number of its relay
-	Peer        netip.Addr   // its link-local address, peer-address of its relay's message
-	InterfaceID []byte       // the Interface-Id that its relay adds: 11 octets
-	RemoteID    []byte       // the Remote-Id that its relay adds: 4 octets of enterprise number, then 12 octets
+	Prefix      netip.Prefix // the client's delegated prefix, a /56
+	Relay       int          // number of the client's relay
+	Peer        netip.Addr   // the client's link-local address, which the relay sends as peer-address
+	InterfaceID []byte       // the Interface-Id that the client's relay adds: 11 octets
+	RemoteID    []byte       // the Remote-Id that the client's relay adds: 4 octets of enterprise number, then 12 octets
 }
 
 // Relay returns the generated relay number r, counted from 0.

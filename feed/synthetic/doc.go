@@ -1,5 +1,5 @@
-// Package synthetic generates leases: any number of clients behind any number of relays, and the same leases in each run. It is for
-// demonstrations, measurements and tests, which need more leases than a recording has, and must know them in advance.
+// Package synthetic generates leases for any number of clients behind any number of relays. The output is deterministic. It is for
+// demonstrations, measurements and tests that need more leases than a recorded lease file has, and need to know the leases in advance.
 //
 // Each client has one address (IA_NA) and one delegated /56 (IA_PD), and came through one relay that added Interface-Id, Remote-Id and
 // Relay-Id. DUIDs are of the four types of RFC 8415 section 11, 10 to 18 octets long. Addresses are from 2001:db8::/32 (RFC 3849),

@@ -47,8 +47,8 @@ func (s *Source) Subnet(r int) Subnet {
 		First: s.address4(r, firstPooled), Last: s.address4(r, 1<<host-2)}
 }
 
-// Client4 returns the lease of client number i, counted from 0, which is in Subnet(i % Config.Relays). Use it only with Config.IPv4. The client
-// has the MAC address, port and remote-id of Client(i): both represent the same customer.
+// Client4 returns the DHCPv4 lease of client number i, counted from 0. The lease is in Subnet(i % Config.Relays). Use Client4 only with
+// Config.IPv4. The client has the same MAC address, relay port and remote-id as Client(i): both represent the same customer.
 func (s *Source) Client4(i int) binding.Lease4 {
 	var l binding.Lease4
 	s.fill4(&l, i)

@@ -19,7 +19,7 @@ const maxClients = 1 << 32
 
 // Config specifies which leases a Source generates.
 type Config struct {
-	Leases    int    // number of leases: half are addresses, half delegated prefixes; an odd number has one more address
+	Leases    int    // number of leases: half are addresses, half are delegated prefixes; if it is odd, the extra lease is an address
 	Relays    int    // number of relays; 0 means 1
 	Seed      uint64 // seed for the random parts of DUIDs, IAIDs and times
 	Preferred uint32 // preferred lifetime in seconds; 0: 3600
@@ -59,7 +59,7 @@ func (s *Source) Clients() int {
 // LinkName returns the name of a relay's link. With Config.Links, the leases behind that relay refer to their link by this name.
 func (s *Source) LinkName(relay int) string { return fmt.Sprintf("relay-%d", relay) }
 
-// Run sends all generated leases as one resync and returns. Their last transactions are at most half the preferred lifetime old.
+// Run sends all generated leases as one resync and returns. The age of each lease's last transaction is at most half of the preferred lifetime.
 func (s *Source) Run(ctx context.Context, sink feed.Sink) error {
 	family, state := ingestv1.Family_FAMILY_IPV6, s.state6
 	if s.config.IPv4 {

@@ -11,9 +11,9 @@ import (
 	"time"
 )
 
-// File is an open text file to which another program may append. ReadAt returns its text converted as by NewReader. A file that the DHCP server
-// has written needs no conversion, and is read directly. A file that was saved in another encoding, or the data of a pipe, is converted and kept
-// in memory. A File is not safe for concurrent use.
+// File is an open text file to which another program may append. ReadAt returns the file's text as UTF-8 with LF line ends, like NewReader. A
+// file that the DHCP server has written needs no conversion, and is read directly. A file that was saved in another encoding, or the data of a
+// pipe, is converted and kept in memory. A File is not safe for concurrent use.
 type File struct {
 	*os.File
 	decoded  *bytes.Reader // nil: the file is read as it is
@@ -30,8 +30,9 @@ func Open(name string) (*File, error) {
 	return &File{File: f}, nil
 }
 
-// OpenAdvice returns advice for the operator to append to an error of Open, or "" if there is none. server is the name of the DHCP server that
-// writes the lease file. setting is the key in that server's configuration that has the file's path.
+// OpenAdvice returns advice for the operator about an error of Open, or "" if there is no advice. The caller appends the advice to the error
+// message. The argument server is the name of the DHCP server that writes the lease file. The argument setting is the configuration key with
+// which that server sets the file's path.
 func OpenAdvice(err error, server, setting string) string {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):

@@ -15,15 +15,15 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// Mark is the byte-order mark of UTF-8. It may also occur inside a text, where files were concatenated.
+// Mark is the byte-order mark of UTF-8. It may also occur inside a text, if files were concatenated.
 const Mark = "\ufeff"
 
 // ErrEncoding means that a text is neither UTF-8 nor UTF-16.
 var ErrEncoding = errors.New("the text is not UTF-8 (save it with the encoding UTF-8)")
 
 // NewReader returns the text of r as UTF-8, with LF line ends, and without a byte-order mark at its beginning. The mark determines whether the
-// text is UTF-8 or UTF-16, and the byte order. Text without a mark is UTF-16 if one of its first two octets is 0, as programs on Windows write
-// it. Otherwise its encoding is not changed.
+// text is UTF-8 or UTF-16, and the byte order. Some Windows programs write UTF-16 without a mark, so text without a mark is read as UTF-16 if
+// one of its first two octets is 0. Other text keeps its encoding.
 func NewReader(r io.Reader) io.Reader {
 	return transform.NewReader(r, transform.Chain(unicode.BOMOverride(&unmarked{}), &lineEnds{}))
 }
@@ -59,11 +59,11 @@ func wide(beginning []byte) (order unicode.Endianness, is bool) {
 	return unicode.LittleEndian, true
 }
 
-// ReadFile returns the whole text of a file, converted as by NewReader. If the result is not valid UTF-8, the error wraps ErrEncoding and names
-// the line.
+// ReadFile returns the whole text of a file, with the conversions of NewReader. If the result is not valid UTF-8, the error wraps ErrEncoding
+// and names the line.
 func ReadFile(name string) ([]byte, error) { return ReadFileAtMost(name, math.MaxInt64-1) }
 
-// ReadFileAtMost is like ReadFile, but returns an error if the file or pipe has more than limit octets.
+// ReadFileAtMost is like ReadFile, but returns an error if the file or pipe is larger than the given limit, in octets.
 func ReadFileAtMost(name string, limit int64) (_ []byte, err error) {
 	f, err := os.Open(name)
 	if err != nil {
@@ -88,8 +88,8 @@ func ReadFileAtMost(name string, limit int64) (_ []byte, err error) {
 	return text, nil
 }
 
-// UTF8 converts a name from a server's configuration to UTF-8. DHCP servers accept any octets in names; a name that is not UTF-8 is usually ISO
-// 8859-1.
+// UTF8 converts a name from a server's configuration to UTF-8. DHCP servers accept any octets in names. A name that is not valid UTF-8 is
+// decoded as ISO 8859-1, the most likely encoding.
 func UTF8(name []byte) string {
 	if utf8.Valid(name) {
 		return string(name)

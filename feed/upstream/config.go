@@ -35,11 +35,11 @@ var ErrConfig = errors.New("upstream configuration")
 // Config specifies the upstream servers and the queries. The source treats the answers to all queries together as the server's complete set of
 // leases.
 type Config struct {
-	// Servers are addresses in the format of requestor.ServerAddress, which are tried in turn. All must belong to one server, or to one cluster
-	// that shares its leases.
+	// Servers are addresses in the format of requestor.ServerAddress, which are tried in turn. All addresses must belong to the same server, or to
+	// one cluster of servers that share their leases.
 	Servers []string
-	// Requestor has the ClientID, TLS and timeouts for the queries. The source itself sets Stream, Tolerant, Server, Discarded and Report. Rounds
-	// defaults to 1. MinBackoff and MaxBackoff are also the source's pauses after a failure.
+	// Requestor has the ClientID, TLS and timeouts for the queries. The source itself sets Stream, Tolerant, Server, Discarded and Report. The
+	// field Rounds defaults to 1. MinBackoff and MaxBackoff are also the source's pauses after a failure.
 	Requestor requestor.Config
 
 	Links     []Link            // links for QUERY_BY_LINK_ADDRESS
@@ -50,29 +50,29 @@ type Config struct {
 	// Options are the client options that the source requests and passes to the cluster. nil means OPTION_CLIENT_FQDN; an empty list means none.
 	Options []dhcpv6.OptionCode
 
-	// Active uses active leasequery (RFC 7653), with one subscription for each query, at most 64. If the server refuses subscriptions, the source
-	// uses bulk queries. If the server accepts only some, the source uses bulk queries in place of the others.
+	// Active turns on active leasequery (RFC 7653). The source opens one subscription for each query, and at most 64 subscriptions. If the server
+	// refuses subscriptions, the source uses bulk queries. If the server refuses only some subscriptions, bulk queries replace only those.
 	Active bool
-	// Everything, with Active, uses a single subscription to all leases of the server. Use it only if the queries together cover all leases: a
-	// lease that no query finds stays in the cluster only until the next resync.
+	// Everything makes the source use a single subscription to all leases of the server. It needs Active. Set Everything only if the configured
+	// queries together cover all leases: if no query finds a lease, the next resync removes that lease from the cluster.
 	Everything bool
 	// Every is the interval between resyncs, with 10 % jitter. 0 means DefaultEvery, or DefaultActiveEvery with Active.
 	Every time.Duration
 	// MaxBindings limits how many of the server's bindings the source keeps in memory. 0 means DefaultMaxBindings.
 	MaxBindings int
-	// Own returns the server DUID of the cluster that is fed. An upstream server with this DUID is the same cluster, and is refused. If Own is
-	// nil, that is not checked.
+	// Own returns the server DUID of the cluster that receives the leases. If the upstream server has this DUID, the cluster would feed itself, so
+	// the source refuses that server. If Own is nil, this check is skipped.
 	Own    func(context.Context) ([]byte, error)
 	Logger *slog.Logger // nil: nothing is logged
 }
 
 // Link is a link of the upstream server, whose leases are queried by link-address.
 type Link struct {
-	Name     string         // the link's label, and the name by which its leases refer to it
+	Name     string         // the link's label; leases also refer to the link by this name
 	Prefixes []netip.Prefix // if set, the link is also defined in the cluster; may be empty if Ask is set
 	Relays   []netip.Addr   // link-addresses of relays that are outside the prefixes
-	// Ask has the link-addresses to query, one query for each. If it is empty, the first address of each prefix is used, because some servers
-	// (Kea) answer for only one subnet of a shared network at a time.
+	// Ask has the link-addresses to query, one query for each. If Ask is empty, the first address of each prefix is queried. Each prefix needs its
+	// own query, because some servers (Kea) answer for only one subnet of a shared network at a time.
 	Ask []netip.Addr
 }
 

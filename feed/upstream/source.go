@@ -71,8 +71,8 @@ func (s *Source) Condition() feed.Condition {
 	return c
 }
 
-// Run sends the upstream server's leases in repeated resyncs, and with subscriptions also the changes in between, until ctx ends. If the server
-// is unreachable or refuses, Run retries and Condition reports the problem; Run does not return an error for it.
+// Run sends the upstream server's leases in repeated resyncs, until ctx ends. With subscriptions, it also sends the changes between resyncs. If
+// the server is unreachable or refuses a query, Run retries and returns no error; Condition reports the problem.
 func (s *Source) Run(ctx context.Context, sink feed.Sink) error {
 	for failures := 0; ; {
 		s.learnOwn(ctx)

@@ -1,4 +1,4 @@
-// Package hostname converts the host names that DHCP servers store with their leases to the option that relays get.
+// Package hostname converts the host name that a DHCP server stores with a lease. The result is a DHCP option for the answers to relays.
 package hostname
 
 import "github.com/leasehold/leasehold/protocol/dhcpv6"

@@ -1,4 +1,5 @@
-// Package lease4 converts DHCPv4 leases and their ends to changes for the cluster. The sources for Kea, ISC dhcpd and dnsmasq use it.
+// Package lease4 builds the change messages for the cluster that add or end a DHCPv4 lease. The sources for Kea, ISC dhcpd and dnsmasq use this
+// package.
 package lease4
 
 import (

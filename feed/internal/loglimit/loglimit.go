@@ -1,5 +1,5 @@
-// Package loglimit is the rate limit for log lines about bad input. A file in the wrong format then does not fill the log, and a new error is
-// still logged after months. Callers count all bad input, including the part that they do not log.
+// Package loglimit limits the rate of log lines about bad input. So a file in the wrong format does not fill the log, but a new error is still
+// logged months later. Callers count all bad input, whether it is logged or not.
 package loglimit
 
 import (

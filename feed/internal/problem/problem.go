@@ -1,5 +1,5 @@
 // Package problem describes what is wrong with a source, as typed values. Each source keeps its problems in a Set, and List.Summary turns them
-// into the fields of feed.Condition. Code decides by Problem.Code and Problem.MissesLeases. Problem.Text is only for the operator.
+// into the fields of feed.Condition. Program logic uses only Problem.Code and Problem.MissesLeases. Problem.Text is only for the operator.
 package problem
 
 import (

@@ -1,2 +1,3 @@
-// Package retry has a pause between two attempts that a context can cancel, and random jitter, so that many agents do not retry at once.
+// Package retry provides the pause between two attempts; a context can cancel the pause. It also provides random jitter, so that many agents do
+// not retry at the same moment.
 package retry

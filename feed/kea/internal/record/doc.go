@@ -1,3 +1,3 @@
-// Package record parses a lease in Kea's formats, a row of the lease file or the JSON of a command, and converts it to the message for the
-// cluster. It opens no file: packages leasefile and pages fetch the data.
+// Package record parses a Kea lease, and converts the lease to the message for the cluster. The input is a row of the lease file, or the JSON
+// of a command. The package opens no file: packages leasefile and pages fetch the data.
 package record
