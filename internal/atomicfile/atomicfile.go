@@ -1,8 +1,9 @@
-// Package atomicfile replaces a file in one step: it writes a temporary file in the same folder, and renames it. A reader sees the old
-// content or the new content, never a part.
+// Package atomicfile replaces a file in one step: it writes a temporary file in the same folder, and renames the temporary file. A reader sees
+// the old content or the new content, never a part.
 //
-// The functions whose names end in Synced return when the file and its name are on the disk, so that a crash leaves the old file or the new
-// one. Write does not sync: after a crash the file may be empty. Errors are those of package os, which name the operation and the file.
+// The functions whose names end in Synced return only after the file and its directory entry are on the disk, so that a crash leaves the old
+// file or the new one. Write does not sync: after a crash the file may be empty. Errors are those of package os, which name the operation and
+// the file.
 package atomicfile
 
 import (

@@ -1,4 +1,4 @@
-// Package catest gives a test a certificate authority, and a temporary folder for the files that it signs.
+// Package catest provides a certificate authority for tests, and a temporary folder for the certificates that the authority signs.
 package catest
 
 import (

@@ -1,6 +1,6 @@
-// Package connlimit limits the accepted TCP connections of a port, in total and for each peer. A new connection is always
-// accepted: at a limit, another connection is closed instead. So a program that leaks connections can neither use up the
-// process's file descriptors nor lock out other clients.
+// Package connlimit limits the accepted TCP connections of a port, in total and for each peer. A new connection is always accepted: at a limit,
+// another connection is closed instead. So a program that leaks connections cannot exhaust the server's file descriptors, and cannot block
+// other clients.
 package connlimit
 
 import (

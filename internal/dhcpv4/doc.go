@@ -2,6 +2,6 @@
 // 2131, options that are split (RFC 3396) or stored in the fields sname and file (RFC 2132 9.3), the sub-options of option 82,
 // and TCP framing.
 //
-// Parse checks the framing of all options, so reading them later cannot fail. Parsed values point into the message's buffer.
-// Functions that write append to the caller's buffer. No function allocates memory.
+// Parse checks the framing of all options, so reading an option later cannot fail. Parsed values point into the message's buffer. The encoding
+// functions append to the caller's buffer. No function allocates memory.
 package dhcpv4

@@ -1,4 +1,4 @@
-// Package logtest collects a log that a test reads while other goroutines write it.
+// Package logtest provides a log buffer for tests. A test can read the buffer while other goroutines write to it.
 package logtest
 
 import (

@@ -1,5 +1,5 @@
-// Package notfresh carries the cause of a cluster.ErrNotFresh from the node to the command that shows advice for it. The node attaches the
-// cause to its error, and package rpc sends it in the details of the gRPC status.
+// Package notfresh describes why a node cannot confirm that its data is up to date (cluster.ErrNotFresh), so that a command can show advice to
+// the operator. The node attaches this cause to its error, and package rpc sends the cause in the details of the gRPC status.
 package notfresh
 
 import (

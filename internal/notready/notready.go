@@ -1,5 +1,5 @@
-// Package notready writes and parses the reasons why a node is not ready. A reason is "KIND: explanation". Nodes send reasons to each other,
-// to commands and in /readyz, also between different releases. So the kinds never change, and code never looks at the explanation.
+// Package notready writes and parses the reasons why a node is not ready. A reason is "KIND: explanation". Nodes send reasons to each other, to
+// commands and in /readyz. Sender and receiver may run different releases. So the kinds never change, and code never parses the explanation.
 package notready
 
 import (

@@ -1,6 +1,5 @@
-// Package prefetch asks the CPU to load memory into its caches, without waiting for the result. An ordinary read also fills the
-// cache, but the CPU stalls after a few hundred more instructions until the read completes. Go's standard library has no prefetch
-// function.
+// Package prefetch asks the CPU to load memory into its caches, without waiting for the result. An ordinary read also fills the cache, but the
+// CPU can run only a few hundred more instructions before it must wait for that read. Go's standard library has no prefetch function.
 package prefetch
 
 import "unsafe"

@@ -1,4 +1,4 @@
-// Package randtest gives tests random numbers that can be repeated. The seed is logged, and the environment variable LEASEHOLD_SEED sets it.
+// Package randtest gives tests reproducible random numbers. The seed is logged, and can be set with the environment variable LEASEHOLD_SEED.
 package randtest
 
 import (

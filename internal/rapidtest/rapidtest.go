@@ -1,4 +1,4 @@
-// Package rapidtest runs property tests that also check which cases occurred.
+// Package rapidtest repeats a property test of the library rapid until the random inputs have covered all cases that the test requires.
 package rapidtest
 
 import (

@@ -1,4 +1,5 @@
-// Package slowtest sorts tests by how long they take. make quick skips slow tests, make test runs them small, and make faults runs them whole.
+// Package slowtest controls which slow tests run, and at what size. `make quick` skips slow tests, `make test` runs them at a reduced size, and
+// `make faults` runs them at full size.
 package slowtest
 
 import (

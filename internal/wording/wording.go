@@ -1,5 +1,5 @@
-// Package wording has the texts that one package writes and another package recognizes, where no code or error type can carry the meaning.
-// Writer and reader use the same constant.
+// Package wording has string constants for texts that one package writes and another package must recognize. They are used where no status code
+// or error type can carry the information. Writer and reader use the same constant.
 package wording
 
 import "strings"

@@ -1,4 +1,4 @@
-// Package worldtest gives the tests of leasequery servers a state to answer from: the real store, at a fixed cluster time.
+// Package worldtest provides the data for tests of leasequery servers. It uses the real store of bindings, at a fixed cluster time.
 package worldtest
 
 import (

@@ -1,5 +1,5 @@
-// Command apigen writes a Go test file that uses every exported name of a released version of this module. As long as this file
-// compiles, programs that were written for that release compile too.
+// Command apigen writes a Go test file that uses every exported name of a released version of this module. If this file compiles with the
+// current code, programs that were written for that release compile too.
 //
 //	apigen DIR FILE
 //

@@ -3,7 +3,7 @@
 //
 //	licences PROGRAM >FILE
 //
-// Run it in this project's folder. It fails if a module has no licence, or an unknown one.
+// Run the command in this project's folder. The command fails if a module has no licence, or an unknown one.
 package main
 
 import (
