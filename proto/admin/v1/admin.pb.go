@@ -25,7 +25,7 @@ const (
 
 type StatusRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	StateHash     bool                   `protobuf:"varint,1,opt,name=state_hash,json=stateHash,proto3" json:"state_hash,omitempty"` // also compute the state hashes; every node then reads all its bindings
+	StateHash     bool                   `protobuf:"varint,1,opt,name=state_hash,json=stateHash,proto3" json:"state_hash,omitempty"` // whether each node also computes a hash of its state; for this, the node reads all its bindings
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -68,17 +68,18 @@ func (x *StatusRequest) GetStateHash() bool {
 }
 
 type StatusResponse struct {
-	state          protoimpl.MessageState `protogen:"open.v1"`
-	ClusterId      string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	Leader         string                 `protobuf:"bytes,2,opt,name=leader,proto3" json:"leader,omitempty"` // name of the leader; empty when there is none
-	Term           uint64                 `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`
-	Nodes          []*NodeStatus          `protobuf:"bytes,4,rep,name=nodes,proto3" json:"nodes,omitempty"` // sorted by name
-	ServerDuid     []byte                 `protobuf:"bytes,5,opt,name=server_duid,json=serverDuid,proto3" json:"server_duid,omitempty"`
-	ClockMs        int64                  `protobuf:"zigzag64,6,opt,name=clock_ms,json=clockMs,proto3" json:"clock_ms,omitempty"`                        // cluster time, milliseconds since 1970
-	StateHash      string                 `protobuf:"bytes,7,opt,name=state_hash,json=stateHash,proto3" json:"state_hash,omitempty"`                     // state hash of the called node, in hex; equal on all nodes that have applied the same log
-	HistorySinceMs int64                  `protobuf:"zigzag64,8,opt,name=history_since_ms,json=historySinceMs,proto3" json:"history_since_ms,omitempty"` // time since which the called node has every change, milliseconds since 1970; 0: since the beginning
-	OtherClusters  []*OtherCluster        `protobuf:"bytes,9,rep,name=other_clusters,json=otherClusters,proto3" json:"other_clusters,omitempty"`         // other clusters whose nodes the called node hears in the gossip; there should be none
-	Founding       *Founding              `protobuf:"bytes,10,opt,name=founding,proto3" json:"founding,omitempty"`                                       // what the called node is waiting for; absent once it is in a cluster
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	ClusterId  string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	Leader     string                 `protobuf:"bytes,2,opt,name=leader,proto3" json:"leader,omitempty"` // name of the leader; empty when there is none
+	Term       uint64                 `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`
+	Nodes      []*NodeStatus          `protobuf:"bytes,4,rep,name=nodes,proto3" json:"nodes,omitempty"` // sorted by name
+	ServerDuid []byte                 `protobuf:"bytes,5,opt,name=server_duid,json=serverDuid,proto3" json:"server_duid,omitempty"`
+	ClockMs    int64                  `protobuf:"zigzag64,6,opt,name=clock_ms,json=clockMs,proto3" json:"clock_ms,omitempty"`    // cluster time, milliseconds since 1970
+	StateHash  string                 `protobuf:"bytes,7,opt,name=state_hash,json=stateHash,proto3" json:"state_hash,omitempty"` // state hash of the called node, in hex; equal on all nodes that have applied the same log
+	// The called node's history of changes is complete from this time on. Milliseconds since 1970; 0: the whole history is complete.
+	HistorySinceMs int64           `protobuf:"zigzag64,8,opt,name=history_since_ms,json=historySinceMs,proto3" json:"history_since_ms,omitempty"`
+	OtherClusters  []*OtherCluster `protobuf:"bytes,9,rep,name=other_clusters,json=otherClusters,proto3" json:"other_clusters,omitempty"` // other clusters that the called node has discovered by gossip; normally empty
+	Founding       *Founding       `protobuf:"bytes,10,opt,name=founding,proto3" json:"founding,omitempty"`                               // what the called node is waiting for; absent once it is in a cluster
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -185,9 +186,11 @@ func (x *StatusResponse) GetFounding() *Founding {
 
 // Founding describes a node that is not in a cluster yet, and is waiting for other nodes.
 type Founding struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Expected      uint32                 `protobuf:"varint,1,opt,name=expected,proto3" json:"expected,omitempty"` // number of nodes needed to found the cluster; 0: the called node joins an existing cluster, or founds none
-	Nodes         []*NodeStatus          `protobuf:"bytes,2,rep,name=nodes,proto3" json:"nodes,omitempty"`        // the nodes found so far, including the called node; sorted by name
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Number of nodes needed to create a new cluster. 0 if a cluster already exists, or if the called node is configured only to join
+	// one.
+	Expected      uint32        `protobuf:"varint,1,opt,name=expected,proto3" json:"expected,omitempty"`
+	Nodes         []*NodeStatus `protobuf:"bytes,2,rep,name=nodes,proto3" json:"nodes,omitempty"` // the nodes found so far, including the called node; sorted by name
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -236,8 +239,8 @@ func (x *Founding) GetNodes() []*NodeStatus {
 	return nil
 }
 
-// OtherCluster is a foreign cluster whose nodes gossip with this cluster, because of a wrong cluster.join or an equal
-// cluster.name.
+// OtherCluster is a different cluster whose nodes exchange gossip with this cluster. The cause is a configuration error:
+// cluster.join is wrong, or both clusters have the same cluster.name.
 type OtherCluster struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ClusterId     string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
@@ -297,7 +300,7 @@ type NodeStatus struct {
 	State          string                 `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"` // leader, follower, candidate, non-voter, unreachable
 	Voter          bool                   `protobuf:"varint,4,opt,name=voter,proto3" json:"voter,omitempty"`
 	AppliedIndex   uint64                 `protobuf:"varint,5,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
-	FreshMs        uint64                 `protobuf:"varint,6,opt,name=fresh_ms,json=freshMs,proto3" json:"fresh_ms,omitempty"` // time since the node last confirmed that it had all committed entries
+	FreshMs        uint64                 `protobuf:"varint,6,opt,name=fresh_ms,json=freshMs,proto3" json:"fresh_ms,omitempty"` // time since the node last confirmed that it was up to date with the Raft log
 	Bindings       uint64                 `protobuf:"varint,7,opt,name=bindings,proto3" json:"bindings,omitempty"`
 	Ready          bool                   `protobuf:"varint,8,opt,name=ready,proto3" json:"ready,omitempty"`
 	Version        string                 `protobuf:"bytes,9,opt,name=version,proto3" json:"version,omitempty"`
@@ -307,12 +310,19 @@ type NodeStatus struct {
 	Reasons        []string               `protobuf:"bytes,13,rep,name=reasons,proto3" json:"reasons,omitempty"`                                        // why the node is not ready
 	FormatLevel    uint32                 `protobuf:"varint,14,opt,name=format_level,json=formatLevel,proto3" json:"format_level,omitempty"`            // the active format level in the node's log
 	MaxFormatLevel uint32                 `protobuf:"varint,15,opt,name=max_format_level,json=maxFormatLevel,proto3" json:"max_format_level,omitempty"` // the highest format level that the node supports
-	WallOffsetMs   int64                  `protobuf:"zigzag64,16,opt,name=wall_offset_ms,json=wallOffsetMs,proto3" json:"wall_offset_ms,omitempty"`     // the node's wall clock minus cluster time; 0 if the node does not answer, or is too old to report it
-	TlsMode        string                 `protobuf:"bytes,17,opt,name=tls_mode,json=tlsMode,proto3" json:"tls_mode,omitempty"`                         // TLS on the cluster ports: off, accept, prefer or required; empty if the node does not answer, or is too old
-	TlsNotAfter    int64                  `protobuf:"zigzag64,18,opt,name=tls_not_after,json=tlsNotAfter,proto3" json:"tls_not_after,omitempty"`        // earliest expiry of the node's certificates and CAs for the cluster ports, seconds since 1970; 0: it has none
-	Policy         string                 `protobuf:"bytes,19,opt,name=policy,proto3" json:"policy,omitempty"`                                          // digest of the node's requestor policy; requestors can move between nodes with equal digests; empty: unknown
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The node's wall clock minus cluster time. 0 if the node does not answer, or runs an older version without this field.
+	WallOffsetMs int64 `protobuf:"zigzag64,16,opt,name=wall_offset_ms,json=wallOffsetMs,proto3" json:"wall_offset_ms,omitempty"`
+	// TLS mode of the cluster ports: "off", "accept", "prefer" or "required". Empty if the node does not answer, or runs an older
+	// version without this field.
+	TlsMode string `protobuf:"bytes,17,opt,name=tls_mode,json=tlsMode,proto3" json:"tls_mode,omitempty"`
+	// The earliest expiry time among the certificates and CAs that the node uses on the cluster ports, in seconds since 1970. 0 if
+	// the node has no certificates.
+	TlsNotAfter int64 `protobuf:"zigzag64,18,opt,name=tls_not_after,json=tlsNotAfter,proto3" json:"tls_not_after,omitempty"`
+	// Hash of the node's policy for requestors; empty if unknown. Nodes with the same hash give a requestor the same rights, so the
+	// requestor can use any of them.
+	Policy        string `protobuf:"bytes,19,opt,name=policy,proto3" json:"policy,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NodeStatus) Reset() {
@@ -566,7 +576,7 @@ type Member struct {
 	GrpcAddress   string                 `protobuf:"bytes,4,opt,name=grpc_address,json=grpcAddress,proto3" json:"grpc_address,omitempty"`
 	Voter         bool                   `protobuf:"varint,5,opt,name=voter,proto3" json:"voter,omitempty"`
 	Leader        bool                   `protobuf:"varint,6,opt,name=leader,proto3" json:"leader,omitempty"`
-	Gossip        string                 `protobuf:"bytes,7,opt,name=gossip,proto3" json:"gossip,omitempty"` // state in the gossip, for information only: alive, suspect, dead, left or unknown
+	Gossip        string                 `protobuf:"bytes,7,opt,name=gossip,proto3" json:"gossip,omitempty"` // the member's state according to gossip, for information only: "alive", "suspect", "dead", "left" or "unknown"
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -657,9 +667,9 @@ type JoinRequest struct {
 	RaftAddress    string                 `protobuf:"bytes,3,opt,name=raft_address,json=raftAddress,proto3" json:"raft_address,omitempty"`
 	GrpcAddress    string                 `protobuf:"bytes,4,opt,name=grpc_address,json=grpcAddress,proto3" json:"grpc_address,omitempty"`
 	Voter          bool                   `protobuf:"varint,5,opt,name=voter,proto3" json:"voter,omitempty"`
-	ClusterId      string                 `protobuf:"bytes,6,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"` // the cluster id that the node has stored; empty if it has never been in a cluster
+	ClusterId      string                 `protobuf:"bytes,6,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"` // the cluster id that the joining node has stored; empty if that node has never been in a cluster
 	Forwarded      bool                   `protobuf:"varint,7,opt,name=forwarded,proto3" json:"forwarded,omitempty"`
-	MaxFormatLevel uint32                 `protobuf:"varint,8,opt,name=max_format_level,json=maxFormatLevel,proto3" json:"max_format_level,omitempty"` // the highest format level that the node supports; 0: the leader asks the node
+	MaxFormatLevel uint32                 `protobuf:"varint,8,opt,name=max_format_level,json=maxFormatLevel,proto3" json:"max_format_level,omitempty"` // the highest format level that the joining node supports; if 0, the leader asks that node for its level
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -956,7 +966,7 @@ func (*RemoveResponse) Descriptor() ([]byte, []int) {
 
 type TransferLeadershipRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	To            string                 `protobuf:"bytes,1,opt,name=to,proto3" json:"to,omitempty"` // id or name of the new leader; empty: the current leader chooses
+	To            string                 `protobuf:"bytes,1,opt,name=to,proto3" json:"to,omitempty"` // id or name of the new leader; if empty, the current leader chooses its successor
 	Forwarded     bool                   `protobuf:"varint,2,opt,name=forwarded,proto3" json:"forwarded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1052,10 +1062,10 @@ func (x *TransferLeadershipResponse) GetLeader() string {
 
 type ListBindingsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Address       []byte                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"` // 16 or 4 octets: selects the binding of this address, or the delegated prefix that contains it
+	Address       []byte                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"` // selects the binding of this address, or the delegated prefix that contains the address; 16 or 4 octets
 	Duid          []byte                 `protobuf:"bytes,2,opt,name=duid,proto3" json:"duid,omitempty"`       // selects by client DUID; for IPv4, by client-id
 	RelayId       []byte                 `protobuf:"bytes,3,opt,name=relay_id,json=relayId,proto3" json:"relay_id,omitempty"`
-	RemoteId      []byte                 `protobuf:"bytes,4,opt,name=remote_id,json=remoteId,proto3" json:"remote_id,omitempty"` // enterprise number and remote-id; IPv4: only the remote-id
+	RemoteId      []byte                 `protobuf:"bytes,4,opt,name=remote_id,json=remoteId,proto3" json:"remote_id,omitempty"` // selects by remote-id. IPv6: the enterprise number followed by the remote-id; IPv4: only the remote-id
 	Link          string                 `protobuf:"bytes,5,opt,name=link,proto3" json:"link,omitempty"`                         // selects the link that contains this address
 	Source        string                 `protobuf:"bytes,6,opt,name=source,proto3" json:"source,omitempty"`
 	Consistent    bool                   `protobuf:"varint,7,opt,name=consistent,proto3" json:"consistent,omitempty"`                      // first wait until the node has applied all entries committed before the call
@@ -1224,7 +1234,7 @@ type Binding struct {
 	Prefix             string                 `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`   // the delegated prefix with its length; only for IA_PD
 	Duid               []byte                 `protobuf:"bytes,3,opt,name=duid,proto3" json:"duid,omitempty"`
 	Iaid               uint32                 `protobuf:"varint,4,opt,name=iaid,proto3" json:"iaid,omitempty"`
-	Link               string                 `protobuf:"bytes,5,opt,name=link,proto3" json:"link,omitempty"` // the link's representative address
+	Link               string                 `protobuf:"bytes,5,opt,name=link,proto3" json:"link,omitempty"` // an address that identifies the link, usually the lowest address in the link's prefixes
 	Preferred          uint32                 `protobuf:"varint,6,opt,name=preferred,proto3" json:"preferred,omitempty"`
 	Valid              uint32                 `protobuf:"varint,7,opt,name=valid,proto3" json:"valid,omitempty"` // valid lifetime in seconds, as granted
 	LastTransactionMs  int64                  `protobuf:"zigzag64,8,opt,name=last_transaction_ms,json=lastTransactionMs,proto3" json:"last_transaction_ms,omitempty"`
@@ -1233,8 +1243,9 @@ type Binding struct {
 	Temporary          bool                   `protobuf:"varint,11,opt,name=temporary,proto3" json:"temporary,omitempty"` // whether the address is temporary (IA_TA)
 	RemainingPreferred uint32                 `protobuf:"varint,12,opt,name=remaining_preferred,json=remainingPreferred,proto3" json:"remaining_preferred,omitempty"`
 	RemainingValid     uint32                 `protobuf:"varint,13,opt,name=remaining_valid,json=remainingValid,proto3" json:"remaining_valid,omitempty"`
-	// The relay chain, if it was requested. It begins with the sender's address (16 octets). Then, for each relay, the one nearest
-	// to the server first: hop-count (1), link-address (16), peer-address (16), length of the options (2), options.
+	// The relay chain; set only if the request has relay_chains. The first 16 octets are the address from which the DHCP server
+	// received the relayed message. One block for each relay follows, starting with the relay nearest to the server. A block has
+	// these fields (sizes in octets): hop-count (1), link-address (16), peer-address (16), length of the options (2), options.
 	RelayChain    []byte  `protobuf:"bytes,14,opt,name=relay_chain,json=relayChain,proto3" json:"relay_chain,omitempty"`
 	Ipv4          *Lease4 `protobuf:"bytes,15,opt,name=ipv4,proto3" json:"ipv4,omitempty"` // set for an IPv4 lease, which has neither duid nor iaid
 	unknownFields protoimpl.UnknownFields
@@ -1508,10 +1519,10 @@ func (x *ListConflictsRequest) GetConsistent() bool {
 type ListConflictsResponse struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Conflicts []*Conflict            `protobuf:"bytes,1,rep,name=conflicts,proto3" json:"conflicts,omitempty"` // sorted by address, then by the losing source
-	// Cluster time since which the list is complete; 0: since the beginning. Older conflicts appear again with the next resync of
-	// their source.
+	// The list is complete from this cluster time on; 0 means that no older conflicts are missing. An older conflict is listed again
+	// after the next resync of its source.
 	SinceMs       int64  `protobuf:"zigzag64,2,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
-	Dropped       uint64 `protobuf:"varint,3,opt,name=dropped,proto3" json:"dropped,omitempty"` // conflicts dropped because the list was full, since the node started
+	Dropped       uint64 `protobuf:"varint,3,opt,name=dropped,proto3" json:"dropped,omitempty"` // number of conflicts that did not fit into the list since the node started
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1567,17 +1578,22 @@ func (x *ListConflictsResponse) GetDropped() uint64 {
 	return 0
 }
 
-// Conflict describes a reported lease that had no effect, because the report of another source won.
+// Conflict describes a lease from one source that lost against another source's data for the same address. The cluster has
+// ignored or replaced the losing lease.
 type Conflict struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Address       string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"` // the leased address; empty for IA_PD
-	Prefix        string                 `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`   // the delegated prefix with its length; only for IA_PD
-	Kind          string                 `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`       // client: another client has the address; lifetime: the losing lease would last over a minute longer; ended: the lease has ended
-	Why           string                 `protobuf:"bytes,4,opt,name=why,proto3" json:"why,omitempty"`         // older: the winner has a newer transaction; tie: the times are equal, so an end won, or else the higher source name
-	Lost          *Claim                 `protobuf:"bytes,5,opt,name=lost,proto3" json:"lost,omitempty"`
-	Won           *Claim                 `protobuf:"bytes,6,opt,name=won,proto3" json:"won,omitempty"`
-	FirstMs       int64                  `protobuf:"zigzag64,7,opt,name=first_ms,json=firstMs,proto3" json:"first_ms,omitempty"` // cluster time of the first losing report
-	LastMs        int64                  `protobuf:"zigzag64,8,opt,name=last_ms,json=lastMs,proto3" json:"last_ms,omitempty"`    // cluster time of the latest losing report
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Address string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"` // the leased address; empty for IA_PD
+	Prefix  string                 `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`   // the delegated prefix with its length; only for IA_PD
+	// The type of conflict. "client": another client has the address. "lifetime": the losing lease would expire more than a minute
+	// later than the winning lease. "ended": the cluster has stored an end of the lease.
+	Kind string `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`
+	// The rule that decided the conflict. "older": the losing lease has the older transaction. "tie": both times are equal. In a
+	// tie, an end wins against a lease; between two leases, the source whose name sorts last wins.
+	Why           string `protobuf:"bytes,4,opt,name=why,proto3" json:"why,omitempty"`
+	Lost          *Claim `protobuf:"bytes,5,opt,name=lost,proto3" json:"lost,omitempty"`
+	Won           *Claim `protobuf:"bytes,6,opt,name=won,proto3" json:"won,omitempty"`
+	FirstMs       int64  `protobuf:"zigzag64,7,opt,name=first_ms,json=firstMs,proto3" json:"first_ms,omitempty"` // cluster time at which this conflict first occurred
+	LastMs        int64  `protobuf:"zigzag64,8,opt,name=last_ms,json=lastMs,proto3" json:"last_ms,omitempty"`    // cluster time at which this conflict most recently occurred
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1763,7 +1779,7 @@ func (x *Claim) GetHardwareAddress() []byte {
 
 type SourcesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Forwarded     bool                   `protobuf:"varint,1,opt,name=forwarded,proto3" json:"forwarded,omitempty"` // set by a node that fetches the reports from the leader, so that the call is not forwarded again
+	Forwarded     bool                   `protobuf:"varint,1,opt,name=forwarded,proto3" json:"forwarded,omitempty"` // set when a node forwards the call to the leader; it prevents a second forwarding
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1808,8 +1824,9 @@ func (x *SourcesRequest) GetForwarded() bool {
 type SourcesResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Sources       []*Source              `protobuf:"bytes,1,rep,name=sources,proto3" json:"sources,omitempty"`                                  // sorted by name
-	AgentsMissing string                 `protobuf:"bytes,2,opt,name=agents_missing,json=agentsMissing,proto3" json:"agents_missing,omitempty"` // why the agents' reports are missing; empty if they are included
-	LeadingMs     uint64                 `protobuf:"varint,3,opt,name=leading_ms,json=leadingMs,proto3" json:"leading_ms,omitempty"`            // time since the leader was elected; agents reconnect to a new leader within seconds; 0: unknown
+	AgentsMissing string                 `protobuf:"bytes,2,opt,name=agents_missing,json=agentsMissing,proto3" json:"agents_missing,omitempty"` // why the response lacks the agents' status reports; empty if the reports are included
+	// Time since the leader was elected; 0 if unknown. After an election, agents need a few seconds to reconnect.
+	LeadingMs     uint64 `protobuf:"varint,3,opt,name=leading_ms,json=leadingMs,proto3" json:"leading_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1866,18 +1883,21 @@ func (x *SourcesResponse) GetLeadingMs() uint64 {
 }
 
 type Source struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Bindings      uint64                 `protobuf:"varint,2,opt,name=bindings,proto3" json:"bindings,omitempty"`
-	Epoch         uint64                 `protobuf:"fixed64,3,opt,name=epoch,proto3" json:"epoch,omitempty"`                                      // epoch of the newest session
-	Sequence      uint64                 `protobuf:"varint,4,opt,name=sequence,proto3" json:"sequence,omitempty"`                                 // newest applied batch of that session
-	LastBatchMs   int64                  `protobuf:"zigzag64,5,opt,name=last_batch_ms,json=lastBatchMs,proto3" json:"last_batch_ms,omitempty"`    // cluster time of the newest batch
-	LastResyncMs  int64                  `protobuf:"zigzag64,6,opt,name=last_resync_ms,json=lastResyncMs,proto3" json:"last_resync_ms,omitempty"` // cluster time at which the newest complete resync ended; 0 for never
-	Resyncing     bool                   `protobuf:"varint,7,opt,name=resyncing,proto3" json:"resyncing,omitempty"`
-	Agents        []*Agent               `protobuf:"bytes,8,rep,name=agents,proto3" json:"agents,omitempty"`                                       // agents that feed the source, or did so recently; sorted by instance
-	Ipv4          bool                   `protobuf:"varint,9,opt,name=ipv4,proto3" json:"ipv4,omitempty"`                                          // whether it is a DHCPv4 server
-	Doubt         string                 `protobuf:"bytes,10,opt,name=doubt,proto3" json:"doubt,omitempty"`                                        // IPv4: why the nodes do not answer that an address of this source is free, as text; empty if they do
-	DoubtSinceMs  int64                  `protobuf:"zigzag64,11,opt,name=doubt_since_ms,json=doubtSinceMs,proto3" json:"doubt_since_ms,omitempty"` // cluster time since which no agent is up to date; 0 if the doubt has another reason
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Name         string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Bindings     uint64                 `protobuf:"varint,2,opt,name=bindings,proto3" json:"bindings,omitempty"`
+	Epoch        uint64                 `protobuf:"fixed64,3,opt,name=epoch,proto3" json:"epoch,omitempty"`                                      // epoch of the newest session
+	Sequence     uint64                 `protobuf:"varint,4,opt,name=sequence,proto3" json:"sequence,omitempty"`                                 // sequence number of the last batch that was applied in the newest session
+	LastBatchMs  int64                  `protobuf:"zigzag64,5,opt,name=last_batch_ms,json=lastBatchMs,proto3" json:"last_batch_ms,omitempty"`    // cluster time of the newest batch
+	LastResyncMs int64                  `protobuf:"zigzag64,6,opt,name=last_resync_ms,json=lastResyncMs,proto3" json:"last_resync_ms,omitempty"` // cluster time at which the newest complete resync ended; 0 for never
+	Resyncing    bool                   `protobuf:"varint,7,opt,name=resyncing,proto3" json:"resyncing,omitempty"`
+	Agents       []*Agent               `protobuf:"bytes,8,rep,name=agents,proto3" json:"agents,omitempty"` // agents that feed the source, or did so recently; sorted by instance
+	Ipv4         bool                   `protobuf:"varint,9,opt,name=ipv4,proto3" json:"ipv4,omitempty"`    // whether the source is a DHCPv4 server
+	// IPv4 only: why the source is in doubt, as text for operators; empty if it is not in doubt. While a source is in doubt, the
+	// nodes do not report any of its addresses as free.
+	Doubt string `protobuf:"bytes,10,opt,name=doubt,proto3" json:"doubt,omitempty"`
+	// If the source is in doubt because none of its agents is up to date: the cluster time at which this began. Otherwise 0.
+	DoubtSinceMs  int64 `protobuf:"zigzag64,11,opt,name=doubt_since_ms,json=doubtSinceMs,proto3" json:"doubt_since_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1989,24 +2009,26 @@ func (x *Source) GetDoubtSinceMs() int64 {
 	return 0
 }
 
-// Agent is the newest report of an agent. Its values date from the time of the report. Ages and skews are in milliseconds.
+// Agent is the newest status report of an agent. All values are as of the time of that report. Ages and clock skews are in
+// milliseconds.
 type Agent struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Instance       string                 `protobuf:"bytes,1,opt,name=instance,proto3" json:"instance,omitempty"`
-	Connected      bool                   `protobuf:"varint,2,opt,name=connected,proto3" json:"connected,omitempty"`                                      // whether its session is open
+	Connected      bool                   `protobuf:"varint,2,opt,name=connected,proto3" json:"connected,omitempty"`                                      // whether the agent has an open session
 	ReportAgeMs    uint64                 `protobuf:"varint,3,opt,name=report_age_ms,json=reportAgeMs,proto3" json:"report_age_ms,omitempty"`             // time since the leader received the report
 	LagMs          uint64                 `protobuf:"varint,4,opt,name=lag_ms,json=lagMs,proto3" json:"lag_ms,omitempty"`                                 // age of the oldest unacknowledged change; 0 if there is none
 	ChangeAgeMs    *uint64                `protobuf:"varint,5,opt,name=change_age_ms,json=changeAgeMs,proto3,oneof" json:"change_age_ms,omitempty"`       // time since the source sent its newest change; absent: never
-	ResyncAgeMs    *uint64                `protobuf:"varint,6,opt,name=resync_age_ms,json=resyncAgeMs,proto3,oneof" json:"resync_age_ms,omitempty"`       // how long ago the end of a resync was acknowledged; absent: never
+	ResyncAgeMs    *uint64                `protobuf:"varint,6,opt,name=resync_age_ms,json=resyncAgeMs,proto3,oneof" json:"resync_age_ms,omitempty"`       // time since the cluster acknowledged the end of the agent's last resync; absent: never
 	RefusedChanges uint64                 `protobuf:"varint,7,opt,name=refused_changes,json=refusedChanges,proto3" json:"refused_changes,omitempty"`      // changes that the cluster refused, or that were too large for a batch
 	RefusedRecords uint64                 `protobuf:"varint,8,opt,name=refused_records,json=refusedRecords,proto3" json:"refused_records,omitempty"`      // records of the DHCP server that the agent could not use
 	AgentSkewMs    int64                  `protobuf:"zigzag64,9,opt,name=agent_skew_ms,json=agentSkewMs,proto3" json:"agent_skew_ms,omitempty"`           // the agent's clock minus the leader's; includes the network delay of the report
 	ServerSkewMs   *int64                 `protobuf:"zigzag64,10,opt,name=server_skew_ms,json=serverSkewMs,proto3,oneof" json:"server_skew_ms,omitempty"` // the DHCP server's clock minus the leader's; absent: not measured
-	Trouble        string                 `protobuf:"bytes,11,opt,name=trouble,proto3" json:"trouble,omitempty"`                                          // why the agent cannot read its server; empty if there is no trouble
-	Problems       []*Problem             `protobuf:"bytes,12,rep,name=problems,proto3" json:"problems,omitempty"`                                        // the same trouble as a list of separate problems
-	Certificate    *CertificateEnd        `protobuf:"bytes,13,opt,name=certificate,proto3" json:"certificate,omitempty"`                                  // expiry of the agent's certificate; absent if it has none, or is too old to report it
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	Trouble        string                 `protobuf:"bytes,11,opt,name=trouble,proto3" json:"trouble,omitempty"`                                          // why the agent cannot read leases from its DHCP server, as text; empty if there is no problem
+	Problems       []*Problem             `protobuf:"bytes,12,rep,name=problems,proto3" json:"problems,omitempty"`                                        // the content of the field trouble, with one element for each problem
+	// When the agent's certificate expires. Absent if the agent has no certificate, or runs an older version without this field.
+	Certificate   *CertificateEnd `protobuf:"bytes,13,opt,name=certificate,proto3" json:"certificate,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Agent) Reset() {
@@ -2132,9 +2154,11 @@ func (x *Agent) GetCertificate() *CertificateEnd {
 
 // Problem is one problem of an agent, with a code for programs and a text for operators.
 type Problem struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Code          string                 `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"` // from the agent: unreadable, no-relay-data, notice; from the leader: no-agent, lost-leases, shared-name, same-agent, pair-cut
-	Text          string                 `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"` // description for operators
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The type of problem. An agent reports "unreadable", "no-relay-data" or "notice". The leader detects "no-agent", "lost-leases",
+	// "shared-name", "same-agent" and "pair-cut".
+	Code          string `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`
+	Text          string `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"` // description for operators
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2245,11 +2269,13 @@ func (x *CertificateEnd) GetLifetime() uint32 {
 }
 
 type ForgetRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Source        string                 `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
-	Missing       bool                   `protobuf:"varint,2,opt,name=missing,proto3" json:"missing,omitempty"`  // only missing bindings, which the source's servers had and may have lost
-	Instance      string                 `protobuf:"bytes,3,opt,name=instance,proto3" json:"instance,omitempty"` // only bindings that this agent sent last; empty: any agent
-	Forwarded     bool                   `protobuf:"varint,4,opt,name=forwarded,proto3" json:"forwarded,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Source string                 `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
+	// End only the bindings that count as missing: a resync lacked them, but the cluster kept them because the DHCP server may have
+	// lost data.
+	Missing       bool   `protobuf:"varint,2,opt,name=missing,proto3" json:"missing,omitempty"`
+	Instance      string `protobuf:"bytes,3,opt,name=instance,proto3" json:"instance,omitempty"` // end only the bindings that were last sent by the agent with this name; empty: by any agent
+	Forwarded     bool   `protobuf:"varint,4,opt,name=forwarded,proto3" json:"forwarded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2313,9 +2339,11 @@ func (x *ForgetRequest) GetForwarded() bool {
 }
 
 type ForgetResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Ended         uint64                 `protobuf:"varint,1,opt,name=ended,proto3" json:"ended,omitempty"`   // bindings of the source that ended
-	Passed        uint64                 `protobuf:"varint,2,opt,name=passed,proto3" json:"passed,omitempty"` // bindings that did not end, because another source or agent also has them; from format level 7 on
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Ended uint64                 `protobuf:"varint,1,opt,name=ended,proto3" json:"ended,omitempty"` // number of the source's bindings that the call ended
+	// Number of bindings that stay active, because another source or agent also has them and becomes their owner. Always 0 below
+	// format level 7.
+	Passed        uint64 `protobuf:"varint,2,opt,name=passed,proto3" json:"passed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2449,7 +2477,7 @@ type Link struct {
 	Representative string                 `protobuf:"bytes,1,opt,name=representative,proto3" json:"representative,omitempty"`
 	Prefixes       []string               `protobuf:"bytes,2,rep,name=prefixes,proto3" json:"prefixes,omitempty"`
 	Relays         []string               `protobuf:"bytes,3,rep,name=relays,proto3" json:"relays,omitempty"`
-	Labels         []string               `protobuf:"bytes,4,rep,name=labels,proto3" json:"labels,omitempty"` // "source/label" of each definition; empty for a link that no source defines
+	Labels         []string               `protobuf:"bytes,4,rep,name=labels,proto3" json:"labels,omitempty"` // "source/label" for each source's definition of this link; empty if no source defines the link
 	Clients        uint64                 `protobuf:"varint,5,opt,name=clients,proto3" json:"clients,omitempty"`
 	Pools          []string               `protobuf:"bytes,6,rep,name=pools,proto3" json:"pools,omitempty"` // pools of delegated prefixes; for an IPv4 link, address ranges such as 192.0.2.10-192.0.2.99
 	unknownFields  protoimpl.UnknownFields

@@ -38,29 +38,32 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Admin administers the cluster. The leader carries out the calls that change the cluster; any node forwards them to it.
+// Admin administers the cluster. Only the leader executes calls that change the cluster; the other nodes forward such calls to the
+// leader.
 type AdminClient interface {
-	// Status returns the state of every member, as far as the called node can find it out.
+	// Status returns the state of every member. It may be incomplete for members that the called node cannot reach.
 	Status(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*StatusResponse, error)
 	// Members returns the replicated list of members.
 	Members(ctx context.Context, in *MembersRequest, opts ...grpc.CallOption) (*MembersResponse, error)
-	// Join adds a node as a non-voter. If the node asked to vote, the leader makes it a voter when it has caught up.
+	// Join adds a node as a non-voter. If the request has voter set, the leader promotes the node to a voter once the node has caught
+	// up with the log.
 	Join(ctx context.Context, in *JoinRequest, opts ...grpc.CallOption) (*JoinResponse, error)
 	// Leave removes the called node from the cluster.
 	Leave(ctx context.Context, in *LeaveRequest, opts ...grpc.CallOption) (*LeaveResponse, error)
-	// Remove removes a member from the cluster. Errors: NOT_FOUND if there is no such member; FAILED_PRECONDITION if it is the last
-	// voter.
+	// Remove removes a member from the cluster. Errors: NOT_FOUND if there is no such member; FAILED_PRECONDITION if the member is
+	// the last voter.
 	Remove(ctx context.Context, in *RemoveRequest, opts ...grpc.CallOption) (*RemoveResponse, error)
-	// TransferLeadership hands leadership to the named voter, or to the most caught-up one.
+	// TransferLeadership makes the named voter the leader. If no voter is named, it chooses the voter with the most up-to-date log.
 	TransferLeadership(ctx context.Context, in *TransferLeadershipRequest, opts ...grpc.CallOption) (*TransferLeadershipResponse, error)
 	// ListBindings streams all matching active bindings from one consistent view, ordered by link and client.
 	ListBindings(ctx context.Context, in *ListBindingsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ListBindingsResponse], error)
-	// ListConflicts lists the bindings about which sources disagree. The called node knows only the conflicts since it started or
-	// restored a snapshot.
+	// ListConflicts lists the bindings about which sources disagree. The list begins when the called node started or last restored a
+	// snapshot.
 	ListConflicts(ctx context.Context, in *ListConflictsRequest, opts ...grpc.CallOption) (*ListConflictsResponse, error)
-	// Sources lists the sources that have fed the cluster, with their agents' reports, which it gets from the leader.
+	// Sources lists the sources that have sent data to the cluster, and the status reports of their agents. The called node fetches
+	// these reports from the leader.
 	Sources(ctx context.Context, in *SourcesRequest, opts ...grpc.CallOption) (*SourcesResponse, error)
-	// Links lists the link table.
+	// Links lists all links that the cluster knows.
 	Links(ctx context.Context, in *LinksRequest, opts ...grpc.CallOption) (*LinksResponse, error)
 	// SaveSnapshot streams a snapshot of the called node's state in pieces, in the format that `leasehold snapshot restore` reads.
 	// The snapshot has checksums and an end marker, so a truncated stream is detected.
@@ -207,29 +210,32 @@ type Admin_SaveSnapshotClient = grpc.ServerStreamingClient[SaveSnapshotResponse]
 // All implementations must embed UnimplementedAdminServer
 // for forward compatibility.
 //
-// Admin administers the cluster. The leader carries out the calls that change the cluster; any node forwards them to it.
+// Admin administers the cluster. Only the leader executes calls that change the cluster; the other nodes forward such calls to the
+// leader.
 type AdminServer interface {
-	// Status returns the state of every member, as far as the called node can find it out.
+	// Status returns the state of every member. It may be incomplete for members that the called node cannot reach.
 	Status(context.Context, *StatusRequest) (*StatusResponse, error)
 	// Members returns the replicated list of members.
 	Members(context.Context, *MembersRequest) (*MembersResponse, error)
-	// Join adds a node as a non-voter. If the node asked to vote, the leader makes it a voter when it has caught up.
+	// Join adds a node as a non-voter. If the request has voter set, the leader promotes the node to a voter once the node has caught
+	// up with the log.
 	Join(context.Context, *JoinRequest) (*JoinResponse, error)
 	// Leave removes the called node from the cluster.
 	Leave(context.Context, *LeaveRequest) (*LeaveResponse, error)
-	// Remove removes a member from the cluster. Errors: NOT_FOUND if there is no such member; FAILED_PRECONDITION if it is the last
-	// voter.
+	// Remove removes a member from the cluster. Errors: NOT_FOUND if there is no such member; FAILED_PRECONDITION if the member is
+	// the last voter.
 	Remove(context.Context, *RemoveRequest) (*RemoveResponse, error)
-	// TransferLeadership hands leadership to the named voter, or to the most caught-up one.
+	// TransferLeadership makes the named voter the leader. If no voter is named, it chooses the voter with the most up-to-date log.
 	TransferLeadership(context.Context, *TransferLeadershipRequest) (*TransferLeadershipResponse, error)
 	// ListBindings streams all matching active bindings from one consistent view, ordered by link and client.
 	ListBindings(*ListBindingsRequest, grpc.ServerStreamingServer[ListBindingsResponse]) error
-	// ListConflicts lists the bindings about which sources disagree. The called node knows only the conflicts since it started or
-	// restored a snapshot.
+	// ListConflicts lists the bindings about which sources disagree. The list begins when the called node started or last restored a
+	// snapshot.
 	ListConflicts(context.Context, *ListConflictsRequest) (*ListConflictsResponse, error)
-	// Sources lists the sources that have fed the cluster, with their agents' reports, which it gets from the leader.
+	// Sources lists the sources that have sent data to the cluster, and the status reports of their agents. The called node fetches
+	// these reports from the leader.
 	Sources(context.Context, *SourcesRequest) (*SourcesResponse, error)
-	// Links lists the link table.
+	// Links lists all links that the cluster knows.
 	Links(context.Context, *LinksRequest) (*LinksResponse, error)
 	// SaveSnapshot streams a snapshot of the called node's state in pieces, in the format that `leasehold snapshot restore` reads.
 	// The snapshot has checksums and an end marker, so a truncated stream is detected.
@@ -552,8 +558,8 @@ const (
 // Sources has the calls with which operators manage sources. It is a separate service, because a new call in Admin would break Go
 // programs that implement Admin's interfaces.
 type SourcesClient interface {
-	// Forget ends bindings of a source at an operator's request. Errors: FAILED_PRECONDITION while an agent still feeds these
-	// bindings, or while the cluster's format level is too low; NOT_FOUND if there is no such source.
+	// Forget ends bindings of a source at an operator's request. Errors: FAILED_PRECONDITION while an agent is still connected for
+	// these bindings, or while the cluster's format level is too low; NOT_FOUND if there is no such source.
 	Forget(ctx context.Context, in *ForgetRequest, opts ...grpc.CallOption) (*ForgetResponse, error)
 }
 
@@ -582,8 +588,8 @@ func (c *sourcesClient) Forget(ctx context.Context, in *ForgetRequest, opts ...g
 // Sources has the calls with which operators manage sources. It is a separate service, because a new call in Admin would break Go
 // programs that implement Admin's interfaces.
 type SourcesServer interface {
-	// Forget ends bindings of a source at an operator's request. Errors: FAILED_PRECONDITION while an agent still feeds these
-	// bindings, or while the cluster's format level is too low; NOT_FOUND if there is no such source.
+	// Forget ends bindings of a source at an operator's request. Errors: FAILED_PRECONDITION while an agent is still connected for
+	// these bindings, or while the cluster's format level is too low; NOT_FOUND if there is no such source.
 	Forget(context.Context, *ForgetRequest) (*ForgetResponse, error)
 	mustEmbedUnimplementedSourcesServer()
 }

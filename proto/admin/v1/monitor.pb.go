@@ -24,9 +24,11 @@ const (
 )
 
 type GetOverviewRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	MaxAgeMs      uint64                 `protobuf:"varint,1,opt,name=max_age_ms,json=maxAgeMs,proto3" json:"max_age_ms,omitempty"` // maximum age of a cached overview, counted from the start of its gathering; 0: gather a new one
-	History       bool                   `protobuf:"varint,2,opt,name=history,proto3" json:"history,omitempty"`                     // whether to fill in Overview.history
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Maximum age of a cached overview that the caller accepts. The age counts from the moment when the node began to collect the
+	// data. 0: always collect new data.
+	MaxAgeMs      uint64 `protobuf:"varint,1,opt,name=max_age_ms,json=maxAgeMs,proto3" json:"max_age_ms,omitempty"`
+	History       bool   `protobuf:"varint,2,opt,name=history,proto3" json:"history,omitempty"` // whether to fill in Overview.history
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -75,21 +77,23 @@ func (x *GetOverviewRequest) GetHistory() bool {
 	return false
 }
 
-// Overview holds all facts about a cluster at one moment, and the findings that follow from them.
+// Overview holds the status data of a whole cluster at one moment, and the problems and notices (findings) derived from that data.
 type Overview struct {
-	state             protoimpl.MessageState `protogen:"open.v1"`
-	Node              string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`                      // the node that gathered the facts
-	TimeMs            int64                  `protobuf:"zigzag64,2,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // time of the overview by that node's wall clock, milliseconds since 1970
-	Status            *StatusResponse        `protobuf:"bytes,3,opt,name=status,proto3" json:"status,omitempty"`
-	Facts             []*NodeFacts           `protobuf:"bytes,4,rep,name=facts,proto3" json:"facts,omitempty"`       // facts of each member that answered, sorted by name
-	Stopping          []string               `protobuf:"bytes,5,rep,name=stopping,proto3" json:"stopping,omitempty"` // members that shut down cleanly less than a minute ago, as for a restart
-	Sources           *SourcesResponse       `protobuf:"bytes,6,opt,name=sources,proto3" json:"sources,omitempty"`
-	Activity          []*SourceActivity      `protobuf:"bytes,7,rep,name=activity,proto3" json:"activity,omitempty"`                                            // sorted by source
-	PolicyDifferences []string               `protobuf:"bytes,8,rep,name=policy_differences,json=policyDifferences,proto3" json:"policy_differences,omitempty"` // policy stanzas that are only in some nodes' files, if they make the answers differ
-	Findings          []*Finding             `protobuf:"bytes,9,rep,name=findings,proto3" json:"findings,omitempty"`                                            // sorted by severity, the worst first
-	History           *History               `protobuf:"bytes,10,opt,name=history,proto3" json:"history,omitempty"`                                             // set only if the request asks for it
-	ClusterName       string                 `protobuf:"bytes,11,opt,name=cluster_name,json=clusterName,proto3" json:"cluster_name,omitempty"`
-	Relays            *RelayReport           `protobuf:"bytes,15,opt,name=relays,proto3" json:"relays,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Node     string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`                      // the node that collected the data
+	TimeMs   int64                  `protobuf:"zigzag64,2,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // when the overview was made, by the wall clock of the collecting node; milliseconds since 1970
+	Status   *StatusResponse        `protobuf:"bytes,3,opt,name=status,proto3" json:"status,omitempty"`
+	Facts    []*NodeFacts           `protobuf:"bytes,4,rep,name=facts,proto3" json:"facts,omitempty"`       // local status data of each member that answered, sorted by name
+	Stopping []string               `protobuf:"bytes,5,rep,name=stopping,proto3" json:"stopping,omitempty"` // members that shut down cleanly less than a minute ago, for example for a restart
+	Sources  *SourcesResponse       `protobuf:"bytes,6,opt,name=sources,proto3" json:"sources,omitempty"`
+	Activity []*SourceActivity      `protobuf:"bytes,7,rep,name=activity,proto3" json:"activity,omitempty"` // sorted by source
+	// Policy settings that only some nodes have in their configuration files. A setting is listed only if it causes the nodes to give
+	// different answers.
+	PolicyDifferences []string     `protobuf:"bytes,8,rep,name=policy_differences,json=policyDifferences,proto3" json:"policy_differences,omitempty"`
+	Findings          []*Finding   `protobuf:"bytes,9,rep,name=findings,proto3" json:"findings,omitempty"` // problems and notices for operators, sorted by severity, the worst first
+	History           *History     `protobuf:"bytes,10,opt,name=history,proto3" json:"history,omitempty"`  // set only if the request asks for it
+	ClusterName       string       `protobuf:"bytes,11,opt,name=cluster_name,json=clusterName,proto3" json:"cluster_name,omitempty"`
+	Relays            *RelayReport `protobuf:"bytes,15,opt,name=relays,proto3" json:"relays,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -208,10 +212,10 @@ func (x *Overview) GetRelays() *RelayReport {
 	return nil
 }
 
-// History holds a node's samples and events of the last six hours. It is lost when the node restarts.
+// History holds a node's statistics and events of the last six hours. The history is lost when the node restarts.
 type History struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Samples       []*Sample              `protobuf:"bytes,1,rep,name=samples,proto3" json:"samples,omitempty"` // the oldest first; about one a minute, and more in the last ten minutes
+	Samples       []*Sample              `protobuf:"bytes,1,rep,name=samples,proto3" json:"samples,omitempty"` // the oldest first; about one sample per minute, and more frequent samples for the last ten minutes
 	Events        []*Event               `protobuf:"bytes,2,rep,name=events,proto3" json:"events,omitempty"`   // the newest first, at most 200
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -268,7 +272,7 @@ type Sample struct {
 	SpanMs        uint64                 `protobuf:"varint,2,opt,name=span_ms,json=spanMs,proto3" json:"span_ms,omitempty"`
 	Leases        uint64                 `protobuf:"varint,3,opt,name=leases,proto3" json:"leases,omitempty"`   // number of leases at the end of the interval
 	Changes       uint64                 `protobuf:"varint,4,opt,name=changes,proto3" json:"changes,omitempty"` // lease changes in the interval
-	Answers       uint64                 `protobuf:"varint,5,opt,name=answers,proto3" json:"answers,omitempty"` // answers in the interval (see NodeFacts), summed over all reachable nodes
+	Answers       uint64                 `protobuf:"varint,5,opt,name=answers,proto3" json:"answers,omitempty"` // queries answered in the interval (see NodeFacts.answers), summed over all reachable nodes
 	Failures      uint64                 `protobuf:"varint,6,opt,name=failures,proto3" json:"failures,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -346,7 +350,7 @@ func (x *Sample) GetFailures() uint64 {
 	return 0
 }
 
-// Event records that a finding began or ended, or another change that matters to operators.
+// Event records a change that matters to operators, for example that a problem (a Finding) appeared or disappeared.
 type Event struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	TimeMs        int64                  `protobuf:"zigzag64,1,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // when the node noticed the event
@@ -425,18 +429,20 @@ func (x *Event) GetText() string {
 
 // Finding is a problem or a notice for operators. docs/reference/findings.md lists all findings.
 type Finding struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Severity      string                 `protobuf:"bytes,2,opt,name=severity,proto3" json:"severity,omitempty"` // critical, warning or note
-	About         string                 `protobuf:"bytes,3,opt,name=about,proto3" json:"about,omitempty"`       // type of the subject: cluster, node, source, relay, pool or machine
-	Subject       string                 `protobuf:"bytes,4,opt,name=subject,proto3" json:"subject,omitempty"`
-	Title         string                 `protobuf:"bytes,5,opt,name=title,proto3" json:"title,omitempty"`   // the finding in one sentence
-	Effect        string                 `protobuf:"bytes,6,opt,name=effect,proto3" json:"effect,omitempty"` // the effect on customers
-	Evidence      string                 `protobuf:"bytes,7,opt,name=evidence,proto3" json:"evidence,omitempty"`
-	Cure          string                 `protobuf:"bytes,8,opt,name=cure,proto3" json:"cure,omitempty"`
-	Commands      []string               `protobuf:"bytes,9,rep,name=commands,proto3" json:"commands,omitempty"`                  // commands that the operator can run
-	SinceMs       int64                  `protobuf:"zigzag64,10,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"` // when the reporting node first saw the finding, milliseconds since 1970; 0: unknown
-	Silenced      string                 `protobuf:"bytes,11,opt,name=silenced,proto3" json:"silenced,omitempty"`                 // if the configuration silences the finding, the reason given there; the severity is then note
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Id       string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Severity string                 `protobuf:"bytes,2,opt,name=severity,proto3" json:"severity,omitempty"` // critical, warning or note
+	About    string                 `protobuf:"bytes,3,opt,name=about,proto3" json:"about,omitempty"`       // type of the subject: cluster, node, source, relay, pool or machine
+	Subject  string                 `protobuf:"bytes,4,opt,name=subject,proto3" json:"subject,omitempty"`
+	Title    string                 `protobuf:"bytes,5,opt,name=title,proto3" json:"title,omitempty"`   // a description of the problem or notice in one sentence
+	Effect   string                 `protobuf:"bytes,6,opt,name=effect,proto3" json:"effect,omitempty"` // the effect on customers
+	Evidence string                 `protobuf:"bytes,7,opt,name=evidence,proto3" json:"evidence,omitempty"`
+	Cure     string                 `protobuf:"bytes,8,opt,name=cure,proto3" json:"cure,omitempty"`
+	Commands []string               `protobuf:"bytes,9,rep,name=commands,proto3" json:"commands,omitempty"`                  // commands that the operator can run
+	SinceMs  int64                  `protobuf:"zigzag64,10,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"` // when the reporting node first detected the problem; milliseconds since 1970; 0: unknown
+	// Set if the configuration silences this finding: the reason that the configuration gives. The severity of a silenced finding is
+	// "note".
+	Silenced      string `protobuf:"bytes,11,opt,name=silenced,proto3" json:"silenced,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -584,8 +590,8 @@ func (*GetFactsRequest) Descriptor() ([]byte, []int) {
 	return file_admin_v1_monitor_proto_rawDescGZIP(), []int{6}
 }
 
-// NodeFacts holds facts about one node in addition to its status. Counts cover the last 15 minutes, but not the time before the
-// node was first ready.
+// NodeFacts holds monitoring data of one node that NodeStatus does not include. Unless a field says otherwise, counters cover the
+// last 15 minutes. They exclude the time before the node first became ready.
 type NodeFacts struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -594,17 +600,19 @@ type NodeFacts struct {
 	SnapshotSize  uint64                 `protobuf:"varint,4,opt,name=snapshot_size,json=snapshotSize,proto3" json:"snapshot_size,omitempty"` // size of the node's largest snapshot, in octets
 	Writes        uint64                 `protobuf:"varint,5,opt,name=writes,proto3" json:"writes,omitempty"`                                 // writes to the Raft log
 	SlowWrites    uint64                 `protobuf:"varint,6,opt,name=slow_writes,json=slowWrites,proto3" json:"slow_writes,omitempty"`       // writes to the Raft log that took more than 100 ms
-	LeaderLosses  uint64                 `protobuf:"varint,7,opt,name=leader_losses,json=leaderLosses,proto3" json:"leader_losses,omitempty"` // how often the node lost its leader or, as leader, its majority
+	LeaderLosses  uint64                 `protobuf:"varint,7,opt,name=leader_losses,json=leaderLosses,proto3" json:"leader_losses,omitempty"` // how often the node lost contact with the leader or, while it was the leader, with the majority
 	Conflicts     uint64                 `protobuf:"varint,8,opt,name=conflicts,proto3" json:"conflicts,omitempty"`                           // leases that two sources gave to different clients
-	Unreachable   []string               `protobuf:"bytes,9,rep,name=unreachable,proto3" json:"unreachable,omitempty"`                        // members that the node hears in the gossip, but whose gRPC port it has not reached for 20 s
+	Unreachable   []string               `protobuf:"bytes,9,rep,name=unreachable,proto3" json:"unreachable,omitempty"`                        // members that are alive according to gossip, but whose gRPC port this node could not reach for 20 s
 	Certificates  []*CertificateEnd      `protobuf:"bytes,10,rep,name=certificates,proto3" json:"certificates,omitempty"`
 	ReloadError   string                 `protobuf:"bytes,11,opt,name=reload_error,json=reloadError,proto3" json:"reload_error,omitempty"`       // why the last reload of the configuration failed; empty if it did not fail
-	LoweredLimits string                 `protobuf:"bytes,12,opt,name=lowered_limits,json=loweredLimits,proto3" json:"lowered_limits,omitempty"` // limits that the node has lowered to fit the limit of open files
-	Limits        string                 `protobuf:"bytes,13,opt,name=limits,proto3" json:"limits,omitempty"`                                    // the configured limits that relays would notice if they moved to this node
-	Answers       uint64                 `protobuf:"varint,14,opt,name=answers,proto3" json:"answers,omitempty"`                                 // queries of allowed requestors that got their whole answer, since the node started
-	Failures      uint64                 `protobuf:"varint,15,opt,name=failures,proto3" json:"failures,omitempty"`                               // queries that were refused or cut off, since the node started
-	Changes       uint64                 `protobuf:"varint,16,opt,name=changes,proto3" json:"changes,omitempty"`                                 // lease changes since the node started
-	Backup        *BackupFacts           `protobuf:"bytes,20,opt,name=backup,proto3" json:"backup,omitempty"`                                    // absent where backups are not set up
+	LoweredLimits string                 `protobuf:"bytes,12,opt,name=lowered_limits,json=loweredLimits,proto3" json:"lowered_limits,omitempty"` // connection limits that the node has reduced because it may not open enough files, as text
+	// The node's settings that affect relays, such as bulk.max_connections, as text. If nodes differ in these settings, a relay
+	// notices the difference when it switches to another node.
+	Limits        string       `protobuf:"bytes,13,opt,name=limits,proto3" json:"limits,omitempty"`
+	Answers       uint64       `protobuf:"varint,14,opt,name=answers,proto3" json:"answers,omitempty"`   // number of queries from allowed requestors that were answered completely, since the node started
+	Failures      uint64       `protobuf:"varint,15,opt,name=failures,proto3" json:"failures,omitempty"` // number of queries that were refused or whose answer was aborted, since the node started
+	Changes       uint64       `protobuf:"varint,16,opt,name=changes,proto3" json:"changes,omitempty"`   // lease changes since the node started
+	Backup        *BackupFacts `protobuf:"bytes,20,opt,name=backup,proto3" json:"backup,omitempty"`      // status of the backups; absent if backups are not set up on the node's machine
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -764,7 +772,7 @@ type BackupFacts struct {
 	AgeMs         *uint64                `protobuf:"varint,1,opt,name=age_ms,json=ageMs,proto3,oneof" json:"age_ms,omitempty"` // age of the newest verified backup; absent if there is none
 	EveryMs       uint64                 `protobuf:"varint,2,opt,name=every_ms,json=everyMs,proto3" json:"every_ms,omitempty"` // the interval between backups
 	Error         string                 `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`                     // why the last attempt failed; empty if it succeeded
-	Record        string                 `protobuf:"bytes,4,opt,name=record,proto3" json:"record,omitempty"`                   // the file from which the node reads this status
+	Record        string                 `protobuf:"bytes,4,opt,name=record,proto3" json:"record,omitempty"`                   // the file from which the node reads the backup status
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -833,8 +841,8 @@ type SourceActivity struct {
 	Source        string                 `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
 	QuietMs       uint64                 `protobuf:"varint,2,opt,name=quiet_ms,json=quietMs,proto3" json:"quiet_ms,omitempty"`                  // time since the source's newest change
 	UsualPauseMs  uint64                 `protobuf:"varint,3,opt,name=usual_pause_ms,json=usualPauseMs,proto3" json:"usual_pause_ms,omitempty"` // usual time between the source's changes; 0: not known yet
-	PatienceMs    uint64                 `protobuf:"varint,4,opt,name=patience_ms,json=patienceMs,proto3" json:"patience_ms,omitempty"`         // time without changes after which a finding is raised; 0: never
-	Refusing      bool                   `protobuf:"varint,5,opt,name=refusing,proto3" json:"refusing,omitempty"`                               // changes or records were refused in the last ten minutes
+	PatienceMs    uint64                 `protobuf:"varint,4,opt,name=patience_ms,json=patienceMs,proto3" json:"patience_ms,omitempty"`         // if the source sends no change for this long, the monitor reports a problem; 0: no limit
+	Refusing      bool                   `protobuf:"varint,5,opt,name=refusing,proto3" json:"refusing,omitempty"`                               // whether any of the source's changes or lease records were rejected in the last ten minutes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -29,11 +29,13 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Monitor gathers facts from all nodes, and turns them into findings. It needs no quorum.
+// Monitor collects status data (facts) from all nodes, and derives problems and notices for operators (findings) from that data. It
+// works without a quorum.
 type MonitorClient interface {
 	// GetOverview returns the state of the cluster as the called node sees it.
 	GetOverview(ctx context.Context, in *GetOverviewRequest, opts ...grpc.CallOption) (*Overview, error)
-	// GetFacts returns the facts that only the called node knows about itself. Nodes call it on each other.
+	// GetFacts returns the called node's local status data, such as its free disk space. Nodes use this call to collect data from
+	// each other.
 	GetFacts(ctx context.Context, in *GetFactsRequest, opts ...grpc.CallOption) (*NodeFacts, error)
 }
 
@@ -69,11 +71,13 @@ func (c *monitorClient) GetFacts(ctx context.Context, in *GetFactsRequest, opts 
 // All implementations must embed UnimplementedMonitorServer
 // for forward compatibility.
 //
-// Monitor gathers facts from all nodes, and turns them into findings. It needs no quorum.
+// Monitor collects status data (facts) from all nodes, and derives problems and notices for operators (findings) from that data. It
+// works without a quorum.
 type MonitorServer interface {
 	// GetOverview returns the state of the cluster as the called node sees it.
 	GetOverview(context.Context, *GetOverviewRequest) (*Overview, error)
-	// GetFacts returns the facts that only the called node knows about itself. Nodes call it on each other.
+	// GetFacts returns the called node's local status data, such as its free disk space. Nodes use this call to collect data from
+	// each other.
 	GetFacts(context.Context, *GetFactsRequest) (*NodeFacts, error)
 	mustEmbedUnimplementedMonitorServer()
 }

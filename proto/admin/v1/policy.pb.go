@@ -129,9 +129,9 @@ func (x *GetPolicyResponse) GetChangedMs() int64 {
 
 type ChangePolicyRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Policy        []byte                 `protobuf:"bytes,1,opt,name=policy,proto3" json:"policy,omitempty"`                            // the new policy as JSON, with the version that it is based on
+	Policy        []byte                 `protobuf:"bytes,1,opt,name=policy,proto3" json:"policy,omitempty"`                            // the new policy as JSON; its version is the version of the policy that the caller edited
 	AnyVersion    bool                   `protobuf:"varint,2,opt,name=any_version,json=anyVersion,proto3" json:"any_version,omitempty"` // replace the policy without checking its version
-	Force         bool                   `protobuf:"varint,3,opt,name=force,proto3" json:"force,omitempty"`                             // apply the change even if the response lists shut_out or unrestricted
+	Force         bool                   `protobuf:"varint,3,opt,name=force,proto3" json:"force,omitempty"`                             // apply the change even if requestors would lose access, or relays would lose their restrictions
 	Forwarded     bool                   `protobuf:"varint,4,opt,name=forwarded,proto3" json:"forwarded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -196,13 +196,16 @@ func (x *ChangePolicyRequest) GetForwarded() bool {
 }
 
 type ChangePolicyResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Version       uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`               // the version of the policy after the call
-	Changes       []string               `protobuf:"bytes,2,rep,name=changes,proto3" json:"changes,omitempty"`                // one line for each change: "+ relay …", "- requestor …"; empty if the policy is unchanged
-	Summary       string                 `protobuf:"bytes,3,opt,name=summary,proto3" json:"summary,omitempty"`                // a short summary of the changes, for the audit log
-	ShutOut       []string               `protobuf:"bytes,4,rep,name=shut_out,json=shutOut,proto3" json:"shut_out,omitempty"` // connected requestors that may no longer query
-	Notes         []string               `protobuf:"bytes,5,rep,name=notes,proto3" json:"notes,omitempty"`                    // cases in which the change has no full effect, such as a node with its own stanza in its file
-	Unrestricted  []string               `protobuf:"bytes,6,rep,name=unrestricted,proto3" json:"unrestricted,omitempty"`      // relays that lose the stanza which restricts them, and so may query everything
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Version uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`               // the version of the policy after the call
+	Changes []string               `protobuf:"bytes,2,rep,name=changes,proto3" json:"changes,omitempty"`                // one line for each change: "+ relay …", "- requestor …"; empty if the policy is unchanged
+	Summary string                 `protobuf:"bytes,3,opt,name=summary,proto3" json:"summary,omitempty"`                // a short summary of the changes, for the audit log
+	ShutOut []string               `protobuf:"bytes,4,rep,name=shut_out,json=shutOut,proto3" json:"shut_out,omitempty"` // connected requestors that lose access through the change
+	// Warnings that the change does not take full effect, for example because a node's configuration file has its own entry for a
+	// requestor.
+	Notes []string `protobuf:"bytes,5,rep,name=notes,proto3" json:"notes,omitempty"`
+	// Relays that may query all leases after the change, because it removes the requestors entry that restricted them.
+	Unrestricted  []string `protobuf:"bytes,6,rep,name=unrestricted,proto3" json:"unrestricted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -281,7 +284,7 @@ func (x *ChangePolicyResponse) GetUnrestricted() []string {
 
 type PolicyFilesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Own           bool                   `protobuf:"varint,1,opt,name=own,proto3" json:"own,omitempty"` // return only the file of the called node
+	Own           bool                   `protobuf:"varint,1,opt,name=own,proto3" json:"own,omitempty"` // return only the settings from the called node's own configuration file
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -370,7 +373,7 @@ func (x *PolicyFilesResponse) GetFiles() []*PolicyFile {
 type PolicyFile struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	Error         string                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`   // why the other fields could not be read from this node
+	Error         string                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`   // if the node's settings could not be fetched: the reason
 	Policy        []byte                 `protobuf:"bytes,3,opt,name=policy,proto3" json:"policy,omitempty"` // JSON with requestors, relay_data and sensitive_options from the node's file
 	Connected     []*ConnectedRequestor  `protobuf:"bytes,4,rep,name=connected,proto3" json:"connected,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -31,18 +31,18 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Policy reads and changes the policy that all nodes share. A policy is sent as JSON, with the keys of `leasehold policy get`.
-// The leader carries out Get, Preview and Change; any node forwards them to it.
+// Policy reads and changes the policy that all nodes share. A policy is sent as JSON, with the same keys as in the output of
+// `leasehold policy get`. Only the leader executes Get, Preview and Change; the other nodes forward these calls to the leader.
 type PolicyClient interface {
 	// Get returns the current policy.
 	Get(ctx context.Context, in *GetPolicyRequest, opts ...grpc.CallOption) (*GetPolicyResponse, error)
 	// Preview returns the response that Change would give, but changes nothing.
 	Preview(ctx context.Context, in *ChangePolicyRequest, opts ...grpc.CallOption) (*ChangePolicyResponse, error)
-	// Change replaces the policy, and returns when every ready node applies it. Errors: INVALID_ARGUMENT for an invalid policy;
-	// ABORTED if it is not based on the newest version; FAILED_PRECONDITION if it would shut out connected requestors, or while the
-	// cluster's format level is below 8.
+	// Change replaces the policy, and returns when every ready node uses the new policy. Errors: INVALID_ARGUMENT if the new policy
+	// is invalid; ABORTED if the new policy is not based on the current version; FAILED_PRECONDITION if a connected requestor would
+	// lose access, or while the cluster's format level is below 8.
 	Change(ctx context.Context, in *ChangePolicyRequest, opts ...grpc.CallOption) (*ChangePolicyResponse, error)
-	// Files returns the parts of the policy that each member has in its configuration file.
+	// Files returns, for each member, the policy settings in that member's local configuration file.
 	Files(ctx context.Context, in *PolicyFilesRequest, opts ...grpc.CallOption) (*PolicyFilesResponse, error)
 }
 
@@ -98,18 +98,18 @@ func (c *policyClient) Files(ctx context.Context, in *PolicyFilesRequest, opts .
 // All implementations must embed UnimplementedPolicyServer
 // for forward compatibility.
 //
-// Policy reads and changes the policy that all nodes share. A policy is sent as JSON, with the keys of `leasehold policy get`.
-// The leader carries out Get, Preview and Change; any node forwards them to it.
+// Policy reads and changes the policy that all nodes share. A policy is sent as JSON, with the same keys as in the output of
+// `leasehold policy get`. Only the leader executes Get, Preview and Change; the other nodes forward these calls to the leader.
 type PolicyServer interface {
 	// Get returns the current policy.
 	Get(context.Context, *GetPolicyRequest) (*GetPolicyResponse, error)
 	// Preview returns the response that Change would give, but changes nothing.
 	Preview(context.Context, *ChangePolicyRequest) (*ChangePolicyResponse, error)
-	// Change replaces the policy, and returns when every ready node applies it. Errors: INVALID_ARGUMENT for an invalid policy;
-	// ABORTED if it is not based on the newest version; FAILED_PRECONDITION if it would shut out connected requestors, or while the
-	// cluster's format level is below 8.
+	// Change replaces the policy, and returns when every ready node uses the new policy. Errors: INVALID_ARGUMENT if the new policy
+	// is invalid; ABORTED if the new policy is not based on the current version; FAILED_PRECONDITION if a connected requestor would
+	// lose access, or while the cluster's format level is below 8.
 	Change(context.Context, *ChangePolicyRequest) (*ChangePolicyResponse, error)
-	// Files returns the parts of the policy that each member has in its configuration file.
+	// Files returns, for each member, the policy settings in that member's local configuration file.
 	Files(context.Context, *PolicyFilesRequest) (*PolicyFilesResponse, error)
 	mustEmbedUnimplementedPolicyServer()
 }

@@ -23,12 +23,12 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// RevocationTarget selects one certificate, or the certificates of one holder.
+// RevocationTarget selects either one certificate, or the certificates of one holder. A holder is given by a name and a role.
 type RevocationTarget struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
-	Certificate    []byte                 `protobuf:"bytes,1,opt,name=certificate,proto3" json:"certificate,omitempty"`                                  // one certificate in DER; if it is empty, the other fields select a holder
-	Role           string                 `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`                                                // node, feeder, operator, reader, support or relay; empty: any
-	Name           string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`                                                // name of the holder; for Unrevoke, it may also be the serial number of a certificate
+	Certificate    []byte                 `protobuf:"bytes,1,opt,name=certificate,proto3" json:"certificate,omitempty"`                                  // one certificate in DER format; if empty, the other fields select the certificates of a holder
+	Role           string                 `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`                                                // the holder's role: "node", "feeder", "operator", "reader", "support" or "relay"; empty: any role
+	Name           string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`                                                // name of the certificate holder; Unrevoke also accepts the serial number of a certificate here
 	IssuedBeforeUs int64                  `protobuf:"zigzag64,4,opt,name=issued_before_us,json=issuedBeforeUs,proto3" json:"issued_before_us,omitempty"` // selects certificates issued before this time, microseconds since 1970; 0: now, by the leader's clock
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -94,15 +94,19 @@ func (x *RevocationTarget) GetIssuedBeforeUs() int64 {
 
 // Revocation is one entry of the revocation list.
 type Revocation struct {
-	state          protoimpl.MessageState `protogen:"open.v1"`
-	Role           string                 `protobuf:"bytes,1,opt,name=role,proto3" json:"role,omitempty"`
-	Name           string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	Digest         string                 `protobuf:"bytes,3,opt,name=digest,proto3" json:"digest,omitempty"`                                            // hex, SHA-256 of the signed part of one certificate; empty: the entry is for a holder
-	Serial         string                 `protobuf:"bytes,4,opt,name=serial,proto3" json:"serial,omitempty"`                                            // serial number of the certificate, in hex
-	NotAfter       int64                  `protobuf:"zigzag64,5,opt,name=not_after,json=notAfter,proto3" json:"not_after,omitempty"`                     // when the certificate expires, seconds since 1970
-	IssuedBeforeUs int64                  `protobuf:"zigzag64,6,opt,name=issued_before_us,json=issuedBeforeUs,proto3" json:"issued_before_us,omitempty"` // for a holder: certificates issued before this time are revoked; microseconds since 1970
-	Author         string                 `protobuf:"bytes,7,opt,name=author,proto3" json:"author,omitempty"`
-	TimeMs         int64                  `protobuf:"zigzag64,8,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // time of the revocation, milliseconds since 1970
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Role  string                 `protobuf:"bytes,1,opt,name=role,proto3" json:"role,omitempty"`
+	Name  string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// SHA-256 hash of the signed part of the revoked certificate, in hex. Empty if the entry revokes a holder's certificates instead
+	// of a single certificate.
+	Digest   string `protobuf:"bytes,3,opt,name=digest,proto3" json:"digest,omitempty"`
+	Serial   string `protobuf:"bytes,4,opt,name=serial,proto3" json:"serial,omitempty"`                        // serial number of the certificate, in hex
+	NotAfter int64  `protobuf:"zigzag64,5,opt,name=not_after,json=notAfter,proto3" json:"not_after,omitempty"` // when the certificate expires, seconds since 1970
+	// Only in an entry for a certificate holder: the holder's certificates are revoked if they were issued before this time.
+	// Microseconds since 1970.
+	IssuedBeforeUs int64  `protobuf:"zigzag64,6,opt,name=issued_before_us,json=issuedBeforeUs,proto3" json:"issued_before_us,omitempty"`
+	Author         string `protobuf:"bytes,7,opt,name=author,proto3" json:"author,omitempty"`
+	TimeMs         int64  `protobuf:"zigzag64,8,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // time of the revocation, milliseconds since 1970
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -351,8 +355,8 @@ func (x *PlanRevocationRequest) GetForwarded() bool {
 
 type PlanRevocationResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Nodes         []*AffectedNode        `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`                              // all members, also those that are not shut out
-	EndsQuorum    bool                   `protobuf:"varint,2,opt,name=ends_quorum,json=endsQuorum,proto3" json:"ends_quorum,omitempty"` // whether the reachable voters that are not shut out would be fewer than a majority
+	Nodes         []*AffectedNode        `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`                              // all members, including those that the revocation does not affect
+	EndsQuorum    bool                   `protobuf:"varint,2,opt,name=ends_quorum,json=endsQuorum,proto3" json:"ends_quorum,omitempty"` // whether the cluster would lose its quorum: the remaining reachable voters would not be a majority
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -403,15 +407,17 @@ func (x *PlanRevocationResponse) GetEndsQuorum() bool {
 
 // AffectedNode describes the effect of a revocation on one member.
 type AffectedNode struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	GrpcAddress   string                 `protobuf:"bytes,3,opt,name=grpc_address,json=grpcAddress,proto3" json:"grpc_address,omitempty"`
-	Voter         bool                   `protobuf:"varint,4,opt,name=voter,proto3" json:"voter,omitempty"`
-	Leader        bool                   `protobuf:"varint,5,opt,name=leader,proto3" json:"leader,omitempty"`
-	Answers       bool                   `protobuf:"varint,6,opt,name=answers,proto3" json:"answers,omitempty"`                      // whether the node is reachable; if not, shut_out is judged by its name, and clear_text is unknown
-	ShutOut       bool                   `protobuf:"varint,7,opt,name=shut_out,json=shutOut,proto3" json:"shut_out,omitempty"`       // whether the node's certificate would be revoked
-	ClearText     bool                   `protobuf:"varint,8,opt,name=clear_text,json=clearText,proto3" json:"clear_text,omitempty"` // whether the node accepts connections without TLS, which need no certificate
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Id          string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Name        string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	GrpcAddress string                 `protobuf:"bytes,3,opt,name=grpc_address,json=grpcAddress,proto3" json:"grpc_address,omitempty"`
+	Voter       bool                   `protobuf:"varint,4,opt,name=voter,proto3" json:"voter,omitempty"`
+	Leader      bool                   `protobuf:"varint,5,opt,name=leader,proto3" json:"leader,omitempty"`
+	// Whether the node is reachable. For an unreachable node, the field shut_out is derived from the node's name alone, and
+	// clear_text is unknown.
+	Answers       bool `protobuf:"varint,6,opt,name=answers,proto3" json:"answers,omitempty"`
+	ShutOut       bool `protobuf:"varint,7,opt,name=shut_out,json=shutOut,proto3" json:"shut_out,omitempty"`       // whether the node's certificate would be revoked
+	ClearText     bool `protobuf:"varint,8,opt,name=clear_text,json=clearText,proto3" json:"clear_text,omitempty"` // whether the node accepts connections without TLS; such connections need no certificate
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -557,7 +563,7 @@ func (x *UnrevokeRequest) GetForwarded() bool {
 type UnrevokeResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Removed       *Revocation            `protobuf:"bytes,1,opt,name=removed,proto3" json:"removed,omitempty"`
-	Remaining     []*Revocation          `protobuf:"bytes,2,rep,name=remaining,proto3" json:"remaining,omitempty"` // entries that still revoke the certificate, or certificates of the holder
+	Remaining     []*Revocation          `protobuf:"bytes,2,rep,name=remaining,proto3" json:"remaining,omitempty"` // other entries that still revoke the same certificate, or certificates of the same holder
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -749,7 +755,7 @@ func (*NodeCertificateRequest) Descriptor() ([]byte, []int) {
 type NodeCertificateResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Certificate   []byte                 `protobuf:"bytes,1,opt,name=certificate,proto3" json:"certificate,omitempty"`               // the node's certificate in DER; empty if TLS is off
-	ClearText     bool                   `protobuf:"varint,2,opt,name=clear_text,json=clearText,proto3" json:"clear_text,omitempty"` // the node accepts clear text
+	ClearText     bool                   `protobuf:"varint,2,opt,name=clear_text,json=clearText,proto3" json:"clear_text,omitempty"` // whether the node accepts connections without TLS
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -32,19 +32,19 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Revocations manages the list of certificates that all nodes refuse. Changes need format level 8. The leader carries them out;
-// any node forwards them to it.
+// Revocations manages the list of revoked certificates, which all nodes refuse. Changing the list requires format level 8. Only the
+// leader changes the list; the other nodes forward such calls to the leader.
 type RevocationsClient interface {
-	// Revoke adds an entry to the list. It returns when every reachable node has closed the connections that use these
-	// certificates. Repeating the call changes nothing. It fails with FAILED_PRECONDITION if the quorum needs a node with such a
-	// certificate, unless force is set.
+	// Revoke adds an entry to the revocation list. It returns when every reachable node has closed all connections that use a
+	// certificate revoked by the entry. The call is idempotent. If the revocation would exclude nodes that the cluster needs for its
+	// quorum, the call fails with FAILED_PRECONDITION, unless force is set.
 	Revoke(ctx context.Context, in *RevokeRequest, opts ...grpc.CallOption) (*RevokeResponse, error)
-	// PlanRevocation returns which nodes Revoke would shut out. It changes nothing.
+	// PlanRevocation is a dry run of Revoke: it returns which nodes would lose access to the cluster, and changes nothing.
 	PlanRevocation(ctx context.Context, in *PlanRevocationRequest, opts ...grpc.CallOption) (*PlanRevocationResponse, error)
-	// Unrevoke removes an entry from the list. If the holder has several entries, it removes the newest. It fails with NOT_FOUND if
-	// there is no such entry.
+	// Unrevoke removes an entry from the revocation list. If there are several entries for the same certificate holder, Unrevoke
+	// removes the newest entry. It fails with NOT_FOUND if no entry matches.
 	Unrevoke(ctx context.Context, in *UnrevokeRequest, opts ...grpc.CallOption) (*UnrevokeResponse, error)
-	// ListRevocations returns the list that the called node applies. It needs no quorum.
+	// ListRevocations returns the revocation list that the called node currently uses. It works without a quorum.
 	ListRevocations(ctx context.Context, in *ListRevocationsRequest, opts ...grpc.CallOption) (*ListRevocationsResponse, error)
 	// NodeCertificate returns the certificate that the called node presents to other nodes. Only nodes may call it.
 	NodeCertificate(ctx context.Context, in *NodeCertificateRequest, opts ...grpc.CallOption) (*NodeCertificateResponse, error)
@@ -112,19 +112,19 @@ func (c *revocationsClient) NodeCertificate(ctx context.Context, in *NodeCertifi
 // All implementations must embed UnimplementedRevocationsServer
 // for forward compatibility.
 //
-// Revocations manages the list of certificates that all nodes refuse. Changes need format level 8. The leader carries them out;
-// any node forwards them to it.
+// Revocations manages the list of revoked certificates, which all nodes refuse. Changing the list requires format level 8. Only the
+// leader changes the list; the other nodes forward such calls to the leader.
 type RevocationsServer interface {
-	// Revoke adds an entry to the list. It returns when every reachable node has closed the connections that use these
-	// certificates. Repeating the call changes nothing. It fails with FAILED_PRECONDITION if the quorum needs a node with such a
-	// certificate, unless force is set.
+	// Revoke adds an entry to the revocation list. It returns when every reachable node has closed all connections that use a
+	// certificate revoked by the entry. The call is idempotent. If the revocation would exclude nodes that the cluster needs for its
+	// quorum, the call fails with FAILED_PRECONDITION, unless force is set.
 	Revoke(context.Context, *RevokeRequest) (*RevokeResponse, error)
-	// PlanRevocation returns which nodes Revoke would shut out. It changes nothing.
+	// PlanRevocation is a dry run of Revoke: it returns which nodes would lose access to the cluster, and changes nothing.
 	PlanRevocation(context.Context, *PlanRevocationRequest) (*PlanRevocationResponse, error)
-	// Unrevoke removes an entry from the list. If the holder has several entries, it removes the newest. It fails with NOT_FOUND if
-	// there is no such entry.
+	// Unrevoke removes an entry from the revocation list. If there are several entries for the same certificate holder, Unrevoke
+	// removes the newest entry. It fails with NOT_FOUND if no entry matches.
 	Unrevoke(context.Context, *UnrevokeRequest) (*UnrevokeResponse, error)
-	// ListRevocations returns the list that the called node applies. It needs no quorum.
+	// ListRevocations returns the revocation list that the called node currently uses. It works without a quorum.
 	ListRevocations(context.Context, *ListRevocationsRequest) (*ListRevocationsResponse, error)
 	// NodeCertificate returns the certificate that the called node presents to other nodes. Only nodes may call it.
 	NodeCertificate(context.Context, *NodeCertificateRequest) (*NodeCertificateResponse, error)

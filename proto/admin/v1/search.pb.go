@@ -26,8 +26,8 @@ const (
 type FindRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Text          string                 `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`      // the search text, as for `leasehold find`; it is never logged
-	Person        string                 `protobuf:"bytes,2,opt,name=person,proto3" json:"person,omitempty"`  // the user of the web page that makes the call, for the audit log; may be empty
-	Export        bool                   `protobuf:"varint,3,opt,name=export,proto3" json:"export,omitempty"` // whether the result is to be saved as a file, for the audit log
+	Person        string                 `protobuf:"bytes,2,opt,name=person,proto3" json:"person,omitempty"`  // if the web page makes the call: the name of the page's user, for the audit log; may be empty
+	Export        bool                   `protobuf:"varint,3,opt,name=export,proto3" json:"export,omitempty"` // whether the caller saves the result as a file; this is recorded in the audit log
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -84,15 +84,16 @@ func (x *FindRequest) GetExport() bool {
 }
 
 type FindResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Clients       []*FoundClient         `protobuf:"bytes,1,rep,name=clients,proto3" json:"clients,omitempty"`                   // exact matches before partial ones, and clients with leases before those without
-	Kind          string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`                         // the most likely type of the text, such as "a MAC address"; it never contains the text
-	ReadAs        []string               `protobuf:"bytes,3,rep,name=read_as,json=readAs,proto3" json:"read_as,omitempty"`       // how the text was interpreted, such as "the MAC address 00:00:5e:00:53:2a"
-	CutShort      string                 `protobuf:"bytes,4,opt,name=cut_short,json=cutShort,proto3" json:"cut_short,omitempty"` // why the list may be incomplete; empty if it is complete
-	Node          string                 `protobuf:"bytes,5,opt,name=node,proto3" json:"node,omitempty"`                         // the node that answered
-	Stale         bool                   `protobuf:"varint,6,opt,name=stale,proto3" json:"stale,omitempty"`                      // the node could not confirm that its copy is the newest
-	AgeMs         int64                  `protobuf:"zigzag64,7,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`       // age of the node's copy, if it is stale
-	NowMs         int64                  `protobuf:"zigzag64,8,opt,name=now_ms,json=nowMs,proto3" json:"now_ms,omitempty"`       // cluster time
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Exact matches come before partial matches. Clients with leases come before clients without leases.
+	Clients       []*FoundClient `protobuf:"bytes,1,rep,name=clients,proto3" json:"clients,omitempty"`
+	Kind          string         `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`                         // what the search text most likely is, such as "a MAC address"; never includes the search text itself
+	ReadAs        []string       `protobuf:"bytes,3,rep,name=read_as,json=readAs,proto3" json:"read_as,omitempty"`       // how the text was interpreted, such as "the MAC address 00:00:5e:00:53:2a"
+	CutShort      string         `protobuf:"bytes,4,opt,name=cut_short,json=cutShort,proto3" json:"cut_short,omitempty"` // why the list may be incomplete; empty if it is complete
+	Node          string         `protobuf:"bytes,5,opt,name=node,proto3" json:"node,omitempty"`                         // the node that answered
+	Stale         bool           `protobuf:"varint,6,opt,name=stale,proto3" json:"stale,omitempty"`                      // whether the node could not confirm that its copy of the leases is up to date
+	AgeMs         int64          `protobuf:"zigzag64,7,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`       // if stale is set: the age of the node's copy of the leases
+	NowMs         int64          `protobuf:"zigzag64,8,opt,name=now_ms,json=nowMs,proto3" json:"now_ms,omitempty"`       // cluster time
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -187,16 +188,17 @@ func (x *FindResponse) GetNowMs() int64 {
 type FoundClient struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Duid       []byte                 `protobuf:"bytes,1,opt,name=duid,proto3" json:"duid,omitempty"`                               // empty for a DHCPv4 client, which is identified by the fields of its leases
-	Link       string                 `protobuf:"bytes,2,opt,name=link,proto3" json:"link,omitempty"`                               // the link's representative address
-	LinkLabels []string               `protobuf:"bytes,3,rep,name=link_labels,json=linkLabels,proto3" json:"link_labels,omitempty"` // the labels that sources give the link
-	// The field that matched: address, prefix, duid, mac, host-name, interface-id, remote-id, subscriber-id, relay-id,
-	// relay-address, peer-address, client-id or circuit-id. Two values are special: conflict (the text matches a client that lost a
-	// lease to this one), and related (the client was found only through a Relation).
+	Link       string                 `protobuf:"bytes,2,opt,name=link,proto3" json:"link,omitempty"`                               // an address that identifies the link, usually the lowest address in the link's prefixes
+	LinkLabels []string               `protobuf:"bytes,3,rep,name=link_labels,json=linkLabels,proto3" json:"link_labels,omitempty"` // the names under which the sources have defined the link
+	// The field that matched the search text: address, prefix, duid, mac, host-name, interface-id, remote-id, subscriber-id,
+	// relay-id, relay-address, peer-address, client-id or circuit-id. There are two special values. "conflict": the text matches
+	// another client, whose lease lost a conflict against this client's lease. "related": this client was found only through a
+	// Relation.
 	Matched       string        `protobuf:"bytes,4,opt,name=matched,proto3" json:"matched,omitempty"`
 	Leases        []*FoundLease `protobuf:"bytes,5,rep,name=leases,proto3" json:"leases,omitempty"`                   // active leases, then ended ones; the newest first
-	LeftOut       uint32        `protobuf:"varint,6,opt,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"` // number of active and ended leases omitted because of the limit for one client
+	LeftOut       uint32        `protobuf:"varint,6,opt,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"` // number of leases, active or ended, that are omitted because the list for one client is limited
 	Conflicts     []*Conflict   `protobuf:"bytes,7,rep,name=conflicts,proto3" json:"conflicts,omitempty"`
-	Related       []*Relation   `protobuf:"bytes,8,rep,name=related,proto3" json:"related,omitempty"` // clients of the other family that seem to be the same customer
+	Related       []*Relation   `protobuf:"bytes,8,rep,name=related,proto3" json:"related,omitempty"` // clients of the other address family that seem to belong to the same customer
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -290,7 +292,7 @@ func (x *FoundClient) GetRelated() []*Relation {
 // Relation says why a DHCPv4 client and a DHCPv6 client belong together.
 type Relation struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Client        uint32                 `protobuf:"varint,1,opt,name=client,proto3" json:"client,omitempty"`  // index in FindResponse.clients
+	Client        uint32                 `protobuf:"varint,1,opt,name=client,proto3" json:"client,omitempty"`  // the related client, as an index into FindResponse.clients
 	Reasons       []string               `protobuf:"bytes,2,rep,name=reasons,proto3" json:"reasons,omitempty"` // reasons as text, such as "the same remote-id line-7"
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -340,13 +342,13 @@ func (x *Relation) GetReasons() []string {
 	return nil
 }
 
-// FoundLease is an active or recently ended lease. For an ended lease, binding.state gives the reason.
+// FoundLease is an active or recently ended lease. For an ended lease, binding.state says why the lease ended.
 type FoundLease struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Binding       *Binding               `protobuf:"bytes,1,opt,name=binding,proto3" json:"binding,omitempty"`                         // the lease, including its relay_chain
 	Options       []byte                 `protobuf:"bytes,2,opt,name=options,proto3" json:"options,omitempty"`                         // the client's DHCPv6 options: code, length, value
 	EndedMs       int64                  `protobuf:"zigzag64,3,opt,name=ended_ms,json=endedMs,proto3" json:"ended_ms,omitempty"`       // cluster time at which the lease ended; 0 for an active lease
-	RelayNames    []string               `protobuf:"bytes,4,rep,name=relay_names,json=relayNames,proto3" json:"relay_names,omitempty"` // the name in the policy of each relay in the chain; an empty string for a relay without one
+	RelayNames    []string               `protobuf:"bytes,4,rep,name=relay_names,json=relayNames,proto3" json:"relay_names,omitempty"` // for each relay in the relay chain, its name in the policy; an empty string if the relay has no name
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -31,8 +31,8 @@ const (
 // Search finds clients by any identifier that an operator has, such as an address or a host name. The called node answers from
 // its own copy of the leases, even without a leader.
 type SearchClient interface {
-	// Find returns the clients that match a text. Errors: INVALID_ARGUMENT if the text is empty or too long; UNAVAILABLE if the
-	// node has no copy of the leases, or is busy with other searches. Then try another node.
+	// Find returns the clients that match a search text. Errors: INVALID_ARGUMENT if the text is empty or too long; UNAVAILABLE if
+	// the node has no copy of the leases, or is busy with other searches. After UNAVAILABLE, try another node.
 	Find(ctx context.Context, in *FindRequest, opts ...grpc.CallOption) (*FindResponse, error)
 }
 
@@ -61,8 +61,8 @@ func (c *searchClient) Find(ctx context.Context, in *FindRequest, opts ...grpc.C
 // Search finds clients by any identifier that an operator has, such as an address or a host name. The called node answers from
 // its own copy of the leases, even without a leader.
 type SearchServer interface {
-	// Find returns the clients that match a text. Errors: INVALID_ARGUMENT if the text is empty or too long; UNAVAILABLE if the
-	// node has no copy of the leases, or is busy with other searches. Then try another node.
+	// Find returns the clients that match a search text. Errors: INVALID_ARGUMENT if the text is empty or too long; UNAVAILABLE if
+	// the node has no copy of the leases, or is busy with other searches. After UNAVAILABLE, try another node.
 	Find(context.Context, *FindRequest) (*FindResponse, error)
 	mustEmbedUnimplementedSearchServer()
 }

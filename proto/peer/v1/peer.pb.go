@@ -24,10 +24,12 @@ const (
 )
 
 type ReadIndexRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	ClusterId     string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	NodeId        string                 `protobuf:"bytes,2,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`           // the calling node: the leader notifies it of commits from now on, and may let it confirm the term if it is a voter
-	LastIndex     uint64                 `protobuf:"varint,3,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"` // the last index in the calling node's log
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	ClusterId string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	// Id of the calling node. From this call on, the leader notifies that node of commits. If the caller is a voter, the leader may
+	// ask the caller to confirm the term: see ReadIndexResponse.unproven.
+	NodeId        string `protobuf:"bytes,2,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	LastIndex     uint64 `protobuf:"varint,3,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"` // the last index in the calling node's log
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -87,8 +89,9 @@ type ReadIndexResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Index uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
 	Term  uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
-	// Set if only the leader has confirmed the term. The leader and the calling voter together are a majority, so the index is
-	// valid if the caller is not in a newer term when the response arrives. Never set for a request without node_id.
+	// Set if no other node has confirmed the leader's term, so the caller must confirm it. In this case the leader and the calling
+	// voter together are a majority. The index is therefore valid unless the caller is in a newer term when the response arrives.
+	// Never set for a request without node_id.
 	Unproven      bool `protobuf:"varint,3,opt,name=unproven,proto3" json:"unproven,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -190,11 +193,13 @@ func (x *TermRequest) GetClusterId() string {
 }
 
 type TermResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Term          uint64                 `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`
-	WallMs        int64                  `protobuf:"zigzag64,2,opt,name=wall_ms,json=wallMs,proto3" json:"wall_ms,omitempty"` // the node's wall clock, milliseconds since 1970
-	NodeId        string                 `protobuf:"bytes,3,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
-	ClockMs       int64                  `protobuf:"zigzag64,4,opt,name=clock_ms,json=clockMs,proto3" json:"clock_ms,omitempty"` // cluster time by the node's monotonic clock; 0 if the node was never up to date since its start, or is too old to report it
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Term   uint64                 `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`
+	WallMs int64                  `protobuf:"zigzag64,2,opt,name=wall_ms,json=wallMs,proto3" json:"wall_ms,omitempty"` // the node's wall clock, milliseconds since 1970
+	NodeId string                 `protobuf:"bytes,3,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	// The current cluster time, as the node calculates it with its monotonic clock. 0 if the node has not been up to date since it
+	// started, or runs an older version without this field.
+	ClockMs       int64 `protobuf:"zigzag64,4,opt,name=clock_ms,json=clockMs,proto3" json:"clock_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -259,7 +264,7 @@ func (x *TermResponse) GetClockMs() int64 {
 
 type DescribeRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	StateHash     bool                   `protobuf:"varint,1,opt,name=state_hash,json=stateHash,proto3" json:"state_hash,omitempty"` // also compute the state hash; the node then reads all its bindings
+	StateHash     bool                   `protobuf:"varint,1,opt,name=state_hash,json=stateHash,proto3" json:"state_hash,omitempty"` // whether the node also computes a hash of its state; for this, the node reads all its bindings
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -318,19 +323,24 @@ type DescribeResponse struct {
 	BootstrapExpect uint32                 `protobuf:"varint,13,opt,name=bootstrap_expect,json=bootstrapExpect,proto3" json:"bootstrap_expect,omitempty"`
 	RaftAddress     string                 `protobuf:"bytes,14,opt,name=raft_address,json=raftAddress,proto3" json:"raft_address,omitempty"`
 	GrpcAddress     string                 `protobuf:"bytes,15,opt,name=grpc_address,json=grpcAddress,proto3" json:"grpc_address,omitempty"`
-	HasState        bool                   `protobuf:"varint,16,opt,name=has_state,json=hasState,proto3" json:"has_state,omitempty"`                      // whether the node has a Raft log or a snapshot
-	Founders        string                 `protobuf:"bytes,17,opt,name=founders,proto3" json:"founders,omitempty"`                                       // before the cluster is founded: digest of the founding nodes that this node sees
-	FormatLevel     uint32                 `protobuf:"varint,18,opt,name=format_level,json=formatLevel,proto3" json:"format_level,omitempty"`             // the active format level in the node's log; 0 means 1
-	MaxFormatLevel  uint32                 `protobuf:"varint,19,opt,name=max_format_level,json=maxFormatLevel,proto3" json:"max_format_level,omitempty"`  // the highest format level that the node supports; 0 means 1
-	CheckpointIndex uint64                 `protobuf:"varint,20,opt,name=checkpoint_index,json=checkpointIndex,proto3" json:"checkpoint_index,omitempty"` // log index of the node's newest checkpoint; 0: none yet
-	CheckpointHash  uint64                 `protobuf:"fixed64,21,opt,name=checkpoint_hash,json=checkpointHash,proto3" json:"checkpoint_hash,omitempty"`   // rolling hash of the entries applied up to checkpoint_index
-	WallOffsetMs    int64                  `protobuf:"zigzag64,22,opt,name=wall_offset_ms,json=wallOffsetMs,proto3" json:"wall_offset_ms,omitempty"`      // the node's wall clock minus cluster time; 0 if the node is too old to report it
-	TlsMode         string                 `protobuf:"bytes,23,opt,name=tls_mode,json=tlsMode,proto3" json:"tls_mode,omitempty"`                          // TLS on the cluster ports: off, accept, prefer or required; empty if the node is too old to support it
-	TlsNotAfter     int64                  `protobuf:"zigzag64,24,opt,name=tls_not_after,json=tlsNotAfter,proto3" json:"tls_not_after,omitempty"`         // earliest expiry of the node's certificates and CAs for the cluster ports, seconds since 1970; 0: it has none
-	Policy          string                 `protobuf:"bytes,25,opt,name=policy,proto3" json:"policy,omitempty"`                                           // digest of the node's requestor policy; empty if the node is too old to report it
-	Documents       []uint64               `protobuf:"varint,26,rep,packed,name=documents,proto3" json:"documents,omitempty"`                             // versions of the documents that the node applies: first the policy, then the revocation list
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	HasState        bool                   `protobuf:"varint,16,opt,name=has_state,json=hasState,proto3" json:"has_state,omitempty"` // whether the node has a Raft log or a snapshot
+	// Set only before the cluster is created: a hash of the list of initial members, as this node has discovered them.
+	Founders        string `protobuf:"bytes,17,opt,name=founders,proto3" json:"founders,omitempty"`
+	FormatLevel     uint32 `protobuf:"varint,18,opt,name=format_level,json=formatLevel,proto3" json:"format_level,omitempty"`             // the active format level in the node's log; 0 means 1
+	MaxFormatLevel  uint32 `protobuf:"varint,19,opt,name=max_format_level,json=maxFormatLevel,proto3" json:"max_format_level,omitempty"`  // the highest format level that the node supports; 0 means 1
+	CheckpointIndex uint64 `protobuf:"varint,20,opt,name=checkpoint_index,json=checkpointIndex,proto3" json:"checkpoint_index,omitempty"` // log index of the node's newest checkpoint, at which nodes compare their hashes; 0: none yet
+	CheckpointHash  uint64 `protobuf:"fixed64,21,opt,name=checkpoint_hash,json=checkpointHash,proto3" json:"checkpoint_hash,omitempty"`   // rolling hash of the entries applied up to checkpoint_index
+	WallOffsetMs    int64  `protobuf:"zigzag64,22,opt,name=wall_offset_ms,json=wallOffsetMs,proto3" json:"wall_offset_ms,omitempty"`      // the node's wall clock minus cluster time; 0 if the node runs an older version without this field
+	// TLS mode of the cluster ports: "off", "accept", "prefer" or "required". Empty if the node runs an older version without TLS on
+	// these ports.
+	TlsMode string `protobuf:"bytes,23,opt,name=tls_mode,json=tlsMode,proto3" json:"tls_mode,omitempty"`
+	// The earliest expiry time among the certificates and CAs that the node uses on the cluster ports, in seconds since 1970. 0 if
+	// the node has no certificates.
+	TlsNotAfter   int64    `protobuf:"zigzag64,24,opt,name=tls_not_after,json=tlsNotAfter,proto3" json:"tls_not_after,omitempty"`
+	Policy        string   `protobuf:"bytes,25,opt,name=policy,proto3" json:"policy,omitempty"`               // hash of the node's policy for requestors; empty if the node runs an older version without this field
+	Documents     []uint64 `protobuf:"varint,26,rep,packed,name=documents,proto3" json:"documents,omitempty"` // two version numbers: of the policy that the node uses, then of its revocation list
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DescribeResponse) Reset() {

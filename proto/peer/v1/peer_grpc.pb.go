@@ -32,8 +32,9 @@ const (
 //
 // Peer has the calls that nodes make to each other outside of Raft.
 type PeerClient interface {
-	// ReadIndex returns a log index from the leader. A node that has applied this index has all entries that were committed when
-	// the call began. It fails with UNAVAILABLE if the called node is not the leader, or cannot confirm that it is.
+	// ReadIndex asks the leader for a log index for a consistent read. Once a node has applied this index, the node has every entry
+	// that was committed before the call. The call fails with UNAVAILABLE if the called node is not the leader, or cannot confirm its
+	// leadership.
 	ReadIndex(ctx context.Context, in *ReadIndexRequest, opts ...grpc.CallOption) (*ReadIndexResponse, error)
 	// Term returns the node's current Raft term and its clocks.
 	Term(ctx context.Context, in *TermRequest, opts ...grpc.CallOption) (*TermResponse, error)
@@ -85,8 +86,9 @@ func (c *peerClient) Describe(ctx context.Context, in *DescribeRequest, opts ...
 //
 // Peer has the calls that nodes make to each other outside of Raft.
 type PeerServer interface {
-	// ReadIndex returns a log index from the leader. A node that has applied this index has all entries that were committed when
-	// the call began. It fails with UNAVAILABLE if the called node is not the leader, or cannot confirm that it is.
+	// ReadIndex asks the leader for a log index for a consistent read. Once a node has applied this index, the node has every entry
+	// that was committed before the call. The call fails with UNAVAILABLE if the called node is not the leader, or cannot confirm its
+	// leadership.
 	ReadIndex(context.Context, *ReadIndexRequest) (*ReadIndexResponse, error)
 	// Term returns the node's current Raft term and its clocks.
 	Term(context.Context, *TermRequest) (*TermResponse, error)
