@@ -3,7 +3,7 @@ SHELL       := /bin/bash
 GO          ?= go
 VERSION     ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
 PROTO       := $(shell find proto -name '*.proto')
-LONGEST     := ./cmd/leasehold/systemtest ./cluster ./feed/feedtest ./cluster/ingest ./feed/kea # packages whose tests take longest: first, so that the others fill up what they leave idle
+LONGEST     := ./cluster ./feed/feedtest ./cluster/ingest ./feed/kea # packages whose tests take longest: first, so that the others fill up what they leave idle
 WATCHED     := /(fsm|protocol)(/|$$)
 MODELS      := /(fsm|fsm/store|protocol/leasequery)$$
 BROWSER     := internal/tools/browser
@@ -13,8 +13,8 @@ KEA         ?= bookworm trixie sid # releases of Debian, which have Kea 2.2, 2.6
 DIST        ?= deb/amd64 deb/arm64 rpm/amd64 rpm/arm64
 PROGRAMS    := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 freebsd/amd64 freebsd/arm64
 
-# As the program is built, so that it and the tests share what is compiled.
-export GOFLAGS := $(sort $(shell $(GO) env GOFLAGS) -trimpath)
+# The same for the program and the tests, so that they share what is compiled. Neither keeps the debugger's data, so none is made.
+export GOFLAGS := $(sort $(shell $(GO) env GOFLAGS) -trimpath -gcflags=all=-dwarf=false)
 
 # A part is one run of go test. It prints its own failures, and leaves its results in RESULTS for the last lines of $(call parts,...).
 # The compiler gets more memory, which saves a fifth of its time, and a low priority, so that it does not hold up the clusters of running tests.
@@ -23,7 +23,7 @@ GOTESTSUM   := $(GO) tool -modfile=internal/tools/gotestsum/go.mod gotestsum
 TOOLEXEC    := -toolexec 'nice env GOGC=400'
 PART         = $(GOTESTSUM) --format pkgname --format-hide-empty-pkg --jsonfile $(RESULTS)/$@.json --raw-command -- \
 		$(GO) test $(if $(IN),-C $(IN)) -json -vet=off -count=1 $(TOOLEXEC)
-RACE         = $(PART) -race -gcflags=all=-dwarf=false -shuffle=on -p 2 -parallel 3 -timeout 20m
+RACE         = $(PART) -race -shuffle=on -p 2 -parallel 3 -timeout 20m
 
 # $(call parts,FLAGS OF MAKE,PARTS) runs all parts, also after a failure, and ends with what passed, failed and was skipped.
 define parts
@@ -57,7 +57,7 @@ demo: build ## a three-node cluster on this machine, fed, asked, killed and aske
 quick: ## the tests that need neither root nor much time
 	CGO_ENABLED=0 $(GO) test -vet=off -short -p 3 -parallel 3 ./...
 
-TEST_PARTS  := test-others test-race test-browser test-race-models
+TEST_PARTS  := test-system test-others test-race test-browser test-race-models
 test: export RAPID_CHECKS ?= 30
 test: packages ## every test, with the race detector for the state and the protocols; long properties and large sizes run small
 ifdef PACKAGES
@@ -66,7 +66,8 @@ else
 	$(call parts,-j3,$(TEST_PARTS))
 endif
 
-race: packages ## every test with the race detector, which takes half an hour: before a release
+race: export LEASEHOLD_WHOLE = 1
+race: packages ## every test with the race detector, at its whole size, which takes half an hour: before a release
 	$(GO) test -vet=off -race -shuffle=on -p 2 -parallel 3 -timeout 40m ./...
 
 .PHONY: $(TEST_PARTS) test-tools
@@ -76,9 +77,13 @@ test-tools:
 	GOGC=400 $(GOTESTSUM) --version
 
 # Without cgo, as make verify and the program are built. Tests mostly wait, so more run at once than there are processors; make verify vets.
+test-system: test-tools
+	CGO_ENABLED=0 $(PART) -shuffle=on -parallel 5 -timeout 30m ./cmd/leasehold/systemtest
+	$(PASSED)
+
 test-others: test-tools
-	all="$$($(GO) list ./...)" && CGO_ENABLED=0 $(PART) -shuffle=on -p 4 -parallel 6 -timeout 30m \
-		$(LONGEST) $$(grep -E '$(MODELS)' <<<"$$all") $$(grep -vE '$(WATCHED)' <<<"$$all")
+	all="$$($(GO) list ./...)" && CGO_ENABLED=0 $(PART) -shuffle=on -p 3 -parallel 4 -timeout 30m \
+		$(LONGEST) $$(grep -E '$(MODELS)' <<<"$$all") $$(grep -vE '$(WATCHED)|/systemtest$$' <<<"$$all")
 	$(PASSED)
 
 # What many goroutines read while it changes. The long properties of MODELS use one goroutine: test-others runs them, many times faster.

@@ -74,7 +74,6 @@ func (p *probed) successor(t *testing.T) *clustertest.Member {
 // No probe is missed often enough: only the end of the connections can explain the election. The node with the longer log stands,
 // whichever comes first in the membership.
 func TestDeadLeaderIsReplacedAtOnce(t *testing.T) {
-	t.Parallel()
 	p := newProbed(t, 3, 1_000_000)
 	first, last := p.Others(p.leader)[0], p.Others(p.leader)[1]
 	if first.Node().ID() > last.Node().ID() {
@@ -103,7 +102,6 @@ func TestSilentLeaderOfFiveIsReplacedEarly(t *testing.T) {
 }
 
 func TestOneBrokenPathDeposesNobody(t *testing.T) {
-	t.Parallel()
 	p := newProbed(t, 3, 20)
 	cut, other := p.Others(p.leader)[0], p.Others(p.leader)[1]
 	p.Cut(cut.Index, p.leader.Index)
@@ -115,7 +113,6 @@ func TestOneBrokenPathDeposesNobody(t *testing.T) {
 }
 
 func TestHandoverStartsNoEarlyElection(t *testing.T) {
-	t.Parallel()
 	p := newProbed(t, 3, 20)
 	p.leader.Stop()
 	next := p.Leader(p.Others(p.leader)...)

@@ -32,10 +32,10 @@ func TestRandomFaults(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	seed := randtest.Seed(t)
-	for begin, n := time.Now(), uint64(0); time.Since(begin) < clustertest.SoakFor(t, 8*time.Second) && !t.Failed(); n += chapters {
+	for begin, n := time.Now(), uint64(0); time.Since(begin) < clustertest.SoakFor(t, slowtest.Size(4*time.Second, 8*time.Second)) && !t.Failed(); n += chapters {
 		t.Run("cluster", func(t *testing.T) {
 			l := newLaboratory(t, seed+n)
-			for i := uint64(0); i < chapters && time.Since(begin) < clustertest.SoakFor(t, 8*time.Second) && !t.Failed(); i++ {
+			for i := uint64(0); i < chapters && time.Since(begin) < clustertest.SoakFor(t, slowtest.Size(4*time.Second, 8*time.Second)) && !t.Failed(); i++ {
 				l.chapter(seed + n + i)
 			}
 			t.Logf("%d batches acknowledged, %d given up, %d reads answered, %d refused, %d short leases",

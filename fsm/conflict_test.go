@@ -96,6 +96,9 @@ func everywhere(t testingT, logs []*raft.Log) *FSM {
 	whole.ApplyBatch(logs)
 	want := snapshotOf(t, whole)
 	for cut := range len(logs) + 1 {
+		if !slowtest.Whole() && cut != len(logs)-1 && cut != len(logs) { // only before and behind the entry that the test is about
+			continue
+		}
 		pieces := newFSM(t)
 		pieces.ApplyBatch(logs[:cut])
 		restored := restore(t, snapshotOf(t, pieces))

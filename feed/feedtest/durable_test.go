@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 const pushPort = ":5478"
@@ -48,7 +49,7 @@ func durable(t *testing.T, kill func(s *scene, leader *Node)) {
 		c.WaitAck, c.Threads = true, 16
 		return c
 	}, func(k *Kea) []string { return []string{"--push", k.Host.Addr4.String() + pushPort} })
-	clients := s.clients(leases(t, 800)/2, Single)
+	clients := s.clients(leases(t, slowtest.Size(400, 800))/2, Single)
 	var answered, silent atomic.Int64
 	half := make(chan struct{})
 	got := make([]bool, len(clients))

@@ -232,7 +232,7 @@ func lifecycle(t *testing.T, config func(kea *netlab.Host) KeaConfig, args func(
 	t.Helper()
 	t.Parallel() // it waits more than it works
 	s := newScene(t, config, args)
-	n := leases(t, 600) / 2 // each client has an address and a prefix
+	n := leases(t, slowtest.Size(200, 600)) / 2 // each client has an address and a prefix
 	s.leases(n)
 	s.operator()
 	s.wipe()

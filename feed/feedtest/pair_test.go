@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // pair is two Keas with the same clients, each with an agent of its own; both agents name the same source.
@@ -27,7 +28,7 @@ func TestPair(t *testing.T) {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
 			p := newPair(t, mode, time.Hour)
-			n := leases(t, 200) / 2
+			n := leases(t, slowtest.Size(100, 200)) / 2
 			old := p.some(n)
 			Do(t, old, (*Client).Acquire)
 			p.same("new leases")

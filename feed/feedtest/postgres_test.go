@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // TestPostgres has a Kea whose leases are in PostgreSQL, so that there is no lease file, and which lists them in an order that is not that
@@ -25,7 +26,7 @@ func TestPostgres(t *testing.T) {
 		c.Threads, c.Database = 8, database
 		return c
 	}, pushAndPull(3*time.Second))
-	n := leases(t, 300) / 2
+	n := leases(t, slowtest.Size(100, 300)) / 2
 	s.leases(n)
 	s.operator()
 	s.restarts(n / 10)

@@ -101,7 +101,7 @@ func TestEveryStepOfKeaBetweenAnyTwoOfTheFollower(t *testing.T) {
 	slowtest.Skip(t)
 	every, early := 1, 1
 	if os.Getenv("LEASEHOLD_ROUNDS") == "" {
-		every, early = 50, 3 // not on every occasion
+		every, early = slowtest.Size(200, 50), slowtest.Size(turnCalls, 3) // not on every occasion
 	}
 	for name, journey := range journeys {
 		t.Run(name, func(t *testing.T) {

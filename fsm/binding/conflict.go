@@ -100,7 +100,7 @@ type Claim struct {
 	State           State  // Active, or the reason why the lease ended
 }
 
-// Conflict describes a reported lease that had no effect, because the report of another source won.
+// Conflict describes a disagreement of two sources about one address or prefix. The losing lease was ignored, replaced or ended.
 type Conflict struct {
 	Key         Key
 	Kind        ConflictKind

@@ -20,7 +20,7 @@ cluster:
   non_voter: false
   # A file as `leasehold policy get` prints it. A cluster that has never had a policy gets this one; later the file is ignored.
   first_policy: ""
-  # A new leader trusts the wall clocks of the voters only if those of a majority differ by no more than this.
+  # A new leader trusts the wall clocks of the voters only if a majority of them are within this time of their median.
   clock_max_step: 1m
   # If leases ran out while the cluster had no leader, clients may have renewed them. The new leader waits this long for the agents of
   # their sources to connect, and then ends these leases. Meanwhile no node answers relays. Set the same value on all nodes.

@@ -147,7 +147,7 @@ type cursor struct {
 	text  []byte // chains and options
 }
 
-// Next fills out with the next matching client, and reports whether there was one.
+// Next stores the next matching client in *out, and reports whether there was one.
 func (c *cursor) Next(out *binding.Client) bool {
 	if c.view.released {
 		panic("cursor used after its view was released")
