@@ -24,8 +24,9 @@ type Inspection struct {
 	Diverged      bool     // whether the node stopped because its state was wrong; Recover refuses such a node
 }
 
-// Inspect reads the data directory of a stopped node. It makes only the changes that the next start would also make: it deletes incomplete
-// snapshots, and it deletes log entries that a snapshot has replaced. Inspect returns an error if the node is running.
+// Inspect reads the data directory of a stopped node. It makes only the changes that the next start would also make: it writes the header
+// of the Raft log again, and deletes incomplete snapshots and the log entries that a snapshot has replaced.
+// Inspect returns an error if the node is running.
 func Inspect(dir string, logger *slog.Logger) (_ Inspection, err error) {
 	id, st, err := storage.OpenStopped(dir, logger)
 	if err != nil {

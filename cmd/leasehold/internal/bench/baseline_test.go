@@ -91,7 +91,7 @@ func TestPageHasItsFigures(t *testing.T) {
 	want, err := fillTables(page, rows)
 	errtest.Must(t, err)
 	if !bytes.Equal(page, want) {
-		t.Error("docs/performance.md has other tables than figures.json: write both with leasehold bench --growth --windows 10 --against … --out … --page … --plot …")
+		t.Error("docs/performance.md has other tables than figures.json: write both with leasehold bench --growth --windows 10 --out … --page … --plot …")
 	}
 	dir := t.TempDir()
 	errtest.Must(t, Plot(dir, rows))
