@@ -39,9 +39,9 @@ type History interface {
 	// LinksChanged returns a counter that grows whenever the definition of a link changes. After such a change, the link-address of a query
 	// may select different links. The counter is local to this node.
 	LinksChanged() uint64
-	// Oldest appends to dst the oldest changes whose number is higher than the argument after. It appends them in order, until dst is at
-	// its capacity. Each stored ended binding counts as one change. For a client's active bindings, only the newest change for each relay
-	// chain counts. If Oldest appends nothing, there are no such changes.
+	// Oldest appends to dst the changes with a number > after, oldest first, until dst is at its capacity. An ended binding is one
+	// change. A client's active bindings that came through the same relays share one change: the newest.
+	// If Oldest appends nothing, there are no such changes.
 	Oldest(after uint64, dst []Mark) []Mark
 	// At finds the entry whose last change is m, and stores that entry's client in *out, including the client's ended bindings. At returns
 	// false if the entry has changed again since m, or was removed. *out is valid until the next call.

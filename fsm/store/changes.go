@@ -155,10 +155,11 @@ func (r record) has(change uint64) bool {
 }
 
 // Since reads one client, which is identified by c.DUID and by the store position m.Place. It stores in *c the client's entries that
-// changed after m, or all entries if m.Change is 0. The result is false if Since saw another client at the same position.
+// changed after m, or all entries if m.Change is 0. The result is false if the method also saw another client at that position;
+// *c is complete in either case.
 //
-// Since reads only the pages that have changed after m. This is enough, because every change gives the entry a new change number. The only
-// exception is the pruning of an old ended binding.
+// The method reads only the pages that have changed after m, which is enough because every change gives the entry a new change number.
+// Pruning an old ended binding gives no number, so the method does not report it.
 func (v *View) Since(m binding.Mark, c *binding.Client) (alone bool) {
 	w := Cursor{st: v.state}
 	p := &w.path
@@ -194,9 +195,8 @@ func (v *View) Keeps(place uint64, c *binding.Client, end *binding.Entry) bool {
 	return p.locate(v.clients.root, v.clients.height, place, c.DUID, &o) && p.record().has(end.Change)
 }
 
-// Oldest appends to dst the oldest changes whose number is higher than the argument after. It appends them in order, until dst is at its
-// capacity. Each stored ended binding counts as one change. For a client's active bindings, only the newest change for each relay chain
-// counts. If Oldest appends nothing, there are no such changes.
+// Oldest appends to dst the changes with a number > after, oldest first, until dst is at its capacity. An ended binding is one change.
+// A client's active bindings that came through the same relays share one change: the newest. If Oldest appends nothing, there are no such changes.
 //
 // The store has no index by change number. So Oldest reads every page with a newer change, regardless of the capacity of dst. A reader that
 // is far behind should ask for many thousands of changes in one call.
