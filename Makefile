@@ -17,10 +17,10 @@ PROGRAMS    := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 freebsd/amd64 f
 export GOFLAGS := $(sort $(shell $(GO) env GOFLAGS) -trimpath -gcflags=all=-dwarf=false)
 
 # A part is one run of go test. It prints its own failures, and leaves its results in RESULTS for the last lines of $(call parts,...).
-# The compiler gets more memory, which saves a fifth of its time, and a low priority, so that it does not hold up the clusters of running tests.
+# The compiler gets more memory and one thread, which saves a quarter of its processor time, and a low priority, so that it does not hold up the clusters of running tests.
 RESULTS     ?= $(CURDIR)/.tools/results
 GOTESTSUM   := $(GO) tool -modfile=internal/tools/gotestsum/go.mod gotestsum
-TOOLEXEC    := -toolexec 'nice env GOGC=400'
+TOOLEXEC    := -toolexec 'nice env GOGC=400 GOMAXPROCS=1'
 PART         = $(GOTESTSUM) --format pkgname --format-hide-empty-pkg --jsonfile $(RESULTS)/$@.json --raw-command -- \
 		$(GO) test $(if $(IN),-C $(IN)) -json -vet=off -count=1 $(TOOLEXEC)
 RACE         = $(PART) -race -shuffle=on -p 2 -parallel 3 -timeout 20m
@@ -34,7 +34,7 @@ define parts
 endef
 PASSED       = @touch $(RESULTS)/$@.passed
 
-.PHONY: help build run screenshot demo quick test race bench faults interop fuzz verify lint proto tidy clean packages dist release
+.PHONY: help build run screenshot demo quick test test-install race bench faults interop fuzz verify lint proto tidy clean packages dist release
 
 help: ## list what can be made
 	@grep -E '^[a-z]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 12
@@ -59,18 +59,21 @@ quick: ## the tests that need neither root nor much time
 
 TEST_PARTS  := test-system test-others test-race test-browser test-race-models
 test: export RAPID_CHECKS ?= 30
-test: packages ## every test, with the race detector for the state and the protocols; long properties and large sizes run small
+test: packages ## the tests, with the race detector for the state and the protocols; long properties and large sizes run small
 ifdef PACKAGES
 	$(GO) test -race -shuffle=on $(PACKAGES)
 else
 	$(call parts,-j3,$(TEST_PARTS))
 endif
 
+test-install: packages ## the tests that install a package or an earlier release, and follow the manual; make verify tests upgrades
+	$(call parts,-j1,test-install-pages)
+
 race: export LEASEHOLD_WHOLE = 1
 race: packages ## every test with the race detector, at its whole size, which takes half an hour: before a release
 	$(GO) test -vet=off -race -shuffle=on -p 2 -parallel 3 -timeout 40m ./...
 
-.PHONY: $(TEST_PARTS) test-tools
+.PHONY: $(TEST_PARTS) test-install-pages test-tools
 # First, or the tests that build the program would compile the same packages beside go test. go run keeps the program in the build cache.
 test-tools:
 	-GOGC=400 CGO_ENABLED=0 $(GO) run -exec true ./cmd/leasehold
@@ -79,6 +82,10 @@ test-tools:
 # Without cgo, as make verify and the program are built. Tests mostly wait, so more run at once than there are processors; make verify vets.
 test-system: test-tools
 	CGO_ENABLED=0 $(PART) -shuffle=on -parallel 5 -timeout 30m ./cmd/leasehold/systemtest
+	$(PASSED)
+
+test-install-pages: test-tools
+	LEASEHOLD_WHOLE=1 CGO_ENABLED=0 $(PART) -parallel 4 -timeout 20m -run '^(TestInstallPage|TestPackage|TestSecurityPage.*)$$' ./cmd/leasehold/systemtest
 	$(PASSED)
 
 test-others: test-tools
@@ -93,6 +100,7 @@ test-race: test-tools
 
 test-race-models: test-tools
 	all="$$($(GO) list ./...)" && $(RACE) -short $$(grep -E '$(MODELS)' <<<"$$all")
+	@rm $(RESULTS)/$@.json # test-others counts these tests, and runs those that -short skips
 	$(PASSED)
 
 # The web page, in Chromium. The library that drives it is large, and need not be fast.

@@ -25,8 +25,9 @@ func SkipUnlessLong(tb testing.TB, reason string) {
 	}
 }
 
-// Whole reports whether tests run at their whole size: whether the environment variable LEASEHOLD_WHOLE is set, as it is in make faults.
-func Whole() bool { return os.Getenv("LEASEHOLD_WHOLE") != "" }
+// Whole reports whether tests run at their whole size: whether the environment variable LEASEHOLD_WHOLE or LEASEHOLD_LONG is set, as in
+// make faults.
+func Whole() bool { return os.Getenv("LEASEHOLD_WHOLE")+os.Getenv("LEASEHOLD_LONG") != "" }
 
 // Size returns whole if Whole reports true, else small. A test must check the same things at both sizes.
 func Size[T any](small, whole T) T {

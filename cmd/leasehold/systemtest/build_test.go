@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
 // building is held during each build. Two builds at the same time would both compile what the later one can take from Go's cache.
@@ -23,12 +25,19 @@ func runBuild(t *testing.T, what string, build *exec.Cmd) {
 	}
 }
 
+// skipLongBuild keeps a test out of make test if it compiles an earlier release or the packager, which takes most of a minute each.
+// make verify and make test-install name these tests, and .ci/run runs both.
+func skipLongBuild(t *testing.T) {
+	t.Helper()
+	if !slowtest.Whole() {
+		t.Skip("it compiles a release or the packager: make verify or make test-install runs it, with LEASEHOLD_WHOLE")
+	}
+}
+
 // formerBinary builds the program as it was at a commit, without cgo.
 func formerBinary(t *testing.T, commit string) string {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("whole processes are left out of short runs")
-	}
+	skipLongBuild(t)
 	if err := exec.Command("git", "rev-parse", "--quiet", "--verify", commit+"^{commit}").Run(); err != nil {
 		t.Skipf("the repository's history is not there: no commit %s", commit)
 	}
@@ -51,6 +60,7 @@ func formerBinary(t *testing.T, commit string) string {
 // buildPackage makes a Debian package of a program, in a folder.
 func buildPackage(t *testing.T, folder, architecture, program, version string) {
 	t.Helper()
+	skipLongBuild(t)
 	build := exec.Command("../../../deploy/package/build", folder, "deb/"+architecture)
 	build.Env = append(os.Environ(), "PROGRAM="+program, "VERSION="+version)
 	runBuild(t, "a package", build)

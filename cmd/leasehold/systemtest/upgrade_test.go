@@ -13,7 +13,6 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/errtest"
-	"github.com/leasehold/leasehold/internal/slowtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -34,12 +33,11 @@ const (
 func releases() []string { return []string{firstRelease, "3a04e583", "92378d31"} }
 
 // formerVersions are the commits that a cluster is upgraded from: LEASEHOLD_UPGRADE_FROM, such as oldestVersion, or else every release.
-// make test takes only the first release, which other tests build anyway; make verify and make faults take all.
 func formerVersions() []string {
 	if from := os.Getenv("LEASEHOLD_UPGRADE_FROM"); from != "" {
 		return strings.Fields(from)
 	}
-	return slowtest.Size([]string{firstRelease}, releases())
+	return releases()
 }
 
 // TestRollingUpgrade replaces the version that all nodes run, one node after the other and the leader last, while requestors ask
