@@ -25,12 +25,15 @@ PART         = $(GOTESTSUM) --format pkgname --format-hide-empty-pkg --jsonfile 
 		$(GO) test $(if $(IN),-C $(IN)) -json -vet=off -count=1 $(TOOLEXEC)
 RACE         = $(PART) -race -shuffle=on -p 2 -parallel 3 -timeout 20m
 
-# $(call parts,FLAGS OF MAKE,PARTS) runs all parts, also after a failure, and ends with what passed, failed and was skipped.
+# $(call parts,PARTS,QUIET PARTS) runs PARTS three at a time, then QUIET PARTS one by one, all of them also after a failure. It ends with what
+# passed, failed and was skipped.
 define parts
 	@rm -rf $(RESULTS) && mkdir -p $(RESULTS)
-	@$(MAKE) --no-print-directory -k $(1) $(2); status=$$?; echo; echo "== all parts of make $@"; \
-		$(GOTESTSUM) --format none --hide-summary output --raw-command -- cat $(RESULTS)/*.json; \
-		for part in $(2); do [ -e $(RESULTS)/$$part.passed ] && echo "passed: $$part" || echo "FAILED: $$part"; done; exit $$status
+	-@$(MAKE) --no-print-directory -k -j3 $(1)
+	-@$(if $(2),$(MAKE) --no-print-directory -k -j1 $(2))
+	@echo; echo "== all parts of make $@"; $(GOTESTSUM) --format none --hide-summary output --raw-command -- cat $(RESULTS)/*.json; status=0; \
+		for part in $(1) $(2); do if [ -e $(RESULTS)/$$part.passed ]; then echo "passed: $$part"; else echo "FAILED: $$part"; status=1; fi; done; \
+		exit $$status
 endef
 PASSED       = @touch $(RESULTS)/$@.passed
 
@@ -63,11 +66,11 @@ test: packages ## the tests, with the race detector for the state and the protoc
 ifdef PACKAGES
 	$(GO) test -race -shuffle=on $(PACKAGES)
 else
-	$(call parts,-j3,$(TEST_PARTS))
+	$(call parts,$(TEST_PARTS))
 endif
 
 test-install: packages ## the tests that install a package or an earlier release, and follow the manual; make verify tests upgrades
-	$(call parts,-j1,test-install-pages)
+	$(call parts,test-install-pages)
 
 race: export LEASEHOLD_WHOLE = 1
 race: packages ## every test with the race detector, at its whole size, which takes half an hour: before a release
@@ -112,11 +115,11 @@ test-browser: test-tools
 bench: build ## the benchmark, beside its references in the same run; it fails if a ratio got worse than the committed one
 	./bin/leasehold bench --out bench/latest.json --baseline cmd/leasehold/internal/bench/baseline.json
 
-FAULT_PARTS := $(TEST_PARTS) faults-path-5s faults-path-15s faults-path-60s faults-kea-files faults-kea-pair faults-long faults-elections
+FAULT_PARTS := faults-kea-files faults-kea-pair faults-path-60s faults-path-15s faults-path-5s
 faults: DEBIAN += buildah
 faults: export LEASEHOLD_WHOLE = 1
 faults: packages ## make test at its whole size; then what lasts too long for it: interrupted paths, two Keas cut apart, a million leases, what takes long to compile
-	$(call parts,-j1,$(FAULT_PARTS))
+	$(call parts,$(TEST_PARTS) $(FAULT_PARTS),faults-long faults-elections)
 
 .PHONY: faults-kea-files faults-kea-pair faults-long faults-elections
 faults-path-%: test-tools
