@@ -13,7 +13,8 @@ import (
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
-// requireAnswers ends the test unless Raft answers everybody; all nodes have stopped.
+// requireAnswers ends the test unless Raft answers everybody; all nodes have stopped. It reads the stacks of the whole process, so the test
+// must not run in parallel with others.
 func requireAnswers(t *testing.T, c *clustertest.Cluster) {
 	t.Helper()
 	for _, m := range c.Members() {
@@ -39,7 +40,6 @@ func requireAnswers(t *testing.T, c *clustertest.Cluster) {
 // and to hand over leadership.
 func TestStopAnswersEverybody(t *testing.T) {
 	slowtest.Skip(t)
-	t.Parallel()
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections})
 	next, release := c.Followers()[0], make(chan struct{})
 	node := next.Node()
