@@ -73,6 +73,11 @@ func open(path string, known bool) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
+	if found.created {
+		if err := createFile(path); err != nil {
+			return nil, fmt.Errorf("create raft log %q: %w", path, err)
+		}
+	}
 	l := &Log{path: path, pageSize: found.pageSize, conf: found.conf}
 	l.floor.Store(math.MaxUint64)
 	l.extent.Store(new(found.spans.extent(0)))
