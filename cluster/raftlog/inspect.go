@@ -132,7 +132,8 @@ func compareExtent(m meta, conf *conf, log *leaves) error {
 // conf is what bucket conf has.
 type conf struct {
 	values   values
-	unsealed bool // the term or the vote was written by another program
+	lastKey  string // the key that was read last; keys must ascend
+	unsealed bool   // the term or the vote was written by another program
 }
 
 // add reads the values of a leaf of raft.db. A key that is not known is a newer version's, if the checksum over it and its
@@ -141,6 +142,10 @@ type conf struct {
 func (c *conf) add(p *page) error {
 	all, err := p.values()
 	for _, v := range all {
+		if v.key <= c.lastKey {
+			return fmt.Errorf("page %d: key %q follows key %q", p.id, v.key, c.lastKey)
+		}
+		c.lastKey = v.key
 		if v.bucket {
 			return fmt.Errorf("%q is a bucket, want a value", v.key)
 		}

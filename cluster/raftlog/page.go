@@ -36,7 +36,7 @@ type page struct {
 type tree struct {
 	file *os.File
 	meta meta
-	seen uint64 // pages that were read: no page is part of two
+	seen map[uint64]bool // the pages that were read, including their overflow pages
 
 	from, to []byte // walk visits only the leaves that may have keys from here to there; nil: all
 }
@@ -65,15 +65,33 @@ func (t *tree) page(id uint64) (*page, error) {
 		return nil, fmt.Errorf("page %d: %w", id, err)
 	}
 	overflow := uint64(binary.NativeEndian.Uint32(head[12:]))
-	if t.seen += 1 + overflow; t.seen > t.meta.end || overflow >= t.meta.end-id {
+	if overflow >= t.meta.end-id {
 		return nil, fmt.Errorf("page %d: it continues on the next %d pages, more than there are", id, overflow)
 	}
 	if got := binary.NativeEndian.Uint64(head); got != id {
 		return nil, fmt.Errorf("page %d says that it is page %d", id, got)
 	}
+	if err := t.claim(id, id+overflow); err != nil {
+		return nil, err
+	}
 	p := &page{from: t.file, base: base, id: id, head: head}
 	// bbolt takes no more pages than it needs; some versions took one more for contents that fit exactly.
 	return p, p.parse(int64(overflow*t.meta.pageSize), int64((overflow+1)*t.meta.pageSize))
+}
+
+// claim records the pages from first to last as used, and returns an error if one of them is already used. bbolt's scan for free pages
+// panics on a page that is used twice, and may do so in a separate goroutine, where guard cannot recover.
+func (t *tree) claim(first, last uint64) error {
+	if t.seen == nil {
+		t.seen = map[uint64]bool{}
+	}
+	for id := first; id <= last; id++ {
+		if t.seen[id] {
+			return fmt.Errorf("page %d is used twice", id)
+		}
+		t.seen[id] = true
+	}
+	return nil
 }
 
 // readAt is ReadAt for which the end of raft.db is an error like any other.

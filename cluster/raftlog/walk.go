@@ -17,6 +17,9 @@ func (t *tree) walk(bucket []byte, leaf func(*page) error) error {
 		return fmt.Errorf("header of %d octets", len(bucket))
 	}
 	if root := binary.NativeEndian.Uint64(bucket); root != 0 {
+		if len(bucket) > bucketHeader {
+			return fmt.Errorf("it has both a root page (%d) and a leaf in its header", root)
+		}
 		return t.descend(root, nil, nil, maxDepth, leaf)
 	}
 	b := bucket[bucketHeader:]
