@@ -259,3 +259,33 @@ func FuzzMatch(f *testing.F) {
 		}
 	})
 }
+
+// TestAgeIncludesTheTimeThatTheNodeWasDown: cluster time stands still while all nodes are down, but the copy and its leases grow older.
+func TestAgeIncludesTheTimeThatTheNodeWasDown(t *testing.T) {
+	const down = 12 * time.Minute
+	c := clustertest.New(t, clustertest.Options{Wall: func(int) time.Time { return time.Now().Add(-down) }})
+	m, r := c.Leader(), &rig{t: t, nodes: c}
+	r.feedFour()
+	find := func() *adminv1.FindResponse {
+		r.Service = NewService(m.Node(), admin.New(m.Node(), m.FSM(), nil, nil, nil, nil), &policy.Store{})
+		return r.find("2001:db8:10::c")
+	}
+	left := func(r *adminv1.FindResponse) time.Duration {
+		return time.Duration(r.GetClients()[0].GetLeases()[0].GetBinding().GetRemainingValid()) * time.Second
+	}
+	before := find()
+	snapshot, err := m.Node().Snapshot(t.Context(), false)
+	errtest.Must(t, err)
+	errtest.Must(t, snapshot.Close())
+	for _, each := range c.Members() {
+		each.Kill()
+	}
+	m.Start()
+	after := find()
+	if age := time.Duration(after.GetAgeMs()) * time.Millisecond; !after.GetStale() || age < down-time.Second || age > 2*down {
+		t.Errorf("stale %v, age %v, want about %v", after.GetStale(), age, down)
+	}
+	if left(before)-left(after) < down-2*time.Second {
+		t.Errorf("the lease had %v left, and has %v left %v later", left(before), left(after), down)
+	}
+}

@@ -63,7 +63,7 @@ func (s *Service) Find(ctx context.Context, r *adminv1.FindRequest) (*adminv1.Fi
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
 	out := &adminv1.FindResponse{Kind: text.Kind(), ReadAs: text.Readings(), Node: s.node.Name()}
-	view, err := s.view(ctx, out)
+	view, downtime, err := s.view(ctx, out)
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +90,7 @@ func (s *Service) Find(ctx context.Context, r *adminv1.FindRequest) (*adminv1.Fi
 			out.CutShort, customers = "the leases of the other address family could not be searched now", newCustomers(view, nil)
 		}
 	}
-	a := answer{view: view, now: s.node.Now(), names: names, conflicts: conflicts.GetConflicts()}
+	a := answer{view: view, now: s.node.Now().Add(downtime), names: names, conflicts: conflicts.GetConflicts()}
 	list, relations := customers.join(list)
 	a.fill(out, list)
 	relate(out.Clients, relations)
@@ -98,29 +98,32 @@ func (s *Service) Find(ctx context.Context, r *adminv1.FindRequest) (*adminv1.Fi
 }
 
 // view returns the node's copy of the leases, and notes in the answer how old it may be. People search most when the cluster has trouble,
-// so an old copy is better than none.
-func (s *Service) view(ctx context.Context, out *adminv1.FindResponse) (*store.View, error) {
+// so an old copy is better than none. The caller must add downtime to the node's cluster time.
+func (s *Service) view(ctx context.Context, out *adminv1.FindResponse) (view *store.View, downtime time.Duration, err error) {
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, leaderWait)
 	defer cancel()
 	if v, err := s.node.View(ctx); err == nil {
 		v.Release()
 	} else if errors.Is(err, fsm.ErrDiverged) {
-		return nil, status.Error(codes.Unavailable, "its copy of the leases differs from the cluster's")
+		return nil, 0, status.Error(codes.Unavailable, "its copy of the leases differs from the cluster's")
 	}
 	age, proven := s.node.Fresh()
-	view := s.node.StaleView()
+	view = s.node.StaleView()
 	if !proven && view.Clock() == 0 {
 		view.Release()
-		return nil, status.Error(codes.Unavailable, "it has no copy of the leases until the cluster has a leader")
+		return nil, 0, status.Error(codes.Unavailable, "it has no copy of the leases until the cluster has a leader")
 	}
-	if !proven { // it has started from a snapshot
-		age = s.node.Now().Sub(view.Clock())
+	if !proven {
+		// The node has started from a snapshot, and its cluster time continues from there. Only the wall clock shows how long the node was down.
+		now := s.node.Now()
+		downtime = max(binding.FromWall(time.Now()).Sub(now), 0)
+		age = now.Sub(view.Clock()) + downtime
 	}
 	if !proven || age > time.Since(began) {
 		out.Stale, out.AgeMs = true, age.Milliseconds()
 	}
-	return view, nil
+	return view, downtime, nil
 }
 
 // scan reads all clients when it is this search's turn. cutShort says why it has not come to the end.
