@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"time"
@@ -103,8 +104,12 @@ func (c Condition) problems() (out []*ingestv1.Problem) {
 	}
 	add(c.Trouble != "", ingestv1.ProblemUnreadable, c.Trouble)
 	add(c.Stopped, ingestv1.ProblemUnreadable, c.Notice)
-	add(c.NoRelayData, ingestv1.ProblemNoRelayData, c.Notice)
-	add(c.Notice != "" && !c.Stopped && !c.NoRelayData, ingestv1.ProblemNotice, c.Notice)
+	add(c.NoRelayData, ingestv1.ProblemNoRelayData, cmp.Or(c.RelayNotice, c.Notice))
+	other := c.Notice
+	if c.Stopped || c.NoRelayData {
+		other = c.OtherNotice
+	}
+	add(other != "", ingestv1.ProblemNotice, other)
 	return out
 }
 

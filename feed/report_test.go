@@ -356,3 +356,22 @@ func TestReasonIsTheNewest(t *testing.T) {
 	default:
 	}
 }
+
+// TestEachKindOfNoticeIsReported: a notice with its own code does not hide the other notices.
+func TestEachKindOfNoticeIsReported(t *testing.T) {
+	for c, want := range map[Condition]string{
+		{Notice: "a"}:                    "notice: a",
+		{Notice: "a", OtherNotice: "a"}:  "notice: a",
+		{Notice: "a", NoRelayData: true}: "no-relay-data: a",
+		{Notice: "a; b", NoRelayData: true, RelayNotice: "a", OtherNotice: "b"}: "no-relay-data: a, notice: b",
+		{Notice: "a; b", Stopped: true, OtherNotice: "a"}:                       "unreadable: a; b, notice: a",
+	} {
+		var got []string
+		for _, p := range c.problems() {
+			got = append(got, p.GetCode()+": "+p.GetText())
+		}
+		if strings.Join(got, ", ") != want {
+			t.Errorf("%+v: %q, want %q", c, got, want)
+		}
+	}
+}

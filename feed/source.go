@@ -52,6 +52,8 @@ type Condition struct {
 	Notice      string // a remark for the operator about a source that works, shown after Trouble; empty: none
 	NoRelayData bool   // whether Notice warns that the server does not store relay data
 	Stopped     bool   // whether Notice warns that the server seems to have stopped
+	RelayNotice string // the part of Notice that NoRelayData refers to; empty: all of Notice
+	OtherNotice string // the part of Notice that neither NoRelayData nor Stopped refers to; needed only if one of them is set
 
 	PairState string // the server's state in its high-availability pair, in the server's own words; empty: no pair, or unknown
 }

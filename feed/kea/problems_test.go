@@ -72,6 +72,10 @@ func TestNoRelayDataBesideOtherNotices(t *testing.T) {
 		if c := s.Condition(); !c.NoRelayData || strings.Count(c.Notice, "store-extended-info") != 1 || !strings.Contains(c.Notice, other) {
 			s.t.Errorf("%+v", c)
 		}
+		if c := s.Condition(); !strings.Contains(c.RelayNotice, "store-extended-info") || !strings.Contains(c.OtherNotice, other) ||
+			strings.Contains(c.OtherNotice, "store-extended-info") || other != "" && strings.Contains(c.RelayNotice, other) {
+			s.t.Errorf("the notices are not separate: %+v", c)
+		}
 	}
 	t.Run("pushes stop", func(t *testing.T) {
 		s := newLedServer(t, ServerConfig{Push: idleListener{}}, "")

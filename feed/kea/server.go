@@ -163,7 +163,9 @@ func (s *Server) Condition() feed.Condition {
 			c.PairState = *state
 		}
 	}
-	c.Trouble, c.Notice, c.NoRelayData, c.Away = s.problems().Summary(s.IPv4())
+	problems := s.problems()
+	c.Trouble, c.Notice, c.NoRelayData, c.Away = problems.Summary(s.IPv4())
+	c.RelayNotice, c.OtherNotice = problems.NoticeParts()
 	return c
 }
 

@@ -80,6 +80,9 @@ func (l List) Trouble() string { return l.join(Unreachable, Fault) }
 // Notice returns the texts of the problems with the codes Notice and NoRelayData.
 func (l List) Notice() string { return l.join(Notice, NoRelayData) }
 
+// NoticeParts returns the fields RelayNotice and OtherNotice of feed.Condition.
+func (l List) NoticeParts() (relay, other string) { return l.join(NoRelayData), l.join(Notice) }
+
 func (l List) has(code Code) bool {
 	return slices.ContainsFunc(l, func(p Problem) bool { return p.Code == code })
 }

@@ -66,6 +66,9 @@ func (k *keaProcess) program() string {
 func (k *keaProcess) Condition() feed.Condition {
 	c := k.Reporter.Condition()
 	if k.stopped(time.Now()) {
+		if !c.NoRelayData { // else the source has set OtherNotice
+			c.OtherNotice = c.Notice
+		}
 		c.Notice, c.Stopped = strings.TrimPrefix(c.Notice+"; "+fmt.Sprintf(keaGone, k.program()), "; "), true
 		c.Away = c.Away || k.IPv4() // its HA partner may give leases that this file does not get
 	}

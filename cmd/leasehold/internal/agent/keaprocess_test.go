@@ -45,6 +45,9 @@ func TestKeaStops(t *testing.T) {
 	if got, want := k.Condition().Notice, "set x; "+keaStopped; got != want {
 		t.Errorf("notice %q, want %q", got, want)
 	}
+	if got := k.Condition().OtherNotice; got != "set x" {
+		t.Errorf("the notice beside that of the stopped Kea is %q", got)
+	}
 	asked := config.Kea{Leases: "/l"}
 	asked.Control.URL = "unix:/s"
 	if _, watched := watchKea(quietSource{}, config.Source{Kea: &asked}, nil).(*keaProcess); watched {
