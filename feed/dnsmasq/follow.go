@@ -21,6 +21,7 @@ const (
 	busyFileTimeout    = 200 * time.Millisecond // after this time a file that keeps changing is accepted too, but ends no leases
 	incompleteTimeout  = 10 * time.Second       // how long a file may be incomplete before that is reported as a problem
 	incompleteTimeout4 = time.Second            // the same for IPv4, where the cluster takes missing leases for free addresses
+	configRetry        = 2 * time.Second        // delay until a configuration that could not be read is tried again
 )
 
 // follower is one Run of a Source.
@@ -29,6 +30,8 @@ type follower struct {
 	sink   feed.Sink
 	due    bool      // whether a resync is due
 	next   time.Time // when the next resync is due
+
+	retryConfig time.Time // when dnsmasq's configuration is tried again; zero: the last read succeeded
 
 	believed  *content      // the contents that were accepted last
 	hurried   bool          // a file was accepted that may have been incomplete
@@ -62,6 +65,7 @@ func (f *follower) run(ctx context.Context) (err error) {
 		if err := f.checkFile(ctx); err != nil {
 			return err
 		}
+		f.checkConfig()
 		if f.canResync() && (f.due || !time.Now().Before(f.next)) {
 			if err := f.statement(ctx); err != nil {
 				return err
@@ -136,6 +140,9 @@ func (f *follower) wait(ctx context.Context, rung <-chan struct{}, events <-chan
 	}
 	if f.canResync() {
 		most = max(min(most, time.Until(f.next)), 0)
+	}
+	if !f.retryConfig.IsZero() {
+		most = min(most, time.Until(f.retryConfig))
 	}
 	timer := time.NewTimer(most)
 	defer timer.Stop()

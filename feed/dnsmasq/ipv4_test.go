@@ -9,8 +9,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/leasehold/leasehold/feed/doorbell"
 	"github.com/leasehold/leasehold/feed/leasetest"
 	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/waittest"
@@ -139,4 +141,39 @@ func TestRanges(t *testing.T) {
 	if want := "subnet 127.0.0.0/8[127.9.0.2/31]subnet 198.51.100.0/25[198.51.100.16/28 198.51.100.32/29]subnet 203.0.113.0/26[]"; got != want || err != nil {
 		t.Errorf("%s, %v", got, err)
 	}
+}
+
+// TestConfigurationAppearsLater: the source sends the links soon after the file is created, and starts no resync while the file is missing.
+func TestConfigurationAppearsLater(t *testing.T) {
+	dir := t.TempDir()
+	config := Config{IPv4: true, Leases: filepath.Join(dir, "leases"), Config: filepath.Join(dir, "dnsmasq.conf")}
+	errtest.Must(t, os.WriteFile(config.Leases, nil, 0o600))
+	synctest.Test(t, func(t *testing.T) {
+		source, err := New(config)
+		errtest.Must(t, err)
+		source.newBell = func() bell { return mutedBell{} }
+		sink, done := leasetest.NewSink(time.Time{}), make(chan error)
+		ctx, cancel := context.WithCancel(t.Context())
+		go func() { done <- source.Run(ctx, sink) }()
+		defer func() { cancel(); <-done }()
+		<-time.After(time.Minute) // of the fake clock
+		if c, seen := source.Condition(), sink.Seen(); c.Trouble == "" || seen.Resyncs != 1 {
+			t.Errorf("without the file: trouble %q, %d resyncs", c.Trouble, seen.Resyncs)
+		}
+		errtest.Must(t, os.WriteFile(config.Config, []byte("dhcp-range=192.0.2.10,192.0.2.99,255.255.255.0\n"), 0o600))
+		<-time.After(time.Minute)
+		if c, seen := source.Condition(), sink.Seen(); c.Trouble != "" || seen.Resyncs != 2 || len(seen.Links) != 1 {
+			t.Errorf("with the file: trouble %q, %d resyncs, %d links", c.Trouble, seen.Resyncs, len(seen.Links))
+		}
+	})
+}
+
+// mutedBell never reports a change of the lease file.
+type mutedBell struct{}
+
+func (mutedBell) Close() error { return nil }
+
+func (mutedBell) Wait(ctx context.Context, _ <-chan struct{}, _ time.Duration) (none doorbell.Wakeup, err error) {
+	<-ctx.Done()
+	return none, ctx.Err()
 }

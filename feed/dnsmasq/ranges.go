@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/leasehold/leasehold/feed/internal/serverconf"
 	"github.com/leasehold/leasehold/feed/text"
@@ -160,5 +161,19 @@ func (f *follower) links() (links []binding.Link, known bool) {
 	}
 	read, err := ReadConfig(f.source.config.Config)
 	f.source.note(confFile, err)
+	f.retryConfig = time.Time{}
+	if err != nil {
+		f.retryConfig = time.Now().Add(configRetry)
+	}
 	return slices.Concat(links, read), err == nil
+}
+
+// checkConfig retries a configuration that could not be read. After a success it requests a resync, which sends the links.
+func (f *follower) checkConfig() {
+	if f.retryConfig.IsZero() || time.Now().Before(f.retryConfig) {
+		return
+	}
+	if _, known := f.links(); known {
+		f.due = true
+	}
 }

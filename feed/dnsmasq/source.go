@@ -161,7 +161,7 @@ func (s *Source) badEvent(err error) {
 	}
 }
 
-// Run sends all leases of dnsmasq, then their changes, and a resync every Config.Resync. After an error with the file or the socket it retries,
+// Run sends all leases of dnsmasq, then their changes, and a resync every Config.Resync. After an error with a file or the socket it retries,
 // and Condition reports the error. Run returns only when ctx ends or the sink fails.
 func (s *Source) Run(ctx context.Context, sink feed.Sink) error {
 	f := &follower{source: s, sink: sink, due: true}
