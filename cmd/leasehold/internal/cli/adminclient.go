@@ -84,7 +84,7 @@ func (e CallError) Error() string {
 		return WithoutAddress(e.asked, why)
 	}
 	if strings.Contains(message, grpcNoPreface) {
-		return "nobody speaks gRPC there: " + isGRPC
+		return "the port accepts connections, but does not answer in gRPC. Either the node is frozen or overloaded, or the address is wrong: " + isGRPC
 	}
 	return message
 }
@@ -103,6 +103,9 @@ func withoutLeader(err error) string {
 	}
 	return ""
 }
+
+// NoLeader reports whether a call has failed because the node knows no leader, or cannot prove that its state is up to date.
+func NoLeader(err error) bool { return withoutLeader(err) != "" }
 
 // nobodyThere reports whether nothing has answered at a node's address. A certificate cannot be the cause of such an error.
 func nobodyThere(err error) bool {

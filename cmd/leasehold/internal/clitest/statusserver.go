@@ -14,12 +14,15 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// StatusServer is a simulated node. Its fields say how it answers Status, Sources and ListBindings; all other calls fail.
+// StatusServer is a simulated node. Its fields say how it answers Status, Sources, ListBindings and SaveSnapshot; all other calls fail.
 type StatusServer struct {
 	adminv1.UnimplementedAdminServer
 	Leader string   // the name of the leader, which is the only node; empty: there is none
 	Hang   bool     // Status does not answer before the caller gives up
 	Fed    []string // the names of sources
+
+	AgentsMissing string // why Sources could not ask the leader; empty: it could
+	SaveError     error  // the error that SaveSnapshot returns
 
 	WallOffset time.Duration // of its clock
 
@@ -37,9 +40,14 @@ func (s *StatusServer) ListBindings(_ *adminv1.ListBindingsRequest, stream admin
 	return s.Breaks
 }
 
+// SaveSnapshot sends nothing, and returns SaveError.
+func (s *StatusServer) SaveSnapshot(*adminv1.SaveSnapshotRequest, adminv1.Admin_SaveSnapshotServer) error {
+	return s.SaveError
+}
+
 // Sources returns the sources in Fed.
 func (s *StatusServer) Sources(context.Context, *adminv1.SourcesRequest) (*adminv1.SourcesResponse, error) {
-	r := &adminv1.SourcesResponse{}
+	r := &adminv1.SourcesResponse{AgentsMissing: s.AgentsMissing}
 	for _, name := range s.Fed {
 		r.Sources = append(r.Sources, &adminv1.Source{Name: name})
 	}

@@ -30,7 +30,9 @@ func snapshotSaveCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s := saver{file: args[0], force: force, consistent: consistent}
 			info, err := s.save(cmd, &call)
-			if err != nil {
+			if err != nil && consistent && s.noLeader {
+				return fmt.Errorf("%w\n--consistent=false saves what one node has, if that node has not restarted since the quorum was lost", err)
+			} else if err != nil {
 				return err
 			}
 			out := cmd.OutOrStdout()
@@ -55,6 +57,7 @@ func snapshotSaveCommand() *cobra.Command {
 type saver struct {
 	file              string
 	force, consistent bool
+	noLeader          bool // whether the last node that answered could not prove that its state is up to date
 }
 
 func (s *saver) save(cmd *cobra.Command, call *cli.AdminCall) (fsm.SnapshotInfo, error) {
@@ -129,6 +132,7 @@ func (s *saver) fetch(ctx context.Context, call *cli.AdminCall, out io.Writer, a
 		}
 		r := &pieceReader{stream: stream}
 		info, err = fsm.VerifySnapshot(io.TeeReader(r, out))
+		s.noLeader = cli.NoLeader(r.err)
 		switch {
 		case r.err != nil && again == nil && r.begun:
 			return fmt.Errorf("%w: %w", cli.ErrInterrupted, cli.CallError{Err: r.err})

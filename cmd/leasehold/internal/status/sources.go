@@ -49,7 +49,10 @@ func SourcesCommand() *cobra.Command {
 				if err := cli.PrintTable(cmd.OutOrStdout(), head, rows); err != nil {
 					return err
 				}
-				if len(rows) == 0 { // on standard error, because scripts read the table
+				switch { // on standard error, because scripts read the table
+				case len(rows) == 0 && r.GetAgentsMissing() != "":
+					fmt.Fprintln(cmd.ErrOrStderr(), "leasehold: this node knows no sources, and cannot ask a leader: it may still be joining. See `leasehold status`")
+				case len(rows) == 0:
 					fmt.Fprintln(cmd.ErrOrStderr(), "leasehold: no agent has fed this cluster yet. On the agent's machine, `systemctl status leasehold-feed` says why")
 				}
 				return printAgents(cmd.OutOrStdout(), r)
