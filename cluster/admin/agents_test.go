@@ -14,7 +14,6 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/feed"
-	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/slowtest"
 	"github.com/leasehold/leasehold/internal/waittest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
@@ -193,7 +192,6 @@ func (l *listing) Run(ctx context.Context, sink feed.Sink) error {
 // TestForgetKeepsLeasesOfARenamedSource: the old name cannot be forgotten while the new one is still sending. Then its lease passes.
 func TestForgetKeepsLeasesOfARenamedSource(t *testing.T) {
 	g := newGroup(t, 1)
-	waittest.Until(t, "the cluster is at the newest level", func() bool { return g.Leader().FSM().Level() == fsm.MaxLevel })
 	stop := g.agent("old", "a", &sits{lease: 1}, 0)
 	waittest.Until(t, "its lease is there", func() bool {
 		r := g.listed(0)

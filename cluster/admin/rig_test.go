@@ -76,6 +76,8 @@ func newGroup(t testing.TB, voters int) *group {
 	})
 	for _, m := range g.Members() {
 		g.WaitReady(m)
+		// A new cluster is ready before its leader has raised the format level, and refuses some calls until then.
+		waittest.Until(t, "the node uses the newest format level", func() bool { return m.FSM().Level() == fsm.MaxLevel })
 	}
 	return g
 }
