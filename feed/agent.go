@@ -14,6 +14,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/leasehold/leasehold/feed/internal/loglimit"
+	"github.com/leasehold/leasehold/feed/internal/look"
 	"github.com/leasehold/leasehold/feed/internal/retry"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -47,6 +48,8 @@ type Agent struct {
 	now    func() time.Time
 	clock  *clockCheck
 	family sourceFamily
+
+	leftOut look.LeftOut // the leases that the cluster has refused
 
 	complaints *rate.Limiter // limits the log lines about refused changes
 
@@ -113,7 +116,8 @@ func (a *Agent) Run(ctx context.Context) error {
 func (a *Agent) deliver(ctx context.Context, w *window, epoch uint64) error {
 	for {
 		node := a.config.Cluster[a.at]
-		s := &session{config: a.config, window: w, agent: a, node: node, epoch: epoch, now: a.now}
+		s := &session{config: a.config, window: w, agent: a, node: node, epoch: epoch, now: a.now,
+			looks: make(chan *ingestv1.Look, 1), looked: make(chan *ingestv1.Looked, 1)}
 		a.status.connecting(node)
 		err := s.run(ctx, node)
 		if errors.Is(err, errGreetAgain) && ctx.Err() == nil {
@@ -180,6 +184,7 @@ func (a *Agent) recover(ctx context.Context, w *window, err error, welcomed bool
 
 // refuse counts and logs a change that will not reach the cluster.
 func (a *Agent) refuse(c *ingestv1.Change, err error) {
+	a.leaveOut(c)
 	var refused uint64
 	a.totals.add(func(t *Totals) { t.Refused++; refused = t.Refused })
 	if a.complaints.Allow() {

@@ -23,9 +23,9 @@
 // changes, for at most Config.Linger. An agent reports its state to the cluster (ingestv1.Report), to its process (Agent.Status, Agent.Reasons)
 // and to Prometheus (Metrics).
 //
-// A source is either IPv6 or IPv4: its first resync or change sets the family. IPv4 data is not sent to a cluster that does not support it. The
-// agent of an IPv4 source reports its state every second. The cluster needs these reports: it answers that an address is free only while it is
-// sure that no new lease is missing.
+// A source is either IPv6 or IPv4: its first resync or change sets the family. IPv4 data is not sent to a cluster that does not support it.
+//
+// The cluster answers that an IPv4 address is free, and ends a lease by the clock, only after the agent has looked at its server: see Looker.
 //
 // Sources can use Persistent, which restarts a source that fails, and Troubles, which collects errors for Condition. The subpackages are
 // sources for particular DHCP servers. Package synthetic generates leases.

@@ -9,6 +9,7 @@ import (
 func (a *Agent) runEpoch(ctx context.Context) error {
 	w := newWindow(a.config.MaxPending)
 	a.totals.add(func(t *Totals) { t.Epochs++; t.Leases, t.Ends, t.Links = 0, 0, 0 })
+	a.leftOut.Clear()
 	a.status.begin(w)
 	defer a.status.begin(nil)
 	sending, stop := context.WithCancelCause(context.WithoutCancel(ctx)) // may outlive ctx by Config.Linger
@@ -22,7 +23,7 @@ func (a *Agent) runEpoch(ctx context.Context) error {
 		delivered <- err
 	}()
 	s := &sink{config: a.config, window: w, bodies: newBufferPool(a.config.BatchOctets), now: a.now, refused: a.refuse, stated: a.status.stated,
-		clock: a.clock, family: &a.family, failed: a.status.fellBehind}
+		clock: a.clock, family: &a.family, failed: a.status.fellBehind, leftOut: &a.leftOut}
 	err := a.runSource(stating, s)
 	switch {
 	case ctx.Err() != nil:

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed/internal/retry"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
 // The first and the longest pause before a failed source is restarted.
@@ -27,7 +28,10 @@ type PersistentSource struct {
 	trouble string
 }
 
-var _ Reporter = (*PersistentSource)(nil)
+var (
+	_ Reporter = (*PersistentSource)(nil)
+	_ Looker   = (*PersistentSource)(nil)
+)
 
 // errAgain cancels a run because Again was called.
 var errAgain = errors.New("a resync was requested")
@@ -130,4 +134,15 @@ func (p *PersistentSource) Condition() (c Condition) {
 		c.Trouble, c.Away = p.trouble, true
 	}
 	return c
+}
+
+// Look returns the proof of the wrapped source: see Looker. During the pause after a failure it proves nothing.
+func (p *PersistentSource) Look(ctx context.Context, request *ingestv1.Look) Proof {
+	p.mu.Lock()
+	failed := p.trouble != ""
+	p.mu.Unlock()
+	if failed {
+		return Proof{}
+	}
+	return Look(ctx, p.source, request)
 }

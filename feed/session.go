@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc"
@@ -35,6 +36,9 @@ type session struct {
 	stream grpc.ClientStream
 	watch  *watchdog
 	node   string // the address
+
+	looks  chan *ingestv1.Look   // capacity 1: the node's request for a look
+	looked chan *ingestv1.Looked // capacity 1: the answer to send
 
 	welcomed bool // whether the node has accepted the session
 	ipv4     bool // whether the session was opened for an IPv4 source
@@ -79,6 +83,11 @@ func (s *session) feed(ctx context.Context, cancel context.CancelCauseFunc, conn
 	if err := s.handshake(); err != nil {
 		return err
 	}
+	var looking sync.WaitGroup
+	defer looking.Wait()
+	looks, endLooks := context.WithCancel(ctx)
+	defer endLooks()
+	looking.Go(func() { s.answerLooks(looks) })
 	answered := make(chan error, 1)
 	go func() {
 		err := s.receive()
@@ -105,7 +114,7 @@ func (s *session) feed(ctx context.Context, cancel context.CancelCauseFunc, conn
 func (s *session) handshake() error {
 	family := s.agent.family.get()
 	hello := &ingestv1.FeedRequest{Request: &ingestv1.FeedRequest_Hello{
-		Hello: &ingestv1.Hello{Source: s.config.Source, Epoch: s.epoch, Instance: s.config.Instance, Family: family},
+		Hello: &ingestv1.Hello{Source: s.config.Source, Epoch: s.epoch, Instance: s.config.Instance, Family: family, Looks: true},
 	}}
 	if err := s.stream.SendMsg(hello); err != nil && !errors.Is(err, io.EOF) {
 		return err
@@ -152,6 +161,9 @@ func (s *session) send(ctx context.Context, answered chan error) error {
 	signal(s.agent.status.due)
 	for {
 		if err := s.report(); err != nil {
+			return err
+		}
+		if err := s.sendLooked(); err != nil {
 			return err
 		}
 		b, sequence := s.window.take()
@@ -216,6 +228,16 @@ func (s *session) report() error {
 	return s.stream.SendMsg(&ingestv1.FeedRequest{Request: &ingestv1.FeedRequest_Report{Report: s.agent.report()}})
 }
 
+// sendLooked sends the answer to the node's request for a look, if there is one.
+func (s *session) sendLooked() error {
+	select {
+	case looked := <-s.looked:
+		return s.stream.SendMsg(&ingestv1.FeedRequest{Request: &ingestv1.FeedRequest_Looked{Looked: looked}})
+	default:
+		return nil
+	}
+}
+
 // receive handles the node's answers until the stream ends. It returns nil if the stream ended after everything was acknowledged.
 func (s *session) receive() error {
 	answer := new(ingestv1.FeedResponse)
@@ -232,11 +254,13 @@ func (s *session) receive() error {
 		if err := s.take(answer); err != nil {
 			return err
 		}
-		s.watch.look()
+		if answer.GetLook() == nil { // a node that asks for looks may still fail to acknowledge
+			s.watch.look()
+		}
 	}
 }
 
-// take handles one answer of the node: an acknowledgement, or a request to send batches again.
+// take handles one answer of the node: an acknowledgement, or a request to send batches again or to look at the server.
 func (s *session) take(answer *ingestv1.FeedResponse) error {
 	switch r := answer.GetResponse().(type) {
 	case *ingestv1.FeedResponse_Ack:
@@ -252,6 +276,12 @@ func (s *session) take(answer *ingestv1.FeedResponse) error {
 	case *ingestv1.FeedResponse_Rewind:
 		s.agent.totals.add(func(t *Totals) { t.Rewinds++ })
 		return s.window.rewind(r.Rewind.GetNextSequence())
+	case *ingestv1.FeedResponse_Look:
+		select {
+		case s.looks <- r.Look:
+		default:
+			return fmt.Errorf("a request for a look before the previous one was answered: %w", errProtocol)
+		}
 	default:
 		return fmt.Errorf("unexpected answer %T: %w", r, errProtocol)
 	}

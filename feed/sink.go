@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/leasehold/leasehold/feed/internal/look"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -74,7 +75,8 @@ type sink struct {
 	expected bool
 	clock    *clockCheck // nil: none, in tests
 	family   *sourceFamily
-	failed   func() // called when the source has failed and will be restarted
+	failed   func()        // called when the source has failed and will be restarted
+	leftOut  *look.LeftOut // nil: none, in tests
 
 	body  *[]byte // the batch being filled; nil before its first change
 	taken time.Time
@@ -129,6 +131,9 @@ func (s *sink) Change(ctx context.Context, c *ingestv1.Change) error {
 	if err := s.family.claim(FamilyOf(c)); err != nil {
 		s.mixed = err
 		return err
+	}
+	if s.leftOut != nil && s.leftOut.Any() {
+		s.leftOut.Remove(prefixOf(c))
 	}
 	taken := s.Now()
 	lease, lease4 := c.GetUpsert(), c.GetUpsert4()

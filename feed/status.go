@@ -133,6 +133,13 @@ func (s *agentStatus) isBehind() bool {
 	return s.behind
 }
 
+// hasResynced reports whether the cluster has acknowledged a resync of this epoch, and the source has not failed since.
+func (s *agentStatus) hasResynced() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.complete && !s.behind
+}
+
 // look stores the source's condition. If Trouble, Notice or Away has changed, it wakes the watchers and requests a report.
 func (s *agentStatus) look(c Condition) {
 	s.mu.Lock()

@@ -180,6 +180,7 @@ type FeedRequest struct {
 	//	*FeedRequest_Hello
 	//	*FeedRequest_Batch
 	//	*FeedRequest_Report
+	//	*FeedRequest_Looked
 	Request       isFeedRequest_Request `protobuf_oneof:"request"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -249,6 +250,15 @@ func (x *FeedRequest) GetReport() *Report {
 	return nil
 }
 
+func (x *FeedRequest) GetLooked() *Looked {
+	if x != nil {
+		if x, ok := x.Request.(*FeedRequest_Looked); ok {
+			return x.Looked
+		}
+	}
+	return nil
+}
+
 type isFeedRequest_Request interface {
 	isFeedRequest_Request()
 }
@@ -265,11 +275,17 @@ type FeedRequest_Report struct {
 	Report *Report `protobuf:"bytes,3,opt,name=report,proto3,oneof"`
 }
 
+type FeedRequest_Looked struct {
+	Looked *Looked `protobuf:"bytes,4,opt,name=looked,proto3,oneof"`
+}
+
 func (*FeedRequest_Hello) isFeedRequest_Request() {}
 
 func (*FeedRequest_Batch) isFeedRequest_Request() {}
 
 func (*FeedRequest_Report) isFeedRequest_Request() {}
+
+func (*FeedRequest_Looked) isFeedRequest_Request() {}
 
 type Hello struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -281,7 +297,10 @@ type Hello struct {
 	Instance string `protobuf:"bytes,4,opt,name=instance,proto3" json:"instance,omitempty"`
 	// Address family of the DHCP server. A source has only one family. If this field is not set, the first change determines the
 	// family.
-	Family        Family `protobuf:"varint,5,opt,name=family,proto3,enum=leasehold.ingest.v1.Family" json:"family,omitempty"`
+	Family Family `protobuf:"varint,5,opt,name=family,proto3,enum=leasehold.ingest.v1.Family" json:"family,omitempty"`
+	// Whether the feeder answers each Look with a Looked. Otherwise the leader sends no Look, and estimates from the feeder's batches and
+	// reports whether it is up to date.
+	Looks         bool `protobuf:"varint,6,opt,name=looks,proto3" json:"looks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -349,6 +368,13 @@ func (x *Hello) GetFamily() Family {
 		return x.Family
 	}
 	return Family_FAMILY_UNSPECIFIED
+}
+
+func (x *Hello) GetLooks() bool {
+	if x != nil {
+		return x.Looks
+	}
+	return false
 }
 
 type Batch struct {
@@ -1606,6 +1632,7 @@ type FeedResponse struct {
 	//	*FeedResponse_Welcome
 	//	*FeedResponse_Ack
 	//	*FeedResponse_Rewind
+	//	*FeedResponse_Look
 	Response      isFeedResponse_Response `protobuf_oneof:"response"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1675,6 +1702,15 @@ func (x *FeedResponse) GetRewind() *Rewind {
 	return nil
 }
 
+func (x *FeedResponse) GetLook() *Look {
+	if x != nil {
+		if x, ok := x.Response.(*FeedResponse_Look); ok {
+			return x.Look
+		}
+	}
+	return nil
+}
+
 type isFeedResponse_Response interface {
 	isFeedResponse_Response()
 }
@@ -1691,11 +1727,17 @@ type FeedResponse_Rewind struct {
 	Rewind *Rewind `protobuf:"bytes,3,opt,name=rewind,proto3,oneof"`
 }
 
+type FeedResponse_Look struct {
+	Look *Look `protobuf:"bytes,4,opt,name=look,proto3,oneof"`
+}
+
 func (*FeedResponse_Welcome) isFeedResponse_Response() {}
 
 func (*FeedResponse_Ack) isFeedResponse_Response() {}
 
 func (*FeedResponse_Rewind) isFeedResponse_Response() {}
+
+func (*FeedResponse_Look) isFeedResponse_Response() {}
 
 type Welcome struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
@@ -1945,18 +1987,20 @@ var File_ingest_v1_ingest_proto protoreflect.FileDescriptor
 
 const file_ingest_v1_ingest_proto_rawDesc = "" +
 	"\n" +
-	"\x16ingest/v1/ingest.proto\x12\x13leasehold.ingest.v1\"\xb7\x01\n" +
+	"\x16ingest/v1/ingest.proto\x12\x13leasehold.ingest.v1\x1a\x14ingest/v1/look.proto\"\xee\x01\n" +
 	"\vFeedRequest\x122\n" +
 	"\x05hello\x18\x01 \x01(\v2\x1a.leasehold.ingest.v1.HelloH\x00R\x05hello\x122\n" +
 	"\x05batch\x18\x02 \x01(\v2\x1a.leasehold.ingest.v1.BatchH\x00R\x05batch\x125\n" +
-	"\x06report\x18\x03 \x01(\v2\x1b.leasehold.ingest.v1.ReportH\x00R\x06reportB\t\n" +
-	"\arequest\"\xa4\x01\n" +
+	"\x06report\x18\x03 \x01(\v2\x1b.leasehold.ingest.v1.ReportH\x00R\x06report\x125\n" +
+	"\x06looked\x18\x04 \x01(\v2\x1b.leasehold.ingest.v1.LookedH\x00R\x06lookedB\t\n" +
+	"\arequest\"\xba\x01\n" +
 	"\x05Hello\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x06R\x05epoch\x12\x1c\n" +
 	"\tforwarded\x18\x03 \x01(\bR\tforwarded\x12\x1a\n" +
 	"\binstance\x18\x04 \x01(\tR\binstance\x123\n" +
-	"\x06family\x18\x05 \x01(\x0e2\x1b.leasehold.ingest.v1.FamilyR\x06family\"\x89\x02\n" +
+	"\x06family\x18\x05 \x01(\x0e2\x1b.leasehold.ingest.v1.FamilyR\x06family\x12\x14\n" +
+	"\x05looks\x18\x06 \x01(\bR\x05looks\"\x89\x02\n" +
 	"\x05Batch\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x17\n" +
 	"\aheld_ms\x18\x02 \x01(\rR\x06heldMs\x128\n" +
@@ -2065,11 +2109,12 @@ const file_ingest_v1_ingest_proto_rawDesc = "" +
 	"\x05_away\"1\n" +
 	"\aProblem\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x12\n" +
-	"\x04text\x18\x02 \x01(\tR\x04text\"\xb9\x01\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\"\xea\x01\n" +
 	"\fFeedResponse\x128\n" +
 	"\awelcome\x18\x01 \x01(\v2\x1c.leasehold.ingest.v1.WelcomeH\x00R\awelcome\x12,\n" +
 	"\x03ack\x18\x02 \x01(\v2\x18.leasehold.ingest.v1.AckH\x00R\x03ack\x125\n" +
-	"\x06rewind\x18\x03 \x01(\v2\x1b.leasehold.ingest.v1.RewindH\x00R\x06rewindB\n" +
+	"\x06rewind\x18\x03 \x01(\v2\x1b.leasehold.ingest.v1.RewindH\x00R\x06rewind\x12/\n" +
+	"\x04look\x18\x04 \x01(\v2\x19.leasehold.ingest.v1.LookH\x00R\x04lookB\n" +
 	"\n" +
 	"\bresponse\"\xa7\x01\n" +
 	"\aWelcome\x12)\n" +
@@ -2143,38 +2188,42 @@ var file_ingest_v1_ingest_proto_goTypes = []any{
 	(*Ack)(nil),          // 20: leasehold.ingest.v1.Ack
 	(*Counts)(nil),       // 21: leasehold.ingest.v1.Counts
 	(*Rewind)(nil),       // 22: leasehold.ingest.v1.Rewind
+	(*Looked)(nil),       // 23: leasehold.ingest.v1.Looked
+	(*Look)(nil),         // 24: leasehold.ingest.v1.Look
 }
 var file_ingest_v1_ingest_proto_depIdxs = []int32{
 	4,  // 0: leasehold.ingest.v1.FeedRequest.hello:type_name -> leasehold.ingest.v1.Hello
 	5,  // 1: leasehold.ingest.v1.FeedRequest.batch:type_name -> leasehold.ingest.v1.Batch
 	16, // 2: leasehold.ingest.v1.FeedRequest.report:type_name -> leasehold.ingest.v1.Report
-	0,  // 3: leasehold.ingest.v1.Hello.family:type_name -> leasehold.ingest.v1.Family
-	6,  // 4: leasehold.ingest.v1.Batch.changes:type_name -> leasehold.ingest.v1.Changes
-	7,  // 5: leasehold.ingest.v1.Batch.resync_begin:type_name -> leasehold.ingest.v1.ResyncBegin
-	8,  // 6: leasehold.ingest.v1.Batch.resync_end:type_name -> leasehold.ingest.v1.ResyncEnd
-	9,  // 7: leasehold.ingest.v1.Changes.changes:type_name -> leasehold.ingest.v1.Change
-	10, // 8: leasehold.ingest.v1.Change.upsert:type_name -> leasehold.ingest.v1.Lease
-	12, // 9: leasehold.ingest.v1.Change.end:type_name -> leasehold.ingest.v1.End
-	15, // 10: leasehold.ingest.v1.Change.define_link:type_name -> leasehold.ingest.v1.Link
-	13, // 11: leasehold.ingest.v1.Change.upsert4:type_name -> leasehold.ingest.v1.Lease4
-	14, // 12: leasehold.ingest.v1.Change.end4:type_name -> leasehold.ingest.v1.End4
-	1,  // 13: leasehold.ingest.v1.Lease.kind:type_name -> leasehold.ingest.v1.Kind
-	11, // 14: leasehold.ingest.v1.Lease.relays:type_name -> leasehold.ingest.v1.RelayLevel
-	1,  // 15: leasehold.ingest.v1.End.kind:type_name -> leasehold.ingest.v1.Kind
-	2,  // 16: leasehold.ingest.v1.End.reason:type_name -> leasehold.ingest.v1.Reason
-	2,  // 17: leasehold.ingest.v1.End4.reason:type_name -> leasehold.ingest.v1.Reason
-	17, // 18: leasehold.ingest.v1.Report.problems:type_name -> leasehold.ingest.v1.Problem
-	19, // 19: leasehold.ingest.v1.FeedResponse.welcome:type_name -> leasehold.ingest.v1.Welcome
-	20, // 20: leasehold.ingest.v1.FeedResponse.ack:type_name -> leasehold.ingest.v1.Ack
-	22, // 21: leasehold.ingest.v1.FeedResponse.rewind:type_name -> leasehold.ingest.v1.Rewind
-	21, // 22: leasehold.ingest.v1.Ack.counts:type_name -> leasehold.ingest.v1.Counts
-	3,  // 23: leasehold.ingest.v1.Ingest.Feed:input_type -> leasehold.ingest.v1.FeedRequest
-	18, // 24: leasehold.ingest.v1.Ingest.Feed:output_type -> leasehold.ingest.v1.FeedResponse
-	24, // [24:25] is the sub-list for method output_type
-	23, // [23:24] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	23, // 3: leasehold.ingest.v1.FeedRequest.looked:type_name -> leasehold.ingest.v1.Looked
+	0,  // 4: leasehold.ingest.v1.Hello.family:type_name -> leasehold.ingest.v1.Family
+	6,  // 5: leasehold.ingest.v1.Batch.changes:type_name -> leasehold.ingest.v1.Changes
+	7,  // 6: leasehold.ingest.v1.Batch.resync_begin:type_name -> leasehold.ingest.v1.ResyncBegin
+	8,  // 7: leasehold.ingest.v1.Batch.resync_end:type_name -> leasehold.ingest.v1.ResyncEnd
+	9,  // 8: leasehold.ingest.v1.Changes.changes:type_name -> leasehold.ingest.v1.Change
+	10, // 9: leasehold.ingest.v1.Change.upsert:type_name -> leasehold.ingest.v1.Lease
+	12, // 10: leasehold.ingest.v1.Change.end:type_name -> leasehold.ingest.v1.End
+	15, // 11: leasehold.ingest.v1.Change.define_link:type_name -> leasehold.ingest.v1.Link
+	13, // 12: leasehold.ingest.v1.Change.upsert4:type_name -> leasehold.ingest.v1.Lease4
+	14, // 13: leasehold.ingest.v1.Change.end4:type_name -> leasehold.ingest.v1.End4
+	1,  // 14: leasehold.ingest.v1.Lease.kind:type_name -> leasehold.ingest.v1.Kind
+	11, // 15: leasehold.ingest.v1.Lease.relays:type_name -> leasehold.ingest.v1.RelayLevel
+	1,  // 16: leasehold.ingest.v1.End.kind:type_name -> leasehold.ingest.v1.Kind
+	2,  // 17: leasehold.ingest.v1.End.reason:type_name -> leasehold.ingest.v1.Reason
+	2,  // 18: leasehold.ingest.v1.End4.reason:type_name -> leasehold.ingest.v1.Reason
+	17, // 19: leasehold.ingest.v1.Report.problems:type_name -> leasehold.ingest.v1.Problem
+	19, // 20: leasehold.ingest.v1.FeedResponse.welcome:type_name -> leasehold.ingest.v1.Welcome
+	20, // 21: leasehold.ingest.v1.FeedResponse.ack:type_name -> leasehold.ingest.v1.Ack
+	22, // 22: leasehold.ingest.v1.FeedResponse.rewind:type_name -> leasehold.ingest.v1.Rewind
+	24, // 23: leasehold.ingest.v1.FeedResponse.look:type_name -> leasehold.ingest.v1.Look
+	21, // 24: leasehold.ingest.v1.Ack.counts:type_name -> leasehold.ingest.v1.Counts
+	3,  // 25: leasehold.ingest.v1.Ingest.Feed:input_type -> leasehold.ingest.v1.FeedRequest
+	18, // 26: leasehold.ingest.v1.Ingest.Feed:output_type -> leasehold.ingest.v1.FeedResponse
+	26, // [26:27] is the sub-list for method output_type
+	25, // [25:26] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_ingest_v1_ingest_proto_init() }
@@ -2182,10 +2231,12 @@ func file_ingest_v1_ingest_proto_init() {
 	if File_ingest_v1_ingest_proto != nil {
 		return
 	}
+	file_ingest_v1_look_proto_init()
 	file_ingest_v1_ingest_proto_msgTypes[0].OneofWrappers = []any{
 		(*FeedRequest_Hello)(nil),
 		(*FeedRequest_Batch)(nil),
 		(*FeedRequest_Report)(nil),
+		(*FeedRequest_Looked)(nil),
 	}
 	file_ingest_v1_ingest_proto_msgTypes[2].OneofWrappers = []any{
 		(*Batch_Changes)(nil),
@@ -2206,6 +2257,7 @@ func file_ingest_v1_ingest_proto_init() {
 		(*FeedResponse_Welcome)(nil),
 		(*FeedResponse_Ack)(nil),
 		(*FeedResponse_Rewind)(nil),
+		(*FeedResponse_Look)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

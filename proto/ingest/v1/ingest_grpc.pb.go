@@ -31,7 +31,7 @@ const (
 // Ingest receives the leases of DHCPv6 and DHCPv4 servers.
 type IngestClient interface {
 	// Feed is one session of a source. The first request is a Hello, which the node answers with a Welcome. Every later request is
-	// a Batch, or a Report if Welcome.takes_reports is set.
+	// a Batch, a Report if Welcome.takes_reports is set, or the Looked that answers a Look.
 	//
 	// Batches are numbered from 1, separately for each source and epoch. The node acknowledges a batch when a majority of voters
 	// has stored the batch on disk and the state machine has applied it. Acknowledgements come in order, and are cumulative.
@@ -79,7 +79,7 @@ type Ingest_FeedClient = grpc.BidiStreamingClient[FeedRequest, FeedResponse]
 // Ingest receives the leases of DHCPv6 and DHCPv4 servers.
 type IngestServer interface {
 	// Feed is one session of a source. The first request is a Hello, which the node answers with a Welcome. Every later request is
-	// a Batch, or a Report if Welcome.takes_reports is set.
+	// a Batch, a Report if Welcome.takes_reports is set, or the Looked that answers a Look.
 	//
 	// Batches are numbered from 1, separately for each source and epoch. The node acknowledges a batch when a majority of voters
 	// has stored the batch on disk and the state machine has applied it. Acknowledgements come in order, and are cumulative.

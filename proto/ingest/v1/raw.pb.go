@@ -32,6 +32,7 @@ type RawRequest struct {
 	//	*RawRequest_Hello
 	//	*RawRequest_Batch
 	//	*RawRequest_Report
+	//	*RawRequest_Looked
 	Request       isRawRequest_Request `protobuf_oneof:"request"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -101,6 +102,15 @@ func (x *RawRequest) GetReport() *Report {
 	return nil
 }
 
+func (x *RawRequest) GetLooked() *Looked {
+	if x != nil {
+		if x, ok := x.Request.(*RawRequest_Looked); ok {
+			return x.Looked
+		}
+	}
+	return nil
+}
+
 type isRawRequest_Request interface {
 	isRawRequest_Request()
 }
@@ -117,11 +127,17 @@ type RawRequest_Report struct {
 	Report *Report `protobuf:"bytes,3,opt,name=report,proto3,oneof"`
 }
 
+type RawRequest_Looked struct {
+	Looked *Looked `protobuf:"bytes,4,opt,name=looked,proto3,oneof"`
+}
+
 func (*RawRequest_Hello) isRawRequest_Request() {}
 
 func (*RawRequest_Batch) isRawRequest_Request() {}
 
 func (*RawRequest_Report) isRawRequest_Request() {}
+
+func (*RawRequest_Looked) isRawRequest_Request() {}
 
 // RawBatch is a Batch whose changes are still encoded.
 type RawBatch struct {
@@ -235,12 +251,13 @@ var File_ingest_v1_raw_proto protoreflect.FileDescriptor
 
 const file_ingest_v1_raw_proto_rawDesc = "" +
 	"\n" +
-	"\x13ingest/v1/raw.proto\x12\x13leasehold.ingest.v1\x1a\x16ingest/v1/ingest.proto\"\xb9\x01\n" +
+	"\x13ingest/v1/raw.proto\x12\x13leasehold.ingest.v1\x1a\x16ingest/v1/ingest.proto\x1a\x14ingest/v1/look.proto\"\xf0\x01\n" +
 	"\n" +
 	"RawRequest\x122\n" +
 	"\x05hello\x18\x01 \x01(\v2\x1a.leasehold.ingest.v1.HelloH\x00R\x05hello\x125\n" +
 	"\x05batch\x18\x02 \x01(\v2\x1d.leasehold.ingest.v1.RawBatchH\x00R\x05batch\x125\n" +
-	"\x06report\x18\x03 \x01(\v2\x1b.leasehold.ingest.v1.ReportH\x00R\x06reportB\t\n" +
+	"\x06report\x18\x03 \x01(\v2\x1b.leasehold.ingest.v1.ReportH\x00R\x06report\x125\n" +
+	"\x06looked\x18\x04 \x01(\v2\x1b.leasehold.ingest.v1.LookedH\x00R\x06lookedB\t\n" +
 	"\arequest\"\xec\x01\n" +
 	"\bRawBatch\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x17\n" +
@@ -269,20 +286,22 @@ var file_ingest_v1_raw_proto_goTypes = []any{
 	(*RawBatch)(nil),    // 1: leasehold.ingest.v1.RawBatch
 	(*Hello)(nil),       // 2: leasehold.ingest.v1.Hello
 	(*Report)(nil),      // 3: leasehold.ingest.v1.Report
-	(*ResyncBegin)(nil), // 4: leasehold.ingest.v1.ResyncBegin
-	(*ResyncEnd)(nil),   // 5: leasehold.ingest.v1.ResyncEnd
+	(*Looked)(nil),      // 4: leasehold.ingest.v1.Looked
+	(*ResyncBegin)(nil), // 5: leasehold.ingest.v1.ResyncBegin
+	(*ResyncEnd)(nil),   // 6: leasehold.ingest.v1.ResyncEnd
 }
 var file_ingest_v1_raw_proto_depIdxs = []int32{
 	2, // 0: leasehold.ingest.v1.RawRequest.hello:type_name -> leasehold.ingest.v1.Hello
 	1, // 1: leasehold.ingest.v1.RawRequest.batch:type_name -> leasehold.ingest.v1.RawBatch
 	3, // 2: leasehold.ingest.v1.RawRequest.report:type_name -> leasehold.ingest.v1.Report
-	4, // 3: leasehold.ingest.v1.RawBatch.resync_begin:type_name -> leasehold.ingest.v1.ResyncBegin
-	5, // 4: leasehold.ingest.v1.RawBatch.resync_end:type_name -> leasehold.ingest.v1.ResyncEnd
-	5, // [5:5] is the sub-list for method output_type
-	5, // [5:5] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	4, // 3: leasehold.ingest.v1.RawRequest.looked:type_name -> leasehold.ingest.v1.Looked
+	5, // 4: leasehold.ingest.v1.RawBatch.resync_begin:type_name -> leasehold.ingest.v1.ResyncBegin
+	6, // 5: leasehold.ingest.v1.RawBatch.resync_end:type_name -> leasehold.ingest.v1.ResyncEnd
+	6, // [6:6] is the sub-list for method output_type
+	6, // [6:6] is the sub-list for method input_type
+	6, // [6:6] is the sub-list for extension type_name
+	6, // [6:6] is the sub-list for extension extendee
+	0, // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_ingest_v1_raw_proto_init() }
@@ -291,10 +310,12 @@ func file_ingest_v1_raw_proto_init() {
 		return
 	}
 	file_ingest_v1_ingest_proto_init()
+	file_ingest_v1_look_proto_init()
 	file_ingest_v1_raw_proto_msgTypes[0].OneofWrappers = []any{
 		(*RawRequest_Hello)(nil),
 		(*RawRequest_Batch)(nil),
 		(*RawRequest_Report)(nil),
+		(*RawRequest_Looked)(nil),
 	}
 	file_ingest_v1_raw_proto_msgTypes[1].OneofWrappers = []any{
 		(*RawBatch_ResyncBegin)(nil),

@@ -1,0 +1,137 @@
+package feed
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/proof"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
+)
+
+// Looker is a Source that can prove that it has sent all leases of its server. The cluster needs this proof to answer "no lease" in DHCPv4,
+// and to end a lease by the clock.
+//
+// A Source without the method Look is taken at its word: whatever it has flushed counts as all that its server has, unless Condition.Away is
+// set. That is right only for a source that flushes each lease before the client gets it.
+type Looker interface {
+	Source
+	// Look looks at the server, and returns when everything that it has found was passed to the Sink of Run and flushed. DHCPv4 queries wait
+	// for it, so it should take milliseconds. A source that needs long to find all changes returns the time of its last complete look instead,
+	// and may look up the keys of the request. Look runs beside Run. It is not called before the first resync has been acknowledged, and two
+	// calls never overlap.
+	Look(ctx context.Context, request *ingestv1.Look) Proof
+}
+
+// Proof is the result of a look at a DHCP server. The zero value proves nothing.
+type Proof struct {
+	// Began is when the newest complete look began, from time.Now. Every lease that the server had then was sent, except those of LeftOut.
+	Began time.Time
+	// Checked has the keys of the request that this call has looked up at the server one by one. The leases that it found were sent.
+	Checked *ingestv1.Keys
+	// Partner says whether the server has the leases of the other servers of its source.
+	Partner ingestv1.Partner
+	// LeftOut has the addresses and prefixes of the server's leases that could not be read. The zero prefix stands for a lease whose address
+	// is unknown.
+	LeftOut []netip.Prefix
+}
+
+// Look calls the method Look of the source. For a source that is no Looker it returns what that interface describes. A wrapper around a
+// Source uses it for its own method Look.
+func Look(ctx context.Context, source Source, request *ingestv1.Look) Proof {
+	if l, ok := source.(Looker); ok {
+		return l.Look(ctx, request)
+	}
+	now := time.Now()
+	if r, ok := source.(Reporter); ok && r.Condition().Away {
+		return Proof{}
+	}
+	return Proof{Began: now}
+}
+
+// answerLooks answers the node's requests for a look, until ctx ends. The sending goroutine takes the answers from s.looked.
+func (s *session) answerLooks(ctx context.Context) {
+	for {
+		select {
+		case request := <-s.looks:
+			select {
+			case s.looked <- s.look(ctx, request):
+				signal(s.window.ready)
+			case <-ctx.Done():
+			}
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// look makes the source look at its server, and waits until the cluster has acknowledged what it found.
+func (s *session) look(ctx context.Context, request *ingestv1.Look) *ingestv1.Looked {
+	a, asked := s.agent, time.Now()
+	if !a.status.hasResynced() {
+		return &ingestv1.Looked{}
+	}
+	p := Look(ctx, a.source, request)
+	select {
+	case <-s.window.receipt():
+	case <-ctx.Done():
+		return &ingestv1.Looked{}
+	}
+	if !a.status.hasResynced() { // the source has failed meanwhile
+		return &ingestv1.Looked{}
+	}
+	out := &ingestv1.Looked{Checked: p.Checked, Partner: p.Partner}
+	if !p.Began.IsZero() {
+		out.AgeMs = new(milliseconds(asked.Sub(p.Began) + time.Millisecond - 1)) // rounded up: 0 means that the look began after the request
+	}
+	for _, prefix := range proof.Summarize(slices.Concat(p.LeftOut, a.leftOut.Prefixes(a.now())), a.family.ipv4()) {
+		out.LeftOut = append(out.LeftOut, prefix.String())
+	}
+	return out
+}
+
+// leaveOut records that the cluster lacks the lease of a refused change.
+func (a *Agent) leaveOut(c *ingestv1.Change) {
+	valid := max(c.GetUpsert().GetValid(), c.GetUpsert4().GetValid())
+	age := time.Duration(c.GetUpsert().GetAgeMs()+c.GetUpsert4().GetAgeMs()) * time.Millisecond
+	switch valid {
+	case 0: // no lease, or one that has ended
+	case binding.Infinity:
+		a.leftOut.Add(prefixOf(c), time.Time{})
+	default:
+		a.leftOut.Add(prefixOf(c), a.now().Add(time.Duration(valid)*time.Second-max(age, 0)))
+	}
+}
+
+// prefixOf returns the address or prefix of a lease or an end; the zero prefix if it has none.
+func prefixOf(c *ingestv1.Change) netip.Prefix {
+	var six interface {
+		GetKind() ingestv1.Kind
+		GetAddress() []byte
+		GetPrefixLength() uint32
+	}
+	switch c := c.GetChange().(type) {
+	case *ingestv1.Change_Upsert:
+		six = c.Upsert
+	case *ingestv1.Change_End:
+		six = c.End
+	case *ingestv1.Change_Upsert4:
+		return hostPrefix(c.Upsert4.GetAddress())
+	case *ingestv1.Change_End4:
+		return hostPrefix(c.End4.GetAddress())
+	default:
+		return netip.Prefix{}
+	}
+	p := hostPrefix(six.GetAddress())
+	if six.GetKind() == ingestv1.Kind_KIND_PD {
+		return netip.PrefixFrom(p.Addr(), int(min(six.GetPrefixLength(), 128)))
+	}
+	return p
+}
+
+func hostPrefix(address []byte) netip.Prefix {
+	a, _ := netip.AddrFromSlice(address)
+	return netip.PrefixFrom(a, a.BitLen())
+}
