@@ -13,13 +13,13 @@ import (
 	"github.com/leasehold/leasehold/internal/notfresh"
 )
 
-// After hours without a leader many leases have run out. Clients have renewed most of them, but the agents of the DHCP servers could not
-// report that. If the new leader ended these leases, relays would withdraw the routes of customers who are online. So it first waits until
-// the agents have reported the renewals (the "news" of AwaitsNews). Until then it ends no lease and confirms no read, so no node
-// answers relays. That is worth it only for leases that may have been renewed: see store.View.Overdue.
+// A restored or recovered state may have leases that another client has by now. So its leader waits briefly for the agents of all sources.
 //
-// A state that was restored or recovered may also have leases that another client has by now. So there the leader waits for the agents of all
-// sources.
+// The leader also waits if the cluster keeps no overdue leases: below format level 10, or with a grace time of 0. After hours without a leader
+// many leases have run out. Clients have renewed most of them, but the agents of the DHCP servers could not report that. If the new leader
+// ended these leases, relays would withdraw the routes of customers who are online. So it first waits until the agents have
+// reported the renewals (the "news" of AwaitsNews). Until then it ends no lease and confirms no read, so no node answers relays. That is worth
+// it only for leases that may have been renewed: see store.View.Overdue.
 
 // agentsInterval is how often the leader looks whether the agents have caught up.
 const agentsInterval = 500 * time.Millisecond
@@ -104,12 +104,16 @@ func (o *overdue) renewed(source string) binding.Time { return min(o.last, o.fed
 func (n *Node) overdueLeases(by binding.Time, o *overdue) map[string]uint64 {
 	v := n.sm.View()
 	defer v.Release()
+	if v.Grace() > 0 { // the store keeps such leases, and nodes answer with them
+		return nil
+	}
 	return v.Overdue(by, o.left(), o.renewed)
 }
 
 // all returns the leases for whose sources the leader waits, by source: those that have run out, and all of a revived source.
 func (o *overdue) all(ranOut map[string]uint64) map[string]uint64 {
-	out := maps.Clone(ranOut)
+	out := map[string]uint64{}
+	maps.Copy(out, ranOut)
 	for source, n := range o.revived {
 		out[source] = max(out[source], n)
 	}

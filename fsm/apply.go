@@ -109,6 +109,12 @@ func (f *FSM) applyEntry(e opened, r *Result) error {
 	if e.kind == TypeVouch && f.level.Load() >= ipv4Level {
 		return f.applyVouch(e, r)
 	}
+	if e.kind == TypeComplete && f.level.Load() >= proofLevel {
+		return f.applyComplete(e, r)
+	}
+	if e.kind == TypeGrace && f.level.Load() >= proofLevel {
+		return f.applyGrace(e, r)
+	}
 	if !e.ignorable {
 		return fmt.Errorf("%w: unknown type of entry: %s", ErrVersion, runNewer)
 	}
@@ -197,19 +203,24 @@ func (f *FSM) applyTick(e opened, r *Result) error {
 	if err := c.err(); err != nil {
 		return err
 	}
+	f.tick(int(limit), r)
+	return nil
+}
+
+// tick ends, sweeps and prunes at most limit entries of the store.
+func (f *FSM) tick(limit int, r *Result) {
 	s := f.store.Load()
 	if limit == 0 {
 		s.Advance(r.Index, r.Clock)
-		return nil
+		return
 	}
 	f.ended.Store(int64(r.Clock))
-	r.Counts, r.More = s.Maintain(r.Index, r.Clock, int(limit))
+	r.Counts, r.More = s.Maintain(r.Index, r.Clock, limit)
 	if r.More {
 		f.maintained.Store(0)
 	} else {
 		f.maintained.Store(int64(r.Clock))
 	}
-	return nil
 }
 
 func (f *FSM) applySettings(e opened, r *Result) error {

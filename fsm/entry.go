@@ -37,9 +37,11 @@ const (
 	TypeForget      Type = 8  // an operator ends bindings of a source; since level 6
 	TypeDocument    Type = 9  // an operator replaces a document; since level 8
 	TypeVouch       Type = 10 // the leader lists the IPv4 sources whose agents are up to date; since level 9
+	TypeComplete    Type = 11 // up to when agents have proved their sources complete; also a tick; since level 10
+	TypeGrace       Type = 12 // an operator sets the grace time of overdue leases; since level 10
 )
 
-var typeNames = [...]string{"", "changes", "resync-begin", "resync-end", "tick", "settings", "level", "checkpoint", "forget", "document", "vouch"}
+var typeNames = [...]string{"", "changes", "resync-begin", "resync-end", "tick", "settings", "level", "checkpoint", "forget", "document", "vouch", "complete", "grace"}
 
 // String returns the name of the log entry's type in lower case.
 func (t Type) String() string {

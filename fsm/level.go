@@ -14,20 +14,21 @@ import (
 // To add a level, add a constant here and its snapshot version to snapshotVersions. Code that proposes a newer type of entry must check
 // FSM.Level first.
 const (
-	FirstLevel    uint32 = 1 // the initial format level: allows log entries with changes, resyncs, ticks and settings
-	hashedLevel   uint32 = 2 // applied entries are hashed, checkpoints compare the hashes; levels can be raised
-	lastLevel     uint32 = 3 // ends that no source reports keep the client's last transaction
-	sweptLevel    uint32 = 4 // any source may send a swept lease again
-	silentLevel   uint32 = 5 // an expiry does not count as a transaction of the client
-	provenLevel   uint32 = 6 // a lease's address, relay or pool outranks its link name; a resync ends only leases that its server had
-	boundedLevel  uint32 = 7 // bindings move to other links a part at a time; leases keep their relays, and a second reporter
-	documentLevel uint32 = 8 // the cluster keeps documents: its policy, and revoked certificates
-	ipv4Level     uint32 = 9 // IPv4 leases and links; the leader vouches for their sources
-	MaxLevel      uint32 = ipv4Level
+	FirstLevel    uint32 = 1  // the initial format level: allows log entries with changes, resyncs, ticks and settings
+	hashedLevel   uint32 = 2  // applied entries are hashed, checkpoints compare the hashes; levels can be raised
+	lastLevel     uint32 = 3  // ends that no source reports keep the client's last transaction
+	sweptLevel    uint32 = 4  // any source may send a swept lease again
+	silentLevel   uint32 = 5  // an expiry does not count as a transaction of the client
+	provenLevel   uint32 = 6  // a lease's address, relay or pool outranks its link name; a resync ends only leases that its server had
+	boundedLevel  uint32 = 7  // bindings move to other links a part at a time; leases keep their relays, and a second reporter
+	documentLevel uint32 = 8  // the cluster keeps documents: its policy, and revoked certificates
+	ipv4Level     uint32 = 9  // IPv4 leases and links; the leader vouches for their sources
+	proofLevel    uint32 = 10 // agents prove that their sources are complete; leases are overdue until then
+	MaxLevel      uint32 = proofLevel
 )
 
 // snapshotVersions is the version of the snapshots that are written at each level.
-var snapshotVersions = [MaxLevel + 1]uint16{FirstLevel: 1, hashedLevel: 2, lastLevel: 3, sweptLevel: 3, silentLevel: 3, provenLevel: 4, boundedLevel: 5, documentLevel: 6, ipv4Level: 7}
+var snapshotVersions = [MaxLevel + 1]uint16{FirstLevel: 1, hashedLevel: 2, lastLevel: 3, sweptLevel: 3, silentLevel: 3, provenLevel: 4, boundedLevel: 5, documentLevel: 6, ipv4Level: 7, proofLevel: 8}
 
 // Level returns the active format level: the highest level that a log entry has set.
 func (f *FSM) Level() uint32 { return f.level.Load() }

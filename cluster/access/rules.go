@@ -37,7 +37,8 @@ func methodRules() map[string]rule {
 		peerv1.Peer_Term_FullMethodName:      {does: "ask for a node's clocks", roles: node},
 		peerv1.Peer_Describe_FullMethodName:  {does: "ask a node about itself", roles: node},
 
-		ingestv1.Ingest_Feed_FullMethodName: {does: "send leases", roles: feeder, passedOn: true, action: audit.Feed, repeated: true},
+		ingestv1.Proofs_Prove_FullMethodName: {does: "ask the agents for a look", roles: node},
+		ingestv1.Ingest_Feed_FullMethodName:  {does: "send leases", roles: feeder, passedOn: true, action: audit.Feed, repeated: true},
 
 		adminv1.Admin_Join_FullMethodName:               {does: "add a member to the cluster", roles: manages, passedOn: true, action: audit.Join, repeated: true},
 		adminv1.Admin_Leave_FullMethodName:              {does: "have a node leave the cluster", roles: operator, action: audit.Leave},

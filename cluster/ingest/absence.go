@@ -42,13 +42,13 @@ func (a *absence) text() string {
 
 func instant(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
-// FollowAgents runs until ctx ends. While this node is the leader, it detects sources whose agents have all disconnected. It also vouches for
-// each IPv4 source whose agents are up to date: it confirms that the cluster has all leases of that source. This confirmation allows nodes to
-// answer that an address is free.
+// FollowAgents runs until ctx ends. While this node is the leader, it detects sources whose agents have all disconnected. It also asks the
+// agents for looks at their servers, and records up to when each source is complete. Leases end by the clock only up to that time.
 func (s *Service) FollowAgents(ctx context.Context) {
-	var vouching sync.WaitGroup
-	defer vouching.Wait()
-	vouching.Go(func() { s.vouch(ctx) })
+	var running sync.WaitGroup
+	defer running.Wait()
+	running.Go(func() { s.vouch(ctx) })
+	running.Go(func() { s.keepComplete(ctx) })
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
 	for {

@@ -43,21 +43,28 @@ func (l *localSession) acknowledge(ctx context.Context) error {
 	}
 }
 
-// next returns the next batch in flight. Before it blocks, it sends the pending acknowledgement.
+// next returns the next batch in flight. Before it blocks, it sends the pending acknowledgement. It also sends the requests for a look,
+// because only one goroutine may send on the stream.
 func (l *localSession) next(ctx context.Context) (f pendingBatch, more bool, err error) {
-	select {
-	case f, more = <-l.flights:
-		return f, more, nil
-	default:
-	}
-	if err := l.sendAck(); err != nil {
-		return f, false, err
-	}
-	select {
-	case f, more = <-l.flights:
-		return f, more, nil
-	case <-ctx.Done():
-		return f, false, context.Cause(ctx)
+	for {
+		if err := l.sendLook(); err != nil {
+			return f, false, err
+		}
+		select {
+		case f, more = <-l.flights:
+			return f, more, nil
+		default:
+		}
+		if err := l.sendAck(); err != nil {
+			return f, false, err
+		}
+		select {
+		case f, more = <-l.flights:
+			return f, more, nil
+		case <-l.looks.due:
+		case <-ctx.Done():
+			return f, false, context.Cause(ctx)
+		}
 	}
 }
 

@@ -28,7 +28,7 @@ func (c *converter) upsert4(in *ingestv1.Lease4, held int64) (fsm.Change, *chang
 		Binding: binding.Binding{Valid: in.GetValid(), Stamp: in.GetStamp(), LinkName: c.keep(in.GetLinkName())}}}
 	b := &out.Binding
 	c.octets = l.Fill(b, c.octets)
-	if vss := binding.SubOption(l.RelayAgentInfo, subOptionVSS); len(vss) > 0 && vss[0] != vssGlobal {
+	if vss := binding.SubOption(l.RelayAgentInfo, subOptionVSS); len(vss) > 0 && vss[0] != vssGlobal && !c.vpns {
 		c.refused, c.refusedKey = c.refused+1, b.Key()
 		out.Change = binding.Change{Event: binding.End, Reason: binding.Deleted, Binding: binding.Binding{Prefix: b.Prefix, DUID: b.DUID}}
 	}

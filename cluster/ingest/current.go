@@ -11,9 +11,9 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// After an outage the leader waits until the agents have reported which leases were renewed meanwhile (cluster.Deps.Feeds). No agent says
-// when it has reported everything. So the leader assumes it when an agent has sent nothing for quietTime, or when its newest change
-// happened less than recentChange ago: a busy server always has something to send.
+// After an outage the leader waits until the agents have reported which leases were renewed meanwhile (cluster.Deps.Feeds). An agent
+// proves that by a look. Of one that answers no Look, or below format level 10, the leader assumes it when the agent has sent nothing for
+// quietTime, or when its newest change happened less than recentChange ago: a busy server always has something to send.
 //
 // Some agents only send a full list of all leases from time to time. Such an agent may have waited for the cluster in the middle of a list.
 // What it had listed by then is old, and only its next list has the renewals. So a batch that the agent held for longer than heldLong
@@ -160,7 +160,11 @@ func (s *Service) Feeds(source string) (connected, current bool) {
 	now := time.Now()
 	current = !s.awaitsAgents() || s.complete(source)
 	for l := range s.local.all[source] {
-		connected, current = true, current && l.progress.current(now) && !s.stating(l.session)
+		if connected = true; l.looks.takes && s.level() >= fsm.ProofLevel && ingestv1.OfAgent(l.session.Epoch) {
+			current = current && l.looks.proven().Complete >= l.since
+		} else {
+			current = current && l.progress.current(now) && !s.stating(l.session)
+		}
 	}
 	return connected, connected && current
 }

@@ -18,6 +18,7 @@ type (
 		Family(source string) binding.Family
 	}
 
+	nodeClock    interface{ Now() binding.Time }
 	newsAwaiter  interface{ AwaitsNews() bool }
 	agentAwaiter interface{ AwaitsAgents() bool }
 )
@@ -30,6 +31,7 @@ var (
 	_ familyFinder = (*fsm.FSM)(nil)
 	_ comparer     = (*fsm.FSM)(nil)
 
+	_ nodeClock    = (*cluster.Node)(nil)
 	_ newsAwaiter  = (*cluster.Node)(nil)
 	_ agentAwaiter = (*cluster.Node)(nil)
 )
@@ -42,6 +44,7 @@ type optional struct {
 	poolTaker    poolTaker
 	familyFinder familyFinder
 	comparer     comparer
+	nodeClock    nodeClock
 	newsAwaiter  newsAwaiter
 	agentAwaiter agentAwaiter
 }
@@ -53,6 +56,7 @@ func findOptional(node Node, sessions Sessions) (o optional) {
 	o.poolTaker, _ = sessions.(poolTaker)
 	o.familyFinder, _ = sessions.(familyFinder)
 	o.comparer, _ = sessions.(comparer)
+	o.nodeClock, _ = node.(nodeClock)
 	o.newsAwaiter, _ = node.(newsAwaiter)
 	o.agentAwaiter, _ = node.(agentAwaiter)
 	return o

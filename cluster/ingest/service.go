@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/forward"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/binding"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -61,6 +62,17 @@ func (s *Service) level() uint32 {
 	return 0
 }
 
+// now returns the cluster time, or an earlier time; 0 if neither Node nor Sessions knows it.
+func (s *Service) now() binding.Time {
+	switch {
+	case s.optional.nodeClock != nil:
+		return s.optional.nodeClock.Now()
+	case s.optional.clock != nil:
+		return s.optional.clock.Clock()
+	}
+	return 0
+}
+
 // Dialer provides gRPC connections to other nodes. *rpc.Pool implements it.
 type Dialer interface {
 	// Conn returns a connection to a node's gRPC address. The dialer owns the connection: the caller must not close it.
@@ -70,6 +82,7 @@ type Dialer interface {
 // Service is a node's gRPC ingest service, which receives leases from feeders.
 type Service struct {
 	ingestv1.UnimplementedIngestServer
+	ingestv1.UnimplementedProofsServer
 	node     Node
 	sessions Sessions
 	optional optional

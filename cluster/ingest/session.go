@@ -41,6 +41,10 @@ type localSession struct {
 	settled   bool           // whether the source was seen to have that family; likewise
 	ipv4      atomic.Bool    // whether the session is known to be of an IPv4 source
 	assurance assurance
+	looks     looks
+	began     time.Time
+	since     binding.Time  // cluster time when the session began, at least 1
+	ended     chan struct{} // closed when the session has ended
 
 	again atomic.Bool // whether the feeder must send a resync
 
@@ -58,7 +62,8 @@ type arrival struct {
 func newLocalSession(s *Service, stream ingestv1.Ingest_FeedServer, session fsm.Session, instance string) *localSession {
 	limit := sessionLimit(s.open.Load())
 	return &localSession{service: s, stream: stream, session: session, hello: clip(instance, maxInstance), arrivals: make(chan arrival, maxArrivals),
-		flights: make(chan pendingBatch, maxInFlight), limit: limit, room: semaphore.NewWeighted(limit)}
+		flights: make(chan pendingBatch, maxInFlight), limit: limit, room: semaphore.NewWeighted(limit),
+		looks: looks{due: make(chan struct{}, 1)}, began: time.Now(), since: max(s.now(), 1), ended: make(chan struct{})}
 }
 
 // sessionLimit returns how many octets a new session may have in flight, given the number of sessions including the new one. The limit stays
@@ -81,6 +86,8 @@ func (s *Service) serve(ctx context.Context, stream ingestv1.Ingest_FeedServer, 
 	}
 	l.assurance.resumed.Store(known && !ingestv1.OfAgent(session.Epoch)) // an agent's reports show whether its resync is complete
 	l.progress.begin(known, s.fedLately(session.Source), time.Now())
+	l.looks.takes = hello.GetLooks()
+	defer close(l.ended)
 	s.local.begin(l)
 	defer l.reconsider()
 	defer s.local.end(l)
@@ -127,7 +134,7 @@ func (l *localSession) receive(ctx context.Context) error {
 	}
 }
 
-// take keeps a feeder's report, or accepts its batch, which came at the time received.
+// take keeps a feeder's report or proof, or accepts its batch, which came at the time received.
 func (l *localSession) take(ctx context.Context, r *ingestv1.RawRequest, received time.Time) error {
 	if report := r.GetReport(); report != nil {
 		l.progress.heard(away(report), received)
@@ -138,9 +145,12 @@ func (l *localSession) take(ctx context.Context, r *ingestv1.RawRequest, receive
 		}
 		return nil
 	}
+	if looked := r.GetLooked(); looked != nil {
+		return l.takeLooked(looked)
+	}
 	batch := r.GetBatch()
 	if batch == nil {
-		return status.Error(codes.InvalidArgument, "every request after the Hello must be a Batch or a Report")
+		return status.Error(codes.InvalidArgument, "every request after the Hello must be a Batch, a Report or a Looked")
 	}
 	l.progress.took(batch, received)
 	octets := min(max(int64(proto.Size(batch)), l.limit/maxArrivals), l.limit)
@@ -214,6 +224,7 @@ func (l *localSession) entry(batch *ingestv1.RawBatch, received time.Time) ([]by
 	case len(batch.GetChanges()) > 0:
 		held := int64(batch.GetHeldMs()) + time.Since(received).Milliseconds()
 		l.convert.pools, l.convert.packs = l.service.takesPools(), l.service.level() >= fsm.PackedLevel
+		l.convert.vpns = l.service.level() >= fsm.ProofLevel
 		var changes []byte
 		if changes, err = join(batch.GetChanges()); err == nil {
 			if entry, err = l.convert.entry(s, changes, held); err == nil {

@@ -11,8 +11,9 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// Nodes answer that an IPv4 address is free only while the leader vouches for its source (fsm/store/doubt.go). The leader does so while a
-// feeder of the source has a session, has completed a resync, and keeps up with its server.
+// Where there is no proof by a look, the leader estimates whether a feeder is up to date: it has a session, has completed a resync, and keeps
+// up with its server. The estimate serves feeders that answer no Look, and format level 9, at which the leader vouches for IPv4 sources
+// (fsm/store/doubt.go).
 const (
 	vouchEvery  = store.VouchFor / 5
 	reportLasts = 3 * time.Second // an IPv4 agent reports every second; without that it may be frozen, or cut off
@@ -25,6 +26,7 @@ type assurance struct {
 	resumed  atomic.Bool  // whether the feeder may have completed a resync, in this session or an earlier one of its epoch
 	reported atomic.Bool  // whether a report has come
 	until    atomic.Int64 // Unix nanoseconds: until when the newest report proves that the feeder keeps up
+	away     atomic.Bool  // whether the newest report says that the feeder cannot read its server
 	caughtUp atomic.Bool  // whether the feeder has sent everything since it last failed to keep up
 }
 
@@ -34,6 +36,7 @@ func (l *localSession) heard(r *ingestv1.Report, at time.Time) {
 	if !a.reported.Swap(true) {
 		limit = firstLag
 	}
+	a.away.Store(away(r))
 	keepsUp := !away(r) && r.GetLagMs() <= uint64(limit.Milliseconds())
 	if l.ipv4.Load() && r.ResyncAgeMs != nil && l.progress.ranOn && !a.resumed.Load() && l.hasBegun() {
 		a.resumed.Store(true)
@@ -89,6 +92,14 @@ func (l *localSession) upToDate(now time.Time) bool {
 	return a.caughtUp.Load()
 }
 
+// seemsComplete estimates whether the cluster has all leases of the server of a feeder that answers no Look.
+func (l *localSession) seemsComplete(now time.Time) bool {
+	if l.ipv4.Load() {
+		return l.upToDate(now)
+	}
+	return !l.assurance.away.Load() && l.progress.current(now) && !l.service.stating(l.session)
+}
+
 // vouch proposes which IPv4 sources are up to date, again and again and whenever that changes, until ctx ends. Only a leader has sessions.
 // Without IPv4 sources it proposes nothing.
 func (s *Service) vouch(ctx context.Context) {
@@ -105,7 +116,7 @@ func (s *Service) vouch(ctx context.Context) {
 			return
 		}
 		sources := s.upToDate()
-		if slices.Equal(sources, last) && (len(sources) == 0 || !again) {
+		if s.level() >= fsm.ProofLevel || slices.Equal(sources, last) && (len(sources) == 0 || !again) {
 			continue
 		}
 		last = sources
@@ -119,7 +130,7 @@ func (s *Service) vouch(ctx context.Context) {
 func (s *Service) upToDate() (numbers []uint16) {
 	names := s.local.upToDate(time.Now())
 	m := s.optional.viewer
-	if len(names) == 0 || m == nil || s.level() < fsm.IPv4Level {
+	if len(names) == 0 || m == nil || s.level() != fsm.IPv4Level {
 		return nil
 	}
 	v := m.View()

@@ -17,6 +17,10 @@ type Entry struct {
 	Source          uint16 // number of the source that owns the binding
 	Chain           Chain
 	Options         []byte // client options
+
+	// GraceUntil is set if the source's agents have not proved that the cluster has all renewals up to the end of the valid lifetime. After
+	// that end the lease is overdue, until this time: see Lifetimes. Otherwise it is 0.
+	GraceUntil Time
 }
 
 // Client holds the bindings of one client on one link. A leasequery answer groups bindings in the same way (RFC 5460 5.2.1). A cursor

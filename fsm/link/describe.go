@@ -54,11 +54,15 @@ func (t *Table) describe(e *Effect, id binding.LinkID) {
 	old := r.set
 	x := &set{prefixes: t.links.Prefixes(id), identity: t.links.Identity(id)}
 	for _, ref := range t.defined[id] {
-		x.labels = append(x.labels, ref.source+"/"+ref.definition.label)
+		label, agent := ref.definition.label, ""
+		if r.prefix.Addr().Is4() {
+			label, agent = ref.definition.split()
+		}
+		x.labels = append(x.labels, ref.source+"/"+label)
 		x.relays = append(x.relays, ref.definition.relays...)
 		x.pools = append(x.pools, ref.definition.pools...)
 		if r.prefix.Addr().Is4() {
-			x.servers = append(x.servers, Server{Source: ref.source, Pools: ref.definition.pools})
+			x.servers = append(x.servers, Server{Source: ref.source, Agent: agent, Pools: ref.definition.pools})
 		}
 	}
 	x.relays = canonical(x.relays, netip.Addr.Compare)

@@ -10,6 +10,8 @@ import (
 
 // Links is an immutable snapshot of the link table. It may be read from any goroutine.
 type Links struct {
+	agents *agentCache // only in a snapshot
+
 	chunks     []*chunk            // what is known of each link, by number
 	n          int                 // links in use
 	configured prefixLinks         // the configured links by prefix

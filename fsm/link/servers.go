@@ -11,6 +11,7 @@ import (
 // different pools.
 type Server struct {
 	Source string
+	Agent  string         // the agent of the source whose server has the link; empty if that is not known
 	Pools  []netip.Prefix // the source's pools on the link, sorted
 }
 

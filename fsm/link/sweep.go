@@ -7,16 +7,26 @@ import (
 
 // BeginSweep begins a resync of a source's link definitions. The source must send each definition again before EndSweep is called; EndSweep
 // removes all other definitions of the source.
-func (t *Table) BeginSweep(name string) {
+func (t *Table) BeginSweep(name string) { t.BeginSweepOf(name, anyAgent) }
+
+func anyAgent(string) bool { return true }
+
+// BeginSweepOf is like BeginSweep, but only for the definitions whose agent (see DefineFor) is selected.
+func (t *Table) BeginSweepOf(name string, selected func(agent string) bool) {
 	if s := t.sources[name]; s != nil {
 		for _, d := range s.definitions {
-			d.stated = false
+			if _, agent := d.split(); selected(agent) {
+				d.stated = false
+			}
 		}
 	}
 }
 
 // EndSweep removes the link definitions that the source has not sent since its last BeginSweep.
-func (t *Table) EndSweep(name string) Effect {
+func (t *Table) EndSweep(name string) Effect { return t.EndSweepOf(name, anyAgent) }
+
+// EndSweepOf is like EndSweep, but removes only definitions whose agent is selected.
+func (t *Table) EndSweepOf(name string, selected func(agent string) bool) Effect {
 	s := t.sources[name]
 	if s == nil {
 		return Effect{Source: name}
@@ -30,7 +40,8 @@ func (t *Table) EndSweep(name string) Effect {
 		e.Changed = true
 	}
 	for _, label := range slices.Sorted(maps.Keys(s.definitions)) {
-		if d := s.definitions[label]; !d.stated {
+		d := s.definitions[label]
+		if _, agent := d.split(); !d.stated && selected(agent) {
 			one := t.replace(name, d, nil)
 			e.Names = append(e.Names, one.Names...)
 			e.Prefixes = append(e.Prefixes, one.Prefixes...)

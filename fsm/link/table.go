@@ -60,6 +60,7 @@ func New() *Table {
 func (t *Table) Snapshot() *Links {
 	if t.taken == nil {
 		links := t.links
+		links.agents = &agentCache{within: map[[3]string]bool{}}
 		t.taken = &links
 		t.epoch++
 		t.sharing = true

@@ -58,12 +58,7 @@ func claimOf(duid []byte, e *entry) claim {
 }
 
 // expiry is when the lease runs out that a source claims in a conflict.
-func (c *claim) expiry() binding.Time {
-	if at, ends := binding.Expiry(c.valid, c.lt); ends {
-		return at
-	}
-	return never
-}
+func (c *claim) expiry() binding.Time { return expiryOf(c.valid, c.lt) }
 
 // lifetimeSlack is by how much a lease may outlast another, in milliseconds, without the two being in conflict.
 const lifetimeSlack = 60_000
@@ -90,6 +85,9 @@ func (s *Store) dispute(lostDUID []byte, lost *entry, wonDUID []byte, won *entry
 		s.settled(lost)
 		return
 	}
+	if s.proves && lost.ipv4() && !lost.ended() && x.source != y.source && !bytes.Equal(lostDUID, wonDUID) {
+		s.noteContest(lostDUID, lost)
+	}
 	x.duid, y.duid = bytes.Clone(x.duid), bytes.Clone(y.duid)
 	s.disputes.add(disputeKey{lost.address(), lost.source, x.agent}, dispute{lost: x, won: y, gen: lost.gen, kind: kind, first: s.clock, last: s.clock})
 }
@@ -104,6 +102,7 @@ func (s *Store) agentOf(e *entry) string {
 
 // settled removes the conflict of e's agent for e's address, because the agent has sent a newer report.
 func (s *Store) settled(e *entry) {
+	s.contests.settle(e)
 	d := &s.disputes
 	if len(d.rows) == 0 {
 		return

@@ -10,8 +10,8 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// In DHCPv4 leasequery, the answer "no lease" cuts a customer off, and the cluster knows only the leases that agents have reported. So an
-// IPv4 source is in doubt unless the leader keeps vouching for it. If the reports stop, or the leader fails, the last vouch times out.
+// At format level 9, an IPv4 source is in doubt unless the leader keeps vouching for it. If the agent's reports stop, or the leader fails, the
+// last vouch times out. A vouch is a promise and no proof, so from level 10 on nodes decide by judge.go instead.
 
 // VouchFor is how long an IPv4 source counts as up to date after the leader has vouched for it. Afterwards the source is in doubt.
 const VouchFor = 5 * time.Second
@@ -85,22 +85,26 @@ func (s *Store) mayHaveLost(src *source, st *statement, end StatementEnd) bool {
 
 // trusted is the trust in a view's IPv4 sources, in the form that answers need. It is built on first use.
 type trusted struct {
-	once     sync.Once
-	byName   map[string]*trust
-	linkless []*trust // sources without links: any address may be theirs
-	stated   bool
+	once         sync.Once
+	byName       map[string]*source // of both families
+	withoutLinks []*source          // from format level 10 on: IPv4 sources without links that may have more leases
+	linkless     []*trust           // sources without links: any address may be theirs
+	stated       bool
 }
 
 func (st *state) trust() *trusted {
 	t := &st.trusted
 	t.once.Do(func() {
-		t.byName = map[string]*trust{}
+		t.byName = map[string]*source{}
 		for i := range st.resyncs {
 			src := &st.resyncs[i]
-			if src.family != binding.IPv4 {
+			if t.byName[src.name] = src; src.family != binding.IPv4 {
 				continue
 			}
-			t.byName[src.name], t.stated = &src.trust, t.stated || src.lastResync > 0
+			t.stated = t.stated || src.lastResync > 0
+			if src.linkless && src.counts() {
+				t.withoutLinks = append(t.withoutLinks, src)
+			}
 			if src.linkless && (src.trust.vouched != 0 || src.resyncing) { // not single leases that an operator has pushed
 				t.linkless = append(t.linkless, &src.trust)
 			}
@@ -111,15 +115,19 @@ func (st *state) trust() *trusted {
 
 func (t *trusted) holds(source string, now binding.Time) bool {
 	x := t.byName[source]
-	return x != nil && x.holds(now)
+	return x != nil && x.trust.holds(now)
 }
+
+// sourceNamed returns the source with this name, or nil.
+func (st *state) sourceNamed(name string) *source { return st.trust().byName[name] }
 
 var _ binding.View4 = (*View)(nil)
 
 // Stated4 reports whether any IPv4 source has completed a resync.
 func (v *View) Stated4() bool { return v.trust().stated }
 
-// Vacancy returns the status of an IPv4 address, assuming that the address has no active lease. The first matching rule applies:
+// Vacancy returns the status of an IPv4 address, assuming that the address has no active lease. It relies on proofs that are up to
+// VouchFor old, so it may miss a new lease. The first matching rule applies:
 //
 //	the address is in a pool of a source that is not in doubt   Free: servers that share a pool also share its leases
 //	the address is in a pool of a source in doubt               InDoubt
@@ -147,10 +155,20 @@ func (v *View) Vacancy(a netip.Addr, now binding.Time) binding.Vacancy {
 // AppendPools appends to dst the pools whose unleased addresses have the status binding.Free. The pools are whole: leased addresses are not
 // cut out. The pools are sorted by address, and do not overlap.
 func (v *View) AppendPools(dst []binding.Pool, now binding.Time) []binding.Pool {
-	t, from := v.trust(), len(dst)
+	t := v.trust()
+	return v.appendPools(dst, func(source string) bool { return t.holds(source, now) })
+}
+
+// AppendAllPools is like AppendPools, but also appends the pools of sources that are in doubt.
+func (v *View) AppendAllPools(dst []binding.Pool) []binding.Pool {
+	return v.appendPools(dst, func(string) bool { return true })
+}
+
+func (v *View) appendPools(dst []binding.Pool, of func(source string) bool) []binding.Pool {
+	from := len(dst)
 	for id := range v.links.All() {
 		for _, server := range v.links.Servers(id) {
-			if t.holds(server.Source, now) {
+			if of(server.Source) {
 				dst = appendWithin(dst, id, server.Pools, v.links.Prefixes(id))
 			}
 		}

@@ -22,9 +22,10 @@ type entry struct {
 	lt        binding.Time
 	mark      uint64       // number of the entry's last change
 	own       bool         // for an end: the store ended the binding itself, and lt is the client's last transaction
+	overdue   bool         // for an active lease: it has run out, and is kept because its source may have renewed it; see overdue.go
 	replaced  bool         // for an active lease: its client has got another lease since this one was last sent; see replaceMissing
 	kept      bool         // for an end: it is kept for at least keepRelaysFor, because of its relay chain
-	until     binding.Time // for an end: it is kept at least until this time, even if the history is shorter
+	until     binding.Time // for an end: it is kept at least until this time, even if the history is shorter; for an overdue lease: it is due again then
 	second    second       // for an active lease: its second reporter
 	chain     []byte
 	name      []byte
@@ -33,7 +34,7 @@ type entry struct {
 
 // The encoding of an entry within a record:
 //
-//	 0 kind (2 bits), state (3 bits), own (1 bit), replaced or, of an end, kept (1 bit), second (1 bit)
+//	 0 kind (2 bits), state (3 bits), own or, of an active lease, overdue (1 bit), replaced or, of an end, kept (1 bit), second (1 bit)
 //	 1 length of the prefix, 128 for an address, 32 for an IPv4 address (kind NA)
 //	 2 chain, 3 name, 4 options: number of the octet string in the record, from 1; 0 for none
 //	 5 generation
@@ -45,13 +46,14 @@ type entry struct {
 //	24 time        6   last transaction; for an end that a session reported (not own): when it ended
 //	30 mark        8
 //	38 address     as many octets as the length has significant ones
-//	   until       6   only of an end
 //	   second      8   only of a lease in force that has a second reporter: see source_second.go
+//	   until       6   only of an end, or of an overdue lease
 const (
 	entryHead  = 38
 	entryUntil = 6
 
 	packedOwn      = 1 << 5
+	packedOverdue  = packedOwn
 	packedReplaced = 1 << 6
 	packedKept     = packedReplaced
 	packedSecond   = 1 << 7
@@ -95,7 +97,17 @@ func (e *entry) address() address {
 	return address{octets: e.octets, bits: e.bits, delegated: e.delegated()}
 }
 
-// due returns when the entry needs maintenance: when an active binding expires, or when an end is pruned.
+// expiry returns when the lifetime of a lease runs out.
+func (e *entry) expiry() binding.Time { return expiryOf(e.valid, e.lt) }
+
+func expiryOf(valid uint32, lt binding.Time) binding.Time {
+	if at, ok := binding.Expiry(valid, lt); ok {
+		return at
+	}
+	return never
+}
+
+// due returns when the entry needs maintenance: when an active binding expires or is overdue again, or when an end is pruned.
 func (e *entry) due(history binding.Time) binding.Time {
 	return dueOf(e.state, e.valid, e.lt, e.mark, e.until, history, e.kept)
 }
@@ -107,10 +119,7 @@ func dueOf(s binding.State, valid uint32, lt binding.Time, mark uint64, until, h
 		}
 		return max(markTime(mark)+history, until)
 	}
-	if at, ok := binding.Expiry(valid, lt); ok {
-		return at
-	}
-	return never
+	return max(expiryOf(valid, lt), until)
 }
 
 // order is the place of an entry among those of its client: kind, address, length, live before ended, oldest end first.
@@ -156,7 +165,9 @@ type packed []byte
 
 func (p packed) kind() binding.Kind   { return binding.Kind(p[0] & 3) }
 func (p packed) state() binding.State { return binding.State(p[0] >> 2 & 7) }
-func (p packed) own() bool            { return p[0]&packedOwn != 0 }
+func (p packed) own() bool            { return p[0]&packedOwn != 0 && p.state() != binding.Active }
+func (p packed) overdue() bool        { return p[0]&packedOverdue != 0 && p.state() == binding.Active }
+func (p packed) expiry() binding.Time { return expiryOf(p.valid(), p.lt()) }
 func (p packed) replaced() bool       { return p[0]&packedReplaced != 0 && p.state() == binding.Active }
 func (p packed) kept() bool           { return p[0]&packedKept != 0 && p.state() != binding.Active }
 func (p packed) bits() uint8          { return p[1] }
@@ -183,10 +194,10 @@ func (p packed) octets() (o [16]byte) {
 }
 
 func (p packed) until() binding.Time {
-	if p.state() == binding.Active {
+	if p.state() == binding.Active && p[0]&packedOverdue == 0 {
 		return 0
 	}
-	return get48(p[entryHead+addressOctets(p[1]):])
+	return get48(p[p.size()-entryUntil:])
 }
 
 // size is the number of octets of the entry in its client's record in the store.
@@ -195,7 +206,7 @@ func (p packed) size() int {
 	if p.state() != binding.Active {
 		return n + entryUntil
 	}
-	return n + int(p[0]/packedSecond)*secondOctets
+	return n + int(p[0]/packedSecond)*secondOctets + int(p[0]/packedOverdue&1)*entryUntil
 }
 
 func (p packed) due(history binding.Time) binding.Time {
@@ -235,7 +246,7 @@ func (p packed) renew(e *entry) {
 func appendEntry(dst []byte, e *entry, chain, name, options, secondName uint8) []byte {
 	var head [entryHead]byte
 	head[0] = uint8(e.kind) | uint8(e.state)<<2
-	if e.own {
+	if e.own || e.overdue {
 		head[0] |= packedOwn
 	}
 	head[1] = e.bits
@@ -252,13 +263,13 @@ func appendEntry(dst []byte, e *entry, chain, name, options, secondName uint8) [
 	}
 	dst = append(dst, head[:]...)
 	dst = append(dst, e.octets[:addressOctets(e.bits)]...)
-	if e.ended() {
+	if e.hasSecond() {
+		dst = e.second.append(dst, secondName)
+	}
+	if e.ended() || e.overdue {
 		var u [entryUntil]byte
 		put48(u[:], e.until)
 		dst = append(dst, u[:]...)
-	}
-	if e.hasSecond() {
-		dst = e.second.append(dst, secondName)
 	}
 	return dst
 }

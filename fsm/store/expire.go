@@ -12,9 +12,9 @@ import (
 func (s *Store) Maintain(index uint64, clock binding.Time, limit int) (c Counts, more bool) {
 	s.begin(index, clock)
 	defer s.mu.Unlock()
-	left := limit
+	left, horizon := limit, s.horizon()
 	for ; left > 0; left-- {
-		d, ok := s.nextDue()
+		d, ok := s.nextDue(horizon)
 		if !ok {
 			break
 		}
@@ -24,6 +24,9 @@ func (s *Store) Maintain(index uint64, clock binding.Time, limit int) (c Counts,
 		if src.sweeping && left > 0 {
 			left -= s.sweep(src, left, &c)
 		}
+		if s.proves && left > 0 {
+			left -= s.endOverdue(src, left, &c)
+		}
 	}
 	if s.level >= boundedLevel { // only the review moves bindings, so it gets a budget that sweeps cannot use up
 		left = min(limit, reviewLimit)
@@ -31,23 +34,23 @@ func (s *Store) Maintain(index uint64, clock binding.Time, limit int) (c Counts,
 	s.review(left)
 	_, more = s.links.Review()
 	for _, src := range s.sources {
-		more = more || src.sweeping
+		more = more || src.sweeping || src.proof.overdue.walking
 	}
 	if !more {
-		_, more = s.nextDue()
+		_, more = s.nextDue(horizon)
 	}
 	return c, more
 }
 
-// nextDue finds the first entry that is due. It searches in key order, which does not depend on the page layout, so the result is the same
+// nextDue finds the first entry that is due by the given time. It searches in key order, which does not depend on the page layout, so the result is the same
 // on every node. On the way, it recomputes the bounds of pages in which nothing is due.
-func (s *Store) nextDue() (move, bool) {
+func (s *Store) nextDue(by binding.Time) (move, bool) {
 	var p path
-	for s.clients.seekDue(&p, s.clock) {
+	for s.clients.seekDue(&p, by) {
 		for i := range p.page.count() {
 			r := p.page.record(i)
 			for e := range r.all {
-				if e.due(s.history) <= s.clock {
+				if e.due(s.history) <= by {
 					return move{p.page.place(i), bytes.Clone(r.duid()), e.order()}, true
 				}
 			}
@@ -68,7 +71,7 @@ func (s *Store) settleDue(d move, c *Counts) {
 		}
 		return
 	}
-	if s.finishAt(d, binding.Expired) {
+	if s.expire(d) {
 		c.Expired++
 	}
 }

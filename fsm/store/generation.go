@@ -75,7 +75,7 @@ func (src *source) generation() uint8 {
 func (src *source) clear(gen uint8) {
 	for i := range src.statements {
 		if seen := src.statements[i].seen; seen != nil {
-			seen[gen] = proof{}
+			seen[gen] = repeats{}
 		}
 	}
 	if src.sentences != nil {

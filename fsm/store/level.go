@@ -7,6 +7,7 @@ const (
 	silentLevel  = 5
 	provenLevel  = 6
 	boundedLevel = 7
+	proofLevel   = 10
 )
 
 // SetLevel makes the store apply changes by the rules of a format level from now on. A level below the active one changes nothing.
@@ -24,5 +25,8 @@ func (s *Store) SetLevel(level uint32) {
 		s.epochs.collect()
 		s.current = nil
 		s.links.DeferMoves()
+	}
+	if s.level >= proofLevel && !s.proves {
+		s.beginProofs()
 	}
 }

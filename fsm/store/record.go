@@ -103,7 +103,7 @@ func (r record) bounds(history binding.Time) (due binding.Time, newest uint64) {
 func (r record) unpack(p packed) entry {
 	return entry{
 		kind: p.kind(), state: p.state(), bits: p.bits(), gen: p.gen(), octets: p.octets(), source: p.source(), iaid: p.iaid(),
-		preferred: p.preferred(), valid: p.valid(), stamp: p.stamp(), lt: p.lt(), mark: p.mark(), own: p.own(), until: p.until(),
+		preferred: p.preferred(), valid: p.valid(), stamp: p.stamp(), lt: p.lt(), mark: p.mark(), own: p.own(), overdue: p.overdue(), until: p.until(),
 		replaced: p.replaced(), kept: p.kept(), second: r.second(p), chain: r.text(p[2]), name: r.text(p[3]), options: r.text(p[4]),
 	}
 }
@@ -157,6 +157,9 @@ func (c *Cursor) unpack(r record, out *binding.Client) (matched bool) {
 		}
 		e.LastTransaction, e.Change, e.Changed, e.Source = p.lt(), p.mark(), markTime(p.mark()), p.source()
 		e.Chain = chain
+		if c.st.waiting != nil && e.State == binding.Active {
+			e.GraceUntil = c.st.graceUntil(p, e)
+		}
 		if n := p[4]; n != 0 {
 			e.Options = r.text(n)
 		}

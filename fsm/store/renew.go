@@ -58,7 +58,7 @@ func (s *Store) renew(src *source, p *path, off int, duid []byte, e *entry) outc
 		return unchanged
 	}
 	e.mark = s.nextMark(lh)
-	if !sameTexts || old.source != e.source {
+	if !sameTexts || old.source != e.source || old.overdue {
 		e.second.name = bytes.Clone(e.second.name)
 		s.restate(lh, duid, old.clone(), e, sameChain)
 		return changed

@@ -81,7 +81,7 @@ func (x *restorer) u64() uint64 { return binary.LittleEndian.Uint64(x.next(8)) }
 func (x *restorer) header() error {
 	s := x.s
 	magic := string(x.next(len(snapshotMagic)))
-	if s.judges = magic == judgingMagic; x.err == nil && !s.judges && magic != snapshotMagic {
+	if s.judges = magic == judgingMagic || magic == provingMagic; x.err == nil && !s.judges && magic != snapshotMagic {
 		return fmt.Errorf("%w: begins with %q, want %q", ErrSnapshot, magic, snapshotMagic)
 	}
 	s.index, s.clock, s.mark = x.u64(), binding.Time(x.u64()), x.u64()
@@ -104,7 +104,16 @@ func (x *restorer) header() error {
 		if err != nil {
 			return err
 		}
-		return s.parseStatements(statements)
+		if err := s.parseStatements(statements); err != nil {
+			return err
+		}
+	}
+	if magic == provingMagic {
+		completeness, err := x.piece("completeness")
+		if err != nil {
+			return err
+		}
+		return s.parseCompleteness(completeness)
 	}
 	return nil
 }
@@ -277,7 +286,7 @@ func (r record) validateEntry(off, sources int, chain *uint8) (int, error) {
 	}
 	prefix := netip.PrefixFrom(netip.AddrFrom16(p.octets()), int(p.bits()))
 	switch {
-	case p.own() && p.state() == binding.Active || p.hasSecond() && p.state() != binding.Active ||
+	case p.overdue() && p.until() < p.expiry() || p.hasSecond() && p.state() != binding.Active ||
 		p.kind() > binding.PD || p.kind() != binding.PD && p.bits() != 128 && !p.ipv4() || prefix != prefix.Masked():
 		return 0, fmt.Errorf("%w: kind %d of %v", ErrSnapshot, p[0], prefix)
 	case p.source() == 0 || int(p.source()) > sources:

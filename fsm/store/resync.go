@@ -26,16 +26,16 @@ type Statement struct {
 type statement struct {
 	Statement
 	gen   uint8
-	began binding.Time // by cluster time
-	last  uint64       // the number of the store's last change when it began
-	open  bool         // between its begin and its end
-	lost  bool         // a later resync of the same agent omitted the remaining bindings of this one, but did not prove that they ended
-	seen  *[256]proof  // while it is open: the bindings that it has repeated, by their previous generation
+	began binding.Time  // by cluster time
+	last  uint64        // the number of the store's last change when it began
+	open  bool          // between its begin and its end
+	lost  bool          // a later resync of the same agent omitted the remaining bindings of this one, but did not prove that they ended
+	seen  *[256]repeats // while it is open: the bindings that it has repeated, by their previous generation
 }
 
-// proof summarizes the bindings of an earlier generation that an open resync has repeated. stamp is the time of the newest transaction that
+// repeats summarizes the bindings of an earlier generation that an open resync has repeated. stamp is the time of the newest transaction that
 // it repeated unchanged.
-type proof struct {
+type repeats struct {
 	any    bool
 	back   bool   // the statement had an older version of a known lease: so the server may also have lost other leases of that time
 	before bool   // whether the generation had bindings when the statement began
@@ -44,7 +44,7 @@ type proof struct {
 
 // covers reports whether the resync proves that an omitted lease with this stamp has ended: the server certainly had the lease, and has
 // removed it since.
-func (p proof) covers(stamp uint32) bool {
+func (p repeats) covers(stamp uint32) bool {
 	d := int32(stamp - p.stamp)
 	return p.any && (d < 0 || d == 0 && !p.back)
 }
@@ -221,6 +221,9 @@ func (s *Store) BeginStatement(index uint64, clock binding.Time, name string, st
 	if src.trust.recalled = false; !st.Once && src.trust.vouched == never {
 		src.trust.vouched = s.clock // an agent takes over from a command
 	}
+	if s.proves {
+		src.proof.expect(&st)
+	}
 	src.statements = slices.Clone(src.statements) // views share the old slice
 	if !s.makeRoom(src, forgetRoom) {
 		// Ignore this resync, and treat its session as having made none: the server may have another Memory by now.
@@ -231,7 +234,7 @@ func (s *Store) BeginStatement(index uint64, clock binding.Time, name string, st
 	if before := src.newest(st.Epoch); before != nil {
 		before.open, before.seen = false, nil
 	}
-	seen := new([256]proof)
+	seen := new([256]repeats)
 	for gen, n := range src.stated {
 		seen[gen].before = n > 0
 	}
@@ -239,7 +242,7 @@ func (s *Store) BeginStatement(index uint64, clock binding.Time, name string, st
 	src.statements = append(src.statements, statement{Statement: st, gen: src.generation(), began: s.clock, last: s.mark, open: true, seen: seen})
 	src.resyncing = true
 	if st.Links {
-		s.links.BeginSweep(name)
+		s.links.BeginSweepOf(name, src.sweptBy(&st))
 	}
 }
 
@@ -289,16 +292,13 @@ func (s *Store) EndStatementWith(index uint64, clock binding.Time, name string, 
 	if st == nil || !st.open {
 		return false
 	}
-	s.judge(src, st, end.Now)
-	if src.family == binding.IPv4 {
-		s.judgeTrust(src, st, end)
-	}
+	s.judgeResync(src, st, end)
 	st.open, st.seen = false, nil
 	src.resyncing = src.underWay()
 	src.lastResync = s.clock
 	src.sweeping, src.swept = true, position{} // set before links change, so that bindings which the sweep will end are not moved
-	if st.Links && !src.restatesLinks(st.began) {
-		s.rehome(s.links.EndSweep(name))
+	if own := s.proves && src.family == binding.IPv4 && st.Agent != ""; st.Links && (own || !src.restatesLinks(st.began)) {
+		s.rehome(s.links.EndSweepOf(name, src.sweptBy(&st.Statement)))
 		s.reviewAtOnce()
 	}
 	src.compareAgain(comparison{agent: st.Agent, before: st.began - onTheWay})

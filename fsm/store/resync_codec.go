@@ -142,7 +142,7 @@ func (r *statementReader) statement() statement {
 			Epoch: binary.LittleEndian.Uint64(h[2:]), Memory: binary.LittleEndian.Uint64(h[10:])}}
 	st.Agent = string(r.take(int(h[34])))
 	if st.open {
-		st.seen = new([256]proof)
+		st.seen = new([256]repeats)
 		r.proofs(func(gen uint8, x sentence) { st.seen[gen] = x.proof })
 	}
 	return st
@@ -154,7 +154,7 @@ func (r *statementReader) proofs(each func(gen uint8, x sentence)) {
 		if r.failed {
 			return
 		}
-		p := proof{any: b[1]&proofAny != 0, back: b[1]&proofBack != 0, before: b[1]&proofBefore != 0, stamp: binary.LittleEndian.Uint32(b[2:])}
+		p := repeats{any: b[1]&proofAny != 0, back: b[1]&proofBack != 0, before: b[1]&proofBefore != 0, stamp: binary.LittleEndian.Uint32(b[2:])}
 		each(b[0], sentence{all: b[1]&sentenceAll != 0, forget: b[1]&sentenceForget != 0, merge: b[1]&sentenceMerge != 0,
 			proof: p, now: binary.LittleEndian.Uint32(b[6:])})
 	}

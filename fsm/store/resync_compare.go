@@ -197,11 +197,11 @@ func (n *inner) overdue(height int, by, history binding.Time, visit func(packed)
 
 // sentence says what a sweep does with the bindings of one generation.
 type sentence struct {
-	all    bool   // all bindings end
-	forget bool   // they end at an operator's request
-	merge  bool   // bindings that stay move to the generation of several agents: see makeRoom
-	proof  proof  // without all: the bindings that this proof covers end
-	now    uint32 // the server's clock at the end of the resync, as in a stamp; 0 if unknown
+	all    bool    // all bindings end
+	forget bool    // they end at an operator's request
+	merge  bool    // bindings that stay move to the generation of several agents: see makeRoom
+	proof  repeats // without all: the bindings that this proof covers end
+	now    uint32  // the server's clock at the end of the resync, as in a stamp; 0 if unknown
 }
 
 // ends reports whether the sweep ends a binding with this stamp and valid lifetime. A binding that has expired by the server's clock is

@@ -65,7 +65,7 @@ func (s *Store) apart(e *entry, home binding.LinkID, chain binding.Chain, link b
 // outlasts reports whether the new lease e runs out later than old. If not, it may be from a restored backup although it seems to be newer:
 // dnsmasq's file has only the expiry of a lease, and its agent has to guess when it was given.
 func (s *Store) outlasts(e *entry, old packed) bool {
-	return e.due(s.history)-halfSecond > old.due(s.history)
+	return e.expiry()-halfSecond > old.expiry()
 }
 
 // hasListed reports whether the current session's resync listed the leases of the generation gen. A resync has several generations if other

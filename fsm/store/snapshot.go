@@ -15,7 +15,7 @@ import (
 
 // The snapshot of a store, all numbers little endian:
 //
-//	magic        8   "LHSTORE" and the version: 1, or 2 of a store that judges silence
+//	magic        8   "LHSTORE" and the version: 1; 2 from format level 6 on; 3 from level 10 on
 //	index        8
 //	clock        8
 //	mark         8   of the newest change
@@ -29,7 +29,8 @@ import (
 //	  swept          how far its sweep has got: place 8, kind 1, address 16, length 1, mark 8, DUID behind 1 octet of length
 //	  trust          of an IPv4 source: vouched 8, lost until 8, longest 4
 //	links            4 octets of length, then the link table
-//	statements       of version 2: 4 octets of length, then what resync_codec.go says
+//	statements       from version 2 on: 4 octets of length, then what resync_codec.go says
+//	completeness     of version 3: 4 octets of length, then what complete_codec.go says
 //	records          in order, each: size 2, place 8, then that many octets of record
 //	end          2   size 0
 //	records      8   how many
@@ -38,6 +39,7 @@ import (
 const (
 	snapshotMagic  = "LHSTORE\x01"
 	judgingMagic   = "LHSTORE\x02"
+	provingMagic   = "LHSTORE\x03"
 	snapshotBuffer = 1 << 16
 
 	flagResyncing = 1
@@ -102,6 +104,9 @@ func (s *snapshotWriter) header(st *state, table []byte) {
 	if st.statements != nil {
 		magic = judgingMagic
 	}
+	if st.proves {
+		magic = provingMagic
+	}
 	b := append(s.buf, magic...)
 	b = binary.LittleEndian.AppendUint64(b, st.index)
 	b = binary.LittleEndian.AppendUint64(b, uint64(st.clock))
@@ -117,6 +122,10 @@ func (s *snapshotWriter) header(st *state, table []byte) {
 	if st.statements != nil {
 		b = append(binary.LittleEndian.AppendUint32(b, uint32(len(st.statements))), st.statements...)
 	}
+	if st.proves {
+		completeness := st.appendCompleteness(nil)
+		b = append(binary.LittleEndian.AppendUint32(b, uint32(len(completeness))), completeness...)
+	}
 	s.buf = b
 	s.flush(snapshotBuffer)
 }
@@ -126,14 +135,7 @@ func appendSource(b []byte, src *source) []byte {
 	b = append(b, src.name...)
 	b = append(b, src.gen, flagsOf(src.resyncing, src.sweeping, src.links, src.family == binding.IPv4, src.trust.recalled))
 	b = binary.LittleEndian.AppendUint64(b, uint64(src.lastResync))
-	at := &src.swept
-	b = binary.LittleEndian.AppendUint64(b, at.place)
-	b = append(b, uint8(at.order.kind))
-	b = append(b, at.order.octets[:]...)
-	b = append(b, at.order.bits)
-	b = binary.LittleEndian.AppendUint64(b, at.order.mark)
-	b = append(b, uint8(len(at.duid)))
-	b = append(b, at.duid...)
+	b = appendPosition(b, &src.swept)
 	if src.family == binding.IPv4 {
 		b = binary.LittleEndian.AppendUint64(b, uint64(src.trust.vouched))
 		b = binary.LittleEndian.AppendUint64(b, uint64(src.trust.lostUntil))
@@ -190,7 +192,14 @@ func (s *snapshotWriter) record(lh uint64, r record) {
 	s.flush(snapshotBuffer)
 }
 
-// readPosition decodes the position of a sweep as appendSource wrote it, except for the DUID.
+func appendPosition(b []byte, at *position) []byte {
+	b = append(binary.LittleEndian.AppendUint64(b, at.place), uint8(at.order.kind))
+	b = append(append(b, at.order.octets[:]...), at.order.bits)
+	b = append(binary.LittleEndian.AppendUint64(b, at.order.mark), uint8(len(at.duid)))
+	return append(b, at.duid...)
+}
+
+// readPosition decodes what appendPosition wrote, except for the DUID.
 func readPosition(b []byte) (at position) {
 	at.place = binary.LittleEndian.Uint64(b)
 	at.order.kind = binding.Kind(b[8])

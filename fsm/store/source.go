@@ -13,6 +13,7 @@ type source struct {
 	number     uint16
 	family     binding.Family // of its bindings and links: see adopt
 	trust      trust          // of an IPv4 source
+	proof      completeness   // from format level 10 on
 	linkless   bool           // only in a view: it is an IPv4 source that defines no link
 	bindings   uint64
 	passed     Passed // in no snapshot

@@ -31,6 +31,8 @@ func (p packed) hasSecond() bool { return p[0]&packedSecond != 0 }
 // second is the octets of the entry's second reporter. It must have one.
 func (p packed) second() []byte { return p[entryHead+addressOctets(p[1]):][:secondOctets] }
 
+func (p packed) secondSource() uint16 { return binary.LittleEndian.Uint16(p.second()) }
+
 // second is the second reporter of an entry in the record; the zero value if it has none.
 func (r record) second(p packed) second {
 	if !p.hasSecond() {
@@ -80,7 +82,7 @@ func (s *Store) secondOf(owner, other *entry, known second) second {
 	if !s.besides(&known, owner) {
 		known = second{}
 	}
-	x := second{source: other.source, gen: other.gen, name: other.name, expires: uint32(min(other.due(s.history)/1000+1, math.MaxUint32))}
+	x := second{source: other.source, gen: other.gen, name: other.name, expires: uint32(min(other.expiry()/1000+1, math.MaxUint32))}
 	if !s.besides(&x, owner) || x.source == owner.source && s.besides(&known, other) {
 		return known
 	}
@@ -134,7 +136,7 @@ func (s *Store) pass(src *source, m move) bool {
 	}
 	e := old
 	e.source, e.gen, e.name, e.second, e.replaced = x.source, x.gen, x.name, second{}, false
-	if x.expiry() < e.due(s.history)-ageSlack { // it knows only an earlier transaction
+	if x.expiry() < e.expiry()-ageSlack { // it knows only an earlier transaction
 		e.valid = uint32(max(x.expiry()-e.lt, 1000) / 1000)
 		e.preferred = min(e.preferred, e.valid)
 	}

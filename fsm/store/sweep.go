@@ -22,6 +22,7 @@ func (s *Store) sweep(src *source, limit int, c *Counts) int {
 			case binding.Expired:
 				replaced = append(replaced, move{lh, bytes.Clone(r.duid()), e.order()})
 			default:
+				s.noteKept(src, e)
 				for _, c := range src.compared {
 					c.add(e)
 				}
@@ -47,7 +48,7 @@ func (s *Store) sweep(src *source, limit int, c *Counts) int {
 	c.Swept += before - s.sums.live
 	src.sweeping = more
 	if !more {
-		src.swept, src.sentences = position{}, nil
+		src.swept, src.sentences, src.proof.suspicion = position{}, nil, suspicion{}
 		src.compareAll()
 	}
 	return max(len(stale)+len(replaced)+len(relabelled), looked/sweepShare)

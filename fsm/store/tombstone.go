@@ -92,7 +92,7 @@ func (s *Store) finishBy(source uint16, lh uint64, duid []byte, live *entry, rea
 
 // finishAs puts the end e in the place of the binding in force.
 func (s *Store) finishAs(lh uint64, duid []byte, live, e *entry, reason binding.State) {
-	e.state, e.mark = reason, s.nextMark(lh)
+	e.state, e.mark, e.overdue, e.until = reason, s.nextMark(lh), false, 0
 	expiry, ends := binding.Expiry(live.valid, live.lt)
 	if !ends {
 		expiry = never
@@ -174,6 +174,9 @@ func (s *Store) Forget(index uint64, clock binding.Time, name string, what Forge
 		s.links.BeginSweep(name)
 		s.rehome(s.links.EndSweep(name))
 		s.reviewAtOnce()
+	}
+	if s.proves {
+		s.forgetProofs(src, what)
 	}
 	if src.compared = nil; what.Agent == "" {
 		src.agents = nil

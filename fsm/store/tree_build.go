@@ -72,6 +72,7 @@ func (s *Store) addCounts(part *Store) {
 	}
 	for i, src := range part.sources {
 		s.sources[i].bindings += src.bindings
+		s.sources[i].proof.overdue.count += src.proof.overdue.count
 		for gen, n := range src.stated {
 			s.sources[i].stated[gen] += n
 		}

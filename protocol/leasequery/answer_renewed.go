@@ -31,6 +31,8 @@ func (a *Answer) renewParts() {
 		e := &p.client.Entries[i]
 		if now := a.holds(a.other.Entries, e); now >= 0 {
 			*e = a.other.Entries[now]
+		} else {
+			e.GraceUntil = 0 // it has ended
 		}
 		if a.inForce(e) {
 			left = append(left, i)
@@ -57,7 +59,7 @@ func (a *Answer) readNewest(entries []binding.Entry) bool {
 	v := h.Latest()
 	defer v.Release()
 	if !v.Select(binding.Query{By: binding.ByClientID, Value: c.DUID, Links: []binding.LinkID{c.Link}}).Next(&a.other) {
-		return false
+		a.other.Entries = a.other.Entries[:0] // all of its leases have ended
 	}
 	for i := range a.other.Entries { // copied, because they point into the view, which is released
 		e := &a.other.Entries[i]
@@ -76,7 +78,7 @@ func (a *Answer) terminate(dst []byte) ([]byte, bool, error) {
 func (a *Answer) ranOut(entries []binding.Entry) bool {
 	for i := range entries {
 		e := &entries[i]
-		if e.State == binding.Active && !a.inForce(e) && binding.Remaining(e.Valid, e.LastTransaction, a.view.Clock()) > 0 {
+		if lasts(e, a.view.Clock()) && binding.Remaining(e.Valid, e.LastTransaction, a.now) == 0 {
 			return true
 		}
 	}
@@ -111,6 +113,7 @@ func (a *Answer) renew(newest binding.View, e *binding.Entry) bool {
 	o := &a.other
 	key := binding.Key{Prefix: e.Prefix, Delegated: e.Kind == binding.PD}
 	if !newest.Select(binding.Query{By: binding.ByAddress, Key: key, Only: true}).Next(o) {
+		e.GraceUntil = 0
 		return true
 	}
 	i := slices.IndexFunc(o.Entries, func(x binding.Entry) bool { return x.State == binding.Active && sameKey(&x, e) })
@@ -119,7 +122,7 @@ func (a *Answer) renew(newest binding.View, e *binding.Entry) bool {
 		return false
 	}
 	now := &o.Entries[i]
-	e.LastTransaction, e.Preferred, e.Valid = now.LastTransaction, now.Preferred, now.Valid
+	e.LastTransaction, e.Preferred, e.Valid, e.GraceUntil = now.LastTransaction, now.Preferred, now.Valid, now.GraceUntil
 	a.current.newest = max(a.current.newest, e.LastTransaction)
 	return true
 }

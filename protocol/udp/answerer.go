@@ -2,6 +2,7 @@ package udp
 
 import (
 	"context"
+	"net"
 	"time"
 
 	"github.com/leasehold/leasehold/protocol/udp/datagram"
@@ -25,11 +26,18 @@ type answerer struct {
 	port   uint16           // of the socket
 	octets []byte           // the answers to send
 	record recorder
+
+	// DHCPv4 has two answerers for a socket. The first passes the queries that have found no lease to the second, which asks the agents for a
+	// look. So no lease waits for an agent.
+	unproven *queryQueue // the second one's queue; nil in the second one, and for DHCPv6
+	proves   bool        // whether this is the second one
 }
 
-// answer answers queries over UDP until the reader has ended and the room is empty.
-func (w *worker) answer() {
-	a := &w.answerer
+// run answers queries over UDP until the reader has ended and the room is empty.
+func (a *answerer) run() {
+	if a.unproven != nil {
+		defer a.unproven.end()
+	}
 	for l := a.room.take(); l != nil; l = a.room.take() {
 		a.answerBatch(l)
 	}
@@ -40,7 +48,7 @@ func (a *answerer) answerBatch(l *queryBatch) {
 	began := l.questions[0].arrived
 	for len(l.questions) > 0 {
 		now := l.questions
-		if a.open(l.questions[0].arrived.Add(a.server.config().Hold)) {
+		if a.open(now, now[0].arrived.Add(a.server.config().Hold)) {
 			now = a.expired(l)
 		}
 		a.family.answer(now)
@@ -54,15 +62,32 @@ func (a *answerer) answerBatch(l *queryBatch) {
 	a.server.metrics.seconds.Observe(time.Since(began).Seconds())
 }
 
+// newAnswerer returns an answerer with a queue and a writer of its own.
+func newAnswerer(s *Server, conn *net.UDPConn) (*answerer, error) {
+	out, err := datagram.NewWriter(conn)
+	if err != nil {
+		return nil, err
+	}
+	a := &answerer{server: s, room: newQueryQueue(s.metrics), out: out, octets: make([]byte, 0, answerOctets), record: recorder{log: s.config().Queries}}
+	a.family = s.newFamily(a)
+	if at, ok := conn.LocalAddr().(*net.UDPAddr); ok {
+		a.port = at.AddrPort().Port()
+	}
+	if s.config().Raw != nil {
+		a.raw, err = datagram.NewRawWriter(s.config().Raw)
+	}
+	return a, err
+}
+
 // open gets a view of the state for queries over UDP, and waits for it until the deadline. late is true when the deadline
 // has passed: for queries that came later there may still be a view. If there is no view for another reason, there is none
 // for any query.
-func (a *answerer) open(deadline time.Time) (late bool) {
+func (a *answerer) open(queries []query, deadline time.Time) (late bool) {
 	ctx, cancel := context.WithDeadline(context.Background(), deadline)
 	defer cancel()
 	a.room.waiting(time.Now())
 	defer a.room.waiting(time.Time{})
-	err := a.family.open(ctx)
+	err := a.family.open(ctx, queries)
 	switch {
 	case err == nil:
 		a.server.metrics.views.Inc()

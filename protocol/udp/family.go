@@ -9,8 +9,8 @@ type family interface {
 	describe(octets []byte) (trial, asks bool)
 	// check returns why a datagram of a known requestor gets no answer. Otherwise it sets q.id, and returns "".
 	check(q *query, r *rules) (reason string)
-	// open gets the view for the next answers, and close releases it. Without one, answer counts the queries that need it as dropped.
-	open(ctx context.Context) error
+	// open gets the view for the answers to the queries, and close releases it. Without one, answer counts the queries that need it as dropped.
+	open(ctx context.Context, queries []query) error
 	close()
 	// answer gives the answers to the answerer's writers.
 	answer(queries []query)

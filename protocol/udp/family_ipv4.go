@@ -6,6 +6,7 @@ import (
 	"net/netip"
 
 	"github.com/leasehold/leasehold/internal/dhcpv4"
+	"github.com/leasehold/leasehold/internal/proof"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/internal/leasequery4"
 	"github.com/leasehold/leasehold/protocol/leasequery"
@@ -57,25 +58,50 @@ func sameRequestor(policy *leasequery.Policy, q *query, giaddr netip.Addr) bool 
 	return stanza == q.requestor && (giaddr.IsGlobalUnicast() || giaddr.IsLinkLocalUnicast() || giaddr.IsLoopback() && q.from.Addr.IsLoopback())
 }
 
-func (a *ipv4) open(ctx context.Context) error { return a.batch.Open(ctx) }
-func (a *ipv4) close()                         { a.batch.Close() }
+func (a *ipv4) open(ctx context.Context, queries []query) error {
+	if a.proves {
+		a.prove(ctx, queries)
+	}
+	return a.batch.Open(ctx)
+}
 
-func (a *ipv4) answer(queries []query) {
+// prove asks the agents for a look. A slow agent may take less than half of Config.Hold, so that the next queries, which wait for this round
+// and for their own, still get their answers.
+func (a *ipv4) prove(ctx context.Context, queries []query) {
+	keys := make([]proof.Key, len(queries))
 	for i := range queries {
-		a.answerQuery(&queries[i])
+		_ = a.answered.Parse(queries[i].octets) // check has read it before
+		keys[i] = a.batch.Key(&a.answered)
+	}
+	if err := a.batch.Prove(ctx, keys, a.server.config().Hold*2/5); err != nil {
+		a.server.log.Debug("cannot prove that there is no lease; dropping the queries that need it", "error", err)
 	}
 }
 
-// answerQuery answers one query, to its giaddr (RFC 4388 6.4.3), or counts why it gets no answer.
-func (a *ipv4) answerQuery(q *query) {
+func (a *ipv4) close() { a.batch.Close() }
+
+func (a *ipv4) answer(queries []query) {
+	for i := range queries {
+		if !a.answerQuery(&queries[i]) {
+			a.unproven.offer(queries[i : i+1])
+		}
+	}
+}
+
+// answerQuery answers one query, to its giaddr (RFC 4388 6.4.3), or counts why it gets no answer. It returns false if the query needs a proof
+// first.
+func (a *ipv4) answerQuery(q *query) bool {
 	m, begin := &a.answered, len(a.octets)
 	_ = m.Parse(q.octets) // check has read it before
 	var r leasequery4.Result
 	a.octets, r = a.batch.Answer(a.octets, leasequery4.Request{Message: m, Server: q.local, Requestor: q.requestor})
+	if r.Unproven {
+		return false
+	}
 	a.recordResult(q, &r)
 	if r.Answer == 0 {
 		a.server.metrics.discard(r.Refusal.Reason, 1)
-		return
+		return true
 	}
 	a.server.metrics.direct.Inc()
 	a.server.metrics.answersIPv4[r.Type][r.Answer-dhcpv4.MessageLeaseUnassigned].Inc()
@@ -84,6 +110,7 @@ func (a *ipv4) answerQuery(q *query) {
 		to.Port = q.from.Port
 	}
 	a.added(a.out.Add(datagram.Outgoing{Octets: a.octets[begin:len(a.octets):len(a.octets)], To: to, Local: q.local}))
+	return true
 }
 
 // recordResult writes to the log of queries what became of one. That this node is not up to date says nothing about the requestor.

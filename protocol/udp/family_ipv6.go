@@ -67,8 +67,8 @@ func (a *ipv6) unwrap(q *query, maxHops int) (reason string) {
 	return reason
 }
 
-func (a *ipv6) open(ctx context.Context) error { return a.batch.Open(ctx) }
-func (a *ipv6) close()                         { a.batch.Close() }
+func (a *ipv6) open(ctx context.Context, _ []query) error { return a.batch.Open(ctx) }
+func (a *ipv6) close()                                    { a.batch.Close() }
 
 func (a *ipv6) answer(queries []query) {
 	for next := range slices.Chunk(queries, leasequery.ExpectAhead) {

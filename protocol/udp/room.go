@@ -103,6 +103,14 @@ func (r *queryQueue) add(questions []query, now time.Time) {
 	}
 }
 
+// offer is add for one query, without the wait.
+func (r *queryQueue) offer(q []query) {
+	if r.put(q, time.Now()) == 0 {
+		r.metrics.discard(discardOverload, 1)
+	}
+	signal(r.wake)
+}
+
 // put copies queries over UDP into the queue until it is full, and returns how many it has processed.
 func (r *queryQueue) put(questions []query, now time.Time) int {
 	r.mu.Lock()

@@ -119,7 +119,9 @@ func (s *Server) Run(ctx context.Context, sockets ...*net.UDPConn) error {
 				cancel() // stop the other workers too, so that Run returns the error
 			}
 		})
-		serving.Go(w.answer)
+		for _, a := range w.answerers {
+			serving.Go(a.run)
+		}
 	}
 	follow := s.followInterfaces(sockets)
 	serving.Go(func() { follow(ctx) })

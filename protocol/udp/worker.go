@@ -25,7 +25,7 @@ type worker struct {
 	vetted []query  // the reader's: what of one read gets an answer
 	record recorder // the reader's
 
-	answerer answerer
+	answerers []*answerer
 }
 
 func newWorker(s *Server, conn *net.UDPConn) (*worker, error) {
@@ -33,22 +33,20 @@ func newWorker(s *Server, conn *net.UDPConn) (*worker, error) {
 	if err != nil {
 		return nil, err
 	}
-	out, err := datagram.NewWriter(conn)
+	first, err := newAnswerer(s, conn)
 	if err != nil {
 		return nil, err
 	}
-	w := &worker{server: s, conn: conn, in: in, room: newQueryQueue(s.metrics), vetted: make([]query, 0, datagram.Slots)}
-	w.answerer = answerer{server: s, room: w.room, out: out, octets: make([]byte, 0, answerOctets)}
-	w.family = s.newFamily(&w.answerer)
-	w.answerer.family = w.family
-	w.record.log, w.answerer.record.log = s.config().Queries, s.config().Queries
-	if at, ok := conn.LocalAddr().(*net.UDPAddr); ok {
-		w.answerer.port = at.AddrPort().Port()
+	w := &worker{server: s, conn: conn, in: in, room: first.room, family: first.family, vetted: make([]query, 0, datagram.Slots),
+		record: recorder{log: s.config().Queries}, answerers: []*answerer{first}}
+	if _, is := first.family.(*ipv4); is {
+		second, err := newAnswerer(s, conn)
+		if err != nil {
+			return nil, err
+		}
+		first.unproven, second.proves, w.answerers = second.room, true, append(w.answerers, second)
 	}
-	if s.config().Raw != nil {
-		w.answerer.raw, err = datagram.NewRawWriter(s.config().Raw)
-	}
-	return w, err
+	return w, nil
 }
 
 // read reads queries from the UDP socket until ctx ends or the socket can no longer be read.

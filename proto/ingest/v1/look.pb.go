@@ -267,8 +267,8 @@ func (x *Looked) GetLeftOut() []string {
 
 type ProveRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	ClusterId     string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	Look          *Look                  `protobuf:"bytes,2,opt,name=look,proto3" json:"look,omitempty"`
+	Look          *Look                  `protobuf:"bytes,1,opt,name=look,proto3" json:"look,omitempty"`
+	WaitMs        uint32                 `protobuf:"varint,2,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"` // how long the leader waits for a slow feeder; at most 5,000
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -303,18 +303,18 @@ func (*ProveRequest) Descriptor() ([]byte, []int) {
 	return file_ingest_v1_look_proto_rawDescGZIP(), []int{3}
 }
 
-func (x *ProveRequest) GetClusterId() string {
-	if x != nil {
-		return x.ClusterId
-	}
-	return ""
-}
-
 func (x *ProveRequest) GetLook() *Look {
 	if x != nil {
 		return x.Look
 	}
 	return nil
+}
+
+func (x *ProveRequest) GetWaitMs() uint32 {
+	if x != nil {
+		return x.WaitMs
+	}
+	return 0
 }
 
 type ProveResponse struct {
@@ -374,7 +374,7 @@ type AgentProof struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Source        string                 `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
 	Agent         string                 `protobuf:"bytes,2,opt,name=agent,proto3" json:"agent,omitempty"`
-	Looked        *Looked                `protobuf:"bytes,3,opt,name=looked,proto3" json:"looked,omitempty"`
+	Looked        *Looked                `protobuf:"bytes,3,opt,name=looked,proto3" json:"looked,omitempty"` // absent if the feeder has not answered in time
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -448,11 +448,10 @@ const file_ingest_v1_look_proto_rawDesc = "" +
 	"\achecked\x18\x02 \x01(\v2\x19.leasehold.ingest.v1.KeysR\achecked\x126\n" +
 	"\apartner\x18\x03 \x01(\x0e2\x1c.leasehold.ingest.v1.PartnerR\apartner\x12\x19\n" +
 	"\bleft_out\x18\x04 \x03(\tR\aleftOutB\t\n" +
-	"\a_age_ms\"\\\n" +
-	"\fProveRequest\x12\x1d\n" +
-	"\n" +
-	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12-\n" +
-	"\x04look\x18\x02 \x01(\v2\x19.leasehold.ingest.v1.LookR\x04look\"^\n" +
+	"\a_age_ms\"V\n" +
+	"\fProveRequest\x12-\n" +
+	"\x04look\x18\x01 \x01(\v2\x19.leasehold.ingest.v1.LookR\x04look\x12\x17\n" +
+	"\await_ms\x18\x02 \x01(\rR\x06waitMs\"^\n" +
 	"\rProveResponse\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x127\n" +
 	"\x06proofs\x18\x02 \x03(\v2\x1f.leasehold.ingest.v1.AgentProofR\x06proofs\"o\n" +

@@ -32,7 +32,7 @@ const (
 // Proofs is a service between the nodes of a cluster.
 type ProofsClient interface {
 	// Prove makes the leader send a Look to the feeders that may have a lease for the request. It returns when they have answered, or
-	// after a short time. It fails with UNAVAILABLE if the node is not the leader.
+	// after wait_ms. It fails with UNAVAILABLE if the node is not the leader.
 	Prove(ctx context.Context, in *ProveRequest, opts ...grpc.CallOption) (*ProveResponse, error)
 }
 
@@ -61,7 +61,7 @@ func (c *proofsClient) Prove(ctx context.Context, in *ProveRequest, opts ...grpc
 // Proofs is a service between the nodes of a cluster.
 type ProofsServer interface {
 	// Prove makes the leader send a Look to the feeders that may have a lease for the request. It returns when they have answered, or
-	// after a short time. It fails with UNAVAILABLE if the node is not the leader.
+	// after wait_ms. It fails with UNAVAILABLE if the node is not the leader.
 	Prove(context.Context, *ProveRequest) (*ProveResponse, error)
 	mustEmbedUnimplementedProofsServer()
 }

@@ -4,15 +4,20 @@ import (
 	"context"
 	"math"
 	"net/netip"
+	"time"
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/dhcpv4"
+	"github.com/leasehold/leasehold/internal/proof"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
 // freshFor is how long, in milliseconds, an answer uses only its view. Nearly all answers are complete by then.
 const freshFor = 1000
+
+// proofWait is how long an answer waits for a slow agent.
+const proofWait = 2 * time.Second
 
 // Answer is the answer to one query over TCP (RFC 6926 8.2), made message by message: the leases, in the answer for all also the free
 // addresses of the pools, and DHCPLEASEQUERYDONE. Its memory does not grow with either. Only one goroutine at a time may use it.
@@ -26,6 +31,8 @@ type Answer struct {
 	server netip.Addr // until the first message has it
 	sight  sight
 	view   binding.View4 // nil if the query is refused
+	judge  proof.Judge   // the view, if the answer needs a proof; else nil
+	proof  *proof.Set
 	began  binding.Time  // leases are in force if they were so then
 	now    binding.Time  // times in the messages count from it
 	late   bool          // whether the view is older than freshFor
@@ -39,6 +46,7 @@ type Answer struct {
 	free   netip.Addr     // the last address of pools[0] that was looked at
 
 	status Refusal // of DHCPLEASEQUERYDONE
+	doubt  Refusal // why the answer cannot end with success, although it goes on
 	leases uint64
 	ended  bool
 }
@@ -55,21 +63,54 @@ func Begin(ctx context.Context, e *leasequery.Engine, r Request) (*Answer, error
 	if a.status.Reason != "" {
 		return a, nil
 	}
-	view, err := e.State().View(ctx)
+	view, evidence, err := a.provenView(ctx)
 	if err != nil {
 		a.status = notFresh()
 		return a, context.Cause(ctx)
 	}
-	a.view, a.began = view4(view), e.State().Now()
-	a.now, a.sight = a.began, sight{to: r.Requestor.Restricted, view: view}
+	a.view, a.judge, a.proof, a.began = view4(view), judgeOf(e.State(), view), evidence.set, evidence.at
+	a.now, a.sight = e.State().Now(), sight{to: r.Requestor.Restricted, view: view}
 	if a.query.shown.has(dhcpv4.OptionBaseTime) { // a requestor asks for later changes with this time: it must not be after the view's
 		a.now = view.Clock()
 	}
-	if a.query.kind == leasequery.QueryForAll {
+	switch all := a.query.kind == leasequery.QueryForAll; {
+	case a.judge == nil && a.query.vpn:
+		a.status = noVPN()
+	case a.judge == nil && all:
 		a.pools = a.view.AppendPools(nil, a.began)
+	case all:
+		a.pools = a.judge.AppendAllPools(nil)
 	}
 	a.walk.begin(view, a.query.selection)
 	return a, nil
+}
+
+// provenView returns a view that has everything which the agents have found in a look after the query came.
+func (a *Answer) provenView(ctx context.Context) (binding.View, evidence, error) {
+	state := a.engine.State()
+	view, err := state.View(ctx)
+	if err != nil || judgeOf(state, view) == nil {
+		return view, evidence{at: state.Now()}, err
+	}
+	view.Release()
+	asking, cancel := context.WithTimeout(ctx, 2*proofWait)
+	defer cancel()
+	e, _ := gather(asking, state, []proof.Key{a.query.key()}, proofWait) // without a proof the answer ends with QueryTerminated
+	view, err = state.View(ctx)
+	return view, e, err
+}
+
+// lastDoubt returns why an answer that has sent all its leases cannot end with success, which means that there are no more (RFC 6926 8.2).
+func (a *Answer) lastDoubt() Refusal {
+	switch {
+	case a.doubt.Reason != "":
+		return a.doubt
+	case a.judge != nil:
+		return refusalOf(a.judge.JudgeClients(a.proof, a.query.key(), a.query.matches, a.began))
+	case !a.view.Stated4():
+		return inDoubt(doubtUnstated)
+	}
+	return Refusal{}
 }
 
 // ReadClock makes the next messages count from the present time, unless they have a base-time.
@@ -99,8 +140,8 @@ func (a *Answer) Next(dst []byte) (out []byte, more bool, err error) {
 	if out = a.appendAddress(dst); len(out) > len(dst) {
 		return out, true, nil
 	}
-	if a.status.Reason == "" && a.view != nil && !a.view.Stated4() {
-		a.status = inDoubt(doubtUnstated)
+	if a.status.Reason == "" && a.view != nil {
+		a.status = a.lastDoubt()
 	}
 	out, err = a.done(dst)
 	return out, false, err
@@ -181,7 +222,7 @@ func (a *Answer) nextLease() *binding.Entry {
 		switch {
 		case a.walk.next():
 			a.entry = 0
-		case a.leases == 0 && a.query.asEthernet():
+		case a.leases == 0 && a.query.widen():
 			a.walk.begin(a.view, a.query.selection)
 			a.entry, c.Entries = 0, c.Entries[:0]
 		default:
@@ -199,8 +240,12 @@ func (a *Answer) appendLease(dst []byte, e *binding.Entry) []byte {
 		if !a.takeNewest() {
 			return dst
 		}
-		if e, c = a.lookup.holder(a.newest, address, a.now), &a.lookup.client; e == nil && a.query.kind == leasequery.QueryForAll {
-			return a.appendUnassigned(dst, address, dhcpv4.StateExpired, a.now)
+		if e, c = a.lookup.holder(a.newest, address, a.now), &a.lookup.client; e == nil && a.mayBeRenewed(address) {
+			a.doubt = inDoubt(doubtSource)
+			return dst
+		}
+		if e == nil && a.query.kind == leasequery.QueryForAll {
+			return a.appendUnassigned(dst, address, dhcpv4.StateExpired, a.now, 0)
 		}
 		if there := (sight{to: a.sight.to, view: a.newest}); e == nil || !a.query.matches(c.DUID, e) || !there.sees(c.Link, e) {
 			return dst
@@ -208,9 +253,26 @@ func (a *Answer) appendLease(dst []byte, e *binding.Entry) []byte {
 	}
 	var lease active
 	lease.read(c.DUID, e, a.now)
+	if a.query.ambiguous(a.judge, &lease.lease) {
+		a.doubt = inDoubt(doubtVPN)
+		return dst
+	}
 	a.leases++
 	dst, a.server = lease.begin(dst, &a.query, a.server), netip.Addr{}
 	return lease.end(a.appendState(dst, dhcpv4.StateActive, e.LastTransaction), &a.query, math.MaxInt)
+}
+
+// mayBeRenewed reports whether the newest state has an overdue lease of the address. The answer's proof does not cover it, because the lease
+// was in force when the agents looked.
+func (a *Answer) mayBeRenewed(address netip.Addr) bool {
+	for a.lookup.begin(a.newest, byAddress(address)); a.lookup.next(); {
+		for i := range a.lookup.client.Entries {
+			if e := &a.lookup.client.Entries[i]; e.Prefix.Addr() == address && e.Overdue(a.now) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // appendState appends the options of RFC 6926 8.3 that were asked for. The store does not know since when a client has its lease: for
@@ -280,5 +342,5 @@ func (a *Answer) Close() {
 	if a.view != nil {
 		a.view.Release()
 	}
-	a.ended, a.view, a.sight, a.walk, a.lookup = true, nil, sight{}, walk{}, walk{}
+	a.ended, a.view, a.judge, a.sight, a.walk, a.lookup = true, nil, nil, sight{}, walk{}, walk{}
 }

@@ -26,7 +26,7 @@ func (a *Answer) nextPooled() bool {
 // appendFree appends DHCPLEASEUNASSIGNED for an address of a pool, if it has no lease in the view. In a query for a span of time it must
 // have become free then. If the span begins before the oldest end that is kept, it may have: otherwise a requestor would miss a release.
 func (a *Answer) appendFree(dst []byte, address netip.Addr) []byte {
-	state, since, change := dhcpv4.StateAvailable, a.now, uint64(0)
+	state, since, change, holder := dhcpv4.StateAvailable, a.now, uint64(0), uint16(0)
 	selection, c := byAddress(address), &a.lookup.client
 	selection.Ended = true
 	for a.lookup.begin(a.view, selection); a.lookup.next(); {
@@ -37,6 +37,9 @@ func (a *Answer) appendFree(dst []byte, address netip.Addr) []byte {
 				return dst
 			case e.Change >= change && e.State != binding.Moved:
 				state, since, change = stateAfter(e), e.Changed, e.Change
+				if e.State == binding.Active {
+					holder = e.Source
+				}
 				if state == dhcpv4.StateExpired {
 					since, _ = binding.Expiry(e.Valid, e.LastTransaction)
 				}
@@ -46,7 +49,7 @@ func (a *Answer) appendFree(dst []byte, address netip.Addr) []byte {
 	if change > 0 && !a.span.has(change) || change == 0 && !a.span.forgotten(a.view) {
 		return dst
 	}
-	return a.appendUnassigned(dst, address, state, since)
+	return a.appendUnassigned(dst, address, state, since, holder)
 }
 
 // stateAfter returns the state of an address whose newest entry is not in force.
@@ -64,11 +67,18 @@ func stateAfter(e *binding.Entry) dhcpv4.State {
 	return dhcpv4.StateAvailable
 }
 
-// appendUnassigned appends DHCPLEASEUNASSIGNED, unless the newest state says otherwise or is in doubt.
-func (a *Answer) appendUnassigned(dst []byte, address netip.Addr, state dhcpv4.State, since binding.Time) []byte {
+// appendUnassigned appends DHCPLEASEUNASSIGNED, unless the address is in doubt, or the newest state has a lease of it. holder is as in
+// proof.Judge.
+func (a *Answer) appendUnassigned(dst []byte, address netip.Addr, state dhcpv4.State, since binding.Time, holder uint16) []byte {
+	if a.judge != nil {
+		if vacancy, _ := a.judge.JudgeAddress(a.proof, address, holder, a.began); vacancy != binding.Free { // lastDoubt finds the doubt, too
+			return dst
+		}
+	}
 	if a.late || a.newest != nil {
 		now := a.engine.State().Now()
-		if !a.takeNewest() || a.lookup.holder(a.newest, address, now) != nil || a.newest.Vacancy(address, now) != binding.Free || !a.sight.seesFree(address) {
+		if !a.takeNewest() || a.lookup.holder(a.newest, address, now) != nil || !a.sight.seesFree(address) ||
+			a.judge == nil && a.newest.Vacancy(address, now) != binding.Free {
 			return dst
 		}
 	}

@@ -4,9 +4,11 @@ import (
 	"context"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/dhcpv4"
+	"github.com/leasehold/leasehold/internal/proof"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
@@ -14,12 +16,14 @@ import (
 // Batch answers queries over UDP (RFC 4388, RFC 6148): all that came together from one view, without an allocation for a query. Use it
 // again and again: Open, any number of Answer, Close. Only one goroutine at a time may use it.
 type Batch struct {
-	state leasequery.State
-	view  binding.View4 // nil when there is none
-	now   binding.Time
-	query query
-	sight sight
-	walk  walk
+	state    leasequery.State
+	view     binding.View4 // nil when there is none
+	judge    proof.Judge   // the view, if negative answers need a proof; else nil
+	now      binding.Time
+	evidence evidence
+	query    query
+	sight    sight
+	walk     walk
 
 	// The leases that the query has found, the newest first.
 	addresses []netip.Addr
@@ -33,6 +37,7 @@ type Result struct {
 	Type      dhcpv6.QueryType   // 0 if it has no key
 	Answer    dhcpv4.MessageType // 0 for silence
 	Refusal   Refusal            // the reason of the silence
+	Unproven  bool               // whether the query has found no lease, and must be answered again after Prove
 	Leases    int
 	RelayData bool // whether leases come with option 82
 	ToSource  bool // whether the answer goes to the port that the query came from (RFC 8357 5.1)
@@ -41,12 +46,28 @@ type Result struct {
 // NewBatch makes a closed Batch.
 func NewBatch(e *leasequery.Engine) *Batch { return &Batch{state: e.State()} }
 
+// Key returns what the agents must look for to answer a query whose Result was Unproven.
+func (b *Batch) Key(m *dhcpv4.Message) proof.Key {
+	b.query.parseUDP(m)
+	return b.query.key()
+}
+
+// Prove asks the agents for a look, on behalf of queries whose Result was Unproven. Call it before Open. It waits for a slow agent no longer
+// than wait. After an error, queries that find no lease get silence.
+func (b *Batch) Prove(ctx context.Context, keys []proof.Key, wait time.Duration) (err error) {
+	b.evidence, err = gather(ctx, b.state, keys, wait)
+	return err
+}
+
 // Open gets the view for the next answers, with everything that was acknowledged before the call. After an error, which is that of
 // leasequery.State, queries get silence.
 func (b *Batch) Open(ctx context.Context) error {
 	view, err := b.state.View(ctx)
 	if err == nil {
-		b.view, b.now = view4(view), b.state.Now()
+		b.view, b.judge, b.now = view4(view), judgeOf(b.state, view), b.state.Now()
+		if b.evidence.set != nil {
+			b.now = b.evidence.at
+		}
 	}
 	return err
 }
@@ -56,7 +77,7 @@ func (b *Batch) Close() {
 	if b.view != nil {
 		b.view.Release()
 	}
-	b.view, b.sight = nil, sight{}
+	b.view, b.judge, b.sight, b.evidence = nil, nil, sight{}, evidence{}
 	b.walk.forget()
 }
 
@@ -70,12 +91,16 @@ func (b *Batch) Answer(dst []byte, r Request) ([]byte, Result) {
 	if refused.Reason == "" && b.view == nil {
 		refused = notFresh()
 	}
+	if refused.Reason == "" && q.vpn && b.judge == nil {
+		refused = noVPN()
+	}
 	out := Result{Type: q.kind, Refusal: refused}
 	if refused.Reason != "" {
 		return dst, out
 	}
 	b.sight = sight{to: r.Requestor.Restricted, view: b.view}
 	if out.Answer, out.Refusal = b.decide(); out.Answer == 0 {
+		out.Unproven = out.Refusal.Reason == ""
 		return dst, out
 	}
 	if out.Answer == dhcpv4.MessageLeaseActive {
@@ -88,13 +113,40 @@ func (b *Batch) Answer(dst []byte, r Request) ([]byte, Result) {
 	return dhcpv4.AppendPadding(dst, start), out
 }
 
-// decide returns the type of the answer (RFC 4388 6.4), or why there is none.
+// decide returns the type of the answer (RFC 4388 6.4), or why there is none. It returns neither if the agents must be asked first.
 func (b *Batch) decide() (dhcpv4.MessageType, Refusal) {
 	q := &b.query
-	hidden := b.search()
-	if len(b.addresses) > 0 {
+	hidden, holder := b.search()
+	switch {
+	case len(b.addresses) > 0 && q.ambiguous(b.judge, &b.newest.lease):
+		return 0, inDoubt(doubtVPN)
+	case len(b.addresses) > 0:
 		return dhcpv4.MessageLeaseActive, Refusal{}
+	case b.judge == nil:
+		return b.decideVouched(hidden)
+	case q.widen():
+		return b.decide()
+	case b.evidence.set == nil:
+		return 0, Refusal{}
+	case q.kind != dhcpv6.QueryByAddress:
+		if doubt := b.judge.JudgeClients(b.evidence.set, q.key(), q.matches, b.now); doubt.Is {
+			return 0, refusalOf(doubt)
+		}
+		return dhcpv4.MessageLeaseUnknown, Refusal{}
 	}
+	a := q.selection.Key.Prefix.Addr()
+	switch vacancy, doubt := b.judge.JudgeAddress(b.evidence.set, a, holder, b.now); {
+	case doubt.Is:
+		return 0, refusalOf(doubt)
+	case vacancy == binding.Free && !hidden && b.sight.seesFree(a):
+		return dhcpv4.MessageLeaseUnassigned, Refusal{}
+	}
+	return dhcpv4.MessageLeaseUnknown, Refusal{}
+}
+
+// decideVouched is decide for a query that has found no lease, where no proof can be had.
+func (b *Batch) decideVouched(hidden bool) (dhcpv4.MessageType, Refusal) {
+	q := &b.query
 	if q.kind == dhcpv6.QueryByAddress {
 		a := q.selection.Key.Prefix.Addr()
 		switch vacancy := b.view.Vacancy(a, b.now); {
@@ -110,7 +162,7 @@ func (b *Batch) decide() (dhcpv4.MessageType, Refusal) {
 	}
 	doubt := b.mayBeRenewed()
 	switch {
-	case q.asEthernet():
+	case q.widen():
 		if t, refused := b.decide(); t != dhcpv4.MessageLeaseUnknown || !doubt {
 			return t, refused
 		}
@@ -122,14 +174,17 @@ func (b *Batch) decide() (dhcpv4.MessageType, Refusal) {
 	return 0, inDoubt(doubtSource)
 }
 
-// search finds the leases in force that match the query and that the requestor may see. hidden says that there are others.
-func (b *Batch) search() (hidden bool) {
+// search finds the leases in force that match the query and that the requestor may see. hidden says that there are others. holder is the
+// source of a matching lease that has run out and not ended yet, or 0.
+func (b *Batch) search() (hidden bool, holder uint16) {
 	b.addresses, b.times = b.addresses[:0], b.times[:0]
 	c := &b.walk.client
 	for b.walk.begin(b.view, b.query.selection); b.walk.next(); {
 		for i := range c.Entries {
 			switch e := &c.Entries[i]; {
-			case !inForce(e, b.now) || !b.query.matches(c.DUID, e):
+			case e.State != binding.Active || !b.query.matches(c.DUID, e):
+			case !inForce(e, b.now):
+				holder = e.Source
 			case b.sight.sees(c.Link, e):
 				b.add(c.DUID, e)
 			default:
@@ -137,7 +192,7 @@ func (b *Batch) search() (hidden bool) {
 			}
 		}
 	}
-	return hidden
+	return hidden, holder
 }
 
 // maxAssociated is more addresses than a datagram has room for.

@@ -1,6 +1,7 @@
 package leasequery4
 
 import (
+	"bytes"
 	"encoding/binary"
 	"net/netip"
 	"slices"
@@ -47,7 +48,11 @@ func notFresh() Refusal {
 const (
 	doubtSource   = "the cluster may have missed a lease: the source of this subnet is not up to date"
 	doubtUnstated = "leases may be missing: no source of IPv4 leases has sent all of its leases yet"
+	doubtVPN      = "several sources have this address in a pool, and the cluster cannot tell their VPNs apart"
 )
+
+// noVPN refuses a query that names a VPN, where the leases of VPNs are not stored.
+func noVPN() Refusal { return notAllowed("this server has only the global address space, and no VPN") }
 
 // codes is a set of option codes.
 type codes [4]uint64
@@ -62,6 +67,7 @@ type query struct {
 	selection binding.Query
 	header    dhcpv4.Header // of the answers, without a client
 	shown     codes         // the options that answers have, where there is a value
+	vpn       bool          // whether it names a VPN (RFC 6607)
 	info      dhcpv4.SubOptions
 	clientID  []byte
 	scratch   []byte
@@ -87,9 +93,8 @@ func (q *query) read(m *dhcpv4.Message) Refusal {
 	}
 	var named bool
 	q.scratch, named = m.Options.Value(dhcpv4.OptionVSS, q.scratch[:0])
-	if sub, ok := q.info.First(dhcpv4.SubOptionVSS); named && !isGlobal(q.scratch) || ok && !isGlobal(sub) {
-		return notAllowed("this server has only the global address space, and no VPN")
-	}
+	sub, ok := q.info.First(dhcpv4.SubOptionVSS)
+	q.vpn = named && !isGlobal(q.scratch) || ok && !isGlobal(sub)
 	return Refusal{}
 }
 
@@ -112,9 +117,14 @@ func (q *query) byMAC(m *dhcpv4.Message) {
 	q.by(leasequery.QueryByMAC, binding.ByMAC, q.scratch)
 }
 
-// asEthernet makes a query by another type of hardware one for Ethernet, and reports whether it was one. Kea does not store the type, so
-// all of its leases have type 1.
-func (q *query) asEthernet() bool {
+// widen makes a query that has found nothing ask for its key as servers store it, and reports whether that differs. Kea does not store the type
+// of hardware, so all of its leases have type 1. ISC dhcpd drops the last zero of a remote-id that is otherwise printable.
+func (q *query) widen() bool {
+	if id, cut := bytes.CutSuffix(q.selection.Value, []byte{0}); q.kind == dhcpv6.QueryByRemoteID && cut && len(id) > 0 &&
+		!slices.ContainsFunc(id, func(b byte) bool { return b < ' ' || b > '~' }) {
+		q.selection.Value = id
+		return true
+	}
 	if q.kind != leasequery.QueryByMAC {
 		return false
 	}

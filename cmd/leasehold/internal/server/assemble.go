@@ -27,6 +27,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/search"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/connlimit"
+	"github.com/leasehold/leasehold/internal/proof"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 	peerv1 "github.com/leasehold/leasehold/proto/peer/v1"
@@ -182,13 +183,14 @@ func (n *Process) assembleServices(machine *fsm.FSM, registry *prometheus.Regist
 	n.rpc = rpc.NewServerWith(n.log.With("part", "grpc"), rpc.NewMetrics(registry), n.security.credentials, n.security.guard)
 	n.ingest = ingest.New(n.node, machine, n.pool, n.log.With("part", "ingest"), ingest.NewMetrics(registry))
 	ingestv1.RegisterIngestServer(n.rpc, n.ingest)
+	ingestv1.RegisterProofsServer(n.rpc, n.ingest)
 	n.administration = admin.New(n.node, machine, n.ingest, n.peers, n.pool, n.log.With("part", "admin"))
 	adminv1.RegisterAdminServer(n.rpc, n.administration)
 	adminv1.RegisterSourcesServer(n.rpc, n.administration)
 	adminv1.RegisterSearchServer(n.rpc, search.NewService(n.node, n.administration, n.rules.store))
 	n.serveRevocations()
 	peerv1.RegisterPeerServer(n.rpc, rpc.NewPeerService(n.node))
-	engine := leasequery.New(EngineConfig(n.cfg, leasequery.NewMetrics(registry), n.log.With("part", "leasequery")), n.node)
+	engine := leasequery.New(EngineConfig(n.cfg, leasequery.NewMetrics(registry), n.log.With("part", "leasequery")), provingNode{n.node, n.ingest})
 	answering := n.budget.fit(BulkConfig(n.cfg, n.tls), daemon.OpenFiles(), n.log)
 	n.queries = querylog.New()
 	answering.Answering, answering.Queries = n.node.Ready(), n.queries
@@ -230,5 +232,11 @@ func (n *Process) RegisterGossipMetric(r prometheus.Registerer) {
 	}))
 }
 
-// The leasequery engine finds the methods for subscriptions and catch-up by type assertion.
-var _ leasequery.History = (*cluster.Node)(nil)
+// provingNode is the state that a node answers from, together with the way to ask the agents for a look.
+type provingNode struct {
+	*cluster.Node
+	proof.Prover
+}
+
+// The leasequery engine finds the methods for subscriptions, catch-up and proofs by type assertion.
+var _ leasequery.History = provingNode{}

@@ -1,0 +1,217 @@
+package ingest
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/forward"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/proof"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
+)
+
+const (
+	// lookEvery is how often the leader asks all agents for a look. It is a little less than the interval of ticks, because the entry with the
+	// results takes a tick's place.
+	lookEvery = 950 * time.Millisecond
+	// maxWait is the longest time that the leader waits for an agent's answer on behalf of a query.
+	maxWait = 5 * time.Second
+)
+
+var _ proof.Prover = (*Service)(nil)
+
+// AwaitProof makes the leader ask the agents for a look at their servers, and returns their answers. DHCPv4 leasequery calls it before it
+// answers "no lease". The leader waits for a slow agent no longer than wait. AwaitProof works on any node.
+func (s *Service) AwaitProof(ctx context.Context, keys []proof.Key, wait time.Duration) (*proof.Set, error) {
+	request := &ingestv1.ProveRequest{WaitMs: uint32(wait.Milliseconds()),
+		Look: &ingestv1.Look{Keys: keysToWire(keys), All: slices.ContainsFunc(keys, func(k proof.Key) bool { return k.Kind == proof.Other })}}
+	answer, err := forward.Call(ctx, s.node, s.dialer, false, wait,
+		func() (*ingestv1.ProveResponse, error) { return s.Prove(ctx, request) },
+		func(conn grpc.ClientConnInterface) (*ingestv1.ProveResponse, error) {
+			return ingestv1.NewProofsClient(conn).Prove(ctx, request)
+		})
+	if err != nil {
+		return nil, fmt.Errorf("ask the agents for a look: %w", err)
+	}
+	set := &proof.Set{Index: answer.GetIndex(), Looks: map[string][]proof.Look{}}
+	for _, p := range answer.GetProofs() {
+		look := lookFromWire(p.GetLooked(), true)
+		look.Agent = p.GetAgent()
+		set.Looks[p.GetSource()] = append(set.Looks[p.GetSource()], look)
+	}
+	return set, nil
+}
+
+// Prove serves AwaitProof on the leader. A node that has lost its leadership without knowing it gives no wrong proof: an agent answers only
+// when everything that it has found is committed.
+func (s *Service) Prove(ctx context.Context, r *ingestv1.ProveRequest) (*ingestv1.ProveResponse, error) {
+	m := s.optional.viewer
+	if m == nil || !s.node.IsLeader() {
+		return nil, cluster.ErrNotLeader
+	}
+	keys := keysFromWire(r.GetLook().GetKeys())
+	if r.GetLook().GetAll() {
+		keys = append(keys, proof.Key{})
+	}
+	wait := min(time.Duration(r.GetWaitMs())*time.Millisecond, maxWait)
+	var asked []request
+	v := m.View()
+	for _, l := range s.local.provers() {
+		if !l.ipv4.Load() {
+			continue
+		}
+		own := slices.DeleteFunc(slices.Clone(keys), func(k proof.Key) bool {
+			return k.Kind == proof.Address && !v.MayLease(l.session.Source, netip.AddrFrom4([4]byte(k.Value)))
+		})
+		if len(own) > 0 {
+			asked = append(asked, l.ask(own, wait))
+		}
+	}
+	v.Release()
+	await(ctx, asked, wait)
+	out := new(ingestv1.ProveResponse)
+	for _, a := range asked {
+		out.Proofs = append(out.Proofs, &ingestv1.AgentProof{Source: a.session.session.Source, Agent: a.session.agent(), Looked: a.answer()})
+	}
+	v = m.View()
+	defer v.Release()
+	out.Index = v.Index()
+	return out, nil
+}
+
+// request is a request to one agent for a look.
+type request struct {
+	session *localSession
+	round   *round // nil if no answer is expected
+}
+
+func (l *localSession) ask(keys []proof.Key, patience time.Duration) request {
+	if !l.looks.takes {
+		return request{session: l}
+	}
+	return request{l, l.looks.ask(keys, patience)}
+}
+
+// await waits until the agents have answered, or their sessions have ended, for at most the given time.
+func await(ctx context.Context, asked []request, wait time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	for _, a := range asked {
+		if a.round != nil {
+			select {
+			case <-a.round.done:
+			case <-a.session.ended:
+			case <-ctx.Done():
+			}
+		}
+	}
+}
+
+// answer returns the agent's answer, or nil if it has given none. For an agent that answers no Look, it returns the leader's estimate.
+func (r request) answer() *ingestv1.Looked {
+	if l := r.session; !l.looks.takes && l.seemsComplete(time.Now()) {
+		return &ingestv1.Looked{AgeMs: new(uint64), Partner: ingestv1.Partner_PARTNER_SHARED}
+	}
+	if r.round != nil {
+		select {
+		case <-r.round.done:
+			return r.round.looked
+		default:
+		}
+	}
+	return nil
+}
+
+// provers returns the sessions whose proofs count: those of agents, and of other programs that keep feeding IPv4 leases. Of
+// the sessions of one epoch it returns the newest, because the agent has given up the others.
+func (s *localSessions) provers() (out []*localSession) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, sessions := range s.all {
+		newest := map[uint64]*localSession{}
+		for l := range sessions {
+			epoch := l.session.Epoch
+			if other := newest[epoch]; (ingestv1.OfAgent(epoch) || l.ipv4.Load() && !ingestv1.OfCommand(epoch)) && (other == nil || other.began.Before(l.began)) {
+				newest[epoch] = l
+			}
+		}
+		for _, l := range newest {
+			out = append(out, l)
+		}
+	}
+	return out
+}
+
+// keepComplete asks all agents for a look, again and again, and proposes up to when they have proved their servers complete. It runs until ctx
+// ends. Only a leader has sessions.
+func (s *Service) keepComplete(ctx context.Context) {
+	ticker := time.NewTicker(lookEvery)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+		case <-ctx.Done():
+			return
+		}
+		sessions := s.local.provers()
+		if len(sessions) == 0 || s.level() < fsm.ProofLevel || s.optional.viewer == nil {
+			continue
+		}
+		var asked []request
+		for _, l := range sessions {
+			asked = append(asked, l.ask(nil, lookEvery/2))
+		}
+		await(ctx, asked, lookEvery/2) // a later answer goes into the next entry
+		for records := s.records(sessions); len(records) > 0; {
+			var entry []byte
+			limit := uint32(sweepLimit / 4)
+			if s.awaitsNews() {
+				limit = 0
+			}
+			entry, records = fsm.AppendComplete(nil, limit, records)
+			if _, err := s.node.Propose(ctx, entry); err != nil { // the sources then stay complete up to an earlier time
+				s.log.Debug("cannot propose up to when the sources are complete", "error", err)
+			}
+		}
+	}
+}
+
+// records returns the newest proof of each agent. If several sessions have one name, the oldest of their proofs counts.
+func (s *Service) records(sessions []*localSession) (records []proof.Record) {
+	v := s.optional.viewer.View()
+	defer v.Release()
+	numbers, connected := map[string]uint16{}, map[string]int{}
+	for _, x := range v.Sources() {
+		numbers[x.Name] = x.Number
+	}
+	for _, l := range sessions {
+		connected[l.session.Source]++
+	}
+	type name struct {
+		source uint16
+		agent  string
+	}
+	oldest := map[name]proof.Record{}
+	for _, l := range sessions {
+		r := l.looks.proven()
+		if !l.looks.takes && l.seemsComplete(time.Now()) {
+			r = proof.Record{Complete: s.now(), Partner: proof.Assumed}
+		}
+		r.Source, r.Agent, r.Sole = numbers[l.session.Source], l.agent(), connected[l.session.Source] == 1
+		if other, twice := oldest[name{r.Source, r.Agent}]; !twice || r.Complete < other.Complete {
+			oldest[name{r.Source, r.Agent}] = r
+		}
+	}
+	for _, r := range oldest {
+		if r.Complete > 0 {
+			records = append(records, r)
+		}
+	}
+	return records
+}

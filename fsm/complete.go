@@ -1,0 +1,107 @@
+package fsm
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/internal/proof"
+)
+
+// ProofLevel is the lowest format level at which agents prove that their sources are complete, and at which AppendComplete and AppendGrace may
+// be used.
+const ProofLevel = proofLevel
+
+// The payload of a complete entry is the limit of a tick, as a varint, and then the records up to its end. A record is:
+//
+//	source    varint
+//	agent     its length as a varint, then the name
+//	complete  varint: cluster time
+//	flags     1 octet: the partner in the lowest two bits, 4 polls, 8 sole
+//	left out  how many as a varint, then the prefixes
+const (
+	recordPartner = 3
+	recordPolls   = 4
+	recordSole    = 8
+)
+
+// AppendComplete appends a log entry with the newest looks of agents: see store.Store.Complete. The entry then does the work of a tick with the
+// given limit, so that leases end as soon as their source is complete past their expiry. AppendComplete returns the records for which the entry
+// had no room.
+func AppendComplete(dst []byte, limit uint32, records []proof.Record) (entry []byte, rest []proof.Record) {
+	from := len(dst)
+	dst = binary.AppendUvarint(appendEntryHeader(dst, TypeComplete), uint64(min(limit, maxTick)))
+	for ; len(records) > 0 && len(dst)-from < MaxEntry/2; records = records[1:] {
+		r := &records[0]
+		flags := byte(r.Partner)
+		if r.Polls {
+			flags |= recordPolls
+		}
+		if r.Sole {
+			flags |= recordSole
+		}
+		dst = appendText(binary.AppendUvarint(dst, uint64(r.Source)), r.Agent)
+		dst = binary.AppendUvarint(append(binary.AppendUvarint(dst, uint64(max(r.Complete, 0))), flags), uint64(len(r.LeftOut)))
+		for _, p := range r.LeftOut {
+			dst = appendPrefix(dst, p)
+		}
+	}
+	return dst, records
+}
+
+func (f *FSM) applyComplete(e opened, r *Result) error {
+	c := newCursor(e.payload)
+	limit := c.uvarint("limit")
+	if limit > maxTick {
+		c.fail("limit")
+	}
+	var records []proof.Record
+	for len(c.rest) > 0 {
+		records = append(records, c.record())
+	}
+	if err := c.err(); err != nil {
+		return err
+	}
+	f.store.Load().Complete(r.Index, r.Clock, records)
+	f.tick(int(limit), r)
+	return nil
+}
+
+func (c *cursor) record() proof.Record {
+	source, agent, complete, flags := c.uvarint("source"), c.octets(MaxSource, "agent"), c.uvarint("time"), c.octet("flags")
+	if source > math.MaxUint16 || complete > uint64(maxClock) || flags&^(recordPartner|recordPolls|recordSole) != 0 {
+		c.fail("record")
+	}
+	r := proof.Record{Source: uint16(source), Agent: string(agent), Complete: binding.Time(complete), Partner: proof.Partner(flags & recordPartner),
+		Polls: flags&recordPolls != 0, Sole: flags&recordSole != 0}
+	for range c.count(proof.MaxLeftOut, "prefixes") {
+		r.LeftOut = append(r.LeftOut, c.prefix("prefix"))
+	}
+	return r
+}
+
+// AppendGrace appends a log entry that sets the cluster's grace time: how long a lease that has run out is kept while its source is not
+// complete past its expiry. With 0, leases end by the clock. The error wraps binding.ErrInvalid.
+func AppendGrace(dst []byte, grace time.Duration) ([]byte, error) {
+	if grace < 0 || grace > store.MaxGrace {
+		return dst, fmt.Errorf("%w: grace time of %v, want 0 to %v", binding.ErrInvalid, grace, store.MaxGrace)
+	}
+	return binary.AppendUvarint(appendEntryHeader(dst, TypeGrace), uint64(grace.Milliseconds())), nil
+}
+
+func (f *FSM) applyGrace(e opened, r *Result) error {
+	c := newCursor(e.payload)
+	ms := c.uvarint("grace time")
+	if ms > uint64(store.MaxGrace.Milliseconds()) {
+		c.fail("grace time")
+	}
+	if err := c.err(); err != nil {
+		return err
+	}
+	f.store.Load().SetGrace(r.Index, r.Clock, time.Duration(ms)*time.Millisecond)
+	f.maintained.Store(0)
+	return nil
+}

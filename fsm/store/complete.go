@@ -1,0 +1,263 @@
+package store
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/proof"
+)
+
+// From format level 10 on, each source is known to be complete up to a time: each of its agents began a look at its server at that time or
+// later, and everything that these looks found is applied. This file keeps that time. overdue.go uses it to end leases, and judge.go decides
+// about negative answers.
+
+// maxAgents is how many agents of one source the store knows. One more replaces the agent with the oldest proof.
+const maxAgents = 16
+
+// The kinds of feeder, by the lowest 16 bits of their epochs. They repeat proto/ingest/v1, which this package must not import.
+func ofAgent(epoch uint64) bool   { return uint16(epoch) == 0xfffe }
+func ofCommand(epoch uint64) bool { return uint16(epoch) == 0xffff }
+
+// completeness is what the store knows about how complete one source is.
+type completeness struct {
+	agents      []agent      // sorted by name; replaced, never changed, while a view may have them
+	complete    binding.Time // never goes back
+	resynced    bool         // whether the source has begun a resync since it was last forgotten
+	pushed      bool         // whether a command has pushed all its leases, and no agent has come since
+	partnerGone bool         // whether the operator has declared that a server which is apart has no partner to wait for
+	suspicion   suspicion
+	overdue     overdueLeases
+}
+
+// agent is a feeder that is expected to prove that its server's leases are complete.
+type agent struct {
+	proof.Record
+	runs   bool // whether it runs as an agent. Other programs may end at any time, so leases do not wait for them
+	linked bool // whether it has defined IPv4 links under its name. Otherwise any address of the source may be its server's
+}
+
+func (c *completeness) agent(name string) *agent {
+	if i := slices.IndexFunc(c.agents, func(a agent) bool { return a.Agent == name }); i >= 0 {
+		return &c.agents[i]
+	}
+	return nil
+}
+
+// edit returns the agent with this name, ready to be changed. It adds the agent if it is new.
+func (c *completeness) edit(name string) *agent {
+	c.agents = slices.Clone(c.agents)
+	if a := c.agent(name); a != nil {
+		return a
+	}
+	if len(c.agents) == maxAgents {
+		c.remove(slices.MinFunc(c.agents, func(x, y agent) int { return cmp.Compare(x.Complete, y.Complete) }).Agent)
+	}
+	c.agents = append(c.agents, agent{Record: proof.Record{Agent: name}})
+	slices.SortFunc(c.agents, func(x, y agent) int { return cmp.Compare(x.Agent, y.Agent) })
+	return c.agent(name)
+}
+
+func (c *completeness) remove(name string) {
+	c.agents = slices.DeleteFunc(slices.Clone(c.agents), func(a agent) bool { return a.Agent == name })
+}
+
+// expected reports whether the source has an agent that leases wait for.
+func (c *completeness) expected() bool {
+	return slices.ContainsFunc(c.agents, func(a agent) bool { return a.runs })
+}
+
+// lacksPartner reports whether a proof with this value is incomplete because nobody looks at the server's partner.
+func (c *completeness) lacksPartner(p proof.Partner) bool {
+	return p == proof.Apart && len(c.agents) == 1 && !c.partnerGone
+}
+
+// provenFor returns up to which time the leases of a's server are complete: by its own proof, or by that of a partner that has them.
+func (c *completeness) provenFor(a *agent) binding.Time {
+	if c.lacksPartner(a.Partner) {
+		return 0
+	}
+	t := a.Complete
+	for i := range c.agents {
+		if other := &c.agents[i]; other.Partner.Covers() {
+			t = max(t, other.Complete)
+		}
+	}
+	return t
+}
+
+// awaited reports whether the source's time waits for an agent. A program that is no agent counts only if the source has no agent.
+func (c *completeness) awaited(a *agent) bool { return a.runs || !c.expected() }
+
+// advance moves the time up to which the source is complete to that of its slowest agent.
+func (src *source) advance() {
+	c, t := &src.proof, never
+	for i := range c.agents {
+		if c.awaited(&c.agents[i]) {
+			t = min(t, c.provenFor(&c.agents[i]))
+		}
+	}
+	if t != never && t > c.complete {
+		c.complete = t
+		if src.family == binding.IPv4 && src.lastResync > 0 { // for programs that use View.Vacancy
+			src.trust.vouched = t.Add(VouchFor)
+		}
+	}
+}
+
+// expect records the feeder that begins a resync.
+func (c *completeness) expect(st *Statement) {
+	c.resynced = true
+	if !st.Once && !ofCommand(st.Epoch) {
+		c.pushed, c.edit(st.Agent).runs = false, ofAgent(st.Epoch)
+	}
+}
+
+// beginProofs takes the sources over from the format level before. Of their agents it knows only the one that made the newest resync: the
+// other names may be those of machines that are gone. An agent that still runs becomes known by its first proof.
+func (s *Store) beginProofs() {
+	s.proves, s.grace = true, binding.Time(DefaultGrace.Milliseconds())
+	for _, src := range s.sources {
+		c, forgotten := &src.proof, !s.hasFamily(src) && src.trust.vouched == 0 && !src.resyncing
+		for _, st := range slices.SortedStableFunc(slices.Values(src.statements), func(x, y statement) int { return cmp.Compare(x.began, y.began) }) {
+			switch {
+			case forgotten || st.Agent == severalAgents:
+			case st.Once:
+				c.agents, c.resynced, c.pushed = nil, true, st.All
+			case !ofCommand(st.Epoch):
+				c.agents = nil
+				c.expect(&st.Statement)
+			}
+		}
+	}
+}
+
+// Complete records the newest looks of agents. It is used from format level 10 on.
+func (s *Store) Complete(index uint64, clock binding.Time, records []proof.Record) {
+	s.begin(index, clock)
+	defer s.mu.Unlock()
+	for _, r := range records {
+		if r.Source == 0 || int(r.Source) > len(s.sources) || !s.sourceAt(r.Source).proof.resynced { // it was forgotten while the look was under way
+			continue
+		}
+		s.record(s.sourceAt(r.Source), r)
+	}
+	for _, src := range s.sources {
+		src.advance()
+	}
+	s.contests.prune(s.clock)
+}
+
+func (s *Store) record(src *source, r proof.Record) {
+	c := &src.proof
+	known := c.agent(r.Agent)
+	if known == nil || known.Complete == 0 {
+		s.replaceAgents(src, &r)
+	}
+	a := c.edit(r.Agent)
+	if known == nil {
+		a.runs = slices.ContainsFunc(src.statements, func(x statement) bool { return x.Agent == r.Agent && ofAgent(x.Epoch) })
+	}
+	r.Source, r.Sole, r.Complete = 0, false, max(a.Complete, min(r.Complete, s.clock))
+	a.Record = r
+	c.pushed, c.partnerGone = false, c.partnerGone && r.Partner != proof.Shared
+}
+
+// replaceAgents handles the first proof of an agent. If its server works alone and no other agent is connected, the agent has only got a new
+// name, as in a new container, and the old names are not waited for. That is not so if their servers have other subnets or pools.
+func (s *Store) replaceAgents(src *source, r *proof.Record) {
+	if !r.Sole || r.Partner != proof.None && r.Partner != proof.Assumed {
+		return
+	}
+	for _, old := range src.proof.agents {
+		if old.Agent != r.Agent && (old.Partner == proof.None || old.Partner == proof.Assumed) && !s.links.AgentsApart(src.name, old.Agent, r.Agent) {
+			s.forgetAgent(src, old.Agent)
+		}
+	}
+}
+
+// forgetAgent stops waiting for an agent, and removes its IPv4 links.
+func (s *Store) forgetAgent(src *source, name string) {
+	src.proof.remove(name)
+	if name != "" {
+		its := func(agent string) bool { return agent == name }
+		s.links.BeginSweepOf(src.name, its)
+		s.rehome(s.links.EndSweepOf(src.name, its))
+		s.reviewAtOnce()
+	}
+}
+
+// forgetProofs applies an operator's Forget to the completeness of a source.
+func (s *Store) forgetProofs(src *source, what Forget) {
+	if what == (Forget{}) {
+		src.proof = completeness{overdue: src.proof.overdue}
+		s.contests.removeAll(src.number)
+		return
+	}
+	if what.Agent != "" && !what.Missing {
+		s.forgetAgent(src, what.Agent)
+	}
+	src.proof.partnerGone, src.proof.suspicion = true, suspicion{}
+	src.advance()
+}
+
+// linkAgent returns the agent under whose name the current session's links are defined; empty if they are the source's. The servers of an
+// IPv4 source may have different pools, and each agent proves only its own.
+func (src *source) linkAgent() string {
+	st := src.speaker
+	if src.family != binding.IPv4 || st == nil || st.All || ofCommand(st.Epoch) || src.proof.agent(st.Agent) == nil {
+		return ""
+	}
+	return st.Agent
+}
+
+// sweptBy returns which agents' links a resync replaces: those of its own agent, and those that no known agent has defined.
+func (src *source) sweptBy(st *Statement) func(agent string) bool {
+	return func(agent string) bool {
+		return agent == "" || st.All || agent == st.Agent && !ofCommand(st.Epoch) || src.proof.agent(agent) == nil
+	}
+}
+
+// defineLink applies a source's definition of a link.
+func (s *Store) defineLink(src *source, l *binding.Link) outcome {
+	name := src.linkAgent()
+	if name == "" {
+		return s.rehomed(s.links.Define(src.name, l))
+	}
+	if !src.proof.agent(name).linked {
+		src.proof.edit(name).linked = true
+	}
+	return min(s.rehomed(s.links.DefineFor(src.name, name, l)), s.rehomed(s.links.Remove(src.name, l.Label))) // changed, if one of them is
+}
+
+// removeLink applies a source's removal of a link.
+func (s *Store) removeLink(src *source, label string) outcome {
+	return min(s.rehomed(s.links.RemoveFor(src.name, src.linkAgent(), label)), s.rehomed(s.links.Remove(src.name, label)))
+}
+
+// Completeness returns how complete the leases of a source are. ok is false for an unknown source, and below format level 10.
+func (v *View) Completeness(name string) (status proof.Status, ok bool) {
+	src := v.sourceNamed(name)
+	if src == nil || !v.proves {
+		return status, false
+	}
+	c := &src.proof
+	status = proof.Status{Expected: c.expected(), Pushed: c.pushed, Listed: src.counts(), Complete: c.complete, Overdue: c.overdue.count,
+		Contested: v.contests.count(src.number, v.clock)}
+	for i := range c.agents {
+		a := &c.agents[i]
+		status.Agents = append(status.Agents, a.Record)
+		if c.awaited(a) && c.provenFor(a) <= c.complete {
+			status.Waits = append(status.Waits, a.Agent)
+		}
+		status.Alone = c.lacksPartner(a.Partner)
+	}
+	if status.Overdue > 0 {
+		status.OverdueUntil = max(v.clock, cmp.Or(c.overdue.oldest, v.clock-v.grace)+v.grace)
+	}
+	return status, true
+}
+
+// Grace returns how long an overdue lease is kept; 0 below format level 10.
+func (v *View) Grace() time.Duration { return time.Duration(v.grace) * time.Millisecond }

@@ -1,0 +1,109 @@
+package store
+
+import (
+	"encoding/binary"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/proof"
+)
+
+// The completeness of the sources in a snapshot, all numbers little endian. A text is 2 octets of length, then the octets.
+//
+//	grace         8   milliseconds
+//	sources           each, by number:
+//	  flags       1   1 resynced, 2 pushed, 4 partner gone, 8 walking, 16 the suspicion has a stamp
+//	  complete    8
+//	  suspicion       until 8, stamp 4
+//	  overdue         oldest 8, then the walk's position as that of a sweep
+//	  agents      1   how many; then each, by name:
+//	    name          text
+//	    flags     1   1 runs, 2 linked, 4 polls
+//	    partner   1
+//	    complete  8
+//	    left out  2   how many; then each as a text: the address and 1 octet of length
+//	contests      2   how many; then each: address 4, source 2, until 8, DUID and options as texts
+
+func appendText(b, text []byte) []byte {
+	return append(binary.LittleEndian.AppendUint16(b, uint16(len(text))), text...)
+}
+
+func appendTime(b []byte, t binding.Time) []byte {
+	return binary.LittleEndian.AppendUint64(b, uint64(t))
+}
+
+func (st *state) appendCompleteness(b []byte) []byte {
+	b = appendTime(b, st.grace)
+	for i := range st.resyncs {
+		c := &st.resyncs[i].proof
+		b = appendTime(append(b, flagsOf(c.resynced, c.pushed, c.partnerGone, c.overdue.walking, c.suspicion.kept.any)), c.complete)
+		b = binary.LittleEndian.AppendUint32(appendTime(b, c.suspicion.until), c.suspicion.kept.stamp)
+		b = append(appendPosition(appendTime(b, c.overdue.oldest), &c.overdue.at), byte(len(c.agents)))
+		for _, a := range c.agents {
+			b = append(appendText(b, []byte(a.Agent)), flagsOf(a.runs, a.linked, a.Polls), byte(a.Partner))
+			b = binary.LittleEndian.AppendUint16(appendTime(b, a.Complete), uint16(len(a.LeftOut)))
+			for _, p := range a.LeftOut {
+				b = appendText(b, append(p.Addr().AsSlice(), byte(p.Bits())))
+			}
+		}
+	}
+	b = binary.LittleEndian.AppendUint16(b, uint16(len(st.contests.list)))
+	for _, x := range st.contests.list {
+		b = appendTime(binary.LittleEndian.AppendUint16(append(b, x.address[:]...), x.source), x.until)
+		b = appendText(appendText(b, x.duid), x.options)
+	}
+	return b
+}
+
+func (r *statementReader) u16() uint16 { return binary.LittleEndian.Uint16(r.take(2)) }
+func (r *statementReader) time() binding.Time {
+	return binding.Time(binary.LittleEndian.Uint64(r.take(8)))
+}
+func (r *statementReader) text() []byte { return slices.Clone(r.take(int(r.u16()))) }
+
+// flags reads an octet that flagsOf has made.
+func (r *statementReader) flags(set ...*bool) {
+	flags := r.take(1)[0]
+	for i, is := range set {
+		*is = flags&(1<<i) != 0
+	}
+}
+
+func (s *Store) parseCompleteness(b []byte) error {
+	r := &statementReader{b: b}
+	s.proves, s.grace = true, r.time()
+	for _, src := range s.sources {
+		c := &src.proof
+		r.flags(&c.resynced, &c.pushed, &c.partnerGone, &c.overdue.walking, &c.suspicion.kept.any)
+		c.complete, c.suspicion.until, c.suspicion.kept.stamp = r.time(), r.time(), binary.LittleEndian.Uint32(r.take(4))
+		c.overdue.oldest, c.overdue.at = r.time(), readPosition(r.take(34))
+		c.overdue.at.duid = slices.Clone(r.take(int(r.take(1)[0])))
+		for n := r.take(1)[0]; n > 0 && !r.failed; n-- {
+			c.agents = append(c.agents, r.agent())
+		}
+		r.failed = r.failed || len(c.agents) > maxAgents
+	}
+	for n := r.u16(); n > 0 && !r.failed; n-- {
+		x := contest{address: [4]byte(r.take(4)), source: r.u16(), until: r.time(), duid: r.text(), options: r.text()}
+		r.failed = r.failed || x.source == 0 || int(x.source) > len(s.sources)
+		s.contests.list = append(s.contests.list, x)
+	}
+	if r.failed || len(r.b) > 0 || s.grace < 0 || s.grace > binding.Time(MaxGrace.Milliseconds()) {
+		return fmt.Errorf("%w: completeness of the sources", ErrSnapshot)
+	}
+	return nil
+}
+
+func (r *statementReader) agent() (a agent) {
+	a.Agent = string(r.text())
+	r.flags(&a.runs, &a.linked, &a.Polls)
+	a.Partner, a.Complete = proof.Partner(r.take(1)[0]), r.time()
+	for n := r.u16(); n > 0 && !r.failed; n-- {
+		var p netip.Prefix
+		r.failed = p.UnmarshalBinary(r.text()) != nil || !p.IsValid() || r.failed
+		a.LeftOut = append(a.LeftOut, p)
+	}
+	return a
+}

@@ -1,0 +1,120 @@
+package store
+
+import (
+	"bytes"
+	"cmp"
+	"net/netip"
+	"slices"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+)
+
+// If two sources give one IPv4 address to different clients, the store keeps only the newer lease. The other lease is still in use, also after
+// the winner has ended. So the store remembers it as a contest, and neither its address nor its client gets a negative answer. Unlike the
+// table of disputes, contests are replicated, because answers depend on them. From format level 10 on.
+
+// maxContests bounds the list. For a further lease, its whole source is in doubt until the lease has run out.
+const maxContests = 4096
+
+// contest is a lease that a source has in force, and that has lost against another source's lease for another client.
+type contest struct {
+	address [4]byte
+	source  uint16
+	until   binding.Time // the lease's expiry
+	duid    []byte
+	options []byte
+}
+
+// contests is a list of contests, sorted by address and source.
+type contests struct {
+	list   []contest
+	shared bool // whether a view has the list
+}
+
+func (c *contests) find(address [4]byte, source uint16) (int, bool) {
+	return slices.BinarySearchFunc(c.list, source, func(x contest, source uint16) int {
+		return cmp.Or(bytes.Compare(x.address[:], address[:]), cmp.Compare(x.source, source))
+	})
+}
+
+func (c *contests) own() {
+	if c.shared {
+		c.list, c.shared = slices.Clone(c.list), false
+	}
+}
+
+// noteContest records that the IPv4 lease lost, of the client duid, is not in the store although its source has it.
+func (s *Store) noteContest(duid []byte, lost *entry) {
+	c := &s.contests
+	x := contest{[4]byte(lost.octets[:4]), lost.source, lost.expiry(), bytes.Clone(duid), bytes.Clone(lost.options)}
+	switch i, found := c.find(x.address, x.source); {
+	case found:
+		c.own()
+		c.list[i] = x
+	case len(c.list) < maxContests:
+		c.own()
+		c.list = slices.Insert(c.list, i, x)
+	default:
+		t := &s.sourceAt(lost.source).trust
+		t.lostUntil = max(t.lostUntil, min(x.until, s.clock+maxEarly))
+	}
+}
+
+// settle removes the contest of e's source for e's address, because the source has sent a newer report.
+func (c *contests) settle(e *entry) {
+	if len(c.list) == 0 || !e.ipv4() {
+		return
+	}
+	if i, found := c.find([4]byte(e.octets[:4]), e.source); found {
+		c.own()
+		c.list = slices.Delete(c.list, i, i+1)
+	}
+}
+
+func (c *contests) prune(now binding.Time) {
+	c.removeIf(func(x contest) bool { return x.until <= now })
+}
+func (c *contests) removeAll(source uint16) {
+	c.removeIf(func(x contest) bool { return x.source == source })
+}
+
+func (c *contests) removeIf(gone func(contest) bool) {
+	if slices.ContainsFunc(c.list, gone) {
+		c.own()
+		c.list = slices.DeleteFunc(c.list, gone)
+	}
+}
+
+func (c *contests) count(source uint16, now binding.Time) (n int) {
+	for i := range c.list {
+		if c.list[i].source == source && c.list[i].until > now {
+			n++
+		}
+	}
+	return n
+}
+
+// ofAddress returns the source that has a contested lease of the address, or 0.
+func (c *contests) ofAddress(a netip.Addr, now binding.Time) uint16 {
+	for i, _ := c.find(a.As4(), 0); i < len(c.list) && c.list[i].address == a.As4(); i++ {
+		if c.list[i].until > now {
+			return c.list[i].source
+		}
+	}
+	return 0
+}
+
+// matching returns a source that has a contested lease for which matches is true, or 0.
+func (c *contests) matching(matches func(duid []byte, e *binding.Entry) bool, now binding.Time) uint16 {
+	if len(c.list) == 0 {
+		return 0
+	}
+	e := new(binding.Entry)
+	for i := range c.list {
+		x := &c.list[i]
+		if e.Prefix, e.Options = netip.PrefixFrom(netip.AddrFrom4(x.address), ipv4Bits), x.options; x.until > now && matches(x.duid, e) {
+			return x.source
+		}
+	}
+	return 0
+}

@@ -1,0 +1,175 @@
+package store
+
+import (
+	"bytes"
+	"cmp"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/proof"
+)
+
+// A lease ends by the clock only when its source is complete past its expiry: otherwise the client may have renewed it. Until then the lease
+// is overdue, for at most the grace time. Readers see that from Entry.GraceUntil at once. Maintain also marks the entry, for two reasons: it
+// must not be found due again and again, and subscribers need a change, because their copy of the lease runs out.
+
+// The default and the maximum of the grace time.
+const (
+	DefaultGrace = 24 * time.Hour
+	MaxGrace     = 365 * 24 * time.Hour
+)
+
+// markAfter is how long, in milliseconds, Maintain leaves a lease that has run out unmarked. Agents look once a second, so a lease of a working
+// source ends before that, and subscribers get only its end.
+const markAfter = 2000
+
+// overdueLeases is the state of a source's overdue leases. When the source has become complete past the oldest, a walk ends them.
+type overdueLeases struct {
+	count   uint64       // marked entries; in no snapshot
+	oldest  binding.Time // earliest expiry of those that wait for the source's time; 0 if there is none
+	walking bool
+	at      position
+}
+
+// waitsUntil returns the time up to which a source's leases may end by the clock.
+func (src *source) waitsUntil() binding.Time {
+	if !src.proof.expected() {
+		return never
+	}
+	return src.proof.complete
+}
+
+// leavesOut reports whether an agent of the source could not send a lease in the prefix.
+func (src *source) leavesOut(p netip.Prefix) bool {
+	return slices.ContainsFunc(src.proof.agents, func(a agent) bool { return a.runs && proof.Overlaps(a.LeftOut, p) })
+}
+
+// mayHaveRenewed reports whether the source may have renewed a lease without the cluster knowing it.
+func (src *source) mayHaveRenewed(p netip.Prefix, expiry binding.Time) bool {
+	return src.waitsUntil() < expiry || src.leavesOut(p)
+}
+
+// isOverdue reports whether a lease that has run out must be kept.
+func (s *Store) isOverdue(e *entry) bool {
+	a, expiry := e.address(), e.expiry()
+	return s.clock < expiry+s.grace &&
+		(s.sourceAt(e.source).mayHaveRenewed(a.prefix(), expiry) || e.hasSecond() && s.sourceAt(e.second.source).mayHaveRenewed(a.prefix(), expiry))
+}
+
+// horizon returns the time up to which Maintain handles the entries that are due.
+func (s *Store) horizon() binding.Time {
+	t := s.clock
+	if s.grace > 0 {
+		for _, src := range s.sources {
+			t = min(t, src.waitsUntil())
+		}
+	}
+	return max(t, s.clock-markAfter)
+}
+
+// expire ends a lease that has run out, or keeps it as overdue. It reports whether the lease has ended.
+func (s *Store) expire(m move) bool {
+	old, ok := s.entryAt(m)
+	if !ok || old.ended() {
+		return false
+	}
+	if !s.isOverdue(&old) {
+		s.finish(m.place, m.duid, &old, binding.Expired)
+		s.follow(m.duid, &old)
+		return true
+	}
+	s.sourceAt(old.source).awaits(old.expiry())
+	e := old
+	e.overdue, e.until = true, clamp48(old.expiry()+s.grace)
+	if !e.ipv4() { // subscribers get a whole lifetime, and again after half of it
+		e.until, e.mark = min(e.until, s.clock+max(binding.Time(e.valid)*500, 1000)), s.nextMark(m.place)
+	}
+	s.restate(m.place, m.duid, old, &e, true)
+	return false
+}
+
+// awaits records that an overdue lease with this expiry may end when the source is complete past it.
+func (src *source) awaits(expiry binding.Time) {
+	if o := &src.proof.overdue; src.waitsUntil() < expiry {
+		o.oldest = min(cmp.Or(o.oldest, never), expiry)
+	}
+}
+
+// endOverdue continues the walk that ends a source's overdue leases, or begins it if some can end. It returns how much of limit it used.
+func (s *Store) endOverdue(src *source, limit int, c *Counts) int {
+	o := &src.proof.overdue
+	switch {
+	case o.count == 0:
+		*o = overdueLeases{}
+		return 0
+	case !o.walking && (o.oldest == 0 || src.waitsUntil() < o.oldest):
+		return 0
+	case !o.walking:
+		o.oldest = 0
+	}
+	var due []move
+	looked := 0
+	o.walking = s.walk(&o.at, func(lh uint64, r record, p packed) bool {
+		if looked++; p.overdue() && p.source() == src.number {
+			if e := r.unpack(p); !s.isOverdue(&e) || e.until > e.expiry()+s.grace {
+				due = append(due, move{lh, bytes.Clone(r.duid()), e.order()})
+			} else {
+				src.awaits(e.expiry())
+			}
+		}
+		return len(due) < limit && looked < limit*sweepShare
+	})
+	for _, m := range due {
+		if s.expire(m) {
+			c.Expired++
+		}
+	}
+	if !o.walking {
+		o.at = position{}
+	}
+	return max(len(due), looked/sweepShare)
+}
+
+// SetGrace sets how long an overdue lease is kept, from 0 to MaxGrace. It is used from format level 10 on.
+func (s *Store) SetGrace(index uint64, clock binding.Time, grace time.Duration) {
+	s.begin(index, clock)
+	defer s.mu.Unlock()
+	s.grace = binding.Time(grace.Milliseconds())
+	for _, src := range s.sources { // the walk applies a shorter time to the leases that are overdue already
+		o := &src.proof.overdue
+		o.walking, o.at = o.count > 0, position{}
+	}
+}
+
+// waiting is what a reader needs of one source to set Entry.GraceUntil.
+type waiting struct {
+	until     binding.Time // see waitsUntil
+	leavesOut bool         // whether an agent has left out any lease
+}
+
+// waitingSources returns the value of state.waiting.
+func (s *Store) waitingSources() []waiting {
+	if s.grace == 0 || !slices.ContainsFunc(s.sources, func(src *source) bool { return src.proof.expected() }) {
+		return nil
+	}
+	out := make([]waiting, len(s.sources))
+	for i, src := range s.sources {
+		out[i] = waiting{src.waitsUntil(), slices.ContainsFunc(src.proof.agents, func(a agent) bool { return len(a.LeftOut) > 0 })}
+	}
+	return out
+}
+
+// graceUntil returns Entry.GraceUntil for the active entry e, which was read from p.
+func (st *state) graceUntil(p packed, e *binding.Entry) binding.Time {
+	expiry, ends := binding.Expiry(e.Valid, e.LastTransaction)
+	waits := func(number uint16) bool {
+		w := &st.waiting[number-1]
+		return w.until < expiry || w.leavesOut && st.resyncs[number-1].leavesOut(e.Prefix)
+	}
+	if ends && (waits(e.Source) || p.hasSecond() && waits(p.secondSource())) {
+		return expiry + st.grace
+	}
+	return 0
+}

@@ -1,0 +1,126 @@
+package proof
+
+import (
+	"bytes"
+	"context"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+)
+
+// Partner says whether a DHCP server has the leases of the other servers of its source. The values are stored in the log.
+type Partner uint8
+
+// The values of Partner.
+const (
+	None    Partner = iota // the server works alone
+	Shared                 // it has the leases that the other servers have granted in its pools
+	Apart                  // it has a partner, and may lack the partner's leases
+	Assumed                // the agent is of an older version, which does not say; it counts as Shared
+)
+
+// Covers reports whether an agent's proof also counts for the other agents of its source.
+func (p Partner) Covers() bool { return p == Shared || p == Assumed }
+
+// KeyKind is what a DHCPv4 query asks by.
+type KeyKind uint8
+
+// The kinds of Key.
+const (
+	Other KeyKind = iota // a query that only a look at all leases can answer
+	Address
+	HardwareAddress
+	ClientID
+)
+
+// Key is what a DHCPv4 query asks for. Value is empty for the kind Other.
+type Key struct {
+	Kind  KeyKind
+	Value []byte
+}
+
+// Equal reports whether two keys are the same.
+func (k Key) Equal(other Key) bool { return k.Kind == other.Kind && bytes.Equal(k.Value, other.Value) }
+
+// Look is the answer of one agent to a request for a look.
+type Look struct {
+	Agent   string
+	Fresh   bool  // whether the agent has looked at all leases after the request
+	Checked []Key // the keys that it has looked up after the request
+	Partner Partner
+	LeftOut []netip.Prefix // from Summarize: the leases that the cluster lacks
+}
+
+// Proves reports whether the cluster has every lease with this key that the agent's server had when the request was made.
+func (l *Look) Proves(k Key) bool {
+	if !l.Fresh && !slices.ContainsFunc(l.Checked, k.Equal) {
+		return false
+	}
+	if a, ok := netip.AddrFromSlice(k.Value); ok && k.Kind == Address {
+		return !Overlaps(l.LeftOut, netip.PrefixFrom(a, a.BitLen()))
+	}
+	return len(l.LeftOut) == 0 // a lease that was left out may be any client's
+}
+
+// Set holds the answers to one request.
+type Set struct {
+	Index uint64            // the answers count only for a state that has applied the log up to this index
+	Looks map[string][]Look // by source
+}
+
+// Prover asks the agents to look at their servers.
+type Prover interface {
+	// AwaitProof returns the answers of the agents whose servers may have a lease with one of the keys. It waits for a slow agent no longer
+	// than wait.
+	AwaitProof(ctx context.Context, keys []Key, wait time.Duration) (*Set, error)
+}
+
+// Doubt says why the cluster cannot prove that there is no lease. The zero value means that it can.
+type Doubt struct {
+	Source string // the source that may have the lease; empty if no source has sent all its leases yet
+	Is     bool
+}
+
+// Judge is a view that decides whether a Set proves a negative answer. In its methods, now is the cluster time at which the Set was requested.
+type Judge interface {
+	binding.View4
+	// TakesProofs reports whether the cluster's format level has proofs. If not, only the methods of binding.View4 apply.
+	TakesProofs() bool
+	// JudgeAddress returns the status of an address that has no lease in force. holder is the number of the source whose lease of the address
+	// has run out and not ended yet, or 0.
+	JudgeAddress(s *Set, a netip.Addr, holder uint16, now binding.Time) (binding.Vacancy, Doubt)
+	// JudgeClients returns whether the view has all leases with a key that is no address. matches reports whether a lease has that key.
+	JudgeClients(s *Set, k Key, matches func(duid []byte, e *binding.Entry) bool, now binding.Time) Doubt
+	// AppendAllPools appends the pools of all sources, as binding.View4.AppendPools does.
+	AppendAllPools(dst []binding.Pool) []binding.Pool
+	// HasSeveralSources reports whether the address is in pools of more than one source.
+	HasSeveralSources(a netip.Addr) bool
+}
+
+// Record is what the log keeps of an agent's newest look.
+type Record struct {
+	Source   uint16 // the source's number
+	Agent    string
+	Complete binding.Time // the cluster has every lease that the server had at this time, except those of LeftOut
+	Partner  Partner
+	Polls    bool // whether the agent finds changes only by listing all leases from time to time
+	Sole     bool // whether no other agent of the source is connected
+	LeftOut  []netip.Prefix
+}
+
+// Status is how complete the cluster's leases of one source are.
+type Status struct {
+	Expected bool         // whether an agent is expected, so that leases end by the clock only up to Complete
+	Pushed   bool         // whether a command has pushed all leases of the source, so that it needs no proof
+	Listed   bool         // whether the source has begun a resync, or defines links: without that, it only has single pushed leases
+	Complete binding.Time // the source is complete up to this time; 0: it never was
+	Agents   []Record     // sorted by name; the caller must not change them
+	Waits    []string     // the agents that hold Complete back
+	Alone    bool         // whether Complete is held back because the only agent's server is apart from a partner without an agent
+
+	Overdue      uint64       // leases that have run out, and are kept because the source is not complete past that time
+	OverdueUntil binding.Time // the grace time of the oldest overdue lease ends at this time, or later
+	Contested    int          // IPv4 leases of this source whose address another source has given to another client
+}

@@ -1,0 +1,74 @@
+package leasequery4
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"net/netip"
+	"time"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/dhcpv4"
+	"github.com/leasehold/leasehold/internal/proof"
+	"github.com/leasehold/leasehold/protocol/dhcpv6"
+	"github.com/leasehold/leasehold/protocol/leasequery"
+)
+
+// An answer that says "there is nothing more" needs a proof: the agents must have looked at their servers after the query came. A State that
+// is no proof.Prover, and a cluster below format level 10, rely on binding.View4 instead.
+
+// evidence is what the agents have answered for some queries.
+type evidence struct {
+	set *proof.Set   // nil if they were not asked
+	at  binding.Time // cluster time before they were asked: a lease that was in force then has not ended for these queries
+}
+
+// gather asks the agents for a look. If that fails, the evidence proves nothing.
+func gather(ctx context.Context, state leasequery.State, keys []proof.Key, wait time.Duration) (evidence, error) {
+	e := evidence{set: new(proof.Set), at: state.Now()}
+	set, err := state.(proof.Prover).AwaitProof(ctx, keys, wait)
+	if err == nil {
+		e.set = set
+	}
+	return e, err
+}
+
+// judgeOf returns the view as a judge of proofs, or nil if its negative answers need none.
+func judgeOf(state leasequery.State, view binding.View) proof.Judge {
+	_, proves := state.(proof.Prover)
+	if j, ok := view.(proof.Judge); ok && proves && j.TakesProofs() {
+		return j
+	}
+	return nil
+}
+
+// key returns what the agents must look for. The value is a copy.
+func (q *query) key() proof.Key {
+	switch q.kind {
+	case dhcpv6.QueryByAddress:
+		return proof.Key{Kind: proof.Address, Value: q.selection.Key.Prefix.Addr().AsSlice()}
+	case leasequery.QueryByMAC:
+		return proof.Key{Kind: proof.HardwareAddress, Value: bytes.Clone(binding.ReadLease4(netip.Addr{}, q.selection.Value, nil).HardwareAddress)}
+	case dhcpv6.QueryByClientID:
+		return proof.Key{Kind: proof.ClientID, Value: bytes.Clone(q.clientID)}
+	}
+	return proof.Key{}
+}
+
+// refusalOf returns the refusal for a doubt; the zero value if there is none.
+func refusalOf(d proof.Doubt) Refusal {
+	switch {
+	case !d.Is:
+		return Refusal{}
+	case d.Source == "":
+		return inDoubt(doubtUnstated)
+	}
+	return inDoubt(fmt.Sprintf("the cluster may have missed a lease: source %q is in doubt", d.Source))
+}
+
+// ambiguous reports whether a lease must not be given to a query, because one of them belongs to a VPN (RFC 6607) and the address may mean
+// another host there. The cluster has one address space. That is enough as long as only one source has the address in a pool.
+func (q *query) ambiguous(judge proof.Judge, l *binding.Lease4) bool {
+	vss := binding.SubOption(l.RelayAgentInfo, uint8(dhcpv4.SubOptionVSS))
+	return judge != nil && (q.vpn || len(vss) > 0 && !isGlobal(vss)) && judge.HasSeveralSources(l.Address)
+}
