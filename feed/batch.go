@@ -25,6 +25,7 @@ const (
 	fieldBeginLinks    = 1 // ResyncBegin.links
 	fieldBeginMemory   = 2 // ResyncBegin.memory
 	fieldBeginAll      = 3 // ResyncBegin.all
+	fieldBeginCopy     = 4 // ResyncBegin.copy
 	fieldEndNow        = 1 // ResyncEnd.now
 	fieldEndDataAge    = 2 // ResyncEnd.data_age
 )

@@ -33,6 +33,10 @@ type Statement struct {
 	// sent that lease.
 	All bool
 
+	// Copy means, with All, that the resync is a copy of a server's leases, and that the server goes on granting leases which nobody sends. The
+	// cluster then does not answer that an IPv4 address of this source is free.
+	Copy bool
+
 	// Clock means that Lease.Stamp is a time on the server's clock. Skew is how far the server's clock is ahead of this machine's clock. The
 	// server's clock may have been set forward. So if a missing lease has expired on the server's clock, the resync does not end it; the lease
 	// expires by cluster time instead.
@@ -193,6 +197,9 @@ func (st *Statement) encode() (body []byte) {
 	if st.All {
 		body = protowire.AppendTag(body, fieldBeginAll, protowire.VarintType)
 		body = protowire.AppendVarint(body, 1)
+	}
+	if st.Copy {
+		body = protowire.AppendVarint(protowire.AppendTag(body, fieldBeginCopy, protowire.VarintType), 1)
 	}
 	return body
 }

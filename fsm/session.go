@@ -77,17 +77,19 @@ func AppendResyncBegin(dst []byte, s Session, links bool) ([]byte, error) {
 //   - 4: the agent's name, after its length, and the server's memory, 8 octets, follow (since level 6)
 //   - 8: Statement.Once (since level 9)
 //   - 16: Statement.IPv4 (since level 9)
+//   - 32: Statement.Copy (since level 10)
 const (
 	beginLinks = 1 << iota
 	beginAll
 	beginAgent
 	beginOnce
 	beginIPv4
+	beginCopy
 )
 
 // AppendStatementBegin is like AppendResyncBegin, but the entry also describes the agent and its DHCP server. The epoch is taken from
-// s.Epoch; st.Epoch is ignored. The entry needs format level StatementLevel, or IPv4Level if st.Once or st.IPv4 is set. The error wraps
-// binding.ErrInvalid.
+// s.Epoch; st.Epoch is ignored. The entry needs format level StatementLevel; IPv4Level if st.Once or st.IPv4 is set; ProofLevel if
+// st.Copy is. The error wraps binding.ErrInvalid.
 func AppendStatementBegin(dst []byte, s Session, st store.Statement) ([]byte, error) {
 	if len(st.Agent) > MaxSource {
 		return dst, fmt.Errorf("%w: agent name of %d octets, want at most %d", binding.ErrInvalid, len(st.Agent), MaxSource)
@@ -109,16 +111,20 @@ func AppendStatementBegin(dst []byte, s Session, st store.Statement) ([]byte, er
 	if st.IPv4 {
 		flags |= beginIPv4
 	}
+	if st.Copy {
+		flags |= beginCopy
+	}
 	return binary.BigEndian.AppendUint64(appendText(append(dst, flags), st.Agent), st.Memory), nil
 }
 
 // statement reads what follows the session in a log entry that begins a resync.
 func (c *cursor) statement(epoch uint64, level uint32) store.Statement {
 	flags := c.octet("flags of a resync")
-	if flags >= beginIPv4<<1 || flags >= beginOnce && level < ipv4Level || flags > beginLinks && level < provenLevel {
+	if flags >= beginCopy<<1 || flags >= beginCopy && level < proofLevel || flags >= beginOnce && level < ipv4Level || flags > beginLinks && level < provenLevel {
 		c.fail("flags of a resync")
 	}
-	st := store.Statement{Epoch: epoch, Links: flags&beginLinks != 0, All: flags&beginAll != 0, Once: flags&beginOnce != 0, IPv4: flags&beginIPv4 != 0}
+	st := store.Statement{Epoch: epoch, Links: flags&beginLinks != 0, All: flags&beginAll != 0, Once: flags&beginOnce != 0, IPv4: flags&beginIPv4 != 0,
+		Copy: flags&beginCopy != 0}
 	if flags&beginAgent != 0 {
 		st.Agent, st.Memory = string(c.octets(MaxSource, "agent")), c.uint64("memory")
 	}

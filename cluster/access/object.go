@@ -23,6 +23,8 @@ func object(request any) string {
 		return r.GetTo()
 	case *adminv1.ForgetRequest:
 		return r.GetSource()
+	case *adminv1.SetGraceRequest:
+		return fmt.Sprintf("%d ms", r.GetGraceMs())
 	case *adminv1.ChangePolicyResponse:
 		return r.GetSummary()
 	case *ingestv1.FeedRequest:

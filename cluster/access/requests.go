@@ -21,6 +21,7 @@ var (
 	_ forwardableRequest = (*adminv1.TransferLeadershipRequest)(nil)
 	_ forwardableRequest = (*adminv1.SourcesRequest)(nil)
 	_ forwardableRequest = (*adminv1.ForgetRequest)(nil)
+	_ forwardableRequest = (*adminv1.SetGraceRequest)(nil)
 	_ forwardableRequest = (*adminv1.RevokeRequest)(nil)
 	_ forwardableRequest = (*adminv1.PlanRevocationRequest)(nil)
 	_ forwardableRequest = (*adminv1.UnrevokeRequest)(nil)

@@ -45,6 +45,7 @@ func methodRules() map[string]rule {
 		adminv1.Admin_Remove_FullMethodName:             {does: "remove a member of the cluster", roles: manages, passedOn: true, action: audit.Remove},
 		adminv1.Admin_TransferLeadership_FullMethodName: {does: "transfer leadership", roles: manages, passedOn: true, action: audit.TransferLeadership},
 		adminv1.Sources_Forget_FullMethodName:           {does: "forget leases of a source", roles: operator, passedOn: true, action: audit.ForgetSource},
+		adminv1.Grace_SetGrace_FullMethodName:           {does: "set the grace time of overdue leases", roles: operator, passedOn: true, action: audit.SetGrace},
 
 		adminv1.Policy_Get_FullMethodName:     {does: "read the policy", roles: operator, passedOn: true},
 		adminv1.Policy_Preview_FullMethodName: {does: "try a change of the policy", roles: operator, passedOn: true},

@@ -98,6 +98,8 @@ func registerOwn(s grpc.ServiceRegistrar) {
 	adminv1.RegisterAdminServer(s, adminv1.UnimplementedAdminServer{})
 	adminv1.RegisterSearchServer(s, adminv1.UnimplementedSearchServer{})
 	adminv1.RegisterSourcesServer(s, adminv1.UnimplementedSourcesServer{})
+	adminv1.RegisterGraceServer(s, adminv1.UnimplementedGraceServer{})
+	ingestv1.RegisterProofsServer(s, ingestv1.UnimplementedProofsServer{})
 	adminv1.RegisterRevocationsServer(s, adminv1.UnimplementedRevocationsServer{})
 	peerv1.RegisterPeerServer(s, peerv1.UnimplementedPeerServer{})
 }

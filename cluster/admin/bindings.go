@@ -188,7 +188,7 @@ func (l *lister) listFamily() error {
 
 // matches reports whether an entry of a selected client is active and matches the operator's filters.
 func (l *lister) matches(e *binding.Entry) bool {
-	if e.State != binding.Active || binding.Remaining(e.Valid, e.LastTransaction, l.now) == 0 {
+	if e.State != binding.Active || binding.Remaining(e.Valid, e.LastTransaction, l.now) == 0 && !e.Overdue(l.now) {
 		return false
 	}
 	if l.source != "" && l.view.SourceName(e.Source) != l.source {
@@ -214,7 +214,7 @@ func (l *lister) add(e *binding.Entry, link string) error {
 	b := &adminv1.Binding{
 		Duid: append([]byte(nil), l.client.DUID...), Iaid: e.IAID, Link: link, Preferred: e.Preferred, Valid: e.Valid,
 		LastTransactionMs: int64(e.LastTransaction), State: e.State.String(), Source: l.view.SourceName(e.Source), Temporary: e.Kind == binding.TA,
-		RemainingValid: binding.Remaining(e.Valid, e.LastTransaction, l.now),
+		RemainingValid: binding.Remaining(e.Valid, e.LastTransaction, l.now), Overdue: e.Overdue(l.now),
 	}
 	b.RemainingPreferred = min(binding.Remaining(e.Preferred, e.LastTransaction, l.now), b.RemainingValid)
 	if e.Kind == binding.PD {

@@ -61,6 +61,7 @@ type Dialer interface {
 type Service struct {
 	adminv1.UnimplementedAdminServer
 	adminv1.UnimplementedSourcesServer
+	adminv1.UnimplementedGraceServer
 	node     Node
 	sources  Sources
 	reports  Reports

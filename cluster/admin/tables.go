@@ -3,9 +3,7 @@ package admin
 import (
 	"context"
 	"fmt"
-	"time"
 
-	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
@@ -36,35 +34,18 @@ func (s *Service) KnownSources(ctx context.Context) *adminv1.SourcesResponse {
 
 func (s *Service) listSources(ctx context.Context, forwarded bool) *adminv1.SourcesResponse {
 	out := &adminv1.SourcesResponse{}
-	for _, x := range s.sources.Sources() {
+	states := s.sources.Sources()
+	for _, x := range states {
 		p := &adminv1.Source{Name: x.Name, Bindings: x.Bindings, LastBatchMs: int64(x.LastBatch), LastResyncMs: int64(x.LastResync), Resyncing: x.Resyncing || x.Sweeping}
-		if p.Ipv4 = x.Family == binding.IPv4; p.Ipv4 {
-			p.Doubt, p.DoubtSinceMs = doubt(x, s.node.Now())
-		}
+		p.Ipv4 = x.Family == binding.IPv4
 		if n := len(x.Epochs); n > 0 {
 			p.Epoch, p.Sequence = x.Epochs[n-1].Epoch, x.Epochs[n-1].Applied
 		}
 		out.Sources = append(out.Sources, p)
 	}
 	s.addAgents(ctx, forwarded, out)
+	s.addDoubt(out, states)
 	return out
-}
-
-// doubt returns why the free addresses of an IPv4 source are not known for certain, or "" if they are. since is when the source's agents were
-// last up to date.
-func doubt(x fsm.SourceState, now binding.Time) (why string, since int64) {
-	instant := func(t binding.Time) string { return time.UnixMilli(int64(t)).UTC().Format(time.RFC3339) }
-	switch {
-	case x.LastResync == 0:
-		return "it has not sent a full list of its leases yet", 0
-	case now >= x.Vouched:
-		since := max(x.Vouched, x.LastResync)
-		return "no agent has been up to date since " + instant(since), int64(since)
-	case now < x.LostUntil:
-		return fmt.Sprintf("its server may have lost leases that it gave while no agent ran; these can last until %s. If it has lost none, run: "+
-			"leasehold sources forget %s --missing", instant(x.LostUntil), x.Name), 0
-	}
-	return "", 0
 }
 
 // Links lists all links with their prefixes, relays, pools and numbers of clients.

@@ -17,6 +17,7 @@ const (
 	TransferLeadership Action = "transfer leadership"
 	SaveSnapshot       Action = "save snapshot"
 	ForgetSource       Action = "forget source"
+	SetGrace           Action = "set grace time"
 	ChangePolicy       Action = "change policy"
 	Feed               Action = "feed" // a feeder starts a session for a source
 	Revoke             Action = "revoke certificate"

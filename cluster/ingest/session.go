@@ -259,6 +259,7 @@ func (l *localSession) begin(s fsm.Session, b *ingestv1.ResyncBegin) ([]byte, er
 		// A command's resync must not end the doubt about a source whose agent is connected but cannot keep up.
 		st.Once, st.IPv4 = ingestv1.OfCommand(s.Epoch) && !l.service.local.hasAgent(s.Source), l.family == binding.IPv4
 	}
+	st.Copy = b.GetCopy() && l.service.level() >= fsm.ProofLevel
 	return fsm.AppendStatementBegin(nil, s, st)
 }
 

@@ -248,7 +248,7 @@ func (v *View) Completeness(name string) (status proof.Status, ok bool) {
 	for i := range c.agents {
 		a := &c.agents[i]
 		status.Agents = append(status.Agents, a.Record)
-		if c.awaited(a) && c.provenFor(a) <= c.complete {
+		if c.awaited(a) && !v.covered(src, a) {
 			status.Waits = append(status.Waits, a.Agent)
 		}
 		status.Alone = c.lacksPartner(a.Partner)
@@ -257,6 +257,13 @@ func (v *View) Completeness(name string) (status proof.Status, ok bool) {
 		status.OverdueUntil = max(v.clock, cmp.Or(c.overdue.oldest, v.clock-v.grace)+v.grace)
 	}
 	return status, true
+}
+
+// covered reports whether another agent of the source has a newer proof that also counts for all pools of a.
+func (v *View) covered(src *source, a *agent) bool {
+	return slices.ContainsFunc(src.proof.agents, func(other agent) bool {
+		return other.Partner.Covers() && other.Complete > a.Complete && (!other.linked || v.links.AgentWithin(src.name, a.Agent, other.Agent))
+	})
 }
 
 // Grace returns how long an overdue lease is kept; 0 below format level 10.

@@ -101,7 +101,7 @@ func (s *Store) judgeResync(src *source, st *statement, end StatementEnd) {
 		if ipv4 {
 			s.judgeTrust(src, st, end)
 		}
-	case st.Once && st.All:
+	case st.Once && st.All && !st.Copy:
 		src.proof.pushed, src.proof.agents, src.trust.vouched = true, nil, never
 	case st.Once:
 		src.proof.pushed, src.trust.vouched = false, min(src.trust.vouched, s.clock)

@@ -15,6 +15,7 @@ type Statement struct {
 	All    bool   // whether the resync lists all leases of the source; then unlisted leases end, even if another agent sent them
 	Once   bool   // whether the resync comes from a command that runs once, so no running agent is expected; from format level 9 on
 	IPv4   bool   // whether the source is known to be a DHCPv4 server, even if the resync has no leases; from format level 9 on
+	Copy   bool   // whether the server goes on granting leases after a command has sent this list; from format level 10 on
 }
 
 // statement is a resync, together with all that its session has reported since. Each binding has a generation, which identifies the

@@ -11,7 +11,7 @@ import (
 //
 //	statements    2   how many; then each, in the order of their begins:
 //	  generation 1
-//	  flags      1   1 links, 2 all, 4 open, 8 lost, 16 once, 32 IPv4
+//	  flags      1   1 links, 2 all, 4 open, 8 lost, 16 once, 32 IPv4, 64 copy
 //	  epoch      8
 //	  memory     8
 //	  began      8
@@ -28,6 +28,7 @@ const (
 	statementLost
 	statementOnce
 	statementIPv4
+	statementCopy
 )
 
 const (
@@ -53,7 +54,7 @@ func (s *Store) appendStatements(b []byte) []byte {
 		b = binary.LittleEndian.AppendUint16(b, uint16(len(src.statements)))
 		for i := range src.statements {
 			st := &src.statements[i]
-			b = append(b, st.gen, flagsOf(st.Links, st.All, st.open, st.lost, st.Once, st.IPv4))
+			b = append(b, st.gen, flagsOf(st.Links, st.All, st.open, st.lost, st.Once, st.IPv4, st.Copy))
 			b = binary.LittleEndian.AppendUint64(b, st.Epoch)
 			b = binary.LittleEndian.AppendUint64(b, st.Memory)
 			b = binary.LittleEndian.AppendUint64(b, uint64(st.began))
@@ -139,7 +140,7 @@ func (r *statementReader) statement() statement {
 	st := statement{gen: h[0], open: flags&statementOpen != 0, lost: flags&statementLost != 0,
 		began: binding.Time(binary.LittleEndian.Uint64(h[18:])), last: binary.LittleEndian.Uint64(h[26:]),
 		Statement: Statement{Links: flags&statementLinks != 0, All: flags&statementAll != 0, Once: flags&statementOnce != 0, IPv4: flags&statementIPv4 != 0,
-			Epoch: binary.LittleEndian.Uint64(h[2:]), Memory: binary.LittleEndian.Uint64(h[10:])}}
+			Copy: flags&statementCopy != 0, Epoch: binary.LittleEndian.Uint64(h[2:]), Memory: binary.LittleEndian.Uint64(h[10:])}}
 	st.Agent = string(r.take(int(h[34])))
 	if st.open {
 		st.seen = new([256]repeats)

@@ -117,7 +117,7 @@ type Status struct {
 	Listed   bool         // whether the source has begun a resync, or defines links: without that, it only has single pushed leases
 	Complete binding.Time // the source is complete up to this time; 0: it never was
 	Agents   []Record     // sorted by name; the caller must not change them
-	Waits    []string     // the agents that hold Complete back
+	Waits    []string     // the agents for whose leases no other agent has a newer proof
 	Alone    bool         // whether Complete is held back because the only agent's server is apart from a partner without an agent
 
 	Overdue      uint64       // leases that have run out, and are kept because the source is not complete past that time

@@ -134,7 +134,7 @@ func TestQueriesAllocateNothing(t *testing.T) {
 				t.Fatalf("%d of %d are to be answered", len(x.vetted), 3*times)
 			}
 			x.room.add(x.vetted, now)
-			x.answerer.answerBatch(x.room.take())
+			x.answerers[0].answerBatch(x.room.take())
 		})
 	}
 	one, many := run(1), run(20)
@@ -180,7 +180,7 @@ func BenchmarkQuery(b *testing.B) {
 					for i := range l.questions {
 						l.questions[i].arrived = time.Now()
 					}
-					x.answerer.answerBatch(l)
+					x.answerers[0].answerBatch(l)
 				}
 			}
 		})

@@ -23,6 +23,94 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type SetGraceRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	GraceMs       uint64                 `protobuf:"varint,1,opt,name=grace_ms,json=graceMs,proto3" json:"grace_ms,omitempty"` // 0: leases end by the clock
+	Forwarded     bool                   `protobuf:"varint,2,opt,name=forwarded,proto3" json:"forwarded,omitempty"`            // set when a node forwards the call to the leader; it prevents a second forwarding
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetGraceRequest) Reset() {
+	*x = SetGraceRequest{}
+	mi := &file_admin_v1_admin_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetGraceRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetGraceRequest) ProtoMessage() {}
+
+func (x *SetGraceRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_v1_admin_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetGraceRequest.ProtoReflect.Descriptor instead.
+func (*SetGraceRequest) Descriptor() ([]byte, []int) {
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *SetGraceRequest) GetGraceMs() uint64 {
+	if x != nil {
+		return x.GraceMs
+	}
+	return 0
+}
+
+func (x *SetGraceRequest) GetForwarded() bool {
+	if x != nil {
+		return x.Forwarded
+	}
+	return false
+}
+
+type SetGraceResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetGraceResponse) Reset() {
+	*x = SetGraceResponse{}
+	mi := &file_admin_v1_admin_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetGraceResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetGraceResponse) ProtoMessage() {}
+
+func (x *SetGraceResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_v1_admin_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetGraceResponse.ProtoReflect.Descriptor instead.
+func (*SetGraceResponse) Descriptor() ([]byte, []int) {
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{1}
+}
+
 type StatusRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	StateHash     bool                   `protobuf:"varint,1,opt,name=state_hash,json=stateHash,proto3" json:"state_hash,omitempty"` // whether each node also computes a hash of its state; for this, the node reads all its bindings
@@ -32,7 +120,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_admin_v1_admin_proto_msgTypes[0]
+	mi := &file_admin_v1_admin_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -44,7 +132,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[0]
+	mi := &file_admin_v1_admin_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -57,7 +145,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{0}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *StatusRequest) GetStateHash() bool {
@@ -86,7 +174,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_admin_v1_admin_proto_msgTypes[1]
+	mi := &file_admin_v1_admin_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -98,7 +186,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[1]
+	mi := &file_admin_v1_admin_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -111,7 +199,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{1}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *StatusResponse) GetClusterId() string {
@@ -197,7 +285,7 @@ type Founding struct {
 
 func (x *Founding) Reset() {
 	*x = Founding{}
-	mi := &file_admin_v1_admin_proto_msgTypes[2]
+	mi := &file_admin_v1_admin_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -209,7 +297,7 @@ func (x *Founding) String() string {
 func (*Founding) ProtoMessage() {}
 
 func (x *Founding) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[2]
+	mi := &file_admin_v1_admin_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -222,7 +310,7 @@ func (x *Founding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Founding.ProtoReflect.Descriptor instead.
 func (*Founding) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{2}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Founding) GetExpected() uint32 {
@@ -251,7 +339,7 @@ type OtherCluster struct {
 
 func (x *OtherCluster) Reset() {
 	*x = OtherCluster{}
-	mi := &file_admin_v1_admin_proto_msgTypes[3]
+	mi := &file_admin_v1_admin_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -263,7 +351,7 @@ func (x *OtherCluster) String() string {
 func (*OtherCluster) ProtoMessage() {}
 
 func (x *OtherCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[3]
+	mi := &file_admin_v1_admin_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -276,7 +364,7 @@ func (x *OtherCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OtherCluster.ProtoReflect.Descriptor instead.
 func (*OtherCluster) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{3}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *OtherCluster) GetClusterId() string {
@@ -327,7 +415,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_admin_v1_admin_proto_msgTypes[4]
+	mi := &file_admin_v1_admin_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -339,7 +427,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[4]
+	mi := &file_admin_v1_admin_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -352,7 +440,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{4}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *NodeStatus) GetId() string {
@@ -496,7 +584,7 @@ type MembersRequest struct {
 
 func (x *MembersRequest) Reset() {
 	*x = MembersRequest{}
-	mi := &file_admin_v1_admin_proto_msgTypes[5]
+	mi := &file_admin_v1_admin_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -508,7 +596,7 @@ func (x *MembersRequest) String() string {
 func (*MembersRequest) ProtoMessage() {}
 
 func (x *MembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[5]
+	mi := &file_admin_v1_admin_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -521,7 +609,7 @@ func (x *MembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersRequest.ProtoReflect.Descriptor instead.
 func (*MembersRequest) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{5}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{7}
 }
 
 type MembersResponse struct {
@@ -533,7 +621,7 @@ type MembersResponse struct {
 
 func (x *MembersResponse) Reset() {
 	*x = MembersResponse{}
-	mi := &file_admin_v1_admin_proto_msgTypes[6]
+	mi := &file_admin_v1_admin_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -545,7 +633,7 @@ func (x *MembersResponse) String() string {
 func (*MembersResponse) ProtoMessage() {}
 
 func (x *MembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[6]
+	mi := &file_admin_v1_admin_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -558,7 +646,7 @@ func (x *MembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersResponse.ProtoReflect.Descriptor instead.
 func (*MembersResponse) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{6}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *MembersResponse) GetMembers() []*Member {
@@ -583,7 +671,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_admin_v1_admin_proto_msgTypes[7]
+	mi := &file_admin_v1_admin_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -595,7 +683,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[7]
+	mi := &file_admin_v1_admin_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -608,7 +696,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{7}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Member) GetId() string {
@@ -676,7 +764,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_admin_v1_admin_proto_msgTypes[8]
+	mi := &file_admin_v1_admin_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -688,7 +776,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[8]
+	mi := &file_admin_v1_admin_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -701,7 +789,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{8}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *JoinRequest) GetId() string {
@@ -769,7 +857,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_admin_v1_admin_proto_msgTypes[9]
+	mi := &file_admin_v1_admin_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -781,7 +869,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[9]
+	mi := &file_admin_v1_admin_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -794,7 +882,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{9}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *JoinResponse) GetClusterId() string {
@@ -812,7 +900,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_admin_v1_admin_proto_msgTypes[10]
+	mi := &file_admin_v1_admin_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -824,7 +912,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[10]
+	mi := &file_admin_v1_admin_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -837,7 +925,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{10}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{12}
 }
 
 type LeaveResponse struct {
@@ -848,7 +936,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_admin_v1_admin_proto_msgTypes[11]
+	mi := &file_admin_v1_admin_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -860,7 +948,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[11]
+	mi := &file_admin_v1_admin_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -873,7 +961,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{11}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{13}
 }
 
 type RemoveRequest struct {
@@ -886,7 +974,7 @@ type RemoveRequest struct {
 
 func (x *RemoveRequest) Reset() {
 	*x = RemoveRequest{}
-	mi := &file_admin_v1_admin_proto_msgTypes[12]
+	mi := &file_admin_v1_admin_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -898,7 +986,7 @@ func (x *RemoveRequest) String() string {
 func (*RemoveRequest) ProtoMessage() {}
 
 func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[12]
+	mi := &file_admin_v1_admin_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -911,7 +999,7 @@ func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRequest) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{12}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RemoveRequest) GetId() string {
@@ -936,7 +1024,7 @@ type RemoveResponse struct {
 
 func (x *RemoveResponse) Reset() {
 	*x = RemoveResponse{}
-	mi := &file_admin_v1_admin_proto_msgTypes[13]
+	mi := &file_admin_v1_admin_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -948,7 +1036,7 @@ func (x *RemoveResponse) String() string {
 func (*RemoveResponse) ProtoMessage() {}
 
 func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[13]
+	mi := &file_admin_v1_admin_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -961,7 +1049,7 @@ func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveResponse.ProtoReflect.Descriptor instead.
 func (*RemoveResponse) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{13}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{15}
 }
 
 type TransferLeadershipRequest struct {
@@ -974,7 +1062,7 @@ type TransferLeadershipRequest struct {
 
 func (x *TransferLeadershipRequest) Reset() {
 	*x = TransferLeadershipRequest{}
-	mi := &file_admin_v1_admin_proto_msgTypes[14]
+	mi := &file_admin_v1_admin_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -986,7 +1074,7 @@ func (x *TransferLeadershipRequest) String() string {
 func (*TransferLeadershipRequest) ProtoMessage() {}
 
 func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[14]
+	mi := &file_admin_v1_admin_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -999,7 +1087,7 @@ func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipRequest) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{14}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *TransferLeadershipRequest) GetTo() string {
@@ -1025,7 +1113,7 @@ type TransferLeadershipResponse struct {
 
 func (x *TransferLeadershipResponse) Reset() {
 	*x = TransferLeadershipResponse{}
-	mi := &file_admin_v1_admin_proto_msgTypes[15]
+	mi := &file_admin_v1_admin_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1037,7 +1125,7 @@ func (x *TransferLeadershipResponse) String() string {
 func (*TransferLeadershipResponse) ProtoMessage() {}
 
 func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[15]
+	mi := &file_admin_v1_admin_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1050,7 +1138,7 @@ func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipResponse.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipResponse) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{15}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *TransferLeadershipResponse) GetLeader() string {
@@ -1078,7 +1166,7 @@ type ListBindingsRequest struct {
 
 func (x *ListBindingsRequest) Reset() {
 	*x = ListBindingsRequest{}
-	mi := &file_admin_v1_admin_proto_msgTypes[16]
+	mi := &file_admin_v1_admin_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1090,7 +1178,7 @@ func (x *ListBindingsRequest) String() string {
 func (*ListBindingsRequest) ProtoMessage() {}
 
 func (x *ListBindingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[16]
+	mi := &file_admin_v1_admin_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1103,7 +1191,7 @@ func (x *ListBindingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBindingsRequest.ProtoReflect.Descriptor instead.
 func (*ListBindingsRequest) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{16}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ListBindingsRequest) GetAddress() []byte {
@@ -1186,7 +1274,7 @@ type ListBindingsResponse struct {
 
 func (x *ListBindingsResponse) Reset() {
 	*x = ListBindingsResponse{}
-	mi := &file_admin_v1_admin_proto_msgTypes[17]
+	mi := &file_admin_v1_admin_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1198,7 +1286,7 @@ func (x *ListBindingsResponse) String() string {
 func (*ListBindingsResponse) ProtoMessage() {}
 
 func (x *ListBindingsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[17]
+	mi := &file_admin_v1_admin_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1211,7 +1299,7 @@ func (x *ListBindingsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBindingsResponse.ProtoReflect.Descriptor instead.
 func (*ListBindingsResponse) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{17}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ListBindingsResponse) GetIndex() uint64 {
@@ -1247,14 +1335,15 @@ type Binding struct {
 	// received the relayed message. One block for each relay follows, starting with the relay nearest to the server. A block has
 	// these fields (sizes in octets): hop-count (1), link-address (16), peer-address (16), length of the options (2), options.
 	RelayChain    []byte  `protobuf:"bytes,14,opt,name=relay_chain,json=relayChain,proto3" json:"relay_chain,omitempty"`
-	Ipv4          *Lease4 `protobuf:"bytes,15,opt,name=ipv4,proto3" json:"ipv4,omitempty"` // set for an IPv4 lease, which has neither duid nor iaid
+	Ipv4          *Lease4 `protobuf:"bytes,15,opt,name=ipv4,proto3" json:"ipv4,omitempty"`        // set for an IPv4 lease, which has neither duid nor iaid
+	Overdue       bool    `protobuf:"varint,16,opt,name=overdue,proto3" json:"overdue,omitempty"` // whether the lease has run out, and is kept because its source may have renewed it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Binding) Reset() {
 	*x = Binding{}
-	mi := &file_admin_v1_admin_proto_msgTypes[18]
+	mi := &file_admin_v1_admin_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1266,7 +1355,7 @@ func (x *Binding) String() string {
 func (*Binding) ProtoMessage() {}
 
 func (x *Binding) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[18]
+	mi := &file_admin_v1_admin_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1279,7 +1368,7 @@ func (x *Binding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Binding.ProtoReflect.Descriptor instead.
 func (*Binding) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{18}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Binding) GetAddress() string {
@@ -1387,6 +1476,13 @@ func (x *Binding) GetIpv4() *Lease4 {
 	return nil
 }
 
+func (x *Binding) GetOverdue() bool {
+	if x != nil {
+		return x.Overdue
+	}
+	return false
+}
+
 // Lease4 holds the client data of a DHCPv4 lease. Each option field holds the option's value, without code and length.
 type Lease4 struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
@@ -1402,7 +1498,7 @@ type Lease4 struct {
 
 func (x *Lease4) Reset() {
 	*x = Lease4{}
-	mi := &file_admin_v1_admin_proto_msgTypes[19]
+	mi := &file_admin_v1_admin_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1414,7 +1510,7 @@ func (x *Lease4) String() string {
 func (*Lease4) ProtoMessage() {}
 
 func (x *Lease4) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[19]
+	mi := &file_admin_v1_admin_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1427,7 +1523,7 @@ func (x *Lease4) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease4.ProtoReflect.Descriptor instead.
 func (*Lease4) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{19}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Lease4) GetHardwareType() uint32 {
@@ -1481,7 +1577,7 @@ type ListConflictsRequest struct {
 
 func (x *ListConflictsRequest) Reset() {
 	*x = ListConflictsRequest{}
-	mi := &file_admin_v1_admin_proto_msgTypes[20]
+	mi := &file_admin_v1_admin_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1493,7 +1589,7 @@ func (x *ListConflictsRequest) String() string {
 func (*ListConflictsRequest) ProtoMessage() {}
 
 func (x *ListConflictsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[20]
+	mi := &file_admin_v1_admin_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1506,7 +1602,7 @@ func (x *ListConflictsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConflictsRequest.ProtoReflect.Descriptor instead.
 func (*ListConflictsRequest) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{20}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListConflictsRequest) GetConsistent() bool {
@@ -1529,7 +1625,7 @@ type ListConflictsResponse struct {
 
 func (x *ListConflictsResponse) Reset() {
 	*x = ListConflictsResponse{}
-	mi := &file_admin_v1_admin_proto_msgTypes[21]
+	mi := &file_admin_v1_admin_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1541,7 +1637,7 @@ func (x *ListConflictsResponse) String() string {
 func (*ListConflictsResponse) ProtoMessage() {}
 
 func (x *ListConflictsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[21]
+	mi := &file_admin_v1_admin_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1554,7 +1650,7 @@ func (x *ListConflictsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConflictsResponse.ProtoReflect.Descriptor instead.
 func (*ListConflictsResponse) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{21}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListConflictsResponse) GetConflicts() []*Conflict {
@@ -1600,7 +1696,7 @@ type Conflict struct {
 
 func (x *Conflict) Reset() {
 	*x = Conflict{}
-	mi := &file_admin_v1_admin_proto_msgTypes[22]
+	mi := &file_admin_v1_admin_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1612,7 +1708,7 @@ func (x *Conflict) String() string {
 func (*Conflict) ProtoMessage() {}
 
 func (x *Conflict) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[22]
+	mi := &file_admin_v1_admin_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1625,7 +1721,7 @@ func (x *Conflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Conflict.ProtoReflect.Descriptor instead.
 func (*Conflict) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{22}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Conflict) GetAddress() string {
@@ -1700,7 +1796,7 @@ type Claim struct {
 
 func (x *Claim) Reset() {
 	*x = Claim{}
-	mi := &file_admin_v1_admin_proto_msgTypes[23]
+	mi := &file_admin_v1_admin_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1712,7 +1808,7 @@ func (x *Claim) String() string {
 func (*Claim) ProtoMessage() {}
 
 func (x *Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[23]
+	mi := &file_admin_v1_admin_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1725,7 +1821,7 @@ func (x *Claim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claim.ProtoReflect.Descriptor instead.
 func (*Claim) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{23}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Claim) GetSource() string {
@@ -1786,7 +1882,7 @@ type SourcesRequest struct {
 
 func (x *SourcesRequest) Reset() {
 	*x = SourcesRequest{}
-	mi := &file_admin_v1_admin_proto_msgTypes[24]
+	mi := &file_admin_v1_admin_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1798,7 +1894,7 @@ func (x *SourcesRequest) String() string {
 func (*SourcesRequest) ProtoMessage() {}
 
 func (x *SourcesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[24]
+	mi := &file_admin_v1_admin_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1811,7 +1907,7 @@ func (x *SourcesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SourcesRequest.ProtoReflect.Descriptor instead.
 func (*SourcesRequest) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{24}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *SourcesRequest) GetForwarded() bool {
@@ -1826,14 +1922,15 @@ type SourcesResponse struct {
 	Sources       []*Source              `protobuf:"bytes,1,rep,name=sources,proto3" json:"sources,omitempty"`                                  // sorted by name
 	AgentsMissing string                 `protobuf:"bytes,2,opt,name=agents_missing,json=agentsMissing,proto3" json:"agents_missing,omitempty"` // why the response lacks the agents' status reports; empty if the reports are included
 	// Time since the leader was elected; 0 if unknown. After an election, agents need a few seconds to reconnect.
-	LeadingMs     uint64 `protobuf:"varint,3,opt,name=leading_ms,json=leadingMs,proto3" json:"leading_ms,omitempty"`
+	LeadingMs     uint64  `protobuf:"varint,3,opt,name=leading_ms,json=leadingMs,proto3" json:"leading_ms,omitempty"`
+	GraceMs       *uint64 `protobuf:"varint,4,opt,name=grace_ms,json=graceMs,proto3,oneof" json:"grace_ms,omitempty"` // how long an overdue lease is kept; absent below format level 10
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SourcesResponse) Reset() {
 	*x = SourcesResponse{}
-	mi := &file_admin_v1_admin_proto_msgTypes[25]
+	mi := &file_admin_v1_admin_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1845,7 +1942,7 @@ func (x *SourcesResponse) String() string {
 func (*SourcesResponse) ProtoMessage() {}
 
 func (x *SourcesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[25]
+	mi := &file_admin_v1_admin_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1858,7 +1955,7 @@ func (x *SourcesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SourcesResponse.ProtoReflect.Descriptor instead.
 func (*SourcesResponse) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{25}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *SourcesResponse) GetSources() []*Source {
@@ -1882,6 +1979,13 @@ func (x *SourcesResponse) GetLeadingMs() uint64 {
 	return 0
 }
 
+func (x *SourcesResponse) GetGraceMs() uint64 {
+	if x != nil && x.GraceMs != nil {
+		return *x.GraceMs
+	}
+	return 0
+}
+
 type Source struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
 	Name         string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -1897,14 +2001,20 @@ type Source struct {
 	// nodes do not report any of its addresses as free.
 	Doubt string `protobuf:"bytes,10,opt,name=doubt,proto3" json:"doubt,omitempty"`
 	// If the source is in doubt because none of its agents is up to date: the cluster time at which this began. Otherwise 0.
-	DoubtSinceMs  int64 `protobuf:"zigzag64,11,opt,name=doubt_since_ms,json=doubtSinceMs,proto3" json:"doubt_since_ms,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	DoubtSinceMs   int64          `protobuf:"zigzag64,11,opt,name=doubt_since_ms,json=doubtSinceMs,proto3" json:"doubt_since_ms,omitempty"`
+	CompleteMs     int64          `protobuf:"zigzag64,12,opt,name=complete_ms,json=completeMs,proto3" json:"complete_ms,omitempty"`               // the cluster time up to which agents have proved that the cluster has all leases; 0: they have not
+	Incomplete     string         `protobuf:"bytes,13,opt,name=incomplete,proto3" json:"incomplete,omitempty"`                                    // as doubt, but for both families: why the server may have leases that the cluster lacks
+	Overdue        uint64         `protobuf:"varint,14,opt,name=overdue,proto3" json:"overdue,omitempty"`                                         // leases that have run out, and are kept because the source may have renewed them
+	OverdueUntilMs int64          `protobuf:"zigzag64,15,opt,name=overdue_until_ms,json=overdueUntilMs,proto3" json:"overdue_until_ms,omitempty"` // cluster time before which no overdue lease reaches the end of its grace time
+	ProofLimit     string         `protobuf:"bytes,16,opt,name=proof_limit,json=proofLimit,proto3" json:"proof_limit,omitempty"`                  // IPv4 only: what the way in which the source is fed cannot prove, as text for operators; may be empty
+	Overlaps       []*PoolOverlap `protobuf:"bytes,17,rep,name=overlaps,proto3" json:"overlaps,omitempty"`                                        // IPv4 only: other sources that have addresses of this source's pools in a pool
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Source) Reset() {
 	*x = Source{}
-	mi := &file_admin_v1_admin_proto_msgTypes[26]
+	mi := &file_admin_v1_admin_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1916,7 +2026,7 @@ func (x *Source) String() string {
 func (*Source) ProtoMessage() {}
 
 func (x *Source) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[26]
+	mi := &file_admin_v1_admin_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1929,7 +2039,7 @@ func (x *Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Source.ProtoReflect.Descriptor instead.
 func (*Source) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{26}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Source) GetName() string {
@@ -2009,6 +2119,101 @@ func (x *Source) GetDoubtSinceMs() int64 {
 	return 0
 }
 
+func (x *Source) GetCompleteMs() int64 {
+	if x != nil {
+		return x.CompleteMs
+	}
+	return 0
+}
+
+func (x *Source) GetIncomplete() string {
+	if x != nil {
+		return x.Incomplete
+	}
+	return ""
+}
+
+func (x *Source) GetOverdue() uint64 {
+	if x != nil {
+		return x.Overdue
+	}
+	return 0
+}
+
+func (x *Source) GetOverdueUntilMs() int64 {
+	if x != nil {
+		return x.OverdueUntilMs
+	}
+	return 0
+}
+
+func (x *Source) GetProofLimit() string {
+	if x != nil {
+		return x.ProofLimit
+	}
+	return ""
+}
+
+func (x *Source) GetOverlaps() []*PoolOverlap {
+	if x != nil {
+		return x.Overlaps
+	}
+	return nil
+}
+
+// PoolOverlap names another source with overlapping pools.
+type PoolOverlap struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Source        string                 `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
+	Pool          string                 `protobuf:"bytes,2,opt,name=pool,proto3" json:"pool,omitempty"` // the lowest block of addresses that both have, as a prefix
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PoolOverlap) Reset() {
+	*x = PoolOverlap{}
+	mi := &file_admin_v1_admin_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PoolOverlap) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PoolOverlap) ProtoMessage() {}
+
+func (x *PoolOverlap) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_v1_admin_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PoolOverlap.ProtoReflect.Descriptor instead.
+func (*PoolOverlap) Descriptor() ([]byte, []int) {
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *PoolOverlap) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *PoolOverlap) GetPool() string {
+	if x != nil {
+		return x.Pool
+	}
+	return ""
+}
+
 // Agent is the newest status report of an agent. All values are as of the time of that report. Ages and clock skews are in
 // milliseconds.
 type Agent struct {
@@ -2033,7 +2238,7 @@ type Agent struct {
 
 func (x *Agent) Reset() {
 	*x = Agent{}
-	mi := &file_admin_v1_admin_proto_msgTypes[27]
+	mi := &file_admin_v1_admin_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2045,7 +2250,7 @@ func (x *Agent) String() string {
 func (*Agent) ProtoMessage() {}
 
 func (x *Agent) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[27]
+	mi := &file_admin_v1_admin_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2058,7 +2263,7 @@ func (x *Agent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Agent.ProtoReflect.Descriptor instead.
 func (*Agent) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{27}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Agent) GetInstance() string {
@@ -2165,7 +2370,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_admin_v1_admin_proto_msgTypes[28]
+	mi := &file_admin_v1_admin_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2177,7 +2382,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[28]
+	mi := &file_admin_v1_admin_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2190,7 +2395,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{28}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Problem) GetCode() string {
@@ -2219,7 +2424,7 @@ type CertificateEnd struct {
 
 func (x *CertificateEnd) Reset() {
 	*x = CertificateEnd{}
-	mi := &file_admin_v1_admin_proto_msgTypes[29]
+	mi := &file_admin_v1_admin_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2231,7 +2436,7 @@ func (x *CertificateEnd) String() string {
 func (*CertificateEnd) ProtoMessage() {}
 
 func (x *CertificateEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[29]
+	mi := &file_admin_v1_admin_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2244,7 +2449,7 @@ func (x *CertificateEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateEnd.ProtoReflect.Descriptor instead.
 func (*CertificateEnd) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{29}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CertificateEnd) GetKey() string {
@@ -2282,7 +2487,7 @@ type ForgetRequest struct {
 
 func (x *ForgetRequest) Reset() {
 	*x = ForgetRequest{}
-	mi := &file_admin_v1_admin_proto_msgTypes[30]
+	mi := &file_admin_v1_admin_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2294,7 +2499,7 @@ func (x *ForgetRequest) String() string {
 func (*ForgetRequest) ProtoMessage() {}
 
 func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[30]
+	mi := &file_admin_v1_admin_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2307,7 +2512,7 @@ func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetRequest.ProtoReflect.Descriptor instead.
 func (*ForgetRequest) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{30}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ForgetRequest) GetSource() string {
@@ -2350,7 +2555,7 @@ type ForgetResponse struct {
 
 func (x *ForgetResponse) Reset() {
 	*x = ForgetResponse{}
-	mi := &file_admin_v1_admin_proto_msgTypes[31]
+	mi := &file_admin_v1_admin_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2362,7 +2567,7 @@ func (x *ForgetResponse) String() string {
 func (*ForgetResponse) ProtoMessage() {}
 
 func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[31]
+	mi := &file_admin_v1_admin_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2375,7 +2580,7 @@ func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetResponse.ProtoReflect.Descriptor instead.
 func (*ForgetResponse) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{31}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ForgetResponse) GetEnded() uint64 {
@@ -2400,7 +2605,7 @@ type LinksRequest struct {
 
 func (x *LinksRequest) Reset() {
 	*x = LinksRequest{}
-	mi := &file_admin_v1_admin_proto_msgTypes[32]
+	mi := &file_admin_v1_admin_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2412,7 +2617,7 @@ func (x *LinksRequest) String() string {
 func (*LinksRequest) ProtoMessage() {}
 
 func (x *LinksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[32]
+	mi := &file_admin_v1_admin_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2425,7 +2630,7 @@ func (x *LinksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinksRequest.ProtoReflect.Descriptor instead.
 func (*LinksRequest) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{32}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{35}
 }
 
 type LinksResponse struct {
@@ -2437,7 +2642,7 @@ type LinksResponse struct {
 
 func (x *LinksResponse) Reset() {
 	*x = LinksResponse{}
-	mi := &file_admin_v1_admin_proto_msgTypes[33]
+	mi := &file_admin_v1_admin_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2449,7 +2654,7 @@ func (x *LinksResponse) String() string {
 func (*LinksResponse) ProtoMessage() {}
 
 func (x *LinksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[33]
+	mi := &file_admin_v1_admin_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2462,7 +2667,7 @@ func (x *LinksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinksResponse.ProtoReflect.Descriptor instead.
 func (*LinksResponse) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{33}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *LinksResponse) GetLinks() []*Link {
@@ -2486,7 +2691,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_admin_v1_admin_proto_msgTypes[34]
+	mi := &file_admin_v1_admin_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2498,7 +2703,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[34]
+	mi := &file_admin_v1_admin_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2511,7 +2716,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{34}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Link) GetRepresentative() string {
@@ -2565,7 +2770,7 @@ type SaveSnapshotRequest struct {
 
 func (x *SaveSnapshotRequest) Reset() {
 	*x = SaveSnapshotRequest{}
-	mi := &file_admin_v1_admin_proto_msgTypes[35]
+	mi := &file_admin_v1_admin_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2577,7 +2782,7 @@ func (x *SaveSnapshotRequest) String() string {
 func (*SaveSnapshotRequest) ProtoMessage() {}
 
 func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[35]
+	mi := &file_admin_v1_admin_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2590,7 +2795,7 @@ func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{35}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *SaveSnapshotRequest) GetConsistent() bool {
@@ -2609,7 +2814,7 @@ type SaveSnapshotResponse struct {
 
 func (x *SaveSnapshotResponse) Reset() {
 	*x = SaveSnapshotResponse{}
-	mi := &file_admin_v1_admin_proto_msgTypes[36]
+	mi := &file_admin_v1_admin_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2621,7 +2826,7 @@ func (x *SaveSnapshotResponse) String() string {
 func (*SaveSnapshotResponse) ProtoMessage() {}
 
 func (x *SaveSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[36]
+	mi := &file_admin_v1_admin_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2634,7 +2839,7 @@ func (x *SaveSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{36}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *SaveSnapshotResponse) GetData() []byte {
@@ -2648,7 +2853,11 @@ var File_admin_v1_admin_proto protoreflect.FileDescriptor
 
 const file_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
-	"\x14admin/v1/admin.proto\x12\x12leasehold.admin.v1\".\n" +
+	"\x14admin/v1/admin.proto\x12\x12leasehold.admin.v1\"J\n" +
+	"\x0fSetGraceRequest\x12\x19\n" +
+	"\bgrace_ms\x18\x01 \x01(\x04R\agraceMs\x12\x1c\n" +
+	"\tforwarded\x18\x02 \x01(\bR\tforwarded\"\x12\n" +
+	"\x10SetGraceResponse\".\n" +
 	"\rStatusRequest\x12\x1d\n" +
 	"\n" +
 	"state_hash\x18\x01 \x01(\bR\tstateHash\"\x99\x03\n" +
@@ -2749,7 +2958,7 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	" \x01(\fR\x03mac\"e\n" +
 	"\x14ListBindingsResponse\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x127\n" +
-	"\bbindings\x18\x02 \x03(\v2\x1b.leasehold.admin.v1.BindingR\bbindings\"\xd2\x03\n" +
+	"\bbindings\x18\x02 \x03(\v2\x1b.leasehold.admin.v1.BindingR\bbindings\"\xec\x03\n" +
 	"\aBinding\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x12\n" +
@@ -2767,7 +2976,8 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\x0fremaining_valid\x18\r \x01(\rR\x0eremainingValid\x12\x1f\n" +
 	"\vrelay_chain\x18\x0e \x01(\fR\n" +
 	"relayChain\x12.\n" +
-	"\x04ipv4\x18\x0f \x01(\v2\x1a.leasehold.admin.v1.Lease4R\x04ipv4\"\xdf\x01\n" +
+	"\x04ipv4\x18\x0f \x01(\v2\x1a.leasehold.admin.v1.Lease4R\x04ipv4\x12\x18\n" +
+	"\aoverdue\x18\x10 \x01(\bR\aoverdue\"\xdf\x01\n" +
 	"\x06Lease4\x12#\n" +
 	"\rhardware_type\x18\x01 \x01(\rR\fhardwareType\x12)\n" +
 	"\x10hardware_address\x18\x02 \x01(\fR\x0fhardwareAddress\x12\x1b\n" +
@@ -2801,12 +3011,14 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\x05state\x18\x06 \x01(\tR\x05state\x12)\n" +
 	"\x10hardware_address\x18\a \x01(\fR\x0fhardwareAddress\".\n" +
 	"\x0eSourcesRequest\x12\x1c\n" +
-	"\tforwarded\x18\x01 \x01(\bR\tforwarded\"\x8d\x01\n" +
+	"\tforwarded\x18\x01 \x01(\bR\tforwarded\"\xba\x01\n" +
 	"\x0fSourcesResponse\x124\n" +
 	"\asources\x18\x01 \x03(\v2\x1a.leasehold.admin.v1.SourceR\asources\x12%\n" +
 	"\x0eagents_missing\x18\x02 \x01(\tR\ragentsMissing\x12\x1d\n" +
 	"\n" +
-	"leading_ms\x18\x03 \x01(\x04R\tleadingMs\"\xd5\x02\n" +
+	"leading_ms\x18\x03 \x01(\x04R\tleadingMs\x12\x1e\n" +
+	"\bgrace_ms\x18\x04 \x01(\x04H\x00R\agraceMs\x88\x01\x01B\v\n" +
+	"\t_grace_ms\"\xb8\x04\n" +
 	"\x06Source\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bbindings\x18\x02 \x01(\x04R\bbindings\x12\x14\n" +
@@ -2819,7 +3031,20 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\x04ipv4\x18\t \x01(\bR\x04ipv4\x12\x14\n" +
 	"\x05doubt\x18\n" +
 	" \x01(\tR\x05doubt\x12$\n" +
-	"\x0edoubt_since_ms\x18\v \x01(\x12R\fdoubtSinceMs\"\xbf\x04\n" +
+	"\x0edoubt_since_ms\x18\v \x01(\x12R\fdoubtSinceMs\x12\x1f\n" +
+	"\vcomplete_ms\x18\f \x01(\x12R\n" +
+	"completeMs\x12\x1e\n" +
+	"\n" +
+	"incomplete\x18\r \x01(\tR\n" +
+	"incomplete\x12\x18\n" +
+	"\aoverdue\x18\x0e \x01(\x04R\aoverdue\x12(\n" +
+	"\x10overdue_until_ms\x18\x0f \x01(\x12R\x0eoverdueUntilMs\x12\x1f\n" +
+	"\vproof_limit\x18\x10 \x01(\tR\n" +
+	"proofLimit\x12;\n" +
+	"\boverlaps\x18\x11 \x03(\v2\x1f.leasehold.admin.v1.PoolOverlapR\boverlaps\"9\n" +
+	"\vPoolOverlap\x12\x16\n" +
+	"\x06source\x18\x01 \x01(\tR\x06source\x12\x12\n" +
+	"\x04pool\x18\x02 \x01(\tR\x04pool\"\xbf\x04\n" +
 	"\x05Agent\x12\x1a\n" +
 	"\binstance\x18\x01 \x01(\tR\binstance\x12\x1c\n" +
 	"\tconnected\x18\x02 \x01(\bR\tconnected\x12\"\n" +
@@ -2882,7 +3107,9 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\x05Links\x12 .leasehold.admin.v1.LinksRequest\x1a!.leasehold.admin.v1.LinksResponse\x12c\n" +
 	"\fSaveSnapshot\x12'.leasehold.admin.v1.SaveSnapshotRequest\x1a(.leasehold.admin.v1.SaveSnapshotResponse0\x012Z\n" +
 	"\aSources\x12O\n" +
-	"\x06Forget\x12!.leasehold.admin.v1.ForgetRequest\x1a\".leasehold.admin.v1.ForgetResponseB7Z5github.com/leasehold/leasehold/proto/admin/v1;adminv1b\x06proto3"
+	"\x06Forget\x12!.leasehold.admin.v1.ForgetRequest\x1a\".leasehold.admin.v1.ForgetResponse2^\n" +
+	"\x05Grace\x12U\n" +
+	"\bSetGrace\x12#.leasehold.admin.v1.SetGraceRequest\x1a$.leasehold.admin.v1.SetGraceResponseB7Z5github.com/leasehold/leasehold/proto/admin/v1;adminv1b\x06proto3"
 
 var (
 	file_admin_v1_admin_proto_rawDescOnce sync.Once
@@ -2896,92 +3123,98 @@ func file_admin_v1_admin_proto_rawDescGZIP() []byte {
 	return file_admin_v1_admin_proto_rawDescData
 }
 
-var file_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
+var file_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_admin_v1_admin_proto_goTypes = []any{
-	(*StatusRequest)(nil),              // 0: leasehold.admin.v1.StatusRequest
-	(*StatusResponse)(nil),             // 1: leasehold.admin.v1.StatusResponse
-	(*Founding)(nil),                   // 2: leasehold.admin.v1.Founding
-	(*OtherCluster)(nil),               // 3: leasehold.admin.v1.OtherCluster
-	(*NodeStatus)(nil),                 // 4: leasehold.admin.v1.NodeStatus
-	(*MembersRequest)(nil),             // 5: leasehold.admin.v1.MembersRequest
-	(*MembersResponse)(nil),            // 6: leasehold.admin.v1.MembersResponse
-	(*Member)(nil),                     // 7: leasehold.admin.v1.Member
-	(*JoinRequest)(nil),                // 8: leasehold.admin.v1.JoinRequest
-	(*JoinResponse)(nil),               // 9: leasehold.admin.v1.JoinResponse
-	(*LeaveRequest)(nil),               // 10: leasehold.admin.v1.LeaveRequest
-	(*LeaveResponse)(nil),              // 11: leasehold.admin.v1.LeaveResponse
-	(*RemoveRequest)(nil),              // 12: leasehold.admin.v1.RemoveRequest
-	(*RemoveResponse)(nil),             // 13: leasehold.admin.v1.RemoveResponse
-	(*TransferLeadershipRequest)(nil),  // 14: leasehold.admin.v1.TransferLeadershipRequest
-	(*TransferLeadershipResponse)(nil), // 15: leasehold.admin.v1.TransferLeadershipResponse
-	(*ListBindingsRequest)(nil),        // 16: leasehold.admin.v1.ListBindingsRequest
-	(*ListBindingsResponse)(nil),       // 17: leasehold.admin.v1.ListBindingsResponse
-	(*Binding)(nil),                    // 18: leasehold.admin.v1.Binding
-	(*Lease4)(nil),                     // 19: leasehold.admin.v1.Lease4
-	(*ListConflictsRequest)(nil),       // 20: leasehold.admin.v1.ListConflictsRequest
-	(*ListConflictsResponse)(nil),      // 21: leasehold.admin.v1.ListConflictsResponse
-	(*Conflict)(nil),                   // 22: leasehold.admin.v1.Conflict
-	(*Claim)(nil),                      // 23: leasehold.admin.v1.Claim
-	(*SourcesRequest)(nil),             // 24: leasehold.admin.v1.SourcesRequest
-	(*SourcesResponse)(nil),            // 25: leasehold.admin.v1.SourcesResponse
-	(*Source)(nil),                     // 26: leasehold.admin.v1.Source
-	(*Agent)(nil),                      // 27: leasehold.admin.v1.Agent
-	(*Problem)(nil),                    // 28: leasehold.admin.v1.Problem
-	(*CertificateEnd)(nil),             // 29: leasehold.admin.v1.CertificateEnd
-	(*ForgetRequest)(nil),              // 30: leasehold.admin.v1.ForgetRequest
-	(*ForgetResponse)(nil),             // 31: leasehold.admin.v1.ForgetResponse
-	(*LinksRequest)(nil),               // 32: leasehold.admin.v1.LinksRequest
-	(*LinksResponse)(nil),              // 33: leasehold.admin.v1.LinksResponse
-	(*Link)(nil),                       // 34: leasehold.admin.v1.Link
-	(*SaveSnapshotRequest)(nil),        // 35: leasehold.admin.v1.SaveSnapshotRequest
-	(*SaveSnapshotResponse)(nil),       // 36: leasehold.admin.v1.SaveSnapshotResponse
+	(*SetGraceRequest)(nil),            // 0: leasehold.admin.v1.SetGraceRequest
+	(*SetGraceResponse)(nil),           // 1: leasehold.admin.v1.SetGraceResponse
+	(*StatusRequest)(nil),              // 2: leasehold.admin.v1.StatusRequest
+	(*StatusResponse)(nil),             // 3: leasehold.admin.v1.StatusResponse
+	(*Founding)(nil),                   // 4: leasehold.admin.v1.Founding
+	(*OtherCluster)(nil),               // 5: leasehold.admin.v1.OtherCluster
+	(*NodeStatus)(nil),                 // 6: leasehold.admin.v1.NodeStatus
+	(*MembersRequest)(nil),             // 7: leasehold.admin.v1.MembersRequest
+	(*MembersResponse)(nil),            // 8: leasehold.admin.v1.MembersResponse
+	(*Member)(nil),                     // 9: leasehold.admin.v1.Member
+	(*JoinRequest)(nil),                // 10: leasehold.admin.v1.JoinRequest
+	(*JoinResponse)(nil),               // 11: leasehold.admin.v1.JoinResponse
+	(*LeaveRequest)(nil),               // 12: leasehold.admin.v1.LeaveRequest
+	(*LeaveResponse)(nil),              // 13: leasehold.admin.v1.LeaveResponse
+	(*RemoveRequest)(nil),              // 14: leasehold.admin.v1.RemoveRequest
+	(*RemoveResponse)(nil),             // 15: leasehold.admin.v1.RemoveResponse
+	(*TransferLeadershipRequest)(nil),  // 16: leasehold.admin.v1.TransferLeadershipRequest
+	(*TransferLeadershipResponse)(nil), // 17: leasehold.admin.v1.TransferLeadershipResponse
+	(*ListBindingsRequest)(nil),        // 18: leasehold.admin.v1.ListBindingsRequest
+	(*ListBindingsResponse)(nil),       // 19: leasehold.admin.v1.ListBindingsResponse
+	(*Binding)(nil),                    // 20: leasehold.admin.v1.Binding
+	(*Lease4)(nil),                     // 21: leasehold.admin.v1.Lease4
+	(*ListConflictsRequest)(nil),       // 22: leasehold.admin.v1.ListConflictsRequest
+	(*ListConflictsResponse)(nil),      // 23: leasehold.admin.v1.ListConflictsResponse
+	(*Conflict)(nil),                   // 24: leasehold.admin.v1.Conflict
+	(*Claim)(nil),                      // 25: leasehold.admin.v1.Claim
+	(*SourcesRequest)(nil),             // 26: leasehold.admin.v1.SourcesRequest
+	(*SourcesResponse)(nil),            // 27: leasehold.admin.v1.SourcesResponse
+	(*Source)(nil),                     // 28: leasehold.admin.v1.Source
+	(*PoolOverlap)(nil),                // 29: leasehold.admin.v1.PoolOverlap
+	(*Agent)(nil),                      // 30: leasehold.admin.v1.Agent
+	(*Problem)(nil),                    // 31: leasehold.admin.v1.Problem
+	(*CertificateEnd)(nil),             // 32: leasehold.admin.v1.CertificateEnd
+	(*ForgetRequest)(nil),              // 33: leasehold.admin.v1.ForgetRequest
+	(*ForgetResponse)(nil),             // 34: leasehold.admin.v1.ForgetResponse
+	(*LinksRequest)(nil),               // 35: leasehold.admin.v1.LinksRequest
+	(*LinksResponse)(nil),              // 36: leasehold.admin.v1.LinksResponse
+	(*Link)(nil),                       // 37: leasehold.admin.v1.Link
+	(*SaveSnapshotRequest)(nil),        // 38: leasehold.admin.v1.SaveSnapshotRequest
+	(*SaveSnapshotResponse)(nil),       // 39: leasehold.admin.v1.SaveSnapshotResponse
 }
 var file_admin_v1_admin_proto_depIdxs = []int32{
-	4,  // 0: leasehold.admin.v1.StatusResponse.nodes:type_name -> leasehold.admin.v1.NodeStatus
-	3,  // 1: leasehold.admin.v1.StatusResponse.other_clusters:type_name -> leasehold.admin.v1.OtherCluster
-	2,  // 2: leasehold.admin.v1.StatusResponse.founding:type_name -> leasehold.admin.v1.Founding
-	4,  // 3: leasehold.admin.v1.Founding.nodes:type_name -> leasehold.admin.v1.NodeStatus
-	7,  // 4: leasehold.admin.v1.OtherCluster.nodes:type_name -> leasehold.admin.v1.Member
-	7,  // 5: leasehold.admin.v1.MembersResponse.members:type_name -> leasehold.admin.v1.Member
-	18, // 6: leasehold.admin.v1.ListBindingsResponse.bindings:type_name -> leasehold.admin.v1.Binding
-	19, // 7: leasehold.admin.v1.Binding.ipv4:type_name -> leasehold.admin.v1.Lease4
-	22, // 8: leasehold.admin.v1.ListConflictsResponse.conflicts:type_name -> leasehold.admin.v1.Conflict
-	23, // 9: leasehold.admin.v1.Conflict.lost:type_name -> leasehold.admin.v1.Claim
-	23, // 10: leasehold.admin.v1.Conflict.won:type_name -> leasehold.admin.v1.Claim
-	26, // 11: leasehold.admin.v1.SourcesResponse.sources:type_name -> leasehold.admin.v1.Source
-	27, // 12: leasehold.admin.v1.Source.agents:type_name -> leasehold.admin.v1.Agent
-	28, // 13: leasehold.admin.v1.Agent.problems:type_name -> leasehold.admin.v1.Problem
-	29, // 14: leasehold.admin.v1.Agent.certificate:type_name -> leasehold.admin.v1.CertificateEnd
-	34, // 15: leasehold.admin.v1.LinksResponse.links:type_name -> leasehold.admin.v1.Link
-	0,  // 16: leasehold.admin.v1.Admin.Status:input_type -> leasehold.admin.v1.StatusRequest
-	5,  // 17: leasehold.admin.v1.Admin.Members:input_type -> leasehold.admin.v1.MembersRequest
-	8,  // 18: leasehold.admin.v1.Admin.Join:input_type -> leasehold.admin.v1.JoinRequest
-	10, // 19: leasehold.admin.v1.Admin.Leave:input_type -> leasehold.admin.v1.LeaveRequest
-	12, // 20: leasehold.admin.v1.Admin.Remove:input_type -> leasehold.admin.v1.RemoveRequest
-	14, // 21: leasehold.admin.v1.Admin.TransferLeadership:input_type -> leasehold.admin.v1.TransferLeadershipRequest
-	16, // 22: leasehold.admin.v1.Admin.ListBindings:input_type -> leasehold.admin.v1.ListBindingsRequest
-	20, // 23: leasehold.admin.v1.Admin.ListConflicts:input_type -> leasehold.admin.v1.ListConflictsRequest
-	24, // 24: leasehold.admin.v1.Admin.Sources:input_type -> leasehold.admin.v1.SourcesRequest
-	32, // 25: leasehold.admin.v1.Admin.Links:input_type -> leasehold.admin.v1.LinksRequest
-	35, // 26: leasehold.admin.v1.Admin.SaveSnapshot:input_type -> leasehold.admin.v1.SaveSnapshotRequest
-	30, // 27: leasehold.admin.v1.Sources.Forget:input_type -> leasehold.admin.v1.ForgetRequest
-	1,  // 28: leasehold.admin.v1.Admin.Status:output_type -> leasehold.admin.v1.StatusResponse
-	6,  // 29: leasehold.admin.v1.Admin.Members:output_type -> leasehold.admin.v1.MembersResponse
-	9,  // 30: leasehold.admin.v1.Admin.Join:output_type -> leasehold.admin.v1.JoinResponse
-	11, // 31: leasehold.admin.v1.Admin.Leave:output_type -> leasehold.admin.v1.LeaveResponse
-	13, // 32: leasehold.admin.v1.Admin.Remove:output_type -> leasehold.admin.v1.RemoveResponse
-	15, // 33: leasehold.admin.v1.Admin.TransferLeadership:output_type -> leasehold.admin.v1.TransferLeadershipResponse
-	17, // 34: leasehold.admin.v1.Admin.ListBindings:output_type -> leasehold.admin.v1.ListBindingsResponse
-	21, // 35: leasehold.admin.v1.Admin.ListConflicts:output_type -> leasehold.admin.v1.ListConflictsResponse
-	25, // 36: leasehold.admin.v1.Admin.Sources:output_type -> leasehold.admin.v1.SourcesResponse
-	33, // 37: leasehold.admin.v1.Admin.Links:output_type -> leasehold.admin.v1.LinksResponse
-	36, // 38: leasehold.admin.v1.Admin.SaveSnapshot:output_type -> leasehold.admin.v1.SaveSnapshotResponse
-	31, // 39: leasehold.admin.v1.Sources.Forget:output_type -> leasehold.admin.v1.ForgetResponse
-	28, // [28:40] is the sub-list for method output_type
-	16, // [16:28] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	6,  // 0: leasehold.admin.v1.StatusResponse.nodes:type_name -> leasehold.admin.v1.NodeStatus
+	5,  // 1: leasehold.admin.v1.StatusResponse.other_clusters:type_name -> leasehold.admin.v1.OtherCluster
+	4,  // 2: leasehold.admin.v1.StatusResponse.founding:type_name -> leasehold.admin.v1.Founding
+	6,  // 3: leasehold.admin.v1.Founding.nodes:type_name -> leasehold.admin.v1.NodeStatus
+	9,  // 4: leasehold.admin.v1.OtherCluster.nodes:type_name -> leasehold.admin.v1.Member
+	9,  // 5: leasehold.admin.v1.MembersResponse.members:type_name -> leasehold.admin.v1.Member
+	20, // 6: leasehold.admin.v1.ListBindingsResponse.bindings:type_name -> leasehold.admin.v1.Binding
+	21, // 7: leasehold.admin.v1.Binding.ipv4:type_name -> leasehold.admin.v1.Lease4
+	24, // 8: leasehold.admin.v1.ListConflictsResponse.conflicts:type_name -> leasehold.admin.v1.Conflict
+	25, // 9: leasehold.admin.v1.Conflict.lost:type_name -> leasehold.admin.v1.Claim
+	25, // 10: leasehold.admin.v1.Conflict.won:type_name -> leasehold.admin.v1.Claim
+	28, // 11: leasehold.admin.v1.SourcesResponse.sources:type_name -> leasehold.admin.v1.Source
+	30, // 12: leasehold.admin.v1.Source.agents:type_name -> leasehold.admin.v1.Agent
+	29, // 13: leasehold.admin.v1.Source.overlaps:type_name -> leasehold.admin.v1.PoolOverlap
+	31, // 14: leasehold.admin.v1.Agent.problems:type_name -> leasehold.admin.v1.Problem
+	32, // 15: leasehold.admin.v1.Agent.certificate:type_name -> leasehold.admin.v1.CertificateEnd
+	37, // 16: leasehold.admin.v1.LinksResponse.links:type_name -> leasehold.admin.v1.Link
+	2,  // 17: leasehold.admin.v1.Admin.Status:input_type -> leasehold.admin.v1.StatusRequest
+	7,  // 18: leasehold.admin.v1.Admin.Members:input_type -> leasehold.admin.v1.MembersRequest
+	10, // 19: leasehold.admin.v1.Admin.Join:input_type -> leasehold.admin.v1.JoinRequest
+	12, // 20: leasehold.admin.v1.Admin.Leave:input_type -> leasehold.admin.v1.LeaveRequest
+	14, // 21: leasehold.admin.v1.Admin.Remove:input_type -> leasehold.admin.v1.RemoveRequest
+	16, // 22: leasehold.admin.v1.Admin.TransferLeadership:input_type -> leasehold.admin.v1.TransferLeadershipRequest
+	18, // 23: leasehold.admin.v1.Admin.ListBindings:input_type -> leasehold.admin.v1.ListBindingsRequest
+	22, // 24: leasehold.admin.v1.Admin.ListConflicts:input_type -> leasehold.admin.v1.ListConflictsRequest
+	26, // 25: leasehold.admin.v1.Admin.Sources:input_type -> leasehold.admin.v1.SourcesRequest
+	35, // 26: leasehold.admin.v1.Admin.Links:input_type -> leasehold.admin.v1.LinksRequest
+	38, // 27: leasehold.admin.v1.Admin.SaveSnapshot:input_type -> leasehold.admin.v1.SaveSnapshotRequest
+	33, // 28: leasehold.admin.v1.Sources.Forget:input_type -> leasehold.admin.v1.ForgetRequest
+	0,  // 29: leasehold.admin.v1.Grace.SetGrace:input_type -> leasehold.admin.v1.SetGraceRequest
+	3,  // 30: leasehold.admin.v1.Admin.Status:output_type -> leasehold.admin.v1.StatusResponse
+	8,  // 31: leasehold.admin.v1.Admin.Members:output_type -> leasehold.admin.v1.MembersResponse
+	11, // 32: leasehold.admin.v1.Admin.Join:output_type -> leasehold.admin.v1.JoinResponse
+	13, // 33: leasehold.admin.v1.Admin.Leave:output_type -> leasehold.admin.v1.LeaveResponse
+	15, // 34: leasehold.admin.v1.Admin.Remove:output_type -> leasehold.admin.v1.RemoveResponse
+	17, // 35: leasehold.admin.v1.Admin.TransferLeadership:output_type -> leasehold.admin.v1.TransferLeadershipResponse
+	19, // 36: leasehold.admin.v1.Admin.ListBindings:output_type -> leasehold.admin.v1.ListBindingsResponse
+	23, // 37: leasehold.admin.v1.Admin.ListConflicts:output_type -> leasehold.admin.v1.ListConflictsResponse
+	27, // 38: leasehold.admin.v1.Admin.Sources:output_type -> leasehold.admin.v1.SourcesResponse
+	36, // 39: leasehold.admin.v1.Admin.Links:output_type -> leasehold.admin.v1.LinksResponse
+	39, // 40: leasehold.admin.v1.Admin.SaveSnapshot:output_type -> leasehold.admin.v1.SaveSnapshotResponse
+	34, // 41: leasehold.admin.v1.Sources.Forget:output_type -> leasehold.admin.v1.ForgetResponse
+	1,  // 42: leasehold.admin.v1.Grace.SetGrace:output_type -> leasehold.admin.v1.SetGraceResponse
+	30, // [30:43] is the sub-list for method output_type
+	17, // [17:30] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_admin_v1_admin_proto_init() }
@@ -2990,15 +3223,16 @@ func file_admin_v1_admin_proto_init() {
 		return
 	}
 	file_admin_v1_admin_proto_msgTypes[27].OneofWrappers = []any{}
+	file_admin_v1_admin_proto_msgTypes[30].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_v1_admin_proto_rawDesc), len(file_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   37,
+			NumMessages:   40,
 			NumExtensions: 0,
-			NumServices:   2,
+			NumServices:   3,
 		},
 		GoTypes:           file_admin_v1_admin_proto_goTypes,
 		DependencyIndexes: file_admin_v1_admin_proto_depIdxs,

@@ -658,3 +658,113 @@ var Sources_ServiceDesc = grpc.ServiceDesc{
 	Streams:  []grpc.StreamDesc{},
 	Metadata: "admin/v1/admin.proto",
 }
+
+const (
+	Grace_SetGrace_FullMethodName = "/leasehold.admin.v1.Grace/SetGrace"
+)
+
+// GraceClient is the client API for Grace service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Grace has the call that sets the grace time. Admin.Sources returns the present value.
+type GraceClient interface {
+	// SetGrace sets how long the cluster keeps a lease that has run out while its source is not known to be complete. Errors:
+	// FAILED_PRECONDITION below format level 10; INVALID_ARGUMENT for more than 365 days.
+	SetGrace(ctx context.Context, in *SetGraceRequest, opts ...grpc.CallOption) (*SetGraceResponse, error)
+}
+
+type graceClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewGraceClient(cc grpc.ClientConnInterface) GraceClient {
+	return &graceClient{cc}
+}
+
+func (c *graceClient) SetGrace(ctx context.Context, in *SetGraceRequest, opts ...grpc.CallOption) (*SetGraceResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SetGraceResponse)
+	err := c.cc.Invoke(ctx, Grace_SetGrace_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// GraceServer is the server API for Grace service.
+// All implementations must embed UnimplementedGraceServer
+// for forward compatibility.
+//
+// Grace has the call that sets the grace time. Admin.Sources returns the present value.
+type GraceServer interface {
+	// SetGrace sets how long the cluster keeps a lease that has run out while its source is not known to be complete. Errors:
+	// FAILED_PRECONDITION below format level 10; INVALID_ARGUMENT for more than 365 days.
+	SetGrace(context.Context, *SetGraceRequest) (*SetGraceResponse, error)
+	mustEmbedUnimplementedGraceServer()
+}
+
+// UnimplementedGraceServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedGraceServer struct{}
+
+func (UnimplementedGraceServer) SetGrace(context.Context, *SetGraceRequest) (*SetGraceResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method SetGrace not implemented")
+}
+func (UnimplementedGraceServer) mustEmbedUnimplementedGraceServer() {}
+func (UnimplementedGraceServer) testEmbeddedByValue()               {}
+
+// UnsafeGraceServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to GraceServer will
+// result in compilation errors.
+type UnsafeGraceServer interface {
+	mustEmbedUnimplementedGraceServer()
+}
+
+func RegisterGraceServer(s grpc.ServiceRegistrar, srv GraceServer) {
+	// If the following call panics, it indicates UnimplementedGraceServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Grace_ServiceDesc, srv)
+}
+
+func _Grace_SetGrace_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SetGraceRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(GraceServer).SetGrace(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Grace_SetGrace_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(GraceServer).SetGrace(ctx, req.(*SetGraceRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// Grace_ServiceDesc is the grpc.ServiceDesc for Grace service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Grace_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "leasehold.admin.v1.Grace",
+	HandlerType: (*GraceServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "SetGrace",
+			Handler:    _Grace_SetGrace_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "admin/v1/admin.proto",
+}

@@ -552,7 +552,10 @@ type ResyncBegin struct {
 	Memory uint64 `protobuf:"fixed64,2,opt,name=memory,proto3" json:"memory,omitempty"`
 	// Whether the resync lists all leases of the whole source, as with `feed push --resync`. If so, every lease of the source that is
 	// not listed ends, even if another agent sent it.
-	All           bool `protobuf:"varint,3,opt,name=all,proto3" json:"all,omitempty"`
+	All bool `protobuf:"varint,3,opt,name=all,proto3" json:"all,omitempty"`
+	// Whether the list is a copy of the leases of a server that goes on granting leases, as with `feed kea --once`. Such a list does not
+	// prove that an IPv4 address is free later. It matters only with all, and in the epoch of a command.
+	Copy          bool `protobuf:"varint,4,opt,name=copy,proto3" json:"copy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -604,6 +607,13 @@ func (x *ResyncBegin) GetMemory() uint64 {
 func (x *ResyncBegin) GetAll() bool {
 	if x != nil {
 		return x.All
+	}
+	return false
+}
+
+func (x *ResyncBegin) GetCopy() bool {
+	if x != nil {
+		return x.Copy
 	}
 	return false
 }
@@ -2010,11 +2020,12 @@ const file_ingest_v1_ingest_proto_rawDesc = "" +
 	"resync_end\x18\x05 \x01(\v2\x1e.leasehold.ingest.v1.ResyncEndH\x00R\tresyncEndB\t\n" +
 	"\acontent\"@\n" +
 	"\aChanges\x125\n" +
-	"\achanges\x18\x01 \x03(\v2\x1b.leasehold.ingest.v1.ChangeR\achanges\"M\n" +
+	"\achanges\x18\x01 \x03(\v2\x1b.leasehold.ingest.v1.ChangeR\achanges\"a\n" +
 	"\vResyncBegin\x12\x14\n" +
 	"\x05links\x18\x01 \x01(\bR\x05links\x12\x16\n" +
 	"\x06memory\x18\x02 \x01(\x06R\x06memory\x12\x10\n" +
-	"\x03all\x18\x03 \x01(\bR\x03all\"J\n" +
+	"\x03all\x18\x03 \x01(\bR\x03all\x12\x12\n" +
+	"\x04copy\x18\x04 \x01(\bR\x04copy\"J\n" +
 	"\tResyncEnd\x12\x10\n" +
 	"\x03now\x18\x01 \x01(\aR\x03now\x12\x1e\n" +
 	"\bdata_age\x18\x02 \x01(\rH\x00R\adataAge\x88\x01\x01B\v\n" +

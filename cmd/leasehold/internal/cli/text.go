@@ -44,3 +44,11 @@ func Lines(s string) string {
 	}
 	return b.String()
 }
+
+// Lifetime formats the remaining seconds of a lease, which are 0 if it is overdue.
+func Lifetime(seconds uint32, overdue bool) string {
+	if overdue {
+		return Seconds(seconds) + " (overdue)"
+	}
+	return Seconds(seconds)
+}

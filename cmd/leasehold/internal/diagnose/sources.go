@@ -6,12 +6,13 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/ingest"
+	"github.com/leasehold/leasehold/fsm/binding"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
 // missed is the effect of a source whose leases do not arrive.
-const missed = "Relays miss its new leases, and leases that it has renewed expire here. After a restart, a relay has no route for them."
+const missed = "Relays miss its new leases: after a restart, a relay has no route for them. Its other leases become overdue, and end after the grace time."
 
 // missed4 is the same for a DHCPv4 server.
 const missed4 = "Queries for its addresses get no answer unless the cluster has a lease in force. Hosts with a new lease may be blocked, and others when theirs seems to run out."
@@ -26,10 +27,42 @@ func sourceInDoubt(o *adminv1.Overview) (out []*Finding) {
 			continue
 		}
 		f := &Finding{Subject: s.GetName(), Title: "Nodes cannot say which addresses of " + s.GetName() + " are free", Evidence: s.GetDoubt()}
-		if s.GetLastResyncMs() == 0 && len(s.GetAgents()) == 0 { // an operator has pushed single leases
+		if s.GetLastResyncMs() == 0 && !slices.ContainsFunc(s.GetAgents(), (*adminv1.Agent).GetConnected) { // an operator has pushed single leases
 			f.Severity, f.Cure = Note, "If the source has subnets, send all its leases once with `leasehold feed push --resync`."
 		}
 		out = append(out, f)
+	}
+	return out
+}
+
+func leasesOverdue(o *adminv1.Overview) (out []*Finding) {
+	for _, s := range o.GetSources().GetSources() {
+		if s.GetOverdue() == 0 || s.GetIncomplete() == "" { // the next list of an agent that polls ends them
+			continue
+		}
+		until := time.UnixMilli(s.GetOverdueUntilMs()).UTC().Format(time.RFC3339)
+		out = append(out, &Finding{Subject: s.GetName(), Effect: effectOf(s), Evidence: s.GetIncomplete(),
+			Title: fmt.Sprintf("%s has %s, kept at least until %s", s.GetName(), binding.FormatCount(s.GetOverdue(), "overdue lease", "overdue leases"), until)})
+	}
+	return out
+}
+
+func poolsOverlap(o *adminv1.Overview) (out []*Finding) {
+	for _, s := range o.GetSources().GetSources() {
+		// Both sources list the overlap, and one finding is enough.
+		if i := slices.IndexFunc(s.GetOverlaps(), func(x *adminv1.PoolOverlap) bool { return x.GetSource() > s.GetName() }); i >= 0 {
+			x := s.GetOverlaps()[i]
+			out = append(out, &Finding{Subject: s.GetName(), Title: fmt.Sprintf("The pools of %s and %s overlap", s.GetName(), x.GetSource()), Evidence: "both have " + x.GetPool()})
+		}
+	}
+	return out
+}
+
+func sourceProvesLess(o *adminv1.Overview) (out []*Finding) {
+	for _, s := range o.GetSources().GetSources() {
+		if s.GetProofLimit() != "" {
+			out = append(out, &Finding{Subject: s.GetName(), Title: "The agent of " + s.GetName() + " cannot prove every answer", Evidence: s.GetProofLimit()})
+		}
 	}
 	return out
 }
@@ -54,9 +87,25 @@ func sourceRules() []Rule {
 		Cure: "Look whether the DHCP server runs, and read the agent's log. On the agent's machine:", Commands: atAgent,
 	}, {
 		ID: SourceInDoubt, About: Source, Severity: Warning, Alert: 2 * time.Minute, Find: sourceInDoubt, HiddenBy: []string{NoQuorum, SourceUnfed, SourceUnreadable},
-		Means:  "A DHCPv4 server may have leases that the cluster does not have: no agent keeps up with it, or it has lost its lease file while no agent ran.",
+		Means:  "A DHCPv4 server may have leases that the cluster does not have: no agent looks at it, leases were left out, or it has lost data while no agent ran.",
 		Effect: missed4,
 		Cure:   "Start its agent, or read the agent's log. If the DHCP server is gone for good, run `leasehold sources forget SOURCE --all` when its leases have run out.",
+	}, {
+		ID: "leases-overdue", About: Source, Severity: Warning, Alert: 2 * time.Minute, Find: leasesOverdue, HiddenBy: []string{NoQuorum},
+		Means:  "Leases have run out, and the cluster keeps them because no agent has shown that they were not renewed.",
+		Effect: "Routers keep their routes until the grace time ends, and then remove them. A prefix that another customer has got meanwhile keeps its old route.",
+		Cure:   "Start the source's agent. If that takes longer, lengthen the time with `leasehold sources grace`. On the agent's machine:", Commands: atAgent,
+	}, {
+		ID: "pools-overlap", About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: poolsOverlap,
+		Means:    "Two sources have the same IPv4 addresses in their pools. A cluster has one address space.",
+		Effect:   "If both give one address to different clients, queries get the newer lease, or no answer.",
+		Cure:     "If the servers are a pair, give their agents one source name. If one name is old, run `leasehold sources forget SOURCE --all`. Two networks need two clusters.",
+		Commands: []string{"leasehold links"},
+	}, {
+		ID: "source-proves-less", About: Source, Severity: Note, Find: sourceProvesLess,
+		Means:  "The way in which a DHCPv4 server is fed cannot prove for every query that there is no lease.",
+		Effect: "With an old agent, a new lease may be called free for a moment. Otherwise some queries that find no lease get no answer.",
+		Cure:   "See What an agent can prove in docs/ipv4.md.",
 	}, {
 		ID: SourceSilent, About: Source, Severity: Warning, Find: sourceSilent, HiddenBy: []string{NoQuorum, SourceUnfed, SourceUnreadable},
 		Means:  "A source has sent no change for ten times its usual pause, and for at least findings.source_silence.",

@@ -92,7 +92,8 @@ type Lease struct {
 	IAID      uint32 `json:"iaid"`
 	Renewed   int64  `json:"last_transaction"`
 	Source    string `json:"source"`
-	Path      Path   `json:"path,omitempty"` // only if it has another than the client
+	Path      Path   `json:"path,omitempty"`    // only if it has another than the client
+	Overdue   bool   `json:"overdue,omitempty"` // it has run out, and is kept because its source may have renewed it
 }
 
 // End is a lease that has ended lately.
@@ -228,7 +229,7 @@ func (c *Client) addLease(l *adminv1.FoundLease) {
 	}
 	lease := Lease{
 		Address: b.GetAddress(), Prefix: b.GetPrefix(), Preferred: b.GetRemainingPreferred(), Valid: b.GetRemainingValid(), IAID: b.GetIaid(),
-		Renewed: binding.Time(b.GetLastTransactionMs()).Seconds(), Source: source, Path: path,
+		Renewed: binding.Time(b.GetLastTransactionMs()).Seconds(), Source: source, Path: path, Overdue: b.GetOverdue(),
 	}
 	if lease.Prefix != "" {
 		c.Prefixes = append(c.Prefixes, lease)

@@ -77,7 +77,7 @@ func (c Client) String() string {
 		if c.IPv4 == nil {
 			iaid = fmt.Sprintf("  iaid %d", l.IAID)
 		}
-		line(fieldOf(l.Prefix != ""), "%s  valid %s  renewed %s%s  source %s", l.Address+l.Prefix, cli.Seconds(l.Valid), moment(l.Renewed), iaid, l.Source)
+		line(fieldOf(l.Prefix != ""), "%s  valid %s  renewed %s%s  source %s", l.Address+l.Prefix, cli.Lifetime(l.Valid, l.Overdue), moment(l.Renewed), iaid, l.Source)
 		path("  through", l.Path)
 	}
 	if len(c.Prefixes)+len(c.Addresses) == 0 {

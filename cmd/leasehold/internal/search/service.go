@@ -225,7 +225,7 @@ func (a *answer) client(h hit) *adminv1.FoundClient {
 func (a *answer) ended(e *binding.Entry) binding.Time {
 	switch e.State {
 	case binding.Active: // the cluster ends it a moment after it has run out, and only while it has a leader
-		if at, ok := binding.Expiry(e.Valid, e.LastTransaction); ok && at <= a.now {
+		if at, ok := binding.Expiry(e.Valid, e.LastTransaction); ok && at <= a.now && !e.Overdue(a.now) {
 			return at
 		}
 		return 0
@@ -247,7 +247,7 @@ func (a *answer) lease(duid []byte, e *binding.Entry) *adminv1.FoundLease {
 	}
 	ended := a.ended(e)
 	if ended == 0 {
-		b.RemainingValid = binding.Remaining(e.Valid, e.LastTransaction, a.now)
+		b.RemainingValid, b.Overdue = binding.Remaining(e.Valid, e.LastTransaction, a.now), e.Overdue(a.now)
 		b.RemainingPreferred = min(binding.Remaining(e.Preferred, e.LastTransaction, a.now), b.RemainingValid)
 	} else if e.State == binding.Active {
 		b.State = binding.Expired.String()

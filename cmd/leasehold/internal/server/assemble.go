@@ -187,6 +187,7 @@ func (n *Process) assembleServices(machine *fsm.FSM, registry *prometheus.Regist
 	n.administration = admin.New(n.node, machine, n.ingest, n.peers, n.pool, n.log.With("part", "admin"))
 	adminv1.RegisterAdminServer(n.rpc, n.administration)
 	adminv1.RegisterSourcesServer(n.rpc, n.administration)
+	adminv1.RegisterGraceServer(n.rpc, n.administration)
 	adminv1.RegisterSearchServer(n.rpc, search.NewService(n.node, n.administration, n.rules.store))
 	n.serveRevocations()
 	peerv1.RegisterPeerServer(n.rpc, rpc.NewPeerService(n.node))

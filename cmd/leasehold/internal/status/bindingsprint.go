@@ -91,7 +91,7 @@ func (p *bindingPrinter) printOne(b *adminv1.Binding) error {
 		}
 	}
 	_, err := cli.Fprintf(p.w, "%-40s %s  link %s  valid %s of %s  since %s  %s%s\n", cmp.Or(b.GetAddress(), b.GetPrefix()), client,
-		b.GetLink(), cli.Seconds(b.GetRemainingValid()), cli.Seconds(b.GetValid()), since, b.GetSource(), relay.String())
+		b.GetLink(), cli.Lifetime(b.GetRemainingValid(), b.GetOverdue()), cli.Seconds(b.GetValid()), since, b.GetSource(), relay.String())
 	return err
 }
 

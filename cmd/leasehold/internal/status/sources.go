@@ -3,6 +3,7 @@ package status
 import (
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"time"
 
@@ -27,7 +28,8 @@ func SourcesCommand() *cobra.Command {
 			"refused and, after the plus, the DHCP server's records that could not be read: the agent's log names them. SKEW is the\n" +
 			"clock of the agent's machine minus the leader's, SERVER SKEW that of the DHCP server: leases are right in any case.\n" +
 			"TROUBLE says what does not work.\n\n" +
-			"If there are IPv4 sources, IN DOUBT says why nodes do not answer queries for a source's free addresses.",
+			"If there are IPv4 sources, IN DOUBT says why nodes do not answer queries for a source's free addresses. A line below\n" +
+			"the table counts the overdue leases of a source: see `leasehold sources grace`.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return call.Do(cmd.Context(), func(ctx context.Context, admin adminv1.AdminClient) error {
@@ -49,6 +51,7 @@ func SourcesCommand() *cobra.Command {
 				if err := cli.PrintTable(cmd.OutOrStdout(), head, rows); err != nil {
 					return err
 				}
+				printOverdue(cmd.OutOrStdout(), r)
 				switch { // on standard error, because scripts read the table
 				case len(rows) == 0 && r.GetAgentsMissing() != "":
 					fmt.Fprintln(cmd.ErrOrStderr(), "leasehold: this node knows no sources, and cannot ask a leader: it may still be joining. See `leasehold status`")
@@ -60,8 +63,18 @@ func SourcesCommand() *cobra.Command {
 		},
 	}
 	call.Flags(c)
-	c.AddCommand(forgetCommand())
+	c.AddCommand(forgetCommand(), graceCommand())
 	return c
+}
+
+// printOverdue writes a line for each source that has overdue leases.
+func printOverdue(w io.Writer, r *adminv1.SourcesResponse) {
+	for _, s := range r.GetSources() {
+		if s.GetOverdue() > 0 && s.GetIncomplete() != "" {
+			cli.Fprintf(w, "\n%s has %s, kept at least until %s: %s\n", s.GetName(), binding.FormatCount(s.GetOverdue(), "overdue lease", "overdue leases"),
+				formatTime(s.GetOverdueUntilMs()), s.GetIncomplete())
+		}
+	}
 }
 
 type sourceObject struct {
@@ -74,6 +87,11 @@ type sourceObject struct {
 	Resyncing    bool   `json:"resyncing"`
 	IPv4         bool   `json:"ipv4,omitempty"`
 	Doubt        string `json:"doubt,omitempty"`
+
+	CompleteMS     int64  `json:"complete_ms,omitempty"`
+	Incomplete     string `json:"incomplete,omitempty"`
+	Overdue        uint64 `json:"overdue,omitempty"`
+	OverdueUntilMS int64  `json:"overdue_until_ms,omitempty"`
 
 	Agents []agentObject `json:"agents"`
 }
@@ -89,7 +107,8 @@ func sourcesJSON(r *adminv1.SourcesResponse) sourcesObject {
 	for _, s := range r.GetSources() {
 		out = append(out, sourceObject{Name: s.GetName(), Bindings: s.GetBindings(), Epoch: fmt.Sprintf("%016x", s.GetEpoch()),
 			Sequence: s.GetSequence(), LastBatchMS: s.GetLastBatchMs(), LastResyncMS: s.GetLastResyncMs(), Resyncing: s.GetResyncing(),
-			IPv4: s.GetIpv4(), Doubt: s.GetDoubt(), Agents: agentsJSON(s)})
+			IPv4: s.GetIpv4(), Doubt: s.GetDoubt(), Agents: agentsJSON(s),
+			CompleteMS: s.GetCompleteMs(), Incomplete: s.GetIncomplete(), Overdue: s.GetOverdue(), OverdueUntilMS: s.GetOverdueUntilMs()})
 	}
 	return sourcesObject{Sources: out, AgentsMissing: r.GetAgentsMissing(), LeadingMS: r.GetLeadingMs()}
 }

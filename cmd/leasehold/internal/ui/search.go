@@ -152,6 +152,9 @@ func (p *page) client(r *request, c search.Client) {
 			left = bar(float64(valid)/float64(valid+max(time.Since(time.Unix(l.Renewed, 0)), time.Second)), lifetime(valid)+" left")
 			left.Class = ""
 		}
+		if l.Overdue {
+			left = state(warning, "overdue")
+		}
 		leases.add(ident(l.Address+l.Prefix), dim(map[bool]string{true: "delegated prefix", false: "address"}[l.Prefix != ""]), left, dim(clockTime(time.Unix(l.Renewed, 0))),
 			dim(map[bool]string{true: fmt.Sprint(l.IAID)}[c.IPv4 == nil]), subjectOf(diagnose.Source, l.Source))
 		sources = append(sources, l.Source)

@@ -1,0 +1,142 @@
+package admin
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/proof"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// lateAfter is the age from which an agent's newest proof is shown as a reason for doubt. Agents look once a second. It decides no answer.
+const lateAfter = 3 * time.Second
+
+func instant(t binding.Time) string { return time.UnixMilli(int64(t)).UTC().Format(time.RFC3339) }
+
+// addDoubt describes for operators how complete each source is. The sources must have their agents' reports.
+func (s *Service) addDoubt(out *adminv1.SourcesResponse, states []fsm.SourceState) {
+	v, now := s.node.StaleView(), s.node.Now()
+	defer v.Release()
+	if v.TakesProofs() {
+		out.GraceMs = new(uint64(v.Grace().Milliseconds()))
+	}
+	overlaps := v.PoolOverlaps()
+	for _, x := range states {
+		p := out.Sources[slices.IndexFunc(out.Sources, func(p *adminv1.Source) bool { return p.GetName() == x.Name })]
+		for _, o := range overlaps[x.Name] {
+			p.Overlaps = append(p.Overlaps, &adminv1.PoolOverlap{Source: o.Source, Pool: o.Pool.String()})
+		}
+		status, proves := v.Completeness(x.Name)
+		var since binding.Time
+		if proves {
+			p.CompleteMs, p.Overdue, p.OverdueUntilMs, p.ProofLimit = int64(status.Complete), status.Overdue, int64(status.OverdueUntil), proofLimit(&status, p)
+			p.Incomplete, since = incomplete(&x, &status, p, now)
+		} else if p.Ipv4 {
+			p.Incomplete, since = unvouched(&x, now)
+		}
+		if p.Ipv4 {
+			p.Doubt, p.DoubtSinceMs = p.Incomplete, int64(since)
+		}
+	}
+}
+
+const noList = "it has not sent a full list of its leases yet"
+
+func mayHaveLost(x *fsm.SourceState) string {
+	return fmt.Sprintf("its server may have lost leases that it gave while no agent ran; these can last until %s. If it has lost none, run: "+
+		"leasehold sources forget %s --missing", instant(x.LostUntil), x.Name)
+}
+
+// unvouched is incomplete for an IPv4 source at format level 9.
+func unvouched(x *fsm.SourceState, now binding.Time) (why string, since binding.Time) {
+	switch {
+	case x.LastResync == 0:
+		return noList, 0
+	case now >= x.Vouched:
+		since := max(x.Vouched, x.LastResync)
+		return "no agent has been up to date since " + instant(since), since
+	case now < x.LostUntil:
+		return mayHaveLost(x), 0
+	}
+	return "", 0
+}
+
+// incomplete returns why the source's server may have leases that the cluster lacks, with the cure; "" if it has none. If an agent is late,
+// since is when its last look began.
+func incomplete(x *fsm.SourceState, status *proof.Status, p *adminv1.Source, now binding.Time) (why string, since binding.Time) {
+	switch {
+	case !status.Listed, !p.Ipv4 && !status.Expected:
+		return "", 0
+	case x.LastResync == 0:
+		return noList, 0
+	case now < x.LostUntil:
+		return mayHaveLost(x), 0
+	case !status.Pushed && len(status.Agents) == 0:
+		return fmt.Sprintf("its leases were imported once, and no agent looks at its server: start one, or run: leasehold sources forget %s --all", x.Name), 0
+	case status.Alone:
+		return fmt.Sprintf("the server of agent %s may lack the leases of its partner, which has no agent: start one there. If the partner gives no leases, run: "+
+			"leasehold sources forget %s --missing", status.Agents[0].Agent, x.Name), 0
+	}
+	for _, a := range status.Agents {
+		since := cmp.Or(a.Complete, x.LastResync)
+		if !slices.Contains(status.Waits, a.Agent) || now.Sub(since) < lateAfter || a.Polls && reports(p, a.Agent) {
+			continue
+		}
+		why = fmt.Sprintf("agent %s has not looked at its server since %s", a.Agent, instant(since))
+		if len(status.Agents) > 1 && !reports(p, a.Agent) {
+			why += fmt.Sprintf(": start it. If its server gives no leases, run: leasehold sources forget %s --agent %s", x.Name, a.Agent)
+		}
+		return why, since
+	}
+	return partlyIncomplete(status), 0
+}
+
+// partlyIncomplete returns why single addresses of a source are in doubt, or "".
+func partlyIncomplete(status *proof.Status) string {
+	for _, a := range status.Agents {
+		if len(a.LeftOut) == 0 {
+			continue
+		}
+		var some []string
+		for _, p := range a.LeftOut[:min(len(a.LeftOut), 3)] {
+			some = append(some, p.String())
+		}
+		if more := len(a.LeftOut) - len(some); more > 0 {
+			some = append(some, fmt.Sprintf("and %d more", more))
+		}
+		return fmt.Sprintf("agent %s could not send leases in %s: its log says why", a.Agent, strings.Join(some, ", "))
+	}
+	if status.Contested > 0 {
+		return fmt.Sprintf("another source has given the addresses of %s to other clients: see leasehold bindings --conflicts",
+			binding.FormatCount(uint64(status.Contested), "lease", "leases"))
+	}
+	return ""
+}
+
+// reports reports whether an agent is connected, and has lately sent a report.
+func reports(p *adminv1.Source, agent string) bool {
+	const silent = 30 * time.Second // agents report every few seconds
+	return slices.ContainsFunc(p.GetAgents(), func(a *adminv1.Agent) bool {
+		return a.GetInstance() == agent && a.GetConnected() && a.GetReportAgeMs() < uint64(silent.Milliseconds())
+	})
+}
+
+// proofLimit returns what the way in which an IPv4 source is fed cannot prove, or "".
+func proofLimit(status *proof.Status, p *adminv1.Source) string {
+	for _, a := range status.Agents {
+		switch {
+		case !p.Ipv4 || !reports(p, a.Agent):
+		case a.Partner == proof.Assumed:
+			return fmt.Sprintf("agent %s does not look at its server when a query comes, so a new lease may be called free for a moment: upgrade it", a.Agent)
+		case a.Polls:
+			return fmt.Sprintf("agent %s finds all new leases only by listing them, so bulk queries and queries by remote-id may get no complete answer: "+
+				"let it read the lease file, if there is one", a.Agent)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,69 @@
+package status
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/grpc"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/store"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// graceObject is what `sources grace --json` prints.
+type graceObject struct {
+	GraceMS uint64 `json:"grace_ms"`
+}
+
+func graceCommand() *cobra.Command {
+	var call cli.AdminCall
+	c := &cobra.Command{
+		Use:   "grace [DURATION]",
+		Short: "Show or set how long leases are kept while their agent is away",
+		Long: "While the agent of a source is away, the cluster does not learn which leases were renewed. A lease that runs out meanwhile is\n" +
+			"overdue: DHCPv6 answers have it as if it had just been renewed, so routers keep its route. The grace time says for how long.\n\n" +
+			"DURATION is a time such as 72h or 30m. The default is 24h. With 0, leases end by the clock. The time holds for the whole cluster,\n" +
+			"and also for leases that are overdue already.",
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var set *adminv1.SetGraceRequest
+			if len(args) > 0 {
+				grace, err := time.ParseDuration(args[0])
+				if err != nil || grace < 0 || grace > store.MaxGrace {
+					return cli.WithUsage(cmd, fmt.Errorf("grace time %q: want 0, or a time such as 72h, at most %.0fh", args[0], store.MaxGrace.Hours()))
+				}
+				set = &adminv1.SetGraceRequest{GraceMs: uint64(grace.Milliseconds())}
+			}
+			return call.Ask(cmd.Context(), func(ctx context.Context, conn grpc.ClientConnInterface) error {
+				ms, err := grace(ctx, conn, set)
+				if err != nil {
+					return err
+				}
+				if call.JSON {
+					return cli.PrintJSON(cmd.OutOrStdout(), graceObject{ms})
+				}
+				_, err = fmt.Fprintln(cmd.OutOrStdout(), time.Duration(ms)*time.Millisecond)
+				return err
+			})
+		},
+	}
+	call.Flags(c)
+	return c
+}
+
+// grace sets the cluster's grace time unless set is nil, and returns it in milliseconds.
+func grace(ctx context.Context, conn grpc.ClientConnInterface, set *adminv1.SetGraceRequest) (uint64, error) {
+	if set != nil {
+		_, err := adminv1.NewGraceClient(conn).SetGrace(ctx, set)
+		return set.GetGraceMs(), err
+	}
+	r, err := adminv1.NewAdminClient(conn).Sources(ctx, &adminv1.SourcesRequest{})
+	if err == nil && r.GraceMs == nil {
+		err = fmt.Errorf("the cluster has no grace time below format level %d: upgrade all nodes", fsm.ProofLevel)
+	}
+	return r.GetGraceMs(), err
+}
