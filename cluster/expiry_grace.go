@@ -11,13 +11,14 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/notfresh"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
 // A restored or recovered state may have leases that another client has by now. So its leader waits briefly for the agents of all sources.
 //
-// The leader also waits if the cluster keeps no overdue leases: below format level 10, or with a grace time of 0. After hours without a leader
-// many leases have run out. Clients have renewed most of them, but the agents of the DHCP servers could not report that. If the new leader
-// ended these leases, relays would withdraw the routes of customers who are online. So it first waits until the agents have
+// After an outage the leader also waits for sources whose leases cannot be overdue: below format level 10, with a grace time of 0, or if a
+// program feeds them that is no agent. Clients have renewed most of the leases that have run out, but the feeders could not report that. If
+// the new leader ended these leases, relays would withdraw the routes of customers who are online. So it first waits until the feeders have
 // reported the renewals (the "news" of AwaitsNews). Until then it ends no lease and confirms no read, so no node answers relays. That is worth
 // it only for leases that may have been renewed: see store.View.Overdue.
 
@@ -101,19 +102,27 @@ func (o *overdue) left() binding.Time { return o.last.Add(-endedWithin) }
 // renewed returns until when the cluster knew which leases of a source were renewed: its agent may have failed before the cluster.
 func (o *overdue) renewed(source string) binding.Time { return min(o.last, o.fed[source]) }
 
+// overdueLeases counts the leases that have run out, of the sources whose leases the store does not keep as overdue.
 func (n *Node) overdueLeases(by binding.Time, o *overdue) map[string]uint64 {
 	v := n.sm.View()
 	defer v.Release()
-	if v.Grace() > 0 { // the store keeps such leases, and nodes answer with them
-		return nil
+	ranOut := v.Overdue(by, o.left(), o.renewed)
+	if v.Grace() == 0 {
+		return ranOut
 	}
-	return v.Overdue(by, o.left(), o.renewed)
+	waits := map[string]uint64{}
+	for _, s := range n.sources() {
+		program := slices.ContainsFunc(s.Epochs, func(e fsm.EpochState) bool { return !ingestv1.OfCommand(e.Epoch) })
+		if status, _ := v.Completeness(s.Name); ranOut[s.Name] > 0 && program && !status.Expected {
+			waits[s.Name] = ranOut[s.Name]
+		}
+	}
+	return waits
 }
 
 // all returns the leases for whose sources the leader waits, by source: those that have run out, and all of a revived source.
 func (o *overdue) all(ranOut map[string]uint64) map[string]uint64 {
-	out := map[string]uint64{}
-	maps.Copy(out, ranOut)
+	out := maps.Clone(ranOut)
 	for source, n := range o.revived {
 		out[source] = max(out[source], n)
 	}

@@ -49,6 +49,8 @@ var mayCall = map[string]string{
 	"/leasehold.admin.v1.Admin/SaveSnapshot":                           "node, operator",
 	"/leasehold.admin.v1.Search/Find":                                  "operator, support",
 	"/leasehold.admin.v1.Sources/Forget":                               "operator, passing on",
+	"/leasehold.admin.v1.Grace/SetGrace":                               "operator, passing on",
+	"/leasehold.ingest.v1.Proofs/Prove":                                "node",
 	"/leasehold.admin.v1.Revocations/Revoke":                           "operator, passing on",
 	"/leasehold.admin.v1.Revocations/PlanRevocation":                   "operator, passing on",
 	"/leasehold.admin.v1.Revocations/Unrevoke":                         "operator, passing on",

@@ -86,6 +86,7 @@ func (c *trio) serve(i int, l net.Listener) {
 	m, pool, server := c.Member(i), rpc.NewPool(), rpc.NewServer(nil, nil)
 	s := New(m.Node(), m.FSM(), pool, nil, nil)
 	ingestv1.RegisterIngestServer(server, s)
+	ingestv1.RegisterProofsServer(server, s)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- server.Run(ctx, l) }()

@@ -63,7 +63,7 @@ func (s *renewing) state(ctx context.Context, sink feed.Sink, stamp uint32) erro
 }
 
 // start runs an agent of the source until the test ends.
-func (c *trio) start(name string, s *renewing) *feed.Agent {
+func (c *trio) start(name string, s feed.Source) *feed.Agent {
 	c.t.Helper()
 	a := c.agent(name, 0, s)
 	ctx, cancel := context.WithCancel(context.Background())

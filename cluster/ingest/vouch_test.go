@@ -15,6 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/waittest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
@@ -105,8 +106,13 @@ func TestTheLeaderVouchesWhileAnAgentKeepsUp(t *testing.T) {
 
 	command := callAs(t, addr, "kea4", ingestv1.CommandEpoch(1), ingestv1.Family_FAMILY_UNSPECIFIED)
 	command.welcome()
-	if command.state4(); n.vacancy(24*time.Hour) != binding.Free {
-		t.Error("a day after a command has stated everything, the source is in doubt")
+	if command.state4(); n.vacancy(store.VouchFor) != binding.InDoubt {
+		t.Error("after a command has read a server once, its addresses are free")
+	}
+	command.batch(&ingestv1.Batch{Sequence: 4, Content: &ingestv1.Batch_ResyncBegin{ResyncBegin: &ingestv1.ResyncBegin{All: true}}})
+	command.batch(resyncEnd(5))
+	if command.acked(5); n.vacancy(24*time.Hour) != binding.Free {
+		t.Error("a day after a command has pushed all leases, the source is in doubt")
 	}
 }
 

@@ -1,0 +1,71 @@
+package fsm
+
+import (
+	"bytes"
+	"errors"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/proof"
+)
+
+// TestGoldenOfLevel10 goes on from the snapshot of level 9 with what came with level 10: proofs, and overdue leases.
+func TestGoldenOfLevel10(t *testing.T) {
+	old, err := os.ReadFile(filepath.Join("testdata", "v9", "snapshot"))
+	errtest.Must(t, err)
+	f := restore(t, old)
+	b := newLog(t)
+	b.clock, b.logs = f.Clock()+1000, make([]*raft.Log, f.Applied())
+	apply(t, f, b.add(AppendLevel(nil, ProofLevel), nil))
+	const agent = 0x8fffe
+	record := proof.Record{Source: uint16(len(f.store.Load().Sources())), Agent: "a", Complete: b.clock - 30_000, Partner: proof.Shared, Polls: true, Sole: true,
+		LeftOut: []netip.Prefix{netip.MustParsePrefix("192.0.2.9/32")}}
+	complete, _ := AppendComplete(nil, 100, []proof.Record{record})
+	for _, e := range []struct {
+		name string
+		log  *raft.Log
+	}{
+		{"begin.entry", b.add(AppendStatementBegin(nil, Session{"kea4", agent, 1}, store.Statement{Agent: "a", Links: true, IPv4: true, Copy: true}))},
+		{"changes.entry", b.changes(Session{"kea4", agent, 2}, subnet4(), lease4(8, 10, b.clock-20_000, b.clock))},
+		{"grace.entry", b.add(AppendGrace(nil, time.Hour))},
+		{"complete.entry", b.add(complete, nil)},
+	} {
+		if stored := golden(t, "v10", e.name, e.log.Data); !bytes.Equal(stored, e.log.Data) {
+			t.Errorf("%s is written differently now:\n%x\nlevel 10 is\n%x", e.name, e.log.Data, stored)
+		}
+		apply(t, f, e.log)
+	}
+	want := golden(t, "v10", "snapshot", snapshotOf(t, f))
+	if got := snapshotOf(t, f); !bytes.Equal(got, want) {
+		t.Errorf("the snapshot is written differently now, from octet %d on", firstDifference(got, want))
+	}
+	v := restore(t, want).View()
+	defer v.Release()
+	if s, _ := v.Completeness("kea4"); s.Overdue != 1 || s.Complete != record.Complete || len(s.Agents[0].LeftOut) != 1 || v.Grace() != time.Hour {
+		t.Errorf("the restored state has a grace time of %v and %+v", v.Grace(), s)
+	}
+	payload := complete[entryHeader:]
+	for n := range payload {
+		if err := f.applyComplete(opened{payload: payload[:n]}, &Result{}); errors.Is(err, ErrCorrupt) == (n == 1) { // the limit alone is an entry
+			t.Errorf("%d of %d octets: %v", n, len(payload), err)
+		}
+	}
+}
+
+func TestRecordsThatDoNotFitAreLeftForTheNextEntry(t *testing.T) {
+	records := make([]proof.Record, 2000)
+	for i := range records {
+		records[i] = proof.Record{Source: 1, Agent: strings.Repeat("a", MaxSource)}
+	}
+	if entry, rest := AppendComplete(nil, 0, records); len(entry) > MaxEntry || len(rest) == 0 || len(rest) == len(records) {
+		t.Errorf("an entry of %d octets leaves %d of %d records", len(entry), len(rest), len(records))
+	}
+}
