@@ -37,7 +37,7 @@ func (a *absence) text() string {
 		or = " or earlier"
 	}
 	return fmt.Sprintf("no agent has fed this source since %s%s: start its agent. If its server is gone for good, do nothing: clients still use its leases, "+
-		"and this message goes when the last one has run out", instant(a.since), or)
+		"and this message goes when the last one has ended", instant(a.since), or)
 }
 
 func instant(t time.Time) string { return t.UTC().Format(time.RFC3339) }

@@ -33,9 +33,10 @@ type world struct {
 	*store.Store
 	t      testing.TB
 	feed   *watch.Feed
-	index  uint64
+	index  atomic.Uint64
 	now    atomic.Int64
 	cutOff atomic.Bool
+	agent  *agent // nil below format level 10
 }
 
 func newWorld(t testing.TB) *world {
@@ -59,10 +60,7 @@ func (w *world) Latest() binding.History      { return w.Store.View() }
 func (w *world) Feed() binding.Feed           { return w.feed }
 func (w *world) Fresh() (time.Duration, bool) { return 0, !w.cutOff.Load() }
 
-func (w *world) next() uint64 {
-	w.index++
-	return w.index
-}
+func (w *world) next() uint64 { return w.index.Add(1) }
 
 // pass moves the clock. No entry is applied, so leases that run out stay in the store.
 func (w *world) pass(d time.Duration) { w.now.Add(d.Milliseconds()) }
