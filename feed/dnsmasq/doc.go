@@ -56,8 +56,14 @@
 // # IPv4 and bad lines
 //
 // With Config.IPv4 the same rules apply to DHCPv4 leases. Events then add the circuit-id, remote-id and subscriber-id of option 82, also for a
-// renewal that came through a relay. The file needs no DUID, and may be empty: dnsmasq writes no DUID unless it serves DHCPv6.
+// renewal that came through a relay. If the file has option 82 (lines "agent-info"), that counts instead. The file needs
+// no DUID, and may be empty: dnsmasq writes no DUID unless it serves DHCPv6.
 //
 // A line that cannot be read is reported as a *LineError and counted. The line has no other effect: if it describes a lease, that lease keeps
-// its last known state.
+// its last known state, and is in feed.Proof.LeftOut.
+//
+// # Looks
+//
+// dnsmasq writes its file before it sends a DHCPACK. So a whole file has every lease that a client had when the read began. Source.Look proves
+// nothing if dnsmasq's configuration names another lease file, or if dnsmasq's script reports leases that the file does not get.
 package dnsmasq

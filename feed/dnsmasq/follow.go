@@ -12,12 +12,15 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/internal/filewatch"
+	"github.com/leasehold/leasehold/feed/internal/look"
 	"github.com/leasehold/leasehold/feed/internal/retry"
 )
 
 const (
 	poll               = time.Second            // polling interval for a file whose changes the kernel does not report
 	settleTime         = 20 * time.Millisecond  // how long a file must stay unchanged to be accepted
+	cutSettleTime      = time.Second            // the same for a file that looks as if dnsmasq had paused while writing it: see content.mayBeCut
 	busyFileTimeout    = 200 * time.Millisecond // after this time a file that keeps changing is accepted too, but ends no leases
 	incompleteTimeout  = 10 * time.Second       // how long a file may be incomplete before that is reported as a problem
 	incompleteTimeout4 = time.Second            // the same for IPv4, where the cluster takes missing leases for free addresses
@@ -31,7 +34,15 @@ type follower struct {
 	due    bool      // whether a resync is due
 	next   time.Time // when the next resync is due
 
-	retryConfig time.Time // when dnsmasq's configuration is tried again; zero: the last read succeeded
+	config    configuration
+	announced bool // the cluster has the family and the links
+
+	looks      look.Round[feed.Proof] // the requests that wait for a whole file
+	looksSince time.Time              // since when they wait
+	complete   time.Time              // when the newest read began that has certainly found all leases
+	leftOut    look.LeftOut           // the leases of the accepted file that cannot be read
+	accepted   time.Time              // when the accepted file was first read
+	unwritten  error                  // see checkEvents; it lasts until the file is written
 
 	believed  *content      // the contents that were accepted last
 	hurried   bool          // a file was accepted that may have been incomplete
@@ -42,7 +53,7 @@ type follower struct {
 
 	// open keeps the accepted file open, so that no other file can get its inode number after it is removed; nil: none.
 	open   *os.File
-	writes *writeWatch // of that file
+	writes *filewatch.Writes // of that file
 }
 
 // run follows dnsmasq's lease file until ctx ends.
@@ -51,6 +62,7 @@ func (f *follower) run(ctx context.Context) (err error) {
 	f.source.known.heard = false // events since the last Run may be lost
 	defer func() { f.source.note(stateFile, f.source.known.memory.close()) }()
 	defer f.release()
+	defer f.looks.End(feed.Proof{})
 	ctx, cancel := context.WithCancel(ctx)
 	var group sync.WaitGroup
 	defer group.Wait()
@@ -62,15 +74,16 @@ func (f *follower) run(ctx context.Context) (err error) {
 		group.Go(func() { f.listen(ctx, events) })
 	}
 	for {
+		f.takeLooks()
+		began := time.Now()
+		f.checkConfig()
 		if err := f.checkFile(ctx); err != nil {
 			return err
 		}
-		f.checkConfig()
-		if f.canResync() && (f.due || !time.Now().Before(f.next)) {
-			if err := f.statement(ctx); err != nil {
-				return err
-			}
+		if err := f.resyncIfDue(ctx); err != nil {
+			return err
 		}
+		f.answerLooks(began)
 		if err := f.wait(ctx, rung, events); err != nil {
 			return err
 		}
@@ -141,8 +154,11 @@ func (f *follower) wait(ctx context.Context, rung <-chan struct{}, events <-chan
 	if f.canResync() {
 		most = max(min(most, time.Until(f.next)), 0)
 	}
-	if !f.retryConfig.IsZero() {
-		most = min(most, time.Until(f.retryConfig))
+	if !f.config.retry.IsZero() {
+		most = min(most, time.Until(f.config.retry))
+	}
+	if len(f.looks) > 0 {
+		most = min(most, settleTime)
 	}
 	timer := time.NewTimer(most)
 	defer timer.Stop()
@@ -151,6 +167,7 @@ func (f *follower) wait(ctx context.Context, rung <-chan struct{}, events <-chan
 		return ctx.Err()
 	case <-timer.C:
 	case <-rung:
+	case <-f.source.looks.Wake():
 	case d := <-events:
 		return f.handleEvent(ctx, d)
 	}
@@ -183,25 +200,31 @@ func (f *follower) handleEvent(ctx context.Context, d delivery) error {
 func (f *follower) checkFile(ctx context.Context) error {
 	f.again = 0
 	path := f.source.config.Leases
+	if err := f.orphan(); err != nil {
+		f.source.note(leaseFile, err)
+		f.believed, f.candidate, f.due = nil, nil, true
+		return nil
+	}
+	now := time.Now()
 	info, err := os.Stat(path)
 	if err != nil {
 		f.source.note(leaseFile, openError(err))
 		return nil
 	}
-	if f.candidate == nil && f.believed != nil && f.believed.isSettled(info, f.asked) {
+	if f.candidate == nil && f.believed != nil && (filewatch.Stamp{Info: f.believed.info, Read: f.asked}).Fits(info) {
+		f.complete = now
 		f.source.note(leaseFile, nil)
 		return nil
 	}
-	now := time.Now()
 	writers := &f.source.known.writers
-	f.writes.tell(writers)
+	f.writes.Tell(writers.wrote, writers.left)
 	c, err := readFile(path)
 	if err != nil {
 		f.source.note(leaseFile, openError(err))
 		return nil
 	}
 	if f.candidate == nil && f.believed != nil && f.believed.same(c) {
-		f.asked = now
+		f.asked, f.complete = now, now
 		writers.copied() // it makes no difference who wrote the same text again
 		f.source.note(leaseFile, nil)
 		return nil
@@ -219,6 +242,12 @@ func (f *follower) checkFile(ctx context.Context) error {
 		f.again = settleTime
 		return nil
 	}
+	return f.checkCandidate(ctx, c, now)
+}
+
+// checkCandidate accepts the contents c, whose read began at the time now, if dnsmasq has finished writing them.
+func (f *follower) checkCandidate(ctx context.Context, c *content, now time.Time) error {
+	path := f.source.config.Leases
 	lacks, patience := c.missingPart(), incompleteTimeout
 	if f.source.config.IPv4 {
 		if patience = incompleteTimeout4; errors.Is(lacks, ErrNoDUID) { // without DHCPv6 dnsmasq writes none
@@ -228,9 +257,17 @@ func (f *follower) checkFile(ctx context.Context) error {
 			}
 		}
 	}
-	if f.again = settleTime - now.Sub(f.asked); f.again > 0 {
-		if now.Sub(f.waiting) > busyFileTimeout && lacks == nil {
+	settle, busy := settleTime, busyFileTimeout
+	if lacks == nil && c.mayBeCut() {
+		settle = cutSettleTime
+	}
+	if len(f.looks) > 0 { // a query waits
+		busy = settleTime
+	}
+	if f.again = settle - now.Sub(f.asked); f.again > 0 {
+		if now.Sub(f.waiting) > busy && lacks == nil && !c.mayBeCut() {
 			if twice, err := readFile(path); err == nil && twice.same(c) {
+				f.complete = now
 				return f.acceptBusyFile(ctx, c)
 			}
 		}
@@ -244,6 +281,7 @@ func (f *follower) checkFile(ctx context.Context) error {
 		}
 		return nil
 	}
+	f.complete = now
 	return f.acceptFile(ctx, c, true)
 }
 
@@ -270,9 +308,11 @@ func (f *follower) acceptFile(ctx context.Context, c *content, whole bool) error
 	}
 	d := f.source.known.applyFile(&s, whole, f.asked, c.modified)
 	f.source.report(s.problems)
+	f.leaveOut(s.problems)
+	f.accepted = f.asked
 	d.missed = s.first // for the first whole file of a Run it is not known when leases ended: the file was not followed before
 	f.hurried = !whole && f.believed == nil
-	f.believed, f.candidate, f.waiting = c, nil, time.Time{}
+	f.believed, f.candidate, f.waiting, f.unwritten = c, nil, time.Time{}, nil
 	f.source.count(func(t *Totals) { t.Files++ })
 	if f.due = f.due || d.forgot; f.due {
 		d.changed = nil // the resync that follows sends these. With a new memory it ends nothing, so the ends are sent here

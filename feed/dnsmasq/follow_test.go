@@ -254,7 +254,7 @@ func TestAFileWrittenTwiceWithinASecond(t *testing.T) {
 // TestAHastyLookIsFollowedWithRest: nothing is due before the file has settled.
 func TestAHastyLookIsFollowedWithRest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := &follower{believed: &content{}, hurried: true, again: settleTime}
+		f := &follower{source: &Source{}, believed: &content{}, hurried: true, again: settleTime}
 		began := time.Now()
 		errtest.Must(t, f.wait(t.Context(), nil, nil))
 		if d := time.Since(began); d != settleTime {

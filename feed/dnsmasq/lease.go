@@ -25,10 +25,19 @@ type lease struct {
 	relay       netip.Addr // link-address of the relay; invalid when not known
 
 	clientID, info, vendor string // of IPv4: the values of options 61, 82 and 60
+	infoFiled, vendorFiled bool   // the lease file has these values: they count over those of the script, which may be cut short
 }
 
 // locate takes from another lease what only dnsmasq's script tells.
-func (l *lease) locate(o *lease) { l.relay, l.info, l.vendor = o.relay, o.info, o.vendor }
+func (l *lease) locate(o *lease) {
+	l.relay = o.relay
+	if !l.infoFiled {
+		l.info = o.info
+	}
+	if !l.vendorFiled {
+		l.vendor = o.vendor
+	}
+}
 
 // sameClient reports whether two leases of dnsmasq are of one client's association.
 func (l *lease) sameClient(o *lease) bool {

@@ -1,6 +1,7 @@
 package dnsmasq
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -41,6 +42,40 @@ func parseLine4(line string) (l lease, ok bool, err error) {
 		l.name = fields[3]
 	}
 	return l, true, nil
+}
+
+// extra reads a line "agent-info ADDRESS HEX" or "vendorclass ADDRESS HEX", with the value of option 82 or 60. dnsmasq writes these lines
+// after all leases, if it has the setting leasequery. Other lines are ignored.
+func (s *survey) extra(line []byte) {
+	info := bytes.HasPrefix(line, []byte("agent-info "))
+	if !info && !bytes.HasPrefix(line, []byte("vendorclass ")) {
+		return
+	}
+	fields := strings.Fields(string(line))
+	if len(fields) != 3 {
+		return
+	}
+	a, _ := netip.ParseAddr(fields[1])
+	l, leased := s.leases[a]
+	value, ok := binding.AppendHex(nil, fields[2])
+	switch {
+	case !leased || !a.Is4() || !ok:
+		return
+	case !info:
+		l.vendor, l.vendorFiled = string(value), true
+	default:
+		l.info, l.infoFiled = string(wholeSubOptions(value)), true
+	}
+	s.leases[a] = l
+}
+
+// wholeSubOptions returns option 82 without a last sub-option that is cut short.
+func wholeSubOptions(info []byte) []byte {
+	n := 0
+	for n+2 <= len(info) && n+2+int(info[n+1]) <= len(info) {
+		n += 2 + int(info[n+1])
+	}
+	return info[:n]
 }
 
 func parseAddress4(text string) (netip.Addr, error) {

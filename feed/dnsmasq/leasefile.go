@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/feed/internal/filewatch"
 	"github.com/leasehold/leasehold/feed/text"
 )
 
@@ -30,15 +31,12 @@ func (c *content) same(o *content) bool {
 	return c.modified.Equal(o.modified) && bytes.Equal(c.text, o.text)
 }
 
-// mtimeResolution is how coarse the times of files may be: some file systems keep whole seconds, or every other one.
-const mtimeResolution = 2 * time.Second
+// writeBlock divides the size of each part in which dnsmasq writes a large file: the C library's buffer has one or more such blocks.
+const writeBlock = 1024
 
-// isSettled tells whether a lease file of dnsmasq that was read at a time is surely what it was then: it looks the same, and
-// not because it was written again within the grain of its time.
-func (c *content) isSettled(info fs.FileInfo, read time.Time) bool {
-	over := c.modified.Add(mtimeResolution)
-	return info.ModTime().Equal(c.modified) && info.Size() == c.size && (read.After(over) || time.Now().Before(over))
-}
+// mayBeCut reports whether the file has a size at which dnsmasq passes while it writes: it has emptied the file, or has written whole blocks.
+// A slow disk or a busy machine can hold dnsmasq there, and by chance a block ends with a line.
+func (c *content) mayBeCut() bool { return c.size%writeBlock == 0 }
 
 // missingPart is what a file lacks that dnsmasq has written wholly: the end of the last line, or the line of its own DUID, which it writes
 // before any lease as long as it does DHCPv6, and when it starts. nil: nothing.
@@ -96,7 +94,7 @@ func (f *follower) hold(c *content) (replaced bool) {
 	if f.open, err = os.Open(f.source.config.Leases); err != nil {
 		f.open = nil // it was read just now, and is looked for again
 	}
-	if f.writes, err = watchWrites(f.source.config.Leases); err != nil {
+	if f.writes, err = filewatch.WatchWrites(f.source.config.Leases); err != nil {
 		f.source.config.Logger.Warn("cannot see who writes dnsmasq's lease file; a backup that lacks one client will look like its release",
 			"file", f.source.config.Leases, "error", err)
 	}
@@ -104,7 +102,7 @@ func (f *follower) hold(c *content) (replaced bool) {
 }
 
 func (f *follower) release() {
-	f.writes.close()
+	f.writes.Close()
 	f.writes = nil
 	if f.open != nil {
 		_ = f.open.Close() // it was read only
@@ -158,6 +156,7 @@ func parseLeasesBy(parse func(string) (lease, bool, error), rest []byte) survey 
 			if duid, is := strings.CutPrefix(string(line), "duid "); is {
 				s.server = strings.TrimSpace(duid)
 			}
+			s.extra(line)
 		}
 	}
 	return s

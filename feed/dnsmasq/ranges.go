@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
+	"github.com/leasehold/leasehold/feed/internal/filewatch"
 	"github.com/leasehold/leasehold/feed/internal/serverconf"
 	"github.com/leasehold/leasehold/feed/text"
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -25,23 +25,36 @@ const maxConfig = 64 << 20
 // A range without a netmask is treated as in dnsmasq. If the range is in the subnet of a local interface, that subnet is used. Otherwise the
 // classful network of the range is used.
 func ReadConfig(path string) ([]binding.Link, error) {
-	r := configReader{read: map[string]bool{}}
+	r, err := readConfig(path)
+	if err != nil {
+		return nil, err
+	}
+	return r.Links(), nil
+}
+
+// readConfig is ReadConfig that returns all that was found, also after an error.
+func readConfig(path string) (*configReader, error) {
+	r := &configReader{read: map[string]bool{}}
 	read := r.file
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
 		read = func(path string) error { return r.folder(path, nil) }
 	}
 	if err := read(path); err != nil {
-		return nil, fmt.Errorf("read dnsmasq's configuration: %w", err)
+		return r, fmt.Errorf("read dnsmasq's configuration: %w", err)
 	}
 	if len(r.Prefixes) == 0 {
-		return nil, fmt.Errorf("%s has no dhcp-range of IPv4 (if dnsmasq is started with --conf-dir, name that folder)", path)
+		return r, fmt.Errorf("%s has no dhcp-range of IPv4 (if dnsmasq is started with --conf-dir, name that folder)", path)
 	}
-	return r.Links(), nil
+	return r, nil
 }
 
 type configReader struct {
 	serverconf.Subnets
-	read map[string]bool // dnsmasq reads each file once
+	read  map[string]bool // dnsmasq reads each file once
+	files filewatch.Files
+
+	leases   string // dhcp-leasefile; empty: not set
+	readOnly bool   // leasefile-ro
 }
 
 func (r *configReader) file(path string) error {
@@ -51,6 +64,7 @@ func (r *configReader) file(path string) error {
 	if r.read[path] = true; len(r.read) > serverconf.MaxIncludes {
 		return fmt.Errorf("%w: more than %d files", ErrLarge, serverconf.MaxIncludes)
 	}
+	r.files.Add(path)
 	f, err := os.Open(path)
 	if err != nil {
 		return err
@@ -73,6 +87,10 @@ func (r *configReader) file(path string) error {
 		switch strings.TrimSpace(key) {
 		case "dhcp-range":
 			r.dhcpRange(values)
+		case "dhcp-leasefile":
+			r.leases = strings.Trim(value, "\" \r\n")
+		case "leasefile-ro":
+			r.readOnly = true
 		case "conf-file":
 			err = r.include(values[0], path, r.file)
 		case "conf-dir":
@@ -98,6 +116,7 @@ func (r *configReader) include(name, from string, read func(string) error) error
 
 // folder reads the files of a conf-dir. A suffix that begins with * selects files; any other suffix excludes files.
 func (r *configReader) folder(path string, endings []string) error {
+	r.files.Add(path)
 	entries, err := os.ReadDir(path)
 	if err != nil {
 		return err
@@ -151,29 +170,4 @@ func impliedMask(ip net.IP) net.IPMask {
 		}
 	}
 	return ip.DefaultMask()
-}
-
-// links returns the source's links; known is false if there may be others.
-func (f *follower) links() (links []binding.Link, known bool) {
-	links = f.source.config.Links
-	if f.source.config.Config == "" {
-		return links, len(links) > 0
-	}
-	read, err := ReadConfig(f.source.config.Config)
-	f.source.note(confFile, err)
-	f.retryConfig = time.Time{}
-	if err != nil {
-		f.retryConfig = time.Now().Add(configRetry)
-	}
-	return slices.Concat(links, read), err == nil
-}
-
-// checkConfig retries a configuration that could not be read. After a success it requests a resync, which sends the links.
-func (f *follower) checkConfig() {
-	if f.retryConfig.IsZero() || time.Now().Before(f.retryConfig) {
-		return
-	}
-	if _, known := f.links(); known {
-		f.due = true
-	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/doorbell"
 	"github.com/leasehold/leasehold/feed/internal/loglimit"
+	"github.com/leasehold/leasehold/feed/internal/look"
 	"github.com/leasehold/leasehold/feed/internal/problem"
 	"github.com/leasehold/leasehold/fsm/binding"
 )
@@ -45,7 +46,7 @@ type bell interface {
 	Close() error
 }
 
-// Source follows the lease file and the events of dnsmasq. It is a feed.Reporter.
+// Source follows the lease file and the events of dnsmasq. It is a feed.Reporter and a feed.Looker.
 type Source struct {
 	config  Config
 	newBell func() bell
@@ -54,6 +55,7 @@ type Source struct {
 	file       fs.FileInfo     // the lease file that was accepted last; only the goroutine of Run uses it
 	complained map[string]bool // the unusable lines of that file
 
+	looks      look.Requests[feed.Proof]
 	problems   problem.Set
 	complaints *rate.Limiter // limits the log lines about bad input
 
@@ -61,14 +63,19 @@ type Source struct {
 	totals Totals
 }
 
-var _ feed.Reporter = (*Source)(nil)
-
-// The problems that the source can have. The lease file alone decides which leases exist, so only its problem means that leases are missed.
 var (
-	leaseFile   = problem.Problem{About: "dnsmasq's lease file", Code: problem.Unreachable, MissesLeases: true}
-	confFile    = problem.Problem{About: "dnsmasq's configuration, which has the links", Code: problem.Fault}
-	eventSocket = problem.Problem{About: "the socket for dnsmasq's events", Code: problem.Fault}
-	stateFile   = problem.Problem{About: "the state file", Code: problem.Fault}
+	_ feed.Reporter = (*Source)(nil)
+	_ feed.Looker   = (*Source)(nil)
+)
+
+// The problems that the source can have. The lease file alone decides which leases exist, so only its problems mean that leases are missed.
+var (
+	leaseFile     = problem.Problem{About: "dnsmasq's lease file", Code: problem.Unreachable, MissesLeases: true}
+	unwrittenFile = problem.Problem{About: "the leases that dnsmasq's script reports", Code: problem.Fault, MissesLeases: true}
+	unsentLeases  = problem.Problem{About: "lines of dnsmasq's lease file", Code: problem.Notice}
+	confFile      = problem.Problem{About: "dnsmasq's configuration, which has the links", Code: problem.Fault}
+	eventSocket   = problem.Problem{About: "the socket for dnsmasq's events", Code: problem.Fault}
+	stateFile     = problem.Problem{About: "the state file", Code: problem.Fault}
 )
 
 // Totals has the counters of a Source, since it was created.
@@ -103,7 +110,7 @@ func New(config Config) (*Source, error) {
 	config.Resync = cmp.Or(config.Resync, DefaultResync)
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
 	s := &Source{config: config, complained: map[string]bool{}, complaints: loglimit.New()}
-	s.problems.Declare(leaseFile, confFile, eventSocket, stateFile)
+	s.problems.Declare(leaseFile, unwrittenFile, confFile, eventSocket, stateFile, unsentLeases)
 	s.newBell = func() bell { return doorbell.New(config.Leases, config.Logger) }
 	s.known = newLeaseTable(func(err error) { s.note(stateFile, err) })
 	return s, nil

@@ -50,20 +50,43 @@ func (f *follower) state(ctx context.Context, d *differences, at int64) error {
 	return f.sink.Flush(ctx)
 }
 
-// statement tells the cluster of every lease of dnsmasq that is known.
-func (f *follower) statement(ctx context.Context) error {
-	links, linked := f.links()
-	st := feed.Statement{Links: linked, Memory: f.source.known.begin(f.sink.Now().Unix()), Clock: true, Family: ingestv1.Family_FAMILY_IPV6}
+// resyncIfDue makes a resync if one is due. An IPv4 source that cannot read its leases sends the beginning of one: the cluster then knows for
+// which addresses it lacks the leases.
+func (f *follower) resyncIfDue(ctx context.Context) error {
+	switch {
+	case f.canResync() && (f.due || !time.Now().Before(f.next)):
+		return f.statement(ctx)
+	case f.canResync() || f.announced || !f.source.config.IPv4 || !f.source.problems.Has(leaseFile):
+		return nil
+	}
+	if err := f.begin(ctx, feed.Statement{}); err != nil {
+		return err
+	}
+	return f.sink.Flush(ctx)
+}
+
+// begin begins a resync, with the source's family and links.
+func (f *follower) begin(ctx context.Context, st feed.Statement) error {
+	st.Links, st.Family = f.config.known, ingestv1.Family_FAMILY_IPV6
 	if f.source.config.IPv4 {
 		st.Family = ingestv1.Family_FAMILY_IPV4
 	}
 	if err := feed.BeginStatement(ctx, f.sink, st); err != nil {
 		return err
 	}
-	for i := range links {
-		if err := f.sink.Change(ctx, feed.DefineLink(&links[i])); err != nil {
+	for i := range f.config.links {
+		if err := f.sink.Change(ctx, feed.DefineLink(&f.config.links[i])); err != nil {
 			return err
 		}
+	}
+	f.announced = true
+	return nil
+}
+
+// statement tells the cluster of every lease of dnsmasq that is known.
+func (f *follower) statement(ctx context.Context) error {
+	if err := f.begin(ctx, feed.Statement{Memory: f.source.known.begin(f.sink.Now().Unix()), Clock: true}); err != nil {
+		return err
 	}
 	held := f.source.known.held
 	for _, a := range slices.SortedFunc(maps.Keys(held), netip.Addr.Compare) {

@@ -1,18 +1,20 @@
-package dnsmasq
+package filewatch
 
 import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
 
-// writeWatch is the kernel's list of the writes to one file and of its closes (inotify). fsnotify does not pass closes on. A nil one
+// Writes is the kernel's list of the writes to one file and of its closes (inotify). fsnotify does not pass closes on. A nil one
 // reports nothing.
-type writeWatch struct{ events int }
+type Writes struct{ events int }
 
-func watchWrites(path string) (*writeWatch, error) {
+// WatchWrites begins to watch the file that has the path now.
+func WatchWrites(path string) (*Writes, error) {
 	events, err := unix.InotifyInit1(unix.IN_CLOEXEC | unix.IN_NONBLOCK)
 	if err != nil {
 		return nil, fmt.Errorf("start inotify: %w", err)
@@ -20,11 +22,12 @@ func watchWrites(path string) (*writeWatch, error) {
 	if _, err := unix.InotifyAddWatch(events, path, unix.IN_MODIFY|unix.IN_CLOSE_WRITE); err != nil {
 		return nil, errors.Join(fmt.Errorf("watch with inotify: %w", err), unix.Close(events))
 	}
-	return &writeWatch{events}, nil
+	return &Writes{events}, nil
 }
 
-// tell passes on what has happened to the file. Call it just before reading the file, so that later writes count for the next content.
-func (w *writeWatch) tell(to *writers) {
+// Tell calls wrote for each write since the last call, and closed each time that a program has closed the file after opening it for writing.
+// Call it just before reading the file, so that later writes count for the next content.
+func (w *Writes) Tell(wrote, closed func()) {
 	if w == nil {
 		return
 	}
@@ -37,16 +40,26 @@ func (w *writeWatch) tell(to *writers) {
 		for event := b[:n]; len(event) > 0; event = event[unix.SizeofInotifyEvent:] {
 			switch mask := binary.NativeEndian.Uint32(event[4:]); {
 			case mask&unix.IN_MODIFY != 0:
-				to.wrote()
+				wrote()
 			case mask&unix.IN_CLOSE_WRITE != 0:
-				to.left()
+				closed()
 			}
 		}
 	}
 }
 
-func (w *writeWatch) close() {
+// Close ends the watch.
+func (w *Writes) Close() {
 	if w != nil {
 		_ = unix.Close(w.events) // nothing was written to it
 	}
+}
+
+// Boot returns when this machine was started, or the zero time if that is not known.
+func Boot() time.Time {
+	var up unix.Timespec
+	if unix.ClockGettime(unix.CLOCK_BOOTTIME, &up) != nil {
+		return time.Time{}
+	}
+	return time.Now().Add(-time.Duration(up.Nano()))
 }

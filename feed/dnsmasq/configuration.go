@@ -1,0 +1,75 @@
+package dnsmasq
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/feed/internal/serverconf"
+	"github.com/leasehold/leasehold/fsm/binding"
+)
+
+// ErrOrphan is wrapped when dnsmasq does not write the lease file that the source follows.
+var ErrOrphan = errors.New("dnsmasq does not write the lease file that the source follows")
+
+// CheckLeases returns an error that wraps ErrOrphan if dnsmasq's configuration names another lease file, or has leasefile-ro. Any other error
+// means that the configuration cannot be read.
+func CheckLeases(leases, config string) error {
+	r, err := readConfig(config)
+	if orphan := r.follows(leases); orphan != nil {
+		return orphan
+	}
+	return err
+}
+
+// follows returns an error that wraps ErrOrphan if dnsmasq does not write this lease file.
+func (r *configReader) follows(leases string) error {
+	switch {
+	case r.readOnly:
+		return fmt.Errorf("%w: the source follows %s, but with leasefile-ro dnsmasq writes no lease file (remove that line)", ErrOrphan, leases)
+	case r.leases != "" && !serverconf.SameLeaseFile(leases, r.leases):
+		return fmt.Errorf("%w: the source follows %s, but dnsmasq writes %s (use that file)", ErrOrphan, leases, r.leases)
+	}
+	return nil
+}
+
+// configuration is what a follower knows of dnsmasq's configuration.
+type configuration struct {
+	read  *configReader // nil: not read
+	links []binding.Link
+	known bool      // whether links has all links
+	retry time.Time // when the configuration is tried again; zero: the last read succeeded
+}
+
+// checkConfig reads dnsmasq's configuration if it may have changed. Other links make a resync due.
+func (f *follower) checkConfig() {
+	s, c := f.source, &f.config
+	if s.config.Config == "" {
+		c.links, c.known = s.config.Links, len(s.config.Links) > 0
+		return
+	}
+	if c.read != nil && !c.read.files.Changed() && (c.retry.IsZero() || time.Now().Before(c.retry)) {
+		return
+	}
+	read, err := readConfig(s.config.Config)
+	s.note(confFile, err)
+	if err != nil {
+		*c = configuration{read: read, links: s.config.Links, retry: time.Now().Add(configRetry)}
+		return
+	}
+	links := slices.Concat(s.config.Links, read.Links())
+	if !c.known || !reflect.DeepEqual(links, c.links) {
+		f.due, f.announced = true, false
+	}
+	*c = configuration{read: read, links: links, known: true}
+}
+
+// orphan returns an error if dnsmasq's configuration shows that dnsmasq does not write the source's lease file.
+func (f *follower) orphan() error {
+	if f.config.read == nil {
+		return nil
+	}
+	return f.config.read.follows(f.source.config.Leases)
+}

@@ -1,0 +1,106 @@
+package dnsmasq
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/internal/problem"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
+)
+
+// lookPatience is how long a look waits for a file that dnsmasq is writing. After that it returns the last proof.
+const lookPatience = 300 * time.Millisecond
+
+// Look reads the lease file if it may have changed, and returns when its leases were sent: see feed.Looker. A file that may be half written
+// proves nothing.
+func (s *Source) Look(ctx context.Context, _ *ingestv1.Look) feed.Proof { return s.looks.Ask(ctx) }
+
+// takeLooks takes the requests that the next read of the lease file answers.
+func (f *follower) takeLooks() {
+	if len(f.looks) == 0 {
+		f.looksSince = time.Now()
+	}
+	f.looks = append(f.looks, f.source.looks.Begin()...)
+}
+
+// answerLooks answers the requests for a look, unless they wait for a file that is being written. The newest read began at the time began.
+func (f *follower) answerLooks(began time.Time) {
+	s := f.source
+	s.note(unwrittenFile, f.checkEvents(began))
+	switch {
+	case len(f.looks) == 0:
+	case s.problems.Has(leaseFile) || s.problems.Has(unwrittenFile):
+		f.looks.End(feed.Proof{})
+	case f.complete.Before(began) && began.Sub(f.looksSince) < lookPatience:
+	case !f.canResync() || f.due:
+		f.looks.End(feed.Proof{})
+	default:
+		p := feed.Proof{Began: f.complete, LeftOut: f.leftOut.Prefixes(began)}
+		for a, g := range s.known.hints {
+			if s.known.lacks(&g) && began.Sub(g.received) < missingLeaseTimeout {
+				p.LeftOut = append(p.LeftOut, netip.PrefixFrom(a, a.BitLen()))
+			}
+		}
+		f.looks.End(p)
+	}
+}
+
+// lacks reports whether dnsmasq's script has told of a lease that lasts longer than what the file has for its address.
+func (k *leaseTable) lacks(g *pendingEvent) bool {
+	h, held := k.held[g.event.lease.address]
+	return !held || h.expiresBefore(&g.event.lease)
+}
+
+// eventTimeout is how long the lease file may lack a lease of which dnsmasq's script has told. dnsmasq writes the file before it runs the
+// script, but the event may be late, and the end of the lease may follow it.
+const eventTimeout = 2 * time.Second
+
+// checkEvents returns an error if dnsmasq's script has reported a lease, and the lease file lacks it and was not written since.
+func (f *follower) checkEvents(now time.Time) error {
+	k := f.source.known
+	if f.believed == nil || f.candidate != nil || f.unwritten != nil {
+		return f.unwritten
+	}
+	for a, g := range k.hints {
+		if now.Sub(g.received) > eventTimeout && k.lacks(&g) && f.accepted.Before(g.received) {
+			f.unwritten = fmt.Errorf("dnsmasq's script reports a lease of %v, but dnsmasq has not written it into %s: "+
+				"check dhcp-leasefile and leasefile-ro in dnsmasq's configuration, and whether the disk is full", a, f.source.config.Leases)
+			return f.unwritten
+		}
+	}
+	return nil
+}
+
+// leaveOut records the leases of the unusable lines of a lease file, in place of those of the file before.
+func (f *follower) leaveOut(problems []LineError) {
+	f.leftOut.Clear()
+	var why error
+	for _, e := range problems {
+		fields := strings.Fields(e.text)
+		if len(fields) == 0 || fields[0] == "duid" {
+			continue
+		}
+		var a netip.Addr
+		for i := 1; i < len(fields)-1 && i <= 2 && !a.IsValid(); i++ { // a last field may be cut short
+			if i == 2 || isIPv4(fields[i]) { // a hardware address of eight octets looks like an IPv6 address
+				a, _ = netip.ParseAddr(fields[i])
+			}
+		}
+		if a.IsValid() && a.Is4() != f.source.config.IPv4 {
+			continue
+		}
+		var until time.Time
+		if expires, err := parseExpiry(fields[0]); err == nil && expires > 0 {
+			until = time.Unix(expires, 0)
+		}
+		f.leftOut.Add(netip.PrefixFrom(a, a.BitLen()), until)
+		if why == nil {
+			why = fmt.Errorf("%s: %w", f.source.config.Leases, e.Err)
+		}
+	}
+	f.source.note(unsentLeases, problem.Unsent(f.leftOut.Prefixes(time.Now()), why))
+}

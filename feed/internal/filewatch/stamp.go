@@ -1,0 +1,70 @@
+// Package filewatch tells a source cheaply what has happened to the files of its DHCP server since it has read them.
+package filewatch
+
+import (
+	"io/fs"
+	"os"
+	"time"
+)
+
+// Two writes within the grain of a file's time can leave the same time. Some file systems keep whole seconds, or every other one. The others
+// use the kernel's tick.
+const (
+	coarseGrain = 2 * time.Second
+	fineGrain   = 50 * time.Millisecond
+)
+
+// Stamp describes a file that was read. The zero value fits no file.
+type Stamp struct {
+	Info fs.FileInfo
+	Read time.Time // when the read began
+}
+
+// Fits reports whether the file that has the description now is certainly what it was at the read.
+func (s Stamp) Fits(now fs.FileInfo) bool {
+	if s.Info == nil || !os.SameFile(s.Info, now) || s.Info.Size() != now.Size() || !s.Info.ModTime().Equal(now.ModTime()) {
+		return false
+	}
+	grain := fineGrain
+	if now.ModTime().Nanosecond() == 0 {
+		grain = coarseGrain
+	}
+	// A time in the future comes from another clock. A write gives the file another time, until this machine's clock gets there.
+	return s.Read.Sub(now.ModTime()) > grain || time.Until(now.ModTime()) > time.Minute
+}
+
+// A generated configuration can have thousands of files. For each filesPerPause of them, Files.Changed rests for the time pause.
+const (
+	filesPerPause = 16
+	pause         = 10 * time.Millisecond
+)
+
+// Files is the files and folders of a configuration. The zero value has none.
+type Files struct {
+	stamps  map[string]Stamp // without Info: the path could not be found
+	checked time.Time
+}
+
+// Add records a path. Call it before reading the path.
+func (f *Files) Add(path string) {
+	if f.stamps == nil {
+		f.stamps = map[string]Stamp{}
+	}
+	s := Stamp{Read: time.Now()}
+	s.Info, _ = os.Stat(path) // the reader reports the error
+	f.stamps[path] = s
+}
+
+// Changed reports whether one of the paths may have changed since Add.
+func (f *Files) Changed() bool {
+	if time.Since(f.checked) < time.Duration(len(f.stamps)/filesPerPause)*pause {
+		return false
+	}
+	f.checked = time.Now()
+	for path, s := range f.stamps {
+		if now, err := os.Stat(path); err != nil && s.Info != nil || err == nil && !s.Fits(now) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,20 @@
+//go:build !linux
+
+package filewatch
+
+import "time"
+
+// Writes reports nothing: only Linux tells that a file was closed.
+type Writes struct{}
+
+// WatchWrites returns nil.
+func WatchWrites(string) (*Writes, error) { return nil, nil }
+
+// Tell does nothing.
+func (*Writes) Tell(_, _ func()) {}
+
+// Close does nothing.
+func (*Writes) Close() {}
+
+// Boot returns the zero time: the start of the machine is not known.
+func Boot() time.Time { return time.Time{} }

@@ -1,0 +1,21 @@
+package problem
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+)
+
+// Unsent describes the leases of feed.Proof.LeftOut for the operator; nil: there are none. why is the reason for one of them.
+func Unsent(leases []netip.Prefix, why error) error {
+	switch {
+	case len(leases) == 0:
+		return nil
+	case slices.Contains(leases, netip.Prefix{}):
+		return fmt.Errorf("at least %s left out, and not every address can be read, so no address counts as free: %w",
+			binding.FormatCount(len(leases), "lease is", "leases are"), why)
+	}
+	return fmt.Errorf("%s left out, and such an address does not count as free: %w", binding.FormatCount(len(leases), "lease is", "leases are"), why)
+}
