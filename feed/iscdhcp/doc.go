@@ -46,5 +46,10 @@
 // The method reader4.finish computes the lease's times, and the method grants.judge decides which other blocks end a lease, also in a failover
 // pair. The first lease sets the source's address family. If there is no lease, the configuration sets it.
 //
-// A block that cannot be read is reported as a *RecordError and counted. It affects nothing else.
+// A block that cannot be read is reported as a *RecordError and counted. Its lease is in feed.Proof.LeftOut until it ends, or until a
+// later block about its address can be read. A sub-option of option 82 that cannot be read is left out alone.
+//
+// The pools of an IPv4 link lack the fixed addresses of hosts: those of the configuration, whose names are resolved, and those that OMAPI has
+// added, which are blocks "host NAME { … }" of the lease file. The configuration is read again when one of its files changes. If it names
+// another lease file, the source sends no lease, and Source.Look proves nothing.
 package iscdhcp

@@ -12,7 +12,10 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/internal/filewatch"
+	"github.com/leasehold/leasehold/feed/internal/look"
 	"github.com/leasehold/leasehold/feed/text"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
 // follower is one Run of a Source.
@@ -34,6 +37,17 @@ type follower struct {
 	marks   marks     // of the part that was read
 	earlier *earlier  // what was known before the file was read again from its beginning; nil after the next full statement
 
+	seen    filewatch.Stamp   // of the file when it was last read to its end
+	writes  *filewatch.Writes // of the file
+	leftOut look.LeftOut      // the leases of the records that cannot be read
+	refusal error             // why the newest of these records cannot be read
+	shares  ingestv1.Partner  // the last result of partner
+
+	config       configuration
+	hosts        addedHosts
+	hostsChanged bool // since the links were sent
+	announced    bool // the cluster has the family and the links
+
 	sunk    error     // of the sink: the end
 	due     bool      // a full statement is
 	stated  bool      // there was one
@@ -44,7 +58,8 @@ type follower struct {
 
 // close closes dhcpd's lease file. If another file has its name now, it stays open for the next Run, which could not find it again.
 func (f *follower) close() error {
-	if f.file == nil {
+	f.writes.Close()
+	if f.writes = nil; f.file == nil {
 		return nil
 	}
 	if f.astray {
@@ -59,6 +74,10 @@ func (f *follower) close() error {
 
 // look states what dhcpd has written since it was called last.
 func (f *follower) look(ctx context.Context) error {
+	f.checkConfig(ctx)
+	if err := f.orphan(); err != nil {
+		return err
+	}
 	f.goBack()
 	for {
 		if f.file == nil {
@@ -67,7 +86,12 @@ func (f *follower) look(ctx context.Context) error {
 			}
 		}
 		// If dhcpd has replaced the file, nothing more is written to it. So first look whether it was replaced, then read it to the end.
+		began := time.Now()
 		now, lookErr := os.Stat(f.source.config.Leases)
+		if lookErr == nil && !f.due && f.seen.Fits(now) {
+			return nil
+		}
+		f.seen = filewatch.Stamp{}
 		replaced := lookErr == nil && f.replaced(now)
 		if lookErr == nil && !replaced && f.source.journal.is(f.info) && !f.source.journal.still(f.file) { // somebody else has changed the file: dhcpd only appends
 			f.begin()
@@ -80,6 +104,9 @@ func (f *follower) look(ctx context.Context) error {
 		case f.sunk != nil || err != nil && !replaced:
 			return err
 		case !replaced:
+			if lookErr == nil && !f.astray {
+				f.seen = filewatch.Stamp{Info: now, Read: began}
+			}
 			return lookErr
 		case err != nil: // the rest of a replaced file cannot be read: the new file has these leases
 			_ = f.file.Close()
@@ -111,6 +138,7 @@ func (f *follower) open() error {
 // take begins to read a lease file to which dhcpd writes.
 func (f *follower) take(file *text.File, info fs.FileInfo) {
 	f.file, f.info, f.split = file, info, newSplitter()
+	f.watchWriter()
 	memory := f.source.memory // of an earlier Run
 	f.begin()
 	switch {
@@ -149,6 +177,11 @@ func (f *follower) read(ctx context.Context, whole bool) error {
 	if f.source.familyNow() == 0 && f.shape.family != 0 { // the first lease of a new server
 		f.source.claim(f.shape.family)
 		f.due = f.due || f.source.IPv4()
+	}
+	if err == nil && f.hostsChanged && !f.due {
+		if links, known := f.links(); known {
+			some, err = true, f.sendLinks(ctx, links)
+		}
 	}
 	if err != nil || !some {
 		return err
@@ -207,6 +240,11 @@ func (f *follower) record(r record, each func(*lease) error) error {
 	f.parser.parse(r)
 	f.marks.note(r, f.parser.leases)
 	f.earlier.find(r, f.parser.problems)
+	f.leaveOut(r)
+	if f.parser.host != nil {
+		f.hosts.take(f.parser.host)
+		f.hostsChanged = true
+	}
 	if r.start.offset >= f.known {
 		for _, e := range f.parser.problems {
 			f.source.bad(&RecordError{File: f.source.config.Leases, Line: e.line, Kept: e.kept, Err: e.err})

@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leasehold/leasehold/feed/internal/filewatch"
 	"github.com/leasehold/leasehold/feed/leasetest"
 	"github.com/leasehold/leasehold/internal/errtest"
 )
@@ -114,7 +115,9 @@ func TestIPv4Pair(t *testing.T) {
 	if c := secondary.source.Condition(); !c.Away || !strings.Contains(c.Notice, "communications-interrupted") {
 		t.Errorf("without its partner: %+v", c)
 	}
-	errtest.Must(t, secondary.write("failover peer \"pair\" state {\n  my state partner-down at 6 2026/12/26 14:22:39;\n}\n", os.O_APPEND))
+	_, err := secondary.open4().WriteString(pairState("partner-down", "normal"))
+	errtest.Must(t, err)
+	secondary.prove("")
 	if c := secondary.source.Condition(); c.Away || c.Notice != "" {
 		t.Errorf("after the partner was declared down: %+v", c)
 	}
@@ -156,7 +159,7 @@ func TestIPv4OddBlocks(t *testing.T) {
 	const cltt = client4 + " cltt 6 2026/12/26 12:00:00; option agent.circuit-id \"a\"; "
 	for rest, want := range map[string]string{
 		cltt + "option agent.DOCSIS-device-class 2; option agent.relay-port ; on expiry { set a = 1; }": `"\x01\x01a\x04\x04\x00\x00\x00\x02\x13\x00"`,
-		cltt + "option agent.remote-id <error>;":                                                        `"" "" ""`,
+		cltt + "option agent.remote-id <error>;":                                                        `"" "" "\x01\x01a"`,
 		cltt + `uid "\777"; client-hostname "` + strings.Repeat("x", 256) + `";`:                        ` "" "" "\x01\x01a"`,
 		strings.Replace(cltt, "12:00:00", "11:00:00", 1):                                                `11:59:59+3601 1/02005e005301  "" "" ""`,
 	} {
@@ -210,7 +213,7 @@ host h { fixed-address 192.0.2.16, 192.0.2.35, name; }`), 0o600))
 	if diff := cmp.Diff(want, got); diff != "" || len(c.skipped) != 1 {
 		t.Error(diff, c.skipped)
 	}
-	if _, err := readConfigOf(path, ipv6); !errors.Is(err, ErrMeaning) {
+	if _, err := readConfigOf(path, ipv6, &filewatch.Files{}); !errors.Is(err, ErrMeaning) {
 		t.Errorf("for dhcpd -6: %v", err)
 	}
 }

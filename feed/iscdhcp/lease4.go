@@ -2,7 +2,6 @@ package iscdhcp
 
 import (
 	"bytes"
-	"encoding/binary"
 	"math"
 	"net/netip"
 	"strconv"
@@ -21,11 +20,6 @@ type block4 struct {
 // hardwareTypes are dhcpd's words for htype.
 var hardwareTypes = map[string]uint8{"ethernet": 1, "token-ring": 6, "fddi": 8, "infiniband": 32}
 
-// subOptions are dhcpd's names for sub-options of option 82, in small letters.
-var subOptions = map[string]uint8{
-	"circuit-id": 1, "remote-id": 2, "agent-id": 3, "docsis-device-class": 4, "link-selection": 5, "subscriber-id": 6, "relay-port": 19,
-}
-
 // lease4 reads a lease block behind its "{".
 func (p *recordParser) lease4(address token) {
 	a, err := netip.ParseAddr(string(address.text))
@@ -33,7 +27,7 @@ func (p *recordParser) lease4(address token) {
 		p.problem(newLineError(address, errAddress4, ""))
 		return
 	}
-	r := reader4{lease: lease{prefix: netip.PrefixFrom(a, a.BitLen()), v4: &block4{Lease4: binding.Lease4{Address: a}}, status: free}}
+	r := reader4{parser: p, lease: lease{prefix: netip.PrefixFrom(a, a.BitLen()), v4: &block4{Lease4: binding.Lease4{Address: a}}, status: free}}
 	for {
 		s, ok := p.statement()
 		switch {
@@ -66,7 +60,7 @@ func (p *recordParser) lease4(address token) {
 type reader4 struct {
 	lease
 	hasStatus bool
-	noInfo    bool       // a sub-option cannot be read: the rest of option 82 would be another place
+	parser    *recordParser
 	lost      *lineError // a part that cannot be read, without which the lease is used
 }
 
@@ -103,8 +97,8 @@ func (r *reader4) take(words []token) (bad *lineError) {
 			v.VendorClass = r.optional(last, "vendor-class-identifier")
 		}
 	case "option":
-		if name, is := bytes.CutPrefix(words[1].keyword(), []byte("agent.")); is && !r.subOption(name, words[2:]) {
-			r.noInfo, r.lost = true, newLineError(last, ErrRelays, "option 82")
+		if bytes.HasPrefix(words[1].keyword(), []byte("agent.")) {
+			r.subOption(words[1], words[2:])
 		}
 	}
 	return bad
@@ -137,24 +131,15 @@ func (r *reader4) optional(t token, name string) []byte {
 	return octets
 }
 
-// subOption appends a sub-option to option 82, and reports whether it could be read. dhcpd writes them in the order in which they came.
-func (r *reader4) subOption(name []byte, words []token) bool {
-	const deviceClass = 4 // a number of 32 bits
-	code, ok := numbered(subOptions, name)
-	var value []byte
-	if len(words) > 0 && ok {
-		a, _ := netip.ParseAddr(string(words[0].text))
-		switch n, err := strconv.ParseUint(string(words[0].text), 10, 32); {
-		case a.Is4():
-			value = a.AsSlice()
-		case code == deviceClass && err == nil:
-			value = binary.BigEndian.AppendUint32(nil, uint32(n))
-		default:
-			value, ok = data(words[0])
-		}
+// subOption appends a sub-option to option 82, or leaves it out if it cannot be read. dhcpd writes them in the order in which they came.
+func (r *reader4) subOption(name token, words []token) {
+	code, value, ok := r.parser.subOptions.subOption(name.keyword()[len("agent."):], words)
+	if !ok {
+		r.lost = newLineError(name, ErrRelays, "option 82")
+		r.parser.unread.add(name.text)
+		return
 	}
-	r.v4.RelayAgentInfo = append(append(r.v4.RelayAgentInfo, code, byte(len(value))), value...)
-	return ok && len(words) < 2 && len(value) <= math.MaxUint8
+	r.v4.RelayAgentInfo, r.parser.option82 = append(append(r.v4.RelayAgentInfo, code, byte(len(value))), value...), true
 }
 
 // finish dates the lease, and returns why it cannot be used.
@@ -164,9 +149,6 @@ func (r *reader4) subOption(name []byte, words []token) bool {
 // over all earlier transactions, but never over the partner's own report.
 func (r *reader4) finish(address token) *lineError {
 	v := r.v4
-	if r.noInfo {
-		v.RelayAgentInfo = nil
-	}
 	if err := lease4.Trim(&v.Lease4); err != nil {
 		r.lost = &lineError{line: address.line, err: err}
 	}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/leasehold/leasehold/feed/internal/filewatch"
 	"github.com/leasehold/leasehold/feed/internal/serverconf"
 	"github.com/leasehold/leasehold/feed/text"
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -33,7 +34,7 @@ var ErrMeaning = errors.New("not a usable configuration")
 // link, such as ::/0, is ignored. All other settings are ignored too.
 //
 // A configuration without subnet6 is for dhcpd -4. Each of its subnets is a link, even if the subnet is in a shared network. A link's pools are
-// then its ranges, without the fixed addresses of hosts.
+// then its ranges, without the fixed addresses of hosts. Only a Source resolves names after fixed-address.
 func ReadConfig(path string) ([]binding.Link, error) {
 	c, err := readConfig(path)
 	if err != nil {
@@ -43,11 +44,12 @@ func ReadConfig(path string) ([]binding.Link, error) {
 }
 
 // readConfig is ReadConfig that returns all that was found.
-func readConfig(path string) (*configReader, error) { return readConfigOf(path, 0) }
+func readConfig(path string) (*configReader, error) { return readConfigOf(path, 0, &filewatch.Files{}) }
 
-// readConfigOf is readConfig for the server of a family; 0: whichever it is.
-func readConfigOf(path string, family ingestv1.Family) (*configReader, error) {
-	c := &configReader{outermost: path, labels: map[string]int{}, family: ipv6}
+// readConfigOf is readConfig for the server of a family; 0: whichever it is. It adds each file to watched, also if it fails.
+func readConfigOf(path string, family ingestv1.Family, watched *filewatch.Files) (*configReader, error) {
+	c := &configReader{outermost: path, labels: map[string]int{}, family: ipv6, watched: watched, subOptions: definitions{}}
+	c.v4.cache.ipv4 = true
 	if err := c.read(path, nil); err != nil {
 		return nil, err
 	}
@@ -56,7 +58,8 @@ func readConfigOf(path string, family ingestv1.Family) (*configReader, error) {
 	case c.subnets > 0 && family != ipv4:
 		return c, nil
 	case len(c.v4.Prefixes) > 0 && family != ipv6:
-		c.family, c.links, c.fixed, c.cache = ipv4, c.v4.Links(), c.v4.fixed, leaseCache{}
+		c.v4.unusable = c.v4.Skipped
+		c.family, c.links, c.fixed, c.cache = ipv4, c.v4.Links(), c.v4.fixed, c.v4.cache
 		c.skipped, c.fixed.ipv4 = c.v4.Skipped, true
 		return c, nil
 	case family == ipv4:
@@ -79,6 +82,11 @@ type configReader struct {
 	v4      subnets4
 	family  ingestv1.Family // of what the fields above v4 say, when all is read
 
+	leases, leases6 string // lease-file-name and dhcpv6-lease-file-name; empty: not set
+	subOptions      definitions
+	failover        failoverConfig
+
+	watched   *filewatch.Files
 	outermost string
 	path      string
 	in        tokens
@@ -91,6 +99,7 @@ func (c *configReader) read(path string, network *binding.Link) error {
 	if c.files > serverconf.MaxIncludes || c.nested > maxNesting {
 		return fmt.Errorf("%w: more than %d files, or a file that includes itself: %s", ErrMeaning, serverconf.MaxIncludes, path)
 	}
+	c.watched.Add(path)
 	source, err := readLimited(path)
 	if err != nil {
 		return fmt.Errorf("read dhcpd's configuration: %w", err)
@@ -132,6 +141,8 @@ func (c *configReader) block(network *binding.Link, depth int) error {
 			return nil
 		case t.kind == end:
 			return c.fail(t, ErrTorn, "end of file")
+		case (t.is("{") || t.is("}")) && defines(words): // the type of a sub-option is a record
+			continue
 		case t.is("}") && depth == 0:
 			return c.fail(t, ErrSyntax, "")
 		case t.is("}"):
@@ -141,7 +152,8 @@ func (c *configReader) block(network *binding.Link, depth int) error {
 				return err
 			}
 		case t.is("{"):
-			if err := c.cache.within(func() error { return c.open(t, words, network, depth+1) }); err != nil {
+			open := func() error { return c.open(t, words, network, depth+1) }
+			if err := c.cache.within(func() error { return c.v4.cache.within(open) }); err != nil {
 				return err
 			}
 		default:
@@ -156,6 +168,7 @@ func (c *configReader) block(network *binding.Link, depth int) error {
 func (c *configReader) statement(words []token, network *binding.Link) error {
 	c.cache.statement(words)
 	c.statement4(words)
+	c.leaseFile(words)
 	if len(words) > 1 && (words[0].named("fixed-address6") || words[0].named("fixed-prefix6")) {
 		c.fixed.here = true
 		return nil
@@ -181,6 +194,21 @@ func (c *configReader) statement(words []token, network *binding.Link) error {
 	return c.read(path, network)
 }
 
+// leaseFile looks for the name of dhcpd's lease file.
+func (c *configReader) leaseFile(words []token) {
+	if len(words) < 2 {
+		return
+	}
+	switch last := words[len(words)-1]; { // "=" may stand before it
+	case words[0].named("lease-file-name"):
+		name, _ := last.octets() // dhcpd takes only a string
+		c.leases = string(name)
+	case words[0].named("dhcpv6-lease-file-name"):
+		name, _ := last.octets()
+		c.leases6 = string(name)
+	}
+}
+
 // open reads the block behind these words of dhcpd's configuration.
 func (c *configReader) open(t token, words []token, network *binding.Link, depth int) error {
 	switch {
@@ -188,6 +216,8 @@ func (c *configReader) open(t token, words []token, network *binding.Link, depth
 		return c.fail(t, ErrLong, "the nesting of blocks")
 	case len(words) > 0 && words[0].named("host"):
 		return c.fixed.count(func() error { return c.v4.fixed.count(func() error { return c.block(network, depth) }) })
+	case len(words) == 3 && words[0].named("failover"):
+		c.failover.pairs++
 	case len(words) == 4 && words[0].named("subnet"):
 		c.subnet4(words)
 	case len(words) == 2 && words[0].named("shared-network"):

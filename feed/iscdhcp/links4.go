@@ -5,7 +5,6 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/leasehold/leasehold/feed/internal/serverconf"
 )
@@ -13,7 +12,10 @@ import (
 // subnets4 is what a configuration says of IPv4. A pool of a shared network may stand outside its subnet, so the links are made at the end.
 type subnets4 struct {
 	serverconf.Subnets
-	fixed fixedHosts
+	fixed    fixedHosts
+	names    []string // after fixed-address
+	cache    leaseCache
+	unusable []error // Skipped, before the links were made
 }
 
 // subnet4 reads "subnet 192.0.2.0 netmask 255.255.255.0".
@@ -28,10 +30,14 @@ func (c *configReader) subnet4(words []token) {
 	c.v4.Prefixes = append(c.v4.Prefixes, netip.PrefixFrom(a, bits).Masked())
 }
 
-// statement4 looks for ranges and fixed addresses.
+// statement4 looks for ranges, fixed addresses, failover and the definitions of sub-options.
 func (c *configReader) statement4(words []token) {
+	c.v4.cache.statement(words)
+	c.failover.statement(words)
 	switch {
 	case len(words) < 2:
+	case defines(words):
+		c.subOptions.define(words)
 	case words[0].named("range"):
 		bounds := slices.DeleteFunc(slices.Clone(words[1:]), func(t token) bool { return t.named("dynamic-bootp") })
 		r, err := serverconf.Range{}, error(ErrMeaning)
@@ -47,10 +53,7 @@ func (c *configReader) statement4(words []token) {
 		c.v4.Ranges = append(c.v4.Ranges, r)
 	case words[0].named("fixed-address"): // it has no lease in the file, so it must never count as free
 		c.v4.fixed.here = true
-		for text := range strings.SplitSeq(string(join(words[1:]).text), ",") {
-			if a, err := netip.ParseAddr(text); err == nil {
-				c.v4.Fixed = append(c.v4.Fixed, a)
-			}
-		}
+		addresses, names := fixedAddresses(words[1:])
+		c.v4.Fixed, c.v4.names = append(c.v4.Fixed, addresses...), append(c.v4.names, names...)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leasehold/leasehold/feed/leasetest"
 	"github.com/leasehold/leasehold/internal/errtest"
 )
 
@@ -114,7 +115,10 @@ func TestNoticeOfTheCache(t *testing.T) {
 		errtest.Must(t, os.WriteFile(config, []byte(text), 0o600))
 		s, err := New(Config{Leases: leases, Config: config})
 		errtest.Must(t, err)
-		(&follower{source: s}).links()
+		errtest.Must(t, os.WriteFile(leases, []byte(head), 0o600))
+		f := &follower{source: s, sink: leasetest.NewSink(followNow)}
+		f.step(t.Context())
+		errtest.Must(t, f.close())
 		if c := s.Condition(); c.Trouble != "" || strings.Contains(c.Notice, "dhcp-cache-threshold 0;") != want {
 			t.Errorf("%.200s: %+v", text, c)
 		}

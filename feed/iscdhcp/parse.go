@@ -28,17 +28,21 @@ func (s *statement) is(first string) bool { return len(s.words) > 0 && s.words[0
 
 // recordParser reads the records of a lease file.
 type recordParser struct {
-	variables map[string]Variable
-	order     binary.ByteOrder // of IAIDs
-	pairs     failoverStates
+	variables  map[string]Variable
+	order      binary.ByteOrder // of IAIDs
+	pairs      failoverStates
+	subOptions definitions
+	unread     unreadSubOptions
+	option82   bool // whether a lease has that option
 
 	in       tokens
 	leases   []lease      // of the record
 	problems []*lineError // in it
+	host     *hostBlock   // nil: the record is none
 }
 
 func newRecordParser(variables []Variable) *recordParser {
-	p := &recordParser{variables: map[string]Variable{}, order: binary.NativeEndian, pairs: failoverStates{}}
+	p := &recordParser{variables: map[string]Variable{}, order: binary.NativeEndian, pairs: failoverStates{}, unread: unreadSubOptions{}}
 	for _, v := range variables {
 		p.variables[v.Name] = v
 	}
@@ -48,7 +52,7 @@ func newRecordParser(variables []Variable) *recordParser {
 // parse reads a record of dhcpd's lease file. What it says is in p.leases, and what is wrong with it in p.problems, until
 // the next one is parsed.
 func (p *recordParser) parse(r record) {
-	p.in, p.leases, p.problems = tokens{text: r.text, line: r.start.line}, nil, nil
+	p.in, p.leases, p.problems, p.host = tokens{text: r.text, line: r.start.line}, nil, nil, nil
 	if r.err != nil {
 		p.problem(&lineError{line: r.start.line, err: r.err})
 		return
@@ -66,6 +70,8 @@ func (p *recordParser) parse(r record) {
 		p.lease4(first[1])
 	case s.block && len(first) == 4 && first[0].is("failover"):
 		p.failover(first[2])
+	case s.block && len(first) == 2 && first[0].is("host"):
+		p.hostBlock(first[1])
 	case passedOver[string(first[0].keyword())]:
 	case s.block && len(first) == 2 && first[0].kind == word:
 		if kind, ok := blockKinds[string(first[0].keyword())]; ok {

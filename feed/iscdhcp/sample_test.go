@@ -3,6 +3,7 @@ package iscdhcp
 import (
 	"context"
 	"encoding/hex"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -50,11 +51,12 @@ func (q *quiet) Close() error { return nil }
 
 // runner is a source whose every look a test causes.
 type runner struct {
-	t      *testing.T
-	source *Source
-	sink   *leasetest.Sink
-	bell   *quiet
-	bad    []string
+	t        *testing.T
+	source   *Source
+	sink     *leasetest.Sink
+	bell     *quiet
+	bad      []string
+	follower *follower
 }
 
 func run(t *testing.T, config Config, now time.Time) *runner {
@@ -63,18 +65,18 @@ func run(t *testing.T, config Config, now time.Time) *runner {
 	config.Report = func(e *RecordError) { r.bad = append(r.bad, e.Error()) }
 	s, err := New(config)
 	errtest.Must(t, err)
-	s.newBell = func() bell { return r.bell }
-	r.source = s
+	r.source, r.follower = s, &follower{source: s, sink: r.sink}
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error)
-	go func() { done <- s.Run(ctx, r.sink) }()
+	go func() { done <- errors.Join(r.follower.run(ctx, r.bell), r.follower.close()) }()
 	t.Cleanup(func() { cancel(); <-done })
 	<-r.bell.idle
 	return r
 }
 
-// look makes the source look, and waits until it has.
+// look makes the source look, and waits until it has. With doorbell.Rung a resync is due.
 func (r *runner) look(why doorbell.Wakeup) leasetest.Seen {
+	r.follower.due = r.follower.due || why == doorbell.Rung
 	r.bell.go_ <- why
 	<-r.bell.idle
 	return r.sink.Seen()

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
+	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/doorbell"
 	"github.com/leasehold/leasehold/feed/internal/loglimit"
+	"github.com/leasehold/leasehold/feed/internal/look"
 	"github.com/leasehold/leasehold/feed/internal/problem"
 	"github.com/leasehold/leasehold/fsm/binding"
 )
@@ -45,11 +48,12 @@ type bell interface {
 	Close() error
 }
 
-// Source follows the lease file of dhcpd. It is a feed.Reporter.
+// Source follows the lease file of dhcpd. It is a feed.Reporter and a feed.Looker.
 type Source struct {
 	config  Config
 	newBell func() bell
 
+	created time.Time
 	memory  uint64  // see feed.Statement
 	stated  int64   // time of the last resync, in seconds since 1970; 0: never
 	journal journal // what was read of the lease file
@@ -57,7 +61,13 @@ type Source struct {
 	skipped string  // the last logged list of the skipped parts of the configuration
 	aside   []aside // lease files that were replaced; they stay open between two Runs
 
-	grants grants // of IPv4
+	closed fs.FileInfo // the lease file when a writer closed it; nil: it was written since
+
+	grants     grants      // of IPv4
+	subOptions definitions // all that dhcpd's configuration has had
+	names      resolver
+
+	looks look.Requests[feed.Proof]
 
 	family atomic.Int32 // an ingestv1.Family
 
@@ -76,12 +86,18 @@ var (
 	confFile     = problem.Problem{About: "dhcpd's configuration, which has the links", Code: problem.Fault}
 	failoverPair = problem.Problem{About: "dhcpd's failover pair", Code: problem.Notice, MissesLeases: true} // only for IPv4
 	fixedHost    = problem.Problem{About: "hosts with a fixed address or prefix", Code: problem.Notice}
+	hostNames    = problem.Problem{About: "the names of hosts with a fixed address", Code: problem.Notice}
+	unsentLeases = problem.Problem{About: "records of dhcpd's lease file", Code: problem.Notice}
+	subOption    = problem.Problem{About: "sub-options of option 82", Code: problem.Notice}
 	cache        = problem.Problem{About: "dhcpd's cache of leases", Code: problem.Notice}
 )
 
 const aboutLeaseFile = "dhcpd's lease file"
 
-var _ feed.Reporter = (*Source)(nil)
+var (
+	_ feed.Reporter = (*Source)(nil)
+	_ feed.Looker   = (*Source)(nil)
+)
 
 // Totals has the counters of a Source, since it was created.
 type Totals struct {
@@ -115,8 +131,9 @@ func New(config Config) (*Source, error) {
 	}
 	config.Resync = cmp.Or(config.Resync, DefaultResync)
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
-	s := &Source{config: config, grants: grants{}, complaints: loglimit.New()}
-	s.problems.Declare(leaseFile, confFile, failoverPair, replacedFile, fixedHost, cache)
+	s := &Source{config: config, created: time.Now(), grants: grants{}, subOptions: definitions{}, complaints: loglimit.New()}
+	s.names.lookup = net.DefaultResolver.LookupNetIP
+	s.problems.Declare(leaseFile, confFile, failoverPair, replacedFile, unsentLeases, fixedHost, hostNames, subOption, cache)
 	s.newBell = func() bell { return doorbell.New(config.Leases, config.Logger) }
 	return s, nil
 }
@@ -179,25 +196,34 @@ func (s *Source) Run(ctx context.Context, sink feed.Sink) error {
 	return err
 }
 
+// step reads what dhcpd has written, reports the problems, and returns what the read proves.
+func (f *follower) step(ctx context.Context) feed.Proof {
+	began := time.Now()
+	err := f.look(ctx)
+	if f.sunk != nil || ctx.Err() != nil { // if ctx has ended, the agent is stopping: that is not a problem
+		return feed.Proof{}
+	}
+	f.tell(err)
+	f.announce(ctx, err)
+	return f.prove(ctx, began, err)
+}
+
 // run follows dhcpd's lease file until ctx ends.
 func (f *follower) run(ctx context.Context, b bell) error {
 	for {
-		err := f.look(ctx)
+		looks := f.source.looks.Begin()
+		looks.End(f.step(ctx))
 		if f.sunk != nil {
 			return f.sunk
-		}
-		if ctx.Err() == nil { // if ctx has ended, the agent is stopping: that is not a problem
-			f.tell(err)
 		}
 		wait := poll
 		if f.stated && !f.due { // an overdue resync waits until the file can be read
 			wait = max(min(poll, time.Until(f.next)), 0)
 		}
-		why, err := b.Wait(ctx, nil, wait)
-		if err != nil {
+		if _, err := b.Wait(ctx, f.source.looks.Wake(), wait); err != nil {
 			return err
 		}
-		if why == doorbell.Rung || f.stated && !time.Now().Before(f.next) {
+		if f.stated && !time.Now().Before(f.next) {
 			f.due = true
 		}
 	}

@@ -10,9 +10,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed"
-	"github.com/leasehold/leasehold/feed/internal/loglimit"
 	"github.com/leasehold/leasehold/feed/internal/retry"
-	"github.com/leasehold/leasehold/fsm/binding"
 )
 
 // statement sends all leases of dhcpd's lease file as a resync. A lease that the file lacks ends only if an earlier resync had the same memory.
@@ -26,20 +24,19 @@ func (f *follower) statement(ctx context.Context) error {
 		f.whole = false
 		return err
 	}
-	f.shape.family = f.source.familyNow()
+	if f.shape.family = f.source.familyNow(); f.shape.family != f.config.family {
+		f.checkConfig(ctx)
+		if err := f.orphan(); err != nil {
+			return err
+		}
+	}
 	if f.earlier.continues() {
 		f.source.memory = f.earlier.memory
 	}
 	f.earlier, f.source.marks = nil, f.marks
 	f.dropRunOut(last)
-	links, linked := f.links()
-	if err := feed.BeginStatement(ctx, f.sink, feed.Statement{Links: linked, Memory: f.source.memory, Clock: true, Family: f.source.familyNow()}); err != nil {
-		return f.keepSinkError(err)
-	}
-	for i := range links {
-		if err := f.sink.Change(ctx, feed.DefineLink(&links[i])); err != nil {
-			return f.keepSinkError(err)
-		}
+	if err := f.beginResync(ctx, feed.Statement{Memory: f.source.memory, Clock: true, Family: f.source.familyNow()}); err != nil {
+		return err
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(last), netip.Prefix.Compare) {
 		if l := last[key]; l.leased(f.sink.Now().Unix()) || f.source.memory != f.listed {
@@ -77,7 +74,8 @@ func (f *follower) dropRunOut(last map[netip.Prefix]lease) {
 func (f *follower) survey(ctx context.Context) (map[netip.Prefix]lease, error) {
 	last := map[netip.Prefix]lease{}
 	f.at, f.parser, f.shape, f.marks = place{line: 1}, newRecordParser(f.source.config.Variables), wholeness{family: f.source.familyNow()}, marks{}
-	f.oldest = 0
+	f.oldest, f.hosts, f.parser.subOptions = 0, addedHosts{}, f.source.subOptions
+	f.leftOut.Clear()
 	f.earlier.seek()
 	var beginning [256]byte
 	_, _ = f.file.ReadAt(beginning[:], 0) // an error occurs again at the next read
@@ -119,27 +117,4 @@ func (f *follower) survey(ctx context.Context) (map[netip.Prefix]lease, error) {
 			return nil, err
 		}
 	}
-}
-
-// links returns the links that dhcpd's configuration files describe. known is false if there may be others.
-func (f *follower) links() (links []binding.Link, known bool) {
-	links = f.source.config.Links
-	if f.source.config.Config == "" {
-		return links, len(links) > 0
-	}
-	read, err := readConfigOf(f.source.config.Config, f.source.familyNow())
-	f.source.note(confFile, err)
-	if err != nil {
-		return nil, false
-	}
-	f.source.note(fixedHost, read.fixed.unseen())
-	f.source.note(cache, read.cache.notice())
-	skipped := read.skipped[:min(len(read.skipped), loglimit.Burst)]
-	if text := fmt.Sprint(skipped); text != f.source.skipped {
-		f.source.skipped = text
-		for _, err := range skipped {
-			f.source.config.Logger.Warn("cannot use all of dhcpd's configuration; skipping a part", "reason", err)
-		}
-	}
-	return slices.Concat(links, read.links), true
 }

@@ -56,8 +56,8 @@ func (e *incompleteError) Unwrap() error { return e.lacks }
 // the middle of a write.
 func (f *follower) tell(err error) {
 	f.source.problems.Put(unreadFile.WithError(err))
-	if f.parser != nil && f.source.IPv4() {
-		f.source.note(failoverPair, f.parser.pairs.cutOff())
+	if f.parser != nil {
+		f.tellNotices()
 	}
 	var incomplete *incompleteError
 	switch {
@@ -70,6 +70,18 @@ func (f *follower) tell(err error) {
 		return
 	}
 	f.source.note(leaseFile, err)
+}
+
+// tellNotices reports what the records of the lease file have shown.
+func (f *follower) tellNotices() {
+	var apart, cached error
+	f.shares, apart = f.partner()
+	if read := f.config.read; read != nil {
+		cached = read.cache.notice(f.parser.option82)
+	}
+	f.source.note(failoverPair, apart)
+	f.source.note(cache, cached)
+	f.source.note(subOption, f.parser.unread.notice())
 }
 
 // wholeness checks, record by record, whether a lease file is complete.

@@ -1,0 +1,184 @@
+package iscdhcp
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/internal/filewatch"
+	"github.com/leasehold/leasehold/feed/internal/loglimit"
+	"github.com/leasehold/leasehold/feed/internal/serverconf"
+	"github.com/leasehold/leasehold/fsm/binding"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
+)
+
+// The delays until a configuration is read again although it has not changed.
+const (
+	configRetry = 2 * time.Second // it could not be read
+	nameRetry   = time.Minute     // it has a name after fixed-address, whose address may change or was not found
+)
+
+// ErrOrphan is wrapped when dhcpd does not write the lease file that the source follows.
+var ErrOrphan = errors.New("dhcpd does not write the lease file that the source follows")
+
+// CheckLeases returns an error that wraps ErrOrphan if dhcpd's configuration names another lease file. Any other error means that the
+// configuration cannot be read.
+func CheckLeases(leases, config string) error {
+	c, err := readConfig(config)
+	if err != nil {
+		return err
+	}
+	return orphanError(leases, c.otherFile(leases, c.onlyFamily()))
+}
+
+// otherFile returns the lease file that the configuration names for a family, unless that is the file leases; empty: none.
+func (c *configReader) otherFile(leases string, family ingestv1.Family) string {
+	if c == nil || family == 0 {
+		return ""
+	}
+	named := c.leases
+	if family == ipv6 {
+		named = cmp.Or(c.leases6, named)
+	}
+	if named == "" || serverconf.SameLeaseFile(leases, named) {
+		return ""
+	}
+	return named
+}
+
+func orphanError(leases, other string) error {
+	if other == "" {
+		return nil
+	}
+	return fmt.Errorf("%w: the source follows %s, but dhcpd's configuration names %s (use that file; if dhcpd runs with -lf, correct the configuration)",
+		ErrOrphan, leases, other)
+}
+
+// orphan returns an error if dhcpd writes another lease file than the source's. dhcpd's option -lf overrides its configuration. So the source's
+// file is used if it was written later than the other one; or, if the other one cannot be found, after the source was created.
+func (f *follower) orphan() error {
+	s := f.source
+	other := f.config.read.otherFile(s.config.Leases, cmp.Or(s.familyNow(), f.config.read.onlyFamily()))
+	if other == "" {
+		return nil
+	}
+	since := s.created
+	if info, err := os.Stat(other); err == nil {
+		since = info.ModTime()
+	}
+	if info, err := os.Stat(s.config.Leases); err == nil && info.Size() > 0 && info.ModTime().After(since) {
+		return nil
+	}
+	return orphanError(s.config.Leases, other)
+}
+
+// configuration is what a follower knows of dhcpd's configuration.
+type configuration struct {
+	read   *configReader   // nil: there is none, or it cannot be read
+	family ingestv1.Family // for which it was read
+	files  *filewatch.Files
+	again  time.Time // when it is read again; zero: when it changes
+
+	sent []binding.Link // the links that the cluster has
+}
+
+// checkConfig reads dhcpd's configuration if it may have changed. A change of the links or of the sub-options makes a resync due.
+func (f *follower) checkConfig(ctx context.Context) {
+	s, c := f.source, &f.config
+	if s.config.Config == "" || c.files != nil && c.family == s.familyNow() && !c.files.Changed() && (c.again.IsZero() || time.Now().Before(c.again)) {
+		return
+	}
+	var err error
+	c.family, c.files, c.again = s.familyNow(), &filewatch.Files{}, time.Time{}
+	c.read, err = readConfigOf(s.config.Config, c.family, c.files)
+	s.note(confFile, err)
+	if err != nil {
+		c.again = time.Now().Add(configRetry)
+		return
+	}
+	s.note(hostNames, s.names.resolve(ctx, c.read.v4.names))
+	if len(c.read.v4.names) > 0 {
+		c.again = time.Now().Add(nameRetry)
+	}
+	before := maps.Clone(s.subOptions)
+	maps.Copy(s.subOptions, c.read.subOptions) // the file keeps an old name until dhcpd is restarted
+	if links, _ := f.links(); !reflect.DeepEqual(links, c.sent) || !maps.Equal(before, s.subOptions) {
+		f.due, f.announced = true, false
+	}
+}
+
+// links returns the source's links, and reports the fixed hosts that their pools lack. known is false if there may be other links.
+func (f *follower) links() (links []binding.Link, known bool) {
+	s, read := f.source, f.config.read
+	var fixed fixedHosts
+	if read != nil {
+		fixed = read.fixed
+	}
+	fixed.ipv4, fixed.hosts = fixed.ipv4 || s.IPv4(), fixed.hosts+len(f.hosts)
+	s.note(fixedHost, fixed.unseen())
+	if read == nil {
+		if s.config.Config != "" {
+			return nil, false
+		}
+		return s.config.Links, len(s.config.Links) > 0
+	}
+	links, skipped := read.links, read.skipped
+	if read.family == ipv4 {
+		subnets := read.v4.Subnets
+		subnets.Fixed, subnets.Skipped = slices.Concat(subnets.Fixed, s.names.addresses(), f.hosts.addresses()), slices.Clip(read.v4.unusable)
+		links = subnets.Links()
+		skipped = subnets.Skipped
+	}
+	skipped = skipped[:min(len(skipped), loglimit.Burst)]
+	if text := fmt.Sprint(skipped); text != s.skipped {
+		s.skipped = text
+		for _, err := range skipped {
+			s.config.Logger.Warn("cannot use all of dhcpd's configuration; skipping a part", "reason", err)
+		}
+	}
+	return slices.Concat(s.config.Links, links), true
+}
+
+// beginResync begins a resync, with the source's links.
+func (f *follower) beginResync(ctx context.Context, st feed.Statement) error {
+	var links []binding.Link
+	links, st.Links = f.links()
+	if err := feed.BeginStatement(ctx, f.sink, st); err != nil {
+		return f.keepSinkError(err)
+	}
+	f.config.sent, f.announced = nil, true
+	return f.sendLinks(ctx, links)
+}
+
+// sendLinks sends those of the links that the cluster does not have in this form.
+func (f *follower) sendLinks(ctx context.Context, links []binding.Link) error {
+	for i, sent := 0, f.config.sent; i < len(links); i++ {
+		if i < len(sent) && reflect.DeepEqual(&sent[i], &links[i]) {
+			continue
+		}
+		if err := f.sink.Change(ctx, feed.DefineLink(&links[i])); err != nil {
+			return f.keepSinkError(err)
+		}
+	}
+	f.config.sent, f.hostsChanged = links, false
+	return nil
+}
+
+// announce sends the beginning of a resync for a dhcpd -4 whose leases cannot be read, because of err. The cluster then knows for which
+// addresses it lacks the leases.
+func (f *follower) announce(ctx context.Context, err error) {
+	read := f.config.read
+	if f.announced || f.stated || !f.source.problems.Has(leaseFile) || errors.Is(err, errIPv6) || read == nil || read.onlyFamily() != ipv4 {
+		return
+	}
+	if f.beginResync(ctx, feed.Statement{Family: ipv4}) == nil {
+		f.sunk = f.sink.Flush(ctx)
+	}
+}

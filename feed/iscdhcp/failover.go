@@ -1,0 +1,105 @@
+package iscdhcp
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+
+	"github.com/leasehold/leasehold/feed/internal/filewatch"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
+)
+
+// failoverState is the state of this server in a failover pair, and that of its partner; empty: not written.
+type failoverState struct{ my, partner string }
+
+// failoverStates has the state of each of this server's failover pairs, by the pair's name.
+type failoverStates map[string]failoverState
+
+// failover reads a block "failover peer NAME state" behind its "{".
+func (p *recordParser) failover(name token) {
+	var state failoverState
+	for s, ok := p.statement(); ok && !s.close; s, ok = p.statement() {
+		switch {
+		case len(s.words) < 3:
+		case s.is("my"):
+			state.my = string(s.words[2].keyword())
+		case s.is("partner"):
+			state.partner = string(s.words[2].keyword())
+		}
+	}
+	p.pairs[string(name.text)] = state
+}
+
+// failoverConfig is what dhcpd's configuration says of failover.
+type failoverConfig struct {
+	pairs   int
+	guesses bool // auto-partner-down: dhcpd enters the state partner-down without an operator
+}
+
+// statement notes a statement of the configuration.
+func (c *failoverConfig) statement(words []token) {
+	c.guesses = c.guesses || len(words) == 2 && words[0].named("auto-partner-down") && string(words[1].text) != "0"
+}
+
+var errCutOff = errors.New("its partner may give leases that this server does not get, so this agent alone cannot tell which addresses are free")
+
+// partner reports whether dhcpd has the leases of its failover partners. The error explains PARTNER_APART, if an operator should know.
+func (f *follower) partner() (ingestv1.Partner, error) {
+	const apart = ingestv1.Partner_PARTNER_APART
+	pairs, conf, result := f.parser.pairs, f.config.read, ingestv1.Partner_PARTNER_SHARED
+	switch {
+	case !f.source.IPv4():
+		return ingestv1.Partner_PARTNER_NONE, nil
+	case conf != nil && conf.failover.pairs > len(pairs): // dhcpd has yet to write the state of a pair
+		result = apart
+	case len(pairs) == 0:
+		return ingestv1.Partner_PARTNER_NONE, nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(pairs)) {
+		switch state := pairs[name]; {
+		case state.my == "normal" && (state.partner == "normal" || state.partner == ""):
+		case state.my == "normal":
+			result = apart // for a moment, until the partner has caught up
+		case state.my != "partner-down":
+			return apart, fmt.Errorf("dhcpd is in the state %.40s in the failover pair %.60s: %w", state.my, name, errCutOff)
+		case conf == nil: // only the configuration shows that an operator has set the state
+			result = apart
+		case conf.failover.guesses:
+			return apart, fmt.Errorf("dhcpd is in the state partner-down in the failover pair %.60s, perhaps by auto-partner-down: %w", name, errCutOff)
+		}
+	}
+	if len(pairs) > 0 && f.stopped() {
+		return apart, fmt.Errorf("dhcpd seems to have stopped, because it does not have its lease file open: %w", errCutOff)
+	}
+	return result, nil
+}
+
+// watchWriter begins to watch who closes the lease file that the follower has just taken. dhcpd keeps the file open until it stops, or begins
+// a new file.
+func (f *follower) watchWriter() {
+	f.writes.Close()
+	var err error
+	if f.writes, err = filewatch.WatchWrites(fmt.Sprintf("/proc/self/fd/%d", f.file.Fd())); err != nil { // the file may have lost its name
+		f.source.config.Logger.Warn("cannot see when dhcpd stops; in a failover pair, stop this agent with its dhcpd", "error", err)
+	}
+}
+
+// stopped reports whether dhcpd is known to have stopped: nothing was written to its file since a writer has closed it, or since the machine
+// has started. dhcpd writes a new file when it starts.
+func (f *follower) stopped() bool {
+	if f.file == nil {
+		return false
+	}
+	s, closed := f.source, false
+	f.writes.Tell(func() { closed, s.closed = false, nil }, func() { closed = true })
+	info, err := f.file.File.Stat()
+	if err != nil {
+		return true
+	}
+	if closed {
+		s.closed = info
+	}
+	return s.closed != nil && os.SameFile(s.closed, info) && s.closed.Size() == info.Size() || info.ModTime().Before(filewatch.Boot())
+}

@@ -1,0 +1,82 @@
+package iscdhcp
+
+import (
+	"context"
+	"net/netip"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/internal/problem"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
+)
+
+// Look reads the lease file to its end, and returns when its leases were sent: see feed.Looker. dhcpd writes a lease before it answers the
+// client, so an incomplete last record is of no client yet.
+func (s *Source) Look(ctx context.Context, _ *ingestv1.Look) feed.Proof { return s.looks.Ask(ctx) }
+
+// prove returns the proof of a look that began at a time and has returned err.
+func (f *follower) prove(ctx context.Context, began time.Time, err error) feed.Proof {
+	if err != nil || !f.stated || f.due {
+		return feed.Proof{}
+	}
+	p := feed.Proof{Began: began, Partner: f.shares}
+	if f.leftOut.Any() {
+		p.LeftOut = f.leftOut.Prefixes(f.sink.Now())
+		if f.keepSinkError(f.sink.Flush(ctx)) != nil { // Now has begun a batch
+			return feed.Proof{}
+		}
+	}
+	f.source.note(unsentLeases, problem.Unsent(p.LeftOut, f.refusal))
+	return p
+}
+
+// What can still be seen in a damaged record.
+var (
+	leasedAddress = regexp.MustCompile(`(?i)\b(?:lease|iaaddr|iaprefix)\s+([^\s{]+)\s*\{`)
+	leaseEnd      = regexp.MustCompile(`(?im)^\s*ends\s+([^;\n]+);`)
+	partOfLease   = regexp.MustCompile(`(?i)\b(?:lease|ia-[ntp][ad]|iaaddr|iaprefix|binding|hardware)\b|\x00`)
+)
+
+// leaveOut records the leases of the parsed record r that could not be read, and forgets those that r replaces.
+func (f *follower) leaveOut(r record) {
+	leases := f.parser.leases
+	for i := range leases {
+		if l := &leases[i]; l.v4 != nil || l.status == active { // an end in IPv6 may be of another client
+			f.leftOut.Remove(l.prefix)
+		}
+	}
+	i := slices.IndexFunc(f.parser.problems, func(e *lineError) bool { return !e.kept })
+	if i < 0 || r.err != ErrLong && !partOfLease.Match(r.text) {
+		return
+	}
+	f.refusal = &RecordError{File: f.source.config.Leases, Line: f.parser.problems[i].line, Err: f.parser.problems[i].err}
+	addresses, ends := leasedAddress.FindAllSubmatch(r.text, -1), leaseEnd.FindAllSubmatch(r.text, -1)
+	if len(addresses) == 0 {
+		f.leftOut.Add(netip.Prefix{}, time.Time{})
+	}
+	for i, found := range addresses {
+		p, _ := netip.ParsePrefix(string(found[1]))
+		if a, err := netip.ParseAddr(string(found[1])); err == nil {
+			p = netip.PrefixFrom(a, a.BitLen())
+		}
+		var until time.Time
+		if len(ends) == len(addresses) {
+			until = readEnd(ends[i][1])
+		}
+		if !slices.ContainsFunc(leases, func(l lease) bool { return l.prefix == p }) {
+			f.leftOut.Add(p, until)
+		}
+	}
+}
+
+// readEnd reads the time after "ends". It returns the zero time if the lease never ends, or if the text is no time.
+func readEnd(text []byte) time.Time {
+	if s, ok := (&recordParser{in: tokens{text: text}}).statement(); ok && len(s.words) > 0 {
+		if end, bad := parseTime(s.words); bad == nil && end != never {
+			return time.Unix(end, 0)
+		}
+	}
+	return time.Time{}
+}
