@@ -75,8 +75,10 @@ func (t *changeWriter) collectOne(m *message, p netip.Prefix, delegated bool, pr
 	last := m.now - int64(m.LastTransaction)
 	if last < 0 {
 		t.source.refuse(m.Client, p, errTime)
+		t.source.leftOut.Add(p, time.Now().Add(time.Duration(valid)*time.Second))
 		return
 	}
+	t.source.leftOut.Remove(p)
 	n := reportedBinding{place: placeOf(p, delegated), ended: valid == 0, lease: lease{last, granted(valid, m.LastTransaction), granted(min(preferred, valid), m.LastTransaction)}}
 	if old, ok := t.source.known.entries[n.place]; ok {
 		n.old, n.mine, n.other = old, old.client == m.client, old.client != m.client

@@ -13,6 +13,8 @@ import (
 
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/internal/loglimit"
+	"github.com/leasehold/leasehold/feed/internal/look"
+	"github.com/leasehold/leasehold/feed/internal/problem"
 	"github.com/leasehold/leasehold/feed/internal/retry"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/protocol/requestor"
@@ -27,7 +29,7 @@ const (
 // errSelf means that the upstream server is the cluster that is fed.
 var errSelf = errors.New("this is the cluster that is fed: it has the same server DUID")
 
-// Source copies the leases of an upstream server by leasequery. It is a feed.Reporter.
+// Source copies the leases of an upstream server by leasequery. It is a feed.Reporter and a feed.Looker.
 type Source struct {
 	config     Config
 	queries    []query
@@ -48,10 +50,15 @@ type Source struct {
 	complaints *rate.Limiter // limits the log lines about refused data
 	own        atomic.Pointer[[]byte]
 	troubles   troubles
-	conns      requestor.Connections // to the server; none stays open where nothing is to be asked soon
+	proven     atomic.Pointer[time.Time] // see Look; nil: nothing is proven
+	leftOut    look.LeftOut              // the bindings whose times cannot be used
+	conns      requestor.Connections     // to the server; none stays open where nothing is to be asked soon
 }
 
-var _ feed.Reporter = (*Source)(nil)
+var (
+	_ feed.Reporter = (*Source)(nil)
+	_ feed.Looker   = (*Source)(nil)
+)
 
 // New returns a source that queries another server by leasequery. It starts nothing. The error wraps ErrConfig.
 func New(config Config) (*Source, error) {
@@ -66,7 +73,8 @@ func New(config Config) (*Source, error) {
 // Condition returns the source's current problems, the number of refused records and the server's clock skew. It is safe for concurrent use.
 func (s *Source) Condition() feed.Condition {
 	c := feed.Condition{Refused: s.refused.Load()}
-	c.Trouble, c.Notice, c.NoRelayData, c.Away = s.troubles.shown().Summary(false)
+	unsent := problem.Problem{Code: problem.Notice}.WithError(problem.Unsent(s.leftOut.Prefixes(time.Now()), errTime))
+	c.Trouble, c.Notice, c.NoRelayData, c.Away = s.troubles.shown().Add(unsent).Summary(false)
 	c.Skew, c.Measured = s.clock.skew()
 	return c
 }

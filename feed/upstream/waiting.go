@@ -73,6 +73,7 @@ func (t *changeWriter) heard(query int, e *requestor.Event) {
 	}
 	if p.following {
 		p.moment = moment{epoch2000 + int64(e.BaseTime), time.Now()}
+		t.touch() // for the proof
 	}
 }
 
@@ -92,6 +93,7 @@ func (t *changeWriter) answered(query int, asked time.Time, err error) error {
 	case asked.Sub(*failing) >= longestWait:
 		t.told[query] = progress{moment: moment{at: asked.Add(-longestWait)}}
 	}
+	t.touch() // for the proof
 	return t.settle()
 }
 

@@ -35,10 +35,12 @@ type changeWriter struct {
 	source    *Source
 	ctx       context.Context // of Source.Run: what waits for the sink ends with it, not with a subscription
 	statement uint32
+	began     time.Time
 
 	mu       sync.Mutex
 	unread   unreadableClients
 	unplaced clientsWithoutLink // with a subscription to everything
+	proving  bool               // the statement has ended, and every client since could be read
 	doubts   bool               // whether a binding that was stated may have ended since: the next statement decides
 	told     []progress         // by query
 	proofs   map[uint32]int64   // by run, the newest transaction, in seconds, that the server told of before and has told again: see released
@@ -54,8 +56,8 @@ type changeWriter struct {
 func (s *Source) begin(ctx context.Context, sink feed.Sink) (*changeWriter, error) {
 	s.statement++
 	s.forgetExpired()
-	t := &changeWriter{source: s, ctx: ctx, statement: s.statement, proofs: map[uint32]int64{}, sink: sink, change: newChange(), told: make([]progress, len(s.queries)),
-		dirty: make(chan struct{}, 1), stop: make(chan struct{})}
+	t := &changeWriter{source: s, ctx: ctx, statement: s.statement, began: time.Now(), proofs: map[uint32]int64{}, sink: sink, change: newChange(),
+		told: make([]progress, len(s.queries)), dirty: make(chan struct{}, 1), stop: make(chan struct{})}
 	if s.config.Everything {
 		t.unplaced = clientsWithoutLink{}
 	}
@@ -113,7 +115,9 @@ func (t *changeWriter) end() error {
 	if err := t.sink.EndResync(t.ctx); err != nil {
 		return &sinkError{err}
 	}
-	t.source.ended = true
+	t.source.ended, t.proving = true, true
+	t.source.prove(t.began)
+	t.touch()
 	return nil
 }
 
@@ -121,7 +125,7 @@ func (t *changeWriter) end() error {
 func (t *changeWriter) flush() {
 	settled := time.After(settling) // then nil, as long as no end waits
 	for {
-		send := t.sink.Flush
+		send := t.flushAndProve
 		select {
 		case <-settled:
 			settled = nil
@@ -147,6 +151,15 @@ func (t *changeWriter) flush() {
 	}
 }
 
+// flushAndProve sends what was stated. The caller holds mu.
+func (t *changeWriter) flushAndProve(ctx context.Context) error {
+	if err := t.sink.Flush(ctx); err != nil {
+		return err
+	}
+	t.proveFlushed()
+	return nil
+}
+
 // take states what a message of the upstream server says. The error is a *sinkError, or errFull.
 func (t *changeWriter) take(c *requestor.Client, from answerSource) error {
 	t.mu.Lock()
@@ -156,6 +169,7 @@ func (t *changeWriter) take(c *requestor.Client, from answerSource) error {
 	}
 	if c.Unreadable {
 		t.unread.add(c.DUID)
+		t.proving = false
 		return nil
 	}
 	if len(c.DUID) == 0 || noDUID(c.DUID) {
