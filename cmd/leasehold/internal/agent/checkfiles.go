@@ -45,6 +45,9 @@ func CheckFiles(ctx context.Context, cfg *config.Feeder) (refused, warnings []co
 		if key, err := checkLinks(c); err != nil {
 			warnings = append(warnings, config.Problem{Key: fmt.Sprintf("sources[%d].%s", i, key), Text: fmt.Sprintf("the agent will feed the leases without links: %v", err)})
 		}
+		if key, err := checkOrphan(c); err != nil {
+			refused = append(refused, config.Problem{Key: fmt.Sprintf("sources[%d].%s", i, key), Text: err.Error()})
+		}
 		if path, key := replacedFile(c); path != "" {
 			if err := feed.CheckMount(path); err != nil {
 				refused = append(refused, config.Problem{Key: fmt.Sprintf("sources[%d].%s", i, key), Text: err.Error()})
@@ -82,8 +85,29 @@ func CheckFiles(ctx context.Context, cfg *config.Feeder) (refused, warnings []co
 		case n > 0:
 			warnings = append(warnings, config.Problem{Key: key, Text: fmt.Sprintf("records that cannot be used: %d; the agent's log will name them", n)})
 		}
+		if c.ISC != nil && c.ISC.Config == "" && isIPv4(source) || c.Dnsmasq != nil && c.Dnsmasq.Config == "" && c.Dnsmasq.IPv4 {
+			warnings = append(warnings, config.Problem{Key: key + ".config", Text: withoutConfig})
+		}
 	}
 	return refused, warnings
+}
+
+// withoutConfig says what an agent for IPv4 cannot prove without its server's configuration.
+const withoutConfig = "is not set, so the agent knows no pools: an address without a lease is DHCPLEASEUNKNOWN, never DHCPLEASEUNASSIGNED. " +
+	"The agent also cannot check that the server writes this lease file"
+
+// checkOrphan returns an error if the configuration of dhcpd or dnsmasq names another lease file. For Kea see config.Feeder.Orphans.
+func checkOrphan(c config.Source) (key string, err error) {
+	switch {
+	case c.ISC != nil && there(c.ISC.Config):
+		key, err = "isc_dhcp.leases", iscdhcp.CheckLeases(c.ISC.Leases, c.ISC.Config)
+	case c.Dnsmasq != nil && there(c.Dnsmasq.Config):
+		key, err = "dnsmasq.leases", dnsmasq.CheckLeases(c.Dnsmasq.Leases, c.Dnsmasq.Config)
+	}
+	if errors.Is(err, iscdhcp.ErrOrphan) || errors.Is(err, dnsmasq.ErrOrphan) {
+		return key, err
+	}
+	return "", nil // checkLinks reports the other errors
 }
 
 func empty(path string) bool {

@@ -23,6 +23,8 @@ func TestCheckFilesSaysWhatTheAgentWould(t *testing.T) {
 	for name, text := range map[string]string{
 		"partly.csv": string(recorded) + "x,y\n", "words": "these are\nno leases\n", "empty": "", "dhcpd.leases": "authoring-byte-order little-endian;\n\n",
 		"broken.conf": "subnet6 nonsense {", "dhcpd.conf": "subnet6 2001:db8::/64 { }\n",
+		"other.conf": `dhcpv6-lease-file-name "/var/other.leases"; subnet6 2001:db8::/64 { }`, "dnsmasq.conf": "dhcp-leasefile=/var/other.leases\ndhcp-range=192.0.2.8,192.0.2.9\n",
+		"dhcpd4.leases": "authoring-byte-order little-endian;\nlease 192.0.2.8 {\n binding state free;\n}\n", "dnsmasq.leases": "0 02:00:5e:00:53:01 192.0.2.8 * *\n",
 	} {
 		errtest.Must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
@@ -34,6 +36,11 @@ func TestCheckFilesSaysWhatTheAgentWould(t *testing.T) {
 		"kea: {leases: partly.csv}":                                                              {warned: "records that cannot be used: 1"},
 		"kea: {leases: absent}":                                                                  {},
 		"isc_dhcp: {leases: dhcpd.leases, config: dhcpd.conf}":                                   {},
+		"isc_dhcp: {leases: dhcpd.leases, config: other.conf}":                                   {refused: "dhcpd.leases, but dhcpd's configuration names /var/other.leases"},
+		"dnsmasq: {ipv4: true, leases: dnsmasq.leases, config: dnsmasq.conf}":                    {refused: "dnsmasq.leases, but dnsmasq writes /var/other.leases"},
+		"dnsmasq: {ipv4: true, leases: dnsmasq.leases}":                                          {warned: "sources[0].dnsmasq.config: is not set, so the agent knows no pools"},
+		"isc_dhcp: {leases: dhcpd4.leases}":                                                      {warned: "sources[0].isc_dhcp.config: is not set, so the agent knows no pools"},
+		"isc_dhcp: {leases: dhcpd.leases}":                                                       {},
 		"kea: {leases: empty}":                                                                   {warned: dir + "/empty: this lease file has no first line yet"},
 		"isc_dhcp: {leases: dhcpd.leases, config: broken.conf}":                                  {warned: "sources[0].isc_dhcp.config: the agent will feed the leases without links: " + dir + "/broken.conf:1: subnet6"},
 	} {

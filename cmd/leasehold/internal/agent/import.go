@@ -24,6 +24,10 @@ import (
 	"google.golang.org/grpc"
 )
 
+// onceProvesNothing is logged after an import of IPv4 leases.
+const onceProvesNothing = "a single import proves nothing for later: the cluster does not learn of the leases that the server gives from now on. " +
+	"If the server still runs, feed it without --once"
+
 // KeaImport feeds Kea lease files, once.
 type KeaImport struct {
 	Files     []string
@@ -68,6 +72,9 @@ func (j *KeaImport) Run(ctx context.Context) (kea.Totals, error) {
 	if err != nil {
 		return kea.Totals{}, err
 	}
+	if j.IPv4 || isIPv4(memfile) {
+		log.Info(onceProvesNothing)
+	}
 	read, fed, took := memfile.Totals(), agent.Totals(), time.Since(begin)
 	ignored := fmt.Sprintf("%d ignored", fed.Counts.Ignored)
 	if fed.Counts.Ignored > 0 {
@@ -106,6 +113,9 @@ func FeedOnce(cmd *cobra.Command, c config.Source, cluster []string, flag *cli.N
 	agent, err := RunCommand(cmd.Context(), flag, FeedConfig(c.Name, cluster, giveUp, log, progress), source)
 	if err != nil {
 		return GaveUp(err, flag)
+	}
+	if isIPv4(opened.source) || c.Dnsmasq != nil && c.Dnsmasq.IPv4 {
+		log.Info(onceProvesNothing)
 	}
 	fed, kept := agent.Totals(), ""
 	if fed.Counts.Swept == 0 { // nodes of older format levels remove what is missing

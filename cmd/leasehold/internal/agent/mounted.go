@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"context"
 	"log/slog"
 	"strings"
 	"sync"
@@ -10,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/iscdhcp"
 	"github.com/leasehold/leasehold/feed/kea"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
 // mountLook is how often the mounts are read again.
@@ -47,16 +49,29 @@ func watchMount(s feed.Source, c config.Source, log *slog.Logger) feed.Source {
 	return s
 }
 
-// Condition returns the source's condition, with a wrong mount added as its first trouble.
-func (m *mountWatch) Condition() feed.Condition {
+// trouble returns what is wrong with the mount; empty: nothing.
+func (m *mountWatch) trouble() string {
 	m.mu.Lock()
+	defer m.mu.Unlock()
 	if time.Since(m.looked) >= mountLook {
 		m.looked = time.Now()
 		m.troubles.Set("the mount of the lease file", feed.CheckMount(m.leases))
 	}
-	m.mu.Unlock()
+	return m.troubles.String()
+}
+
+// Look returns the source's proof: see feed.Looker. A file that is mounted alone proves nothing, because the server may write another one.
+func (m *mountWatch) Look(ctx context.Context, request *ingestv1.Look) feed.Proof {
+	if m.trouble() != "" {
+		return feed.Proof{}
+	}
+	return feed.Look(ctx, m.Reporter, request)
+}
+
+// Condition returns the source's condition, with a wrong mount added as its first trouble.
+func (m *mountWatch) Condition() feed.Condition {
 	c := m.Reporter.Condition()
-	if trouble := m.troubles.String(); trouble != "" {
+	if trouble := m.trouble(); trouble != "" {
 		c.Trouble = strings.TrimSuffix(trouble+"; "+c.Trouble, "; ")
 		c.Away = c.Away || isIPv4(m.Reporter) // the server may already write another file
 	}

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -18,7 +19,15 @@ import (
 	"github.com/leasehold/leasehold/feed/leasetest"
 	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
+
+// proving is a source with a proof that no default gives.
+type proving struct{ feed.Reporter }
+
+func (proving) Look(context.Context, *ingestv1.Look) feed.Proof {
+	return feed.Proof{Began: time.Unix(1, 0)}
+}
 
 // TestLeaseFileMountedAlone: Kea and dhcpd replace their files, dnsmasq does not. A single reading of Kea's file then removes no lease.
 func TestLeaseFileMountedAlone(t *testing.T) {
@@ -56,6 +65,9 @@ func TestLeaseFileMountedAlone(t *testing.T) {
 		opened, err := openSource(tc.source, nil, nil, logger)
 		errtest.Must(t, err)
 		trouble := watchMount(opened.source, tc.source, logger).(feed.Reporter).Condition().Trouble
+		if p := feed.Look(t.Context(), watchMount(proving{}, tc.source, logger), nil); p.Began.Equal(time.Unix(1, 0)) == tc.alone || p.Began.IsZero() != tc.alone {
+			t.Errorf("%+v: %+v", tc.source, p)
+		}
 		refused, _ := CheckFiles(t.Context(), &config.Feeder{Sources: []config.Source{tc.source}})
 		for _, text := range []string{trouble, log.String(), fmt.Sprint(refused)} {
 			if strings.Contains(text, want) != tc.alone {
