@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/fsm/binding"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
 // MaxConnections is how many connections the relays may have at one node: each has a subscription, its recovery, and a bulk query.
@@ -75,6 +77,7 @@ func (n *Network) Run(ctx context.Context) error {
 	defer fail(nil)
 	for _, s := range n.servers {
 		agent, err := feed.New(feed.Config{Source: s.name, Instance: "sample", Cluster: n.cluster.GRPC(), Linger: time.Millisecond,
+			Epoch:       func() uint64 { return ingestv1.AgentEpoch(rand.Uint64()) },
 			DialOptions: []grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}}, s)
 		if err != nil {
 			return err

@@ -13,7 +13,7 @@ const (
 	oneInAway = 16                     // so many clients renew for one that goes
 )
 
-// server is a DHCP server, as a feed.Source.
+// server is a DHCP server, as a feed.Source. It has no leases but those that it has flushed, so it needs no method Look.
 type server struct {
 	name    string
 	ipv4    bool
