@@ -156,6 +156,18 @@ func (c *arbiter) look(r *record.Row, asked time.Time, file bool) decision {
 	return decision{take: true}
 }
 
+// found reports whether to send a lease that Kea has returned for a key of a look. It remembers the lease, so that no older page replaces it.
+func (c *arbiter) found(r *record.Row, asked time.Time) bool {
+	if s := c.known[r.Prefix.Addr()]; s != nil {
+		if cltt := r.Transaction(); cltt < s.cltt || cltt == s.cltt && !asked.After(s.arrived) {
+			return false
+		}
+		asked = later(asked, s.arrived)
+	}
+	c.enter(r, asked, 0, false)
+	return true
+}
+
 // answer rules on what Kea said when it was asked for an address; r is nil when it has no lease of it.
 func (c *arbiter) answer(a netip.Addr, r *record.Row, asked time.Time) decision {
 	s := c.known[a]

@@ -76,6 +76,13 @@ func (e *fileEvidence) loaded() {
 	e.alive = false
 }
 
+// unproven reports whether the file is dead, or may be: guessed says that Kea's configuration does not name the file's folder.
+func (e *fileEvidence) unproven(guessed bool) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.listed > e.newest || guessed && !e.alive
+}
+
 // trouble says that the file is dead; empty: nothing shows that. It logs when this changes.
 func (e *fileEvidence) trouble() string {
 	e.mu.Lock()

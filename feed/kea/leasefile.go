@@ -60,11 +60,13 @@ func (w *fileReader) orphan(ctx context.Context, out func(context.Context, recor
 		}
 	}
 	err := d.Follows(w.links.Leases)
+	w.found.Put(fileLeft.With(""))
 	if err == nil || w.evidence != nil && d.MayWrite(w.links.Leases) { // then Kea's list decides
 		w.followed, w.orphaned = true, ""
 		return nil
 	}
 	if told == "" && w.followed && !w.begun(d) {
+		w.found.Put(fileLeft)
 		return nil // the configuration file was changed, but Kea has not loaded it yet
 	}
 	if w.vigil == nil || w.pushed && !w.links.NoUpdates && err.Error() == w.orphaned && time.Since(w.asked) < pushedPause {

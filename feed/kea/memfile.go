@@ -81,6 +81,11 @@ func (m *Memfile) Condition() (c feed.Condition) {
 	return c
 }
 
+var _ feed.Looker = (*Memfile)(nil)
+
+// Look proves nothing: a Memfile does not see what Kea writes after the files were read. See feed.Looker.
+func (m *Memfile) Look(context.Context, *ingestv1.Look) feed.Proof { return feed.Proof{} }
+
 // Run sends the links and all valid leases of Kea's files as one resync, and returns. In two cases Run sends single changes instead, so that
 // the cluster removes no missing lease: if a line cannot be used, or if a lease may look expired only because this machine's clock is ahead.
 // Run returns an error for a file that cannot be read at all. The error names the file; a *ConfigError also names the place in Kea's

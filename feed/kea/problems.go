@@ -16,8 +16,14 @@ var (
 	deadFile        = problem.Problem{About: "Kea's lease file", Code: problem.Fault, MissesLeases: true}
 	noAnswer        = problem.Problem{About: control.AboutAPI, Code: problem.Fault}
 	pushesOffNotice = problem.Problem{About: control.AboutPushes, Code: problem.Notice}
+	fileLeft        = problem.Problem{About: "Kea's next lease file", Code: problem.Notice,
+		Text: "Kea's configuration names another place for its leases, so the lease file does not prove that a lease is missing: change leases when Kea restarts"}
 
 	// The problems of a Server.
+	leftOut     = problem.Problem{About: "Kea's unreadable leases", Code: problem.Notice}
+	partnerDown = problem.Problem{About: "Kea's HA pair", Code: problem.Notice,
+		Text: "Kea is in the state partner-down, but its partner may still give leases, so both agents must answer: " +
+			"if the partner is really dead, run `leasehold sources forget SOURCE --agent NAME` with the name of its agent"}
 	pushesOff     = problem.Problem{About: control.AboutPushes, Code: problem.Fault, Text: control.ErrNoUpdates.Error()}
 	pushesLost    = problem.Problem{About: control.AboutPushes, Code: problem.Lagging, MissesLeases: true, Text: "a push was lost since the last resync"}
 	foreignPushes = problem.Problem{About: "pushes of Kea's other server", Code: problem.Fault}
@@ -44,9 +50,14 @@ func (s *Server) problems() (l problem.List) {
 	if s.config.Control != nil && s.config.Control.MayMiss() {
 		l = l.Add(partnerCutOff)
 	}
+	if s.config.Control != nil {
+		if state := s.config.Control.PairState.Load(); state != nil && *state == "partner-down" {
+			l = l.Add(partnerDown)
+		}
+	}
 	foreign := foreignPushes.With(s.foreigners.trouble(s.family.Get()))
 	if s.counter.read().Pushed > 0 {
 		foreign.Code = problem.Notice // the right server pushes too
 	}
-	return l.Add(strayLeases.With(s.strays.notice()), foreign, twoSenders.With(s.senders.notice()))
+	return l.Add(leftOut.With(s.unread.notice(s.config.now())), strayLeases.With(s.strays.notice()), foreign, twoSenders.With(s.senders.notice()))
 }

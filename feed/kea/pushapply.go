@@ -70,6 +70,9 @@ func (h *pushHandler) take(rows *[]record.Row, text json.RawMessage, place func(
 	if err := record.ParseLease(h.server.family.Get(), text, &one); err != nil {
 		e := control.NewRecordError(err, place())
 		h.server.badRecord(e)
+		if !deleted {
+			h.server.leaveOutPush(text, e)
+		}
 		return e
 	}
 	if one.RelaysFail != nil {

@@ -22,20 +22,23 @@ type readerRun struct {
 	standby bool // it makes a resync only on request: after each resync of the lease file
 	ring    chan struct{}
 	glances chan struct{} // capacity 1: Kea may have stopped or started
+	hurry   chan struct{} // capacity 1: a query waits for the next list
 	chunks  chan record.Chunk
+	begins  func() // called before the begin of a resync is passed on; may be nil
 
 	failures problem.Set // readerFailed and readerStale
 }
 
 func newReaderRun(file, standby bool) *readerRun {
-	return &readerRun{file: file, standby: standby, ring: make(chan struct{}, 1), glances: make(chan struct{}, 1), chunks: make(chan record.Chunk)}
+	return &readerRun{file: file, standby: standby, ring: make(chan struct{}, 1), glances: make(chan struct{}, 1),
+		hurry: make(chan struct{}, 1), chunks: make(chan record.Chunk)}
 }
 
 // newReaders creates the configured readers: first that of the lease file, then that of the command API.
 func (s *Server) newReaders() (ways []*readerRun) {
-	add := func(make func(glances <-chan struct{}) record.LeaseReader, file bool) {
+	add := func(make func(glances, hurry <-chan struct{}) record.LeaseReader, file bool) {
 		w := newReaderRun(file, len(ways) > 0)
-		w.way = make(w.glances)
+		w.way = make(w.glances, w.hurry)
 		ways = append(ways, w)
 	}
 	if s.config.Leases != "" {
@@ -43,7 +46,7 @@ func (s *Server) newReaders() (ways []*readerRun) {
 		if s.config.Control != nil {
 			links.Logger = slog.New(slog.DiscardHandler) // the page reader runs at each resync too, and logs the same
 		}
-		add(func(glances <-chan struct{}) record.LeaseReader {
+		add(func(glances, _ <-chan struct{}) record.LeaseReader {
 			w := newFileReader(leasefile.NewFollower(leasefile.FollowConfig{Path: keaconfig.BehindLinks(s.config.Leases), Logger: s.log, Report: s.badLine, Past: &s.followed, Family: s.family}),
 				s.config.Control, links, glances)
 			w.pushed = s.config.Push != nil
@@ -51,13 +54,14 @@ func (s *Server) newReaders() (ways []*readerRun) {
 		}, true)
 	}
 	if s.config.Control != nil {
-		add(func(glances <-chan struct{}) record.LeaseReader {
+		add(func(glances, hurry <-chan struct{}) record.LeaseReader {
 			var pushes func() uint64
 			if s.config.Push != nil && s.config.Leases == "" { // a lease file has every change
 				pushes = func() uint64 { return s.counter.read().Pushed }
 			}
 			reader := pages.NewPageReader(pages.PageReaderConfig{Control: s.config.Control, KeaConfig: s.config.KeaConfig, Page: s.config.Page, Every: s.config.Resync, Sooner: s.sooner,
-				Glances: glances, Once: s.config.Leases != "", Memory: &s.listed, Ledger: &s.inForce, Pushes: pushes, Report: s.badRecord, Logger: s.log})
+				Glances: glances, Once: s.config.Leases != "", Memory: &s.listed, Ledger: &s.inForce, Pushes: pushes, Report: s.badRecord, Logger: s.log,
+				Hurry: hurry, Looks: s.getsLooks, Unread: func(u record.Unread) { s.leaveOut(u, "Kea lists them in a form that the agent does not know") }})
 			if len(ways) > 0 { // the page reader rarely asks Kea, and an unreachable Kea must be logged only once
 				file := ways[0].way.(*fileReader)
 				file.note, file.compare = reader.Note, func() { ways[1].want() }
@@ -65,6 +69,9 @@ func (s *Server) newReaders() (ways []*readerRun) {
 			}
 			return reader
 		}, false)
+	}
+	if len(ways) > 0 {
+		ways[len(ways)-1].begins = s.unread.begin // the last reader makes the resyncs
 	}
 	return ways
 }
@@ -126,6 +133,9 @@ func (w *readerRun) run(ctx context.Context, log *slog.Logger) {
 }
 
 func (w *readerRun) out(ctx context.Context, c record.Chunk) error {
+	if c.Begin != nil && w.begins != nil {
+		w.begins()
+	}
 	select {
 	case w.chunks <- c:
 		if c.Begin != nil { // an attempt that fails again before that is the same failure

@@ -88,10 +88,15 @@ type Server struct {
 	subnetAdded              bool            // a lease has added one; only Run uses it
 	unpushed                 atomic.Bool     // with pushes alone: Kea's configuration file turns them off
 	lostPushes, mendedPushes atomic.Uint64   // number of lost pushes, and its value when the last complete resync began
-	pending                  []*pendingPush  // pushes that were sent and are not acknowledged, in order; only Run uses it
+	unread                   unreadLeases
+	heard                    pushSpan                  // only Run uses it
+	lastLook                 atomic.Pointer[time.Time] // when the cluster last asked for a look; nil: never
+	budget                   lookBudget                // only Look uses it
+	pending                  []*pendingPush            // pushes that were sent and are not acknowledged, in order; only Run uses it
 
 	mu      sync.Mutex
 	readers []*readerRun // of the present run
+	running *pump        // of the present run; nil: there was none
 }
 
 // NewServer returns a source that follows a running Kea. It starts nothing and opens nothing. The error wraps ErrConfig.
@@ -138,8 +143,9 @@ func (s *Server) Run(ctx context.Context, sink feed.Sink) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer func() { s.reconsider(context.Cause(ctx)) }()
 	p, readers := newPump(s, sink), s.newReaders()
+	p.ways, p.ended = readers, ctx.Done()
 	s.mu.Lock()
-	s.readers = readers // nobody else writes it
+	s.readers, s.running = readers, p // nobody else writes them
 	s.mu.Unlock()
 	var group sync.WaitGroup
 	for _, w := range readers {

@@ -15,13 +15,19 @@ func (p *pump) chunk(ctx context.Context, w *readerRun, c record.Chunk) error {
 	p.steps.look(p.arbiter.now)
 	switch {
 	case c.Begin != nil:
+		p.noteBegin(w, c.Begin)
 		return p.begin(ctx, w, c.Begin)
 	case c.End:
 		if w.file {
 			feed.DataSince(p.sink, c.Oldest)
 		}
+		p.noteEnd(w, c.Listed)
 		return p.end(ctx, w)
+	case !c.Listed.IsZero():
+		p.noteEnd(w, c.Listed)
+		return nil
 	case c.Doubt != "":
+		p.leaveOut(c.Unread, c.Doubt)
 		p.requestResync(c.Doubt)
 		if c.Rewritten {
 			return p.doubted(ctx)
@@ -175,6 +181,7 @@ func (p *pump) events(ctx context.Context, c record.Chunk) error {
 		if r.Leased() {
 			p.written.note(r.Transaction(), p.arbiter.now)
 		}
+		p.unread.remove(r)
 		if !p.arbiter.event(r).take {
 			p.counter.add(func(t *ServerTotals) { t.LeftOut++ })
 			continue

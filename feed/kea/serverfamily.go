@@ -69,6 +69,8 @@ func (s *Server) reconsider(cause error) {
 	for _, h := range append(s.pending, s.queue.take()...) {
 		s.queue.done(h)
 	}
+	s.unread.begin()
+	s.unread.end()
 	s.pending, s.inForce, s.arbiter = nil, pages.Ledger{}, newArbiter(s.config.Leases != "", s.config.Control != nil)
 }
 

@@ -33,8 +33,9 @@ type fileReader struct {
 	left       time.Time          // when reconfigured last reported that Kea writes another file
 	configured [sha256.Size]byte  // hash of Kea's configuration file, with what it includes, or of why it cannot be read
 
-	found   problem.Set // the problems of the command API and of Kea's configuration
-	guessed atomic.Bool // Kea does not say in which folder its lease file is
+	found   problem.Set               // the problems of the command API and of Kea's configuration
+	guessed atomic.Bool               // Kea does not say in which folder its lease file is
+	stamp   atomic.Pointer[fileStamp] // of Kea's configuration file, from before the links were read
 }
 
 var _ record.LeaseReader = (*fileReader)(nil)
@@ -104,8 +105,10 @@ func (w *fileReader) introduce(ctx context.Context, b *record.ResyncStart) {
 		b.Behind = !w.vigil.Away && w.vigil.Behind
 		w.asking.Unlock()
 	}
+	w.stamp.Store(new(stampOf(w.links.File)))
 	links, known, err := w.links.Read(ctx)
 	w.links.Report(&w.found)
+	b.Setup = w.links.Setup()
 	w.guessed.Store(!w.links.Database.NamesFolder())
 	var off error
 	if w.pushed && w.links.NoUpdates {

@@ -33,12 +33,22 @@ type pump struct {
 	lost       uint64             // lostPushes when the statement under way began
 	configured control.LinkReader // with pushes alone
 	again      *time.Timer        // until the next full statement may be asked for because of missed pushes
+
+	ways      []*readerRun    // the readers of this run, for Look
+	ended     <-chan struct{} // closed when this run ends
+	flushes   chan flushRequest
+	progress  progress
+	beginning *record.ResyncStart // of the newest list
+	announce  *time.Timer         // until the subnets are sent without leases; see announceSubnets
+	stated    bool                // whether this run has sent links
+	announced bool                // whether announceSubnets has sent the family
 }
 
 func newPump(s *Server, sink feed.Sink) *pump {
 	p := &pump{Server: s, sink: sink, answers: make(chan lookupResult), flush: time.NewTimer(flushAfter), again: time.NewTimer(mendPause)}
 	p.writer = &writer{server: s, sink: sink, change: record.NewChange()}
 	p.configured = control.LinkReader{File: s.config.KeaConfig, Family: s.family, Logger: s.log}
+	p.flushes, p.progress.changed, p.announce = make(chan flushRequest), make(chan struct{}), time.NewTimer(announceAfter)
 	p.flush.Stop()
 	p.again.Stop()
 	return p
@@ -48,6 +58,7 @@ func newPump(s *Server, sink feed.Sink) *pump {
 func (p *pump) run(ctx context.Context) error {
 	defer p.flush.Stop()
 	defer p.again.Stop()
+	defer p.announce.Stop()
 	if err := p.resume(ctx); err != nil {
 		return err
 	}
@@ -93,6 +104,10 @@ func (p *pump) step(ctx context.Context, resync <-chan time.Time) error {
 		return p.chunk(ctx, p.readers[len(p.readers)-1], c)
 	case a := <-p.answers:
 		return p.answered(ctx, a)
+	case q := <-p.flushes:
+		return p.flushForLook(ctx, q)
+	case <-p.announce.C:
+		return p.announceSubnets(ctx)
 	case <-p.flush.C:
 		return p.send(ctx)
 	case <-lapsed:
@@ -151,7 +166,7 @@ func (p *pump) readLinks(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("read links: %w", err)
 	}
-	p.subnetAdded = false
+	p.subnetAdded, p.stated, p.progress.setup = false, true, p.configured.Setup()
 	p.unpushed.Store(p.configured.NoUpdates)
 	if err := p.writer.links(ctx, links); err != nil {
 		return err
@@ -252,7 +267,13 @@ func (p *pump) decidePushes(h *pendingPush) {
 		if v.ask {
 			p.ask(r, 0, late)
 		}
+		if r.Leased() && !late {
+			p.heard.note(h, r.Valid, p.lostPushes.Load())
+		}
 		if v.take {
+			if !p.arbiter.followed { // else the line of the file decides, which may be newer
+				p.unread.remove(r)
+			}
 			taken = append(taken, *r)
 			p.inForce.Note(r)
 		} else {

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"os"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/feed"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
 // keaLook is the interval at which the agent checks whether Kea runs. A restart of Kea takes less time.
@@ -73,6 +75,17 @@ func (k *keaProcess) Condition() feed.Condition {
 		c.Away = c.Away || k.IPv4() // its HA partner may give leases that this file does not get
 	}
 	return c
+}
+
+var _ feed.Looker = (*keaProcess)(nil)
+
+// Look returns the source's proof. The file of a stopped DHCPv4 server that seems to work alone proves nothing: another Kea may have taken over.
+func (k *keaProcess) Look(ctx context.Context, request *ingestv1.Look) feed.Proof {
+	p := feed.Look(ctx, k.Reporter, request)
+	if p.Partner == ingestv1.Partner_PARTNER_NONE && k.IPv4() && k.stopped(time.Now()) {
+		return feed.Proof{}
+	}
+	return p
 }
 
 func (k *keaProcess) stopped(now time.Time) bool {

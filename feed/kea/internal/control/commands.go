@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"time"
 
@@ -19,6 +20,7 @@ type Page struct {
 	Rows   []record.Row
 	Listed int            // leases of the page, also those that cannot be read
 	Bad    []*RecordError // of those
+	Unread record.Unread  // the leases of Bad
 	Cursor string         // the last lease's address as Kea writes it, from which the next page goes on
 	Asked  time.Time      // before Kea was asked
 	Took   time.Duration  // until the answer was there
@@ -74,6 +76,7 @@ func (p *Page) Read(arguments json.RawMessage, place string) error {
 		var r record.Row
 		if err := record.ParseLease(p.Family, text, &r); err != nil {
 			p.Bad = append(p.Bad, NewRecordError(err, fmt.Sprintf("%s: lease %d %s", place, i+1, leaseAddress(text))))
+			p.Unread.AddJSON(p.Family, text)
 			continue
 		}
 		p.Rows = append(p.Rows, r)
@@ -124,6 +127,17 @@ func (c *Control) Lease(ctx context.Context, address netip.Addr, kind binding.Ki
 		return record.Row{}, false, answer.asked, NewRecordError(err, fmt.Sprintf("%s of %v", command, address))
 	}
 	return r, true, answer.asked, nil
+}
+
+// LeasesOf asks the DHCPv4 server for the leases of one client. The key is "hw-address" or "client-id".
+func (c *Control) LeasesOf(ctx context.Context, key string, value []byte) (Page, error) {
+	command := "lease4-get-by-" + key
+	r, err := c.Ask(ctx, command, map[string]any{key: net.HardwareAddr(value).String()})
+	p := Page{Family: scan.IPv4, Asked: r.asked}
+	if err != nil || r.result == ResultEmpty {
+		return p, err
+	}
+	return p, p.Read(r.Arguments, command)
 }
 
 // NextLease asks Kea for one lease by a page of one: since 3.0 Kea's HA listener allows pages only, unless it is told

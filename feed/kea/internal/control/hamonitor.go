@@ -38,7 +38,7 @@ func (v *HAMonitor) Check(ctx context.Context) (news string, err error) {
 		}
 	}
 	before, behind := v.Lacking, v.Behind
-	v.Lacking, v.Behind = v.MissingLeases(h), h.behind()
+	v.Lacking, v.Behind = v.MissingLeases(h), h.Behind()
 	switch {
 	case !v.seen:
 	case restarted:

@@ -11,7 +11,8 @@ import (
 
 // Health is what Kea says about itself.
 type Health struct {
-	Process  bool // whether pid, started and reloaded are known
+	Asked    time.Time // before Kea was asked
+	Process  bool      // whether pid, started and reloaded are known
 	Pid      int64
 	Started  timeRange        // when the process began
 	Reloaded timeRange        // when its configuration was read
@@ -38,8 +39,11 @@ type HARelationship struct {
 	Interrupted bool   // its partner does not answer it
 }
 
-// behind tells whether Kea, which has been away, still waits for what its HA partner gave meanwhile. It answers no client until then.
-func (h *Health) behind() bool {
+// Loads returns a number that changes when Kea starts or reloads its configuration; 0 if Kea does not report that.
+func (h *Health) Loads() uint64 { return h.reloads }
+
+// Behind tells whether Kea, which has been away, still waits for what its HA partner gave meanwhile. It answers no client until then.
+func (h *Health) Behind() bool {
 	return slices.ContainsFunc(h.Pairs, func(p HARelationship) bool { return p.State == "waiting" || p.State == "syncing" })
 }
 
@@ -75,7 +79,7 @@ func (c *Control) Health(ctx context.Context) (Health, error) {
 		state := h.PairState()
 		c.PairState.Store(&state)
 	}
-	if err == nil {
+	if last := c.Last.Load(); err == nil && (last == nil || !h.Process || !h.Asked.Before(last.Asked)) { // several goroutines ask
 		c.Last.Store(&h)
 	}
 	return h, err
@@ -131,7 +135,7 @@ func (c *Control) status(ctx context.Context) (Health, error) {
 	if err := json.Unmarshal(r.Arguments, &content); err != nil {
 		return Health{}, fmt.Errorf("status-get: %w: %w", ErrReply, err)
 	}
-	h := Health{Leases: content.Leases}
+	h := Health{Asked: r.asked, Leases: content.Leases}
 	if content.PID != nil && content.Uptime != nil && content.Reload != nil {
 		up, loaded := min(max(*content.Uptime, 0), maxSeconds), min(max(*content.Reload, 0), maxSeconds)
 		h.Process, h.Pid = true, *content.PID

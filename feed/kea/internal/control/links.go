@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/internal/problem"
 	"github.com/leasehold/leasehold/feed/kea/internal/keaconfig"
+	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/fsm/binding"
 )
@@ -30,6 +31,7 @@ type LinkReader struct {
 
 	Reserved  keaconfig.Reservations // as of the last read
 	NoUpdates bool                   // as of the last read: see ErrNoUpdates
+	partner   bool                   // as of the last read: see record.Setup
 
 	Refusal string // why the last read could not get the links; empty: it got them, or has no input for them
 	Notice  string // the text of NoRelayData, as of the last read; empty: Kea stores relay data
@@ -147,6 +149,13 @@ var ErrNoUpdates = errors.New(`Kea pushes no leases, because its HA hook has "se
 
 var sendsNoUpdates = regexp.MustCompile(`"send-lease-updates"\s*:\s*false`)
 
+var hasPartner = regexp.MustCompile(`"mode"\s*:\s*"(hot-standby|load-balancing)"`)
+
+// Setup returns what the last read has found about Kea's partners.
+func (s *LinkReader) Setup() record.Setup {
+	return record.Setup{Known: s.Database.Known, Partner: s.partner, NoUpdates: s.NoUpdates, Database: s.Database.SQL()}
+}
+
 // Take reads the links from Kea's configuration, and logs the parts that are skipped.
 func (s *LinkReader) Take(text *keaconfig.FlatConfig) ([]binding.Link, error) {
 	if s.Family != nil {
@@ -171,7 +180,7 @@ func (s *LinkReader) Take(text *keaconfig.FlatConfig) ([]binding.Link, error) {
 	} else if s.Notice == "" {
 		s.Logger.Warn(notice)
 	}
-	s.Notice = notice
+	s.Notice, s.partner = notice, hasPartner.Match(text.Text)
 	s.Database, s.Reserved, s.NoUpdates = keaconfig.ReadDatabase(text), keaconfig.ReadReservations(text), sendsNoUpdates.Match(text.Text)
 	return links, nil
 }

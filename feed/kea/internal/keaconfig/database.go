@@ -92,7 +92,7 @@ func ReadDatabase(flat *FlatConfig) (d Database) {
 // Follows is nil unless the lease file is none that Kea writes; then it wraps ErrOrphan.
 func (d Database) Follows(leases string) error {
 	switch other := d.Other(leases); {
-	case d.sql():
+	case d.SQL():
 		return fmt.Errorf(`%w: its "lease-database" is of the type %s: %s`, ErrOrphan, d.Kind, NoFile)
 	case d.volatile:
 		return fmt.Errorf(`%w: its "lease-database" has "persist": false: set it to true, or %s`, ErrOrphan, NoFile)
@@ -102,11 +102,12 @@ func (d Database) Follows(leases string) error {
 	return nil
 }
 
-func (d Database) sql() bool { return d.Kind != "" && d.Kind != "memfile" }
+// SQL reports whether Kea keeps its leases in an SQL database.
+func (d Database) SQL() bool { return d.Kind != "" && d.Kind != "memfile" }
 
 // Other is the file that Kea writes instead of the one that is to be followed; empty: it writes that one, or none, or it is not known.
 func (d Database) Other(leases string) string {
-	if !d.Known || leases == "" || d.sql() || d.volatile {
+	if !d.Known || leases == "" || d.SQL() || d.volatile {
 		return ""
 	}
 	writes, told := d.file()
@@ -131,7 +132,7 @@ func (d Database) NamesFolder() bool {
 // MayWrite reports whether a file has the name of Kea's lease file, and the configuration leaves the folder open.
 func (d Database) MayWrite(leases string) bool {
 	writes, told := d.file()
-	return !told && !d.sql() && !d.volatile && filepath.Base(BehindLinks(leases)) == filepath.Base(writes)
+	return !told && !d.SQL() && !d.volatile && filepath.Base(BehindLinks(leases)) == filepath.Base(writes)
 }
 
 // file is where Kea keeps its leases; told: it says the folder, too.

@@ -6,12 +6,14 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
 
 	"github.com/leasehold/leasehold/feed/doorbell"
 	"github.com/leasehold/leasehold/feed/internal/loglimit"
+	"github.com/leasehold/leasehold/feed/internal/look"
 	"github.com/leasehold/leasehold/feed/internal/problem"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
@@ -58,7 +60,9 @@ type Follower struct {
 	Rows    int           // the most rows in a chunk
 	limit   *rate.Limiter // limits the log lines about bad lines
 
-	problems problem.Set
+	problems  problem.Set
+	looks     look.Requests[bool]
+	following atomic.Bool // Read runs and makes no resync, so it answers a look at once
 
 	mu    sync.Mutex
 	count FollowCounts
@@ -90,7 +94,7 @@ type Bell interface {
 	Close() error
 }
 
-// unreadable is the only problem that a Follower can have.
+// unreadable is the problem of a Follower that cannot read the file.
 var unreadable = problem.Problem{About: "Kea's lease file", Code: problem.Fault, MissesLeases: true}
 
 // Problems returns why the follower cannot read Kea's lease file at present. It is safe for concurrent use.
@@ -144,7 +148,7 @@ func (f *Follower) Read(ctx context.Context, ring <-chan struct{}, out func(cont
 	s := &FollowRun{Follower: f, Ctx: ctx, due: true, tells: true, pause: statementPause, Lines: scan.NewLines()}
 	s.parser.Family = f.Config.Family
 	if f.Config.Past != nil {
-		s.stated = f.Config.Past.stated
+		s.stated, s.replaced = f.Config.Past.stated, f.Config.Past.replaced
 	}
 	s.Out = func(c record.Chunk) error {
 		if err := out(ctx, c); err != nil {
@@ -153,6 +157,7 @@ func (f *Follower) Read(ctx context.Context, ring <-chan struct{}, out func(cont
 		return nil
 	}
 	defer func() {
+		f.following.Store(false)
 		s.leave()
 		err = errors.Join(err, s.Close(), b.Close())
 	}()
@@ -167,7 +172,7 @@ func (f *Follower) Read(ctx context.Context, ring <-chan struct{}, out func(cont
 		if s.due {
 			most = max(0, min(most, s.earliest.Sub(f.Clock())))
 		}
-		why, err := b.Wait(ctx, ring, most)
+		why, err := s.wait(b, ring, most)
 		switch {
 		case err != nil:
 			return err

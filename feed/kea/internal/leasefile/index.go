@@ -38,6 +38,7 @@ type FileIndex struct {
 	Totals   Totals
 	oldest   int64           // transaction of any line, seconds since 1970; 0: none
 	First    *scan.LineError // the first line that is left out, also of those that were reported already
+	Unread   record.Unread   // the leases of the lines that are left out, unless a later line has the same address
 	report   func(*scan.LineError)
 }
 
@@ -105,10 +106,12 @@ func (s *FileIndex) note(i int, line []byte, err error) {
 	s.Totals.Rows++
 	if err != nil {
 		s.Totals.Skipped++
+		s.Unread.AddLine(&s.Parser.Columns, line)
 		s.leftOut(i, err)
 		return
 	}
 	r := &s.Parser.Row
+	s.Unread.Remove(r)
 	s.Totals.Newest = max(s.Totals.Newest, r.Transaction())
 	if at := r.Transaction(); at > 0 && (s.oldest == 0 || at < s.oldest) {
 		s.oldest = at
@@ -166,6 +169,7 @@ func (s *FileIndex) noteNetwork(r *record.Row) {
 // Outdate is told of a line that was appended after the files were read: what they say of its address is not so any more.
 func (s *FileIndex) Outdate(r *record.Row) {
 	delete(s.Last, r.Prefix.Addr().As16())
+	s.Unread.Remove(r)
 	s.noteNetwork(r)
 }
 
@@ -198,6 +202,7 @@ func (s *FileIndex) Winners(beat func() error, f func(r *record.Row, of *FileCur
 			if err := s.Parser.Parse(line); err != nil {
 				// It could be read before. Something has written into the file's middle, which Kea never does.
 				s.Totals.Skipped++
+				s.Unread.AddLine(&s.Parser.Columns, line)
 				s.leftOut(i, err)
 				return nil
 			}

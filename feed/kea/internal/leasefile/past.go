@@ -14,6 +14,7 @@ type Past struct {
 	aside     []fs.FileInfo
 	rotated   bool
 	stated    int64
+	replaced  bool
 	file      fs.FileInfo // the current lease file then; nil: it was not followed to the end
 	read      scan.Position
 }
@@ -24,7 +25,7 @@ func (s *FollowRun) leave() {
 	if past == nil || s.memory == 0 {
 		return
 	}
-	*past = Past{memory: s.memory, compacted: s.compacted, aside: s.aside, rotated: s.rotated, stated: s.stated}
+	*past = Past{memory: s.memory, compacted: s.compacted, aside: s.aside, rotated: s.rotated, stated: s.stated, replaced: s.replaced}
 	if s.Tail != nil && s.Tail.Broken == nil {
 		last := s.Tail.Files[len(s.Tail.Files)-1]
 		past.file, past.read = last.info, last.Next

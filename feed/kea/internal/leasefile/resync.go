@@ -167,7 +167,7 @@ func (t *resync) say() error {
 		return err
 	}
 	if first := t.survey.First; first != nil {
-		bad := badLines{first, t.survey.Totals.Skipped + t.survey.Totals.Partial - 1}
+		bad := badLines{first, t.survey.Totals.Skipped + t.survey.Totals.Partial - 1, t.survey.Unread}
 		return bad.flush(t.Out)
 	}
 	return nil

@@ -32,6 +32,7 @@ type FollowRun struct {
 	compacted bool          // whether the files of the newest statement included one that LFC had compacted
 	aside     []fs.FileInfo // the files of that statement that Kea had set aside
 	rotated   bool          // Kea has rotated its file since
+	replaced  bool          // somebody else has replaced the file, and it has not grown since: Kea may still write to the old one
 	stated    int64         // when the newest statement began, in seconds since 1970; 0: there was none
 	tells     bool          // whether statements also report the ends in the files: with a new memory, a missing lease does not end
 }
@@ -45,10 +46,14 @@ func (s *FollowRun) over(err error) bool {
 // step does what there is to do now for Kea's lease file.
 func (s *FollowRun) step() error {
 	if s.due && !s.Clock().Before(s.earliest) {
+		s.following.Store(false)
 		if err := s.tryResync(); err != nil {
 			return err
 		}
 	}
+	s.following.Store(true)
+	round := s.looks.Begin()
+	defer round.End(false)
 	var looked error
 	if s.Tail != nil {
 		if looked = s.Advance(); s.over(looked) {
@@ -59,6 +64,8 @@ func (s *FollowRun) step() error {
 		}
 	}
 	s.complain(errors.Join(s.problem, looked))
+	s.noteReplaced()
+	round.End(looked == nil && s.current())
 	return nil
 }
 
@@ -116,6 +123,7 @@ func (s *FollowRun) reportBreak(g *chainBreak) error {
 	s.tally(func(c *FollowCounts) { c.Gaps++ })
 	s.Config.Logger.Info("reading the lease files again", "file", s.Config.Path, "reason", g.reason)
 	if g.doubt {
+		s.replaced = s.replaced || !g.anew
 		return s.Out(record.Chunk{Doubt: fmt.Sprintf("%s: %s", s.Config.Path, g.reason), Rewritten: g.anew})
 	}
 	return nil
@@ -145,7 +153,7 @@ func (s *FollowRun) Advance() error {
 		if err := s.Tail.pass(); err != nil {
 			return fmt.Errorf("close rotated lease file: %w", err)
 		}
-		s.rotated = true
+		s.rotated, s.replaced = true, false
 		s.tally(func(c *FollowCounts) { c.Rotations++ })
 	}
 }
@@ -174,12 +182,15 @@ func (s *FollowRun) readOn(r *FileCursor, whole bool) error {
 				return nil // a second header: the file was started again, and a full statement follows
 			}
 			e := scan.NewLineError(err, r.File.Name(), s.Lines.Number, false)
-			bad.add(e)
+			if bad.add(e); !errors.Is(err, scan.ErrTorn) { // Kea answers a client only when it has written the whole line
+				bad.unread.AddLine(&s.parser.Columns, line)
+			}
 			if s.Lines.Start >= r.known {
 				s.badLine(e)
 			}
 			return nil
 		}
+		bad.unread.Remove(&s.parser.Row)
 		return s.event(rows, r, flush)
 	})
 	if err != nil {
@@ -202,6 +213,9 @@ func (s *FollowRun) event(rows *rowBatch, r *FileCursor, flush func() error) err
 	}
 	if s.stating != nil {
 		s.stating.Outdate(row)
+	}
+	if s.Tail.Broken == nil {
+		s.replaced = false
 	}
 	s.tally(func(c *FollowCounts) { c.Lines++ })
 	if rows.add(row) {
@@ -244,8 +258,9 @@ func (h *rowBatch) flush() error {
 
 // badLines gathers lines that cannot be read for a doubt.
 type badLines struct {
-	first *scan.LineError
-	more  uint64
+	first  *scan.LineError
+	more   uint64
+	unread record.Unread
 }
 
 func (b *badLines) add(e *scan.LineError) {
@@ -264,6 +279,7 @@ func (b *badLines) flush(out func(record.Chunk) error) error {
 	if b.more > 0 {
 		text = fmt.Sprintf("%s, and %s that cannot be read", text, binding.FormatCount(b.more, "more line", "more lines"))
 	}
+	c := record.Chunk{Doubt: text, Unread: b.unread}
 	*b = badLines{}
-	return out(record.Chunk{Doubt: text})
+	return out(c)
 }

@@ -8,6 +8,9 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
 
+// This file serves only clusters that send no Look. They take an address as free unless the agent reports Condition.Away, so the agent guesses
+// from Kea's statistics whether Kea has given a lease.
+
 // grantCount is a sample of Kea's statistics and of the number of pushes.
 type grantCount struct {
 	granted  int64  // -1: the statistics could not be read
@@ -35,7 +38,7 @@ func (w *PageReader) countGrants(ctx context.Context) (c grantCount, err error) 
 // grantTimer fires when Kea is to be asked whether it has given leases of IPv4 that have not arrived. It is nil for IPv6, and once the
 // answer was yes.
 func (w *PageReader) grantTimer() <-chan time.Time {
-	if w.Config.Control.Family.Get() != scan.IPv4 || w.problems.Has(oldList) || w.grants.granted < 0 {
+	if w.Config.Control.Family.Get() != scan.IPv4 || w.problems.Has(oldList) || w.grants.granted < 0 || w.Config.Looks() {
 		return nil
 	}
 	return time.After(min(w.Config.Poll, control.FastPoll))
@@ -67,7 +70,8 @@ func (w *PageReader) noteGrants(ctx context.Context, links int) {
 		return
 	}
 	w.grants = grantCount{granted: -1}
-	if !w.listsOnly() || !w.vigil.Paired() || links <= control.StatisticsMost {
+	looks := w.Config.Looks()
+	if !looks && (!w.listsOnly() || !w.vigil.Paired() || links <= control.StatisticsMost) {
 		if now, err := w.countGrants(ctx); err == nil {
 			w.grants = now
 		}
@@ -75,5 +79,5 @@ func (w *PageReader) noteGrants(ctx context.Context, links int) {
 	if w.blind() {
 		w.problems.Put(oldList)
 	}
-	w.putIf(w.blind(), noGrants)
+	w.putIf(w.blind() && !looks, noGrants)
 }

@@ -62,7 +62,8 @@ func (w *PageReader) greet(ctx context.Context, begin *record.ResyncStart) (err 
 	}
 	if err == nil {
 		begin.Links, begin.Linked, err = w.Subnets.Of(ctx, w.vigil.Last)
-		begin.Reserved = w.Subnets.Reserved
+		begin.Reserved, begin.Setup = w.Subnets.Reserved, w.Subnets.Setup()
+		begin.Loads, begin.Informed = w.vigil.Last.Loads(), w.vigil.Last.Informed()
 		w.unpushed = w.Config.Pushes != nil && w.Subnets.NoUpdates
 		w.putIf(w.unpushed, pushesOff)
 		w.Subnets.Report(&w.problems)
@@ -127,6 +128,8 @@ func (w *PageReader) attempt(ctx context.Context, out func(context.Context, reco
 		}
 		w.ended = remembered
 		w.putIf(w.blind(), oldList)
+	} else if err := out(ctx, record.Chunk{Listed: proof.began}); err != nil {
+		return err
 	}
 	if w.vigil.Paired() {
 		if err := (&secondRead{PageReader: w, stated: stated, partial: begin.Partial, sql: begin.SQL, out: out}).run(ctx); err != nil {
@@ -167,7 +170,7 @@ func (w *PageReader) finish(ctx context.Context, proof *proof, t pageTally, newe
 			return err
 		}
 	}
-	return out(ctx, record.Chunk{End: true})
+	return out(ctx, record.Chunk{End: true, Listed: proof.began})
 }
 
 // provable returns the memory for a resync of a Kea whose database may lose leases while Kea keeps running. Usually it is 0: then a missing lease
@@ -219,6 +222,9 @@ func (w *PageReader) Pages(ctx context.Context, out func(context.Context, record
 		}
 		for _, b := range p.Bad {
 			w.Config.Report(b)
+		}
+		if len(p.Unread) > 0 && w.Config.Unread != nil {
+			w.Config.Unread(p.Unread)
 		}
 		record.NewestFirst(p.Rows)
 		for rows := range slices.Chunk(p.Rows, maxChunk) {

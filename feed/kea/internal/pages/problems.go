@@ -2,6 +2,7 @@ package pages
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/leasehold/leasehold/feed/internal/problem"
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
@@ -39,7 +40,11 @@ func (w *PageReader) Problems() (l problem.List) {
 		}
 		l = l.Add(p)
 	}
-	return l.Add(w.problems.List()...)
+	l = l.Add(w.problems.List()...)
+	if w.Config.Looks() {
+		l = slices.DeleteFunc(l, func(p problem.Problem) bool { return p == oldList || p == noGrants })
+	}
+	return l
 }
 
 // putIf stores p if exists is true, and ends p otherwise.

@@ -32,6 +32,9 @@ type PageReaderConfig struct {
 	Sooner    bool                              // shorten Every, down to DefaultPoll, if a resync costs Kea little
 	Poll      time.Duration                     // interval of the checks of Kea's status; 0: control.IdlePoll
 	Glances   <-chan struct{}                   // signals that Kea may have stopped or started; may be nil
+	Hurry     <-chan struct{}                   // brings the scheduled resync forward; may be nil
+	Looks     func() bool                       // reports whether the cluster asks for looks, and so needs no guess from Kea's statistics; nil: it does not
+	Unread    func(record.Unread)               // called with the leases of a page that cannot be read; may be nil
 	Once      bool                              // Read returns after one resync; the caller schedules resyncs and polls Kea
 	Lag       time.Duration                     // time until Kea has the changes of its HA partner; 0: LagAsk
 	Stale     time.Duration                     // age at which an unacknowledged resync is too old to be corrected; 0: defaultStale
@@ -90,6 +93,9 @@ func NewPageReader(config PageReaderConfig) *PageReader {
 	config.Ledger = cmp.Or(config.Ledger, new(Ledger))
 	if config.Report == nil {
 		config.Report = func(*control.RecordError) {}
+	}
+	if config.Looks == nil {
+		config.Looks = func() bool { return false }
 	}
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
 	w := &PageReader{
@@ -172,6 +178,8 @@ func (w *PageReader) await(ctx context.Context, ring <-chan struct{}, began time
 		case <-ring:
 			return "requested", nil
 		case <-due.C:
+			return scheduled, nil
+		case <-w.Config.Hurry:
 			return scheduled, nil
 		case <-w.grantTimer():
 			if w.lookForGrants(ctx) {

@@ -38,6 +38,9 @@ type Chunk struct {
 	// Rewritten, with Doubt, means that the lease file was overwritten: the next events may be older than the earlier ones.
 	Rewritten bool
 	Doubt     string // why a resync from the command API is needed, for the log: for example, an unreadable line
+	Unread    Unread // with Doubt: the leases of the unreadable lines
+	// Listed is when a list of Kea began of which all pages were sent. It comes with End, or alone after a partial resync.
+	Listed time.Time
 }
 
 // ResyncStart is what is known when a resync begins.
@@ -54,6 +57,18 @@ type ResyncStart struct {
 	// this way. So a lease that Kea does not find may be lost, and need not have ended.
 	SQL    bool
 	Behind bool // Kea's leases are older than its HA partner's: of a partial resync, only events are sent
+
+	Setup    Setup
+	Loads    uint64 // control.Health.Loads from before the links were read; 0: Kea does not report it
+	Informed bool   // Kea gets the leases of its HA partner, if it has one
+}
+
+// Setup is what Kea's configuration says about the other servers that may give leases of its pools.
+type Setup struct {
+	Known     bool // the configuration could be read
+	Partner   bool // Kea's HA hook has a partner that serves clients too
+	NoUpdates bool // Kea's HA hook sends no lease updates
+	Database  bool // the leases are in an SQL database
 }
 
 // Clone returns a deep copy of the row.

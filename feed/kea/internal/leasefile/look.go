@@ -1,0 +1,53 @@
+package leasefile
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/leasehold/leasehold/feed/doorbell"
+	"github.com/leasehold/leasehold/feed/internal/problem"
+)
+
+// replacedFile is the problem of FollowRun.replaced.
+var replacedFile = problem.Problem{About: "the replaced lease file", Code: problem.Notice,
+	Text: "the lease file was replaced and has not grown since, so it does not prove that a lease is missing: if Kea ran at that time, restart Kea"}
+
+// Look makes Read go to the end of the lease file at once. It returns true if Read has then passed on every whole line that Kea had written
+// before the call. It returns false during a resync, while the file is missing, and if Kea may write to another file.
+func (f *Follower) Look(ctx context.Context) bool { return f.following.Load() && f.looks.Ask(ctx) }
+
+// current reports whether the run reads the file that Kea writes, and has missed no line since its resync.
+func (s *FollowRun) current() bool {
+	c := s.Tail
+	return c != nil && !s.due && !s.replaced && c.Broken == nil && c.missing.IsZero() && !c.removed
+}
+
+// noteReplaced stores or ends the problem replacedFile.
+func (s *FollowRun) noteReplaced() {
+	if s.replaced {
+		s.problems.Put(replacedFile)
+	} else {
+		s.problems.Put(replacedFile.With(""))
+	}
+}
+
+// wait is Bell.Wait, but also returns when a look is requested.
+func (s *FollowRun) wait(b Bell, ring <-chan struct{}, most time.Duration) (doorbell.Wakeup, error) {
+	ctx, cancel := context.WithCancel(s.Ctx)
+	var group sync.WaitGroup
+	defer group.Wait()
+	defer cancel()
+	group.Go(func() {
+		select {
+		case <-s.looks.Wake():
+			cancel()
+		case <-ctx.Done():
+		}
+	})
+	why, err := b.Wait(ctx, ring, most)
+	if err != nil && ctx.Err() != nil && s.Ctx.Err() == nil {
+		return doorbell.Late, nil
+	}
+	return why, err
+}
