@@ -180,8 +180,8 @@ func stampOf(path string) fileStamp {
 	return fileStamp{info.ModTime().UnixNano(), info.Size()}
 }
 
-// linksCurrent reports whether Kea's configuration file is as it was when the links were read.
+// linksCurrent reports whether Kea's configuration file is as it was when the links were read, or they were not read yet.
 func (w *fileReader) linksCurrent() bool {
 	before := w.stamp.Load()
-	return w.links.File == "" || before != nil && *before == stampOf(w.links.File)
+	return w.links.File == "" || before == nil || *before == stampOf(w.links.File)
 }

@@ -12,7 +12,12 @@ func (c *checker) kea(key string, k *Kea) {
 		c.errorf(key, "needs at least one of leases, control.url and push.listen")
 	}
 	if k.Push.Listen != "" && k.Control.URL == "" && k.Leases == "" {
-		c.warnf(key+".push", "push alone misses what Kea does not send (expiry, operators' commands, changes while the agent was down): set control.url or leases too")
+		c.warnf(key+".push", "push alone misses what Kea does not send (expiry, operators' commands, changes while the agent was down), "+
+			"so no DHCPv4 address counts as free, and DHCPv6 leases end late: set control.url or leases too")
+	}
+	if k.Leases == "" && k.Control.URL != "" && namesDHCPv4(k) {
+		c.warnf(key+".control", "without leases, a DHCPv4 agent must ask Kea before each answer \"no lease\": a fast scan, and with many leases "+
+			"also a bulk query or a query by remote-id, may get no such answer. If Kea writes a lease file, set leases too")
 	}
 	if k.Page > 1000 {
 		c.warnf(key+".page", "Kea answers no clients while it prepares a page: use 100 to 250")
@@ -25,6 +30,12 @@ func (c *checker) kea(key string, k *Kea) {
 	if k.Push.Early && k.Control.URL == "" && k.Leases == "" {
 		c.errorf(key+".push.early", "needs leases or control, to recover the leases that a crashed agent has not sent")
 	}
+}
+
+// namesDHCPv4 reports whether the source has ipv4, or the usual file or socket names of Kea's DHCPv4 server. Only Kea can tell the family for certain.
+func namesDHCPv4(k *Kea) bool {
+	names := k.Control.URL + " " + k.Config
+	return k.IPv4 || strings.Contains(names, "kea4") || strings.Contains(names, "dhcp4")
 }
 
 func (c *checker) control(key string, k *Control) {

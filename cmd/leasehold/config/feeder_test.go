@@ -129,6 +129,7 @@ func TestIdentifiersAsTheyAreWritten(t *testing.T) {
 func TestFeederWarnings(t *testing.T) {
 	for _, tc := range []struct{ file, want string }{
 		{"  kea: {push: {listen: \"[::1]:5478\"}}\n", "push alone misses"},
+		{"  kea: {control: {url: /run/kea/kea4-ctrl-socket}}\n", "must ask Kea before each answer"},
 		{"  kea: {leases: /l, push: {listen: \"192.0.2.1:5478\"}}\n", "any host that reaches 192.0.2.1:5478 can send leases"},
 		{"  kea: {leases: /l, page: 5000}\n", "100 to 250"},
 		{"  kea: {leases: /l}\n- name: b\n  kea: {leases: /l}\n", "/l is also sources[0].kea.leases"},

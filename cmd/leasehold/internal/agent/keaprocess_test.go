@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/internal/errtest"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
 // quietSource is a source that has a notice of its own.
@@ -75,5 +77,24 @@ func TestKeaIsSeen(t *testing.T) {
 	}
 	if err := errors.Join(in.Close(), process.Wait()); err != nil { // cat ends with its input
 		t.Error(err)
+	}
+}
+
+// provingSource is an IPv4 source that always has a proof.
+type provingSource struct{ quietSource }
+
+func (provingSource) IPv4() bool { return true }
+
+func (provingSource) Look(context.Context, *ingestv1.Look) feed.Proof {
+	return feed.Proof{Began: time.Unix(1, 0)}
+}
+
+func TestStoppedKeaProvesNothing(t *testing.T) {
+	k := watchKea(provingSource{}, config.Source{Kea: &config.Kea{Leases: "/l"}}, slog.New(slog.DiscardHandler)).(*keaProcess)
+	k.looked, k.seen = time.Now().Add(time.Hour), true
+	for _, k.here = range []bool{true, false} {
+		if p := feed.Look(t.Context(), k, &ingestv1.Look{}); p.Began.Equal(time.Unix(1, 0)) != k.here {
+			t.Errorf("Kea runs: %v, proof %+v", k.here, p)
+		}
 	}
 }

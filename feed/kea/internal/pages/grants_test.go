@@ -120,3 +120,14 @@ func TestGrantsWithoutStatistics(t *testing.T) {
 		t.Error("with pushes, leases are missing")
 	}
 }
+
+func TestNoGuessWhileLooksCome(t *testing.T) {
+	w, looks := (&countingKea{}).listed(t, nil), true
+	w.Config.Looks = func() bool { return looks }
+	if list(t, w); missing(w) || w.grantTimer() != nil {
+		t.Errorf("with looks: %v", w.Problems())
+	}
+	if looks = false; !missing(w) {
+		t.Error("a cluster that sends no Look is not told that leases may be missing")
+	}
+}

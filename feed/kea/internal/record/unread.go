@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"math"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
@@ -38,10 +39,14 @@ func (u *Unread) AddLine(c *Columns, line []byte) {
 	// A line is too wide if a text has commas, or if Kea has appended a line to half a line. Then the second line is the lease, and the start
 	// of its address is unknown.
 	address, extra := field(ColAddress), len(fields)-c.Count
-	_, flagged := scan.ParseUint(field(colReverse), 1) // the last column before the texts
-	if extra > 0 && (!flagged || extra >= c.At[colHostname]) {
-		address, fields = nil, fields[extra:]
-		if _, flagged = scan.ParseUint(field(colReverse), 1); !flagged {
+	aligned := func() bool { // whether the columns before the texts have numbers
+		return !slices.ContainsFunc([]column{colValid, colExpire, colSubnet, colPreferred, colType, colPrefixLen, colForward, colReverse}, func(n column) bool {
+			_, ok := scan.ParseUint(field(n), maxExpire)
+			return !ok && c.At[n] >= 0
+		})
+	}
+	if extra > 0 && (!aligned() || extra >= c.At[colHostname]) {
+		if address, fields = nil, fields[extra:]; !aligned() {
 			fields = nil
 		}
 	}
