@@ -40,9 +40,6 @@ func (s *Server) Look(ctx context.Context, request *ingestv1.Look) feed.Proof {
 	l := &oneLook{pump: p, request: request, began: began, queried: request.GetAll() || countKeys(request.GetKeys()) > 0}
 	proof := l.run(ctx)
 	proof.Partner = l.partner()
-	if l.sharedByHA() && !l.queried && l.status.Asked.Before(proof.Began) {
-		proof.Began = l.status.Asked // nothing shows that Kea has got its partner's later leases
-	}
 	proof.LeftOut, _ = s.unread.list(s.config.now())
 	return proof
 }
@@ -61,7 +58,7 @@ type oneLook struct {
 	queried bool // a DHCPv4 query waits. Other looks come every second, and send Kea no command
 
 	status   *control.Health // Kea's newest; nil: none
-	fresh    bool            // Kea has answered the newest request for its status
+	fresh    bool            // whether status is new enough for this look
 	progress progress        // as of the last flush
 }
 
@@ -102,7 +99,7 @@ func (l *oneLook) readStatus(ctx context.Context) {
 		b.statusCame = err == nil
 	}
 	l.status = kea.Last.Load()
-	l.fresh = l.status != nil && (!l.queried || b.statusCame)
+	l.fresh = l.status != nil && (l.queried && b.statusCame || !l.queried && time.Since(l.status.Asked) < control.IdlePoll+control.FastPoll)
 }
 
 // readFile reports whether the pump has got every line that Kea had written when the look began.

@@ -13,7 +13,7 @@ func (c *checker) kea(key string, k *Kea) {
 	}
 	if k.Push.Listen != "" && k.Control.URL == "" && k.Leases == "" {
 		c.warnf(key+".push", "push alone misses what Kea does not send (expiry, operators' commands, changes while the agent was down), "+
-			"so no DHCPv4 address counts as free, and DHCPv6 leases end late: set control.url or leases too")
+			"so no DHCPv4 address counts as free, and a lease whose renewal was missed ends: set control.url or leases too")
 	}
 	if k.Leases == "" && k.Control.URL != "" && namesDHCPv4(k) {
 		c.warnf(key+".control", "without leases, a DHCPv4 agent must ask Kea before each answer \"no lease\": a fast scan, and with many leases "+
