@@ -71,7 +71,8 @@ func TestLookAsksARealKeaForKeys(t *testing.T) {
 	}
 	k.stop()
 	stopped := time.Now()
-	if p := s.Look(t.Context(), &ingestv1.Look{All: true, Keys: &ingestv1.Keys{Addresses: [][]byte{{192, 0, 2, 9}}}}); countKeys(p.Checked) > 0 || p.Began.After(stopped) {
+	request := &ingestv1.Look{All: true, Keys: &ingestv1.Keys{Addresses: [][]byte{{192, 0, 2, 9}}}}
+	if p := s.Look(t.Context(), request); countKeys(p.Checked) > 0 || p.Began.After(stopped) {
 		t.Errorf("a stopped Kea: %+v", p)
 	}
 }
