@@ -114,7 +114,7 @@ func (m *Memfile) Run(ctx context.Context, sink feed.Sink) (err error) {
 	}
 	if p.complete() && p.Doubtful() == 0 && alone == nil {
 		// All: by running this command, the operator declares that the source has no other leases.
-		if err := feed.BeginStatement(ctx, sink, feed.Statement{Links: linked, All: true, Family: ingestv1.Family(m.family.Get())}); err != nil {
+		if err := feed.BeginStatement(ctx, sink, feed.Statement{Links: linked, All: true, Copy: true, Family: ingestv1.Family(m.family.Get())}); err != nil {
 			return err
 		}
 		if err := acknowledged(ctx, sink); err != nil {
