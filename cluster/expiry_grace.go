@@ -16,7 +16,7 @@ import (
 
 // A restored or recovered state may have leases that another client has by now. So its leader waits briefly for the agents of all sources.
 //
-// After an outage the leader also waits for sources whose leases cannot be overdue: below format level 10, with a grace time of 0, or if a
+// After an outage the leader also waits for sources whose leases cannot be overdue: below format level 10, past the grace time, or if a
 // program feeds them that is no agent. Clients have renewed most of the leases that have run out, but the feeders could not report that. If
 // the new leader ended these leases, relays would withdraw the routes of customers who are online. So it first waits until the feeders have
 // reported the renewals (the "news" of AwaitsNews). Until then it ends no lease and confirms no read, so no node answers relays. That is worth
@@ -110,11 +110,15 @@ func (n *Node) overdueLeases(by binding.Time, o *overdue) map[string]uint64 {
 	if v.Grace() == 0 {
 		return ranOut
 	}
-	waits := map[string]uint64{}
+	waits := v.Overdue(by.Add(-v.Grace()), o.left().Add(-v.Grace()), o.renewed) // the outage has lasted longer than the grace time
 	for _, s := range n.sources() {
 		program := slices.ContainsFunc(s.Epochs, func(e fsm.EpochState) bool { return !ingestv1.OfCommand(e.Epoch) })
-		if status, _ := v.Completeness(s.Name); ranOut[s.Name] > 0 && program && !status.Expected {
+		switch status, _ := v.Completeness(s.Name); {
+		case status.Expected:
+		case program && ranOut[s.Name] > 0:
 			waits[s.Name] = ranOut[s.Name]
+		default:
+			delete(waits, s.Name)
 		}
 	}
 	return waits

@@ -73,6 +73,7 @@ func (s *session) look(ctx context.Context, request *ingestv1.Look) *ingestv1.Lo
 	if !a.status.hasResynced() {
 		return &ingestv1.Looked{}
 	}
+	refused := a.leftOut.Prefixes(a.now()) // a newer change takes a lease off the list before the cluster has accepted it
 	p := Look(ctx, a.source, request)
 	select {
 	case <-s.window.receipt():
@@ -86,7 +87,7 @@ func (s *session) look(ctx context.Context, request *ingestv1.Look) *ingestv1.Lo
 	if !p.Began.IsZero() {
 		out.AgeMs = new(milliseconds(asked.Sub(p.Began) + time.Millisecond - 1)) // rounded up: 0 means that the look began after the request
 	}
-	for _, prefix := range proof.Summarize(slices.Concat(p.LeftOut, a.leftOut.Prefixes(a.now())), a.family.ipv4()) {
+	for _, prefix := range proof.Summarize(slices.Concat(p.LeftOut, refused, a.leftOut.Prefixes(a.now())), a.family.ipv4()) {
 		out.LeftOut = append(out.LeftOut, prefix.String())
 	}
 	return out

@@ -113,7 +113,7 @@ const enoughNews = 64
 
 // weight returns how much an applied log entry counts toward the next checkpoint.
 func weight(t Type) uint64 {
-	if t == TypeTick {
+	if t == TypeTick || t == TypeComplete {
 		return 1
 	}
 	return enoughNews

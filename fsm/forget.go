@@ -46,11 +46,14 @@ func (f *FSM) applyForget(e opened, r *Result) error {
 	what.Missing = flags == forgetMissing
 	s := f.store.Load()
 	s.Forget(r.Index, r.Clock, name, what)
-	if what == (store.Forget{}) {
-		f.mu.Lock()
-		delete(f.sources, name) // an agent that still runs gets UnknownEpoch, and starts a new session
-		f.mu.Unlock()
+	f.mu.Lock()
+	switch src := f.sources[name]; { // an agent that still runs gets UnknownEpoch, and starts a new session
+	case what == (store.Forget{}):
+		delete(f.sources, name)
+	case src != nil && what.Agent != "" && f.level.Load() >= proofLevel: // without a resync, its looks would prove that its leases are gone
+		src.epochs = nil
 	}
+	f.mu.Unlock()
 	f.maintained.Store(0)
 	return nil
 }

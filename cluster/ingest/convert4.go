@@ -9,10 +9,7 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-const (
-	hardwareEthernet = 1
-	subOptionVSS     = 151 // sub-option of option 82 (RFC 6607 3.2), the equivalent of OPTION_VSS
-)
+const hardwareEthernet = 1
 
 // upsert4 is upsert for a lease of a DHCPv4 server.
 func (c *converter) upsert4(in *ingestv1.Lease4, held int64) (fsm.Change, *changeError) {
@@ -28,10 +25,6 @@ func (c *converter) upsert4(in *ingestv1.Lease4, held int64) (fsm.Change, *chang
 		Binding: binding.Binding{Valid: in.GetValid(), Stamp: in.GetStamp(), LinkName: c.keep(in.GetLinkName())}}}
 	b := &out.Binding
 	c.octets = l.Fill(b, c.octets)
-	if vss := binding.SubOption(l.RelayAgentInfo, subOptionVSS); len(vss) > 0 && vss[0] != vssGlobal && !c.vpns {
-		c.refused, c.refusedKey = c.refused+1, b.Key()
-		out.Change = binding.Change{Event: binding.End, Reason: binding.Deleted, Binding: binding.Binding{Prefix: b.Prefix, DUID: b.DUID}}
-	}
 	return out, nil
 }
 

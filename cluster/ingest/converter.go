@@ -38,7 +38,6 @@ type converter struct {
 	scratch []byte // the entry while it is written
 	packed  []byte // the same, packed
 	pools   bool   // whether links are stored with their pools: see fsm.FSM.TakesPools
-	vpns    bool   // whether IPv4 leases of a VPN are stored: from fsm.ProofLevel on, nodes check that their addresses are unique
 	packs   bool   // whether entries are packed: see fsm.PackedLevel
 
 	refused    uint64      // bindings of a virtual network in the batch, which may not be stored

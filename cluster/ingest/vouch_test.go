@@ -189,10 +189,10 @@ func TestBadIPv4LeasesNameTheirField(t *testing.T) {
 		}
 	}
 	l := lease4(7)
-	l.RelayAgentInfo = []byte{subOptionVSS, 2, 0, 'a'}
+	l.RelayAgentInfo = []byte{151, 2, 0, 'a'}
 	var c converter
-	if _, err := c.entry(fsm.Session{Source: "a", Epoch: 1, Sequence: 1}, encoded4(t, l), 0); err != nil || c.refused != 1 || c.changes[0].Event != binding.End {
-		t.Errorf("a lease of a virtual network became %v, %v; want an end, and it counted", c.changes, err)
+	if _, err := c.entry(fsm.Session{Source: "a", Epoch: 1, Sequence: 1}, encoded4(t, l), 0); err != nil || c.refused != 0 || c.changes[0].Event != binding.Upsert {
+		t.Errorf("a lease of a virtual network became %v, %v; want it stored", c.changes, err)
 	}
 }
 

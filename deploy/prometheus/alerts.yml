@@ -79,19 +79,31 @@ groups:
         for: 120s
         annotations:
           summary: "{{ $labels.subject }}: A source has leases, and none of its agents is connected."
-          description: "Relays miss its new leases, and leases that it has renewed expire here. After a restart, a relay has no route for them. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-unfed."
+          description: "Relays miss its new leases: after a restart, a relay has no route for them. Its other leases become overdue, and end after the grace time. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-unfed."
       - alert: LeaseholdSourceUnreadable
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-unreadable\"})"
         for: 120s
         annotations:
           summary: "{{ $labels.subject }}: An agent cannot read its DHCP server: the server has stopped, or its socket or lease file is not where the agent looks."
-          description: "Relays miss its new leases, and leases that it has renewed expire here. After a restart, a relay has no route for them. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-unreadable."
+          description: "Relays miss its new leases: after a restart, a relay has no route for them. Its other leases become overdue, and end after the grace time. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-unreadable."
       - alert: LeaseholdSourceInDoubt
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-in-doubt\"})"
         for: 120s
         annotations:
-          summary: "{{ $labels.subject }}: A DHCPv4 server may have leases that the cluster does not have: no agent keeps up with it, or it has lost its lease file while no agent ran."
+          summary: "{{ $labels.subject }}: A DHCPv4 server may have leases that the cluster does not have: no agent looks at it, leases were left out, or it has lost data while no agent ran."
           description: "Queries for its addresses get no answer unless the cluster has a lease in force. Hosts with a new lease may be blocked, and others when theirs seems to run out. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-in-doubt."
+      - alert: LeaseholdLeasesOverdue
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"leases-overdue\"})"
+        for: 120s
+        annotations:
+          summary: "{{ $labels.subject }}: Leases have run out, and the cluster keeps them because no agent has shown that they were not renewed."
+          description: "Routers keep their routes until the grace time ends, and then remove them. A prefix that another customer has got meanwhile keeps its old route. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#leases-overdue."
+      - alert: LeaseholdPoolsOverlap
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"pools-overlap\"})"
+        for: 300s
+        annotations:
+          summary: "{{ $labels.subject }}: Two sources have the same IPv4 addresses in their pools. A cluster has one address space."
+          description: "If both give one address to different clients, queries get the newer lease, or no answer. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#pools-overlap."
       - alert: LeaseholdSourceSilent
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-silent\"})"
         for: 0s

@@ -34,8 +34,9 @@ type completeness struct {
 // agent is a feeder that is expected to prove that its server's leases are complete.
 type agent struct {
 	proof.Record
-	runs   bool // whether it runs as an agent. Other programs may end at any time, so leases do not wait for them
-	linked bool // whether it has defined IPv4 links under its name. Otherwise any address of the source may be its server's
+	runs    bool // whether it runs as an agent. Other programs may end at any time, so leases do not wait for them
+	linked  bool // whether it has defined IPv4 links under its name. Otherwise any address of the source may be its server's
+	renamed bool // whether another agent may have taken its place: see replaceAgents
 }
 
 func (c *completeness) agent(name string) *agent {
@@ -70,7 +71,13 @@ func (c *completeness) expected() bool {
 
 // lacksPartner reports whether a proof with this value is incomplete because nobody looks at the server's partner.
 func (c *completeness) lacksPartner(p proof.Partner) bool {
-	return p == proof.Apart && len(c.agents) == 1 && !c.partnerGone
+	n := 0
+	for i := range c.agents {
+		if c.awaited(&c.agents[i]) {
+			n++
+		}
+	}
+	return p == proof.Apart && n == 1 && !c.partnerGone
 }
 
 // provenFor returns up to which time the leases of a's server are complete: by its own proof, or by that of a partner that has them.
@@ -79,6 +86,9 @@ func (c *completeness) provenFor(a *agent) binding.Time {
 		return 0
 	}
 	t := a.Complete
+	if a.Partner == proof.None && t > 0 { // no other server has its leases
+		return t
+	}
 	for i := range c.agents {
 		if other := &c.agents[i]; other.Partner.Covers() {
 			t = max(t, other.Complete)
@@ -151,28 +161,35 @@ func (s *Store) Complete(index uint64, clock binding.Time, records []proof.Recor
 
 func (s *Store) record(src *source, r proof.Record) {
 	c := &src.proof
+	s.replaceAgents(src, &r)
 	known := c.agent(r.Agent)
-	if known == nil || known.Complete == 0 {
-		s.replaceAgents(src, &r)
-	}
 	a := c.edit(r.Agent)
 	if known == nil {
 		a.runs = slices.ContainsFunc(src.statements, func(x statement) bool { return x.Agent == r.Agent && ofAgent(x.Epoch) })
 	}
 	r.Source, r.Sole, r.Complete = 0, false, max(a.Complete, min(r.Complete, s.clock))
-	a.Record = r
+	a.Record, a.renamed = r, a.renamed && r.Complete == a.Complete
 	c.pushed, c.partnerGone = false, c.partnerGone && r.Partner != proof.Shared
 }
 
-// replaceAgents handles the first proof of an agent. If its server works alone and no other agent is connected, the agent has only got a new
-// name, as in a new container, and the old names are not waited for. That is not so if their servers have other subnets or pools.
-func (s *Store) replaceAgents(src *source, r *proof.Record) {
-	if !r.Sole || r.Partner != proof.None && r.Partner != proof.Assumed {
-		return
+// mayReplace notes that the agent of the current resync may be the agent old under a new name, as in a new container.
+func (c *completeness) mayReplace(agent, old string) {
+	if a, b := c.agent(agent), c.agent(old); a != nil && a.Complete == 0 && b != nil && a != b && !b.renamed {
+		c.edit(old).renamed = true
 	}
+}
+
+// replaceAgents stops waiting for the old names of an agent whose server works alone. A name counts as old if a new agent has repeated its
+// leases, or it had none, and it has given no proof since. That is not so if the two have different subnets or pools.
+func (s *Store) replaceAgents(src *source, r *proof.Record) {
+	alone := func(p proof.Partner) bool { return p == proof.None || p == proof.Assumed }
 	for _, old := range src.proof.agents {
-		if old.Agent != r.Agent && (old.Partner == proof.None || old.Partner == proof.Assumed) && !s.links.AgentsApart(src.name, old.Agent, r.Agent) {
+		switch {
+		case !old.renamed || old.Agent == r.Agent || !r.Sole:
+		case alone(r.Partner) && alone(old.Partner) && !s.links.AgentsApart(src.name, old.Agent, r.Agent):
 			s.forgetAgent(src, old.Agent)
+		default:
+			src.proof.edit(old.Agent).renamed = false
 		}
 	}
 }
@@ -188,17 +205,22 @@ func (s *Store) forgetAgent(src *source, name string) {
 	}
 }
 
-// forgetProofs applies an operator's Forget to the completeness of a source.
-func (s *Store) forgetProofs(src *source, what Forget) {
-	if what == (Forget{}) {
-		src.proof = completeness{overdue: src.proof.overdue}
-		s.contests.removeAll(src.number)
-		return
-	}
-	if what.Agent != "" && !what.Missing {
+// forgetProofs applies an operator's Forget to the completeness of a source. If the source was in doubt about lost leases, Missing answers only
+// that doubt, and says nothing about a partner.
+func (s *Store) forgetProofs(src *source, what Forget, hadLost bool) {
+	c := &src.proof
+	switch {
+	case what == (Forget{}):
+		*c = completeness{overdue: c.overdue}
+	case what.Missing:
+		c.partnerGone, c.suspicion = c.partnerGone || !hadLost && len(c.agents) > 0 && c.lacksPartner(c.agents[0].Partner), suspicion{}
+	case c.agent(what.Agent) != nil:
 		s.forgetAgent(src, what.Agent)
+		c.partnerGone = true
 	}
-	src.proof.partnerGone, src.proof.suspicion = true, suspicion{}
+	if what.Agent == "" {
+		s.contests.removeBefore(src.number, never)
+	}
 	src.advance()
 }
 
@@ -261,7 +283,7 @@ func (v *View) Completeness(name string) (status proof.Status, ok bool) {
 
 // covered reports whether another agent of the source has a newer proof that also counts for all pools of a.
 func (v *View) covered(src *source, a *agent) bool {
-	return slices.ContainsFunc(src.proof.agents, func(other agent) bool {
+	return (a.Partner != proof.None || a.Complete == 0) && slices.ContainsFunc(src.proof.agents, func(other agent) bool {
 		return other.Partner.Covers() && other.Complete > a.Complete && (!other.linked || v.links.AgentWithin(src.name, a.Agent, other.Agent))
 	})
 }

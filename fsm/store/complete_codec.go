@@ -20,11 +20,11 @@ import (
 //	  overdue         oldest 8, then the walk's position as that of a sweep
 //	  agents      1   how many; then each, by name:
 //	    name          text
-//	    flags     1   1 runs, 2 linked, 4 polls
+//	    flags     1   1 runs, 2 linked, 4 polls, 8 renamed
 //	    partner   1
 //	    complete  8
 //	    left out  2   how many; then each as a text: the address and 1 octet of length
-//	contests      2   how many; then each: address 4, source 2, until 8, DUID and options as texts
+//	contests      2   how many; then each: address 4, source 2, until 8, noted 8, DUID and options as texts
 
 func appendText(b, text []byte) []byte {
 	return append(binary.LittleEndian.AppendUint16(b, uint16(len(text))), text...)
@@ -42,7 +42,7 @@ func (st *state) appendCompleteness(b []byte) []byte {
 		b = binary.LittleEndian.AppendUint32(appendTime(b, c.suspicion.until), c.suspicion.kept.stamp)
 		b = append(appendPosition(appendTime(b, c.overdue.oldest), &c.overdue.at), byte(len(c.agents)))
 		for _, a := range c.agents {
-			b = append(appendText(b, []byte(a.Agent)), flagsOf(a.runs, a.linked, a.Polls), byte(a.Partner))
+			b = append(appendText(b, []byte(a.Agent)), flagsOf(a.runs, a.linked, a.Polls, a.renamed), byte(a.Partner))
 			b = binary.LittleEndian.AppendUint16(appendTime(b, a.Complete), uint16(len(a.LeftOut)))
 			for _, p := range a.LeftOut {
 				b = appendText(b, append(p.Addr().AsSlice(), byte(p.Bits())))
@@ -52,6 +52,7 @@ func (st *state) appendCompleteness(b []byte) []byte {
 	b = binary.LittleEndian.AppendUint16(b, uint16(len(st.contests.list)))
 	for _, x := range st.contests.list {
 		b = appendTime(binary.LittleEndian.AppendUint16(append(b, x.address[:]...), x.source), x.until)
+		b = appendTime(b, x.noted)
 		b = appendText(appendText(b, x.duid), x.options)
 	}
 	return b
@@ -86,7 +87,7 @@ func (s *Store) parseCompleteness(b []byte) error {
 		r.failed = r.failed || len(c.agents) > maxAgents
 	}
 	for n := r.u16(); n > 0 && !r.failed; n-- {
-		x := contest{address: [4]byte(r.take(4)), source: r.u16(), until: r.time(), duid: r.text(), options: r.text()}
+		x := contest{address: [4]byte(r.take(4)), source: r.u16(), until: r.time(), noted: r.time(), duid: r.text(), options: r.text()}
 		r.failed = r.failed || x.source == 0 || int(x.source) > len(s.sources)
 		s.contests.list = append(s.contests.list, x)
 	}
@@ -98,7 +99,7 @@ func (s *Store) parseCompleteness(b []byte) error {
 
 func (r *statementReader) agent() (a agent) {
 	a.Agent = string(r.text())
-	r.flags(&a.runs, &a.linked, &a.Polls)
+	r.flags(&a.runs, &a.linked, &a.Polls, &a.renamed)
 	a.Partner, a.Complete = proof.Partner(r.take(1)[0]), r.time()
 	for n := r.u16(); n > 0 && !r.failed; n-- {
 		var p netip.Prefix

@@ -21,6 +21,7 @@ type contest struct {
 	address [4]byte
 	source  uint16
 	until   binding.Time // the lease's expiry
+	noted   binding.Time // when the source last sent it
 	duid    []byte
 	options []byte
 }
@@ -46,7 +47,7 @@ func (c *contests) own() {
 // noteContest records that the IPv4 lease lost, of the client duid, is not in the store although its source has it.
 func (s *Store) noteContest(duid []byte, lost *entry) {
 	c := &s.contests
-	x := contest{[4]byte(lost.octets[:4]), lost.source, lost.expiry(), bytes.Clone(duid), bytes.Clone(lost.options)}
+	x := contest{[4]byte(lost.octets[:4]), lost.source, lost.expiry(), s.clock, bytes.Clone(duid), bytes.Clone(lost.options)}
 	switch i, found := c.find(x.address, x.source); {
 	case found:
 		c.own()
@@ -74,8 +75,10 @@ func (c *contests) settle(e *entry) {
 func (c *contests) prune(now binding.Time) {
 	c.removeIf(func(x contest) bool { return x.until <= now })
 }
-func (c *contests) removeAll(source uint16) {
-	c.removeIf(func(x contest) bool { return x.source == source })
+
+// removeBefore removes the contests of a source that it has not sent since the time t.
+func (c *contests) removeBefore(source uint16, t binding.Time) {
+	c.removeIf(func(x contest) bool { return x.source == source && x.noted < t })
 }
 
 func (c *contests) removeIf(gone func(contest) bool) {

@@ -32,6 +32,9 @@ func (src *source) doubt() proof.Doubt { return proof.Doubt{Source: src.name, Is
 // proven reports whether the looks prove that the cluster has the leases with the key that the server of agent a has. covers reports whether
 // the server of another agent has the same pools.
 func (src *source) proven(looks []proof.Look, a *agent, k proof.Key, covers func(other *agent) bool) bool {
+	if !src.proof.awaited(a) {
+		return true
+	}
 	answered, all, apart := false, true, false
 	for i := range looks { // two servers may have one name by mistake
 		if l := &looks[i]; l.Agent == a.Agent {
@@ -42,7 +45,7 @@ func (src *source) proven(looks []proof.Look, a *agent, k proof.Key, covers func
 		return true
 	}
 	for i := range looks {
-		if l := &looks[i]; !apart && l.Agent != a.Agent && l.Partner.Covers() && l.Proves(k) {
+		if l := &looks[i]; !apart && (a.Partner != proof.None || a.Complete == 0) && l.Agent != a.Agent && l.Partner.Covers() && l.Proves(k) {
 			if other := src.proof.agent(l.Agent); other != nil && covers(other) {
 				return true
 			}
@@ -85,7 +88,7 @@ func (v *View) appendServers(dst []link.Server, a netip.Addr) (servers []link.Se
 //
 //	the address is in a pool      the agents that have it in a pool; then it is Free
 //	it is only in a subnet        the agents that have the subnet, because it may be reserved for a client; then it is Unpooled
-//	it is in no subnet            the sources without subnets; then it is Unpooled
+//	it is in no subnet            all sources, because any server may have got a new subnet; then it is Unpooled
 //
 // In each case the source whose lease of the address has run out must prove it, too.
 func (v *View) JudgeAddress(s *proof.Set, a netip.Addr, holder uint16, now binding.Time) (binding.Vacancy, proof.Doubt) {
@@ -114,9 +117,13 @@ func (v *View) JudgeAddress(s *proof.Set, a netip.Addr, holder uint16, now bindi
 		}
 	}
 	for _, src := range v.trust().withoutLinks {
-		leftOut := slices.ContainsFunc(s.Looks[src.name], func(l proof.Look) bool { return l.Fresh && !l.Proves(k) && l.LeftOut[0].Bits() > 0 })
-		if leftOut || len(servers) == 0 && !v.provenByAll(s, src, k, now) {
+		if slices.ContainsFunc(s.Looks[src.name], func(l proof.Look) bool { return l.Fresh && !l.Proves(k) && l.LeftOut[0].Bits() > 0 }) {
 			return binding.InDoubt, src.doubt()
+		}
+	}
+	if len(servers) == 0 {
+		if doubt := v.doubtOfAny(s, k, now); doubt.Is {
+			return binding.InDoubt, doubt
 		}
 	}
 	if pooled {
@@ -146,13 +153,21 @@ func (v *View) JudgeClients(s *proof.Set, k proof.Key, matches func(duid []byte,
 	if !v.Stated4() || v.index < s.Index {
 		return proof.Doubt{Is: true}
 	}
+	if doubt := v.doubtOfAny(s, k, now); doubt.Is {
+		return doubt
+	}
+	if number := v.contests.matching(matches, now); number != 0 {
+		return v.resyncs[number-1].doubt()
+	}
+	return proof.Doubt{}
+}
+
+// doubtOfAny returns the first IPv4 source that does not prove the key.
+func (v *View) doubtOfAny(s *proof.Set, k proof.Key, now binding.Time) proof.Doubt {
 	for i := range v.resyncs {
 		if src := &v.resyncs[i]; src.family == binding.IPv4 && src.counts() && !v.provenByAll(s, src, k, now) {
 			return src.doubt()
 		}
-	}
-	if number := v.contests.matching(matches, now); number != 0 {
-		return v.resyncs[number-1].doubt()
 	}
 	return proof.Doubt{}
 }

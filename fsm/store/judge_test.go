@@ -88,13 +88,13 @@ func TestEverySourceThatMayHaveALeaseMustLook(t *testing.T) {
 	s.state("x", run("a", 1), subnet4("n", "192.0.2.0/24", "192.0.2.0/25"))
 	s.state("y", run("a", 2), subnet4("n", "192.0.2.0/24", "192.0.2.96/27", "192.0.2.192/27"))
 	expect("both look", looks{"x": a, "y": a}, "FFFuu u")
-	expect("only x looks", looks{"x": a}, "F???u ?")
-	expect("y answers with an old list", looks{"x": a, "y": {{Agent: "a"}}}, "F???u ?")
+	expect("only x looks", looks{"x": a}, "F???? ?")
+	expect("y answers with an old list", looks{"x": a, "y": {{Agent: "a"}}}, "F???? ?")
 	checked := []proof.Key{{Kind: proof.Address, Value: []byte{192, 0, 2, 200}}, {Kind: proof.HardwareAddress, Value: []byte{1}}}
-	expect("y looks up two keys", looks{"x": a, "y": {{Agent: "a", Checked: checked}}}, "FF??u u")
+	expect("y looks up two keys", looks{"x": a, "y": {{Agent: "a", Checked: checked}}}, "FF??? u")
 	leftOut := proof.Look{Agent: "a", Fresh: true, LeftOut: []netip.Prefix{netip.MustParsePrefix("192.0.2.10/32")}}
 	expect("x cannot read a lease", looks{"x": {leftOut}, "y": a}, "?FFuu ?")
-	expect("a second server has the name of x's agent, and is late", looks{"x": {a[0], {Agent: "a"}}, "y": a}, "?F??u ?")
+	expect("a second server has the name of x's agent, and is late", looks{"x": {a[0], {Agent: "a"}}, "y": a}, "?F??? ?")
 
 	s.apply("static", ingestv1.CommandEpoch(3), host4("203.0.113.9", 9, s.now))
 	expect("a single lease is pushed", looks{"x": a, "y": a}, "FFFuu u")
@@ -108,7 +108,7 @@ func TestEverySourceThatMayHaveALeaseMustLook(t *testing.T) {
 	expect("a command has pushed all leases of y", looks{"x": a}, "FFFuu u")
 	command.Copy = true
 	s.state("y", command)
-	expect("a command has imported a file of y", looks{"x": a}, "F???u ?")
+	expect("a command has imported a file of y", looks{"x": a}, "F???? ?")
 
 	v := s.View()
 	defer v.Release()
@@ -155,6 +155,23 @@ func TestARenamedAgentTakesThePlaceOfTheOldName(t *testing.T) {
 		if got := s.judged(looks{"x": {fresh("new", proof.None)}}, "192.0.2.10"); got != want {
 			t.Errorf("the new agent has the pool %s: %q, want %q", pool, got, want)
 		}
+	}
+}
+
+func TestAServerThatOnlySharesTheNameOfASourceIsNotReplaced(t *testing.T) {
+	s := newProving()
+	s.state6("x", run("a", 1), grant6(1, s.now))
+	s.state6("x", run("b", 2), grant6(2, s.now))
+	s.now += 30_000
+	s.Complete(s.index+1, s.now, []proof.Record{{Source: 1, Agent: "b", Complete: s.now, Sole: true}})
+	s.settle()
+	if _, ok := s.active(1); !ok {
+		t.Error("a lease of a has ended by the proof of b")
+	}
+	s.state6("x", run("c", 3), grant6(1, s.now-30_000))
+	s.Complete(s.index+1, s.now, []proof.Record{{Source: 1, Agent: "c", Complete: s.now, Sole: true}})
+	if c := &s.sources[0].proof; c.agent("a") != nil || c.agent("b") == nil {
+		t.Errorf("c has repeated the lease of a, and the agents are %+v", c.agents)
 	}
 }
 

@@ -95,6 +95,9 @@ func (s *Store) judgeResync(src *source, st *statement, end StatementEnd) {
 	if s.proves && ipv4 && (src.foundAgain(st) || st.Once && st.All) {
 		src.trust.lostUntil = 0
 	}
+	if st.All || len(src.proof.agents) == 1 { // its only server no longer has them
+		s.contests.removeBefore(src.number, st.began)
+	}
 	s.judge(src, st, end.Now)
 	switch {
 	case !s.proves:
@@ -102,7 +105,9 @@ func (s *Store) judgeResync(src *source, st *statement, end StatementEnd) {
 			s.judgeTrust(src, st, end)
 		}
 	case st.Once && st.All && !st.Copy:
-		src.proof.pushed, src.proof.agents, src.trust.vouched = true, nil, never
+		if src.proof.pushed, src.proof.agents = true, nil; ipv4 {
+			src.trust.vouched = never
+		}
 	case st.Once:
 		src.proof.pushed, src.trust.vouched = false, min(src.trust.vouched, s.clock)
 	case ipv4:

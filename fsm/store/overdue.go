@@ -25,6 +25,10 @@ const (
 // source ends before that, and subscribers get only its end.
 const markAfter = 2000
 
+// recheckAfter is how often, in milliseconds, Maintain looks at a lease that is overdue for a reason of its own: it is left out, or its second
+// reporter is not complete.
+const recheckAfter = 30_000
+
 // overdueLeases is the state of a source's overdue leases. When the source has become complete past the oldest, a walk ends them.
 type overdueLeases struct {
 	count   uint64       // marked entries; in no snapshot
@@ -80,21 +84,28 @@ func (s *Store) expire(m move) bool {
 		s.follow(m.duid, &old)
 		return true
 	}
-	s.sourceAt(old.source).awaits(old.expiry())
 	e := old
 	e.overdue, e.until = true, clamp48(old.expiry()+s.grace)
-	if !e.ipv4() { // subscribers get a whole lifetime, and again after half of it
-		e.until, e.mark = min(e.until, s.clock+max(binding.Time(e.valid)*500, 1000)), s.nextMark(m.place)
+	if !s.sourceAt(old.source).awaits(old.expiry()) {
+		e.until = min(e.until, s.clock+recheckAfter)
+	}
+	if half := max(binding.Time(e.valid)*500, 1000); !e.ipv4() { // subscribers get a whole lifetime, and again after half of it
+		if !old.overdue || markTime(old.mark)+half <= s.clock {
+			e.mark = s.nextMark(m.place)
+		}
+		e.until = min(e.until, markTime(e.mark)+half)
 	}
 	s.restate(m.place, m.duid, old, &e, true)
 	return false
 }
 
-// awaits records that an overdue lease with this expiry may end when the source is complete past it.
-func (src *source) awaits(expiry binding.Time) {
-	if o := &src.proof.overdue; src.waitsUntil() < expiry {
-		o.oldest = min(cmp.Or(o.oldest, never), expiry)
+// awaits records that an overdue lease with this expiry may end when the source is complete past it. It returns false if the source is.
+func (src *source) awaits(expiry binding.Time) bool {
+	if src.waitsUntil() >= expiry {
+		return false
 	}
+	src.proof.overdue.oldest = min(cmp.Or(src.proof.overdue.oldest, never), expiry)
+	return true
 }
 
 // endOverdue continues the walk that ends a source's overdue leases, or begins it if some can end. It returns how much of limit it used.
@@ -113,10 +124,8 @@ func (s *Store) endOverdue(src *source, limit int, c *Counts) int {
 	looked := 0
 	o.walking = s.walk(&o.at, func(lh uint64, r record, p packed) bool {
 		if looked++; p.overdue() && p.source() == src.number {
-			if e := r.unpack(p); !s.isOverdue(&e) || e.until > e.expiry()+s.grace {
+			if e := r.unpack(p); !s.isOverdue(&e) || e.until > e.expiry()+s.grace || !src.awaits(e.expiry()) && e.until > s.clock+recheckAfter {
 				due = append(due, move{lh, bytes.Clone(r.duid()), e.order()})
-			} else {
-				src.awaits(e.expiry())
 			}
 		}
 		return len(due) < limit && looked < limit*sweepShare

@@ -174,6 +174,11 @@ func (src *source) repeat(old *entry, e *entry) {
 	if src.speaker == nil || src.speaker.seen == nil || old.gen == src.speaks {
 		return
 	}
+	if len(src.proof.agents) > 1 {
+		if of := src.of(old.gen); of != nil {
+			src.proof.mayReplace(src.speaker.Agent, of.Agent)
+		}
+	}
 	p := &src.speaker.seen[old.gen]
 	switch d := int32(e.stamp - old.stamp); {
 	case d < 0:
@@ -224,6 +229,11 @@ func (s *Store) BeginStatement(index uint64, clock binding.Time, name string, st
 	}
 	if s.proves {
 		src.proof.expect(&st)
+		for _, old := range src.proof.agents {
+			if !slices.ContainsFunc(src.statements, func(x statement) bool { return x.Agent == old.Agent && src.stated[x.gen] > 0 }) {
+				src.proof.mayReplace(st.Agent, old.Agent)
+			}
+		}
 	}
 	src.statements = slices.Clone(src.statements) // views share the old slice
 	if !s.makeRoom(src, forgetRoom) {

@@ -165,6 +165,7 @@ func (s *Store) Forget(index uint64, clock binding.Time, name string, what Forge
 		src.sentences[gen] = sentence{all: true, forget: s.level >= boundedLevel}
 	}
 	src.sweeping, src.swept = true, position{} // set before links change, so that bindings which the sweep will end are not moved
+	hadLost := src.trust.lostUntil > s.clock
 	if what.Agent == "" {
 		src.trust.lostUntil = 0
 	}
@@ -176,7 +177,7 @@ func (s *Store) Forget(index uint64, clock binding.Time, name string, what Forge
 		s.reviewAtOnce()
 	}
 	if s.proves {
-		s.forgetProofs(src, what)
+		s.forgetProofs(src, what, hadLost)
 	}
 	if src.compared = nil; what.Agent == "" {
 		src.agents = nil

@@ -240,9 +240,8 @@ func (a *Answer) appendLease(dst []byte, e *binding.Entry) []byte {
 		if !a.takeNewest() {
 			return dst
 		}
-		if e, c = a.lookup.holder(a.newest, address, a.now), &a.lookup.client; e == nil && a.mayBeRenewed(address) {
-			a.doubt = inDoubt(doubtSource)
-			return dst
+		if e, c = a.lookup.holder(a.newest, address, a.now), &a.lookup.client; e == nil {
+			e = a.overdue(address)
 		}
 		if e == nil && a.query.kind == leasequery.QueryForAll {
 			return a.appendUnassigned(dst, address, dhcpv4.StateExpired, a.now, 0)
@@ -253,6 +252,7 @@ func (a *Answer) appendLease(dst []byte, e *binding.Entry) []byte {
 	}
 	var lease active
 	lease.read(c.DUID, e, a.now)
+	lease.left = max(lease.left, 1) // see overdue
 	if a.query.ambiguous(a.judge, &lease.lease) {
 		a.doubt = inDoubt(doubtVPN)
 		return dst
@@ -262,17 +262,17 @@ func (a *Answer) appendLease(dst []byte, e *binding.Entry) []byte {
 	return lease.end(a.appendState(dst, dhcpv4.StateActive, e.LastTransaction), &a.query, math.MaxInt)
 }
 
-// mayBeRenewed reports whether the newest state has an overdue lease of the address. The answer's proof does not cover it, because the lease
-// was in force when the agents looked.
-func (a *Answer) mayBeRenewed(address netip.Addr) bool {
+// overdue returns the overdue lease of an address in the newest state, which is an entry of a.lookup.client; nil if there is none. The lease was
+// in force when the agents looked, so the answer's proof does not show that it has ended. It is sent with one second left.
+func (a *Answer) overdue(address netip.Addr) *binding.Entry {
 	for a.lookup.begin(a.newest, byAddress(address)); a.lookup.next(); {
 		for i := range a.lookup.client.Entries {
 			if e := &a.lookup.client.Entries[i]; e.Prefix.Addr() == address && e.Overdue(a.now) {
-				return true
+				return e
 			}
 		}
 	}
-	return false
+	return nil
 }
 
 // appendState appends the options of RFC 6926 8.3 that were asked for. The store does not know since when a client has its lease: for
