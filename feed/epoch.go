@@ -23,7 +23,7 @@ func (a *Agent) runEpoch(ctx context.Context) error {
 		delivered <- err
 	}()
 	s := &sink{config: a.config, window: w, bodies: newBufferPool(a.config.BatchOctets), now: a.now, refused: a.refuse, stated: a.status.stated,
-		clock: a.clock, family: &a.family, failed: a.status.fellBehind, leftOut: &a.leftOut}
+		clock: a.clock, family: &a.family, failed: a.status.fellBehind, unlisted: a.status.makesNoResync, leftOut: &a.leftOut}
 	err := a.runSource(stating, s)
 	switch {
 	case ctx.Err() != nil:

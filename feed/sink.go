@@ -76,6 +76,7 @@ type sink struct {
 	clock    *clockCheck // nil: none, in tests
 	family   *sourceFamily
 	failed   func()        // called when the source has failed and will be restarted
+	unlisted func()        // called when the source says that it makes no resync
 	leftOut  *look.LeftOut // nil: none, in tests
 
 	body  *[]byte // the batch being filled; nil before its first change

@@ -23,6 +23,7 @@ type agentStatus struct {
 	asked      string // the address of the node that the agent has a session with, or tries to reach
 	lost       string // why there is no session
 	complete   bool   // whether a resync of the present epoch is acknowledged
+	unlisted   bool   // whether the source makes no resync
 	behind     bool   // whether the source has failed since a resync was acknowledged
 	lastChange time.Time
 	lastResync time.Time
@@ -133,11 +134,19 @@ func (s *agentStatus) isBehind() bool {
 	return s.behind
 }
 
-// hasResynced reports whether the cluster has acknowledged a resync of this epoch, and the source has not failed since.
+// makesNoResync notes that looks must not wait for a resync.
+func (s *agentStatus) makesNoResync() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.unlisted = true
+}
+
+// hasResynced reports whether the cluster has acknowledged a resync of this epoch, and the source has not failed since. It is also true for a
+// source that makes none.
 func (s *agentStatus) hasResynced() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.complete && !s.behind
+	return s.unlisted || s.complete && !s.behind
 }
 
 // look stores the source's condition. If Trouble, Notice or Away has changed, it wakes the watchers and requests a report.

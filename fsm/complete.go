@@ -20,12 +20,13 @@ const ProofLevel = proofLevel
 //	source    varint
 //	agent     its length as a varint, then the name
 //	complete  varint: cluster time
-//	flags     1 octet: the partner in the lowest two bits, 4 polls, 8 sole
+//	flags     1 octet: the partner in the lowest two bits, 4 polls, 8 sole, 16 runs
 //	left out  how many as a varint, then the prefixes
 const (
 	recordPartner = 3
 	recordPolls   = 4
 	recordSole    = 8
+	recordRuns    = 16
 )
 
 // AppendComplete appends a log entry with the newest looks of agents: see store.Store.Complete. The entry then does the work of a tick with the
@@ -42,6 +43,9 @@ func AppendComplete(dst []byte, limit uint32, records []proof.Record) (entry []b
 		}
 		if r.Sole {
 			flags |= recordSole
+		}
+		if r.Runs {
+			flags |= recordRuns
 		}
 		dst = appendText(binary.AppendUvarint(dst, uint64(r.Source)), r.Agent)
 		dst = binary.AppendUvarint(append(binary.AppendUvarint(dst, uint64(max(r.Complete, 0))), flags), uint64(len(r.LeftOut)))
@@ -72,11 +76,11 @@ func (f *FSM) applyComplete(e opened, r *Result) error {
 
 func (c *cursor) record() proof.Record {
 	source, agent, complete, flags := c.uvarint("source"), c.octets(MaxSource, "agent"), c.uvarint("time"), c.octet("flags")
-	if source > math.MaxUint16 || complete > uint64(maxClock) || flags&^(recordPartner|recordPolls|recordSole) != 0 {
+	if source > math.MaxUint16 || complete > uint64(maxClock) || flags&^(recordPartner|recordPolls|recordSole|recordRuns) != 0 {
 		c.fail("record")
 	}
 	r := proof.Record{Source: uint16(source), Agent: string(agent), Complete: binding.Time(complete), Partner: proof.Partner(flags & recordPartner),
-		Polls: flags&recordPolls != 0, Sole: flags&recordSole != 0}
+		Polls: flags&recordPolls != 0, Sole: flags&recordSole != 0, Runs: flags&recordRuns != 0}
 	for range c.count(proof.MaxLeftOut, "prefixes") {
 		r.LeftOut = append(r.LeftOut, c.prefix("prefix"))
 	}

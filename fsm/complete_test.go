@@ -26,7 +26,7 @@ func TestGoldenOfLevel10(t *testing.T) {
 	b.clock, b.logs = f.Clock()+1000, make([]*raft.Log, f.Applied())
 	apply(t, f, b.add(AppendLevel(nil, ProofLevel), nil))
 	const agent = 0x8fffe
-	record := proof.Record{Source: uint16(len(f.store.Load().Sources())), Agent: "a", Complete: b.clock - 30_000, Partner: proof.Shared, Polls: true, Sole: true,
+	record := proof.Record{Source: uint16(len(f.store.Load().Sources())), Agent: "a", Complete: b.clock - 30_000, Partner: proof.Shared, Polls: true, Sole: true, Runs: true,
 		LeftOut: []netip.Prefix{netip.MustParsePrefix("192.0.2.9/32")}}
 	complete, _ := AppendComplete(nil, 100, []proof.Record{record})
 	for _, e := range []struct {

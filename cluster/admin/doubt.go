@@ -72,7 +72,7 @@ func incomplete(x *fsm.SourceState, status *proof.Status, p *adminv1.Source, now
 	switch {
 	case !status.Listed, !p.Ipv4 && !status.Expected:
 		return "", 0
-	case x.LastResync == 0:
+	case x.LastResync == 0 && (p.Ipv4 || x.Resyncing):
 		return noList, 0
 	case now < x.LostUntil:
 		return mayHaveLost(x), 0
@@ -83,7 +83,7 @@ func incomplete(x *fsm.SourceState, status *proof.Status, p *adminv1.Source, now
 			"leasehold sources forget %s --missing", status.Agents[0].Agent, x.Name), 0
 	}
 	for _, a := range status.Agents {
-		since := cmp.Or(a.Complete, x.LastResync)
+		since := cmp.Or(a.Complete, x.LastResync, x.LastBatch)
 		if !slices.Contains(status.Waits, a.Agent) || now.Sub(since) < lateAfter || a.Polls && reports(p, a.Agent) {
 			continue
 		}

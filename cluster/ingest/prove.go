@@ -197,19 +197,24 @@ func (s *Service) records(sessions []*localSession) (records []proof.Record) {
 		source uint16
 		agent  string
 	}
-	oldest := map[name]proof.Record{}
+	oldest, looking := map[name]proof.Record{}, map[uint16]bool{}
 	for _, l := range sessions {
 		r := l.looks.proven()
 		if !l.looks.takes && l.seemsComplete(time.Now()) {
 			r = proof.Record{Complete: s.now(), Partner: proof.Assumed}
 		}
 		r.Source, r.Agent, r.Sole = numbers[l.session.Source], l.agent(), connected[l.session.Source] == 1
+		r.Runs = ingestv1.OfAgent(l.session.Epoch)
+		looking[r.Source] = l.looks.takes
 		if other, twice := oldest[name{r.Source, r.Agent}]; !twice || r.Complete < other.Complete {
 			oldest[name{r.Source, r.Agent}] = r
 		}
 	}
 	for _, r := range oldest {
-		if r.Complete > 0 {
+		// An agent that makes no resync becomes known by its first record. Until it can prove something, it counts as one that polls.
+		status, _ := v.Completeness(v.SourceName(r.Source))
+		if r.Complete > 0 || r.Runs && looking[r.Source] && !status.Expected {
+			r.Polls = r.Polls || r.Complete == 0
 			records = append(records, r)
 		}
 	}

@@ -242,3 +242,6 @@ func (m *Memfile) shift(newest int64, now time.Time) int64 {
 	}
 	return now.Unix() - newest
 }
+
+// IPv4 reports whether the file has DHCPv4 leases, as far as Run has read it.
+func (m *Memfile) IPv4() bool { return m.family.Get() == scan.IPv4 }

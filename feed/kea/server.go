@@ -144,6 +144,9 @@ func (s *Server) Run(ctx context.Context, sink feed.Sink) error {
 	defer func() { s.reconsider(context.Cause(ctx)) }()
 	p, readers := newPump(s, sink), s.newReaders()
 	p.ways, p.ended = readers, ctx.Done()
+	if len(readers) == 0 { // pushes alone
+		feed.WithoutResync(sink)
+	}
 	s.mu.Lock()
 	s.readers, s.running = readers, p // nobody else writes them
 	s.mu.Unlock()

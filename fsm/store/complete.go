@@ -34,7 +34,6 @@ type completeness struct {
 // agent is a feeder that is expected to prove that its server's leases are complete.
 type agent struct {
 	proof.Record
-	runs    bool // whether it runs as an agent. Other programs may end at any time, so leases do not wait for them
 	linked  bool // whether it has defined IPv4 links under its name. Otherwise any address of the source may be its server's
 	renamed bool // whether another agent may have taken its place: see replaceAgents
 }
@@ -66,7 +65,7 @@ func (c *completeness) remove(name string) {
 
 // expected reports whether the source has an agent that leases wait for.
 func (c *completeness) expected() bool {
-	return slices.ContainsFunc(c.agents, func(a agent) bool { return a.runs })
+	return slices.ContainsFunc(c.agents, func(a agent) bool { return a.Runs })
 }
 
 // lacksPartner reports whether a proof with this value is incomplete because nobody looks at the server's partner.
@@ -98,7 +97,7 @@ func (c *completeness) provenFor(a *agent) binding.Time {
 }
 
 // awaited reports whether the source's time waits for an agent. A program that is no agent counts only if the source has no agent.
-func (c *completeness) awaited(a *agent) bool { return a.runs || !c.expected() }
+func (c *completeness) awaited(a *agent) bool { return a.Runs || !c.expected() }
 
 // advance moves the time up to which the source is complete to that of its slowest agent.
 func (src *source) advance() {
@@ -120,7 +119,7 @@ func (src *source) advance() {
 func (c *completeness) expect(st *Statement) {
 	c.resynced = true
 	if !st.Once && !ofCommand(st.Epoch) {
-		c.pushed, c.edit(st.Agent).runs = false, ofAgent(st.Epoch)
+		c.pushed, c.edit(st.Agent).Runs = false, ofAgent(st.Epoch)
 	}
 }
 
@@ -148,10 +147,12 @@ func (s *Store) Complete(index uint64, clock binding.Time, records []proof.Recor
 	s.begin(index, clock)
 	defer s.mu.Unlock()
 	for _, r := range records {
-		if r.Source == 0 || int(r.Source) > len(s.sources) || !s.sourceAt(r.Source).proof.resynced { // it was forgotten while the look was under way
+		if r.Source == 0 || int(r.Source) > len(s.sources) {
 			continue
 		}
-		s.record(s.sourceAt(r.Source), r)
+		if src := s.sourceAt(r.Source); src.proof.resynced || src.bindings > 0 && !src.sweeping { // else it was forgotten during the look
+			s.record(src, r)
+		}
 	}
 	for _, src := range s.sources {
 		src.advance()
@@ -162,12 +163,8 @@ func (s *Store) Complete(index uint64, clock binding.Time, records []proof.Recor
 func (s *Store) record(src *source, r proof.Record) {
 	c := &src.proof
 	s.replaceAgents(src, &r)
-	known := c.agent(r.Agent)
 	a := c.edit(r.Agent)
-	if known == nil {
-		a.runs = slices.ContainsFunc(src.statements, func(x statement) bool { return x.Agent == r.Agent && ofAgent(x.Epoch) })
-	}
-	r.Source, r.Sole, r.Complete = 0, false, max(a.Complete, min(r.Complete, s.clock))
+	r.Source, r.Sole, r.Runs, r.Complete = 0, false, r.Runs || a.Runs, max(a.Complete, min(r.Complete, s.clock))
 	a.Record, a.renamed = r, a.renamed && r.Complete == a.Complete
 	c.pushed, c.partnerGone = false, c.partnerGone && r.Partner != proof.Shared
 }

@@ -42,7 +42,7 @@ func (st *state) appendCompleteness(b []byte) []byte {
 		b = binary.LittleEndian.AppendUint32(appendTime(b, c.suspicion.until), c.suspicion.kept.stamp)
 		b = append(appendPosition(appendTime(b, c.overdue.oldest), &c.overdue.at), byte(len(c.agents)))
 		for _, a := range c.agents {
-			b = append(appendText(b, []byte(a.Agent)), flagsOf(a.runs, a.linked, a.Polls, a.renamed), byte(a.Partner))
+			b = append(appendText(b, []byte(a.Agent)), flagsOf(a.Runs, a.linked, a.Polls, a.renamed), byte(a.Partner))
 			b = binary.LittleEndian.AppendUint16(appendTime(b, a.Complete), uint16(len(a.LeftOut)))
 			for _, p := range a.LeftOut {
 				b = appendText(b, append(p.Addr().AsSlice(), byte(p.Bits())))
@@ -99,7 +99,7 @@ func (s *Store) parseCompleteness(b []byte) error {
 
 func (r *statementReader) agent() (a agent) {
 	a.Agent = string(r.text())
-	r.flags(&a.runs, &a.linked, &a.Polls, &a.renamed)
+	r.flags(&a.Runs, &a.linked, &a.Polls, &a.renamed)
 	a.Partner, a.Complete = proof.Partner(r.take(1)[0]), r.time()
 	for n := r.u16(); n > 0 && !r.failed; n-- {
 		var p netip.Prefix

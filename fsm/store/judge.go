@@ -19,7 +19,7 @@ func (v *View) TakesProofs() bool { return v.proves }
 
 // counts reports whether a source in a view may have leases that the cluster lacks. Single leases that an operator has pushed do not count.
 func (src *source) counts() bool {
-	return src.proof.resynced || src.family == binding.IPv4 && !src.linkless
+	return src.proof.resynced || len(src.proof.agents) > 0 || src.family == binding.IPv4 && !src.linkless
 }
 
 // provable reports whether looks can prove anything about the source. They cannot after an import by a command, because nobody looks.

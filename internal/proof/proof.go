@@ -106,6 +106,7 @@ type Record struct {
 	Complete binding.Time // the cluster has every lease that the server had at this time, except those of LeftOut
 	Partner  Partner
 	Polls    bool // whether the agent finds changes only by listing all leases from time to time
+	Runs     bool // whether it runs as an agent. Other programs may end at any time, so leases do not wait for them
 	Sole     bool // whether no other agent of the source is connected
 	LeftOut  []netip.Prefix
 }
