@@ -112,7 +112,7 @@ func partlyIncomplete(status *proof.Status) string {
 		return fmt.Sprintf("agent %s could not send leases in %s: its log says why", a.Agent, strings.Join(some, ", "))
 	}
 	if status.Contested > 0 {
-		return fmt.Sprintf("another source has given the addresses of %s to other clients: see leasehold bindings --conflicts",
+		return fmt.Sprintf("another server has given the addresses of %s to other clients: see leasehold bindings --conflicts",
 			binding.FormatCount(uint64(status.Contested), "lease", "leases"))
 	}
 	return ""

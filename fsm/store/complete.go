@@ -182,11 +182,11 @@ func (s *Store) replaceAgents(src *source, r *proof.Record) {
 	alone := func(p proof.Partner) bool { return p == proof.None || p == proof.Assumed }
 	for _, old := range src.proof.agents {
 		switch {
-		case !old.renamed || old.Agent == r.Agent || !r.Sole:
-		case alone(r.Partner) && alone(old.Partner) && !s.links.AgentsApart(src.name, old.Agent, r.Agent):
-			s.forgetAgent(src, old.Agent)
-		default:
+		case !old.renamed || old.Agent == r.Agent || !r.Sole || !alone(r.Partner) || !alone(old.Partner):
+		case s.links.AgentsApart(src.name, old.Agent, r.Agent):
 			src.proof.edit(old.Agent).renamed = false
+		default:
+			s.forgetAgent(src, old.Agent)
 		}
 	}
 }
@@ -195,6 +195,7 @@ func (s *Store) replaceAgents(src *source, r *proof.Record) {
 func (s *Store) forgetAgent(src *source, name string) {
 	src.proof.remove(name)
 	if name != "" {
+		s.contests.removeIf(func(x contest) bool { return x.source == src.number && x.agent == name })
 		its := func(agent string) bool { return agent == name }
 		s.links.BeginSweepOf(src.name, its)
 		s.rehome(s.links.EndSweepOf(src.name, its))
@@ -202,8 +203,8 @@ func (s *Store) forgetAgent(src *source, name string) {
 	}
 }
 
-// forgetProofs applies an operator's Forget to the completeness of a source. If the source was in doubt about lost leases, Missing answers only
-// that doubt, and says nothing about a partner.
+// forgetProofs applies an operator's Forget to the completeness of a source. If the source had lost leases, Missing is only about those, and
+// says nothing about a partner.
 func (s *Store) forgetProofs(src *source, what Forget, hadLost bool) {
 	c := &src.proof
 	switch {
@@ -212,8 +213,8 @@ func (s *Store) forgetProofs(src *source, what Forget, hadLost bool) {
 	case what.Missing:
 		c.partnerGone, c.suspicion = c.partnerGone || !hadLost && len(c.agents) > 0 && c.lacksPartner(c.agents[0].Partner), suspicion{}
 	case c.agent(what.Agent) != nil:
+		c.partnerGone = c.partnerGone || !c.agent(what.Agent).renamed
 		s.forgetAgent(src, what.Agent)
-		c.partnerGone = true
 	}
 	if what.Agent == "" {
 		s.contests.removeBefore(src.number, never)

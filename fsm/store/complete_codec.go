@@ -24,7 +24,7 @@ import (
 //	    partner   1
 //	    complete  8
 //	    left out  2   how many; then each as a text: the address and 1 octet of length
-//	contests      2   how many; then each: address 4, source 2, until 8, noted 8, DUID and options as texts
+//	contests      2   how many; then each: address 4, source 2, until 8, noted 8, agent, DUID and options as texts
 
 func appendText(b, text []byte) []byte {
 	return append(binary.LittleEndian.AppendUint16(b, uint16(len(text))), text...)
@@ -52,7 +52,7 @@ func (st *state) appendCompleteness(b []byte) []byte {
 	b = binary.LittleEndian.AppendUint16(b, uint16(len(st.contests.list)))
 	for _, x := range st.contests.list {
 		b = appendTime(binary.LittleEndian.AppendUint16(append(b, x.address[:]...), x.source), x.until)
-		b = appendTime(b, x.noted)
+		b = appendText(appendTime(b, x.noted), []byte(x.agent))
 		b = appendText(appendText(b, x.duid), x.options)
 	}
 	return b
@@ -87,7 +87,7 @@ func (s *Store) parseCompleteness(b []byte) error {
 		r.failed = r.failed || len(c.agents) > maxAgents
 	}
 	for n := r.u16(); n > 0 && !r.failed; n-- {
-		x := contest{address: [4]byte(r.take(4)), source: r.u16(), until: r.time(), noted: r.time(), duid: r.text(), options: r.text()}
+		x := contest{address: [4]byte(r.take(4)), source: r.u16(), until: r.time(), noted: r.time(), agent: string(r.text()), duid: r.text(), options: r.text()}
 		r.failed = r.failed || x.source == 0 || int(x.source) > len(s.sources)
 		s.contests.list = append(s.contests.list, x)
 	}

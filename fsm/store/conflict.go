@@ -85,8 +85,8 @@ func (s *Store) dispute(lostDUID []byte, lost *entry, wonDUID []byte, won *entry
 		s.settled(lost)
 		return
 	}
-	if s.proves && lost.ipv4() && !lost.ended() && x.source != y.source && !bytes.Equal(lostDUID, wonDUID) {
-		s.noteContest(lostDUID, lost)
+	if s.proves && lost.ipv4() && !lost.ended() && !bytes.Equal(lostDUID, wonDUID) {
+		s.noteContest(lostDUID, lost, x.source == y.source)
 	}
 	x.duid, y.duid = bytes.Clone(x.duid), bytes.Clone(y.duid)
 	s.disputes.add(disputeKey{lost.address(), lost.source, x.agent}, dispute{lost: x, won: y, gen: lost.gen, kind: kind, first: s.clock, last: s.clock})
@@ -102,7 +102,7 @@ func (s *Store) agentOf(e *entry) string {
 
 // settled removes the conflict of e's agent for e's address, because the agent has sent a newer report.
 func (s *Store) settled(e *entry) {
-	s.contests.settle(e)
+	s.settleContest(e)
 	d := &s.disputes
 	if len(d.rows) == 0 {
 		return

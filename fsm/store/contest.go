@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// If two sources give one IPv4 address to different clients, the store keeps only the newer lease. The other lease is still in use, also after
+// If two servers give one IPv4 address to different clients, the store keeps only the newer lease. The other lease is still in use, also after
 // the winner has ended. So the store remembers it as a contest, and neither its address nor its client gets a negative answer. Unlike the
 // table of disputes, contests are replicated, because answers depend on them. From format level 10 on.
 
@@ -20,6 +20,7 @@ const maxContests = 4096
 type contest struct {
 	address [4]byte
 	source  uint16
+	agent   string       // whose newer report settles it; empty: that of any agent of the source
 	until   binding.Time // the lease's expiry
 	noted   binding.Time // when the source last sent it
 	duid    []byte
@@ -45,9 +46,15 @@ func (c *contests) own() {
 }
 
 // noteContest records that the IPv4 lease lost, of the client duid, is not in the store although its source has it.
-func (s *Store) noteContest(duid []byte, lost *entry) {
+// withinSource says that it has lost against another server of the same source.
+func (s *Store) noteContest(duid []byte, lost *entry, withinSource bool) {
 	c := &s.contests
-	x := contest{[4]byte(lost.octets[:4]), lost.source, lost.expiry(), s.clock, bytes.Clone(duid), bytes.Clone(lost.options)}
+	x := contest{[4]byte(lost.octets[:4]), lost.source, "", lost.expiry(), s.clock, bytes.Clone(duid), bytes.Clone(lost.options)}
+	if withinSource {
+		if x.agent = s.agentOf(lost); s.sourceAt(lost.source).proof.agent(x.agent) == nil { // nobody would settle it
+			return
+		}
+	}
 	switch i, found := c.find(x.address, x.source); {
 	case found:
 		c.own()
@@ -61,12 +68,13 @@ func (s *Store) noteContest(duid []byte, lost *entry) {
 	}
 }
 
-// settle removes the contest of e's source for e's address, because the source has sent a newer report.
-func (c *contests) settle(e *entry) {
+// settleContest removes the contest of e's source for e's address, because the source has sent a newer report.
+func (s *Store) settleContest(e *entry) {
+	c := &s.contests
 	if len(c.list) == 0 || !e.ipv4() {
 		return
 	}
-	if i, found := c.find([4]byte(e.octets[:4]), e.source); found {
+	if i, found := c.find([4]byte(e.octets[:4]), e.source); found && (c.list[i].agent == "" || c.list[i].agent == s.agentOf(e)) {
 		c.own()
 		c.list = slices.Delete(c.list, i, i+1)
 	}

@@ -32,9 +32,6 @@ func (src *source) doubt() proof.Doubt { return proof.Doubt{Source: src.name, Is
 // proven reports whether the looks prove that the cluster has the leases with the key that the server of agent a has. covers reports whether
 // the server of another agent has the same pools.
 func (src *source) proven(looks []proof.Look, a *agent, k proof.Key, covers func(other *agent) bool) bool {
-	if !src.proof.awaited(a) {
-		return true
-	}
 	answered, all, apart := false, true, false
 	for i := range looks { // two servers may have one name by mistake
 		if l := &looks[i]; l.Agent == a.Agent {
@@ -61,7 +58,8 @@ func (v *View) provenByAll(s *proof.Set, src *source, k proof.Key, now binding.T
 	}
 	for i := range src.proof.agents {
 		a := &src.proof.agents[i]
-		if !src.proven(s.Looks[src.name], a, k, func(other *agent) bool { return !other.linked || v.links.AgentWithin(src.name, a.Agent, other.Agent) }) {
+		covers := func(other *agent) bool { return !other.linked || v.links.AgentWithin(src.name, a.Agent, other.Agent) }
+		if src.proof.awaited(a) && !src.proven(s.Looks[src.name], a, k, covers) {
 			return false
 		}
 	}
@@ -140,7 +138,7 @@ func (src *source) provesServers(looks []proof.Look, servers []link.Server, k pr
 		})
 	}
 	for i := range src.proof.agents {
-		if a := &src.proof.agents[i]; serves(a) && !src.proven(looks, a, k, serves) {
+		if a := &src.proof.agents[i]; (a.linked || src.proof.awaited(a)) && serves(a) && !src.proven(looks, a, k, serves) {
 			return false
 		}
 	}

@@ -134,6 +134,8 @@ func TestAnAgentProvesOnlyWhatItsServerHas(t *testing.T) {
 	s.state("x", run("a", 1), both, subnet4("own", "198.51.100.0/24", "198.51.100.0/25"))
 	expect("a is apart from a partner without an agent", "??? ?", fresh("a", proof.Apart))
 	s.state("x", run("b", 2), both, subnet4("own", "198.51.100.0/24", "198.51.100.128/25"))
+	s.looked("x", "a", proof.Shared)
+	s.looked("x", "b", proof.Shared)
 	expect("both look", "FFF u", fresh("a", proof.Apart), fresh("b", proof.Apart))
 	expect("b looks, and has the leases of a", "F?F ?", fresh("b", proof.Shared))
 	expect("b looks, and is apart", "??F ?", fresh("b", proof.Apart))
@@ -204,6 +206,23 @@ func TestALeaseThatLostAgainstAnotherSourceIsNotCalledFree(t *testing.T) {
 		if got := s.judged(all, "192.0.2.10", "192.0.2.11"); got != "FF u" {
 			t.Errorf("red first %v: after red's lease has ended: %q", redFirst, got)
 		}
+	}
+}
+
+func TestAPairThatWasCutGivesOneAddressTwice(t *testing.T) {
+	s, a, b := newProving(), run("a", 1), run("b", 2)
+	s.state("x", a)
+	s.state("x", b)
+	older, newer := host4("192.0.2.10", 1, s.now-100_000), host4("192.0.2.10", 2, s.now-5000)
+	both := looks{"x": {fresh("a", proof.Apart), fresh("b", proof.Apart)}}
+	end := binding.Change{Event: binding.End, Reason: binding.Released, Binding: binding.Binding{Prefix: older.Binding.Prefix, LastTransaction: s.now}}
+	s.apply("x", a.Epoch, older)
+	s.apply("x", b.Epoch, newer, end)
+	if s.restart(t); s.judged(both, "192.0.2.10") != "? ?" {
+		t.Error("the address is called free while the client of a has it")
+	}
+	if s.apply("x", a.Epoch, end); s.judged(both, "192.0.2.10") != "u u" {
+		t.Error("the address is in doubt after both leases have ended")
 	}
 }
 

@@ -58,7 +58,7 @@ func (s *Store) judgeLoss(src *source, st *statement, end StatementEnd) {
 	until := s.clock.Add(time.Duration(t.longest) * time.Second)
 	young := end.Dated && s.clock.Add(-time.Duration(end.DataAge)*time.Second) > since // the server has no data from the time of the last look
 	switch {
-	case end.Dated && back, young && !t.recalled && (missing || !repeated):
+	case end.Dated && back, young && !t.recalled && (missing || !repeated), missing && !repeated && !end.Dated:
 		t.lostUntil = until
 	case missing:
 		src.proof.suspicion = suspicion{until, kept}
@@ -66,7 +66,8 @@ func (s *Store) judgeLoss(src *source, st *statement, end StatementEnd) {
 }
 
 // wasWatched reports whether the cluster has got every lease that the server of the resync st gave, whatever the server has lost since. That
-// is so if the same agent has read the same data all the time, or if a partner's agent has.
+// is so if the same agent has read the same data all the time, or if a partner's agent has. An agent that only polls has not read
+// what the server gave between two lists, but without a Memory it cannot tell a loss from releases.
 func (s *Store) wasWatched(src *source, st *statement, since binding.Time) bool {
 	polls := false
 	for _, a := range src.proof.agents {
@@ -77,7 +78,7 @@ func (s *Store) wasWatched(src *source, st *statement, since binding.Time) bool 
 		}
 	}
 	return slices.ContainsFunc(src.statements, func(x statement) bool { // not a later resync, which may have been aborted
-		return x.gen != st.gen && x.began <= since && (x.Epoch == st.Epoch && !polls || x.Memory == st.Memory && st.Memory != 0)
+		return x.gen != st.gen && x.began <= since && (x.Epoch == st.Epoch && (!polls || st.Memory == 0) || x.Memory == st.Memory && st.Memory != 0)
 	})
 }
 

@@ -47,7 +47,9 @@ func (src *source) waitsUntil() binding.Time {
 
 // leavesOut reports whether an agent of the source could not send a lease in the prefix.
 func (src *source) leavesOut(p netip.Prefix) bool {
-	return slices.ContainsFunc(src.proof.agents, func(a agent) bool { return a.Runs && proof.Overlaps(a.LeftOut, p) })
+	return slices.ContainsFunc(src.proof.agents, func(a agent) bool {
+		return a.Runs && proof.Overlaps(a.LeftOut, p) && src.proof.provenFor(&a) <= a.Complete.Add(VouchFor) // else it is away, and its partner proves for it
+	})
 }
 
 // mayHaveRenewed reports whether the source may have renewed a lease without the cluster knowing it.

@@ -136,6 +136,7 @@ func (s *Store) pass(src *source, m move) bool {
 	}
 	e := old
 	e.source, e.gen, e.name, e.second, e.replaced = x.source, x.gen, x.name, second{}, false
+	e.overdue, e.until = false, 0         // Maintain decides again, for the new owner
 	if x.expiry() < e.expiry()-ageSlack { // it knows only an earlier transaction
 		e.valid = uint32(max(x.expiry()-e.lt, 1000) / 1000)
 		e.preferred = min(e.preferred, e.valid)

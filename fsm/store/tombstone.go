@@ -25,6 +25,9 @@ func (s *Store) end(src *source, c *binding.Change) outcome {
 	if len(b.DUID) > 0 && (string(b.DUID) != string(k.duid) || b.IAID != k.entry.iaid) {
 		return ignored
 	}
+	if len(b.DUID) == 0 && s.proves && k.entry.ipv4() && k.entry.source != src.number { // it may mean a lease that has lost against this one
+		return ignored
+	}
 	at := clamp48(b.LastTransaction)
 	expiry := s.silent && c.Reason == binding.Expired
 	if !s.wins(binding.News{Event: binding.End, Expiry: expiry}, src, &k.entry, at, false) {
@@ -165,7 +168,7 @@ func (s *Store) Forget(index uint64, clock binding.Time, name string, what Forge
 		src.sentences[gen] = sentence{all: true, forget: s.level >= boundedLevel}
 	}
 	src.sweeping, src.swept = true, position{} // set before links change, so that bindings which the sweep will end are not moved
-	hadLost := src.trust.lostUntil > s.clock
+	hadLost := src.trust.lostUntil > s.clock || len(doomed) > 0
 	if what.Agent == "" {
 		src.trust.lostUntil = 0
 	}

@@ -59,7 +59,10 @@ func (a *Answer) readNewest(entries []binding.Entry) bool {
 	v := h.Latest()
 	defer v.Release()
 	if !v.Select(binding.Query{By: binding.ByClientID, Value: c.DUID, Links: []binding.LinkID{c.Link}}).Next(&a.other) {
-		a.other.Entries = a.other.Entries[:0] // all of its leases have ended
+		for i := range entries { // they have ended or moved, and must not count as overdue
+			entries[i].GraceUntil = 0
+		}
+		return false
 	}
 	for i := range a.other.Entries { // copied, because they point into the view, which is released
 		e := &a.other.Entries[i]
