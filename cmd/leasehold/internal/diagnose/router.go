@@ -6,6 +6,7 @@ const (
 	RoutesLinkUnknown = "routes-link-unknown"
 	RoutesDiffer      = "routes-differ"
 	RoutesUnplaced    = "routes-unplaced"
+	RoutesOverdue     = "routes-overdue"
 	RoutesSilent      = "routes-silent"
 	RoutesForwarding  = "routes-forwarding"
 	RoutesNeighbours  = "routes-neighbours"
@@ -35,6 +36,11 @@ func routerRules() []Rule {
 		Means:  "This router cannot find the interface or the next hop of a delegated prefix.",
 		Effect: "These customers have no route.",
 		Cure:   "Let the DHCP server store relay data. If interfaces share an address, set interface_ids in routes.yaml; behind further relays, further_links.",
+	}, {
+		ID: RoutesOverdue, About: Machine, Severity: Warning,
+		Means:  "The servers extend leases of this router that have run out, because they have no news from the DHCP server.",
+		Effect: "The routes stay for the cluster's grace time. New customers get no route, and a prefix that another customer gets keeps its old route.",
+		Cure:   "On a node, find the source that has overdue leases. Start or repair its agent.", Commands: []string{"leasehold sources"},
 	}, {
 		ID: RoutesNeighbours, About: Machine, Severity: Warning,
 		Means:  "The kernel's neighbour table has room for fewer than two entries a route: a customer needs one for each of its addresses on the link.",

@@ -41,6 +41,7 @@ func TestFindingsOfRoutes(t *testing.T) {
 		{routes.Report{Links: 1, Differ: 2}, false, "critical routes-differ: 2 routes differ"},
 		{routes.Report{Links: 1, Differ: 1}, true, "warning routes-differ: 1 route differs"},
 		{routes.Report{Links: 1, Unplaced: map[netip.Prefix]string{one[0]: "why"}}, true, "warning routes-unplaced: 1 prefix has no route; 2001:db8:1::/64: why"},
+		{routes.Report{Links: 1, Overdue: one}, true, "warning routes-overdue: 1 route stays for an overdue lease; 2001:db8:1::/64"},
 		{routes.Report{Links: 1, Silent: seven}, true, "2001:db8:1::/62\nand 2 more"},
 	} {
 		var e examination

@@ -50,6 +50,7 @@ func (s *service) keepInstalled(ctx context.Context) error {
 			s.kernelFailed(err)
 			stale, rested = nil, time.After(kernelPause)
 		}
+		s.reportOverdue()
 		if err := s.out.flush(); err != nil {
 			return err
 		}
@@ -57,6 +58,20 @@ func (s *service) keepInstalled(ctx context.Context) error {
 			s.setReady()
 		}
 	}
+}
+
+// reportOverdue logs when the first lease becomes overdue, and when the last one has been renewed or has ended.
+func (s *service) reportOverdue() {
+	var overdue bool
+	s.with(func(t *table.Table) { overdue = t.Overdue() > 0 })
+	switch {
+	case overdue == s.overdue:
+	case overdue:
+		s.log.Warn("leases are overdue: the servers extend them without news from the DHCP server, so their routes stay; see leasehold sources on a node")
+	default:
+		s.log.Info("no lease is overdue any more")
+	}
+	s.overdue = overdue
 }
 
 // kernelFailed handles an error that may pass, as when thousands of interfaces are made while they are listed. The kernel is read again,

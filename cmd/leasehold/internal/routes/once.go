@@ -21,6 +21,7 @@ type Report struct {
 	Differ        int                     // routes that were changed, or would be
 	Unplaced      map[netip.Prefix]string // why; also those that the kernel has refused
 	Silent        []netip.Prefix          // routes whose next hop does not answer
+	Overdue       []netip.Prefix          // according to the state file; only Examine sets it
 }
 
 // Examine asks the servers once, and compares their leases with the kernel's routes. It changes nothing.
@@ -36,7 +37,20 @@ func Examine(ctx context.Context, cfg config.Routes) (_ Report, err error) {
 		return Report{}, err
 	}
 	s.dryRun = true
-	return s.once(ctx)
+	report, err := s.once(ctx)
+	report.Overdue = savedOverdue(cfg.StateFile, time.Now())
+	return report, err
+}
+
+// savedOverdue returns the prefixes that the service has found overdue. One answer cannot show that: the lease looks like one near its end.
+func savedOverdue(stateFile string, now time.Time) (prefixes []netip.Prefix) {
+	saved, _ := readState(stateFile, now) // only the service's user and root may read it
+	for _, l := range saved {
+		if l.Overdue && l.Until.After(now) {
+			prefixes = append(prefixes, l.Prefix)
+		}
+	}
+	return prefixes
 }
 
 // onceRounds is how often a single run asks if no server answers: an election may be under way.

@@ -45,6 +45,7 @@ type service struct {
 	// Of the goroutine that installs.
 	silent  map[table.Route]bool
 	refused map[netip.Prefix]bool // reported already
+	overdue bool                  // reported already
 	failing rate.Sometimes        // logs errors of the kernel
 
 	mu    sync.Mutex

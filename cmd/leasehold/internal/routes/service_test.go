@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"maps"
 	"net"
 	"net/netip"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -18,6 +20,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/routes/table"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/logtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	lq "github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
 )
@@ -29,6 +32,8 @@ type site struct {
 	removed int
 	ends    map[int]time.Time // of the server's leases, by customer
 	gone    bool              // the server
+	away    bool              // the agent: leases that have run out are overdue
+	log     logtest.Buffer
 	queries int
 	busy    int // so many lists of the interfaces fail
 	wasted  int // connections to a server that is silent
@@ -110,9 +115,13 @@ func (s *site) answer(c net.Conn) {
 	s.with(func() {
 		s.queries++
 		for n, end := range s.ends {
-			if left := uint32(max(time.Until(end), 0) / time.Second); left > 0 {
+			left, age := uint32(max(time.Until(end), 0)/time.Second), uint32(max(time.Since(end)+time.Minute, 0)/time.Second)
+			if left == 0 && s.away {
+				left = 60
+			}
+			if left > 0 {
 				relay := lq.Opt(47, lq.Addr("2001:db8:ff::2"), lq.RelayForw(0, "2001:db8:1::1", fmt.Sprintf("fe80::%d", n)))
-				add(kind, head, lq.ClientData(fmt.Sprint("customer", n), 0, lq.IAPrefix(fmt.Sprintf("2001:db8:%d000::/56", n), left, left), relay))
+				add(kind, head, lq.ClientData(fmt.Sprint("customer", n), age, lq.IAPrefix(fmt.Sprintf("2001:db8:%d000::/56", n), left, left), relay))
 				kind, head = dhcpv6.MessageLeasequeryData, nil
 			}
 		}
@@ -130,7 +139,7 @@ func (s *site) run(t *testing.T, stateFile string, during func(after func(d time
 	cfg, _, err := config.ParseRoutes("file", []byte("servers: [server]"), sets)
 	errtest.Must(t, err)
 	cfg.StateFile = stateFile
-	log := slog.New(slog.NewTextHandler(t.Output(), nil))
+	log := slog.New(slog.NewTextHandler(io.MultiWriter(t.Output(), &s.log), nil))
 	service, err := newService(cfg, s, log, newOutput(log))
 	errtest.Must(t, err)
 	service.client.Dial = s.dial
@@ -187,6 +196,40 @@ func TestUnseenRenewalsKeepTheRoute(t *testing.T) {
 		if s.removed != 1 || s.queries > 130 {
 			t.Errorf("%d routes were removed, and %d queries sent", s.removed, s.queries)
 		}
+		if strings.Contains(s.log.String(), "overdue") {
+			t.Error("a lease that is renewed is reported as overdue")
+		}
+	})
+}
+
+// Leases of a minute are overdue for an hour. Their routes stay without a gap, one query a minute serves all, and the log says why once.
+func TestOverdueLeasesKeepTheirRoutes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		file, s := filepath.Join(t.TempDir(), "state"), &site{routes: map[netip.Prefix]table.Route{}, ends: map[int]time.Time{}, away: true}
+		for n := 1; n <= 9; n++ {
+			s.ends[n] = time.Now().Add(time.Duration(n) * 6 * time.Second)
+		}
+		require := func(removed, overdue, warnings, allClear int) {
+			t.Helper()
+			log := s.log.String()
+			got := []int{0, len(savedOverdue(file, time.Now())), strings.Count(log, "leases are overdue"), strings.Count(log, "no lease is overdue")}
+			s.with(func() { got[0] = s.removed })
+			if want := []int{removed, overdue, warnings, allClear}; !slices.Equal(got, want) {
+				t.Errorf("removed routes, overdue leases, warnings and all-clears: %v, want %v", got, want)
+			}
+		}
+		s.run(t, file, func(after func(time.Duration, int)) { after(time.Hour, 9) })
+		if require(0, 9, 1, 0); s.queries > 75 {
+			t.Errorf("%d queries were sent", s.queries)
+		}
+		clear(s.routes) // the router restarts
+		s.run(t, file, func(after func(time.Duration, int)) {
+			after(0, 9)
+			require(0, 9, 2, 0)
+			s.with(func() { s.away, s.ends[1] = false, time.Now().Add(2*time.Minute) })
+			after(65*time.Second, 1)
+			require(8, 0, 2, 1)
+		})
 	})
 }
 

@@ -2,6 +2,7 @@ package table
 
 import (
 	"bytes"
+	"math"
 	"net/netip"
 	"slices"
 	"time"
@@ -29,6 +30,10 @@ func (t *Table) Apply(c *requestor.Client, asked netip.Prefix, now time.Time) (n
 		l, old := found, t.leases[p.Prefix.Masked()]
 		l.Prefix, l.Until = p.Prefix.Masked(), until(p.Valid, now)
 		same := old != nil && bytes.Equal(old.DUID, c.DUID)
+		l.Lifetime = uint32(min(uint64(c.LastTransaction)+uint64(p.Valid), math.MaxUint32))
+		if same && overdue(old.Lifetime, c.LastTransaction, p.Valid) {
+			l.Lifetime, l.Overdue = old.Lifetime, true
+		}
 		if same && len(l.Levels) == 0 && !l.Address.IsValid() { // it says nothing of where the client is
 			l.Link, l.Levels, l.Address, l.AddressUntil = old.Link, old.Levels, old.Address, old.AddressUntil
 		} else if same && !l.Link.IsValid() && clientLink(l.Levels) == clientLink(old.Levels) {
@@ -46,6 +51,16 @@ func (t *Table) Apply(c *requestor.Client, asked netip.Prefix, now time.Time) (n
 	}
 	return len(t.links) > links
 }
+
+// overdue reports whether a server has moved the end of a lease without a transaction. All times are in seconds. Such a lease is older than
+// its valid lifetime, and the two add up to more than before. The slack leaves out the moment that a server needs to end a lease.
+func overdue(lifetime, age, valid uint32) bool {
+	const slack = 1
+	return lifetime > 0 && int64(age) > int64(valid)+slack && int64(age)+int64(valid) > int64(lifetime)+slack
+}
+
+// Overdue returns how many leases are overdue.
+func (t *Table) Overdue() int { return t.overdue }
 
 // until is when a lifetime in seconds ends. An infinite one (RFC 8415 7.7) ends after 136 years.
 func until(valid uint32, now time.Time) time.Time {
@@ -112,6 +127,9 @@ func (t *Table) put(l *Lease) {
 	t.remove(l.Prefix)
 	t.leases[l.Prefix], t.dirty[l.Prefix] = l, struct{}{}
 	t.version++
+	if l.Overdue {
+		t.overdue++
+	}
 	if l.Address.IsValid() {
 		t.through[l.Address] = append(t.through[l.Address], l.Prefix)
 	}
@@ -132,6 +150,9 @@ func (t *Table) remove(p netip.Prefix) {
 	delete(t.leases, p)
 	t.dirty[p] = struct{}{}
 	t.version++
+	if l.Overdue {
+		t.overdue--
+	}
 	if rest := slices.DeleteFunc(t.through[l.Address], func(o netip.Prefix) bool { return o == p }); len(rest) > 0 {
 		t.through[l.Address] = rest
 	} else {

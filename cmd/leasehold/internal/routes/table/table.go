@@ -33,6 +33,11 @@ type Lease struct {
 	Address      netip.Addr `json:"address,omitzero"`
 	AddressUntil time.Time  `json:"address_until,omitzero"`
 
+	// Lifetime is the seconds from the last transaction to the end, as first reported. Overdue is true if the server has moved the end since
+	// then without a transaction: it cannot learn whether the client has renewed.
+	Lifetime uint32 `json:"lifetime,omitempty"`
+	Overdue  bool   `json:"overdue,omitempty"`
+
 	round   uint32 // in which it was last reported
 	adopted *Route // the kernel had this route at the start, and no server has reported its lease yet
 }
@@ -75,6 +80,7 @@ type Table struct {
 	round    uint32
 	unread   map[string]bool // DUIDs of clients that this round could not read; "": any
 	version  uint64
+	overdue  int // leases
 
 	// plan.go
 	installed map[netip.Prefix]Route
