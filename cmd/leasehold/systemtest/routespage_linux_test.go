@@ -23,8 +23,10 @@ type routesPage struct {
 	t         *testing.T
 	dir       string
 	kea       *netlab.Host // pings come from here too
+	agent     *netlab.Process
 	customers []*netlab.Host
-	addresses []string // one of each customer's prefix
+	clients   []*netlab.Process // of the customers
+	addresses []string          // one of each customer's prefix
 
 	files    *netlab.Process // holds the router's file systems, which outlive its restarts
 	router   *netlab.Host
@@ -32,7 +34,7 @@ type routesPage struct {
 	services []*netlab.Process // that run on the router
 }
 
-const routesPageKea = `{ "Dhcp6": {
+const routesPageKea = `{ "Dhcp6": { %s
   "store-extended-info": true, "server-id": { "type": "EN", "enterprise-id": 32473, "identifier": "01", "persist": false },
   "interfaces-config": { "interfaces": [ "eth0/2001:db8::10" ] },
   "lease-database": { "type": "memfile", "name": "/var/lib/kea/kea-leases6.csv", "lfc-interval": 0 },
@@ -59,7 +61,7 @@ func TestRoutesPage(t *testing.T) {
 				t.Skip("runs with LEASEHOLD_INTEROP=1 (make interop)")
 			}
 			needs(t, "/usr/sbin/"+relay.program, relay.debian)
-			p := newRoutesPage(t)
+			p := newRoutesPage(t, "")
 			p.follow(relay.program)
 			p.checkBird()
 			p.checkRules()
@@ -70,7 +72,8 @@ func TestRoutesPage(t *testing.T) {
 	}
 }
 
-func newRoutesPage(t *testing.T) *routesPage {
+// newRoutesPage makes the network. timers are further keys of Kea's file, each followed by a comma.
+func newRoutesPage(t *testing.T, timers string) *routesPage {
 	for program, debian := range map[string]string{"kea-dhcp6": "kea-dhcp6-server", "dhclient": "isc-dhcp-client", "ping": "iputils-ping", "bird": "bird2"} {
 		needs(t, program, debian)
 	}
@@ -85,7 +88,7 @@ func newRoutesPage(t *testing.T) *routesPage {
 	p.files = ownFileSystems(t, clitest.Deadline(t, time.Minute), p.kea, p.dir)
 	p.run(p.kea, fmt.Sprintf(`rm -rf /etc/leasehold /var/lib/kea; mkdir -p /etc/systemd/system/enabled /var/lib/kea /run/kea
 cp %s/deploy/systemd/leasehold-routes.service /etc/systemd/system
-echo '%s' >/etc/kea/kea-dhcp6.conf`, clitest.Repository(t), routesPageKea))
+echo '%s' >/etc/kea/kea-dhcp6.conf`, clitest.Repository(t), fmt.Sprintf(routesPageKea, timers)))
 	p.boot()
 	for i := range 2 {
 		c := p.Lab.Host(fmt.Sprintf("customer%d", i+1))
@@ -99,8 +102,12 @@ ip link set wan up; ip -6 route add default via fe80::1 dev wan`, i+1, p.router.
 	p.show(p.start(p.kea, "exec kea-dhcp6 -c /etc/kea/kea-dhcp6.conf"))
 	p.AwaitReady(t)
 	p.await("Kea has a lease file", p.kea, "test -e /var/lib/kea/kea-leases6.csv")
-	p.show(p.start(p.kea, "leasehold feed kea --leases /var/lib/kea/kea-leases6.csv --kea-config /etc/kea/kea-dhcp6.conf --source kea"))
+	p.startAgent()
 	return p
+}
+
+func (p *routesPage) startAgent() {
+	p.agent = p.show(p.start(p.kea, "exec leasehold feed kea --leases /var/lib/kea/kea-leases6.csv --kea-config /etc/kea/kea-dhcp6.conf --source kea"))
 }
 
 // follow does the steps of the page with one of its relay programs, and starts the customers.
@@ -120,7 +127,8 @@ func (p *routesPage) follow(relay string) {
 	p.startRoutes()
 	for _, c := range p.customers {
 		p.awaitLink(c, "wan")
-		p.show(p.start(c, fmt.Sprintf("exec dhclient -6 -P -d -D LL --no-pid -sf /bin/true -lf /var/lib/dhcp/dhclient6.%s.leases wan", c.Name)))
+		client := fmt.Sprintf("exec dhclient -6 -P -d -D LL --no-pid -sf /bin/true -lf /var/lib/dhcp/dhclient6.%s.leases wan", c.Name)
+		p.clients = append(p.clients, p.show(p.start(c, client)))
 	}
 	for _, c := range p.customers {
 		prefix := p.await(c.Name+" has a prefix", c, fmt.Sprintf(`grep -m1 -oP 'iaprefix \K[0-9a-f:]+(?=/)' /var/lib/dhcp/dhclient6.%s.leases`, c.Name))
