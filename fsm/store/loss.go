@@ -39,7 +39,7 @@ func (src *source) foundAgain(st *statement) (found bool) {
 
 // judgeLoss decides at the end of the resync st whether the server may have lost leases that the cluster never had. It is called after judge.
 func (s *Store) judgeLoss(src *source, st *statement, end StatementEnd) {
-	t, since := &src.trust, cmp.Or(src.proof.complete, src.trust.vouched)
+	t, since := &src.trust, max(cmp.Or(src.proof.complete, src.trust.vouched), src.lastResync)
 	if st.All || since == 0 || since == never || s.wasWatched(src, st, since) {
 		return
 	}
