@@ -21,8 +21,8 @@ const (
 	MaxGrace     = 365 * 24 * time.Hour
 )
 
-// markAfter is how long, in milliseconds, Maintain leaves a lease that has run out unmarked. Agents look once a second, so a lease of a working
-// source ends before that, and subscribers get only its end.
+// markAfter is how long, in milliseconds, Maintain waits for a source's next proof before it marks leases. Agents look once a second, so a lease
+// of a working source ends before that, and subscribers get only its end.
 const markAfter = 2000
 
 // recheckAfter is how often, in milliseconds, Maintain looks at a lease that is overdue for a reason of its own: it is left out, or its second
@@ -67,12 +67,12 @@ func (s *Store) isOverdue(e *entry) bool {
 // horizon returns the time up to which Maintain handles the entries that are due.
 func (s *Store) horizon() binding.Time {
 	t := s.clock
-	if s.grace > 0 {
-		for _, src := range s.sources {
-			t = min(t, src.waitsUntil())
+	for _, src := range s.sources {
+		if until := src.waitsUntil(); s.grace > 0 && until > s.clock-markAfter {
+			t = min(t, until)
 		}
 	}
-	return max(t, s.clock-markAfter)
+	return t
 }
 
 // expire ends a lease that has run out, or keeps it as overdue. It reports whether the lease has ended.

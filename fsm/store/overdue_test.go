@@ -48,7 +48,7 @@ func TestALeaseIsOverdueUntilItsSourceIsComplete(t *testing.T) {
 		at      binding.Time
 		valid   uint32
 		changed bool
-	}{{19_000, 1, true}, {20_000, 20, false}, {22_000, 20, true}, {31_000, 20, false}, {34_000, 20, true}} {
+	}{{19_000, 1, true}, {20_000, 20, true}, {29_000, 20, false}, {34_000, 20, true}} {
 		s.now = t0 + step.at
 		s.settle()
 		s.restart(t)
