@@ -155,7 +155,9 @@ func (s *Store) Complete(index uint64, clock binding.Time, records []proof.Recor
 		}
 	}
 	for _, src := range s.sources {
-		src.advance()
+		if src.advance(); !src.resyncing { // a file that is copied back may come without a resync
+			src.reviewLoss()
+		}
 	}
 	s.contests.prune(s.clock)
 }

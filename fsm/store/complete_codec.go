@@ -14,9 +14,9 @@ import (
 //
 //	grace         8   milliseconds
 //	sources           each, by number:
-//	  flags       1   1 resynced, 2 pushed, 4 partner gone, 8 walking, 16 the suspicion has a stamp
+//	  flags       1   1 resynced, 2 pushed, 4 partner gone, 8 walking, 16 the suspicion has a stamp, 32 it is older
 //	  complete    8
-//	  suspicion       until 8, stamp 4
+//	  suspicion       until 8, after 8, began 8, stamp 4
 //	  overdue         oldest 8, then the walk's position as that of a sweep
 //	  agents      1   how many; then each, by name:
 //	    name          text
@@ -38,8 +38,8 @@ func (st *state) appendCompleteness(b []byte) []byte {
 	b = appendTime(b, st.grace)
 	for i := range st.resyncs {
 		c := &st.resyncs[i].proof
-		b = appendTime(append(b, flagsOf(c.resynced, c.pushed, c.partnerGone, c.overdue.walking, c.suspicion.kept.any)), c.complete)
-		b = binary.LittleEndian.AppendUint32(appendTime(b, c.suspicion.until), c.suspicion.kept.stamp)
+		b = appendTime(append(b, flagsOf(c.resynced, c.pushed, c.partnerGone, c.overdue.walking, c.suspicion.kept.any, c.suspicion.older)), c.complete)
+		b = binary.LittleEndian.AppendUint32(appendTime(appendTime(appendTime(b, c.suspicion.until), c.suspicion.after), c.suspicion.began), c.suspicion.kept.stamp)
 		b = append(appendPosition(appendTime(b, c.overdue.oldest), &c.overdue.at), byte(len(c.agents)))
 		for _, a := range c.agents {
 			b = append(appendText(b, []byte(a.Agent)), flagsOf(a.Runs, a.linked, a.Polls, a.renamed), byte(a.Partner))
@@ -77,8 +77,9 @@ func (s *Store) parseCompleteness(b []byte) error {
 	s.proves, s.grace = true, r.time()
 	for _, src := range s.sources {
 		c := &src.proof
-		r.flags(&c.resynced, &c.pushed, &c.partnerGone, &c.overdue.walking, &c.suspicion.kept.any)
-		c.complete, c.suspicion.until, c.suspicion.kept.stamp = r.time(), r.time(), binary.LittleEndian.Uint32(r.take(4))
+		r.flags(&c.resynced, &c.pushed, &c.partnerGone, &c.overdue.walking, &c.suspicion.kept.any, &c.suspicion.older)
+		c.complete, c.suspicion.until, c.suspicion.after, c.suspicion.began = r.time(), r.time(), r.time(), r.time()
+		c.suspicion.kept.stamp = binary.LittleEndian.Uint32(r.take(4))
 		c.overdue.oldest, c.overdue.at = r.time(), readPosition(r.take(34))
 		c.overdue.at.duid = slices.Clone(r.take(int(r.take(1)[0])))
 		for n := r.take(1)[0]; n > 0 && !r.failed; n-- {

@@ -22,9 +22,10 @@ func (src *source) counts() bool {
 	return src.proof.resynced || len(src.proof.agents) > 0 || src.family == binding.IPv4 && !src.linkless
 }
 
-// provable reports whether looks can prove anything about the source. They cannot after an import by a command, because nobody looks.
+// provable reports whether looks can prove anything about the source. They cannot after an import by a command, because nobody looks, and
+// while a sweep looks for evidence of a loss.
 func (src *source) provable(now binding.Time) bool {
-	return src.lastResync > 0 && src.trust.lostUntil <= now && (src.proof.pushed || len(src.proof.agents) > 0)
+	return src.lastResync > 0 && src.trust.lostUntil <= now && src.proof.suspicion.until <= now && (src.proof.pushed || len(src.proof.agents) > 0)
 }
 
 func (src *source) doubt() proof.Doubt { return proof.Doubt{Source: src.name, Is: true} }

@@ -260,9 +260,100 @@ func TestDoubtAboutLostLeases(t *testing.T) {
 		if lost := resync(2, tc.dataAge, tc.has...); lost != tc.lost {
 			t.Errorf("%s: in doubt %v, want %v", name, lost, tc.lost)
 		}
-		if s.now += 1000; tc.has == nil && resync(3, 100, first, second) {
-			t.Errorf("%s: in doubt after the right file is back", name)
+	}
+}
+
+func TestDoubtEndsWhenTheDataIsBack(t *testing.T) {
+	t0 := newProving().now
+	first, second, third := host4("192.0.2.1", 1, t0-30_000), host4("192.0.2.2", 2, t0-20_000), host4("192.0.2.4", 4, t0-10_000)
+	for name, tc := range map[string]struct {
+		has  []binding.Change
+		lost bool
+	}{
+		"all of it":                          {[]binding.Change{first, second, third}, false},
+		"without an older, released lease":   {[]binding.Change{first, third}, false},
+		"a backup without the newest lease":  {[]binding.Change{first, second}, true},
+		"a backup with an older transaction": {[]binding.Change{first, second, host4("192.0.2.4", 4, t0-40_000)}, true},
+		"none of it":                         {nil, true},
+	} {
+		for _, unended := range []bool{false, true} { // Kea's file comes in a resync that never ends, and its list after it
+			s := newProving()
+			resync := func(st Statement, end bool, changes ...binding.Change) string {
+				s.BeginStatement(s.index+1, s.now, "x", st)
+				if s.apply("x", st.Epoch, changes...); end {
+					s.EndStatement(s.index+1, s.now, "x", st.Epoch, 0)
+				}
+				s.restart(t)
+				s.settle()
+				s.looked("x", "a", proof.None)
+				s.now += 1000
+				return s.judged(looks{"x": {fresh("a", proof.None)}}, "192.0.2.3")
+			}
+			resync(run("a", 1), true, first, second, third)
+			st := run("a", 2)
+			if got := resync(st, true, host4("192.0.2.9", 9, s.now)); got != "? ?" {
+				t.Fatalf("after the loss: %s", got)
+			}
+			if st.Memory = 3; unended {
+				resync(st, false, tc.has...)
+				st.Memory = 4
+			}
+			if lost := resync(st, true, tc.has...) == "? ?"; lost != tc.lost {
+				t.Errorf("%s, unended %v: in doubt %v, want %v", name, unended, lost, tc.lost)
+			}
 		}
+	}
+}
+
+// An operator removes a subnet, and the server drops its leases while the agent reads it.
+func TestAWatchedLossIsNoEvidenceLater(t *testing.T) {
+	s := newProving()
+	stays := host4("192.0.2.1", 1, s.now-20_000)
+	s.state("x", run("a", 1), stays, host4("192.0.2.2", 2, s.now-10_000))
+	st := run("a", 1)
+	st.Memory = 2
+	for _, st := range []Statement{st, run("a", 3)} {
+		s.looked("x", "a", proof.None)
+		s.now += 1000
+		s.state("x", st, stays)
+		s.settle()
+		if got := s.judged(looks{"x": {fresh("a", proof.None)}}, "192.0.2.3"); got != "u u" {
+			t.Errorf("memory %d: got %s", st.Memory, got)
+		}
+	}
+}
+
+func TestAFrozenAgentHasNotWatchedItsServer(t *testing.T) {
+	s, st := newProving(), run("a", 1)
+	first := host4("192.0.2.1", 1, s.now)
+	s.state("x", st, first)
+	s.looked("x", "a", proof.None)
+	s.now += 60_000
+	st.Memory = 2
+	s.state("x", st)
+	s.settle()
+	if got := s.judged(looks{"x": {fresh("a", proof.None)}}, "192.0.2.3"); got != "? ?" {
+		t.Errorf("after the loss: got %s", got)
+	}
+	s.apply("x", st.Epoch, first)
+	s.looked("x", "a", proof.None)
+	s.settle()
+	if got := s.judged(looks{"x": {fresh("a", proof.None)}}, "192.0.2.3"); got != "u u" {
+		t.Errorf("after the file was copied back: got %s", got)
+	}
+}
+
+// A list has no date, so nothing shows that a restarted server has kept what it gave while its agent was away.
+func TestAnEmptyListAfterARestartIsInDoubt(t *testing.T) {
+	s := newProving()
+	s.state("x", run("a", 1), host4("192.0.2.1", 1, s.now))
+	s.now += 30 * 24 * 3600_000
+	s.looked("x", "a", proof.None)
+	s.settle()
+	s.now += 60_000
+	s.state("x", run("a", 2))
+	if got := s.judged(looks{"x": {fresh("a", proof.None)}}, "192.0.2.3"); got != "? ?" {
+		t.Errorf("got %s", got)
 	}
 }
 

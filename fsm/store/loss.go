@@ -16,6 +16,9 @@ import (
 type suspicion struct {
 	until binding.Time // the value for trust.lostUntil if there is evidence; 0: no suspicion
 	kept  newestKept   // the newest lease that the resync repeated unchanged
+	after binding.Time // only the leases of resyncs that began after this time are evidence: earlier losses were judged before
+	began binding.Time // and not those of resyncs that began later than this
+	older bool         // whether a missing lease came back in an older version: see noteFound
 }
 
 // newestKept is the stamp of the newest lease that a resync repeated unchanged, if there is one.
@@ -24,68 +27,101 @@ type newestKept struct {
 	stamp uint32
 }
 
-// foundAgain reports whether the resync st has repeated all leases that were missing before it. The server then has its data back.
-func (src *source) foundAgain(st *statement) (found bool) {
-	for i := range src.statements {
-		if x := &src.statements[i]; x.lost && st.seen[x.gen].before {
-			if src.stated[x.gen] > 0 {
-				return false
-			}
-			found = found || st.seen[x.gen].any
-		}
+func (k *newestKept) add(stamp uint32) {
+	if !k.any || int32(stamp-k.stamp) > 0 {
+		*k = newestKept{true, stamp}
 	}
-	return found
 }
 
-// judgeLoss decides at the end of the resync st whether the server may have lost leases that the cluster never had. It is called after judge.
-func (s *Store) judgeLoss(src *source, st *statement, end StatementEnd) {
+// noteFound records that the source has repeated the missing lease old as e, while the source is in doubt. The server may have its data back.
+func (src *source) noteFound(old, e *entry) {
+	x := &src.proof.suspicion
+	if src.trust.lostUntil == 0 || len(src.proof.agents) == 0 || old.source != src.number || x.until != 0 || !src.lacks(old.gen) {
+		return
+	}
+	if x.older = x.older || int32(e.stamp-old.stamp) < 0; e.stamp == old.stamp {
+		x.kept.add(old.stamp)
+		x.began = max(x.began, src.of(old.gen).began)
+	}
+}
+
+// reviewLoss turns the doubt back into a suspicion if missing leases were found. The sweep then decides whether the data is as new as the
+// cluster's was. What the server gave after the loss does not count: the cluster has got that.
+func (src *source) reviewLoss() {
+	if x := &src.proof.suspicion; x.until == 0 && x.kept.any && !x.older {
+		x.until, src.trust.lostUntil = src.trust.lostUntil, 0
+		if src.sweeping, src.swept = true, (position{}); src.sentences == nil {
+			src.sentences = new([256]sentence) // the sweep ends nothing
+		}
+	}
+}
+
+// judgedUpTo returns when the newest resync began whose missing leases were judged already as a loss of this agent's server.
+func (src *source) judgedUpTo(agent string) (t binding.Time) {
+	if x := &src.proof.suspicion; x.until != 0 { // the sweep has not judged them yet
+		return x.after
+	}
+	for i := range src.statements {
+		if x := &src.statements[i]; x.lost && !x.foreign(agent) {
+			t = max(t, x.began)
+		}
+	}
+	return t
+}
+
+// judgeLoss decides at the end of the resync st whether the server may have lost leases that the cluster never had. It is called after judge,
+// with the value that judgedUpTo had before.
+func (s *Store) judgeLoss(src *source, st *statement, end StatementEnd, judged binding.Time) {
 	t, since := &src.trust, max(cmp.Or(src.proof.complete, src.trust.vouched), src.lastResync)
 	if st.All || since == 0 || since == never || s.wasWatched(src, st, since) {
 		return
 	}
 	var kept newestKept
-	missing, repeated, back := false, false, false
+	missing, repeated, back, empty := false, false, false, true
 	for i := range src.statements {
 		x, seen := &src.statements[i], st.seen[src.statements[i].gen]
-		if !seen.before || x.foreign(st.Agent) {
+		if empty = empty && !seen.before; !seen.before || x.foreign(st.Agent) {
 			continue
 		}
-		missing, repeated, back = missing || x.lost && src.stated[x.gen] > 0, repeated || seen.any || src.stated[x.gen] == 0, back || seen.back
-		if seen.any && (!kept.any || int32(seen.stamp-kept.stamp) > 0) {
-			kept = newestKept{true, seen.stamp}
+		missing, repeated, back = missing || x.lost && x.began > judged && src.stated[x.gen] > 0, repeated || seen.any || src.stated[x.gen] == 0, back || seen.back
+		if seen.any {
+			kept.add(seen.stamp)
 		}
 	}
 	until := s.clock.Add(time.Duration(t.longest) * time.Second)
 	young := end.Dated && s.clock.Add(-time.Duration(end.DataAge)*time.Second) > since // the server has no data from the time of the last look
 	switch {
-	case end.Dated && back, young && !t.recalled && (missing || !repeated), missing && !repeated && !end.Dated:
+	case end.Dated && back, young && !t.recalled && (missing || !repeated), (missing || empty) && !repeated && !end.Dated:
 		t.lostUntil = until
 	case missing:
-		src.proof.suspicion = suspicion{until, kept}
+		src.proof.suspicion = suspicion{until: until, kept: kept, after: judged, began: never}
 	}
 }
 
 // wasWatched reports whether the cluster has got every lease that the server of the resync st gave, whatever the server has lost since. That
-// is so if the same agent has read the same data all the time, or if a partner's agent has. An agent that only polls has not read
-// what the server gave between two lists, but without a Memory it cannot tell a loss from releases.
+// is so if the same agent has read the same data all the time, or if a partner's agent has. An agent that polls, or whose proofs had
+// stopped, has not read what the server gave meanwhile; but without a Memory it cannot tell a loss from releases.
 func (s *Store) wasWatched(src *source, st *statement, since binding.Time) bool {
-	polls := false
+	gap := st.began-since > markAfter
 	for _, a := range src.proof.agents {
 		if a.Agent == st.Agent {
-			polls = a.Polls
+			gap = gap || a.Polls
 		} else if a.Partner.Covers() && a.Complete.Add(VouchFor) > st.began {
 			return true
 		}
 	}
 	return slices.ContainsFunc(src.statements, func(x statement) bool { // not a later resync, which may have been aborted
-		return x.gen != st.gen && x.began <= since && (x.Epoch == st.Epoch && (!polls || st.Memory == 0) || x.Memory == st.Memory && st.Memory != 0)
+		return x.gen != st.gen && x.began <= since && (x.Epoch == st.Epoch && (!gap || st.Memory == 0) || x.Memory == st.Memory && st.Memory != 0)
 	})
 }
 
 // noteKept is called by the sweep for each active lease of the source that stays.
 func (s *Store) noteKept(src *source, e packed) {
 	x := &src.proof.suspicion
-	if x.until != 0 && src.lacks(e.gen()) && e.expiry() > s.clock && (!x.kept.any || int32(e.stamp()-x.kept.stamp) >= 0) {
+	if x.until == 0 || !src.lacks(e.gen()) || e.expiry() <= s.clock {
+		return
+	}
+	if began := src.of(e.gen()).began; x.after < began && began <= x.began && (!x.kept.any || int32(e.stamp()-x.kept.stamp) >= 0) {
 		src.trust.lostUntil, *x = max(src.trust.lostUntil, x.until), suspicion{}
 	}
 }
@@ -93,12 +129,14 @@ func (s *Store) noteKept(src *source, e packed) {
 // judgeResync draws the conclusions from the resync st, which has just ended.
 func (s *Store) judgeResync(src *source, st *statement, end StatementEnd) {
 	ipv4 := src.family == binding.IPv4
-	if s.proves && ipv4 && (src.foundAgain(st) || st.Once && st.All) {
+	if s.proves && ipv4 && st.Once && st.All {
 		src.trust.lostUntil = 0
 	}
 	if st.All || len(src.proof.agents) == 1 { // its only server no longer has them
 		s.contests.removeBefore(src.number, st.began)
 	}
+	src.reviewLoss()
+	judged := src.judgedUpTo(st.Agent)
 	s.judge(src, st, end.Now)
 	switch {
 	case !s.proves:
@@ -112,6 +150,6 @@ func (s *Store) judgeResync(src *source, st *statement, end StatementEnd) {
 	case st.Once:
 		src.proof.pushed, src.trust.vouched = false, min(src.trust.vouched, s.clock)
 	case ipv4:
-		s.judgeLoss(src, st, end)
+		s.judgeLoss(src, st, end, judged)
 	}
 }

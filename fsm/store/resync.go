@@ -171,6 +171,7 @@ func (x *statement) precedes(old *entry) bool { return old.mark > x.last && old.
 
 // repeat records that the running resync has repeated a binding of an earlier generation.
 func (src *source) repeat(old *entry, e *entry) {
+	src.noteFound(old, e)
 	if src.speaker == nil || src.speaker.seen == nil || old.gen == src.speaks {
 		return
 	}
