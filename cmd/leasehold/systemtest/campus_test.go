@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
+	"strings"
 	"sync"
 	"time"
 
@@ -20,6 +21,7 @@ const (
 	campusRelays  = 5 // on each link
 	campusClients = 2500
 	campusSpare   = 500 // clients that have nothing in the beginning
+	campusShort   = 3   // seconds of a lease that runs out during a test
 )
 
 // campus is a DHCP server whose clients come, renew, move, release and let run out, at random.
@@ -27,7 +29,8 @@ type campus struct {
 	mu     sync.Mutex
 	rng    *rand.Rand
 	leases map[netip.Prefix]*campusLease
-	stated int // changes beyond the first statement
+	stated int  // changes beyond the first statement
+	still  bool // no client does anything any more
 }
 
 // campusLease is one lease; a client's are all on one link.
@@ -174,7 +177,7 @@ func (s *campus) step() []*ingestv1.Change {
 	case dice < 65: // it moves to another relay
 		return s.renew(held, relay, 86400)
 	case dice < 70: // it gets short leases
-		return s.renew(held, relay, 3)
+		return s.renew(held, relay, campusShort)
 	case dice < 80: // its address goes to a neighbour that has nothing, without an end
 		other := campusNeighbour(client, 1)
 		if p := campusAddress(campusLink(client), client, false); held[0] == p && len(s.held(other)) == 0 {
@@ -238,7 +241,7 @@ func (s *campus) Run(ctx context.Context, sink feed.Sink) error {
 		}
 		s.mu.Lock()
 		var news []*ingestv1.Change
-		for range 10 {
+		for i := 0; i < 10 && !s.still; i++ {
 			news = append(news, s.step()...)
 		}
 		s.stated += len(news)
@@ -247,6 +250,20 @@ func (s *campus) Run(ctx context.Context, sink feed.Sink) error {
 			return err
 		}
 	}
+}
+
+// settle ends the changes, and returns the leases that outlast the test, by address or prefix. Run goes on.
+func (s *campus) settle() map[string]campusLease {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.still = true
+	lasting := map[string]campusLease{}
+	for p, l := range s.leases {
+		if l.valid != campusShort {
+			lasting[strings.TrimSuffix(p.String(), "/128")] = *l
+		}
+	}
+	return lasting
 }
 
 // changes is how many changes were stated beyond the first statement.

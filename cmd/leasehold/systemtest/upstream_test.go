@@ -115,13 +115,20 @@ func TestClusterFedFromAnother(t *testing.T) {
 		}
 		awaitChanges(t, server, "with all nodes")
 	}
-	stop()
-	if err := <-fed; !errors.Is(err, context.Canceled) {
-		t.Fatalf("the feeder ended with %v", err)
-	}
+	// The feeder goes on: without its looks the short leases would stay overdue, and be told as if they were renewed all the time.
+	lasting := server.settle()
+	clitest.Until(t, clitest.Deadline(t, time.Minute), "the original has the lasting leases, and no others", func() bool {
+		return maps.EqualFunc(lasting, survey(t, original.Nodes[0]).bindings, func(l campusLease, b *adminv1.Binding) bool {
+			return bytes.Equal(campusDUID(l.client), b.GetDuid()) && l.valid == b.GetValid()
+		})
+	})
 	t.Logf("%d changes beyond the first statement", server.changes())
 	for _, c := range copies {
 		c.requireEqual(t, original)
+	}
+	stop()
+	if err := <-fed; !errors.Is(err, context.Canceled) {
+		t.Fatalf("the feeder ended with %v", err)
 	}
 }
 
