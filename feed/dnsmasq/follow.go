@@ -303,6 +303,7 @@ func (f *follower) acceptFile(ctx context.Context, c *content, whole bool) error
 	s := parseLeasesBy(parse, c.text)
 	copied := whole && f.source.known.writers.copied()
 	s.replaced, s.first = f.hold(c) || copied, !f.canResync()
+	s.foreign4 = s.replaced && f.source.config.IPv4
 	if f.source.known.number == 0 {
 		f.source.known.number = feed.NewMemory()
 	}

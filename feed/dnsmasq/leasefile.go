@@ -121,6 +121,10 @@ type survey struct {
 	first    bool                     // the first whole file of a Run: nobody saw who wrote it; parseLeases does not know
 	order    []netip.Addr             // the addresses in the order of the file
 	damage   int                      // how many lines are damaged so much that not even the address can be read
+
+	// foreign4 means that an IPv4 file was replaced. It has no DUID that shows a new beginning, and the file before may have had leases that
+	// were never read. So dnsmasq may have lost leases, whatever the new file lacks.
+	foreign4 bool
 }
 
 // errNoClient says that a lease has no DUID, and that it is not known from before.

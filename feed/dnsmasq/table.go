@@ -163,7 +163,8 @@ func (k *leaseTable) applyFile(s *survey, whole bool, asked, written time.Time) 
 	lacked := map[netip.Addr]bool{}
 	begun := k.server != "" && s.server != k.server // without its leases: dnsmasq keeps its DUID beside them
 	k.doubt = k.doubt || begun || s.replaced && k.cut(s) > 0 || s.damage > k.damage
-	forgot, newest := k.forgot(s, asked.Unix()), k.newest(s)
+	forgot, newest := k.forgot(s, asked.Unix()) || s.foreign4, k.newest(s)
+	d.forgot = s.foreign4
 	if k.server = s.server; k.memory != nil {
 		k.memory.server = serverFacts{s.server, k.writers.keptOpen}
 	}

@@ -291,7 +291,7 @@ func TestDoubtEndsWhenTheDataIsBack(t *testing.T) {
 			}
 			resync(run("a", 1), true, first, second, third)
 			st := run("a", 2)
-			if got := resync(st, true, host4("192.0.2.9", 9, s.now)); got != "? ?" {
+			if got := resync(st, true); got != "? ?" {
 				t.Fatalf("after the loss: %s", got)
 			}
 			if st.Memory = 3; unended {
@@ -305,21 +305,20 @@ func TestDoubtEndsWhenTheDataIsBack(t *testing.T) {
 	}
 }
 
-// An operator removes a subnet, and the server drops its leases while the agent reads it.
-func TestAWatchedLossIsNoEvidenceLater(t *testing.T) {
+// An operator removes a subnet, and its leases stay missing for longer than the doubt lasts.
+func TestALossIsJudgedOnce(t *testing.T) {
 	s := newProving()
 	stays := host4("192.0.2.1", 1, s.now-20_000)
 	s.state("x", run("a", 1), stays, host4("192.0.2.2", 2, s.now-10_000))
-	st := run("a", 1)
-	st.Memory = 2
-	for _, st := range []Statement{st, run("a", 3)} {
+	for n, want := range []string{"? ?", "u u"} {
 		s.looked("x", "a", proof.None)
 		s.now += 1000
-		s.state("x", st, stays)
+		s.state("x", run("a", uint64(n+2)), stays)
 		s.settle()
-		if got := s.judged(looks{"x": {fresh("a", proof.None)}}, "192.0.2.3"); got != "u u" {
-			t.Errorf("memory %d: got %s", st.Memory, got)
+		if got := s.judged(looks{"x": {fresh("a", proof.None)}}, "192.0.2.3"); got != want {
+			t.Errorf("resync %d: got %s, want %s", n, got, want)
 		}
+		s.byName["x"].trust.lostUntil = 0
 	}
 }
 

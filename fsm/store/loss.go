@@ -99,19 +99,16 @@ func (s *Store) judgeLoss(src *source, st *statement, end StatementEnd, judged b
 }
 
 // wasWatched reports whether the cluster has got every lease that the server of the resync st gave, whatever the server has lost since. That
-// is so if the same agent has read the same data all the time, or if a partner's agent has. An agent that polls, or whose proofs had
-// stopped, has not read what the server gave meanwhile; but without a Memory it cannot tell a loss from releases.
+// is so if the same agent has read the same data all the time, or if a partner's agent has. A running agent is not enough: it may have
+// been frozen, or between two lists. But one without a Memory cannot tell a loss from releases.
 func (s *Store) wasWatched(src *source, st *statement, since binding.Time) bool {
-	gap := st.began-since > markAfter
 	for _, a := range src.proof.agents {
-		if a.Agent == st.Agent {
-			gap = gap || a.Polls
-		} else if a.Partner.Covers() && a.Complete.Add(VouchFor) > st.began {
+		if a.Agent != st.Agent && a.Partner.Covers() && a.Complete.Add(VouchFor) > st.began {
 			return true
 		}
 	}
 	return slices.ContainsFunc(src.statements, func(x statement) bool { // not a later resync, which may have been aborted
-		return x.gen != st.gen && x.began <= since && (x.Epoch == st.Epoch && (!gap || st.Memory == 0) || x.Memory == st.Memory && st.Memory != 0)
+		return x.gen != st.gen && x.began <= since && (x.Epoch == st.Epoch && st.Memory == 0 || x.Memory == st.Memory && st.Memory != 0)
 	})
 }
 
