@@ -118,10 +118,10 @@ bench: build ## the benchmark, beside its references in the same run; it fails i
 FAULT_PARTS := faults-kea-files faults-kea-pair faults-path-60s faults-path-15s faults-path-5s
 faults: DEBIAN += buildah
 faults: export LEASEHOLD_WHOLE = 1
-faults: packages ## make test at its whole size; then what lasts too long for it: interrupted paths, two Keas cut apart, a million leases, what takes long to compile
-	$(call parts,$(TEST_PARTS) $(FAULT_PARTS),faults-long faults-elections)
+faults: packages ## make test at its whole size; then what lasts too long for it: interrupted paths, two Keas cut apart, a million leases, what takes long to compile, an hour of faults with real servers
+	$(call parts,$(TEST_PARTS) $(FAULT_PARTS),faults-long faults-elections faults-history)
 
-.PHONY: faults-kea-files faults-kea-pair faults-long faults-elections
+.PHONY: faults-kea-files faults-kea-pair faults-long faults-elections faults-history
 faults-path-%: test-tools
 	LEASEHOLD_OUTAGE=$* CGO_ENABLED=0 $(PART) -timeout 10m -run '^TestInterruptedPath$$' ./protocol/bulk
 	$(PASSED)
@@ -141,6 +141,10 @@ faults-long: test-tools
 
 faults-elections: test-tools
 	LEASEHOLD_LONG=1 CGO_ENABLED=0 $(PART) -timeout 40m -run '^(TestUDPWhileTheLeaderIsKilled|TestLeaderLinkDown|TestLeaderOfMixedClusterIsReplaced|TestNoElectionUnderLoad|TestNoElectionByARejectedFollower|TestNoElectionWithDelay)$$' ./cmd/leasehold/systemtest
+	$(PASSED)
+
+faults-history: test-tools
+	LEASEHOLD_LONG=1 LEASEHOLD_SOAK=1h CGO_ENABLED=0 $(PART) -timeout 75m -run '^TestRandomHistoryWithRealServers$$' ./cmd/leasehold/systemtest
 	$(PASSED)
 
 # No part of make test: Debian replaces these packages, so the result can change without a commit.
