@@ -349,3 +349,30 @@ func TestScriptReportsAnEndLate(t *testing.T) {
 		}
 	}
 }
+
+// TestReplacedIPv4File: a lease that is missing in the middle of a new file looks like a release, but dnsmasq never replaces its file.
+func TestReplacedIPv4File(t *testing.T) {
+	path, expires := filepath.Join(t.TempDir(), "leases"), time.Now().Unix()+3600
+	source, err := New(Config{Leases: path, IPv4: true})
+	errtest.Must(t, err)
+	sink := leasetest.NewSink(time.Time{})
+	f := &follower{source: source, sink: sink, due: true}
+	defer f.release()
+	replace := func(clients ...int) leasetest.Seen {
+		var text []byte
+		for _, n := range clients {
+			text = fmt.Appendf(text, "%d 02:00:00:00:00:0%d 192.0.2.%[2]d * *\n", expires, n)
+		}
+		errtest.Must(t, os.WriteFile(path+".new", text, 0o600))
+		errtest.Must(t, os.Rename(path+".new", path))
+		errtest.Must(t, f.checkFile(t.Context()))
+		f.asked = f.asked.Add(-cutSettleTime)
+		errtest.Must(t, f.checkFile(t.Context()))
+		errtest.Must(t, f.resyncIfDue(t.Context()))
+		return sink.Seen()
+	}
+	before := replace(1, 2, 3)
+	if after := replace(1, 3); after.Begun.Memory == before.Begun.Memory || len(after.Leases) != 3 {
+		t.Errorf("memory %d after %d, %d leases, want 3; %v", after.Begun.Memory, before.Begun.Memory, len(after.Leases), after.Steps)
+	}
+}
