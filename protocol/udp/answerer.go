@@ -5,6 +5,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/udp/datagram"
 )
 
@@ -43,23 +44,23 @@ func (a *answerer) run() {
 	}
 }
 
-// answerBatch answers queries over UDP from one view of the state. Each query waits for the view no longer than Config.Hold.
+// answerBatch answers queries over UDP from one view of the state, and drops those that have waited for Config.Hold.
+//
+// It waits for the view as long as the newest query can. With the deadline of the oldest, a backlog would never end: each attempt would have
+// only the time between two queries.
 func (a *answerer) answerBatch(l *queryBatch) {
-	began := l.questions[0].arrived
-	for len(l.questions) > 0 {
-		now := l.questions
-		if a.open(now, now[0].arrived.Add(a.server.config().Hold)) {
-			now = a.expired(l)
+	queries, hold := l.questions, a.server.config().Hold
+	late := 0
+	if a.open(queries, queries[len(queries)-1].arrived.Add(hold)) {
+		for now := time.Now(); late < len(queries) && now.Sub(queries[late].arrived) >= hold; late++ {
+			a.server.metrics.discard(leasequery.DiscardNotFresh, 1)
 		}
-		a.family.answer(now)
-		a.flush()
-		a.record.flush()
-		a.family.close()
-		a.room.mu.Lock()
-		l.questions = append(l.questions[:0], l.questions[len(now):]...)
-		a.room.mu.Unlock()
 	}
-	a.server.metrics.seconds.Observe(time.Since(began).Seconds())
+	a.family.answer(queries[late:])
+	a.flush()
+	a.record.flush()
+	a.family.close()
+	a.server.metrics.seconds.Observe(time.Since(queries[0].arrived).Seconds())
 }
 
 // newAnswerer returns an answerer with a queue and a writer of its own.
@@ -79,34 +80,18 @@ func newAnswerer(s *Server, conn *net.UDPConn) (*answerer, error) {
 	return a, err
 }
 
-// open gets a view of the state for queries over UDP, and waits for it until the deadline. late is true when the deadline
-// has passed: for queries that came later there may still be a view. If there is no view for another reason, there is none
-// for any query.
-func (a *answerer) open(queries []query, deadline time.Time) (late bool) {
+// open gets a view of the state for queries over UDP, and waits for it until the deadline. It reports whether there is one.
+func (a *answerer) open(queries []query, deadline time.Time) bool {
 	ctx, cancel := context.WithDeadline(context.Background(), deadline)
 	defer cancel()
 	a.room.waiting(time.Now())
 	defer a.room.waiting(time.Time{})
-	err := a.family.open(ctx, queries)
-	switch {
-	case err == nil:
-		a.server.metrics.views.Inc()
-	case ctx.Err() != nil:
-		return true
-	default:
+	if err := a.family.open(ctx, queries); err != nil {
 		a.server.log.Debug("cannot answer leasequeries over UDP; dropping them", "error", err)
+		return false
 	}
-	return false
-}
-
-// expired returns the queries over UDP that have waited for Config.Hold: at least the first.
-func (a *answerer) expired(l *queryBatch) []query {
-	now := time.Now()
-	n := 1
-	for n < len(l.questions) && now.Sub(l.questions[n].arrived) >= a.server.config().Hold {
-		n++
-	}
-	return l.questions[:n]
+	a.server.metrics.views.Inc()
+	return true
 }
 
 // added sends the collected answers if there is no room for another. full says that a writer has none.
