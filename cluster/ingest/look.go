@@ -17,6 +17,13 @@ import (
 // maxKeys is how many keys one Look carries. Further queries need a look at all leases.
 const maxKeys = 256
 
+const (
+	// slowLook is how long a query over UDP waits for a look by default.
+	slowLook = 400 * time.Millisecond
+	// slowLooksShown is after how many slow looks in a row operators see the problem SlowLooks.
+	slowLooksShown = 3
+)
+
 // looks is the state of a session's requests for a look. One is outstanding at a time. The requests that come meanwhile share the next one,
 // because the outstanding look may have begun before them.
 type looks struct {
@@ -27,12 +34,14 @@ type looks struct {
 	next   *round       // not sent yet; nil if nobody waits
 	sent   *round       // not answered yet; nil if there is none
 	newest proof.Record // the newest proof, without the source and the agent; Complete is 0 before the first
+	slow   int          // how many of the last looks in a row took longer than slowLook
 }
 
 // round is one Look and its answer.
 type round struct {
 	keys   []proof.Key
 	all    bool
+	asked  time.Time // of the first request
 	sentAt time.Time
 	clock  binding.Time // cluster time when it was sent: the agent's look begins later, so no clock of the agent matters
 
@@ -49,7 +58,7 @@ func (k *looks) ask(keys []proof.Key, patience time.Duration) *round {
 		return nil
 	}
 	if k.next == nil {
-		k.next = &round{done: make(chan struct{})}
+		k.next = &round{asked: time.Now(), done: make(chan struct{})}
 	}
 	for _, key := range keys {
 		if key.Kind == proof.Other || len(k.next.keys) == maxKeys {
@@ -104,6 +113,9 @@ func (l *localSession) takeLooked(in *ingestv1.Looked) error {
 	for _, p := range look.LeftOut {
 		r.looked.LeftOut = append(r.looked.LeftOut, p.String())
 	}
+	if k.slow++; time.Since(r.asked) <= slowLook {
+		k.slow = 0
+	}
 	close(r.done)
 	k.sent = nil
 	k.signal()
@@ -115,6 +127,13 @@ func (k *looks) proven() proof.Record {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.newest
+}
+
+// tooSlow reports whether the agent answers, but too late for the queries that wait.
+func (k *looks) tooSlow() bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.slow >= slowLooksShown
 }
 
 // lookFromWire converts an agent's answer. What it cannot read counts against the proof.

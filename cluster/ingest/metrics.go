@@ -49,7 +49,7 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 	}
 	if r != nil {
 		r.MustRegister(m.sessions, m.forwarded, m.changes, m.refused, m.chainless, m.acks, m.invalid, m.rewinds)
-		for _, reason := range []string{LostLeases, SharedName, PairCut, SameAgent, NoAgent} {
+		for _, reason := range []string{LostLeases, SharedName, PairCut, SameAgent, SlowLooks, NoAgent} {
 			r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: MetricTroubled, ConstLabels: prometheus.Labels{"reason": reason},
 				Help: "Agents whose source needs attention, as the leader sees it: `leasehold sources` says why."}, func() float64 {
 				if x := m.reports.Load(); x != nil {

@@ -2,6 +2,7 @@ package ingest
 
 import (
 	"context"
+	"log/slog"
 	"net/netip"
 	"sync"
 	"sync/atomic"
@@ -122,5 +123,18 @@ func TestARequestDoesNotJoinALookThatHasBegun(t *testing.T) {
 	}
 	if k.ask(keys, 0) != nil {
 		t.Error("a request waits for an agent that is late")
+	}
+}
+
+func TestSlowLooksAreShownUntilOneIsInTime(t *testing.T) {
+	l, r := &localSession{}, newReports(slog.New(slog.DiscardHandler), nil)
+	l.ipv4.Store(true)
+	r.take(l, &ingestv1.Report{Instance: "a"})
+	for i, took := range []time.Duration{time.Hour, time.Hour, time.Hour, -time.Hour} {
+		l.looks.sent = &round{asked: time.Now().Add(-took), done: make(chan struct{})}
+		errtest.Must(t, l.takeLooked(&ingestv1.Looked{}))
+		if problems := r.list()[0].Report.GetProblems(); (len(problems) == 1 && problems[0].GetCode() == SlowLooks) != (i == 2) {
+			t.Errorf("after look %d: %v", i, problems)
+		}
 	}
 }

@@ -20,6 +20,7 @@ const (
 	SharedName = "shared-name" // two DHCP servers that do not share their leases use the same source name
 	PairCut    = "pair-cut"    // both DHCP servers of a pair are in the state partner-down, so each assigns leases without the other
 	SameAgent  = "same-agent"  // two agents of a source use the same instance name
+	SlowLooks  = "slow-looks"  // the agent of a DHCPv4 server proves too late for queries over UDP that there is no lease
 )
 
 // trouble is why the leases of a source need an operator's attention: the reason, and a text for the operator.
@@ -40,7 +41,7 @@ func away(r *ingestv1.Report) bool { return r.GetAway() || r.Away == nil && r.Ge
 func unpaired(r *ingestv1.Report) bool { return r.GetPairState() == "" && !away(r) }
 
 // troubles returns why the leases of an agent need an operator's attention. agents has the newest reports of all agents of its source.
-func troubles(source, instance string, agents []Report, comparisons []store.Comparison) (out []trouble) {
+func troubles(source, instance string, agents []Report, comparisons []store.Comparison, now time.Time) (out []trouble) {
 	connected := func(instance string) *ingestv1.Report {
 		if i := slices.IndexFunc(agents, func(a Report) bool { return a.Connected && a.Report.GetInstance() == instance }); i >= 0 {
 			return agents[i].Report
@@ -60,7 +61,7 @@ func troubles(source, instance string, agents []Report, comparisons []store.Comp
 		if c.Agent != instance {
 			continue
 		}
-		if c.Missing > 0 {
+		if c.Missing > 0 && (c.Until == 0 || now.UnixMilli() < int64(c.Until)) {
 			until := "some never expire"
 			if c.Until != 0 {
 				until = "the last at " + time.UnixMilli(int64(c.Until)).UTC().Format(time.RFC3339)
@@ -95,7 +96,7 @@ func (r *reports) troubles(key reporter) []trouble {
 			agents = append(agents, x.Report)
 		}
 	}
-	return troubles(key.source, key.instance, agents, comparisons)
+	return troubles(key.source, key.instance, agents, comparisons, r.now())
 }
 
 // look updates the troubles of an agent that feeds this cluster, and logs each that begins or ends. The lock is held.
@@ -104,6 +105,10 @@ func (r *reports) look(key reporter, k *storedReport) {
 	if k.turns > 1 && r.now().Sub(k.turned) < turnTime { // the two servers may have different leases, so other problems may be false
 		now = []trouble{{SameAgent, fmt.Sprintf("two agents called %s feed this source, perhaps with copied files: give one of them a different `instance`, "+
 			"and another source name if the two DHCP servers do not share their leases", key.instance)}}
+	}
+	if k.session != nil && k.session.ipv4.Load() && k.session.looks.tooSlow() {
+		now = append(now, trouble{SlowLooks, fmt.Sprintf("a look at this server takes longer than %v, so queries for free addresses may get no answer: "+
+			"check the load and the disks of the agent's machine and of the nodes, and the network between them", slowLook)})
 	}
 	has := func(all []trouble, reason string) bool {
 		return slices.ContainsFunc(all, func(t trouble) bool { return t.reason == reason })

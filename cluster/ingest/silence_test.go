@@ -2,6 +2,7 @@ package ingest
 
 import (
 	"testing"
+	"time"
 
 	"github.com/leasehold/leasehold/fsm/store"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
@@ -26,9 +27,17 @@ func TestStoppedServerOfAPairIsNoStranger(t *testing.T) {
 		agent := func(instance string, r *ingestv1.Report) Report {
 			return Report{Connected: true, Report: &ingestv1.Report{Instance: instance, Away: r.Away, Trouble: r.Trouble, PairState: r.PairState}}
 		}
-		got := troubles("kea", "a", []Report{agent("a", tc.a), agent("b", tc.b)}, []store.Comparison{{Agent: "a", Others: []store.Others{{Agent: "b", Bindings: 1}}}})
+		got := troubles("kea", "a", []Report{agent("a", tc.a), agent("b", tc.b)}, []store.Comparison{{Agent: "a", Others: []store.Others{{Agent: "b", Bindings: 1}}}}, time.Now())
 		if shared := len(got) == 1 && got[0].reason == SharedName; shared != tc.shared || len(got) > 1 {
 			t.Errorf("%s: %v", name, got)
 		}
+	}
+}
+
+func TestLostLeasesAreNoTroubleAfterTheirEnd(t *testing.T) {
+	agents := []Report{{Connected: true, Report: &ingestv1.Report{Instance: "a"}}}
+	lost := []store.Comparison{{Agent: "a", Missing: 2, Until: 5000}}
+	if before, after := troubles("kea", "a", agents, lost, time.UnixMilli(4999)), troubles("kea", "a", agents, lost, time.UnixMilli(5000)); len(before) != 1 || len(after) != 0 {
+		t.Errorf("before their end: %v; after it: %v", before, after)
 	}
 }

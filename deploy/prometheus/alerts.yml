@@ -104,6 +104,12 @@ groups:
         annotations:
           summary: "{{ $labels.subject }}: Two sources have the same IPv4 addresses in their pools. A cluster has one address space."
           description: "If both give one address to different clients, queries get the newer lease, or no answer. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#pools-overlap."
+      - alert: LeaseholdSourceSlow
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-slow\"})"
+        for: 300s
+        annotations:
+          summary: "{{ $labels.subject }}: A DHCPv4 query that finds no lease waits 0.4 s for the agents to look at their servers. An agent's last looks took longer."
+          description: "Queries for free addresses of its server, and for unknown clients, may get no answer. Leases in force are answered. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-slow."
       - alert: LeaseholdSourceSilent
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-silent\"})"
         for: 0s

@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/feed/leasetest"
 	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/protocol/udp"
 )
 
 // proofLab is a cluster of three nodes with real DHCP servers and their agents. The test is the relay of all clients, and asks the nodes.
@@ -239,6 +240,6 @@ func (l *proofLab) awaitAnswer(n *nsNode, address netip.Addr, want ...answer4) {
 			told = time.Now()
 			l.t.Logf("%s still no answer for %v; leasehold sources: %v\n%s", told.Format(eventTime), address, err, out)
 		}
-		return slices.Contains(want, answerWithin(l.asker.byAddress(n, address), 500*time.Millisecond))
+		return slices.Contains(want, answerWithin(l.asker.byAddress(n, address), udp.DefaultHold))
 	})
 }

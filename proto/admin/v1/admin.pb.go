@@ -2361,7 +2361,7 @@ func (x *Agent) GetCertificate() *CertificateEnd {
 type Problem struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The type of problem. An agent reports "unreadable", "no-relay-data" or "notice". The leader detects "no-agent", "lost-leases",
-	// "shared-name", "same-agent" and "pair-cut".
+	// "shared-name", "same-agent", "slow-looks" and "pair-cut".
 	Code          string `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`
 	Text          string `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"` // description for operators
 	unknownFields protoimpl.UnknownFields

@@ -102,6 +102,11 @@ func sourceRules() []Rule {
 		Cure:     "If the servers are a pair, give their agents one source name. If one name is old, run `leasehold sources forget SOURCE --all`. Two networks need two clusters.",
 		Commands: []string{"leasehold links"},
 	}, {
+		ID: "source-slow", About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: problem("The agent of %s answers too slowly", ingest.SlowLooks),
+		Means:  "A DHCPv4 query that finds no lease waits 0.4 s for the agents to look at their servers. An agent's last looks took longer.",
+		Effect: "Queries for free addresses of its server, and for unknown clients, may get no answer. Leases in force are answered.",
+		Cure:   "Check the load and the disks of the agent's machine and of the nodes, and the network between them. Over a long distance, raise `udp.hold`.",
+	}, {
 		ID: "source-proves-less", About: Source, Severity: Note, Find: sourceProvesLess,
 		Means:  "The way in which a DHCPv4 server is fed cannot prove for every query that there is no lease.",
 		Effect: "With an old agent, a new lease may be called free for a moment. Otherwise some queries that find no lease get no answer.",
