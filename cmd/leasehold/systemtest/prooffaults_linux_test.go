@@ -39,7 +39,7 @@ func (h *proofHistory) disturb(s *proofSite) {
 	v := s.servers[h.random.IntN(len(s.servers))]
 	h.disturbed[s] = true
 	if len(s.servers) == 2 && h.random.IntN(3) == 0 {
-		if h.cut = !h.cut; h.cut {
+		if h.cut.Store(!h.cut.Load()); h.cut.Load() {
 			h.note("pair cut", s.name)
 			h.Lab.CutBoth(s.servers[0].host, s.servers[1].host)
 		} else {
@@ -119,7 +119,7 @@ func (h *proofHistory) startNodes() {
 // heal ends all faults, and waits until every node answers for a free address of every site.
 func (h *proofHistory) heal() {
 	h.Lab.Heal()
-	h.cut = false
+	h.cut.Store(false)
 	for _, s := range h.sites {
 		for _, v := range s.servers {
 			h.bringAgentBack(v)

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -26,7 +27,7 @@ type proofHistory struct {
 	*proofLab
 	random    *rand.Rand
 	faults    map[string]int
-	cut       bool
+	cut       atomic.Bool
 	lost      map[*proofSite]time.Time // when a site has last lost a file, since the last healing
 	disturbed map[*proofSite]bool      // since the last healing
 
@@ -103,7 +104,8 @@ func (h *proofHistory) live(ctx context.Context, random *rand.Rand, s *proofSite
 	for at := 0; historyPause(ctx, 80*time.Millisecond); {
 		i, answered := random.IntN(len(clients)), true
 		server, address := s.servers[at].host, h.book.held(clients[i])
-		switch releases := random.IntN(5) == 0; {
+		// TCP delivers the lease4-del of a cut pair late, and the partner then deletes a newer lease: see Limits in docs/ipv4.md.
+		switch releases := random.IntN(5) == 0 && (len(s.servers) == 1 || !h.cut.Load()); {
 		case time.Since(released[i]) < time.Second: // nothing answers a DHCPRELEASE, and a Kea with threads could let the next message pass it
 		case !address.IsValid():
 			if !s.free.IsValid() { // a subscriber cannot tell a late end of a client's former lease from an end of its new one
