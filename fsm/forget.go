@@ -16,17 +16,25 @@ const StatementLevel = provenLevel
 const PassLevel = boundedLevel
 
 // The payload of a forget entry is the source's name and the agent's name, each after its length, and one octet of flags. The flag
-// forgetMissing limits the entry to missing leases.
-const forgetMissing = 1
+// forgetMissing limits the entry to missing leases, and forgetKeep ends none.
+const (
+	forgetMissing = 1
+	forgetKeep    = 2
+)
 
 // AppendForget appends a log entry that ends bindings of a source at an operator's request: see store.Forget. The entry needs format level
-// StatementLevel or higher. The error wraps binding.ErrInvalid.
+// StatementLevel or higher, and ProofLevel with Keep. The error wraps binding.ErrInvalid.
 func AppendForget(dst []byte, source string, what store.Forget) ([]byte, error) {
 	if source == "" || len(source) > MaxSource || len(what.Agent) > MaxSource {
 		return dst, fmt.Errorf("%w: names of %d and %d octets, want 1 to %d", binding.ErrInvalid, len(source), len(what.Agent), MaxSource)
 	}
 	flags := byte(0)
-	if what.Missing {
+	switch {
+	case what.Keep && (what.Missing || what.Agent == ""):
+		return dst, fmt.Errorf("%w: to keep the leases, name an agent and nothing else", binding.ErrInvalid)
+	case what.Keep:
+		flags = forgetKeep
+	case what.Missing:
 		flags = forgetMissing
 	}
 	return append(appendText(appendText(appendEntryHeader(dst, TypeForget), source), what.Agent), flags), nil
@@ -37,7 +45,7 @@ func (f *FSM) applyForget(e opened, r *Result) error {
 	name := string(c.octets(MaxSource, "source name"))
 	what := store.Forget{Agent: string(c.octets(MaxSource, "agent"))}
 	flags := c.octet("flags")
-	if flags&^forgetMissing != 0 {
+	if what.Keep = flags == forgetKeep && what.Agent != "" && f.level.Load() >= proofLevel; flags&^forgetMissing != 0 && !what.Keep {
 		c.fail("flags")
 	}
 	if err := c.err(); err != nil {

@@ -48,7 +48,7 @@ func (s *Service) addDoubt(out *adminv1.SourcesResponse, states []fsm.SourceStat
 const noList = "it has not sent a full list of its leases yet"
 
 func mayHaveLost(x *fsm.SourceState) string {
-	return fmt.Sprintf("its server may have lost leases that it gave while no agent ran; these can last until %s. If it has lost none, run: "+
+	return fmt.Sprintf("its server may have lost leases that no agent had read; these can last until %s. If it has lost none, run: "+
 		"leasehold sources forget %s --missing", instant(x.LostUntil), x.Name)
 }
 
@@ -89,9 +89,13 @@ func incomplete(x *fsm.SourceState, status *proof.Status, p *adminv1.Source, now
 		}
 		why = fmt.Sprintf("agent %s has not looked at its server since %s", a.Agent, instant(since))
 		if len(status.Agents) > 1 && !reports(p, a.Agent) {
-			why += fmt.Sprintf(": start it. If its server gives no leases, run: leasehold sources forget %s --agent %s", x.Name, a.Agent)
+			why += fmt.Sprintf(": start it. If its server gives no leases, run: leasehold sources forget %s --agent %s --keep-leases", x.Name, a.Agent)
 		}
 		return why, since
+	}
+	if status.Overdue > 0 && status.LostAt > 0 {
+		return cmp.Or(partlyIncomplete(status), fmt.Sprintf("its server had lost data at %s, and clients may have renewed the missing leases before; "+
+			"these stay for one lifetime. If they have really ended, run: leasehold sources forget %s --missing", instant(status.LostAt), x.Name)), 0
 	}
 	return partlyIncomplete(status), 0
 }

@@ -21,7 +21,7 @@ const forgetStep = 16384
 // Forget ends leases of a source at the operator's request (leasehold sources forget). The call is forwarded to the leader.
 func (s *Service) Forget(ctx context.Context, r *adminv1.ForgetRequest) (*adminv1.ForgetResponse, error) {
 	return atLeader(ctx, s, r.GetForwarded(), func() (*adminv1.ForgetResponse, error) {
-		return s.forget(ctx, r.GetSource(), store.Forget{Missing: r.GetMissing(), Agent: r.GetInstance()})
+		return s.forget(ctx, r.GetSource(), store.Forget{Missing: r.GetMissing(), Agent: r.GetInstance(), Keep: r.GetKeepLeases()})
 	}, func(conn grpc.ClientConnInterface) (*adminv1.ForgetResponse, error) {
 		r.Forwarded = true
 		return adminv1.NewSourcesClient(conn).Forget(ctx, r)
@@ -36,6 +36,9 @@ func (s *Service) forget(ctx context.Context, name string, what store.Forget) (*
 	levels := s.optional.leveler
 	if levels == nil || levels.Level() < fsm.StatementLevel {
 		return nil, status.Errorf(codes.FailedPrecondition, "the cluster's format level is below %d: not all nodes run this version yet", fsm.StatementLevel)
+	}
+	if what.Keep && levels.Level() < fsm.ProofLevel {
+		return nil, status.Errorf(codes.FailedPrecondition, "the cluster's format level is below %d, so it waits for no agent", fsm.ProofLevel)
 	}
 	if agent := s.feeding(name, what); agent != "" {
 		return nil, status.Errorf(codes.FailedPrecondition, "agent %s feeds source %s: stop it first, or its leases come back", agent, name)

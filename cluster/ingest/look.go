@@ -18,8 +18,8 @@ import (
 const maxKeys = 256
 
 const (
-	// slowLook is how long a query over UDP waits for a look by default.
-	slowLook = 400 * time.Millisecond
+	// slowLook is half of the time that a query over UDP waits by default: it may wait for the outstanding look, and then for its own.
+	slowLook = 200 * time.Millisecond
 	// slowLooksShown is after how many slow looks in a row operators see the problem SlowLooks.
 	slowLooksShown = 3
 )
@@ -41,7 +41,6 @@ type looks struct {
 type round struct {
 	keys   []proof.Key
 	all    bool
-	asked  time.Time // of the first request
 	sentAt time.Time
 	clock  binding.Time // cluster time when it was sent: the agent's look begins later, so no clock of the agent matters
 
@@ -58,7 +57,7 @@ func (k *looks) ask(keys []proof.Key, patience time.Duration) *round {
 		return nil
 	}
 	if k.next == nil {
-		k.next = &round{asked: time.Now(), done: make(chan struct{})}
+		k.next = &round{done: make(chan struct{})}
 	}
 	for _, key := range keys {
 		if key.Kind == proof.Other || len(k.next.keys) == maxKeys {
@@ -113,7 +112,7 @@ func (l *localSession) takeLooked(in *ingestv1.Looked) error {
 	for _, p := range look.LeftOut {
 		r.looked.LeftOut = append(r.looked.LeftOut, p.String())
 	}
-	if k.slow++; time.Since(r.asked) <= slowLook {
+	if k.slow++; time.Since(r.sentAt) <= slowLook {
 		k.slow = 0
 	}
 	close(r.done)

@@ -131,7 +131,7 @@ func TestSlowLooksAreShownUntilOneIsInTime(t *testing.T) {
 	l.ipv4.Store(true)
 	r.take(l, &ingestv1.Report{Instance: "a"})
 	for i, took := range []time.Duration{time.Hour, time.Hour, time.Hour, -time.Hour} {
-		l.looks.sent = &round{asked: time.Now().Add(-took), done: make(chan struct{})}
+		l.looks.sent = &round{sentAt: time.Now().Add(-took), done: make(chan struct{})}
 		errtest.Must(t, l.takeLooked(&ingestv1.Looked{}))
 		if problems := r.list()[0].Report.GetProblems(); (len(problems) == 1 && problems[0].GetCode() == SlowLooks) != (i == 2) {
 			t.Errorf("after look %d: %v", i, problems)

@@ -90,7 +90,7 @@ groups:
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-in-doubt\"})"
         for: 120s
         annotations:
-          summary: "{{ $labels.subject }}: A DHCPv4 server may have leases that the cluster does not have: no agent looks at it, leases were left out, or it has lost data while no agent ran."
+          summary: "{{ $labels.subject }}: A DHCPv4 server may have leases that the cluster does not have: no agent looks at it, leases were left out, or it has lost data that no agent had read."
           description: "Queries for its addresses get no answer unless the cluster has a lease in force. Hosts with a new lease may be blocked, and others when theirs seems to run out. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-in-doubt."
       - alert: LeaseholdLeasesOverdue
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"leases-overdue\"})"
@@ -108,7 +108,7 @@ groups:
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-slow\"})"
         for: 300s
         annotations:
-          summary: "{{ $labels.subject }}: A DHCPv4 query that finds no lease waits 0.4 s for the agents to look at their servers. An agent's last looks took longer."
+          summary: "{{ $labels.subject }}: A DHCPv4 query that finds no lease waits 0.4 s for the agents to look at their servers. It may have to wait for two looks, and an agent's last ones each took more than half of that."
           description: "Queries for free addresses of its server, and for unknown clients, may get no answer. Leases in force are answered. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-slow."
       - alert: LeaseholdSourceSilent
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-silent\"})"

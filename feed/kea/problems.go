@@ -23,7 +23,7 @@ var (
 	leftOut     = problem.Problem{About: "Kea's unreadable leases", Code: problem.Notice}
 	partnerDown = problem.Problem{About: "Kea's HA pair", Code: problem.Notice,
 		Text: "Kea is in the state partner-down, but its partner may still give leases, so both agents must answer: " +
-			"if the partner is really dead, run `leasehold sources forget SOURCE --agent NAME` with the name of its agent"}
+			"if the partner is really dead, run `leasehold sources forget SOURCE --agent NAME --keep-leases` with the name of its agent"}
 	pushesOff     = problem.Problem{About: control.AboutPushes, Code: problem.Fault, Text: control.ErrNoUpdates.Error()}
 	pushesLost    = problem.Problem{About: control.AboutPushes, Code: problem.Lagging, MissesLeases: true, Text: "a push was lost since the last resync"}
 	foreignPushes = problem.Problem{About: "pushes of Kea's other server", Code: problem.Fault}

@@ -27,6 +27,7 @@ type completeness struct {
 	resynced    bool         // whether the source has begun a resync since it was last forgotten
 	pushed      bool         // whether a command has pushed all its leases, and no agent has come since
 	partnerGone bool         // whether the operator has declared that a server which is apart has no partner to wait for
+	lostAt      binding.Time // when the last loss of a DHCPv6 server was found: see keepsLostUntil
 	suspicion   suspicion
 	overdue     overdueLeases
 }
@@ -188,16 +189,16 @@ func (s *Store) replaceAgents(src *source, r *proof.Record) {
 		case s.links.AgentsApart(src.name, old.Agent, r.Agent):
 			src.proof.edit(old.Agent).renamed = false
 		default:
-			s.forgetAgent(src, old.Agent)
+			s.forgetAgent(src, old.Agent, false)
 		}
 	}
 }
 
-// forgetAgent stops waiting for an agent, and removes its IPv4 links.
-func (s *Store) forgetAgent(src *source, name string) {
+// forgetAgent stops waiting for an agent, and removes its IPv4 links. keep means that its server's leases are still in use.
+func (s *Store) forgetAgent(src *source, name string, keep bool) {
 	src.proof.remove(name)
 	if name != "" {
-		s.contests.removeIf(func(x contest) bool { return x.source == src.number && x.agent == name })
+		s.contests.removeIf(func(x contest) bool { return !keep && x.source == src.number && x.agent == name })
 		its := func(agent string) bool { return agent == name }
 		s.links.BeginSweepOf(src.name, its)
 		s.rehome(s.links.EndSweepOf(src.name, its))
@@ -216,7 +217,7 @@ func (s *Store) forgetProofs(src *source, what Forget, hadLost bool) {
 		c.partnerGone, c.suspicion = c.partnerGone || !hadLost && len(c.agents) > 0 && c.lacksPartner(c.agents[0].Partner), suspicion{}
 	case c.agent(what.Agent) != nil:
 		c.partnerGone = c.partnerGone || !c.agent(what.Agent).renamed
-		s.forgetAgent(src, what.Agent)
+		s.forgetAgent(src, what.Agent, what.Keep)
 	}
 	if what.Agent == "" {
 		s.contests.removeBefore(src.number, never)
@@ -265,7 +266,7 @@ func (v *View) Completeness(name string) (status proof.Status, ok bool) {
 		return status, false
 	}
 	c := &src.proof
-	status = proof.Status{Expected: c.expected(), Pushed: c.pushed, Listed: src.counts(), Complete: c.complete, Overdue: c.overdue.count,
+	status = proof.Status{Expected: c.expected(), Pushed: c.pushed, Listed: src.counts(), Complete: c.complete, Overdue: c.overdue.count, LostAt: c.lostAt,
 		Contested: v.contests.count(src.number, v.clock)}
 	for i := range c.agents {
 		a := &c.agents[i]

@@ -16,6 +16,7 @@ import (
 //	sources           each, by number:
 //	  flags       1   1 resynced, 2 pushed, 4 partner gone, 8 walking, 16 the suspicion has a stamp, 32 it is older
 //	  complete    8
+//	  lost at     8
 //	  suspicion       until 8, after 8, began 8, stamp 4
 //	  overdue         oldest 8, then the walk's position as that of a sweep
 //	  agents      1   how many; then each, by name:
@@ -39,6 +40,7 @@ func (st *state) appendCompleteness(b []byte) []byte {
 	for i := range st.resyncs {
 		c := &st.resyncs[i].proof
 		b = appendTime(append(b, flagsOf(c.resynced, c.pushed, c.partnerGone, c.overdue.walking, c.suspicion.kept.any, c.suspicion.older)), c.complete)
+		b = appendTime(b, c.lostAt)
 		b = binary.LittleEndian.AppendUint32(appendTime(appendTime(appendTime(b, c.suspicion.until), c.suspicion.after), c.suspicion.began), c.suspicion.kept.stamp)
 		b = append(appendPosition(appendTime(b, c.overdue.oldest), &c.overdue.at), byte(len(c.agents)))
 		for _, a := range c.agents {
@@ -78,7 +80,7 @@ func (s *Store) parseCompleteness(b []byte) error {
 	for _, src := range s.sources {
 		c := &src.proof
 		r.flags(&c.resynced, &c.pushed, &c.partnerGone, &c.overdue.walking, &c.suspicion.kept.any, &c.suspicion.older)
-		c.complete, c.suspicion.until, c.suspicion.after, c.suspicion.began = r.time(), r.time(), r.time(), r.time()
+		c.complete, c.lostAt, c.suspicion.until, c.suspicion.after, c.suspicion.began = r.time(), r.time(), r.time(), r.time(), r.time()
 		c.suspicion.kept.stamp = binary.LittleEndian.Uint32(r.take(4))
 		c.overdue.oldest, c.overdue.at = r.time(), readPosition(r.take(34))
 		c.overdue.at.duid = slices.Clone(r.take(int(r.take(1)[0])))

@@ -363,3 +363,30 @@ func TestEpochsAreReadAsTheFeedersMakeThem(t *testing.T) {
 		}
 	}
 }
+
+func TestAnUndatedListWithAnOlderTransactionIsInDoubt(t *testing.T) {
+	s := newProving()
+	backup := host4("192.0.2.1", 1, s.now-60_000)
+	s.state("x", run("a", 1), host4("192.0.2.1", 1, s.now))
+	s.looked("x", "a", proof.None)
+	s.now += 10_000
+	s.state6("x", run("a", 2), backup, host4("192.0.2.2", 2, s.now))
+	if got := s.judged(looks{"x": {fresh("a", proof.None)}}, "192.0.2.3"); got != "? ?" {
+		t.Errorf("%q, want doubt", got)
+	}
+}
+
+func TestTheLeasesOfADeadPartnerStay(t *testing.T) {
+	s, pool := newProving(), subnet4("n", "192.0.2.0/24", "192.0.2.0/25")
+	s.state("x", run("a", 1), pool, host4("192.0.2.3", 3, s.now))
+	s.state("x", run("b", 2), pool, host4("192.0.2.1", 1, s.now))
+	s.looked("x", "a", proof.Apart)
+	s.looked("x", "b", proof.Apart)
+	s.Forget(s.index+1, s.now, "x", Forget{Agent: "b", Keep: true})
+	s.settle()
+	v := s.View()
+	defer v.Release()
+	if got := s.judged(looks{"x": {fresh("a", proof.Apart)}}, "192.0.2.2"); got != "F u" || v.Len() != 2 {
+		t.Errorf("%q and %d leases, want no doubt and both leases", got, v.Len())
+	}
+}

@@ -9,7 +9,8 @@ import (
 )
 
 // A look finds only what the server has. If a DHCPv4 server lost data while no agent read it, clients may use leases that neither the server
-// nor the cluster has. The source is then in doubt for its longest lease time. This file finds such a loss, from format level 10 on.
+// nor the cluster has. The source is then in doubt for its longest lease time. If a DHCPv6 server did, clients may have renewed the missing
+// leases, which are then overdue for one lifetime. This file finds such a loss, from format level 10 on.
 
 // suspicion makes the sweep after a resync look for evidence of a loss: a lease in force that the server no longer has, and that is at least
 // as new as the newest lease that it still has unchanged. An older one may simply have been released.
@@ -91,7 +92,11 @@ func (s *Store) judgeLoss(src *source, st *statement, end StatementEnd, judged b
 	until := s.clock.Add(time.Duration(t.longest) * time.Second)
 	young := end.Dated && s.clock.Add(-time.Duration(end.DataAge)*time.Second) > since // the server has no data from the time of the last look
 	switch {
-	case end.Dated && back, young && !t.recalled && (missing || !repeated), (missing || empty) && !repeated && !end.Dated:
+	case src.family != binding.IPv4:
+		if missing && (back || young && !repeated || !end.Dated && src.stated[st.gen] == 0) {
+			src.proof.lostAt = s.clock
+		}
+	case back, young && !t.recalled && (missing || !repeated), (missing || empty) && !repeated && !end.Dated:
 		t.lostUntil = until
 	case missing:
 		src.proof.suspicion = suspicion{until: until, kept: kept, after: judged, began: never}
@@ -146,7 +151,7 @@ func (s *Store) judgeResync(src *source, st *statement, end StatementEnd) {
 		}
 	case st.Once:
 		src.proof.pushed, src.trust.vouched = false, min(src.trust.vouched, s.clock)
-	case ipv4:
+	default:
 		s.judgeLoss(src, st, end, judged)
 	}
 }

@@ -25,8 +25,8 @@ const (
 // of a working source ends before that, and subscribers get only its end.
 const markAfter = 2000
 
-// recheckAfter is how often, in milliseconds, Maintain looks at a lease that is overdue for a reason of its own: it is left out, or its second
-// reporter is not complete.
+// recheckAfter is how often, in milliseconds, Maintain looks at a lease that is overdue for a reason of its own: it is left out or lost, or its
+// second reporter is not complete.
 const recheckAfter = 30_000
 
 // overdueLeases is the state of a source's overdue leases. When the source has become complete past the oldest, a walk ends them.
@@ -57,11 +57,20 @@ func (src *source) mayHaveRenewed(p netip.Prefix, expiry binding.Time) bool {
 	return src.waitsUntil() < expiry || src.leavesOut(p)
 }
 
+// keepsLostUntil returns when a missing lease runs out if its client renewed it just before the server lost its data. It returns 0 for any
+// other lease.
+func (src *source) keepsLostUntil(gen uint8, valid uint32) binding.Time {
+	if src.proof.lostAt == 0 || !src.lacks(gen) {
+		return 0
+	}
+	return src.proof.lostAt + binding.Time(valid)*1000
+}
+
 // isOverdue reports whether a lease that has run out must be kept.
 func (s *Store) isOverdue(e *entry) bool {
-	a, expiry := e.address(), e.expiry()
-	return s.clock < expiry+s.grace &&
-		(s.sourceAt(e.source).mayHaveRenewed(a.prefix(), expiry) || e.hasSecond() && s.sourceAt(e.second.source).mayHaveRenewed(a.prefix(), expiry))
+	a, expiry, src := e.address(), e.expiry(), s.sourceAt(e.source)
+	return s.clock < expiry+s.grace && (src.mayHaveRenewed(a.prefix(), expiry) || s.clock < src.keepsLostUntil(e.gen, e.valid) ||
+		e.hasSecond() && s.sourceAt(e.second.source).mayHaveRenewed(a.prefix(), expiry))
 }
 
 // horizon returns the time up to which Maintain handles the entries that are due.
@@ -88,8 +97,11 @@ func (s *Store) expire(m move) bool {
 	}
 	e := old
 	e.overdue, e.until = true, clamp48(old.expiry()+s.grace)
-	if !s.sourceAt(old.source).awaits(old.expiry()) {
+	if src := s.sourceAt(old.source); !src.awaits(old.expiry()) {
 		e.until = min(e.until, s.clock+recheckAfter)
+		if lost := src.keepsLostUntil(old.gen, old.valid); lost > s.clock {
+			e.until = min(e.until, lost)
+		}
 	}
 	if half := max(binding.Time(e.valid)*500, 1000); !e.ipv4() { // subscribers get a whole lifetime, and again after half of it
 		if !old.overdue || markTime(old.mark)+half <= s.clock {
@@ -181,6 +193,9 @@ func (st *state) graceUntil(p packed, e *binding.Entry) binding.Time {
 	}
 	if ends && (waits(e.Source) || p.hasSecond() && waits(p.secondSource())) {
 		return expiry + st.grace
+	}
+	if lost := st.resyncs[e.Source-1].keepsLostUntil(p.gen(), e.Valid); ends && lost > expiry {
+		return min(lost, expiry+st.grace)
 	}
 	return 0
 }

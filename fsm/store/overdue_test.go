@@ -137,3 +137,29 @@ func TestNoLeaseInUseEndsByTheClock(t *testing.T) {
 		})
 	})
 }
+
+func TestAMissingLeaseStaysForALifetimeAfterALoss(t *testing.T) {
+	for _, lost := range []bool{true, false} {
+		s, again := newProving(), run("a", 2)
+		s.state6("x", run("a", 1), grant6(1, s.now))
+		s.looked("x", "a", proof.None)
+		s.now += 60_000
+		s.settle()
+		end := StatementEnd{Dated: true, DataAge: 100}
+		if lost {
+			end.DataAge = 5
+		}
+		s.BeginStatement(s.index+1, s.now, "x", again)
+		s.EndStatementWith(s.index+1, s.now, "x", again.Epoch, end)
+		back := s.now
+		for _, after := range []binding.Time{0, 19_000, 20_000} {
+			s.now = back + after
+			s.looked("x", "a", proof.None)
+			s.restart(t)
+			s.settle()
+			if e, ok := s.active(1); ok != (lost && after < 20_000) || ok && !e.Overdue(s.now) {
+				t.Errorf("data lost %v, %d ms after the agent is back: active %v, overdue %v", lost, after, ok, e.Overdue(s.now))
+			}
+		}
+	}
+}

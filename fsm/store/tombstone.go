@@ -136,6 +136,7 @@ func (s *Store) supersede(lh uint64, duid []byte, e *entry) {
 type Forget struct {
 	Missing bool   // select only bindings that a DHCP server may have lost: the server once had them, but its newest resync omits them
 	Agent   string // select only bindings whose latest report came from this agent; empty means any agent
+	Keep    bool   // select no binding, and only stop waiting for Agent; from format level 10 on
 }
 
 // Forget ends bindings of a source at an operator's request. Maintain removes these bindings, a part at a time. Bindings that the source
@@ -158,7 +159,7 @@ func (s *Store) Forget(index uint64, clock binding.Time, name string, what Forge
 	var doomed []uint8
 	for gen, n := range src.stated {
 		of := src.of(uint8(gen))
-		if n == 0 || what.Missing && (of == nil || !of.lost) || what.Agent != "" && (of == nil || of.Agent != what.Agent) {
+		if n == 0 || what.Keep || what.Missing && (of == nil || !of.lost) || what.Agent != "" && (of == nil || of.Agent != what.Agent) {
 			continue
 		}
 		doomed = append(doomed, uint8(gen))

@@ -123,5 +123,6 @@ type Status struct {
 
 	Overdue      uint64       // leases that have run out, and are kept because the source is not complete past that time
 	OverdueUntil binding.Time // the grace time of the oldest overdue lease ends at this time, or later
+	LostAt       binding.Time // when it was last found that a DHCPv6 server has lost data; 0: never
 	Contested    int          // IPv4 leases of this source whose address another source has given to another client
 }

@@ -2478,9 +2478,12 @@ type ForgetRequest struct {
 	Source string                 `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
 	// End only the bindings that count as missing: a resync lacked them, but the cluster kept them because the DHCP server may have
 	// lost data.
-	Missing       bool   `protobuf:"varint,2,opt,name=missing,proto3" json:"missing,omitempty"`
-	Instance      string `protobuf:"bytes,3,opt,name=instance,proto3" json:"instance,omitempty"` // end only the bindings that were last sent by the agent with this name; empty: by any agent
-	Forwarded     bool   `protobuf:"varint,4,opt,name=forwarded,proto3" json:"forwarded,omitempty"`
+	Missing   bool   `protobuf:"varint,2,opt,name=missing,proto3" json:"missing,omitempty"`
+	Instance  string `protobuf:"bytes,3,opt,name=instance,proto3" json:"instance,omitempty"` // end only the bindings that were last sent by the agent with this name; empty: by any agent
+	Forwarded bool   `protobuf:"varint,4,opt,name=forwarded,proto3" json:"forwarded,omitempty"`
+	// End no binding, and only stop waiting for the agent in instance, whose server is dead. Nodes of version 0.3.0 and older ignore this
+	// field, and end the bindings. So set it only if SourcesResponse has grace_ms.
+	KeepLeases    bool `protobuf:"varint,5,opt,name=keep_leases,json=keepLeases,proto3" json:"keep_leases,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2539,6 +2542,13 @@ func (x *ForgetRequest) GetInstance() string {
 func (x *ForgetRequest) GetForwarded() bool {
 	if x != nil {
 		return x.Forwarded
+	}
+	return false
+}
+
+func (x *ForgetRequest) GetKeepLeases() bool {
+	if x != nil {
+		return x.KeepLeases
 	}
 	return false
 }
@@ -3069,12 +3079,14 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\x0eCertificateEnd\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1b\n" +
 	"\tnot_after\x18\x02 \x01(\x12R\bnotAfter\x12\x1a\n" +
-	"\blifetime\x18\x03 \x01(\rR\blifetime\"{\n" +
+	"\blifetime\x18\x03 \x01(\rR\blifetime\"\x9c\x01\n" +
 	"\rForgetRequest\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x18\n" +
 	"\amissing\x18\x02 \x01(\bR\amissing\x12\x1a\n" +
 	"\binstance\x18\x03 \x01(\tR\binstance\x12\x1c\n" +
-	"\tforwarded\x18\x04 \x01(\bR\tforwarded\">\n" +
+	"\tforwarded\x18\x04 \x01(\bR\tforwarded\x12\x1f\n" +
+	"\vkeep_leases\x18\x05 \x01(\bR\n" +
+	"keepLeases\">\n" +
 	"\x0eForgetResponse\x12\x14\n" +
 	"\x05ended\x18\x01 \x01(\x04R\x05ended\x12\x16\n" +
 	"\x06passed\x18\x02 \x01(\x04R\x06passed\"\x0e\n" +

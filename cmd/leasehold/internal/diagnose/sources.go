@@ -80,21 +80,21 @@ func sourceRules() []Rule {
 	return []Rule{{
 		ID: SourceUnfed, About: Source, Severity: Warning, Alert: 2 * time.Minute, Find: sourceUnfed, HiddenBy: []string{NoQuorum},
 		Means: "A source has leases, and none of its agents is connected.", Effect: missed,
-		Cure: "Start its agent. If the DHCP server is gone for good, do nothing: its leases expire. On the agent's machine:", Commands: atAgent,
+		Cure: "Start its agent. If the DHCP server is gone for good, its leases end after the grace time. For IPv4, run `leasehold sources forget SOURCE --all` when they have run out. On the agent's machine:", Commands: atAgent,
 	}, {
 		ID: SourceUnreadable, About: Source, Severity: Warning, Alert: 2 * time.Minute, Find: problem("The agent cannot read the DHCP server of %s", ingestv1.ProblemUnreadable),
 		Means: "An agent cannot read its DHCP server: the server has stopped, or its socket or lease file is not where the agent looks.", Effect: missed,
 		Cure: "Look whether the DHCP server runs, and read the agent's log. On the agent's machine:", Commands: atAgent,
 	}, {
 		ID: SourceInDoubt, About: Source, Severity: Warning, Alert: 2 * time.Minute, Find: sourceInDoubt, HiddenBy: []string{NoQuorum, SourceUnfed, SourceUnreadable},
-		Means:  "A DHCPv4 server may have leases that the cluster does not have: no agent looks at it, leases were left out, or it has lost data while no agent ran.",
+		Means:  "A DHCPv4 server may have leases that the cluster does not have: no agent looks at it, leases were left out, or it has lost data that no agent had read.",
 		Effect: missed4,
-		Cure:   "Start its agent, or read the agent's log. If the DHCP server is gone for good, run `leasehold sources forget SOURCE --all` when its leases have run out.",
+		Cure:   "What was seen names the reason and its cure. If an agent is connected and does not look, `leasehold sources` shows its trouble.",
 	}, {
 		ID: "leases-overdue", About: Source, Severity: Warning, Alert: 2 * time.Minute, Find: leasesOverdue, HiddenBy: []string{NoQuorum},
 		Means:  "Leases have run out, and the cluster keeps them because no agent has shown that they were not renewed.",
 		Effect: "Routers keep their routes until the grace time ends, and then remove them. A prefix that another customer has got meanwhile keeps its old route.",
-		Cure:   "Start the source's agent. If that takes longer, lengthen the time with `leasehold sources grace`. On the agent's machine:", Commands: atAgent,
+		Cure:   "If the source's agent is away, start it. If that takes longer, lengthen the time with `leasehold sources grace`. On the agent's machine:", Commands: atAgent,
 	}, {
 		ID: "pools-overlap", About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: poolsOverlap,
 		Means:    "Two sources have the same IPv4 addresses in their pools. A cluster has one address space.",
@@ -103,7 +103,7 @@ func sourceRules() []Rule {
 		Commands: []string{"leasehold links"},
 	}, {
 		ID: "source-slow", About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: problem("The agent of %s answers too slowly", ingest.SlowLooks),
-		Means:  "A DHCPv4 query that finds no lease waits 0.4 s for the agents to look at their servers. An agent's last looks took longer.",
+		Means:  "A DHCPv4 query that finds no lease waits 0.4 s for the agents to look at their servers. It may have to wait for two looks, and an agent's last ones each took more than half of that.",
 		Effect: "Queries for free addresses of its server, and for unknown clients, may get no answer. Leases in force are answered.",
 		Cure:   "Check the load and the disks of the agent's machine and of the nodes, and the network between them. Over a long distance, raise `udp.hold`.",
 	}, {

@@ -23,7 +23,7 @@ type forgetObject struct {
 
 func forgetCommand() *cobra.Command {
 	var call cli.AdminCall
-	var missing, all bool
+	var missing, all, keep bool
 	var agent string
 	c := &cobra.Command{
 		Use:   "forget SOURCE --missing|--agent NAME|--all",
@@ -34,6 +34,8 @@ func forgetCommand() *cobra.Command {
 			"--missing ends leases that a DHCP server had and no longer lists. Check first: if the server lost its lease database, its\n" +
 			"clients still use them. TROUBLE in `leasehold sources` says how many there are. --agent ends the leases that this agent\n" +
 			"was the last to send. --all ends all leases and links of the source. Stop the agents first.\n\n" +
+			"If one server of a pair is dead, use --agent with --keep-leases. That ends no lease. The cluster only stops waiting for this\n" +
+			"agent, and takes its server for one that gives no leases.\n\n" +
 			"A lease that another source or agent has also sent does not end: it passes to that one. This needs format level 7. Afterwards\n" +
 			"all agents that still run send their leases again.",
 		Args: cobra.ExactArgs(1),
@@ -41,8 +43,16 @@ func forgetCommand() *cobra.Command {
 			if all == (missing || agent != "") {
 				return cli.WithUsage(cmd, errors.New("set what to forget: --missing, --agent NAME, or --all"))
 			}
+			if keep && (missing || agent == "") {
+				return cli.WithUsage(cmd, errors.New("--keep-leases needs --agent NAME, and nothing else"))
+			}
 			return call.Ask(cmd.Context(), func(ctx context.Context, conn grpc.ClientConnInterface) error {
-				r, err := adminv1.NewSourcesClient(conn).Forget(ctx, &adminv1.ForgetRequest{Source: args[0], Missing: missing, Instance: agent})
+				if keep {
+					if err := checkKeepsLeases(ctx, conn); err != nil {
+						return err
+					}
+				}
+				r, err := adminv1.NewSourcesClient(conn).Forget(ctx, &adminv1.ForgetRequest{Source: args[0], Missing: missing, Instance: agent, KeepLeases: keep})
 				if err != nil {
 					return err
 				}
@@ -50,6 +60,9 @@ func forgetCommand() *cobra.Command {
 					return cli.PrintJSON(cmd.OutOrStdout(), forgetObject{args[0], r.GetEnded(), r.GetPassed()})
 				}
 				text := fmt.Sprintf("%s of %s ended", binding.FormatCount(r.GetEnded(), "lease", "leases"), args[0])
+				if keep {
+					text = fmt.Sprintf("%s no longer waits for agent %s; no lease has ended", args[0], agent)
+				}
 				if r.GetPassed() > 0 {
 					text += fmt.Sprintf("; %d passed to other sources or agents that also have them", r.GetPassed())
 				}
@@ -62,5 +75,15 @@ func forgetCommand() *cobra.Command {
 	c.Flags().BoolVar(&missing, "missing", false, "the leases that a DHCP server had and no longer lists")
 	c.Flags().StringVar(&agent, "agent", "", "the leases that this agent was the last to send")
 	c.Flags().BoolVar(&all, "all", false, "all leases and links of the source")
+	c.Flags().BoolVar(&keep, "keep-leases", false, "with --agent: only stop waiting for that agent, because its server is dead")
 	return c
+}
+
+// checkKeepsLeases returns an error if a node may not know ForgetRequest.KeepLeases. Such a node would end the leases.
+func checkKeepsLeases(ctx context.Context, conn grpc.ClientConnInterface) error {
+	r, err := adminv1.NewAdminClient(conn).Sources(ctx, &adminv1.SourcesRequest{})
+	if err == nil && r.GraceMs == nil {
+		return errors.New("--keep-leases needs format level 10: upgrade all nodes first")
+	}
+	return err
 }
