@@ -28,6 +28,7 @@ const (
 	fieldBeginCopy     = 4 // ResyncBegin.copy
 	fieldEndNow        = 1 // ResyncEnd.now
 	fieldEndDataAge    = 2 // ResyncEnd.data_age
+	fieldEndLongest    = 3 // ResyncEnd.longest_lease
 )
 
 // What is counted for each batch beside its body, in octets: on the wire, headers and framing; in memory, bookkeeping too.

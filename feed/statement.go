@@ -42,6 +42,10 @@ type Statement struct {
 	// expires by cluster time instead.
 	Clock bool
 	Skew  time.Duration
+
+	// LongestLease is the longest finite lease time that the server's configuration allows, in seconds; 0 if unknown. After a loss of data the
+	// source is in doubt for at least this long. Without it the cluster knows only the times of the leases that it has got.
+	LongestLease uint32
 }
 
 // NewMemory returns a random number for Statement.Memory, never 0.
@@ -180,6 +184,9 @@ func (st *Statement) encodeEnd(now time.Time, oldest *int64) (body []byte) {
 			age = min(max(0, now.Add(st.Skew).Unix()+1-*oldest), math.MaxUint32) // rounded up
 		}
 		body = protowire.AppendVarint(protowire.AppendTag(body, fieldEndDataAge, protowire.VarintType), uint64(age))
+	}
+	if st.LongestLease > 0 {
+		body = protowire.AppendVarint(protowire.AppendTag(body, fieldEndLongest, protowire.VarintType), uint64(st.LongestLease))
 	}
 	return body
 }

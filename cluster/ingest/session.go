@@ -268,7 +268,11 @@ func (l *localSession) end(s fsm.Session, b *ingestv1.ResyncEnd) ([]byte, error)
 		return fsm.AppendResyncEnd(nil, s)
 	}
 	dated := b.DataAge != nil && l.service.level() >= fsm.IPv4Level
-	return fsm.AppendStatementEndWith(nil, s, store.StatementEnd{Now: b.GetNow(), Dated: dated, DataAge: b.GetDataAge()})
+	end := store.StatementEnd{Now: b.GetNow(), Dated: dated, DataAge: b.GetDataAge()}
+	if l.service.level() >= fsm.ProofLevel {
+		end.LongestLease = b.GetLongestLease()
+	}
+	return fsm.AppendStatementEndWith(nil, s, end)
 }
 
 // count updates the metrics for a feeder's batch that became a log entry, and logs the first refused lease of a virtual

@@ -43,7 +43,7 @@ type configuration struct {
 	retry time.Time // when the configuration is tried again; zero: the last read succeeded
 }
 
-// checkConfig reads dnsmasq's configuration if it may have changed. Other links make a resync due.
+// checkConfig reads dnsmasq's configuration if it may have changed. Other links or a longer lease time make a resync due.
 func (f *follower) checkConfig() {
 	s, c := f.source, &f.config
 	if s.config.Config == "" {
@@ -60,7 +60,7 @@ func (f *follower) checkConfig() {
 		return
 	}
 	links := slices.Concat(s.config.Links, read.Links())
-	if !c.known || !reflect.DeepEqual(links, c.links) {
+	if !c.known || !reflect.DeepEqual(links, c.links) || read.longest > c.read.longest {
 		f.due, f.announced = true, false
 	}
 	*c = configuration{read: read, links: links, known: true}

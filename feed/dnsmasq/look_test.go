@@ -191,3 +191,19 @@ func TestOption82OfTheFileCountsOverTheScript(t *testing.T) {
 		}
 	}
 }
+
+func TestLongestLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const pool = "dhcp-range=192.0.2.8,192.0.2.11,255.255.255.0"
+		l := newLooker(t, range4, line4(8))
+		for _, step := range []struct {
+			config string
+			want   uint32
+		}{{pool, 3600}, {pool + ",2h", 7200}, {pool + ",infinite\ndhcp-host=02:00:5e:00:53:01,192.0.2.9,1w", 604800}} {
+			l.write(l.config.Config, step.config)
+			if l.look(); l.sink.Seen().Begun.LongestLease != step.want {
+				t.Errorf("%s: %+v, want %d", step.config, l.sink.Seen().Begun, step.want)
+			}
+		}
+	})
+}

@@ -7,7 +7,9 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/leasehold/leasehold/feed/internal/filewatch"
@@ -55,6 +57,7 @@ type configReader struct {
 
 	leases   string // dhcp-leasefile; empty: not set
 	readOnly bool   // leasefile-ro
+	longest  uint32 // see feed.Statement.LongestLease
 }
 
 func (r *configReader) file(path string) error {
@@ -87,6 +90,8 @@ func (r *configReader) file(path string) error {
 		switch strings.TrimSpace(key) {
 		case "dhcp-range":
 			r.dhcpRange(values)
+		case "dhcp-host":
+			r.leaseTime(values)
 		case "dhcp-leasefile":
 			r.leases = strings.Trim(value, "\" \r\n")
 		case "leasefile-ro":
@@ -146,6 +151,9 @@ func (r *configReader) dhcpRange(values []string) {
 	if i < 0 || slices.Contains(values, "proxy") { // an IPv6 range, or another server gives the addresses
 		return
 	}
+	if !r.leaseTime(values[i:]) {
+		r.longest = max(r.longest, defaultLeaseTime)
+	}
 	values = append(values[i:], "", "")
 	first := netip.MustParseAddr(values[0])
 	if last, err := netip.ParseAddr(values[1]); err == nil && last.Is4() {
@@ -160,6 +168,31 @@ func (r *configReader) dhcpRange(values []string) {
 		bits, _ = impliedMask(first.AsSlice()).Size()
 	}
 	r.Prefixes = append(r.Prefixes, netip.PrefixFrom(first, bits).Masked())
+}
+
+// dnsmasq's lease times for IPv4, in seconds.
+const (
+	defaultLeaseTime  = 3600
+	shortestLeaseTime = 120
+)
+
+var (
+	leaseTimeForm = regexp.MustCompile(`^(\d+)([smhdw]?)$`)
+	timeUnits     = map[string]uint64{"": 1, "s": 1, "m": 60, "h": 3600, "d": 86400, "w": 7 * 86400}
+)
+
+// leaseTime notes the lease time among the values of a line, and reports whether there is one.
+func (r *configReader) leaseTime(values []string) bool {
+	for _, v := range values {
+		if m := leaseTimeForm.FindStringSubmatch(strings.ToLower(v)); m != nil {
+			n, _ := strconv.ParseUint(m[1], 10, 32) // too large a number gives the largest, which is infinity
+			if n *= timeUnits[m[2]]; n < uint64(binding.Infinity) {
+				r.longest = max(r.longest, uint32(n), shortestLeaseTime)
+			}
+			return true
+		}
+	}
+	return slices.Contains(values, "infinite")
 }
 
 func impliedMask(ip net.IP) net.IPMask {

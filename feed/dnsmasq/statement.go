@@ -71,6 +71,9 @@ func (f *follower) begin(ctx context.Context, st feed.Statement) error {
 	if f.source.config.IPv4 {
 		st.Family = ingestv1.Family_FAMILY_IPV4
 	}
+	if f.config.read != nil {
+		st.LongestLease = f.config.read.longest
+	}
 	if err := feed.BeginStatement(ctx, f.sink, st); err != nil {
 		return err
 	}

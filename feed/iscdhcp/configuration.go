@@ -89,13 +89,14 @@ type configuration struct {
 	sent []binding.Link // the links that the cluster has
 }
 
-// checkConfig reads dhcpd's configuration if it may have changed. A change of the links or of the sub-options makes a resync due.
+// checkConfig reads dhcpd's configuration if it may have changed. Other links, other sub-options or a longer lease time make a resync due.
 func (f *follower) checkConfig(ctx context.Context) {
 	s, c := f.source, &f.config
 	if s.config.Config == "" || c.files != nil && c.family == s.familyNow() && !c.files.Changed() && (c.again.IsZero() || time.Now().Before(c.again)) {
 		return
 	}
 	var err error
+	longest := c.read.longestLease()
 	c.family, c.files, c.again = s.familyNow(), &filewatch.Files{}, time.Time{}
 	c.read, err = readConfigOf(s.config.Config, c.family, c.files)
 	s.note(confFile, err)
@@ -109,7 +110,7 @@ func (f *follower) checkConfig(ctx context.Context) {
 	}
 	before := maps.Clone(s.subOptions)
 	maps.Copy(s.subOptions, c.read.subOptions) // the file keeps an old name until dhcpd is restarted
-	if links, _ := f.links(); !reflect.DeepEqual(links, c.sent) || !maps.Equal(before, s.subOptions) {
+	if links, _ := f.links(); !reflect.DeepEqual(links, c.sent) || !maps.Equal(before, s.subOptions) || c.read.longestLease() > longest {
 		f.due, f.announced = true, false
 	}
 }
@@ -150,6 +151,7 @@ func (f *follower) links() (links []binding.Link, known bool) {
 func (f *follower) beginResync(ctx context.Context, st feed.Statement) error {
 	var links []binding.Link
 	links, st.Links = f.links()
+	st.LongestLease = f.config.read.longestLease()
 	if err := feed.BeginStatement(ctx, f.sink, st); err != nil {
 		return f.keepSinkError(err)
 	}

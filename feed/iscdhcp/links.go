@@ -79,6 +79,7 @@ type configReader struct {
 	pools   []netip.Prefix // of the link being read
 	fixed   fixedHosts
 	cache   leaseCache
+	times   leaseTimes
 	v4      subnets4
 	family  ingestv1.Family // of what the fields above v4 say, when all is read
 
@@ -169,6 +170,7 @@ func (c *configReader) statement(words []token, network *binding.Link) error {
 	c.cache.statement(words)
 	c.statement4(words)
 	c.leaseFile(words)
+	c.times.statement(words)
 	if len(words) > 1 && (words[0].named("fixed-address6") || words[0].named("fixed-prefix6")) {
 		c.fixed.here = true
 		return nil
@@ -211,6 +213,8 @@ func (c *configReader) leaseFile(words []token) {
 
 // open reads the block behind these words of dhcpd's configuration.
 func (c *configReader) open(t token, words []token, network *binding.Link, depth int) error {
+	c.times.depth++
+	defer func() { c.times.depth-- }()
 	switch {
 	case depth > maxNesting:
 		return c.fail(t, ErrLong, "the nesting of blocks")

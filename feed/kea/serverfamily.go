@@ -74,8 +74,8 @@ func (s *Server) reconsider(cause error) {
 	s.pending, s.inForce, s.arbiter = nil, pages.Ledger{}, newArbiter(s.config.Leases != "", s.config.Control != nil)
 }
 
-// beginStatement begins a resync, with the source's family.
+// beginStatement begins a resync, with the source's family and its longest lease time.
 func (p *pump) beginStatement(ctx context.Context, st feed.Statement) error {
-	st.Family = ingestv1.Family(p.family.Get())
+	st.Family, st.LongestLease = ingestv1.Family(p.family.Get()), p.progress.setup.LongestLease
 	return feed.BeginStatement(ctx, p.sink, st)
 }

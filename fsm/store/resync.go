@@ -289,6 +289,8 @@ type StatementEnd struct {
 	Now     uint32 // the server's clock, in seconds modulo 2^32; 0: not known
 	Dated   bool   // whether DataAge is known; from format level 9 on
 	DataAge uint32 // minimum age of the server's lease data, in seconds
+
+	LongestLease uint32 // the longest finite lease time of the server's configuration, in seconds; 0: not known. From format level 10 on
 }
 
 // EndStatementWith is like EndStatement, but takes a whole StatementEnd.
@@ -304,6 +306,7 @@ func (s *Store) EndStatementWith(index uint64, clock binding.Time, name string, 
 	if st == nil || !st.open {
 		return false
 	}
+	src.trust.granted(end.LongestLease)
 	s.judgeResync(src, st, end)
 	st.open, st.seen = false, nil
 	src.resyncing = src.underWay()

@@ -627,7 +627,10 @@ type ResyncEnd struct {
 	// IPv4 only: the age in seconds of the oldest transaction in the server's lease file, including ended leases. 0 for an empty
 	// file; absent if unknown. The server's lease data is at least this old. The cluster uses the age to detect that the file was
 	// lost while no feeder was running. Such a file may have had leases that the cluster never received.
-	DataAge       *uint32 `protobuf:"varint,2,opt,name=data_age,json=dataAge,proto3,oneof" json:"data_age,omitempty"`
+	DataAge *uint32 `protobuf:"varint,2,opt,name=data_age,json=dataAge,proto3,oneof" json:"data_age,omitempty"`
+	// The longest finite lease time that the server's configuration allows, in seconds; 0 if unknown. After a loss of data, a lease
+	// that the cluster never received may be in use for this long.
+	LongestLease  uint32 `protobuf:"varint,3,opt,name=longest_lease,json=longestLease,proto3" json:"longest_lease,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -672,6 +675,13 @@ func (x *ResyncEnd) GetNow() uint32 {
 func (x *ResyncEnd) GetDataAge() uint32 {
 	if x != nil && x.DataAge != nil {
 		return *x.DataAge
+	}
+	return 0
+}
+
+func (x *ResyncEnd) GetLongestLease() uint32 {
+	if x != nil {
+		return x.LongestLease
 	}
 	return 0
 }
@@ -2025,10 +2035,11 @@ const file_ingest_v1_ingest_proto_rawDesc = "" +
 	"\x05links\x18\x01 \x01(\bR\x05links\x12\x16\n" +
 	"\x06memory\x18\x02 \x01(\x06R\x06memory\x12\x10\n" +
 	"\x03all\x18\x03 \x01(\bR\x03all\x12\x12\n" +
-	"\x04copy\x18\x04 \x01(\bR\x04copy\"J\n" +
+	"\x04copy\x18\x04 \x01(\bR\x04copy\"o\n" +
 	"\tResyncEnd\x12\x10\n" +
 	"\x03now\x18\x01 \x01(\aR\x03now\x12\x1e\n" +
-	"\bdata_age\x18\x02 \x01(\rH\x00R\adataAge\x88\x01\x01B\v\n" +
+	"\bdata_age\x18\x02 \x01(\rH\x00R\adataAge\x88\x01\x01\x12#\n" +
+	"\rlongest_lease\x18\x03 \x01(\rR\flongestLeaseB\v\n" +
 	"\t_data_age\"\xc1\x02\n" +
 	"\x06Change\x124\n" +
 	"\x06upsert\x18\x01 \x01(\v2\x1a.leasehold.ingest.v1.LeaseH\x00R\x06upsert\x12,\n" +

@@ -63,12 +63,14 @@ type ResyncStart struct {
 	Informed bool   // Kea gets the leases of its HA partner, if it has one
 }
 
-// Setup is what Kea's configuration says about the other servers that may give leases of its pools.
+// Setup is what Kea's configuration says about the other servers that may give leases of its pools, and about its lease times.
 type Setup struct {
 	Known     bool // the configuration could be read
 	Partner   bool // Kea's HA hook has a partner that serves clients too
 	NoUpdates bool // Kea's HA hook sends no lease updates
 	Database  bool // the leases are in an SQL database
+
+	LongestLease uint32 // see feed.Statement
 }
 
 // Clone returns a deep copy of the row.

@@ -1,0 +1,50 @@
+package iscdhcp
+
+import (
+	"strconv"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+)
+
+// What dhcpd takes if its configuration does not set them, in seconds.
+const (
+	defaultLeaseTime = 43200
+	maxLeaseTime     = 86400
+)
+
+// leaseTimes finds the longest finite lease time of dhcpd's configuration.
+type leaseTimes struct {
+	depth              int // of the block that is being read, counted across includes
+	longest            uint32
+	hasDefault, hasMax bool // outside all blocks, so that dhcpd's own value counts nowhere
+}
+
+func (l *leaseTimes) statement(words []token) {
+	switch {
+	case len(words) < 2:
+		return
+	case words[0].named("default-lease-time"):
+		l.hasDefault = l.hasDefault || l.depth == 0
+	case words[0].named("max-lease-time"):
+		l.hasMax = l.hasMax || l.depth == 0
+	default:
+		return
+	}
+	if n, err := strconv.ParseUint(string(words[len(words)-1].text), 10, 32); err == nil && uint32(n) != binding.Infinity {
+		l.longest = max(l.longest, uint32(n))
+	}
+}
+
+// longestLease returns feed.Statement.LongestLease; c may be nil. A DHCPv4 client gets up to max-lease-time. dhcpd -6 gives
+// default-lease-time.
+func (c *configReader) longestLease() uint32 {
+	switch {
+	case c == nil:
+		return 0
+	case c.family == ipv4 && !c.times.hasMax:
+		return max(c.times.longest, maxLeaseTime)
+	case c.family == ipv6 && !c.times.hasDefault:
+		return max(c.times.longest, defaultLeaseTime)
+	}
+	return c.times.longest
+}
