@@ -80,7 +80,7 @@ func (s *sink) BeginStatement(ctx context.Context, st Statement) error {
 }
 
 // DataSince gives the sink the time of the oldest transaction in the server's lease file. Transactions of ended leases are included. The time
-// is in seconds since 1970 on the server's clock, or 0 for an empty file. Call DataSince before the end of an IPv4 resync. With this time the
+// is in seconds since 1970 on the server's clock, or 0 for an empty file. Call DataSince before the end of a resync. With this time the
 // cluster can detect that the lease file was lost while no agent was running; clients may still use the lost leases. DataSince does nothing if
 // the sink has no method of that name.
 func DataSince(sink Sink, oldest int64) {
@@ -178,7 +178,7 @@ func (st *Statement) encodeEnd(now time.Time, oldest *int64) (body []byte) {
 		body = protowire.AppendTag(body, fieldEndNow, protowire.Fixed32Type)
 		body = protowire.AppendFixed32(body, uint32(now.Add(st.Skew).Unix()))
 	}
-	if oldest != nil && st.Family == ingestv1.Family_FAMILY_IPV4 {
+	if oldest != nil {
 		age := int64(0)
 		if *oldest > 0 {
 			age = min(max(0, now.Add(st.Skew).Unix()+1-*oldest), math.MaxUint32) // rounded up

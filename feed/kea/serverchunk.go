@@ -13,14 +13,14 @@ import (
 func (p *pump) chunk(ctx context.Context, w *readerRun, c record.Chunk) error {
 	p.arbiter.advance(p.config.now())
 	p.steps.look(p.arbiter.now)
+	if w.file {
+		p.age.note(&c)
+	}
 	switch {
 	case c.Begin != nil:
 		p.noteBegin(w, c.Begin)
 		return p.begin(ctx, w, c.Begin)
 	case c.End:
-		if w.file {
-			feed.DataSince(p.sink, c.Oldest)
-		}
 		p.noteEnd(w, c.Listed)
 		return p.end(ctx, w)
 	case !c.Listed.IsZero():
@@ -159,6 +159,9 @@ func (p *pump) end(ctx context.Context, w *readerRun) error {
 	}
 	p.counter.add(func(t *ServerTotals) { t.Resyncs++ })
 	p.checkClock()
+	if p.age.known {
+		feed.DataSince(p.sink, p.age.oldest)
+	}
 	return p.sink.EndResync(ctx)
 }
 

@@ -38,6 +38,7 @@ type pump struct {
 	ended     <-chan struct{} // closed when this run ends
 	flushes   chan flushRequest
 	progress  progress
+	age       dataAge
 	beginning *record.ResyncStart // of the newest list
 	announce  *time.Timer         // until the subnets are sent without leases; see announceSubnets
 	stated    bool                // whether this run has sent links

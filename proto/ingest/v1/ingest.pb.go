@@ -624,7 +624,7 @@ type ResyncEnd struct {
 	// expired according to this time, the cluster does not remove the lease, because the server's clock may have been set forward.
 	// Such a lease expires by cluster time instead.
 	Now uint32 `protobuf:"fixed32,1,opt,name=now,proto3" json:"now,omitempty"`
-	// IPv4 only: the age in seconds of the oldest transaction in the server's lease file, including ended leases. 0 for an empty
+	// The age in seconds of the oldest transaction in the server's lease file, including ended leases. 0 for an empty
 	// file; absent if unknown. The server's lease data is at least this old. The cluster uses the age to detect that the file was
 	// lost while no feeder was running. Such a file may have had leases that the cluster never received.
 	DataAge *uint32 `protobuf:"varint,2,opt,name=data_age,json=dataAge,proto3,oneof" json:"data_age,omitempty"`
