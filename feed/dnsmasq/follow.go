@@ -217,13 +217,15 @@ func (f *follower) checkFile(ctx context.Context) error {
 		return nil
 	}
 	writers := &f.source.known.writers
-	f.writes.Tell(writers.wrote, writers.left)
+	if os.SameFile(f.source.file, info) { // otherwise the writes are for checkFormer
+		f.writes.Tell(writers.wrote, writers.left)
+	}
 	c, err := readFile(path)
 	if err != nil {
 		f.source.note(leaseFile, openError(err))
 		return nil
 	}
-	if f.candidate == nil && f.believed != nil && f.believed.same(c) {
+	if f.candidate == nil && f.believed != nil && f.believed.same(c) && os.SameFile(f.believed.info, c.info) {
 		f.asked, f.complete = now, now
 		writers.copied() // it makes no difference who wrote the same text again
 		f.source.note(leaseFile, nil)

@@ -89,6 +89,8 @@ func (f *follower) hold(c *content) (replaced bool) {
 	if before != nil && os.SameFile(before, c.info) && f.open != nil {
 		return false
 	}
+	f.source.former.add(f.writes)
+	f.writes, f.source.former.abandoned = nil, true
 	f.release()
 	var err error
 	if f.open, err = os.Open(f.source.config.Leases); err != nil {

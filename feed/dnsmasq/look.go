@@ -30,7 +30,11 @@ func (f *follower) takeLooks() {
 // answerLooks answers the requests for a look, unless they wait for a file that is being written. The newest read began at the time began.
 func (f *follower) answerLooks(began time.Time) {
 	s := f.source
-	s.note(unwrittenFile, f.checkEvents(began))
+	unwritten := f.checkFormer()
+	if unwritten == nil {
+		unwritten = f.checkEvents(began)
+	}
+	s.note(unwrittenFile, unwritten)
 	switch {
 	case len(f.looks) == 0:
 	case s.problems.Has(leaseFile) || s.problems.Has(unwrittenFile):

@@ -38,11 +38,14 @@ type looker struct {
 }
 
 // newLooker starts a source in a bubble of synctest. DIR in config stands for the folder of the lease file, whose name is "leases".
-func newLooker(t *testing.T, config, leases string) looker {
+func newLooker(t *testing.T, config, leases string, options ...func(*Source)) looker {
 	dir := t.TempDir()
 	source, err := New(Config{IPv4: true, Leases: filepath.Join(dir, "leases"), Config: filepath.Join(dir, "conf")})
 	errtest.Must(t, err)
 	source.newBell = func() bell { return deaf{} }
+	for _, set := range options {
+		set(source)
+	}
 	l := looker{source, t, leasetest.NewSink(time.Time{})}
 	l.write(l.config.Config, strings.ReplaceAll(config, "DIR", dir))
 	l.write(l.config.Leases, leases)

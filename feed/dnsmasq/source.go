@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"runtime"
 	"sync"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/doorbell"
+	"github.com/leasehold/leasehold/feed/internal/filewatch"
 	"github.com/leasehold/leasehold/feed/internal/loglimit"
 	"github.com/leasehold/leasehold/feed/internal/look"
 	"github.com/leasehold/leasehold/feed/internal/problem"
@@ -48,11 +50,13 @@ type bell interface {
 
 // Source follows the lease file and the events of dnsmasq. It is a feed.Reporter and a feed.Looker.
 type Source struct {
-	config  Config
-	newBell func() bell
+	config    Config
+	newBell   func() bell
+	abandoned func(path string) bool // see filewatch.Abandoned
 
 	known      *leaseTable     // only the goroutine of Run uses it
 	file       fs.FileInfo     // the lease file that was accepted last; only the goroutine of Run uses it
+	former     *formerFiles    // outlasts a Run, because a file without a name cannot be watched again
 	complained map[string]bool // the unusable lines of that file
 
 	looks      look.Requests[feed.Proof]
@@ -71,7 +75,7 @@ var (
 // The problems that the source can have. The lease file alone decides which leases exist, so only its problems mean that leases are missed.
 var (
 	leaseFile     = problem.Problem{About: "dnsmasq's lease file", Code: problem.Unreachable, MissesLeases: true}
-	unwrittenFile = problem.Problem{About: "the leases that dnsmasq's script reports", Code: problem.Fault, MissesLeases: true}
+	unwrittenFile = problem.Problem{About: "dnsmasq's newest leases", Code: problem.Fault, MissesLeases: true}
 	unsentLeases  = problem.Problem{About: "lines of dnsmasq's lease file", Code: problem.Notice}
 	confFile      = problem.Problem{About: "dnsmasq's configuration, which has the links", Code: problem.Fault}
 	eventSocket   = problem.Problem{About: "the socket for dnsmasq's events", Code: problem.Fault}
@@ -109,7 +113,9 @@ func New(config Config) (*Source, error) {
 	}
 	config.Resync = cmp.Or(config.Resync, DefaultResync)
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
-	s := &Source{config: config, complained: map[string]bool{}, complaints: loglimit.New()}
+	s := &Source{config: config, abandoned: filewatch.Abandoned, complained: map[string]bool{}, complaints: loglimit.New()}
+	s.former = &formerFiles{}
+	runtime.AddCleanup(s, (*formerFiles).close, s.former)
 	s.problems.Declare(leaseFile, unwrittenFile, confFile, eventSocket, stateFile, unsentLeases)
 	s.newBell = func() bell { return doorbell.New(config.Leases, config.Logger) }
 	s.known = newLeaseTable(func(err error) { s.note(stateFile, err) })

@@ -89,7 +89,7 @@ func (e *fileEvidence) trouble() string {
 	defer e.mu.Unlock()
 	dead := e.listed > e.newest && (e.logged || !e.unreadable && !e.waits && e.now().Sub(e.since) > fileLag)
 	text := fmt.Sprintf("%v: %s lacks Kea's newest leases and does not grow (set leases to the file that Kea has open; "+
-		"the variable KEA_DHCP_DATA_DIR moves it)", ErrOrphan, e.path)
+		"the variable KEA_DHCP_DATA_DIR moves it. If the file was replaced while Kea ran, restart Kea)", ErrOrphan, e.path)
 	switch was := e.logged; {
 	case dead && !was:
 		e.log.Warn("the lease file is not Kea's; reading the leases from Kea's command API every minute", "error", text)

@@ -18,3 +18,6 @@ func (*Writes) Close() {}
 
 // Boot returns the zero time: the start of the machine is not known.
 func Boot() time.Time { return time.Time{} }
+
+// Abandoned returns false: only Linux tells whether a file has a writer.
+func Abandoned(string) bool { return false }

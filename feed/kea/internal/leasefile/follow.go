@@ -12,6 +12,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/leasehold/leasehold/feed/doorbell"
+	"github.com/leasehold/leasehold/feed/internal/filewatch"
 	"github.com/leasehold/leasehold/feed/internal/loglimit"
 	"github.com/leasehold/leasehold/feed/internal/look"
 	"github.com/leasehold/leasehold/feed/internal/problem"
@@ -53,12 +54,13 @@ type FollowConfig struct {
 // does not. If the file cannot be read (it does not exist yet, permission is denied, it has no header), Problems reports that, and the follower
 // retries.
 type Follower struct {
-	Config  FollowConfig
-	Disk    disk
-	Clock   func() time.Time
-	NewBell func() Bell
-	Rows    int           // the most rows in a chunk
-	limit   *rate.Limiter // limits the log lines about bad lines
+	Config    FollowConfig
+	Disk      disk
+	Clock     func() time.Time
+	NewBell   func() Bell
+	Abandoned func(path string) bool // see filewatch.Abandoned
+	Rows      int                    // the most rows in a chunk
+	limit     *rate.Limiter          // limits the log lines about bad lines
 
 	problems  problem.Set
 	looks     look.Requests[bool]
@@ -81,7 +83,7 @@ type FollowCounts struct {
 func NewFollower(config FollowConfig) *Follower {
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
 	config.Family = cmp.Or(config.Family, new(scan.SourceFamily))
-	f := &Follower{Config: config, Disk: RealDisk{}, Clock: time.Now, Rows: TailRows, limit: loglimit.New()}
+	f := &Follower{Config: config, Disk: RealDisk{}, Clock: time.Now, Abandoned: filewatch.Abandoned, Rows: TailRows, limit: loglimit.New()}
 	f.NewBell = func() Bell { return doorbell.New(config.Path, config.Logger) }
 	return f
 }
@@ -145,7 +147,7 @@ func (f *Follower) badLine(e *scan.LineError) {
 // Read follows Kea's lease file; see record.LeaseReader. It returns an error only when ctx ends or out fails.
 func (f *Follower) Read(ctx context.Context, ring <-chan struct{}, out func(context.Context, record.Chunk) error) (err error) {
 	b := f.NewBell()
-	s := &FollowRun{Follower: f, Ctx: ctx, due: true, tells: true, pause: statementPause, Lines: scan.NewLines()}
+	s := &FollowRun{Follower: f, Ctx: ctx, due: true, tells: true, abandoned: true, pause: statementPause, Lines: scan.NewLines()}
 	s.parser.Family = f.Config.Family
 	if f.Config.Past != nil {
 		s.stated, s.replaced = f.Config.Past.stated, f.Config.Past.replaced

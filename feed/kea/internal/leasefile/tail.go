@@ -33,6 +33,7 @@ type FollowRun struct {
 	aside     []fs.FileInfo // the files of that statement that Kea had set aside
 	rotated   bool          // Kea has rotated its file since
 	replaced  bool          // somebody else has replaced the file, and it has not grown since: Kea may still write to the old one
+	abandoned bool          // the same may have happened before this run; see checkAbandoned
 	stated    int64         // when the newest statement began, in seconds since 1970; 0: there was none
 	tells     bool          // whether statements also report the ends in the files: with a new memory, a missing lease does not end
 }
@@ -64,6 +65,7 @@ func (s *FollowRun) step() error {
 		}
 	}
 	s.complain(errors.Join(s.problem, looked))
+	s.checkAbandoned()
 	s.noteReplaced()
 	round.End(looked == nil && s.current())
 	return nil
@@ -215,7 +217,7 @@ func (s *FollowRun) event(rows *rowBatch, r *FileCursor, flush func() error) err
 		s.stating.Outdate(row)
 	}
 	if s.Tail.Broken == nil {
-		s.replaced = false
+		s.replaced, s.abandoned = false, false
 	}
 	s.tally(func(c *FollowCounts) { c.Lines++ })
 	if rows.add(row) {

@@ -1,0 +1,48 @@
+package dnsmasq
+
+import (
+	"os"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"github.com/leasehold/leasehold/internal/errtest"
+)
+
+// expect checks whether a look proves, and that TROUBLE has the cure if it does not.
+func (l looker) expect(what string, want bool) {
+	l.t.Helper()
+	if _, proves := l.look(); proves != want || strings.Contains(l.Condition().Trouble, "restart dnsmasq") == want {
+		l.t.Errorf("%s: proves %v, trouble %q", what, proves, l.Condition().Trouble)
+	}
+}
+
+func TestWriteToAReplacedFile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLooker(t, range4, line4(8), func(s *Source) { s.abandoned = func(string) bool { return false } })
+		l.expect("at first", true)
+		server, err := os.OpenFile(l.config.Leases, os.O_WRONLY|os.O_APPEND, 0)
+		errtest.Must(t, err)
+		for range 2 * maxFormer {
+			l.write(l.config.Leases+".new", line4(8))
+			errtest.Must(t, os.Rename(l.config.Leases+".new", l.config.Leases))
+			l.expect("replaced, and no lease since", true)
+		}
+		_, err = server.WriteString(line4(9))
+		errtest.Must(t, err)
+		l.expect("a lease in the former file", false)
+		errtest.Must(t, server.Close())
+		l.expect("dnsmasq has stopped", true)
+	})
+}
+
+func TestFileThatWasReplacedBeforeTheStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var restarted atomic.Bool
+		l := newLooker(t, range4, line4(8), func(s *Source) { s.abandoned = func(string) bool { return !restarted.Load() } })
+		l.expect("without a writer", false)
+		restarted.Store(true)
+		l.expect("dnsmasq has the file open", true)
+	})
+}

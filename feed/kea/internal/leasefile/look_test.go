@@ -1,0 +1,34 @@
+package leasefile
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/waittest"
+)
+
+func TestFileThatWasReplacedBeforeTheStart(t *testing.T) {
+	const header = "address,hwaddr,client_id,valid_lifetime,expire,subnet_id,fqdn_fwd,fqdn_rev,hostname,state,user_context,pool_id\n"
+	path := filepath.Join(t.TempDir(), "leases.csv")
+	errtest.Must(t, os.WriteFile(path, []byte(header), 0o600))
+	var restarted atomic.Bool
+	f := NewFollower(FollowConfig{Path: path})
+	f.Abandoned = func(string) bool { return !restarted.Load() }
+	done := make(chan error)
+	go func() { done <- f.Read(t.Context(), nil, func(context.Context, record.Chunk) error { return nil }) }()
+	t.Cleanup(func() { <-done })
+	waittest.Until(t, "the advice", func() bool { return strings.Contains(f.Problems().Notice(), "restart Kea") })
+	if f.Look(t.Context()) {
+		t.Error("the file proves something, although Kea writes another one")
+	}
+	restarted.Store(true)
+	if !f.Look(t.Context()) || len(f.Problems()) > 0 {
+		t.Errorf("no proof after Kea's restart: %v", f.Problems())
+	}
+}
