@@ -29,6 +29,7 @@ const (
 	fieldEndNow        = 1 // ResyncEnd.now
 	fieldEndDataAge    = 2 // ResyncEnd.data_age
 	fieldEndLongest    = 3 // ResyncEnd.longest_lease
+	fieldEndLost       = 4 // ResyncEnd.lost
 )
 
 // What is counted for each batch beside its body, in octets: on the wire, headers and framing; in memory, bookkeeping too.

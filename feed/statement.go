@@ -46,6 +46,8 @@ type Statement struct {
 	// LongestLease is the longest finite lease time that the server's configuration allows, in seconds; 0 if unknown. After a loss of data the
 	// source is in doubt for at least this long. Without it the cluster knows only the times of the leases that it has got.
 	LongestLease uint32
+	// Lost means that a DHCPv4 server may have given leases which it no longer has, and which were never sent. The source is then in doubt.
+	Lost bool
 }
 
 // NewMemory returns a random number for Statement.Memory, never 0.
@@ -187,6 +189,9 @@ func (st *Statement) encodeEnd(now time.Time, oldest *int64) (body []byte) {
 	}
 	if st.LongestLease > 0 {
 		body = protowire.AppendVarint(protowire.AppendTag(body, fieldEndLongest, protowire.VarintType), uint64(st.LongestLease))
+	}
+	if st.Lost {
+		body = protowire.AppendVarint(protowire.AppendTag(body, fieldEndLost, protowire.VarintType), 1)
 	}
 	return body
 }

@@ -163,7 +163,7 @@ func (f *FSM) applyResync(e opened, r *Result) error {
 	case judges && len(c.rest) > 0:
 		end.Now = c.uint32("clock of the server")
 		if len(c.rest) >= 8 && f.level.Load() >= proofLevel {
-			end.LongestLease = uint32(c.uint64("longest lease time"))
+			end.Lost, end.LongestLease = c.uint32("loss") != 0, c.uint32("longest lease time")
 		}
 		if end.Dated = len(c.rest) > 0 && f.level.Load() >= ipv4Level; end.Dated {
 			end.DataAge = c.uint32("age of the data")

@@ -144,15 +144,19 @@ func AppendStatementEnd(dst []byte, s Session, now uint32) ([]byte, error) {
 }
 
 // AppendStatementEndWith is like AppendStatementEnd, but takes a whole store.StatementEnd. If end.Dated is set, the entry also carries
-// end.DataAge, in 4 more octets. Such an entry needs format level IPv4Level. If end.LongestLease is not 0, it stands before the age, in
-// 8 octets, so that the length of the entry shows which of the two it has. Such an entry needs ProofLevel.
+// end.DataAge, in 4 more octets. Such an entry needs format level IPv4Level. If end.Lost or end.LongestLease is set, both stand before
+// the age, in 4 octets each, so that the length of the entry shows which fields it has. Such an entry needs ProofLevel.
 func AppendStatementEndWith(dst []byte, s Session, end store.StatementEnd) ([]byte, error) {
 	dst, err := AppendResyncEnd(dst, s)
 	if err != nil {
 		return dst, err
 	}
-	if dst = binary.BigEndian.AppendUint32(dst, end.Now); end.LongestLease > 0 {
-		dst = binary.BigEndian.AppendUint64(dst, uint64(end.LongestLease))
+	if dst = binary.BigEndian.AppendUint32(dst, end.Now); end.Lost || end.LongestLease > 0 {
+		lost := uint32(0)
+		if end.Lost {
+			lost = 1
+		}
+		dst = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(dst, lost), end.LongestLease)
 	}
 	if end.Dated {
 		dst = binary.BigEndian.AppendUint32(dst, end.DataAge)

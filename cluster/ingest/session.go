@@ -270,7 +270,7 @@ func (l *localSession) end(s fsm.Session, b *ingestv1.ResyncEnd) ([]byte, error)
 	dated := b.DataAge != nil && l.service.level() >= fsm.IPv4Level
 	end := store.StatementEnd{Now: b.GetNow(), Dated: dated, DataAge: b.GetDataAge()}
 	if l.service.level() >= fsm.ProofLevel {
-		end.LongestLease = b.GetLongestLease()
+		end.LongestLease, end.Lost = b.GetLongestLease(), b.GetLost()
 	}
 	return fsm.AppendStatementEndWith(nil, s, end)
 }

@@ -80,10 +80,11 @@ func (f *follower) run(ctx context.Context) (err error) {
 		if err := f.checkFile(ctx); err != nil {
 			return err
 		}
+		unwritten := f.checkFormer()
 		if err := f.resyncIfDue(ctx); err != nil {
 			return err
 		}
-		f.answerLooks(began)
+		f.answerLooks(began, unwritten)
 		if err := f.wait(ctx, rung, events); err != nil {
 			return err
 		}

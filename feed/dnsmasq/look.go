@@ -28,9 +28,9 @@ func (f *follower) takeLooks() {
 }
 
 // answerLooks answers the requests for a look, unless they wait for a file that is being written. The newest read began at the time began.
-func (f *follower) answerLooks(began time.Time) {
+// unwritten is the result of checkFormer.
+func (f *follower) answerLooks(began time.Time, unwritten error) {
 	s := f.source
-	unwritten := f.checkFormer()
 	if unwritten == nil {
 		unwritten = f.checkEvents(began)
 	}

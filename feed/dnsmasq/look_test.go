@@ -158,7 +158,7 @@ func TestScriptReportsWhatTheFileLacks(t *testing.T) {
 			}
 			answer := make(chan feed.Proof, 1)
 			f.looks = append(f.looks, answer)
-			f.answerLooks(time.Now())
+			f.answerLooks(time.Now(), nil)
 			return <-answer
 		}
 		defer f.release()

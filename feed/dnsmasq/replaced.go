@@ -15,6 +15,7 @@ const maxFormer = 3
 type formerFiles struct {
 	watches   []*filewatch.Writes
 	written   *filewatch.Writes // the one that dnsmasq has written to, and has not closed; nil: none
+	lost      bool              // whether dnsmasq has written leases to a former file, and no resync has reported that since it closed the file
 	abandoned bool              // whether the file may have no writer; a file that was replaced before this run has no watch
 }
 
@@ -44,9 +45,9 @@ func (o *formerFiles) close() {
 func (f *follower) checkFormer() error {
 	o, path := f.source.former, f.source.config.Leases
 	for _, w := range o.watches {
-		w.Tell(func() { o.written = w }, func() {
+		w.Tell(func() { o.written, o.lost = w, true }, func() {
 			if o.written == w {
-				o.written = nil
+				o.written, f.due = nil, true
 			}
 		})
 	}

@@ -113,7 +113,8 @@ func New(config Config) (*Source, error) {
 	}
 	config.Resync = cmp.Or(config.Resync, DefaultResync)
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
-	s := &Source{config: config, abandoned: filewatch.Abandoned, complained: map[string]bool{}, complaints: loglimit.New()}
+	s := &Source{config: config, complained: map[string]bool{}, complaints: loglimit.New()}
+	s.abandoned = func(path string) bool { return filewatch.Abandoned("dnsmasq", path) }
 	s.former = &formerFiles{}
 	runtime.AddCleanup(s, (*formerFiles).close, s.former)
 	s.problems.Declare(leaseFile, unwrittenFile, confFile, eventSocket, stateFile, unsentLeases)

@@ -88,7 +88,8 @@ func (f *follower) begin(ctx context.Context, st feed.Statement) error {
 
 // statement tells the cluster of every lease of dnsmasq that is known.
 func (f *follower) statement(ctx context.Context) error {
-	if err := f.begin(ctx, feed.Statement{Memory: f.source.known.begin(f.sink.Now().Unix()), Clock: true}); err != nil {
+	former := f.source.former
+	if err := f.begin(ctx, feed.Statement{Memory: f.source.known.begin(f.sink.Now().Unix()), Clock: true, Lost: former.lost}); err != nil {
 		return err
 	}
 	held := f.source.known.held
@@ -105,6 +106,7 @@ func (f *follower) statement(ctx context.Context) error {
 	if err := f.sink.EndResync(ctx); err != nil {
 		return err
 	}
+	former.lost = former.written != nil
 	f.due, f.next = false, time.Now().Add(f.source.config.Resync)
 	f.source.count(func(t *Totals) { t.Statements++ })
 	return nil

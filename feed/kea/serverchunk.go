@@ -87,7 +87,7 @@ func (p *pump) begin(ctx context.Context, w *readerRun, b *record.ResyncStart) e
 			p.open, p.looked, p.vague, p.lost = w, p.arbiter.now, false, p.lostPushes.Load()
 			p.strays.begin(b.Links, b.Linked, b.Reserved)
 		}
-		if err := p.beginStatement(ctx, feed.Statement{Links: b.Linked && !b.Partial, Memory: b.Memory, Clock: true, Skew: p.significantSkew()}); err != nil {
+		if err := p.beginStatement(ctx, feed.Statement{Links: b.Linked && !b.Partial, Memory: b.Memory, Lost: b.Lost, Clock: true, Skew: p.significantSkew()}); err != nil {
 			return err
 		}
 	}

@@ -27,6 +27,7 @@ type completeness struct {
 	resynced    bool         // whether the source has begun a resync since it was last forgotten
 	pushed      bool         // whether a command has pushed all its leases, and no agent has come since
 	partnerGone bool         // whether the operator has declared that a server which is apart has no partner to wait for
+	wentBack    bool         // whether a resync had an older version of a lease, and none has ended since: an agent may begin several
 	lostAt      binding.Time // when the last loss of a DHCPv6 server was found: see keepsLostUntil
 	suspicion   suspicion
 	overdue     overdueLeases

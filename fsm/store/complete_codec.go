@@ -14,7 +14,7 @@ import (
 //
 //	grace         8   milliseconds
 //	sources           each, by number:
-//	  flags       1   1 resynced, 2 pushed, 4 partner gone, 8 walking, 16 the suspicion has a stamp, 32 it is older
+//	  flags       1   1 resynced, 2 pushed, 4 partner gone, 8 walking, 16 the suspicion has a stamp, 32 it is older, 64 went back
 //	  complete    8
 //	  lost at     8
 //	  suspicion       until 8, after 8, began 8, stamp 4
@@ -39,7 +39,7 @@ func (st *state) appendCompleteness(b []byte) []byte {
 	b = appendTime(b, st.grace)
 	for i := range st.resyncs {
 		c := &st.resyncs[i].proof
-		b = appendTime(append(b, flagsOf(c.resynced, c.pushed, c.partnerGone, c.overdue.walking, c.suspicion.kept.any, c.suspicion.older)), c.complete)
+		b = appendTime(append(b, flagsOf(c.resynced, c.pushed, c.partnerGone, c.overdue.walking, c.suspicion.kept.any, c.suspicion.older, c.wentBack)), c.complete)
 		b = appendTime(b, c.lostAt)
 		b = binary.LittleEndian.AppendUint32(appendTime(appendTime(appendTime(b, c.suspicion.until), c.suspicion.after), c.suspicion.began), c.suspicion.kept.stamp)
 		b = append(appendPosition(appendTime(b, c.overdue.oldest), &c.overdue.at), byte(len(c.agents)))
@@ -79,7 +79,7 @@ func (s *Store) parseCompleteness(b []byte) error {
 	s.proves, s.grace = true, r.time()
 	for _, src := range s.sources {
 		c := &src.proof
-		r.flags(&c.resynced, &c.pushed, &c.partnerGone, &c.overdue.walking, &c.suspicion.kept.any, &c.suspicion.older)
+		r.flags(&c.resynced, &c.pushed, &c.partnerGone, &c.overdue.walking, &c.suspicion.kept.any, &c.suspicion.older, &c.wentBack)
 		c.complete, c.lostAt, c.suspicion.until, c.suspicion.after, c.suspicion.began = r.time(), r.time(), r.time(), r.time(), r.time()
 		c.suspicion.kept.stamp = binary.LittleEndian.Uint32(r.take(4))
 		c.overdue.oldest, c.overdue.at = r.time(), readPosition(r.take(34))

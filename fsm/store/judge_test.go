@@ -370,9 +370,27 @@ func TestAnUndatedListWithAnOlderTransactionIsInDoubt(t *testing.T) {
 	s.state("x", run("a", 1), host4("192.0.2.1", 1, s.now))
 	s.looked("x", "a", proof.None)
 	s.now += 10_000
+	s.BeginStatement(s.index+1, s.now, "x", run("a", 2)) // Kea's agent reads the file in a resync that it never ends
+	s.apply("x", run("a", 2).Epoch, backup)
+	s.restart(t)
 	s.state6("x", run("a", 2), backup, host4("192.0.2.2", 2, s.now))
 	if got := s.judged(looks{"x": {fresh("a", proof.None)}}, "192.0.2.3"); got != "? ?" {
 		t.Errorf("%q, want doubt", got)
+	}
+}
+
+func TestALossThatOnlyTheAgentHasSeen(t *testing.T) {
+	s, st := newProving(), run("a", 1)
+	s.state("x", st)
+	s.looked("x", "a", proof.None)
+	s.BeginStatement(s.index+1, s.now, "x", st)
+	s.EndStatementWith(s.index+1, s.now, "x", st.Epoch, StatementEnd{Lost: true, LongestLease: 10})
+	for _, want := range []string{"? ?", "u u"} {
+		s.looked("x", "a", proof.None)
+		if got := s.judged(looks{"x": {fresh("a", proof.None)}}, "192.0.2.3"); got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+		s.now += 10_000
 	}
 }
 

@@ -74,22 +74,26 @@ func (src *source) judgedUpTo(agent string) (t binding.Time) {
 // with the value that judgedUpTo had before.
 func (s *Store) judgeLoss(src *source, st *statement, end StatementEnd, judged binding.Time) {
 	t, since := &src.trust, max(cmp.Or(src.proof.complete, src.trust.vouched), src.lastResync)
+	until := s.clock.Add(time.Duration(t.longest) * time.Second)
+	if end.Lost && src.family == binding.IPv4 {
+		t.lostUntil = until
+		return
+	}
 	if st.All || since == 0 || since == never || s.wasWatched(src, st, since) {
 		return
 	}
 	var kept newestKept
-	missing, repeated, back, empty := false, false, false, true
+	missing, repeated, back, empty := false, false, src.proof.wentBack, true
 	for i := range src.statements {
 		x, seen := &src.statements[i], st.seen[src.statements[i].gen]
 		if empty = empty && !seen.before; !seen.before || x.foreign(st.Agent) {
 			continue
 		}
-		missing, repeated, back = missing || x.lost && x.began > judged && src.stated[x.gen] > 0, repeated || seen.any || src.stated[x.gen] == 0, back || seen.back
+		missing, repeated = missing || x.lost && x.began > judged && src.stated[x.gen] > 0, repeated || seen.any || src.stated[x.gen] == 0
 		if seen.any {
 			kept.add(seen.stamp)
 		}
 	}
-	until := s.clock.Add(time.Duration(t.longest) * time.Second)
 	young := end.Dated && s.clock.Add(-time.Duration(end.DataAge)*time.Second) > since // the server has no data from the time of the last look
 	switch {
 	case src.family != binding.IPv4:
@@ -154,4 +158,5 @@ func (s *Store) judgeResync(src *source, st *statement, end StatementEnd) {
 	default:
 		s.judgeLoss(src, st, end, judged)
 	}
+	src.proof.wentBack = false
 }

@@ -184,6 +184,9 @@ func (src *source) repeat(old *entry, e *entry) {
 	switch d := int32(e.stamp - old.stamp); {
 	case d < 0:
 		p.back = true
+		if of := src.of(old.gen); len(src.proof.agents) > 0 && of != nil && !of.foreign(src.speaker.Agent) {
+			src.proof.wentBack = true
+		}
 	case d == 0:
 		src.trust.recalled = src.trust.recalled || markTime(old.mark) < src.trust.vouched
 		// A lease that this session reported after its previous resync proves nothing: the server may have granted it after losing the
@@ -291,6 +294,7 @@ type StatementEnd struct {
 	DataAge uint32 // minimum age of the server's lease data, in seconds
 
 	LongestLease uint32 // the longest finite lease time of the server's configuration, in seconds; 0: not known. From format level 10 on
+	Lost         bool   // whether the agent knows that a DHCPv4 server has lost leases that were never sent. From format level 10 on
 }
 
 // EndStatementWith is like EndStatement, but takes a whole StatementEnd.
@@ -306,7 +310,9 @@ func (s *Store) EndStatementWith(index uint64, clock binding.Time, name string, 
 	if st == nil || !st.open {
 		return false
 	}
-	src.trust.granted(end.LongestLease)
+	if src.trust.longest > 0 || end.Lost { // otherwise each new server would be in doubt after a restart of its agent, because it has no data
+		src.trust.granted(end.LongestLease)
+	}
 	s.judgeResync(src, st, end)
 	st.open, st.seen = false, nil
 	src.resyncing = src.underWay()

@@ -2,7 +2,10 @@ package filewatch
 
 import (
 	"os"
+	"path/filepath"
 	"regexp"
+	"slices"
+	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -10,12 +13,25 @@ import (
 // serverSocket matches a line of /proc/net/udp whose local port is 67.
 var serverSocket = regexp.MustCompile(`(?m)^ *\d+: [0-9A-F]{8}:0043 `)
 
-// Abandoned reports whether a DHCPv4 server runs in this network namespace, and no program has the file open for writing. Kea and dnsmasq
-// keep their lease file open, so they then write another one: this one was put in its place. It is false if that cannot be found out: only
-// the file's owner, and a process with CAP_LEASE, may ask.
-func Abandoned(path string) bool {
+// Abandoned reports whether the program runs as a DHCPv4 server in this network namespace, and no process has the file open for writing. Kea
+// and dnsmasq keep their lease file open, so they then write another one: this one was put in its place. It is false if that cannot be found
+// out: only the file's owner, and a process with CAP_LEASE, may ask.
+func Abandoned(program, path string) bool {
 	sockets, _ := os.ReadFile("/proc/self/net/udp") // without it nothing shows a server
-	return serverSocket.Match(sockets) && noWriter(path)
+	return serverSocket.Match(sockets) && noWriter(path) && runsHere(program)
+}
+
+// runsHere reports whether a process with this name is in this network namespace. Port 67 alone is no sign: a node or a relay may have it.
+func runsHere(program string) bool {
+	own, err := os.Stat("/proc/self/net/udp") // one inode for each namespace, and anybody may look at it
+	names, _ := filepath.Glob("/proc/[0-9]*/comm")
+	return err == nil && slices.ContainsFunc(names, func(file string) bool {
+		if name, _ := os.ReadFile(file); strings.TrimSpace(string(name)) != program {
+			return false
+		}
+		its, err := os.Stat(filepath.Join(filepath.Dir(file), "net/udp"))
+		return err == nil && os.SameFile(own, its)
+	})
 }
 
 // noWriter asks for a read lease, which the kernel gives only while the file has no writer. So a server that has the file open never notices.

@@ -3,6 +3,7 @@ package filewatch
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/errtest"
@@ -20,6 +21,14 @@ func TestNoWriter(t *testing.T) {
 	errtest.Must(t, os.Rename(path+".new", path))
 	if !noWriter(path) {
 		t.Error("the server has only the old file open")
+	}
+}
+
+func TestRunsHere(t *testing.T) {
+	name, err := os.ReadFile("/proc/self/comm")
+	errtest.Must(t, err)
+	if !runsHere(strings.TrimSpace(string(name))) || runsHere("no-such-program") {
+		t.Error("only the name of this process must be found")
 	}
 }
 

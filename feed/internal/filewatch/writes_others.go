@@ -20,4 +20,4 @@ func (*Writes) Close() {}
 func Boot() time.Time { return time.Time{} }
 
 // Abandoned returns false: only Linux tells whether a file has a writer.
-func Abandoned(string) bool { return false }
+func Abandoned(_, _ string) bool { return false }

@@ -630,7 +630,9 @@ type ResyncEnd struct {
 	DataAge *uint32 `protobuf:"varint,2,opt,name=data_age,json=dataAge,proto3,oneof" json:"data_age,omitempty"`
 	// The longest finite lease time that the server's configuration allows, in seconds; 0 if unknown. After a loss of data, a lease
 	// that the cluster never received may be in use for this long.
-	LongestLease  uint32 `protobuf:"varint,3,opt,name=longest_lease,json=longestLease,proto3" json:"longest_lease,omitempty"`
+	LongestLease uint32 `protobuf:"varint,3,opt,name=longest_lease,json=longestLease,proto3" json:"longest_lease,omitempty"`
+	// The feeder knows that a DHCPv4 server may have given leases which it no longer has, and which were never sent.
+	Lost          bool `protobuf:"varint,4,opt,name=lost,proto3" json:"lost,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -684,6 +686,13 @@ func (x *ResyncEnd) GetLongestLease() uint32 {
 		return x.LongestLease
 	}
 	return 0
+}
+
+func (x *ResyncEnd) GetLost() bool {
+	if x != nil {
+		return x.Lost
+	}
+	return false
 }
 
 type Change struct {
@@ -2035,11 +2044,12 @@ const file_ingest_v1_ingest_proto_rawDesc = "" +
 	"\x05links\x18\x01 \x01(\bR\x05links\x12\x16\n" +
 	"\x06memory\x18\x02 \x01(\x06R\x06memory\x12\x10\n" +
 	"\x03all\x18\x03 \x01(\bR\x03all\x12\x12\n" +
-	"\x04copy\x18\x04 \x01(\bR\x04copy\"o\n" +
+	"\x04copy\x18\x04 \x01(\bR\x04copy\"\x83\x01\n" +
 	"\tResyncEnd\x12\x10\n" +
 	"\x03now\x18\x01 \x01(\aR\x03now\x12\x1e\n" +
 	"\bdata_age\x18\x02 \x01(\rH\x00R\adataAge\x88\x01\x01\x12#\n" +
-	"\rlongest_lease\x18\x03 \x01(\rR\flongestLeaseB\v\n" +
+	"\rlongest_lease\x18\x03 \x01(\rR\flongestLease\x12\x12\n" +
+	"\x04lost\x18\x04 \x01(\bR\x04lostB\v\n" +
 	"\t_data_age\"\xc1\x02\n" +
 	"\x06Change\x124\n" +
 	"\x06upsert\x18\x01 \x01(\v2\x1a.leasehold.ingest.v1.LeaseH\x00R\x06upsert\x12,\n" +

@@ -83,7 +83,8 @@ type FollowCounts struct {
 func NewFollower(config FollowConfig) *Follower {
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
 	config.Family = cmp.Or(config.Family, new(scan.SourceFamily))
-	f := &Follower{Config: config, Disk: RealDisk{}, Clock: time.Now, Abandoned: filewatch.Abandoned, Rows: TailRows, limit: loglimit.New()}
+	f := &Follower{Config: config, Disk: RealDisk{}, Clock: time.Now, Rows: TailRows, limit: loglimit.New()}
+	f.Abandoned = func(path string) bool { return filewatch.Abandoned("kea-dhcp4", path) }
 	f.NewBell = func() Bell { return doorbell.New(config.Path, config.Logger) }
 	return f
 }

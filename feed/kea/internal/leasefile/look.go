@@ -29,7 +29,9 @@ func (s *FollowRun) current() bool {
 }
 
 // checkAbandoned finds a file that was replaced before this run. Once the answer is no, the run itself sees what happens to the file.
+// It also notes a Kea that keeps running after the run has seen a replacement.
 func (s *FollowRun) checkAbandoned() {
+	s.lost = s.lost || s.replaced && s.Config.Family.Get() != scan.IPv6 && s.Abandoned(s.Config.Path)
 	if s.abandoned && s.Tail != nil {
 		s.abandoned = s.Config.Family.Get() != scan.IPv6 && s.Abandoned(s.Config.Path)
 	}

@@ -42,7 +42,7 @@ func (s *FollowRun) state() (err error) {
 	if t.next.Broken != nil {
 		return t.next.Broken
 	}
-	s.tells = false
+	s.tells, s.lost = false, s.lost && s.replaced
 	return s.Out(record.Chunk{End: true, Oldest: t.survey.oldest})
 }
 

@@ -34,6 +34,7 @@ type FollowRun struct {
 	rotated   bool          // Kea has rotated its file since
 	replaced  bool          // somebody else has replaced the file, and it has not grown since: Kea may still write to the old one
 	abandoned bool          // the same may have happened before this run; see checkAbandoned
+	lost      bool          // Kea ran while the file was replaced, so it may have written leases to the former one
 	stated    int64         // when the newest statement began, in seconds since 1970; 0: there was none
 	tells     bool          // whether statements also report the ends in the files: with a new memory, a missing lease does not end
 }
@@ -217,6 +218,7 @@ func (s *FollowRun) event(rows *rowBatch, r *FileCursor, flush func() error) err
 		s.stating.Outdate(row)
 	}
 	if s.Tail.Broken == nil {
+		s.due = s.due || s.lost && s.replaced
 		s.replaced, s.abandoned = false, false
 	}
 	s.tally(func(c *FollowCounts) { c.Lines++ })

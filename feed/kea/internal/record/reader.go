@@ -56,6 +56,7 @@ type ResyncStart struct {
 	// SQL means that Kea's leases are in an SQL database, which may lose the newest ones while Kea keeps running, or that Kea has lost some in
 	// this way. So a lease that Kea does not find may be lost, and need not have ended.
 	SQL    bool
+	Lost   bool // see feed.Statement
 	Behind bool // Kea's leases are older than its HA partner's: of a partial resync, only events are sent
 
 	Setup    Setup
