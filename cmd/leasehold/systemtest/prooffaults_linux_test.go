@@ -41,6 +41,7 @@ func (h *proofHistory) disturb(s *proofSite) {
 	if len(s.servers) == 2 && h.random.IntN(3) == 0 {
 		if h.cut.Store(!h.cut.Load()); h.cut.Load() {
 			h.note("pair cut", s.name)
+			h.wasCut = true
 			h.Lab.CutBoth(s.servers[0].host, s.servers[1].host)
 		} else {
 			h.note("pair mended", s.name)
@@ -96,6 +97,10 @@ func (h *proofHistory) loseFile(s *proofSite, v *proofServer) {
 			}
 		})
 	}
+	if len(s.servers) == 2 && h.wasCut && (v.frozen || !v.agent.Running()) {
+		// The partner gives back all leases but those of the cut, so nothing shows the loss: see Limits in docs/ipv4.md.
+		h.book.each(s, func(u *tenure) { u.until = h.lost[s] })
+	}
 	v.start(h.t)
 }
 
@@ -120,6 +125,7 @@ func (h *proofHistory) startNodes() {
 func (h *proofHistory) heal() {
 	h.Lab.Heal()
 	h.cut.Store(false)
+	h.wasCut = false
 	for _, s := range h.sites {
 		for _, v := range s.servers {
 			h.bringAgentBack(v)

@@ -28,6 +28,7 @@ type proofHistory struct {
 	random    *rand.Rand
 	faults    map[string]int
 	cut       atomic.Bool
+	wasCut    bool                     // since the last healing
 	lost      map[*proofSite]time.Time // when a site has last lost a file, since the last healing
 	disturbed map[*proofSite]bool      // since the last healing
 
