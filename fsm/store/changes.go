@@ -120,6 +120,9 @@ var _ binding.Tracker = (*View)(nil)
 // this node, and keeps growing when the store is restored from a snapshot.
 func (v *View) LinksChanged() uint64 { return v.linksChanged }
 
+// LinkOf returns the link on which a change was made.
+func (v *View) LinkOf(m binding.Mark) binding.LinkID { return placeLink(m.Place) }
+
 // At finds the IPv6 entry whose last change is m, and stores that entry's client in *out, including the client's ended bindings. At returns
 // false if there is no such entry. It allocates only if the slices in *out are too small.
 func (v *View) At(m binding.Mark, out *binding.Client) bool {

@@ -4,7 +4,7 @@ import "time"
 
 // Defaults of Config.
 const (
-	DefaultMaxSubscriptions = 100
+	DefaultMaxSubscriptions = 5000
 	DefaultIdleInterval     = 60 * time.Second  // ACTIVE_LQ_IDLE_TIMEOUT (RFC 7653 6.4)
 	DefaultDataTimeout      = 120 * time.Second // ACTIVE_LQ_SEND_TIMEOUT (RFC 7653 6.4)
 )
@@ -18,8 +18,8 @@ type Config struct {
 	// Insecure allows subscriptions without TLS. RFC 7653 9.1 requires a separate setting for them. If Insecure is false, a requestor that
 	// subscribes without TLS gets the status NotAllowed.
 	Insecure bool
-	// MaxSubscriptions limits the number of concurrent subscriptions. Each subscription needs a separate connection, which also counts toward
-	// the server's connection limit. When MaxSubscriptions is reached, a new subscription gets the status QueryTerminated, which makes the
+	// MaxSubscriptions limits the number of concurrent subscriptions. Each subscription needs a separate connection, which does not count
+	// toward the server's connection limit. When MaxSubscriptions is reached, a new subscription gets the status QueryTerminated, which makes the
 	// requestor try another server.
 	MaxSubscriptions int
 	// MaxSubscriptionsPerRequestor limits the subscriptions of one requestor. The requestor's entry in the policy can override this limit. Zero

@@ -12,6 +12,10 @@ const (
 	// pace is the minimum time between two wake-ups. The first change after a quiet time wakes the subscriptions at once; later changes are
 	// handled in batches. Without it, a hundred subscribers at 5,000 changes a second would cause half a million checks and writes a second.
 	pace = 2 * time.Millisecond
+	// paceEach is the time until the next wake-up for each subscription that was woken, up to longestPace. A wake-up with its write
+	// costs as much as dozens of messages, so many busy subscriptions get their changes in larger batches.
+	paceEach    = 150 * time.Microsecond
+	longestPace = 20 * time.Millisecond
 	// lookEvery is how often subscriptions are woken when nothing changes. A subscription then checks whether the node can still prove that it
 	// is up to date, and ends if it cannot.
 	lookEvery = time.Second
@@ -34,11 +38,12 @@ type Share struct{ taken int } // guarded by Hub.mu
 
 // Hub counts the subscriptions of one server and wakes them after a change. Create one with NewHub. It is safe for concurrent use.
 type Hub struct {
-	config  Config
-	changed func() <-chan struct{}
-	metrics *Metrics
-	joined  chan struct{} // signals Run that a member has joined
-	turns   chan struct{} // semaphore for the members that search many old changes
+	config   Config
+	changed  func() <-chan struct{}
+	dispatch func() (woken int) // nil: all members are woken
+	metrics  *Metrics
+	joined   chan struct{} // signals Run that a member has joined
+	turns    chan struct{} // semaphore for the members that search many old changes
 
 	mu      sync.Mutex
 	members map[Member]struct{}
@@ -56,6 +61,10 @@ func NewHub(config Config, changed func() <-chan struct{}, metrics *Metrics) *Hu
 		turns: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
 	}
 }
+
+// Dispatch makes Run call dispatch instead of waking all members. That function wakes those whom the changes concern, and returns how many;
+// leasequery.Engine.Dispatch is such a function. Call Dispatch before Run.
+func (h *Hub) Dispatch(dispatch func() (woken int)) { h.dispatch = dispatch }
 
 // Join adds the subscription m to the Hub. s is the counter of the requestor's subscriptions, and Join increments it. The argument limit is
 // the requestor's maximum number of subscriptions; 0 means Config.MaxSubscriptionsPerRequestor. Join returns "" on success, otherwise
@@ -112,7 +121,7 @@ func (h *Hub) Begin(ctx context.Context) bool {
 // End releases the slot that Begin acquired, so that the next subscription can search.
 func (h *Hub) End() { <-h.turns }
 
-// Run wakes all subscriptions after each change, until ctx ends. It sleeps while there are no subscriptions.
+// Run wakes subscriptions after each change, until ctx ends. It sleeps while there are no subscriptions.
 func (h *Hub) Run(ctx context.Context) {
 	for {
 		select {
@@ -137,7 +146,11 @@ func (h *Hub) follow(ctx context.Context) bool {
 		if h.wake() == 0 {
 			return true
 		}
-		paced.Reset(pace)
+		rest := pace
+		if h.dispatch != nil {
+			rest = min(max(pace, time.Duration(h.dispatch())*paceEach), longestPace)
+		}
+		paced.Reset(rest)
 		select {
 		case <-paced.C:
 		case <-ctx.Done():
@@ -152,12 +165,14 @@ func (h *Hub) follow(ctx context.Context) bool {
 	}
 }
 
-// wake wakes every subscription, and returns how many there are.
+// wake wakes every subscription, unless dispatch does that, and returns how many there are.
 func (h *Hub) wake() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for m := range h.members {
-		m.Wake()
+	if h.dispatch == nil {
+		for m := range h.members {
+			m.Wake()
+		}
 	}
 	return len(h.members)
 }

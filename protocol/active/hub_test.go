@@ -185,7 +185,7 @@ func TestPlaces(t *testing.T) {
 
 func TestDefaults(t *testing.T) {
 	c := Config{}.WithDefaults()
-	want := Config{MaxSubscriptions: 100, MaxSubscriptionsPerRequestor: 100, IdleInterval: time.Minute, DataTimeout: 2 * time.Minute}
+	want := Config{MaxSubscriptions: 5000, MaxSubscriptionsPerRequestor: 5000, IdleInterval: time.Minute, DataTimeout: 2 * time.Minute}
 	if c != want {
 		t.Errorf("got %+v, want %+v", c, want)
 	}

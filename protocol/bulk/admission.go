@@ -29,6 +29,7 @@ const maxLingering = 32
 type requestor struct {
 	key           requestorKey
 	connections   int                          // guarded by admission.mu
+	subscribers   int                          // how many of these have a subscription
 	queries       atomic.Pointer[tokens]       // semaphore for MaxQueriesPerRequestor, served in order
 	waiting       atomic.Int32                 // the number of queries that wait for a token
 	limiter       atomic.Pointer[rate.Limiter] // nil if the requestor has no rate limit
@@ -37,15 +38,16 @@ type requestor struct {
 
 // admission decides which connections may be open (RFC 5460 7.1).
 type admission struct {
-	mu         sync.Mutex
-	closed     bool
-	admitted   uint64
-	conns      map[*conn]struct{}
-	strangers  int                // how many of conns are from unknown addresses
-	leaving    map[*conn]struct{} // evicted connections that have not ended yet
-	requestors map[requestorKey]*requestor
-	turned     map[net.Conn]struct{} // sockets of unknown addresses that are being sent a refusal
-	queue      queue
+	mu          sync.Mutex
+	closed      bool
+	admitted    uint64
+	conns       map[*conn]struct{}
+	strangers   int                // how many of conns are from unknown addresses
+	subscribers int                // how many have a subscription. They have a limit of their own, and leave the places to queries
+	leaving     map[*conn]struct{} // evicted connections that have not ended yet
+	requestors  map[requestorKey]*requestor
+	turned      map[net.Conn]struct{} // sockets of unknown addresses that are being sent a refusal
+	queue       queue
 }
 
 // admit creates a connection for an accepted socket, or returns the reason for refusing it. If it returns a waiter, the connection must
@@ -83,10 +85,10 @@ func (a *admission) place(c *conn, who identity, by *rules, patient bool) (why s
 		r = &requestor{key: who.key}
 	}
 	r.limit(who.entry, &by.config)
-	if r.connections >= orDefault(who.entry.MaxConnections, by.config.MaxConnectionsPerRequestor) && !a.makeRoom(r, by, patient) {
+	if r.full(who, by) && !a.makeRoom(r, by, patient) {
 		return refusedRequestor
 	}
-	if len(a.conns)-a.strangers >= by.config.MaxConnections && !a.makeRoom(nil, by, patient) {
+	if len(a.conns)-a.strangers-a.subscribers >= by.config.MaxConnections && !a.makeRoom(nil, by, patient) {
 		return refusedLimit
 	}
 	a.requestors[who.key] = r
@@ -96,14 +98,36 @@ func (a *admission) place(c *conn, who identity, by *rules, patient bool) (why s
 	return ""
 }
 
+// full reports whether a requestor has reached its limit of connections. Its subscriptions count only toward a limit that was set for it, or is
+// below the node's. admission.mu is held.
+func (r *requestor) full(who identity, by *rules) bool {
+	own := orDefault(who.entry.MaxConnections, by.config.MaxConnectionsPerRequestor)
+	if who.entry.MaxConnections > 0 || own < by.config.MaxConnections {
+		return r.connections >= own
+	}
+	return r.connections-r.subscribers >= own
+}
+
+// countSubscriber gives the place of a connection that has got a subscription to the next one. The connection ends with the subscription.
+func (a *admission) countSubscriber(c *conn) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if _, open := a.conns[c]; open && !c.subscriber {
+		c.subscriber = true
+		a.subscribers++
+		c.requestor.subscribers++
+		a.queue.check()
+	}
+}
+
 // makeRoom closes the TCP connection that has been idle or silent for longest, of one requestor if r is not nil. mu is held.
 func (a *admission) makeRoom(r *requestor, by *rules, patient bool) bool {
 	for {
 		var longest *conn
 		var since time.Time
 		for c := range a.conns {
-			if c.requestor == nil || r != nil && c.requestor != r {
-				continue // closing a stranger frees no slot for a known requestor
+			if c.requestor == nil || r != nil && c.requestor != r || r == nil && c.subscriber {
+				continue // closing a stranger or a subscriber frees no slot of the node
 			}
 			at, ok := c.spare(patient)
 			if !ok || longest != nil && (at.After(since) || at.Equal(since) && c.number > longest.number) {
@@ -144,6 +168,10 @@ func (a *admission) forget(c *conn) {
 		return
 	}
 	c.server.metrics.connections.Dec()
+	if c.subscriber {
+		a.subscribers--
+		c.requestor.subscribers--
+	}
 	if c.requestor.connections--; c.requestor.connections == 0 && !c.requestor.limited() {
 		delete(a.requestors, c.requestor.key)
 	}

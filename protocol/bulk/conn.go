@@ -52,6 +52,7 @@ type conn struct {
 	barred     bool                  // the policy has come to know it no longer
 	names      []string              // in the certificate that it showed; written with admission.mu held
 	requestor  *requestor            // its source address's counts
+	subscriber bool                  // see admission.subscribers; guarded by admission.mu
 	maxQueries int                   // side by side
 	log        *slog.Logger
 	ctx        context.Context // ends when the connection is to end: what waits for it stops waiting

@@ -14,7 +14,7 @@ const (
 	// queryGrace is how long those who wait leave its place to a connection whose query is on its way. Without it the connections of a
 	// crowd would close each other before any of them is read.
 	queryGrace = 500 * time.Millisecond
-	// queueCheck is how often the queue looks for what no event reports: the end of a wait or a grace, a silent peer, a new subscription.
+	// queueCheck is how often the queue looks for what no event reports: the end of a wait or a grace, a silent peer.
 	queueCheck = 20 * time.Millisecond
 	// waitingInput is after how many octets a waiting connection is no longer read.
 	waitingInput = 1 << 10
@@ -81,7 +81,7 @@ func (a *admission) request(c *conn, who identity, by *rules) (_ *waiter, why st
 
 // limitOf returns the limit that keeps a requestor out of a full node. mu is held.
 func (a *admission) limitOf(who identity, by *rules) string {
-	if r := a.requestors[who.key]; r != nil && r.connections >= orDefault(who.entry.MaxConnections, by.config.MaxConnectionsPerRequestor) {
+	if r := a.requestors[who.key]; r != nil && r.full(who, by) {
 		return refusedRequestor
 	}
 	return refusedLimit
@@ -103,7 +103,7 @@ func (s *Server) serveQueue(ctx context.Context) {
 	}
 }
 
-// advance admits waiters from the front of the queue, and refuses those that have waited too long or would wait in vain. It reports
+// advance admits waiters from the front of the queue, and refuses those that have waited too long. It reports
 // whether any are left.
 func (a *admission) advance(s *Server) (left bool) {
 	a.mu.Lock()
@@ -114,22 +114,12 @@ func (a *admission) advance(s *Server) (left bool) {
 		why := a.place(w.conn, w.who, by, true)
 		// A reload may have lowered its own limit. Then others must not wait behind it for places that are free.
 		own := why == refusedRequestor && orDefault(w.who.entry.MaxConnections, by.config.MaxConnectionsPerRequestor) < by.config.MaxConnections
-		if why != "" && !own && time.Since(w.since) < by.config.MaxWait && !a.onlySubscriptions() {
+		if why != "" && !own && time.Since(w.since) < by.config.MaxWait {
 			return true
 		}
 		a.release(0, why)
 	}
 	return false
-}
-
-// onlySubscriptions reports whether no place is held by a connection that ends by itself. mu is held.
-func (a *admission) onlySubscriptions() bool {
-	for c := range a.conns {
-		if c.requestor != nil && !c.subscribed() {
-			return false
-		}
-	}
-	return true
 }
 
 // release takes the waiter at index i out of the queue: with a place if why is empty. mu is held.

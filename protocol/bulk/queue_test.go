@@ -234,10 +234,11 @@ func TestRule16WaitingRequestorLeaves(t *testing.T) {
 	half.expectEnd()
 }
 
-func TestNobodyWaitsForSubscriptions(t *testing.T) {
+func TestSubscriptionsLeaveThePlacesToQueries(t *testing.T) {
 	s := serveState(t, activeHouse(t), inClear(patientConfig), leasequery.Config{})
-	sub := dialWire(t, s.addr)
-	sub.send(subscribe(1))
-	sub.expect(subscribed(1, base(0)))
-	dialWire(t, s.addr).expectEnd()
+	for range 3 { // there is one place
+		sub := dialWire(t, s.addr)
+		sub.send(subscribe(1))
+		sub.expect(subscribed(1, base(0)))
+	}
 }

@@ -77,6 +77,7 @@ func New(config Config, engine *leasequery.Engine, policy *leasequery.Policy, lo
 			}
 			return sub, nil
 		}, engine.Changed)
+		s.hub.Dispatch(engine.Dispatch)
 	}
 	return s
 }

@@ -26,6 +26,8 @@ type subscription interface {
 	Pause()
 	// Behind reports whether the subscription has many old changes to look through.
 	Behind() bool
+	// WakeWith sets the function that is called when a subscription that waits may have something to send.
+	WakeWith(wake func())
 }
 
 var _ subscription = (*leasequery.Subscription)(nil)

@@ -32,6 +32,7 @@ func (s *sender) follow(q *query, sub subscription) {
 	if len(s.out) == 0 {
 		s.putBuffer() // it was an answer's
 	}
+	sub.WakeWith(s.conn.Wake)
 	now := time.Now()
 	s.following = &following{query: q, subscription: sub, last: now, idle: time.NewTimer(s.idleInterval())}
 	s.conn.news.Store(true)
@@ -116,6 +117,7 @@ func (s *sender) countUpdate() {
 	f := s.following
 	if !f.accepted {
 		f.accepted, s.subscribed = true, true
+		s.conn.server.admission.countSubscriber(s.conn)
 		s.conn.server.metrics.active.Started.Inc()
 		f.query.progress = s.conn.server.config().Queries.Subscribed(f.query.from, f.query.outcome.Query)
 	}

@@ -30,6 +30,9 @@ type Engine struct {
 	state  State
 	past   past            // old changes, shared by the subscriptions that catch up
 	relays relaysOfChanges // the relay-ids of changes, shared by subscriptions by relay-id
+
+	shared     sharedMessages
+	dispatcher dispatcher
 }
 
 // New returns an Engine that answers leasequeries with data from the given State.

@@ -32,3 +32,9 @@ func (s *Subscription) Skips() (n int) {
 	}
 	return n
 }
+
+// ShareNothing has a subscription make every message itself.
+func (s *Subscription) ShareNothing() { s.sharing = sharing{} }
+
+// Copied reports whether the subscription has ever sent client data that another one has made.
+func (s *Subscription) Copied() bool { return cap(s.sharing.copied) > 0 }

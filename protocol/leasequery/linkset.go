@@ -22,6 +22,31 @@ func (s *Subscription) placeOnLinks(id binding.LinkID) {
 	}
 }
 
+// linkFinder is a view that knows the link of a change without reading its client.
+type linkFinder interface {
+	endSelecter
+	LinkOf(binding.Mark) binding.LinkID
+}
+
+// offLinks reports whether a change is on a link of which placeOnLinks would send nothing. It makes a search through many changes cheap.
+func (s *Subscription) offLinks(m binding.Mark) bool {
+	if !s.linkAddress.IsValid() {
+		return false
+	}
+	v, ok := s.view.(linkFinder)
+	if !ok {
+		return false
+	}
+	id := v.LinkOf(m)
+	if isLink(s.links, id) || len(s.left) > 0 {
+		return false
+	}
+	if !s.endedKnown {
+		s.ended, s.endedKnown = v.SelectEnded(s.ended[:0], s.linkAddress), true
+	}
+	return !isLink(s.ended, id)
+}
+
 // movedOn reports whether an end must be left out because its address or prefix is still leased, in a binding that the requestor also gets.
 // That is so if the client has it on another link. The requestor may get that binding much later, because it may have been renewed since.
 // The same holds for a query with END_TIME, which fills a gap of a subscription: the subscription sends later changes, perhaps before this

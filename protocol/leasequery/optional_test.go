@@ -12,6 +12,6 @@ var (
 	_ keptCounter     = (*store.View)(nil)
 	_ reselecter      = (*store.View)(nil)
 	_ addressFetcher  = (*store.View)(nil)
-	_ endSelecter     = (*store.View)(nil)
+	_ linkFinder      = (*store.View)(nil)
 	_ plainCursor     = (*store.Cursor)(nil)
 )

@@ -110,6 +110,7 @@ func (s *Subscription) begin(ctx context.Context, r Request, q *query) error {
 		s.refuse(refused)
 	} else {
 		s.start(h, q)
+		s.beginSharing()
 	}
 	a.view, a.holders = nil, nil
 	return nil
@@ -178,9 +179,9 @@ func (s *Subscription) start(view binding.History, q *query) {
 	}
 }
 
-// skipTo moves the position after everything that the view contains. Changes that are still to come have numbers of its clock or later.
+// skipTo moves the position after everything that the view contains.
 func (s *Subscription) skipTo(view binding.History) {
-	s.position, s.seen = max(view.Change(), binding.ChangesFrom(view.Clock())), view.Clock()
+	s.position, s.seen = horizon(view), view.Clock()
 }
 
 // baseTimeAbove returns the first whole second at or after t, as a subscription's base time (RFC 7653 6.3.1).
@@ -192,6 +193,7 @@ func (s *Subscription) lose(why lost, format string, args ...any) {
 	s.marks, s.next, s.upTo, s.answer.pending = s.marks[:0], 0, 0, false
 	s.excerpt.place = 0
 	s.forgetPast()
+	s.leaveDispatcher()
 	s.answer.engine.config.Metrics.lost(why)
 }
 
@@ -206,6 +208,8 @@ func (s *Subscription) LoseSight(dst []byte) (out []byte, more bool, err error) 
 		return dst, false, nil
 	}
 	if s.missing == "" { // otherwise DataMissing is already pending
+		s.Pause()
+		s.askDispatcher()
 		s.lose(lostSight, "what this requestor may see has changed")
 	}
 	out, err = s.appendMissing(dst)

@@ -22,7 +22,9 @@ type Subscription struct {
 	left        map[binding.LinkID]uint64 // links that were selected earlier; their ends up to this change must still be sent
 	linksAsked  uint64                    // the value of History.LinksChanged when links was computed
 	asked       []binding.LinkID          // scratch buffer for computing links again
-	relay       uint64                    // hash of the relay-id of the query; 0 without one
+	ended       []binding.LinkID          // see offLinks; of the present view if endedKnown
+	endedKnown  bool
+	relay       uint64 // hash of the relay-id of the query; 0 without one
 
 	position   uint64       // all changes up to this one were sent
 	seen       binding.Time // all changes before this time were sent
@@ -41,6 +43,11 @@ type Subscription struct {
 
 	behind    bool // whether the feed no longer has the changes after position
 	recalling bool // whether behind is true, or was a moment ago; the engine then keeps its shared list of old changes
+
+	interest   interest // belongs to the dispatcher
+	hits       hits     // a copy of the interest's, from before the view was taken
+	dispatched uint64   // the dispatcher's position at that time
+	sharing    sharing
 
 	mark    binding.Mark // the change that the current client is about
 	last    lastTold
@@ -89,6 +96,9 @@ func (s *Subscription) Next(dst []byte) (out []byte, more bool, err error) {
 		s.Pause()
 		s.count()
 	}
+	if s.waiting && !s.over && s.interest.wake != nil {
+		s.answer.engine.dispatcher.wait(s)
+	}
 	return out, !s.over, err
 }
 
@@ -116,7 +126,7 @@ func (s *Subscription) message(dst []byte) ([]byte, error) {
 	switch {
 	case found:
 		start := len(dst)
-		return s.answer.tell(s.open(dst), start), nil
+		return s.appendClient(s.open(dst), start), nil
 	case !s.started:
 		s.waiting = false // CatchUpComplete may follow
 		s.answer.baseAt = s.baseTime()
@@ -215,6 +225,9 @@ func (s *Subscription) Abort(dst []byte, status dhcpv6.Status, text string) ([]b
 	}
 	a := &s.answer
 	if a.refused == nil { // a refused subscription keeps the time of its refusal
+		if s.view == nil {
+			s.askDispatcher()
+		}
 		a.baseAt = s.baseTime()
 	}
 	if s.started {
@@ -246,6 +259,7 @@ func (s *Subscription) Close() {
 	}
 	s.Pause()
 	s.forgetPast()
+	s.leaveDispatcher()
 	s.closed = true
 	s.count()
 }

@@ -22,14 +22,14 @@ type lastTold struct {
 
 // look takes the newest view for the subscription, after reading old changes that the feed no longer has.
 func (s *Subscription) look() {
-	if s.behind {
+	if s.askDispatcher(); s.behind {
 		s.recall()
 	}
 	s.changed = s.history.Feed().Changed()
 	s.view = s.history.Latest()
 	s.answer.view, s.clock = s.view, s.view.Clock()
 	s.answer.restrictor.renew()
-	s.excerpt.current = false
+	s.excerpt.current, s.endedKnown = false, false
 	if s.missing != "" {
 		s.linksDiffer() // further messages are about the links of this view
 		return
@@ -50,6 +50,7 @@ func (s *Subscription) look() {
 // advance finds the next change that the subscription must send.
 func (s *Subscription) advance() bool {
 	for s.looked = 0; s.looked < lookAt; s.looked++ {
+		s.passOver()
 		m, ok := s.peek()
 		if !ok && s.view == nil {
 			return false
@@ -67,12 +68,12 @@ func (s *Subscription) advance() bool {
 		}
 		s.next++
 		s.position, s.seen = m.Change, max(s.seen, binding.ChangeTime(m.Change))
-		if s.relay != 0 && s.answer.engine.relays.others(m.Change, s.relay) {
+		if s.relay != 0 && s.answer.engine.relays.others(m.Change, s.relay) || s.offLinks(m) {
 			continue
 		}
-		if s.examine(m) {
+		if n := s.examineShared(m); n > 0 {
 			s.answer.clients++
-			s.answer.bindings += uint64(len(s.answer.current.shown))
+			s.answer.bindings += uint64(n)
 			return true
 		}
 	}

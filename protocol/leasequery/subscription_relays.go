@@ -10,6 +10,9 @@ import (
 // relayChanges is how many changes relaysOfChanges remembers: those of many seconds. They need 4 MiB.
 const relayChanges = 1 << 18
 
+// golden is a factor that spreads numbers which are close to each other.
+const golden = 0x9E3779B97F4A7C15
+
 // relaysOfChanges remembers which relay-id the newest changes have. Mostly each relay subscribes to its own clients, so that a hundred
 // subscriptions would look up each change in the state, and one would send it. Now the first looks it up, and the others skip it.
 type relaysOfChanges struct {
@@ -23,7 +26,6 @@ type relaySlot struct{ hash, check atomic.Uint64 }
 
 // place returns where a change belongs. Four that follow each other share a cache line.
 func (r *relaysOfChanges) place(change uint64) *relaySlot {
-	const golden = 0x9E3779B97F4A7C15 // spreads numbers that are close to each other
 	slots := r.slots.Load()
 	return &slots[(change>>2*golden>>32<<2|change&3)%relayChanges]
 }

@@ -46,9 +46,6 @@ func (c *checker) active(cfg *Config) {
 	if !a.Enabled {
 		return
 	}
-	if n := cfg.Bulk.MaxConnections; n < a.MaxSubscriptions {
-		c.warnf("active.max_subscriptions", "%d, but each subscription also counts as one of the bulk.max_connections (%d)", a.MaxSubscriptions, n)
-	}
 	switch {
 	case cfg.TLS.Mode == TLSOff && !a.Insecure:
 		c.warnf("active.enabled", "every subscription is refused with NotAllowed: tls.mode is off, and active.insecure, which allows subscriptions without TLS, is not set")

@@ -34,7 +34,7 @@ func TestWarnings(t *testing.T) {
 		"active over tls":   {someone + many + "active: {enabled: true}\ntls: {mode: optional, " + files + "}\n", nil},
 		"second switch for nothing": {someone + many + "active: {enabled: true, insecure: true}\ntls: {mode: required, " + files + "}\n",
 			[][2]string{{"active.insecure", "has no effect"}}},
-		"more subscriptions than connections": {someone + "active: {enabled: true, insecure: true}\n", [][2]string{{"active.max_subscriptions", "bulk.max_connections (10)"}}},
+		"more subscriptions than connections": {someone + "active: {enabled: true, insecure: true}\n", nil},
 		"under RFC 7653 6.4": {someone + "active: {idle_interval: 59s, data_timeout: 119s}\n",
 			[][2]string{{"active.idle_interval", "below the 1m0s"}, {"active.data_timeout", "below the 2m0s"}}},
 		"at RFC 7653 6.4":            {someone + "active: {idle_interval: 60s, data_timeout: 120s}\n", nil},

@@ -139,8 +139,8 @@ active:
   enabled: false
   # Allow subscriptions in clear text, too. Otherwise those without TLS are refused with NotAllowed.
   insecure: false
-  # Subscriptions at the same time on this node. Each also counts as one of bulk.max_connections.
-  max_subscriptions: 100
+  # Subscriptions at the same time on this node. Their connections do not count toward bulk.max_connections.
+  max_subscriptions: 5000
   # The same for one requestor; 0: no limit of its own.
   max_subscriptions_per_requestor: 0
   # ACTIVE_LQ_IDLE_TIMEOUT. A subscriber gets a message at least this often; it gives up after 120 s of silence.

@@ -55,7 +55,11 @@ func (b budget) fit(c bulk.Config, files int, log *slog.Logger) bulk.Config {
 	if c.TLS.Credentials != nil {
 		strangers = max(c.TLS.MaxStrangers, 0)
 	}
-	needed := b.reserved + strangers + b.families*(c.MaxConnections+c.MaxWaiting)
+	subscriptions := 0
+	if c.Active.Enabled {
+		subscriptions = c.Active.MaxSubscriptions
+	}
+	needed := b.reserved + strangers + subscriptions + b.families*(c.MaxConnections+c.MaxWaiting)
 	level := slog.LevelWarn
 	lower := func(key string, limit *int, to int) {
 		if to < *limit {
@@ -67,15 +71,15 @@ func (b budget) fit(c bulk.Config, files int, log *slog.Logger) bulk.Config {
 	if strangers > 0 && b.strangers > 0 {
 		lower("tls.max_strangers", &c.TLS.MaxStrangers, b.strangers)
 	}
-	configured, left := c.MaxConnections, (files-b.reserved-b.strangers)/b.families
-	lower("bulk.max_connections", &c.MaxConnections, max(left, minRelays))
-	if c.Active.Enabled && c.MaxConnections < configured {
-		// In the same proportion, but not below half: subscriptions are never idle, and must leave room for the queries with which relays recover.
-		share := int64(min(c.Active.MaxSubscriptions, configured)) * int64(c.MaxConnections) / int64(configured)
-		lower("active.max_subscriptions", &c.Active.MaxSubscriptions, max(int(share), c.MaxConnections/2, 1))
+	left := files - b.reserved - b.strangers
+	// Subscriptions are never idle, and must leave room for the queries with which relays recover.
+	lower("bulk.max_connections", &c.MaxConnections, max(max(left-subscriptions, left/2)/b.families, minRelays))
+	if left -= b.families * c.MaxConnections; c.Active.Enabled {
+		lower("active.max_subscriptions", &c.Active.MaxSubscriptions, max(left, 1))
+		left -= c.Active.MaxSubscriptions
 	}
 	level = slog.LevelInfo // a relay that cannot wait asks again
-	lower("bulk.max_waiting", &c.MaxWaiting, max(left-c.MaxConnections, 0))
+	lower("bulk.max_waiting", &c.MaxWaiting, max(left/b.families, 0))
 	return c
 }
 

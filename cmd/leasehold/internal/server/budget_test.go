@@ -21,7 +21,7 @@ func TestLimitsFitTheFilesOfTheProcess(t *testing.T) {
 			var log strings.Builder
 			b := newBudget(&cfg, files)
 			c := b.fit(BulkConfig(cfg, &starttls.Credentials{}), files, slog.New(slog.NewTextHandler(&log, nil)))
-			if b.reserved+max(c.TLS.MaxStrangers, 0)+c.MaxConnections+c.MaxWaiting > files || c.MaxConnections < 300 || c.Active.MaxSubscriptions != c.MaxConnections/2 {
+			if b.reserved+max(c.TLS.MaxStrangers, 0)+c.MaxConnections+c.Active.MaxSubscriptions+c.MaxWaiting > files || min(c.MaxConnections, c.Active.MaxSubscriptions) < 150 {
 				t.Errorf("%d files: %+v, %+v", files, b, c)
 			}
 			return log.String()

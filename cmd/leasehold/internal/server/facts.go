@@ -46,6 +46,8 @@ func (n *Process) facts() *adminv1.NodeFacts {
 	}
 	if fitted := n.budget.fit(BulkConfig(*cfg, n.tls), daemon.OpenFiles(), slog.New(slog.DiscardHandler)); fitted.MaxConnections < cfg.Bulk.MaxConnections {
 		f.LoweredLimits = fmt.Sprintf("bulk.max_connections is %d instead of %d", fitted.MaxConnections, cfg.Bulk.MaxConnections)
+	} else if n := fitted.Active.MaxSubscriptions; n < cfg.Active.MaxSubscriptions {
+		f.LoweredLimits = fmt.Sprintf("active.max_subscriptions is %d instead of %d", n, cfg.Active.MaxSubscriptions)
 	}
 	add := func(key string, own *x509.Certificate, end time.Time) {
 		f.Certificates = append(f.Certificates, &adminv1.CertificateEnd{Key: key, NotAfter: end.Unix(), Lifetime: uint32(certificate.Lifetime(own) / time.Second)})

@@ -1,0 +1,260 @@
+package leasequery
+
+import (
+	"math"
+	"net/netip"
+	"slices"
+	"sync"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+)
+
+// dispatcher reads each change once for all subscriptions of an engine, and wakes only those that it may concern. It makes no message and
+// queues nothing: it tells a subscription which stretches of changes to pass over. To wake too many is harmless, because each subscription
+// decides by itself what it sends.
+type dispatcher struct {
+	mu         sync.Mutex
+	all        map[*interest]struct{}
+	byTopic    map[topic][]*interest
+	position   uint64 // all changes up to this one were dispatched
+	newest     uint64 // the newest change in the newest view so far
+	links      uint64 // History.LinksChanged of that view
+	restricted bool   // whether a subscription has had a Restriction
+	lengths    []int  // of the prefixes in these
+	woken      int    // in the present call of Dispatch
+
+	page     [feedPage]binding.Mark
+	client   binding.Client
+	topics   []topic
+	selected []binding.LinkID
+}
+
+// interest is what the dispatcher knows of one subscription. Its mutex guards all fields but wake.
+type interest struct {
+	wake        func()
+	topics      []topic
+	linkAddress netip.Addr
+	links       []binding.LinkID // that linkAddress selected when the topics were made
+	left        bool             // whether it had left links then
+	hits
+}
+
+// hits says where the changes after from that may concern a subscription lie: from first to last. Both are 0 if there is none.
+type hits struct{ from, first, last uint64 }
+
+// unbounded as hits.last means that the topics may be out of date, so that any later change may concern the subscription.
+const unbounded = math.MaxUint64
+
+// Dispatch reads the changes since its last call, and wakes the subscriptions that they may concern: see Subscription.WakeWith. It returns
+// how many it has woken. Call it after each change (see Changed), and about once a second even if nothing changes.
+func (e *Engine) Dispatch() (woken int) {
+	h, ok := e.state.(History)
+	if !ok {
+		return 0
+	}
+	d := &e.dispatcher
+	for more, until := true, uint64(0); more; {
+		d.mu.Lock() // for one page, so that subscriptions can go on between the pages
+		more = len(d.all) > 0 && d.dispatchPage(e, h)
+		if until == 0 {
+			until = d.newest
+		}
+		more, woken, d.woken = more && d.position < until, woken+d.woken, 0
+		d.mu.Unlock()
+	}
+	return woken
+}
+
+// dispatchPage dispatches the next changes of the feed, and reports whether there may be more.
+func (d *dispatcher) dispatchPage(e *Engine, h History) (more bool) {
+	marks, kept := h.Feed().After(d.position, d.page[:0])
+	v := h.Latest()
+	defer v.Release()
+	back := v.Change() < d.newest
+	d.newest = v.Change()
+	if back || !kept || d.position < v.HistoryAfter() || e.stale(h, false) {
+		for i := range d.all { // each finds out by itself what that means for it
+			if d.hit(i, d.position+1, unbounded); back {
+				i.from = unbounded
+			}
+		}
+		d.position, d.links = horizon(v), v.LinksChanged()
+		return false
+	}
+	d.checkLinks(v)
+	if len(marks) > 0 {
+		first, last := marks[0].Change, marks[len(marks)-1].Change
+		for _, i := range d.byTopic[everything] {
+			d.hit(i, first, last)
+		}
+		if len(d.byTopic[everything]) < len(d.all) {
+			d.dispatch(e, v, marks)
+		}
+		d.position = last
+	}
+	if d.position >= v.Change() {
+		d.position = max(d.position, horizon(v))
+	}
+	return len(marks) == feedPage
+}
+
+// horizon returns the number after which the changes begin that a view lacks. They have numbers of its clock or later.
+func horizon(v binding.History) uint64 { return max(v.Change(), binding.ChangesFrom(v.Clock())) }
+
+// checkLinks wakes the subscriptions whose link-address selects other links than before.
+func (d *dispatcher) checkLinks(v binding.History) {
+	if d.links == v.LinksChanged() {
+		return
+	}
+	d.links = v.LinksChanged()
+	for i := range d.all {
+		if i.linkAddress.IsValid() {
+			if d.selected = v.SelectLinks(d.selected[:0], i.linkAddress); !slices.Equal(d.selected, i.links) {
+				d.hit(i, d.position+1, unbounded)
+			}
+		}
+	}
+}
+
+// dispatch finds the subscriptions for the clients of the changes. A change that the view no longer has concerns nobody.
+func (d *dispatcher) dispatch(e *Engine, v binding.History, marks []binding.Mark) {
+	var large []uint64 // places of clients that are read only once, because each read takes long
+	for _, m := range marks {
+		if slices.Contains(large, m.Place) || !v.At(m, &d.client) {
+			continue
+		}
+		d.topics = e.appendTopics(d.topics[:0], &d.client)
+		if d.restricted {
+			d.topics = e.appendRestrictions(d.topics, v, &d.client, d.lengths)
+		}
+		last := m.Change
+		if t, tracks := v.(binding.Tracker); tracks && len(d.client.Entries) > wholeClient && t.Since(binding.Mark{Place: m.Place}, &d.client) {
+			large, last = append(large, m.Place), marks[len(marks)-1].Change
+		}
+		for _, t := range d.topics {
+			for _, i := range d.byTopic[t] {
+				d.hit(i, m.Change, last)
+			}
+		}
+	}
+	clear(d.client.Entries[:cap(d.client.Entries)]) // they would keep old state in memory
+	d.client.DUID = nil
+}
+
+// hit records that the changes from first to last may concern a subscription. One that has hits already is awake.
+func (d *dispatcher) hit(i *interest, first, last uint64) {
+	if last <= i.from && last != unbounded { // it has read further than the dispatcher
+		return
+	}
+	if i.last == 0 {
+		i.first = first
+		d.woken++
+		i.wake()
+	}
+	i.last = max(i.last, last)
+}
+
+// known returns which changes a subscription can pass over. They are all in a view that is taken afterwards.
+func (d *dispatcher) known(i *interest) (_ hits, upTo uint64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if _, ok := d.all[i]; !ok {
+		return hits{}, 0
+	}
+	return i.hits, d.position
+}
+
+// wait records that a subscription has sent all changes up to its position, and must be woken for the next that concerns it.
+func (d *dispatcher) wait(s *Subscription) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	i := &s.interest
+	if _, ok := d.all[i]; !ok || i.last == unbounded || i.left || len(s.left) > 0 || !slices.Equal(i.links, s.links) {
+		d.enter(s)
+	}
+	switch {
+	case i.last > s.position || i.from > s.position:
+		i.first = max(i.first, s.position+1)
+		i.wake()
+	default:
+		i.hits = hits{from: s.position}
+	}
+}
+
+// enter makes the dispatcher follow the present topics of a subscription. The subscription itself must read the changes that were dispatched
+// before.
+func (d *dispatcher) enter(s *Subscription) {
+	i := &s.interest
+	if d.remove(i); len(d.all) == 0 {
+		d.all, d.byTopic = map[*interest]struct{}{}, map[topic][]*interest{}
+		d.position, d.newest, d.links = s.position, s.newest, s.linksAsked
+	}
+	d.all[i] = struct{}{}
+	i.topics, i.linkAddress, i.links, i.left = s.appendTopics(i.topics[:0]), s.linkAddress, append(i.links[:0], s.links...), len(s.left) > 0
+	for _, t := range i.topics {
+		d.byTopic[t] = append(d.byTopic[t], i)
+	}
+	if x := s.answer.restrictor; x != nil {
+		d.restricted = true
+		for _, p := range x.links {
+			if !slices.Contains(d.lengths, p.Bits()) {
+				d.lengths = append(d.lengths, p.Bits())
+			}
+		}
+	}
+	i.hits = hits{from: max(d.position, s.position)}
+	if s.linkAddress.IsValid() && s.linksAsked < d.links {
+		i.hits = hits{from: unbounded, last: unbounded}
+	}
+}
+
+// leave forgets a subscription.
+func (d *dispatcher) leave(i *interest) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.remove(i)
+}
+
+func (d *dispatcher) remove(i *interest) {
+	if _, ok := d.all[i]; !ok {
+		return
+	}
+	delete(d.all, i)
+	for _, t := range i.topics {
+		if d.byTopic[t] = slices.DeleteFunc(d.byTopic[t], func(other *interest) bool { return other == i }); len(d.byTopic[t]) == 0 {
+			delete(d.byTopic, t)
+		}
+	}
+}
+
+// WakeWith makes Engine.Dispatch call wake when the subscription waits (see Waiting) and may have something to send. The caller then needs
+// neither Changed nor a call of Next each second. wake must not block, or use the subscription. Call WakeWith before Next.
+func (s *Subscription) WakeWith(wake func()) { s.interest.wake = wake }
+
+// passOver moves the position over the changes that the dispatcher has found not to concern the subscription.
+func (s *Subscription) passOver() {
+	to := s.dispatched
+	if s.position < s.hits.last {
+		to = min(to, max(s.hits.first, 1)-1)
+	}
+	if s.position >= s.hits.from && to > s.position && !s.answer.pending && s.missing == "" {
+		s.position, s.seen = to, max(s.seen, binding.ChangeTime(to+1))
+		s.marks, s.next, s.upTo, s.behind = s.marks[:0], 0, 0, false
+	}
+}
+
+// askDispatcher gets the stretches of changes that the subscription can pass over. Call it only without a view.
+func (s *Subscription) askDispatcher() {
+	if s.interest.wake != nil {
+		s.hits, s.dispatched = s.answer.engine.dispatcher.known(&s.interest)
+		s.passOver()
+	}
+}
+
+// leaveDispatcher makes the subscription read all changes itself, until it waits again.
+func (s *Subscription) leaveDispatcher() {
+	if s.interest.wake != nil {
+		s.answer.engine.dispatcher.leave(&s.interest)
+		s.hits, s.dispatched = hits{}, 0
+	}
+}

@@ -1,0 +1,111 @@
+package leasequery
+
+import (
+	"hash/maphash"
+	"net/netip"
+	"slices"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+)
+
+// topic is the hash of something that subscriptions ask for: a link, a link-address, a client, a relay-id, a remote-id, or a prefix around an
+// address. A change may concern a subscription only if its client has one of the subscription's topics.
+type topic uint64
+
+// everything is the topic of the subscriptions that any change may concern.
+const everything topic = 0
+
+// topicLengths are the lengths of the prefixes that are topics. A binding counts for the longest one that contains it.
+var topicLengths = [...]int{128, 64, 56, 48, 32, 0}
+
+func (e *Engine) topicOf(by binding.By, value []byte) topic {
+	return topic(maphash.Bytes(e.relays.seed, value)) + topic(by)
+}
+
+func (e *Engine) topicOfPrefix(by binding.By, a netip.Addr, bits int) topic {
+	octets := netip.PrefixFrom(a, bits).Masked().Addr().As16()
+	return e.topicOf(by, octets[:]) + topic(bits)<<8
+}
+
+func topicOfLink(id binding.LinkID) topic { return topic(id) + 1 }
+
+// appendTopics appends the topics of a client. All its entries count, also the ends: a client's bindings are sent together if one matches.
+func (e *Engine) appendTopics(dst []topic, c *binding.Client) []topic {
+	dst = append(dst, topicOfLink(c.Link), e.topicOf(binding.ByClientID, c.DUID))
+	for i := range c.Entries {
+		x := &c.Entries[i]
+		bits := topicLengths[slices.IndexFunc(topicLengths[:], func(n int) bool { return n <= x.Prefix.Bits() })]
+		dst = append(dst, e.topicOfPrefix(binding.ByAddress, x.Prefix.Addr(), bits))
+		if i > 0 && shareChain(&c.Entries[i-1], x) && c.Entries[i-1].State == x.State {
+			continue
+		}
+		for id := range x.Chain.RelayIDs {
+			dst = append(dst, e.topicOf(binding.ByRelayID, id))
+		}
+		for id := range x.Chain.RemoteIDs {
+			dst = append(dst, e.topicOf(binding.ByRemoteID, id))
+		}
+		if at, ok := x.Chain.LinkAddress(); ok && x.State != binding.Active { // see wasSelected
+			dst = append(dst, e.topicOfPrefix(binding.ByLinkAddress, at, 128))
+		}
+	}
+	return dst
+}
+
+// Kinds of topic for restrictions, beside the values of binding.By.
+const (
+	byRelayAddress binding.By = 100 + iota
+	byLinkPrefix
+)
+
+// appendRestrictions appends the topics by which a Restriction may make the client visible: see restrictor.permits. lengths are those of the
+// prefixes in Restriction.Links.
+func (e *Engine) appendRestrictions(dst []topic, v binding.View, c *binding.Client, lengths []int) []topic {
+	for _, p := range v.LinkPrefixes(c.Link) {
+		for _, bits := range lengths {
+			dst = append(dst, e.topicOfPrefix(byLinkPrefix, p.Addr(), bits))
+		}
+	}
+	for i := range c.Entries {
+		if x := &c.Entries[i]; len(x.Chain) > 0 && (i == 0 || !shareChain(&c.Entries[i-1], x)) {
+			source := x.Chain.Sender()
+			for l := range x.Chain.Levels {
+				dst = append(dst, e.topicOfPrefix(byRelayAddress, source, 128), e.topicOfPrefix(byRelayAddress, l.Link, 128))
+				source = l.Peer
+			}
+		}
+	}
+	return dst
+}
+
+// appendTopics appends the topics of a subscription.
+func (s *Subscription) appendTopics(dst []topic) []topic {
+	a, e := &s.answer, s.answer.engine
+	switch by := a.selection.By; {
+	case len(s.left) > 0: // only until it has read the ends on these links
+	case by == binding.ByAddress:
+		for _, bits := range topicLengths {
+			dst = append(dst, e.topicOfPrefix(by, a.around, bits))
+		}
+		return dst
+	case by == binding.ByClientID || a.byRelay():
+		return append(dst, e.topicOf(by, a.selection.Value))
+	case s.linkAddress.IsValid():
+		for _, id := range s.links {
+			dst = append(dst, topicOfLink(id))
+		}
+		return append(dst, e.topicOfPrefix(binding.ByLinkAddress, s.linkAddress, 128))
+	case a.restrictor != nil: // a router with several links asks for everything
+		for _, p := range a.restrictor.links {
+			dst = append(dst, e.topicOfPrefix(byLinkPrefix, p.Addr(), p.Bits()))
+		}
+		for _, id := range a.restrictor.relayIDs {
+			dst = append(dst, e.topicOf(binding.ByRelayID, id))
+		}
+		for _, at := range a.restrictor.addresses {
+			dst = append(dst, e.topicOfPrefix(byRelayAddress, at, 128))
+		}
+		return dst
+	}
+	return append(dst, everything)
+}
