@@ -77,8 +77,9 @@ var ErrPolicy = errors.New("requestor policy")
 // Policy maps source addresses and certificate names to policy entries (type Requestor). The zero Policy has no entries. A Policy is
 // immutable and safe for concurrent use.
 type Policy struct {
-	table *bart.Table[*Requestor]
-	names map[string]named
+	table  *bart.Table[*Requestor]
+	names  map[string]named
+	relays *bart.Table[int] // nil without WithRelays
 }
 
 // NewPolicy builds a Policy from the given entries. If a prefix or name is invalid or appears twice, the error wraps ErrPolicy and
@@ -109,6 +110,29 @@ func (p *Policy) Lookup(a netip.Addr) (r *Requestor, ok bool) {
 		return nil, false
 	}
 	return p.table.Lookup(a.Unmap())
+}
+
+// WithRelays returns a copy of the policy that knows which addresses belong to one relay: each element of relays has the prefixes of one. It
+// gives nobody a right to ask.
+func (p *Policy) WithRelays(relays [][]netip.Prefix) *Policy {
+	with := *p
+	with.relays = &bart.Table[int]{}
+	for i, prefixes := range relays {
+		for _, prefix := range prefixes {
+			with.relays.Insert(prefix.Masked(), i)
+		}
+	}
+	return &with
+}
+
+// SameRelay reports whether two addresses belong to one relay of WithRelays, by longest prefix match. Their policy entries may differ.
+func (p *Policy) SameRelay(a, b netip.Addr) bool {
+	if p == nil || p.relays == nil {
+		return false
+	}
+	one, knowsA := p.relays.Lookup(a.Unmap())
+	other, knowsB := p.relays.Lookup(b.Unmap())
+	return knowsA && knowsB && one == other
 }
 
 // Limit returns the requestor's rate limit in queries per second, and its burst size. The arguments are the server's defaults. If r.Rate is

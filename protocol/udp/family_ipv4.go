@@ -23,6 +23,7 @@ type ipv4 struct {
 	batch    *leasequery4.Batch
 	answered dhcpv4.Message // the answerer's
 	checked  dhcpv4.Message // the reader's
+	own      ownAddresses   // the reader's
 }
 
 func (a *ipv4) describe(octets []byte) (trial, asks bool) {
@@ -43,7 +44,10 @@ func (a *ipv4) check(q *query, r *rules) (reason string) {
 		return discardType
 	case !m.RelayAddress.IsValid(): // RFC 4388 6.4.3
 		return discardNoGiaddr
-	case m.RelayAddress != q.from.Addr && !sameRequestor(r.policy, q, m.RelayAddress):
+	case m.RelayAddress == q.from.Addr:
+	case a.mayGoTo(m.RelayAddress, q, r.policy):
+		q.giaddr = m.RelayAddress
+	default:
 		a.server.giaddrs.Asked(m.RelayAddress)
 		return discardGiaddr
 	}
@@ -51,11 +55,16 @@ func (a *ipv4) check(q *query, r *rules) (reason string) {
 	return ""
 }
 
-// sameRequestor reports whether the answer to q may go to an address other than its source. Otherwise one requestor could send answers
+// mayGoTo reports whether the answer to q may go to an address other than its source. Otherwise one requestor could send answers
 // to a third party, or to a program on this machine.
-func sameRequestor(policy *leasequery.Policy, q *query, giaddr netip.Addr) bool {
-	stanza, _ := policy.Lookup(giaddr)
-	return stanza == q.requestor && (giaddr.IsGlobalUnicast() || giaddr.IsLinkLocalUnicast() || giaddr.IsLoopback() && q.from.Addr.IsLoopback())
+func (a *ipv4) mayGoTo(giaddr netip.Addr, q *query, policy *leasequery.Policy) bool {
+	if stanza, _ := policy.Lookup(giaddr); stanza != q.requestor && !policy.SameRelay(giaddr, q.from.Addr) {
+		return false
+	}
+	if giaddr.IsLoopback() {
+		return q.from.Addr.IsLoopback()
+	}
+	return (giaddr.IsGlobalUnicast() || giaddr.IsLinkLocalUnicast()) && (!a.own.has(giaddr, q.arrived) || a.own.has(q.from.Addr, q.arrived))
 }
 
 func (a *ipv4) open(ctx context.Context, queries []query) error {
@@ -106,7 +115,7 @@ func (a *ipv4) answerQuery(q *query) bool {
 	a.server.metrics.direct.Inc()
 	a.server.metrics.answersIPv4[r.Type][r.Answer-dhcpv4.MessageLeaseUnassigned].Inc()
 	to := datagram.Endpoint{Addr: m.RelayAddress, Port: a.server.config().RelayPort}
-	if r.ToSource {
+	if r.ToSource && to.Addr == q.from.Addr { // the port says nothing about another address (RFC 8357 5.1)
 		to.Port = q.from.Port
 	}
 	a.added(a.out.Add(datagram.Outgoing{Octets: a.octets[begin:len(a.octets):len(a.octets)], To: to, Local: q.local}))

@@ -45,7 +45,7 @@ const (
 
 	discardDraft    = "draft-version"  // DHCPv4: the query has the format of the drafts before RFC 4388
 	discardNoGiaddr = "no-giaddr"      // DHCPv4: the query has no giaddr
-	discardGiaddr   = "foreign-giaddr" // DHCPv4: the giaddr is not in the sender's stanza
+	discardGiaddr   = "foreign-giaddr" // DHCPv4: the giaddr is this machine's, or not in the sender's relay or stanza
 )
 
 // reasons is every reason that the UDP server itself has to discard a datagram, so that each has its series from the start.

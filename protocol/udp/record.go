@@ -49,9 +49,12 @@ func (w *worker) recordDropped(q *query, reason string, now time.Time) {
 	case discardNoGiaddr:
 		text = "the query has no giaddr, which is where the answer goes"
 	case discardGiaddr:
-		text = "the query's giaddr, where the answer goes, is not in the sender's stanza of the policy; the node's log names it"
+		text = "the query's giaddr, where the answer goes, is the node's own, or not in the sender's relay or stanza of the policy; the node's log names it"
 	case discardRate:
 		end, text = querylog.Limited, "the requestor sends more than udp.rate queries a second"
+		if q.giaddr.IsValid() {
+			text = "the requestor sends more than udp.rate queries a second, or that many name its giaddr"
+		}
 	}
 	if text == "" || w.record.log == nil {
 		return

@@ -25,6 +25,7 @@ type query struct {
 	inner     int    // where the LEASEQUERY begins and ends in it
 	end       int
 	from      datagram.Endpoint
+	giaddr    netip.Addr // DHCPv4: where the answer goes, if not to the sender
 	local     netip.Addr
 	iface     uint32
 	id        uint32 // tells it from other queries of its source

@@ -25,9 +25,10 @@ type Server struct {
 	log       *slog.Logger
 	metrics   *Metrics
 	limiter   *limiter
+	byGiaddr  *limiter // DHCPv4 only. Apart from limiter, so that nobody can use up the rate of another's own queries
 	strangers *leasequery.Strangers
 	drafts    *leasequery.Strangers // DHCPv4 only: logs requestors that use the format before RFC 4388
-	giaddrs   *leasequery.Strangers // DHCPv4 only: logs giaddrs that are not in their sender's stanza
+	giaddrs   *leasequery.Strangers // DHCPv4 only: logs giaddrs that are not their sender's
 	ready     chan struct{}
 	running   atomic.Bool
 }
@@ -52,9 +53,9 @@ func New(config Config, engine *leasequery.Engine, policy *leasequery.Policy, lo
 func NewIPv4(config Config, engine *leasequery.Engine, policy *leasequery.Policy, log *slog.Logger, metrics *Metrics) *Server {
 	config.RelayPort = cmp.Or(config.RelayPort, dhcpv4.ServerPort)
 	s := New(config, engine, policy, log, metrics)
-	s.metrics = s.metrics.withIPv4()
+	s.metrics, s.byGiaddr = s.metrics.withIPv4(), newLimiter(time.Now())
 	s.drafts = leasequery.NewWarning(s.log, "cannot answer a requestor: "+draftAdvice, "requestor")
-	s.giaddrs = leasequery.NewWarning(s.log, "refused a query whose giaddr is not in its sender's stanza; if the address is the same relay's, add it to that relay or stanza", "giaddr")
+	s.giaddrs = leasequery.NewWarning(s.log, "refused a query whose giaddr is this machine's, or not in its sender's relay or stanza; if the address is the same relay's, add it to that relay or stanza", "giaddr")
 	s.newFamily = func(a *answerer) family { return &ipv4{answerer: a, batch: leasequery4.NewBatch(engine)} }
 	return s
 }

@@ -101,7 +101,7 @@ func (w *worker) take(d datagram.Datagram, now time.Time) {
 	w.vetted = append(w.vetted, *q)
 }
 
-// vet returns why a datagram gets no answer from the UDP server, or "". The cheapest checks come first.
+// vet returns why a datagram gets no answer from the UDP server, or "".
 func (w *worker) vet(q *query, truncated bool, now time.Time) (reason string) {
 	s := w.server
 	if !s.answering() { // first: a node that starts may not have its policy yet
@@ -124,9 +124,12 @@ func (w *worker) vet(q *query, truncated bool, now time.Time) (reason string) {
 	case truncated:
 		return discardTruncated
 	}
+	if reason := w.family.check(q, rules); reason != "" { // before the rate: a relay also sends its clients' messages
+		return reason
+	}
 	rate, burst := requestor.Limit(rules.config.Rate, rules.config.Burst)
-	if !s.limiter.allow(q.from.Addr, rate, burst, now) {
+	if !s.limiter.allow(q.from.Addr, rate, burst, now) || q.giaddr.IsValid() && !s.byGiaddr.allow(q.giaddr, rate, burst, now) {
 		return discardRate
 	}
-	return w.family.check(q, rules)
+	return ""
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -62,11 +63,16 @@ func Requestors(p config.Policy, activeSensitive []uint16) (*leasequery.Policy, 
 		}
 	}
 	list, usual := slices.Grow(list, len(p.Relays)), completed(leasequery.Requestor{}, p, activeSensitive)
+	var relays [][]netip.Prefix
 	for _, relay := range p.Relays {
 		usual.Name, usual.Prefixes = relay.Name, slices.DeleteFunc(relay.Prefixes(), covered.LookupPrefix)
-		list = append(list, usual)
+		list, relays = append(list, usual), append(relays, relay.Prefixes())
 	}
-	return leasequery.NewPolicy(list)
+	policy, err := leasequery.NewPolicy(list)
+	if err != nil {
+		return nil, err
+	}
+	return policy.WithRelays(relays), nil
 }
 
 func stanzas(p config.Policy, activeSensitive []uint16) (list []leasequery.Requestor) {

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -34,6 +35,20 @@ func TestPolicyDigest(t *testing.T) {
 	slices.Sort(seen)
 	if len(slices.Compact(seen)) != 5 {
 		t.Errorf("two of five policies have one digest: %q", seen)
+	}
+}
+
+// A stanza for some of a relay's addresses must not part them: DHCPv4 answers go from one to another.
+func TestAStanzaLeavesARelayWhole(t *testing.T) {
+	p, err := Requestors(config.Policy{
+		Requestors: []config.Requestor{{Prefixes: []netip.Prefix{netip.MustParsePrefix("198.51.100.0/24")}, Rate: 5000}},
+		Relays:     []config.Relay{{Name: "a", Addresses: []string{"198.51.100.1", "203.0.113.1"}}, {Name: "b", Addresses: []string{"203.0.113.2"}}},
+	}, nil)
+	errtest.Must(t, err)
+	for giaddr, want := range map[string]bool{"203.0.113.1": true, "203.0.113.2": false, "203.0.113.3": false} {
+		if got := p.SameRelay(netip.MustParseAddr("198.51.100.1"), netip.MustParseAddr(giaddr)); got != want {
+			t.Errorf("%s is of the same relay: %v, want %v", giaddr, got, want)
+		}
 	}
 }
 
