@@ -3,6 +3,7 @@ package udp
 import (
 	"context"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/leasehold/leasehold/protocol/leasequery"
@@ -15,6 +16,9 @@ const (
 	// answerRoom is what one more answer may take of them: a message, what the engine writes before it finds that it does not fit,
 	// the relays' messages around it, and all of that in fragments.
 	answerRoom = 288 << 10
+	// turn is how long an answerer works before it looks who else is waiting. It is enough for a full queue of ordinary queries, and leaves
+	// time for two proofs within the default of Config.Hold.
+	turn = 50 * time.Millisecond
 )
 
 // answerer answers the queries that wait in one queue for UDP.
@@ -27,6 +31,8 @@ type answerer struct {
 	port   uint16           // of the socket
 	octets []byte           // the answers to send
 	record recorder
+
+	accounts accounts
 
 	// DHCPv4 has two answerers for a socket. The first passes the queries that have found no lease to the second, which asks the agents for a
 	// look. So no lease waits for an agent.
@@ -44,23 +50,77 @@ func (a *answerer) run() {
 	}
 }
 
-// answerBatch answers queries over UDP from one view of the state, and drops those that have waited for Config.Hold.
+// answerBatch answers queries over UDP from one view of the state, for one turn, and leaves the rest in l.left. It drops those that have waited
+// for Config.Hold.
 //
 // It waits for the view as long as the newest query can. With the deadline of the oldest, a backlog would never end: each attempt would have
 // only the time between two queries.
 func (a *answerer) answerBatch(l *queryBatch) {
 	queries, hold := l.questions, a.server.config().Hold
-	late := 0
-	if a.open(queries, queries[len(queries)-1].arrived.Add(hold)) {
-		for now := time.Now(); late < len(queries) && now.Sub(queries[late].arrived) >= hold; late++ {
-			a.server.metrics.discard(leasequery.DiscardNotFresh, 1)
+	oldest, newest := queries[0].arrived, queries[0].arrived
+	for i := range queries { // those that were left are in no order of time
+		if at := queries[i].arrived; at.Before(oldest) {
+			oldest = at
+		} else if at.After(newest) {
+			newest = at
 		}
 	}
-	a.family.answer(queries[late:])
+	if queries[0].left {
+		a.accounts.order(queries, time.Now())
+	}
+	if a.open(queries, newest.Add(hold)) {
+		l.left = a.answerTurn(a.dropLate(queries, oldest, hold), hold)
+	} else {
+		for i := range queries {
+			a.family.answer(&queries[i])
+		}
+	}
 	a.flush()
 	a.record.flush()
 	a.family.close()
-	a.server.metrics.seconds.Observe(time.Since(queries[0].arrived).Seconds())
+	a.server.metrics.seconds.Observe(time.Since(oldest).Seconds())
+}
+
+// dropLate returns the queries that are still worth an answer now that there is a view.
+func (a *answerer) dropLate(queries []query, oldest time.Time, hold time.Duration) []query {
+	limit := time.Now().Add(-hold)
+	if oldest.After(limit) {
+		return queries
+	}
+	return slices.DeleteFunc(queries, func(q query) bool {
+		switch {
+		case q.arrived.After(limit):
+			return false
+		case q.left:
+			a.server.metrics.discard(discardLate, 1)
+		default:
+			a.server.metrics.discard(leasequery.DiscardNotFresh, 1)
+		}
+		return true
+	})
+}
+
+// answerTurn answers queries until the turn is over, charges their senders, and returns the rest.
+func (a *answerer) answerTurn(queries []query, hold time.Duration) (left []query) {
+	began := time.Now()
+	now := began
+	for i := range queries {
+		if now.Sub(began) >= turn {
+			return queries[i:]
+		}
+		if i%leasequery.ExpectAhead == 0 {
+			a.family.expect(queries[i:min(i+leasequery.ExpectAhead, len(queries))])
+		}
+		q, before := &queries[i], now
+		if now.Sub(q.arrived) >= hold {
+			a.server.metrics.discard(discardLate, 1)
+			continue
+		}
+		a.family.answer(q)
+		now = began.Add(time.Since(began)) // reads one clock; time.Now reads two
+		a.accounts.charge(q.from.Addr, now.Sub(before), now)
+	}
+	return nil
 }
 
 // newAnswerer returns an answerer with a queue and a writer of its own.
@@ -70,7 +130,7 @@ func newAnswerer(s *Server, conn *net.UDPConn) (*answerer, error) {
 		return nil, err
 	}
 	a := &answerer{server: s, room: newQueryQueue(s.metrics), out: out, octets: make([]byte, 0, answerOctets), record: recorder{log: s.config().Queries}}
-	a.family = s.newFamily(a)
+	a.family, a.accounts = s.newFamily(a), newAccounts()
 	if at, ok := conn.LocalAddr().(*net.UDPAddr); ok {
 		a.port = at.AddrPort().Port()
 	}

@@ -27,8 +27,8 @@ type Config struct {
 	// MaxHops is the maximum number of relays between the requestor and the server, from 1 to 32. A query with more hops is discarded
 	// (RFC 5007 5). 0 means 32.
 	MaxHops int
-	// Hold is the maximum time that a query waits in the queue while this node cannot prove that it is up to date. After that time the query is
-	// dropped. 0 means 1 s. The minimum is 20 ms, because the proof can take that long.
+	// Hold is the maximum time that a query waits in the queue while this node cannot prove that it is up to date, or answers others. After
+	// that time the query is dropped. 0 means 1 s. The minimum is 20 ms, because the proof can take that long.
 	Hold time.Duration
 	// Rate is how many queries per second one source address may send, and Burst is how many queries it may send at once. A Rate of 0 means no
 	// limit. A Burst of 0 means 2 * Rate. A requestor's entry in the policy can override both values.

@@ -9,6 +9,10 @@
 // state a query allocates no memory. While there is no leader, queries wait in the queue for at most Config.Hold, and retransmissions of a
 // waiting query are discarded. After that time a query is dropped, so the requestor asks another server.
 //
+// No sender can take the others' time. It may hold only as much of a queue as stays free. The second goroutine works in short turns, and
+// charges costly queries to their senders; what a turn leaves goes into the next, where those who have taken least come first. A query is
+// answered whole or not at all.
+//
 // The server does not answer source addresses that are not in the policy, or datagrams that are not queries. It keeps no state about source
-// addresses, except in a fixed-size table for rate limits.
+// addresses, except in fixed-size tables for rate limits, and the accounts of costly queries, which fade within seconds.
 package udp

@@ -12,6 +12,8 @@ type family interface {
 	// open gets the view for the answers to the queries, and close releases it. Without one, answer counts the queries that need it as dropped.
 	open(ctx context.Context, queries []query) error
 	close()
-	// answer gives the answers to the answerer's writers.
-	answer(queries []query)
+	// expect announces the next queries, so that their leases can be fetched from memory together.
+	expect(queries []query)
+	// answer gives the answer to the answerer's writers, or counts why there is none.
+	answer(q *query)
 }

@@ -89,11 +89,11 @@ func (a *ipv4) prove(ctx context.Context, queries []query) {
 
 func (a *ipv4) close() { a.batch.Close() }
 
-func (a *ipv4) answer(queries []query) {
-	for i := range queries {
-		if !a.answerQuery(&queries[i]) {
-			a.unproven.offer(queries[i : i+1])
-		}
+func (a *ipv4) expect([]query) {}
+
+func (a *ipv4) answer(q *query) {
+	if !a.answerQuery(q) {
+		a.unproven.offer(*q)
 	}
 }
 

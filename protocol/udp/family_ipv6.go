@@ -5,7 +5,6 @@ import (
 	"errors"
 	"math/rand/v2"
 	"net/netip"
-	"slices"
 
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
@@ -70,19 +69,13 @@ func (a *ipv6) unwrap(q *query, maxHops int) (reason string) {
 func (a *ipv6) open(ctx context.Context, _ []query) error { return a.batch.Open(ctx) }
 func (a *ipv6) close()                                    { a.batch.Close() }
 
-func (a *ipv6) answer(queries []query) {
-	for next := range slices.Chunk(queries, leasequery.ExpectAhead) {
-		for i := range next {
-			a.batch.Expect(next[i].message())
-		}
-		for i := range next {
-			a.answerQuery(&next[i])
-		}
+func (a *ipv6) expect(queries []query) {
+	for i := range queries {
+		a.batch.Expect(queries[i].message())
 	}
 }
 
-// answerQuery answers one query over UDP, or counts why it gets no answer.
-func (a *ipv6) answerQuery(q *query) {
+func (a *ipv6) answer(q *query) {
 	begin := len(a.octets)
 	r := leasequery.Request{
 		Message: q.message(),

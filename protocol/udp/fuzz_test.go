@@ -70,7 +70,7 @@ func FuzzDatagram(f *testing.F) {
 		}
 		a := x.family.(*ipv6)
 		errtest.Must(t, a.batch.Open(context.Background()))
-		a.answerQuery(&x.vetted[0])
+		a.answer(&x.vetted[0])
 		if len(a.octets) > 0 {
 			checkAnswer(t, b, a.octets)
 		}

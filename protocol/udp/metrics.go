@@ -38,10 +38,11 @@ const (
 	discardFraming   = "option-framing"       // an option is truncated
 	discardRelayed   = "relayed"              // the policy does not allow relayed queries from this requestor
 	discardHops      = "too-many-hops"
-	discardRelay     = "relay-message" // a relay message is malformed, or has no message inside
-	discardTwice     = "held-already"  // the same query is already waiting
-	discardOverload  = "overload"      // more than can be answered or held
-	discardTooLarge  = "too-large"     // the answer with the relays' messages around it is longer than a datagram
+	discardRelay     = "relay-message"   // a relay message is malformed, or has no message inside
+	discardTwice     = "held-already"    // the same query is already waiting
+	discardOverload  = "overload"        // more than can be answered or held
+	discardLate      = "waited-too-long" // other queries took the time until Config.Hold was over
+	discardTooLarge  = "too-large"       // the answer with the relays' messages around it is longer than a datagram
 
 	discardDraft    = "draft-version"  // DHCPv4: the query has the format of the drafts before RFC 4388
 	discardNoGiaddr = "no-giaddr"      // DHCPv4: the query has no giaddr
@@ -51,7 +52,7 @@ const (
 // reasons is every reason that the UDP server itself has to discard a datagram, so that each has its series from the start.
 func reasons() []string {
 	return []string{discardStranger, discardStarting, discardMulticast, discardNotLeader, discardRate, discardTruncated, discardType,
-		discardFraming, discardRelayed, discardHops, discardRelay, discardTwice, discardOverload, discardTooLarge,
+		discardFraming, discardRelayed, discardHops, discardRelay, discardTwice, discardOverload, discardLate, discardTooLarge,
 		leasequery.DiscardNoClientID, leasequery.DiscardLongClientID, leasequery.DiscardForeignServerID, leasequery.DiscardNoQuery,
 		leasequery.DiscardNotFresh}
 }

@@ -2,6 +2,7 @@ package udp
 
 import (
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -10,7 +11,7 @@ import (
 )
 
 const (
-	// loadQueries and loadOctets bound what is answered together, and what is gathered meanwhile.
+	// loadQueries and loadOctets bound what one sender may add to a batch. A batch has room for twice as much.
 	loadQueries = 2048
 	loadOctets  = 1 << 20
 	// roomPatience is how long the reader waits for room before it throws queries away: meanwhile the socket keeps what comes.
@@ -31,7 +32,12 @@ type query struct {
 	id        uint32 // tells it from other queries of its source
 	requestor *leasequery.Requestor
 	arrived   time.Time
+	left      bool          // whether a turn has ended without it
+	rank      time.Duration // see accounts.order
 }
+
+// weight is the room that a query takes in a batch. One measure bounds both their number and their octets.
+func (q *query) weight() int { return max(len(q.octets), loadOctets/loadQueries) }
 
 // key identifies a query: a repeated copy has the same key.
 type key struct {
@@ -45,25 +51,62 @@ func (q *query) key() key { return key{from: q.from, id: q.id} }
 type queryBatch struct {
 	questions []query
 	octets    []byte
+	left      []query // what the answerer had no time for, the most deserving first
+	weight    int
+	shares    map[netip.Addr]int // the weight of each sender in questions[:counted]
+	counted   int
 }
 
 func newQueryBatch() *queryBatch {
-	return &queryBatch{questions: make([]query, 0, loadQueries), octets: make([]byte, 0, loadOctets)}
+	return &queryBatch{questions: make([]query, 0, 2*loadQueries), octets: make([]byte, 0, 2*loadOctets), shares: map[netip.Addr]int{}}
+}
+
+// admits reports whether a query's sender would hold no more of the batch than stays free. So one sender gets half, two a third each, and there
+// is room for whoever comes next. Up to half full, that is true without counting.
+func (l *queryBatch) admits(q *query) bool {
+	if l.weight+q.weight() <= loadOctets {
+		return true
+	}
+	for ; l.counted < len(l.questions); l.counted++ {
+		other := &l.questions[l.counted]
+		l.shares[other.from.Addr] += other.weight()
+	}
+	return l.shares[q.from.Addr]+q.weight() <= cap(l.octets)-l.weight-q.weight()
 }
 
 // add copies a query over UDP into the batch; it returns false when the batch is full.
 func (l *queryBatch) add(q query) bool {
-	if len(l.questions) == cap(l.questions) || len(l.octets)+len(q.octets) > cap(l.octets) {
+	if l.weight+q.weight() > cap(l.octets) {
 		return false
 	}
 	begin := len(l.octets)
 	l.octets = append(l.octets, q.octets...)
 	q.octets = l.octets[begin:len(l.octets):len(l.octets)]
-	l.questions = append(l.questions, q)
+	l.questions, l.weight = append(l.questions, q), l.weight+q.weight()
 	return true
 }
 
-func (l *queryBatch) empty() { l.questions, l.octets = l.questions[:0], l.octets[:0] }
+// resume puts queries that were left in front of the others, and returns how many found no room.
+func (l *queryBatch) resume(left []query) (dropped int) {
+	if len(left) == 0 {
+		return 0
+	}
+	newer := len(l.questions)
+	for _, q := range left {
+		if q.left = true; !l.add(q) {
+			dropped++
+		}
+	}
+	slices.Reverse(l.questions[:newer])
+	slices.Reverse(l.questions[newer:])
+	slices.Reverse(l.questions)
+	return dropped
+}
+
+func (l *queryBatch) empty() {
+	clear(l.shares)
+	*l = queryBatch{questions: l.questions[:0], octets: l.octets[:0], shares: l.shares}
+}
 
 // queryQueue is the queue between the reader of a UDP socket, which puts queries in, and the answerer, which takes all of them at once. It
 // holds two batches: one that is being answered, and one that is being collected.
@@ -90,7 +133,7 @@ func newQueryQueue(m *Metrics) *queryQueue {
 	return r
 }
 
-// add copies queries over UDP into the queue. When the queue is full it waits for a moment, and then drops them.
+// add copies queries over UDP into the queue. When a sender's share is full it waits for a moment, and then drops that sender's.
 func (r *queryQueue) add(questions []query, now time.Time) {
 	for len(questions) > 0 {
 		n := r.put(questions, now)
@@ -98,21 +141,22 @@ func (r *queryQueue) add(questions []query, now time.Time) {
 			signal(r.wake)
 		}
 		if questions = questions[n:]; len(questions) > 0 && !r.await() {
-			r.metrics.discard(discardOverload, len(questions))
-			return
+			r.metrics.discard(discardOverload, 1)
+			questions = questions[1:]
 		}
 	}
 }
 
 // offer is add for one query, without the wait.
-func (r *queryQueue) offer(q []query) {
-	if r.put(q, time.Now()) == 0 {
+func (r *queryQueue) offer(q query) {
+	q.left = false
+	if r.put([]query{q}, time.Now()) == 0 {
 		r.metrics.discard(discardOverload, 1)
 	}
 	signal(r.wake)
 }
 
-// put copies queries over UDP into the queue until it is full, and returns how many it has processed.
+// put copies queries over UDP into the queue until one finds no room, and returns how many it has processed.
 func (r *queryQueue) put(questions []query, now time.Time) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -120,21 +164,19 @@ func (r *queryQueue) put(questions []query, now time.Time) int {
 		r.hold()
 	}
 	for i := range questions {
+		q := &questions[i]
 		if r.holding {
-			k := questions[i].key()
-			if _, twice := r.held[k]; twice {
+			if _, twice := r.held[q.key()]; twice {
 				r.metrics.discard(discardTwice, 1)
 				continue
 			}
-			if !r.gathered.add(questions[i]) {
-				return i
-			}
-			r.held[k] = struct{}{}
-			r.metrics.held.Inc()
-			continue
 		}
-		if !r.gathered.add(questions[i]) {
+		if !r.gathered.admits(q) || !r.gathered.add(*q) {
 			return i
+		}
+		if r.holding {
+			r.held[q.key()] = struct{}{}
+			r.metrics.held.Inc()
 		}
 	}
 	return len(questions)
@@ -181,10 +223,13 @@ func (r *queryQueue) end() {
 }
 
 // take waits for queries over UDP and takes all that there are; it returns nil when no more will come. The queries taken
-// before are finished.
+// before are finished, except those that were left: they come again.
 func (r *queryQueue) take() *queryBatch {
 	for {
 		r.mu.Lock()
+		if dropped := r.gathered.resume(r.taken.left); dropped > 0 {
+			r.metrics.discard(discardOverload, dropped)
+		}
 		ended, some := r.ended, len(r.gathered.questions) > 0
 		if some {
 			r.taken.empty()

@@ -14,7 +14,7 @@ type UDP struct {
 	Burst int     `yaml:"burst" range:"0,1000000000" zero:"two seconds' worth" reload:"now"`
 	// MaxHops is the maximum number of relays that may forward a query. A query with more than 32 relays is never parsed.
 	MaxHops int `yaml:"max_hops" range:"1,32" reload:"now"`
-	// Hold is how long a query waits while the cluster has no leader. After this timeout the query is dropped.
+	// Hold is how long a query waits while the cluster has no leader, or the node answers others. After this timeout the query is dropped.
 	Hold    time.Duration `yaml:"hold" range:"0s,1m" reload:"now"`
 	Sockets int           `yaml:"sockets" range:"0,1024" zero:"one for each processor" reload:"start"`
 	// Multicast lists the interfaces on which the node answers queries to All_DHCP_Relay_Agents_and_Servers and All_DHCP_Servers.
