@@ -98,6 +98,15 @@ func (c *completeness) provenFor(a *agent) binding.Time {
 	return t
 }
 
+// overtaken reports whether a server of a pair reports an older version of the active lease old, or the expiry of one. After a cut line, Kea
+// stores a late update from its partner over a newer lease. The client still uses the newer one.
+func (src *source) overtaken(old *entry, at binding.Time, expiry bool) bool {
+	if len(src.proof.agents) < 2 || old.ended() || src.speaker != nil && src.speaker.All {
+		return false
+	}
+	return at <= old.lt-halfSecond || expiry && at < old.expiry()-halfSecond
+}
+
 // awaited reports whether the source's time waits for an agent. A program that is no agent counts only if the source has no agent.
 func (c *completeness) awaited(a *agent) bool { return a.Runs || !c.expected() }
 

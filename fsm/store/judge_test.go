@@ -408,3 +408,19 @@ func TestTheLeasesOfADeadPartnerStay(t *testing.T) {
 		t.Errorf("%q and %d leases, want no doubt and both leases", got, v.Len())
 	}
 }
+
+func TestALateUpdateOfAPartnerShortensNoLease(t *testing.T) {
+	s, b := newProving(), run("b", 2)
+	s.state("x", run("a", 1))
+	s.state("x", b, host4("192.0.2.1", 1, s.now))
+	late := host4("192.0.2.1", 1, s.now-7000)
+	s.apply("x", b.Epoch, late)
+	late.Event, late.Reason, late.Binding.LastTransaction = binding.End, binding.Expired, s.now+1000
+	s.apply("x", b.Epoch, late)
+	v := s.View()
+	defer v.Release()
+	var c binding.Client
+	if !v.Select(binding.Query{By: binding.ByAddress, Key: late.Binding.Key(), Family: binding.IPv4}).Next(&c) || c.Entries[0].LastTransaction != s.now {
+		t.Errorf("the newer lease is gone: %+v", c)
+	}
+}
