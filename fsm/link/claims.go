@@ -2,7 +2,6 @@ package link
 
 import (
 	"net/netip"
-	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
 )
@@ -11,13 +10,13 @@ import (
 type prefixLinks struct {
 	prefixMap[binding.LinkID]
 
-	contested prefixMap[linkList] // every link that has a prefix of several, winner first
+	contested prefixMap[*linkList] // every link that has a prefix of several, winner first
 }
 
 // appendHaving appends to dst every link that has exactly the prefix p.
 func (l *prefixLinks) appendHaving(dst []binding.LinkID, p prefixKey) []binding.LinkID {
 	if all, several := l.contested.get(p); several {
-		return append(dst, all...)
+		return all.appendTo(dst)
 	}
 	if only, ok := l.get(p); ok {
 		return append(dst, only)
@@ -28,16 +27,16 @@ func (l *prefixLinks) appendHaving(dst []binding.LinkID, p prefixKey) []binding.
 // claims changes which links have a prefix.
 type claims struct {
 	winners *prefixLinks
-	one     [1]binding.LinkID // room for claimants
+	one     linkList // room for claimants
 }
 
 func newClaims(winners *prefixLinks) claims {
-	*winners = prefixLinks{newPrefixMap[binding.LinkID](), newPrefixMap[linkList]()}
+	*winners = prefixLinks{newPrefixMap[binding.LinkID](), newPrefixMap[*linkList]()}
 	return claims{winners: winners}
 }
 
-// claimants is every link of the table that has exactly this prefix, winner first. It is valid until the next change.
-func (c *claims) claimants(k prefixKey) []binding.LinkID {
+// claimants is every link of the table that has exactly this prefix, winner first. Its root is valid until the next call.
+func (c *claims) claimants(k prefixKey) *linkList {
 	winner, taken := c.winners.get(k)
 	if !taken {
 		return nil
@@ -45,17 +44,17 @@ func (c *claims) claimants(k prefixKey) []binding.LinkID {
 	if all, several := c.winners.contested.get(k); several {
 		return all
 	}
-	c.one[0] = winner
-	return c.one[:]
+	c.one = linkList{item: winner, levels: 1}
+	return &c.one
 }
 
 // claim records that the link has the prefix p, and reports whether lookups by p now find this link.
 func (t *Table) claim(c *claims, p netip.Prefix, id binding.LinkID) bool {
 	k := keyOf(p)
-	if all := c.claimants(k); len(all) > 0 {
-		at, _ := slices.BinarySearchFunc(all, id, t.links.compare)
-		c.winners.contested.set(k, slices.Insert(slices.Clone(all), at, id), t.epoch)
-		if at > 0 {
+	if all := c.claimants(k); all != nil {
+		all = all.with(id, t.links.compare)
+		c.winners.contested.set(k, all, t.epoch)
+		if all.first() != id {
 			return false
 		}
 	}
@@ -71,15 +70,15 @@ func (t *Table) yield(c *claims, p netip.Prefix, id binding.LinkID) bool {
 		c.winners.remove(k, t.epoch)
 		return true
 	}
-	won := all[0] == id
-	all = slices.DeleteFunc(slices.Clone(all), func(x binding.LinkID) bool { return x == id })
-	if len(all) > 1 {
+	won := all.first() == id
+	all = all.without(id, t.links.compare)
+	if all.height() > 1 {
 		c.winners.contested.set(k, all, t.epoch)
 	} else {
 		c.winners.contested.remove(k, t.epoch)
 	}
 	if won {
-		c.winners.set(k, all[0], t.epoch)
+		c.winners.set(k, all.first(), t.epoch)
 	}
 	return won
 }

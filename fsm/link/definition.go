@@ -10,14 +10,14 @@ import (
 
 // source is one source's part of the table.
 type source struct {
-	definitions map[string]*definition   // by label
-	names       map[string][]*definition // by name: the definitions that have it, by label; the first decides
-	leaving     []*definition            // definitions that were replaced during a resync of the links: see leave
-	leavingAt   map[binding.LinkID]int   // index in leaving, by link
+	definitions map[string]*definition          // by label
+	names       map[string]*sorted[*definition] // by name: the definitions that have it, by label; the first decides
+	leaving     []*definition                   // definitions that were replaced during a resync of the links: see leave
+	leavingAt   map[binding.LinkID]int          // index in leaving, by link
 }
 
 func newSource() *source {
-	return &source{definitions: map[string]*definition{}, names: map[string][]*definition{}, leavingAt: map[binding.LinkID]int{}}
+	return &source{definitions: map[string]*definition{}, names: map[string]*sorted[*definition]{}, leavingAt: map[binding.LinkID]int{}}
 }
 
 // definition is one source's definition of a link. Only the field stated ever changes.
@@ -101,7 +101,7 @@ func (t *Table) replace(name string, old, next *definition) Effect {
 	for _, d := range []*definition{old, next} {
 		if d != nil {
 			for _, n := range d.names {
-				before[n] = s.meaning(n)
+				before[n] = meaningOf(s.names[n])
 			}
 		}
 	}
@@ -122,7 +122,7 @@ func (t *Table) replace(name string, old, next *definition) Effect {
 		delete(t.sources, name)
 	}
 	for n, was := range before {
-		if s.meaning(n) != was {
+		if meaningOf(s.names[n]) != was {
 			e.Names = append(e.Names, n)
 		}
 	}
@@ -135,9 +135,10 @@ type meaning struct {
 	complete bool           // see binding.Link
 }
 
-func (s *source) meaning(name string) meaning {
-	if ds := s.names[name]; len(ds) > 0 {
-		return meaning{ds[0].link, ds[0].complete}
+// meaningOf returns the meaning of a name that these definitions have.
+func meaningOf(ds *sorted[*definition]) meaning {
+	if d := ds.first(); d != nil {
+		return meaning{d.link, d.complete}
 	}
 	return meaning{}
 }
@@ -145,8 +146,7 @@ func (s *source) meaning(name string) meaning {
 // refer adds a definition to its link and its names.
 func (t *Table) refer(e *Effect, name string, s *source, d *definition) {
 	for _, n := range d.names {
-		at, _ := slices.BinarySearchFunc(s.names[n], d.label, labelOrder)
-		s.names[n] = slices.Insert(s.names[n], at, d)
+		s.names[n] = s.names[n].with(d, labelOrder)
 	}
 	refs := t.defined[d.link]
 	if len(refs) == 0 {
@@ -166,8 +166,10 @@ func (t *Table) refer(e *Effect, name string, s *source, d *definition) {
 // forget takes a definition from its link and its names.
 func (t *Table) forget(e *Effect, name string, s *source, d *definition) {
 	for _, n := range d.names {
-		ds := slices.DeleteFunc(s.names[n], func(x *definition) bool { return x == d })
-		if s.names[n] = ds; len(ds) == 0 {
+		if s.names[n].from(d, labelOrder) != d { // its successor has taken its place
+			continue
+		}
+		if s.names[n] = s.names[n].without(d, labelOrder); s.names[n] == nil {
 			delete(s.names, n)
 		}
 	}
@@ -185,7 +187,7 @@ func (t *Table) forget(e *Effect, name string, s *source, d *definition) {
 	t.drop(d.link)
 }
 
-func labelOrder(d *definition, label string) int { return cmp.Compare(d.label, label) }
+func labelOrder(a, b *definition) int { return cmp.Compare(a.label, b.label) }
 
 func referenceOrder(a, b reference) int {
 	return cmp.Or(cmp.Compare(a.source, b.source), cmp.Compare(a.definition.label, b.definition.label))

@@ -86,15 +86,14 @@ func (t *Table) list(e *Effect, id binding.LinkID, was, now []netip.Addr) {
 			e.Relays = append(e.Relays, a)
 			t.addFormer(netip.PrefixFrom(a, a.BitLen()), id)
 			listing, _ := t.links.relays.get(addrKey(a))
-			t.setListing(a, slices.DeleteFunc(slices.Clone(listing), func(x binding.LinkID) bool { return x == id }))
+			t.setListing(a, listing.without(id, t.links.compare))
 		}
 	}
 	for _, a := range now {
 		if _, known := slices.BinarySearchFunc(was, a, netip.Addr.Compare); !known {
 			e.Relays = append(e.Relays, a)
 			listing, _ := t.links.relays.get(addrKey(a))
-			at, _ := slices.BinarySearchFunc(listing, id, t.links.compare)
-			t.setListing(a, slices.Insert(slices.Clone(listing), at, id))
+			t.setListing(a, listing.with(id, t.links.compare))
 		}
 	}
 }
@@ -115,8 +114,8 @@ func (t *Table) pour(e *Effect, id binding.LinkID, was, now []netip.Prefix) {
 	}
 }
 
-func (t *Table) setListing(a netip.Addr, listing linkList) {
-	if len(listing) == 0 {
+func (t *Table) setListing(a netip.Addr, listing *linkList) {
+	if listing == nil {
 		t.links.relays.remove(addrKey(a), t.epoch)
 		return
 	}

@@ -12,17 +12,17 @@ import (
 type Links struct {
 	agents *agentCache // only in a snapshot
 
-	chunks     []*chunk            // what is known of each link, by number
-	n          int                 // links in use
-	configured prefixLinks         // the configured links by prefix
-	others     prefixLinks         // the links that no source defines, by prefix
-	relays     prefixMap[linkList] // by relay address: the configured links that list it
-	moving     bool                // whether bindings may still be on former links: see review.go
-	former     prefixMap[linkList] // by prefix: links that its link-addresses selected before the changes that are being reviewed
+	chunks     []*chunk             // what is known of each link, by number
+	n          int                  // links in use
+	configured prefixLinks          // the configured links by prefix
+	others     prefixLinks          // the links that no source defines, by prefix
+	relays     prefixMap[*linkList] // by relay address: the configured links that list it
+	moving     bool                 // whether bindings may still be on former links: see review.go
+	former     prefixMap[*linkList] // by prefix: links that its link-addresses selected before the changes that are being reviewed
 }
 
-// linkList is the links that have one prefix, or list one relay address, by canonical prefix set. It is never changed in place.
-type linkList []binding.LinkID
+// linkList is the links that have one prefix, or list one relay address, by canonical prefix set; in former, by number.
+type linkList = sorted[binding.LinkID]
 
 const chunkLinks = 128
 
@@ -124,7 +124,7 @@ func (l *Links) Select(dst []binding.LinkID, a netip.Addr) []binding.LinkID {
 		dst = l.appendFormer(dst, k)
 	}
 	if listing, ok := l.relays.get(k); ok {
-		dst = append(dst, listing...)
+		dst = listing.appendTo(dst)
 	}
 	slices.Sort(dst[from:])
 	return dst[:from+len(slices.Compact(dst[from:]))]

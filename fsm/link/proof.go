@@ -32,7 +32,7 @@ func (t *Table) PreferProof() {
 func (t *Table) proof(f Facts, named binding.LinkID) binding.LinkID {
 	if !f.Delegated {
 		t.fit = t.configured.holders(t.fit[:0], keyOf(f.Prefix))
-		return choose(t.fit, named)
+		return t.links.choose(t.fit, named)
 	}
 	if t.provesNamed(f, named) {
 		return named
@@ -42,26 +42,30 @@ func (t *Table) proof(f Facts, named binding.LinkID) binding.LinkID {
 	if f.LinkAddress.IsValid() {
 		k := addrKey(f.LinkAddress)
 		t.fit = t.configured.holders(t.fit, k)
-		listing, _ := t.links.relays.get(k)
-		t.fit = append(t.fit, listing...)
-	}
-	switch len(t.fit) {
-	case 0:
-		return choose(t.pooled, named)
-	case 1:
-		return t.fit[0]
-	}
-	// The relay serves several links, so the pool decides.
-	both := t.pooled[:0]
-	for _, id := range t.pooled {
-		if slices.Contains(t.fit, id) {
-			both = append(both, id)
+		if listing, ok := t.links.relays.get(k); ok {
+			t.fit = append(t.fit, *listing)
 		}
 	}
-	if len(both) > 0 {
-		return choose(both, named)
+	l := &t.links
+	switch {
+	case len(t.fit) == 0:
+		return l.choose(t.pooled, named)
+	case l.inAny(t.fit, named) && l.inAny(t.pooled, named):
+		return named
 	}
-	return choose(t.fit, named)
+	// The relay may serve several links, so the pool decides.
+	for i := range t.pooled {
+		var first binding.LinkID
+		for j := range t.fit {
+			if id := l.firstCommon(&t.pooled[i], &t.fit[j]); id != 0 && (first == 0 || l.compare(id, first) < 0) {
+				first = id
+			}
+		}
+		if first != 0 {
+			return first
+		}
+	}
+	return l.choose(t.fit, named)
 }
 
 // provesNamed reports whether the named link lists the relay of a delegated prefix, and no pool points to another link. Then proof can skip
@@ -76,15 +80,37 @@ func (t *Table) provesNamed(f Facts, named binding.LinkID) bool {
 	})
 }
 
-// choose returns named if it is in links, else the first link, or 0 if links is empty.
-func choose(links []binding.LinkID, named binding.LinkID) binding.LinkID {
+// choose returns named if it is in one of the lists, else the first link, or 0 if there is no list.
+func (l *Links) choose(lists []linkList, named binding.LinkID) binding.LinkID {
 	switch {
-	case len(links) == 0:
+	case len(lists) == 0:
 		return 0
-	case slices.Contains(links, named):
+	case l.inAny(lists, named):
 		return named
 	}
-	return links[0]
+	return lists[0].first()
+}
+
+func (l *Links) inAny(lists []linkList, id binding.LinkID) bool {
+	for i := range lists {
+		if l.has(&lists[i], id) {
+			return true
+		}
+	}
+	return false
+}
+
+// firstCommon returns the first link that is in both lists, or 0. Each list skips ahead to the other, so the shorter one bounds the work.
+func (l *Links) firstCommon(a, b *linkList) binding.LinkID {
+	id := a.first()
+	for id != 0 {
+		next := b.from(id, l.compare)
+		if next == id {
+			break
+		}
+		id, a, b = next, b, a
+	}
+	return id
 }
 
 // disproved reports whether the link name of a binding is out of date, given that no configured link fits the binding. See
@@ -95,15 +121,17 @@ func (m meaning) disproved(f Facts) bool {
 
 // Having returns all links that have exactly this prefix, in no particular order.
 func (t *Table) Having(p netip.Prefix) []binding.LinkID {
-	return append(slices.Clone(t.configured.claimants(keyOf(p))), t.others.claimants(keyOf(p))...)
+	return t.links.others.appendHaving(t.links.configured.appendHaving(nil, keyOf(p)), keyOf(p))
 }
 
-// holders appends to dst the links of the table that have a prefix which holds all of k, longest prefix first, then by canonical prefix
-// set.
-func (c *claims) holders(dst []binding.LinkID, k prefixKey) []binding.LinkID {
+// holders appends to dst the links of each prefix that holds all of k, longest prefix first.
+func (c *claims) holders(dst []linkList, k prefixKey) []linkList {
 	for _, length := range c.winners.longer[k.family] {
-		if length <= k.bits {
-			dst = append(dst, c.claimants(k.cut(length))...)
+		if length > k.bits {
+			continue
+		}
+		if links := c.claimants(k.cut(length)); links != nil {
+			dst = append(dst, *links)
 		}
 	}
 	return dst

@@ -1,8 +1,8 @@
 package link
 
 import (
+	"cmp"
 	"net/netip"
-	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
 )
@@ -62,7 +62,7 @@ func (t *Table) setReviewing(due bool) {
 		t.links.moving, t.taken = moving, nil
 		t.changes++
 		if !moving {
-			t.links.former, t.former = newPrefixMap[linkList](), map[binding.LinkID][]netip.Prefix{}
+			t.links.former, t.former = newPrefixMap[*linkList](), map[binding.LinkID][]netip.Prefix{}
 		}
 	}
 }
@@ -75,8 +75,8 @@ func (t *Table) addFormer(p netip.Prefix, id binding.LinkID) {
 }
 
 func (t *Table) setFormer(p netip.Prefix, id binding.LinkID) {
-	if links, _ := t.links.former.get(keyOf(p)); !slices.Contains(links, id) {
-		t.links.former.set(keyOf(p), append(slices.Clip(links), id), t.epoch)
+	if links, _ := t.links.former.get(keyOf(p)); links.from(id, cmp.Compare) != id {
+		t.links.former.set(keyOf(p), links.with(id, cmp.Compare), t.epoch)
 		t.former[id] = append(t.former[id], p)
 	}
 }
@@ -94,7 +94,7 @@ func (t *Table) addFormerHolders(p netip.Prefix) {
 func (t *Table) removeFormer(id binding.LinkID) {
 	for _, p := range t.former[id] {
 		links, _ := t.links.former.get(keyOf(p))
-		if links = slices.DeleteFunc(slices.Clone(links), func(x binding.LinkID) bool { return x == id }); len(links) > 0 {
+		if links = links.without(id, cmp.Compare); links != nil {
 			t.links.former.set(keyOf(p), links, t.epoch)
 		} else {
 			t.links.former.remove(keyOf(p), t.epoch)
@@ -114,7 +114,7 @@ func (l *Links) appendFormer(dst []binding.LinkID, k prefixKey) []binding.LinkID
 	}
 	for _, length := range l.former.longer[k.family] {
 		links, _ := l.former.get(k.cut(length))
-		dst = append(dst, links...)
+		dst = links.appendTo(dst)
 	}
 	return dst
 }

@@ -26,8 +26,8 @@ type Table struct {
 	deferred  bool   // see DeferMoves
 	pools     claims // pools of delegated prefixes of links that a source defines
 	pool      prefixLinks
-	fit       []binding.LinkID // scratch buffer of proof
-	pooled    []binding.LinkID // scratch buffer of proof
+	fit       []linkList // scratch buffer of proof
+	pooled    []linkList // scratch buffer of proof
 
 	changes uint64 // see Changes
 	homes   homes  // cache of home; valid while changes stays the same
@@ -52,7 +52,7 @@ func New() *Table {
 	t.configured = newClaims(&t.links.configured)
 	t.others = newClaims(&t.links.others)
 	t.pools = newClaims(&t.pool)
-	t.links.relays, t.links.former = newPrefixMap[linkList](), newPrefixMap[linkList]()
+	t.links.relays, t.links.former = newPrefixMap[*linkList](), newPrefixMap[*linkList]()
 	return t
 }
 
@@ -139,8 +139,16 @@ func (t *Table) setRecord(id binding.LinkID, r record) {
 
 // compare orders links by their canonical prefix sets.
 func (l *Links) compare(a, b binding.LinkID) int {
+	if a == b {
+		return 0
+	}
 	var x, y [octetsOfPrefix]byte
 	return bytes.Compare(l.appendIdentity(x[:0], a), l.appendIdentity(y[:0], b))
+}
+
+// has reports whether a link is in a list.
+func (l *Links) has(list *linkList, id binding.LinkID) bool {
+	return id != 0 && list.from(id, l.compare) == id
 }
 
 // octetsOfPrefix is how many octets a prefix has in an identity: 16 of address, one of length.
