@@ -40,17 +40,36 @@ func (t *Table) RemoveFor(name, agent, label string) Effect {
 	return t.Remove(name, labelFor(agent, label))
 }
 
-// AgentsApart reports whether two agents of a source both define links, and have no pool or subnet in common.
-func (t *Table) AgentsApart(source, a, b string) bool {
-	l := t.Snapshot()
-	x, y := l.extentOf(source, a), l.extentOf(source, b)
+// AgentsApart reports whether two agents of a source both define links, and have no pool or subnet in common. Of each agent it reads only
+// the first definitions by label, up to a limit like that of RemoveRetired. If these show nothing in common, the agents count as apart.
+func (t *Table) AgentsApart(source, a, b string, limit int) bool {
+	x, allOfA := t.firstExtent(source, a, limit)
+	y, allOfB := t.firstExtent(source, b, limit)
 	common := func(ps, qs []netip.Prefix) bool {
 		return slices.ContainsFunc(ps, func(p netip.Prefix) bool { _, found := find(qs, p); return found })
 	}
-	if len(x.pools) > 0 && len(y.pools) > 0 {
+	switch {
+	case len(x.subnets) == 0 || len(y.subnets) == 0:
+		return false
+	case (len(x.pools) > 0 || !allOfA) && (len(y.pools) > 0 || !allOfB): // definitions that were not read may have pools
 		return !common(x.pools, y.pools)
 	}
-	return len(x.subnets) > 0 && len(y.subnets) > 0 && !common(x.subnets, y.subnets)
+	return !common(x.subnets, y.subnets)
+}
+
+// firstExtent returns the extent of an agent's first definitions, and whether these are certainly all that it has.
+func (t *Table) firstExtent(source, agent string, limit int) (x agentExtent, all bool) {
+	s := t.sources[source]
+	if s == nil {
+		return x, true
+	}
+	ds, left := t.firstOf(s, limit, func(c *cohort) bool { return c.agent == agent && !c.retired() })
+	for _, d := range ds {
+		if prefixes := t.links.Prefixes(d.link); prefixes[0].Addr().Is4() {
+			x.subnets, x.pools = append(x.subnets, prefixes...), append(x.pools, d.pools...)
+		}
+	}
+	return agentExtent{outermost(x.subnets), outermost(x.pools)}, left > 0
 }
 
 // AgentWithin reports whether agent b of a source has every pool and every subnet that agent a has.

@@ -17,7 +17,7 @@ var ErrCorrupt = errors.New("corrupt table of links")
 // The binary form of a table. Numbers are unsigned varints; a text is its length and its octets; lists begin with their length. IPv4
 // addresses and prefixes are IPv4-mapped.
 //
-//	version       1 octet: 1; 2 after PreferProof; 3 after DeferMoves, which has all that 2 has
+//	version       1 octet: 1; 2 after PreferProof; 3 after DeferMoves, which has all that 2 has; 4 for 3 while definitions are retired
 //	review        version 2: 0, or one more than the place from which on bindings are to be looked at
 //	links         a list, by number:
 //	  number      the link's number minus that of the link before it
@@ -28,11 +28,12 @@ var ErrCorrupt = errors.New("corrupt table of links")
 //	  definitions a list, by label:
 //	    label     text
 //	    link      number
-//	    stated    1 octet: whether the source has sent it since its last BeginSweep
+//	    stated    1 octet: 1 if the source has sent it since its last BeginSweep; version 4: 2 if it is retired; else 0
 //	    names     a list of texts, sorted
 //	    relays    a list of 16 octets, sorted
 //	    complete  version 2: 1 octet
 //	    pools     version 2: as prefixes
+//	  due         version 4: how many at the front of leaving are retired
 //	  leaving     version 2: a list of definitions, as they were replaced
 //	again         version 3: 1 octet: whether another review follows
 //	former        version 3: a list, by number, of links that link-addresses selected before the changes under review:
@@ -42,6 +43,7 @@ const (
 	tableVersion    = 1
 	provenVersion   = 2
 	deferredVersion = 3
+	retiringVersion = 4
 )
 
 // AppendBinary appends the encoding of the link table to dst. Equal tables have equal encodings.
@@ -50,6 +52,10 @@ func (t *Table) AppendBinary(dst []byte) []byte {
 	version := byte(provenVersion)
 	if t.deferred {
 		version = deferredVersion
+	}
+	names := slices.Sorted(maps.Keys(t.sources))
+	if slices.ContainsFunc(names, t.Retiring) {
+		version = retiringVersion
 	}
 	switch {
 	case !t.proven:
@@ -69,12 +75,15 @@ func (t *Table) AppendBinary(dst []byte) []byte {
 		before = id
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(t.sources)))
-	for _, name := range slices.Sorted(maps.Keys(t.sources)) {
+	for _, name := range names {
 		s := t.sources[name]
 		dst = appendText(dst, name)
 		dst = binary.AppendUvarint(dst, uint64(len(s.definitions)))
 		for _, label := range slices.Sorted(maps.Keys(s.definitions)) {
 			dst = s.definitions[label].appendBinary(dst, t.proven)
+		}
+		if version == retiringVersion {
+			dst = binary.AppendUvarint(dst, uint64(s.due))
 		}
 		if t.proven {
 			dst = binary.AppendUvarint(dst, uint64(len(s.leaving)))
@@ -100,7 +109,7 @@ func (t *Table) appendFormer(dst []byte) []byte {
 
 func (d *definition) appendBinary(dst []byte, proven bool) []byte {
 	dst = binary.AppendUvarint(appendText(dst, d.label), uint64(d.link))
-	dst = binary.AppendUvarint(appendBool(dst, d.stated), uint64(len(d.names)))
+	dst = binary.AppendUvarint(append(dst, byte(d.standing())), uint64(len(d.names)))
 	for _, n := range d.names {
 		dst = appendText(dst, n)
 	}
@@ -137,13 +146,13 @@ func ParseTable(b []byte) (*Table, error) {
 	v := r.octet()
 	switch {
 	case r.err != nil || v == tableVersion:
-	case v == provenVersion || v == deferredVersion:
+	case provenVersion <= v && v <= retiringVersion:
 		t.proven = true
 		if next := r.uvarint(); next > 0 {
 			t.reviewing, t.review = true, next-1
 		}
 	default:
-		r.fail("version %d, want %d to %d", v, tableVersion, deferredVersion)
+		r.fail("version %d, want %d to %d", v, tableVersion, retiringVersion)
 	}
 	id := binding.LinkID(0)
 	for n := r.count(2 + octetsOfPrefix); n > 0 && r.err == nil; n-- {
@@ -156,9 +165,9 @@ func ParseTable(b []byte) (*Table, error) {
 			r.fail("source %q after %q", name, before)
 		}
 		before = name
-		r.definitions(t, name)
+		r.definitions(t, name, v)
 	}
-	if v == deferredVersion {
+	if v >= deferredVersion {
 		t.DeferMoves() // called last, so that reading the definitions does not count as a change of links
 		r.former(t)
 	}
@@ -194,12 +203,15 @@ func (r *reader) link(t *Table, before binding.LinkID) binding.LinkID {
 }
 
 // definitions reads the links that one source defines, from the octets of the table.
-func (r *reader) definitions(t *Table, name string) {
+func (r *reader) definitions(t *Table, name string, version byte) {
 	before := ""
 	for n := r.count(5); n > 0 && r.err == nil; n-- {
-		d := r.definition(t, name)
+		d, as := r.definition(t, name)
 		switch {
 		case r.err != nil:
+			return
+		case as > retired || as == retired && version < retiringVersion:
+			r.fail("source %q: definition %q has the standing %d", name, d.label, as)
 			return
 		case d.label <= before:
 			r.fail("source %q: definition %q after %q", name, d.label, before)
@@ -207,13 +219,17 @@ func (r *reader) definitions(t *Table, name string) {
 		}
 		before = d.label
 		t.replace(name, nil, d)
+		t.sources[name].enter(d, as)
 	}
 	if !t.proven {
 		return
 	}
-	s := t.sources[name]
+	s, due := t.sources[name], 0
+	if version == retiringVersion {
+		due = r.count(5)
+	}
 	for n := r.count(5); n > 0 && r.err == nil; n-- {
-		d := r.definition(t, name)
+		d, _ := r.definition(t, name)
 		switch {
 		case r.err != nil:
 			return
@@ -221,13 +237,18 @@ func (r *reader) definitions(t *Table, name string) {
 			s = newSource()
 			t.sources[name] = s
 		}
-		s.addLeaving(d)
+		if s.due < due {
+			s.leaving, s.due = append(s.leaving, d), s.due+1
+		} else {
+			s.addLeaving(d)
+		}
 		t.refer(&Effect{}, name, s, d)
 	}
 }
 
-func (r *reader) definition(t *Table, source string) *definition {
-	d := &definition{label: r.text(), link: binding.LinkID(min(r.uvarint(), maxLink+1)), stated: r.octet() == 1}
+func (r *reader) definition(t *Table, source string) (*definition, standing) {
+	d := &definition{label: r.text(), link: binding.LinkID(min(r.uvarint(), maxLink+1))}
+	as := standing(r.octet())
 	d.names = make([]string, r.count(1))
 	for i := range d.names {
 		d.names[i] = r.text()
@@ -245,7 +266,7 @@ func (r *reader) definition(t *Table, source string) *definition {
 	}
 	d.names = canonical(d.names, strings.Compare)
 	d.relays = canonical(d.relays, netip.Addr.Compare)
-	return d
+	return d, as
 }
 
 // former reads what appendFormer wrote, and the octet before it.

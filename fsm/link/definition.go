@@ -13,21 +13,23 @@ type source struct {
 	definitions map[string]*definition          // by label
 	names       map[string]*sorted[*definition] // by name: the definitions that have it, by label; the first decides
 	leaving     []*definition                   // definitions that were replaced during a resync of the links: see leave
-	leavingAt   map[binding.LinkID]int          // index in leaving, by link
+	leavingAt   map[binding.LinkID]int          // index in leaving[due:], by link
+	due         int                             // how many at the front of leaving are retired
+	cohorts     []*cohort                       // all of definitions, by agent and standing
 }
 
 func newSource() *source {
 	return &source{definitions: map[string]*definition{}, names: map[string]*sorted[*definition]{}, leavingAt: map[binding.LinkID]int{}}
 }
 
-// definition is one source's definition of a link. Only the field stated ever changes.
+// definition is one source's definition of a link. Only the field cohort ever changes.
 type definition struct {
 	label  string
 	link   binding.LinkID
 	names  []string     // sorted
 	relays []netip.Addr // sorted
 	extent
-	stated bool // whether the source has sent the definition since its last BeginSweep
+	cohort *cohort // nil in leaving
 }
 
 // reference is a definition with the name of its source.
@@ -58,7 +60,6 @@ func (t *Table) Define(name string, l *binding.Link) Effect {
 		label:  l.Label,
 		names:  canonical(l.Names, cmp.Compare[string]),
 		relays: canonical(l.Relays, netip.Addr.Compare),
-		stated: true,
 	}
 	if t.proven {
 		next.extent = extent{canonical(l.Pools, comparePrefixes), l.Complete}
@@ -66,7 +67,7 @@ func (t *Table) Define(name string, l *binding.Link) Effect {
 	old := t.definition(name, l.Label)
 	if old != nil && slices.Equal(t.links.Prefixes(old.link), prefixes) &&
 		slices.Equal(old.names, next.names) && slices.Equal(old.relays, next.relays) && old.extent.equal(next.extent) {
-		old.stated = true
+		t.sources[name].enter(old, stated)
 		return Effect{Source: name}
 	}
 	next.link = t.find(prefixes)
@@ -115,9 +116,11 @@ func (t *Table) replace(name string, old, next *definition) Effect {
 			t.leave(&e, name, s, old, next)
 		}
 		t.forget(&e, name, s, old)
+		s.exit(old)
 	}
 	if next != nil {
 		s.definitions[next.label] = next
+		s.enter(next, stated)
 	} else if delete(s.definitions, old.label); len(s.definitions)+len(s.leaving) == 0 {
 		delete(t.sources, name)
 	}

@@ -3,6 +3,7 @@ package link
 import (
 	"iter"
 	"net/netip"
+	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
 )
@@ -38,5 +39,8 @@ func (l *Links) Containing(a netip.Addr) iter.Seq[binding.LinkID] {
 	}
 }
 
-// Defines reports whether a source defines any link.
-func (t *Table) Defines(source string) bool { return t.sources[source] != nil }
+// Defines reports whether a source defines any link. Retired definitions do not count.
+func (t *Table) Defines(source string) bool {
+	s := t.sources[source]
+	return s != nil && (len(s.leaving) > s.due || slices.ContainsFunc(s.cohorts, func(c *cohort) bool { return !c.retired() }))
+}

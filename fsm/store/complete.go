@@ -165,6 +165,7 @@ func (s *Store) Complete(index uint64, clock binding.Time, records []proof.Recor
 			s.record(src, r)
 		}
 	}
+	s.removeLinksAtOnce()
 	for _, src := range s.sources {
 		if src.advance(); !src.resyncing { // a file that is copied back may come without a resync
 			src.reviewLoss()
@@ -196,7 +197,7 @@ func (s *Store) replaceAgents(src *source, r *proof.Record) {
 	for _, old := range src.proof.agents {
 		switch {
 		case !old.renamed || old.Agent == r.Agent || !r.Sole || !alone(r.Partner) || !alone(old.Partner):
-		case s.links.AgentsApart(src.name, old.Agent, r.Agent):
+		case s.links.AgentsApart(src.name, old.Agent, r.Agent, retireLimit):
 			src.proof.edit(old.Agent).renamed = false
 		default:
 			s.forgetAgent(src, old.Agent, false)
@@ -204,15 +205,14 @@ func (s *Store) replaceAgents(src *source, r *proof.Record) {
 	}
 }
 
-// forgetAgent stops waiting for an agent, and removes its IPv4 links. keep means that its server's leases are still in use.
+// forgetAgent stops waiting for an agent, and retires its IPv4 links. keep means that its server's leases are still in use.
 func (s *Store) forgetAgent(src *source, name string, keep bool) {
 	src.proof.remove(name)
 	if name != "" {
 		s.contests.removeIf(func(x contest) bool { return !keep && x.source == src.number && x.agent == name })
 		its := func(agent string) bool { return agent == name }
 		s.links.BeginSweepOf(src.name, its)
-		s.rehome(s.links.EndSweepOf(src.name, its))
-		s.reviewAtOnce()
+		s.retireLinks(src, its)
 	}
 }
 
@@ -295,8 +295,13 @@ func (v *View) Completeness(name string) (status proof.Status, ok bool) {
 // covered reports whether another agent of the source has a newer proof that also counts for all pools of a.
 func (v *View) covered(src *source, a *agent) bool {
 	return (a.Partner != proof.None || a.Complete == 0) && slices.ContainsFunc(src.proof.agents, func(other agent) bool {
-		return other.Partner.Covers() && other.Complete > a.Complete && (!other.linked || v.links.AgentWithin(src.name, a.Agent, other.Agent))
+		return other.Partner.Covers() && other.Complete > a.Complete && v.hasPoolsOf(src, &other, a)
 	})
+}
+
+// hasPoolsOf reports whether the server of agent b is known to have all pools and subnets of agent a. Retired links may only make it seem so.
+func (v *View) hasPoolsOf(src *source, b, a *agent) bool {
+	return !b.linked || !src.retiring && v.links.AgentWithin(src.name, a.Agent, b.Agent)
 }
 
 // Grace returns how long an overdue lease is kept; 0 below format level 10.

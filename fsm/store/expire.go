@@ -7,8 +7,8 @@ import (
 )
 
 // Maintain does the work of one tick. It ends expired bindings, and sweeps the bindings that a resync did not list. It deletes ended
-// bindings that are too old for the history. After a change of link definitions, it moves bindings to their new links. The argument limit
-// bounds the number of entries that Maintain changes. The result more reports whether work remains.
+// bindings that are too old for the history. After a change of link definitions, it removes retired links and moves bindings to their
+// new links. The argument limit bounds the number of entries that Maintain changes. The result more reports whether work remains.
 func (s *Store) Maintain(index uint64, clock binding.Time, limit int) (c Counts, more bool) {
 	s.begin(index, clock)
 	defer s.mu.Unlock()
@@ -31,10 +31,12 @@ func (s *Store) Maintain(index uint64, clock binding.Time, limit int) (c Counts,
 	if s.level >= boundedLevel { // only the review moves bindings, so it gets a budget that sweeps cannot use up
 		left = min(limit, reviewLimit)
 	}
+	s.removeLinks(min(limit*reviewShare, retireLimit))
+	s.relinked = false
 	s.review(left)
 	_, more = s.links.Review()
 	for _, src := range s.sources {
-		more = more || src.sweeping || src.proof.overdue.walking
+		more = more || src.sweeping || s.retiring(src) || src.proof.overdue.walking
 	}
 	if !more {
 		_, more = s.nextDue(horizon)

@@ -59,7 +59,7 @@ func (v *View) provenByAll(s *proof.Set, src *source, k proof.Key, now binding.T
 	}
 	for i := range src.proof.agents {
 		a := &src.proof.agents[i]
-		covers := func(other *agent) bool { return !other.linked || v.links.AgentWithin(src.name, a.Agent, other.Agent) }
+		covers := func(other *agent) bool { return v.hasPoolsOf(src, other, a) }
 		if src.proof.awaited(a) && !src.proven(s.Looks[src.name], a, k, covers) {
 			return false
 		}
@@ -103,7 +103,7 @@ func (v *View) JudgeAddress(s *proof.Set, a netip.Addr, holder uint16, now bindi
 	servers, pooled := v.appendServers(room[:0], a)
 	for _, server := range servers {
 		src := v.sourceNamed(server.Source)
-		if !src.provesServers(s.Looks[src.name], servers, k, now) {
+		if src.retiring || !src.provesServers(s.Looks[src.name], servers, k, now) { // without a retired link, others might have to prove it
 			return binding.InDoubt, src.doubt()
 		}
 		if src.number == holder {

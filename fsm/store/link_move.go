@@ -122,7 +122,7 @@ func (s *Store) reviewAtOnce() {
 // two places in the tree, and returns how much of limit it used.
 func (s *Store) review(limit int) int {
 	from, due := s.links.Review()
-	if !due || limit <= 0 {
+	if !due || limit <= 0 || s.anyRetiring() {
 		return 0
 	}
 	at := position{place: from}

@@ -281,8 +281,9 @@ func (src *source) separate(done map[uint64]bool) {
 }
 
 // EndStatement ends the resync of the session with this epoch, and reports whether that session had a resync in progress. Links that the
-// resync did not list are removed at once. Bindings that the resync did not list are removed only if they are known to have ended; Maintain
-// removes them, a part at a time. The argument now is the DHCP server's clock in seconds modulo 2^32, or 0 if the clock is unknown.
+// resync did not list are removed: at once up to format level 9, and then a part at a time. Bindings that the resync did not list
+// are removed only if they are known to have ended; Maintain removes them, a part at a time.
+// The argument now is the DHCP server's clock in seconds modulo 2^32, or 0 if the clock is unknown.
 func (s *Store) EndStatement(index uint64, clock binding.Time, name string, epoch uint64, now uint32) bool {
 	return s.EndStatementWith(index, clock, name, epoch, StatementEnd{Now: now})
 }
@@ -319,8 +320,8 @@ func (s *Store) EndStatementWith(index uint64, clock binding.Time, name string, 
 	src.lastResync = s.clock
 	src.sweeping, src.swept = true, position{} // set before links change, so that bindings which the sweep will end are not moved
 	if own := s.proves && src.family == binding.IPv4 && st.Agent != ""; st.Links && (own || !src.restatesLinks(st.began)) {
-		s.rehome(s.links.EndSweepOf(name, src.sweptBy(&st.Statement)))
-		s.reviewAtOnce()
+		s.retireLinks(src, src.sweptBy(&st.Statement))
+		s.removeLinksAtOnce()
 	}
 	src.compareAgain(comparison{agent: st.Agent, before: st.began - onTheWay})
 	return true

@@ -15,6 +15,7 @@ type source struct {
 	trust      trust          // of an IPv4 source
 	proof      completeness   // from format level 10 on
 	linkless   bool           // only in a view: it is an IPv4 source that defines no link
+	retiring   bool           // only in a view: see link_retire.go
 	bindings   uint64
 	passed     Passed // in no snapshot
 	gen        uint8  // counts its resyncs
@@ -48,7 +49,7 @@ type Source struct {
 	Number     uint16 // the source's number, as in binding.Entry.Source
 	Bindings   uint64 // number of active bindings that the source owns
 	Resyncing  bool   // whether a resync has begun and not yet ended
-	Sweeping   bool   // whether a sweep is ending the bindings that the resync did not list
+	Sweeping   bool   // whether a sweep is ending the bindings, or removing the links, that the resync did not list
 	LastResync binding.Time
 
 	Family    binding.Family
@@ -103,7 +104,7 @@ func (s *Store) Family(name string) binding.Family {
 func (s *Store) Sources() []Source {
 	out := make([]Source, len(s.sources))
 	for i, src := range s.sources {
-		out[i] = Source{src.name, src.number, src.bindings, src.resyncing, src.sweeping, src.lastResync, src.family, src.trust.vouched, src.trust.lostUntil}
+		out[i] = Source{src.name, src.number, src.bindings, src.resyncing, src.sweeping || s.retiring(src), src.lastResync, src.family, src.trust.vouched, src.trust.lostUntil}
 	}
 	return out
 }
@@ -112,7 +113,7 @@ func (s *Store) Sources() []Source {
 func (s *Store) Sweeping() []string {
 	var out []string
 	for _, src := range s.sources {
-		if src.sweeping {
+		if src.sweeping || s.retiring(src) {
 			out = append(out, src.name)
 		}
 	}

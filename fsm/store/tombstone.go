@@ -177,12 +177,12 @@ func (s *Store) Forget(index uint64, clock binding.Time, name string, what Forge
 		src.trust = trust{}
 		src.resyncing = src.resyncing && src.family != binding.IPv4 // a first statement that never ended is no reason for doubt any more
 		s.links.BeginSweep(name)
-		s.rehome(s.links.EndSweep(name))
-		s.reviewAtOnce()
+		s.retireLinks(src, anyAgent)
 	}
 	if s.proves {
 		s.forgetProofs(src, what, hadLost)
 	}
+	s.removeLinksAtOnce()
 	if src.compared = nil; what.Agent == "" {
 		src.agents = nil
 	} else {
