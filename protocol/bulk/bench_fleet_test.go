@@ -45,7 +45,7 @@ func fleetRelay(link int) string { return fmt.Sprintf("2001:db8:%x::1", link+1) 
 // fleetLease is the lease of the n-th client, with a transaction so many milliseconds after the first.
 func fleetLease(n, links, ms int) binding.Change {
 	c := lease(binding.NA, fmt.Sprintf("2001:db8:%x::1:%x", n%links+1, n/links), "client"+string(u32(uint32(n))), onRelay(fleetRelay(n%links), "relay", "port"))
-	c.Binding.LastTransaction += binding.Time(ms)
+	c.Binding.LastTransaction, c.Binding.Stamp = now+binding.Time(ms), uint32(1+ms/1000)
 	return c
 }
 
@@ -58,7 +58,7 @@ func followFleet(b *testing.B, subscribers int, own bool) {
 	for n := range links * fleetClients {
 		all = append(all, fleetLease(n, links, 0))
 	}
-	s := serveState(b, m.put(b, 0, all...), inClear(func(c *Config) {
+	s := serveState(b, m.put(b, 0, all...).put(b, 10_000), inClear(func(c *Config) {
 		c.MaxConnections, c.MaxConnectionsPerRequestor, c.Active.MaxSubscriptions = 2*subscribers, 2*subscribers, subscribers
 	}), leasequery.Config{})
 	var (
