@@ -123,6 +123,9 @@ func (d *dispatcher) dispatch(e *Engine, v binding.History, marks []binding.Mark
 		if slices.Contains(large, m.Place) || !v.At(m, &d.client) {
 			continue
 		}
+		if i := slices.IndexFunc(d.client.Entries, func(x binding.Entry) bool { return x.Change == m.Change }); e.relays.slots.Load() != nil {
+			e.relays.note(&d.client.Entries[i]) // busy subscriptions have few stretches to pass over
+		}
 		d.topics = e.appendTopics(d.topics[:0], &d.client)
 		if d.restricted {
 			d.topics = e.appendRestrictions(d.topics, v, &d.client, d.lengths)

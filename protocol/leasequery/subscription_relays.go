@@ -14,7 +14,7 @@ const relayChanges = 1 << 18
 const golden = 0x9E3779B97F4A7C15
 
 // relaysOfChanges remembers which relay-id the newest changes have. Mostly each relay subscribes to its own clients, so that a hundred
-// subscriptions would look up each change in the state, and one would send it. Now the first looks it up, and the others skip it.
+// subscriptions would look up each change in the state, and one would send it. Instead the dispatcher or the first looks it up, and the others skip it.
 type relaysOfChanges struct {
 	seed  maphash.Seed
 	slots atomic.Pointer[[relayChanges]relaySlot] // nil until there is a subscription by relay-id
