@@ -245,7 +245,7 @@ func TestRelayThatGetsTooLittle(t *testing.T) {
 
 func TestRelayThatIsSlowOrGone(t *testing.T) {
 	const leases = 20000 // more than the buffers of a connection take
-	s := newRelayScene(t, 1, "bulk.max_connections=1")
+	s := newRelayScene(t, 1, "bulk.max_connections=1", "bulk.max_waiting=0")
 	s.says("version", "relays", "add", "bng-7", "::1")
 	reading := make(chan struct{})
 	read := sync.OnceFunc(func() { close(reading) })
@@ -257,9 +257,31 @@ func TestRelayThatIsSlowOrGone(t *testing.T) {
 	read()
 	s.healthy()
 
+	s.answered(0, sceneQuery) // the subscription leaves the only place to queries
+	release := make(chan struct{})
+	stop := sync.OnceFunc(func() { close(release) })
+	var holding sync.WaitGroup
+	defer holding.Wait()
+	defer stop()
+	held := make(chan struct{})
+	hold := sync.OnceFunc(func() { close(held) })
+	holding.Go(func() {
+		defer hold()
+		conn, err := requestor.Dial(t.Context(), s.c.Nodes[0].LeasequeryTCP, sceneConfig())
+		if err == nil {
+			defer conn.Close()
+			err = conn.Query(t.Context(), sceneQuery, func(*requestor.Client) error { hold(); <-release; return nil })
+		}
+		if err != nil {
+			t.Errorf("the answer that is read slowly: %v", err)
+		}
+	})
+	<-held
 	clitest.Until(t, clitest.Deadline(t, time.Minute), "a second connection is refused", func() bool { return s.ask(0, sceneQuery) != nil })
 	s.until(true, "critical relay-limit bng-7", "bulk.max_connections")
 	reconfigure(t, s.c.Nodes[0], "", "bulk.max_connections=10")
+	stop()
+	holding.Wait()
 	s.answered(0, sceneQuery)
 	s.healthy()
 
