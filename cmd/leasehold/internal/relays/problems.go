@@ -80,8 +80,17 @@ func (j *joined) problem(x *relay, q *adminv1.RelayQuery, all []*adminv1.RelayQu
 }
 
 // failingSince returns when a run of failures began. If the relay has had an answer since the first that is folded into q, only the
-// newest is certain.
+// newest is certain. A relay whose subscriptions are refused has had none since its last one ended.
 func failingSince(q *adminv1.RelayQuery, all []*adminv1.RelayQuery) int64 {
+	if q.GetKind() == adminv1.RelayQuery_SUBSCRIPTION && q.GetEnd() == adminv1.RelayQuery_LIMITED {
+		since := q.GetFirstMs()
+		for _, o := range all {
+			if o.GetKind() == q.GetKind() && o.GetEnd() == adminv1.RelayQuery_CUT_OFF {
+				since = max(since, o.GetLastMs())
+			}
+		}
+		return since
+	}
 	if q.GetKind() == adminv1.RelayQuery_SUBSCRIPTION || slices.ContainsFunc(all, func(o *adminv1.RelayQuery) bool {
 		return o.GetEnd() == adminv1.RelayQuery_COMPLETE && (o.GetType() == q.GetType() || q.GetType() == "") && o.GetLastMs() >= q.GetFirstMs()
 	}) {
