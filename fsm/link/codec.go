@@ -167,6 +167,7 @@ func ParseTable(b []byte) (*Table, error) {
 		before = name
 		r.definitions(t, name, v)
 	}
+	t.reselects = false // reading the definitions is no change of them
 	if v >= deferredVersion {
 		t.DeferMoves() // called last, so that reading the definitions does not count as a change of links
 		r.former(t)

@@ -92,6 +92,7 @@ func (t *Table) list(e *Effect, id binding.LinkID, was, now []netip.Addr) {
 	for _, a := range now {
 		if _, known := slices.BinarySearchFunc(was, a, netip.Addr.Compare); !known {
 			e.Relays = append(e.Relays, a)
+			t.reselect(a, id)
 			listing, _ := t.links.relays.get(addrKey(a))
 			t.setListing(a, listing.with(id, t.links.compare))
 		}

@@ -47,6 +47,7 @@ func (t *Table) Reviewed(next uint64, more bool) {
 		t.setReviewing(true)
 		return
 	}
+	t.reselects = t.reselects || len(t.former) > 0 // link-addresses cease to select these links only now
 	t.setReviewing(t.again)
 	t.review, t.again = 0, false
 }
@@ -72,6 +73,20 @@ func (t *Table) addFormer(p netip.Prefix, id binding.LinkID) {
 	if t.deferred && *t.records.at(id) > 0 {
 		t.setFormer(p, id)
 	}
+	t.reselect(p.Addr(), id)
+}
+
+// reselect notes that the link-address a has begun or ceased to select a link.
+func (t *Table) reselect(a netip.Addr, id binding.LinkID) {
+	t.reselects = t.reselects || a.Is6() && *t.records.at(id) > 0
+}
+
+// TakeReselection reports whether, since its last call, a definition has made an IPv6 link-address select or no longer select a link that
+// has clients. A query by that link-address then has other clients, although none of them may have changed.
+func (t *Table) TakeReselection() bool {
+	was := t.reselects
+	t.reselects = false
+	return was
 }
 
 func (t *Table) setFormer(p netip.Prefix, id binding.LinkID) {

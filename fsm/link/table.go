@@ -24,6 +24,7 @@ type Table struct {
 	review    uint64 // the position that Review returns
 	again     bool   // whether another review follows this one
 	deferred  bool   // see DeferMoves
+	reselects bool   // see TakeReselection
 	pools     claims // pools of delegated prefixes of links that a source defines
 	pool      prefixLinks
 	fit       []linkList // scratch buffer of proof

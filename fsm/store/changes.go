@@ -120,6 +120,10 @@ var _ binding.Tracker = (*View)(nil)
 // this node, and keeps growing when the store is restored from a snapshot.
 func (v *View) LinksChanged() uint64 { return v.linksChanged }
 
+// Reselected returns when a link definition last made a link-address select or no longer select a link with clients. It is the same on
+// every node. It is 0 if that has not happened since format level 10 began.
+func (v *View) Reselected() binding.Time { return v.reselected }
+
 // LinkOf returns the link on which a change was made.
 func (v *View) LinkOf(m binding.Mark) binding.LinkID { return placeLink(m.Place) }
 

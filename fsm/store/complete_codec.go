@@ -13,6 +13,7 @@ import (
 // The completeness of the sources in a snapshot, all numbers little endian. A text is 2 octets of length, then the octets.
 //
 //	grace         8   milliseconds
+//	reselected    8   see View.Reselected
 //	sources           each, by number:
 //	  flags       1   1 resynced, 2 pushed, 4 partner gone, 8 walking, 16 the suspicion has a stamp, 32 it is older, 64 went back
 //	  complete    8
@@ -36,7 +37,7 @@ func appendTime(b []byte, t binding.Time) []byte {
 }
 
 func (st *state) appendCompleteness(b []byte) []byte {
-	b = appendTime(b, st.grace)
+	b = appendTime(appendTime(b, st.grace), st.reselected)
 	for i := range st.resyncs {
 		c := &st.resyncs[i].proof
 		b = appendTime(append(b, flagsOf(c.resynced, c.pushed, c.partnerGone, c.overdue.walking, c.suspicion.kept.any, c.suspicion.older, c.wentBack)), c.complete)
@@ -76,7 +77,7 @@ func (r *statementReader) flags(set ...*bool) {
 
 func (s *Store) parseCompleteness(b []byte) error {
 	r := &statementReader{b: b}
-	s.proves, s.grace = true, r.time()
+	s.proves, s.grace, s.reselected = true, r.time(), r.time()
 	for _, src := range s.sources {
 		c := &src.proof
 		r.flags(&c.resynced, &c.pushed, &c.partnerGone, &c.overdue.walking, &c.suspicion.kept.any, &c.suspicion.older, &c.wentBack)

@@ -25,6 +25,7 @@ func (s *Store) rehome(effect link.Effect) {
 	if effect.None() {
 		return
 	}
+	s.noteReselection()
 	if s.level >= boundedLevel {
 		if len(effect.Names)+len(effect.Prefixes)+len(effect.Relays)+len(effect.Pools) > 0 {
 			s.links.ReviewAgain()
@@ -64,6 +65,13 @@ func (s *Store) rehome(effect link.Effect) {
 	}
 	if s.proven && len(effect.Prefixes)+len(effect.Pools) > 0 {
 		s.links.ReviewAgain() // the census does not count relayed bindings by their own addresses
+	}
+}
+
+// noteReselection keeps the time for View.Reselected.
+func (s *Store) noteReselection() {
+	if s.links.TakeReselection() && s.proves {
+		s.reselected = s.clock
 	}
 }
 
@@ -145,6 +153,7 @@ func (s *Store) review(limit int) int {
 		}
 	}
 	s.links.Reviewed(at.place, more)
+	s.noteReselection()
 	return max(len(moves), looked/reviewShare)
 }
 

@@ -15,8 +15,8 @@ type topic uint64
 // everything is the topic of the subscriptions that any change may concern.
 const everything topic = 0
 
-// topicLengths are the lengths of the prefixes that are topics. A binding counts for the longest one that contains it.
-var topicLengths = [...]int{128, 64, 56, 48, 32, 0}
+// topicLengths returns the lengths of the prefixes that are topics. A binding counts for the longest one that contains it.
+func topicLengths() [6]int { return [...]int{128, 64, 56, 48, 32, 0} }
 
 func (e *Engine) topicOf(by binding.By, value []byte) topic {
 	return topic(maphash.Bytes(e.relays.seed, value)) + topic(by)
@@ -32,9 +32,10 @@ func topicOfLink(id binding.LinkID) topic { return topic(id) + 1 }
 // appendTopics appends the topics of a client. All its entries count, also the ends: a client's bindings are sent together if one matches.
 func (e *Engine) appendTopics(dst []topic, c *binding.Client) []topic {
 	dst = append(dst, topicOfLink(c.Link), e.topicOf(binding.ByClientID, c.DUID))
+	lengths := topicLengths()
 	for i := range c.Entries {
 		x := &c.Entries[i]
-		bits := topicLengths[slices.IndexFunc(topicLengths[:], func(n int) bool { return n <= x.Prefix.Bits() })]
+		bits := lengths[slices.IndexFunc(lengths[:], func(n int) bool { return n <= x.Prefix.Bits() })]
 		dst = append(dst, e.topicOfPrefix(binding.ByAddress, x.Prefix.Addr(), bits))
 		if i > 0 && shareChain(&c.Entries[i-1], x) && c.Entries[i-1].State == x.State {
 			continue
@@ -84,7 +85,7 @@ func (s *Subscription) appendTopics(dst []topic) []topic {
 	switch by := a.selection.By; {
 	case len(s.left) > 0: // only until it has read the ends on these links
 	case by == binding.ByAddress:
-		for _, bits := range topicLengths {
+		for _, bits := range topicLengths() {
 			dst = append(dst, e.topicOfPrefix(by, a.around, bits))
 		}
 		return dst

@@ -44,6 +44,8 @@ type node struct {
 	fails error        // what View returns
 	walks atomic.Int64 // calls of Oldest
 
+	policyAt binding.Time // what PolicyChanged returns
+
 	recall  int                           // marks that are recalled at once; 0: as many as always
 	engines map[string]*leasequery.Engine // by configuration: subscriptions of one share what they recall
 }
@@ -83,6 +85,7 @@ func (n *node) View(context.Context) (binding.View, error) {
 func (n *node) Latest() binding.History      { return walked{n.store.View(), n} }
 func (n *node) Feed() binding.Feed           { return n.feed }
 func (n *node) Fresh() (time.Duration, bool) { return n.age, n.fresh }
+func (n *node) PolicyChanged() binding.Time  { return n.policyAt }
 func (n *node) ServerDUID() []byte           { return serverID }
 
 func (n *node) Now() binding.Time {

@@ -172,11 +172,32 @@ func (s *Subscription) start(view binding.History, q *query) {
 		s.lose(lostAtStart, "changes before base time %d are no longer kept", baseTimeAbove(view.HistorySince()))
 	case from > now+ahead:
 		s.lose(lostAhead, "the start time is %d s in the future", (from-now)/1000)
+	case from <= policyChanged(s.history):
+		s.lose(lostSight, "the policy has changed since the start time")
+	case s.linkAddress.IsValid() && from <= reselected(view):
+		s.lose(lostLinks, "the link-address %v may have selected other links at the start time", s.linkAddress)
 	default:
 		s.catchingUp, s.target = true, view.Change()
 		s.position = min(binding.ChangesFrom(from), s.position)
 		s.seen = min(from, now)
 	}
+}
+
+// policyChanged returns when the cluster's policy last changed; 0 if the state does not know. A requestor that was away then may have had
+// other rights, and no change of a binding reports that.
+func policyChanged(h History) binding.Time {
+	if p, ok := h.(interface{ PolicyChanged() binding.Time }); ok {
+		return p.PolicyChanged()
+	}
+	return 0
+}
+
+// reselected returns when a link-address last began or ceased to select a link with clients; 0 if the view does not know.
+func reselected(view binding.History) binding.Time {
+	if v, ok := view.(interface{ Reselected() binding.Time }); ok {
+		return v.Reselected()
+	}
+	return 0
 }
 
 // skipTo moves the position after everything that the view contains.
@@ -201,8 +222,8 @@ func (s *Subscription) lose(why lost, format string, args ...any) {
 // may then be allowed to see other leases, but the subscription would not report those leases until they change.
 //
 // After LoseSight, call only Abort. The messages of both have the same base time (OPTION_LQ_BASE_TIME). All changes before that time have
-// been sent, so a new subscription that starts from that time misses no change. LoseSight needs no view, so it also works on a node that is
-// out of date. If the subscription was refused or has ended, LoseSight appends nothing and returns more == false.
+// been sent. LoseSight needs no view, so it also works on a node that is out of date. If the subscription was refused or has ended,
+// LoseSight appends nothing and returns more == false.
 func (s *Subscription) LoseSight(dst []byte) (out []byte, more bool, err error) {
 	if s.closed || s.Failed() {
 		return dst, false, nil

@@ -86,3 +86,33 @@ func TestSubscriptionResumesByALinkAddressWithoutLeases(t *testing.T) {
 	others := &leasequery.Requestor{Restricted: &leasequery.Restriction{RelayIDs: [][]byte{[]byte("relay-a")}}}
 	p.subscribe(leasequery.Config{}, others, ask(1000)).expect(subReply(3000), subData(3000, status(catchUpComplete, "")))
 }
+
+// What gives a subscriber DataMissing must also do so if it happens while the subscriber is away.
+func TestSubscriptionResumesAfterItsSelectionHasChanged(t *testing.T) {
+	const link, otherLinks = "2001:db8:ffff::1", "the link-address 2001:db8:ffff::1 may have selected other links at the start time"
+	defining := func(links ...binding.Change) func(*play) { return func(p *play) { p.at(0, links...) } }
+	for name, c := range map[string]struct {
+		change  func(*play)
+		missing string
+	}{
+		"policy":                {func(p *play) { p.node.policyAt = p.now }, "the policy has changed since the start time"},
+		"relay address removed": {defining(define("one", []string{"2001:db8:1::/48"})), otherLinks},
+		"relay address added":   {defining(define("two", []string{"2001:db8:2::/48"}, link)), otherLinks},
+		"other subnets":         {defining(define("one", []string{"2001:db8:1::/64"}, link)), otherLinks},
+		"new link":              {defining(define("three", []string{"2001:db8:3::/48"}, "2001:db8:ffff::3")), ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := playing(t)
+			p.node.store.SetLevel(10)
+			p.at(0, p.leased(binding.NA, "2001:db8:1:1::a", "a"), p.leased(binding.NA, "2001:db8:2::b", "b"))
+			c.change(p.pass(2000))
+			caughtUp := [][]byte{subReply(4000), subData(4000, status(catchUpComplete, ""))}
+			want := caughtUp
+			if c.missing != "" {
+				want = [][]byte{subReply(4000, status(dataMissing, c.missing))}
+			}
+			p.pass(2000).subscribe(leasequery.Config{}, nil, active(start(1000), lq(byLink, link))).expect(want...)
+			p.subscribe(leasequery.Config{}, nil, active(start(3000), lq(byLink, link))).expect(caughtUp...)
+		})
+	}
+}

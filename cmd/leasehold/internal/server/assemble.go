@@ -26,6 +26,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/relays"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/search"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/connlimit"
 	"github.com/leasehold/leasehold/internal/proof"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
@@ -238,6 +239,9 @@ type provingNode struct {
 	*cluster.Node
 	proof.Prover
 }
+
+// PolicyChanged returns when the cluster's policy last changed.
+func (n provingNode) PolicyChanged() binding.Time { return n.Document(fsm.DocumentPolicy).Time }
 
 // The leasequery engine finds the methods for subscriptions, catch-up and proofs by type assertion.
 var _ leasequery.History = provingNode{}
