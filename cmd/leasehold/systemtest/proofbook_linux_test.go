@@ -162,6 +162,10 @@ func (b *leaseBook) denied(what string, address netip.Addr, client uint32, asked
 			story = append(story, line)
 		}
 	}
+	story = story[max(0, len(story)-12):]
+	for _, v := range u.site.servers {
+		story = append(story, v.rowsOf(u.address)...)
+	}
 	b.t.Errorf("%s: %s, asked at %s, but client %d of %s uses %v until %s:\n%s", time.Now().Format(eventTime), what, asked.Format(eventTime),
-		u.client, u.site.name, u.address, u.until.Format(eventTime), strings.Join(story[max(0, len(story)-12):], "\n"))
+		u.client, u.site.name, u.address, u.until.Format(eventTime), strings.Join(story, "\n"))
 }

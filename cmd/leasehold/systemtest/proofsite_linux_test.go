@@ -210,6 +210,17 @@ func (v *proofServer) removeLeases(t testing.TB) {
 	}
 }
 
+// rowsOf returns the last lines of the lease file that have the address. They show whether the server or the cluster has lost a lease.
+func (v *proofServer) rowsOf(address netip.Addr) (rows []string) {
+	text, _ := os.ReadFile(v.leases) // it may be lost
+	for row := range strings.Lines(string(text)) {
+		if strings.HasPrefix(row, address.String()+",") {
+			rows = append(rows, v.host.Name+" has "+strings.TrimSpace(row))
+		}
+	}
+	return rows[max(0, len(rows)-5):]
+}
+
 func (v *proofServer) startAgent(t testing.TB) {
 	if v.agent != nil {
 		v.earlier = endOf(v.earlier+v.agent.Output(), 5000)
