@@ -15,8 +15,8 @@ import (
 //     by the expiry: the leases that the agent found at its start all seem to have the same age.
 //   - The file is a part of one: all missing leases were at its beginning or at its end (see cut). If they are of a single client, this
 //     counts only if the file was replaced or copied over, which dnsmasq itself never does.
-//   - The agent has just started, so it knows neither who wrote the file nor the order in the file before, and leases of several clients are
-//     missing, or those of the newest.
+//   - The agent has just started, or begun a new Run, so it does not know who wrote the file, and leases of several clients are missing, or
+//     those of the newest.
 //
 // A lease whose end was reported by dnsmasq's script is not missing.
 func (k *leaseTable) forgot(s *survey, now int64) bool {
@@ -44,7 +44,7 @@ func (k *leaseTable) forgot(s *survey, now int64) bool {
 		return s.first && lacksNewest
 	}
 	// The order is also unknown after a file in which no lease could be read.
-	return k.order == nil || lacksNewest || k.cut(s) > 1
+	return s.first || k.order == nil || lacksNewest || k.cut(s) > 1
 }
 
 // displaces reports whether dnsmasq's file has the address of a known lease for another client, and with an earlier end, although that lease
