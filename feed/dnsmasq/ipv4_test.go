@@ -64,14 +64,22 @@ func TestIPv4Recording(t *testing.T) {
 // TestIPv4LostFile: without a DUID in the file, a release still ends its lease, and an emptied file ends none.
 func TestIPv4LostFile(t *testing.T) {
 	now, k := time.Unix(1_800_000_000, 0), newLeaseTable(func(error) {})
+	first := false
 	apply := func(hosts ...int) differences {
 		text := ""
 		for _, h := range hosts {
 			text += fmt.Sprintf("%d 02:00:5e:00:53:%02x 192.0.2.%d * *\n", now.Unix()+3600, h, h)
 		}
 		s := parseLeasesBy(parseLine4, []byte(text))
+		s.first = first
 		return k.applyFile(&s, true, now, now)
 	}
+	apply(1, 2, 3, 4, 5)
+	first = true
+	if d := apply(1, 3, 5); len(d.ended) != 0 || !d.forgot {
+		t.Errorf("the first file of another Run, in which some clients have renewed: %+v", d)
+	}
+	first, k = false, newLeaseTable(func(error) {})
 	apply(1, 2, 3, 4)
 	if d := apply(1, 3, 4); len(d.ended) != 1 || d.forgot || len(d.ended[0].end(0, 0).GetEnd4().GetHardwareAddress()) != 6 {
 		t.Errorf("a release: %+v", d)
