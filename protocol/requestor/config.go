@@ -72,6 +72,8 @@ type Config struct {
 	SpoolMemory int
 	// SpoolDir is the folder for the temporary file of an answer that exceeds SpoolMemory. Empty means the system's temporary folder.
 	SpoolDir string
+	// MaxAnswer is how many octets of an answer QueryAny keeps at most. A larger one ends the query with ErrTooLarge. 0 means no limit.
+	MaxAnswer int64
 	// Stream makes QueryAny call its callback as soon as each client arrives, instead of waiting for the complete answer. With Stream, QueryAny
 	// fails if an answer is interrupted after its first client. It cannot ask another server, because that server would repeat the answer from
 	// the start.

@@ -29,6 +29,8 @@ var (
 	// ErrQuery means that a query cannot be sent. The query is invalid, or it lacks a value that its query type needs, or the caller gave no
 	// valid server address.
 	ErrQuery = errors.New("query cannot be sent")
+	// ErrTooLarge means that an answer has more than Config.MaxAnswer octets.
+	ErrTooLarge = errors.New("answer too large")
 	// ErrBroken means that the connection cannot be used, because an earlier query on it failed.
 	ErrBroken = errors.New("connection is broken")
 )

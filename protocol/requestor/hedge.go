@@ -114,7 +114,7 @@ func (r *hedgedQuery) ask(ctx, attempts context.Context, s *server) error {
 }
 
 func (r *hedgedQuery) begin(ctx context.Context, t *target) {
-	a := &attempt{race: r, target: t, spool: spool{dir: r.config.SpoolDir, limit: r.config.SpoolMemory}}
+	a := &attempt{race: r, target: t, spool: spool{dir: r.config.SpoolDir, limit: r.config.SpoolMemory, most: r.config.MaxAnswer}}
 	a.markAlive()
 	t.running = true
 	r.all = append(r.all, a)

@@ -14,12 +14,13 @@ import (
 // spool stores the messages of an answer, as frames, until the answer is complete. Up to limit octets stay in memory; more goes to a
 // temporary file without a name, which disappears when the process ends.
 type spool struct {
-	dir     string
-	limit   int
-	memory  []byte
-	file    *os.File
-	writer  *bufio.Writer
-	scratch []byte
+	dir        string
+	limit      int
+	size, most int64 // octets of all messages; most is 0 without a limit
+	memory     []byte
+	file       *os.File
+	writer     *bufio.Writer
+	scratch    []byte
 }
 
 // appendFrame appends a message from a server as a frame.
@@ -33,6 +34,9 @@ func (s *spool) add(message []byte) error {
 	var err error
 	if s.scratch, err = appendFrame(s.scratch[:0], message); err != nil {
 		return fmt.Errorf("store the answer: %w", err)
+	}
+	if s.size += int64(len(s.scratch)); s.most > 0 && s.size > s.most {
+		return fmt.Errorf("%w: more than %d octets", ErrTooLarge, s.most)
 	}
 	if s.file == nil && len(s.memory)+len(s.scratch) <= s.limit {
 		s.memory = append(s.memory, s.scratch...)
