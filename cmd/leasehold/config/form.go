@@ -159,6 +159,8 @@ func wanted(t reflect.Type) string {
 		return "true or false"
 	case reflect.Uint16:
 		return "a whole number from 0 to 65535"
+	case reflect.Uint32:
+		return "a whole number from 0 to 4294967295"
 	case reflect.Uint64:
 		return "a whole number, not below 0"
 	case reflect.Int, reflect.Int64:

@@ -14,20 +14,22 @@ import (
 
 // Routes is the configuration of `leasehold routes`; routesreference.yaml explains each key.
 type Routes struct {
-	Servers      []string       `yaml:"servers"` // host or host:port (the default port is 547); they are tried in order
-	TLS          ClientTLS      `yaml:"tls"`     // STARTTLS is used if a certificate is set
-	Interfaces   []string       `yaml:"interfaces"`
-	FurtherLinks []FurtherLink  `yaml:"further_links"`
-	InterfaceIDs InterfaceIDs   `yaml:"interface_ids"`
-	Unreachable  []netip.Prefix `yaml:"unreachable"`
-	TableID      uint32         `yaml:"table"` // the routing table; 0 selects the main table, or the VRF's table
-	VRF          string         `yaml:"vrf"`
-	Metric       uint32         `yaml:"metric"`
-	StateFile    string         `yaml:"state_file" file:"write"` // if empty, leases are not saved
-	Active       bool           `yaml:"active"`
-	PollInterval time.Duration  `yaml:"poll_interval" range:"1s"`
-	HTTP         RoutesHTTP     `yaml:"http"`
-	Log          Log            `yaml:"log"`
+	Servers        []string       `yaml:"servers"` // host or host:port (the default port is 547); they are tried in order
+	TLS            ClientTLS      `yaml:"tls"`     // STARTTLS is used if a certificate is set
+	Interfaces     []string       `yaml:"interfaces"`
+	FurtherLinks   []FurtherLink  `yaml:"further_links"`
+	UpstreamRelays uint16         `yaml:"upstream_relays"`
+	InterfaceIDs   InterfaceIDs   `yaml:"interface_ids"`
+	Unreachable    []netip.Prefix `yaml:"unreachable"`
+	TableID        uint32         `yaml:"table"` // the routing table; 0 selects the main table, or the VRF's table
+	VRF            string         `yaml:"vrf"`
+	Metric         uint32         `yaml:"metric"`
+	StateFile      string         `yaml:"state_file" file:"write"` // if empty, leases are not saved
+	Active         bool           `yaml:"active"`
+	PollInterval   time.Duration  `yaml:"poll_interval" range:"1s"`
+	MaxAnswerMiB   int            `yaml:"max_answer_mib" range:"1,65536"`
+	HTTP           RoutesHTTP     `yaml:"http"`
+	Log            Log            `yaml:"log"`
 }
 
 // RoutesHTTP configures the listener at which `leasehold routes` serves its metrics.
@@ -35,8 +37,8 @@ type RoutesHTTP struct {
 	Listen string `yaml:"listen"` // host:port; if empty, there is no listener
 }
 
-// FurtherLink is a link that is not attached to this router: its clients are behind another relay. Interface is needed only if this router's
-// relay forwards their messages with the unspecified link-address (::).
+// FurtherLink is a link that is not attached to this router: its clients are behind another relay. Interface, if set, is the only one that
+// this relay may be behind. It is needed if this router's relay forwards its messages with the unspecified link-address (::).
 type FurtherLink struct {
 	Prefix    netip.Prefix `yaml:"prefix"`
 	Interface string       `yaml:"interface"`
@@ -71,7 +73,7 @@ func (f FixedID) forms() []string {
 func DefaultRoutes() Routes {
 	return Routes{
 		Interfaces: []string{"*"}, Metric: 1139, StateFile: "/var/lib/leasehold-routes/routes.json", Active: true, PollInterval: 5 * time.Minute,
-		Log: Log{Level: "info", Format: "text"},
+		MaxAnswerMiB: 64, Log: Log{Level: "info", Format: "text"},
 	}
 }
 
@@ -92,6 +94,7 @@ func ParseRoutes(file string, data []byte, sets []string) (Routes, []Problem, er
 // Table returns the settings that package table needs to compute the routes.
 func (r *Routes) Table() table.Config {
 	c := table.Config{Interfaces: r.Interfaces, IDsAreNames: r.InterfaceIDs.Names, IDs: map[string]string{}, Unreachable: r.Unreachable, Metric: r.Metric}
+	c.Upstream = int(r.UpstreamRelays)
 	for _, l := range r.FurtherLinks {
 		c.Further = append(c.Further, table.FurtherLink(l))
 	}

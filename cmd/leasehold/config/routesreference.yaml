@@ -7,9 +7,11 @@ tls: {ca: "", certificate: "", key: "", server_name: ""}
 
 # The interfaces that customers are behind, as names or patterns. The link of each of their global addresses is asked for.
 interfaces: ["*"]
-# Links behind further relays. `interface` is needed only if this router's relay writes link-address :: for them, as WIDE's does.
+# Links behind further relays. With `interface`, only a relay behind that interface may name the link.
 #   - {prefix: "2001:db8:3::/64", interface: cust1}
 further_links: []
+# How many relays are between this router and the DHCP server. Their levels of relay data are skipped.
+upstream_relays: 0
 # What the relay's Interface-Ids mean. This is needed only where several interfaces have the same address.
 interface_ids:
   # They are the interfaces' names.
@@ -34,6 +36,8 @@ state_file: /var/lib/leasehold-routes/routes.json
 active: true
 # Without a subscription, all links are asked for again this often.
 poll_interval: 5m
+# The largest answer for one link, in MiB. A customer takes about 200 octets. A larger answer counts as failed.
+max_answer_mib: 64
 
 # Where /metrics is served, such as "127.0.0.1:5479". "": nowhere.
 http: {listen: ""}

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"bytes"
+	"cmp"
 	"io"
 	"sync"
 	"sync/atomic"
@@ -17,6 +18,7 @@ const (
 // that do not fit into the queue, or cannot be written, are dropped and counted.
 type logQueue struct {
 	to      io.Writer
+	room    int                        // octets that may wait; 0 means maxQueued
 	report  func(dropped uint64) error // writes to `to` how many lines are missing
 	dropped atomic.Uint64
 
@@ -28,11 +30,18 @@ type logQueue struct {
 	reported uint64 // of dropped; only the goroutine that writes uses it
 }
 
+// NewLineQueue returns a writer of lines that, like the log, never waits for w. Up to room octets wait. After lines were dropped, report is
+// called to write how many. Call flush before the process ends.
+func NewLineQueue(w io.Writer, room int, report func(dropped uint64) error) (_ io.Writer, flush func()) {
+	q := &logQueue{to: w, room: room, report: report}
+	return q, q.flush
+}
+
 // Write queues one line.
 func (q *logQueue) Write(line []byte) (int, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.queued > 0 && q.queued+len(line) > maxQueued {
+	if q.queued > 0 && q.queued+len(line) > cmp.Or(q.room, maxQueued) {
 		q.dropped.Add(1)
 		return len(line), nil
 	}

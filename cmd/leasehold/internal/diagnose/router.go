@@ -6,6 +6,7 @@ const (
 	RoutesLinkUnknown = "routes-link-unknown"
 	RoutesDiffer      = "routes-differ"
 	RoutesUnplaced    = "routes-unplaced"
+	RoutesKept        = "routes-kept"
 	RoutesOverdue     = "routes-overdue"
 	RoutesSilent      = "routes-silent"
 	RoutesForwarding  = "routes-forwarding"
@@ -36,6 +37,13 @@ func routerRules() []Rule {
 		Means:  "This router cannot find the interface or the next hop of a delegated prefix.",
 		Effect: "These customers have no route.",
 		Cure:   "Let the DHCP server store relay data. If interfaces share an address, set interface_ids in routes.yaml; behind further relays, further_links.",
+	}, {
+		ID: RoutesKept, About: Machine, Severity: Warning,
+		Means:  "This router has routes that no lease confirms, and nothing shows that their leases have ended.",
+		Effect: "The routes stay until their leases would have ended. If the servers hide or lack the leases of a link, new customers there get no route.",
+		Cure: "Check that this router's stanza in the policy has all its links, and that the agents run. " +
+			"Remove a route that is known to be wrong with ip -6 route delete, while the service is stopped.",
+		Commands: []string{"leasehold policy get", "leasehold sources"},
 	}, {
 		ID: RoutesOverdue, About: Machine, Severity: Warning,
 		Means:  "The servers extend leases of this router that have run out, because they have no news from the DHCP server.",

@@ -72,6 +72,10 @@ func (e *examination) routes(r *routes.Report, running bool) {
 		add(diagnose.RoutesUnplaced, "", count(len(r.Unplaced), "prefix has", "prefixes have")+" no route",
 			some(slices.Collect(maps.Keys(r.Unplaced)), func(p netip.Prefix) string { return p.String() + ": " + r.Unplaced[p] }))
 	}
+	if len(r.Kept) > 0 {
+		add(diagnose.RoutesKept, "", "No lease confirms "+count(len(r.Kept), "route", "routes"),
+			some(slices.Collect(maps.Keys(r.Kept)), func(p netip.Prefix) string { return p.String() + ": " + r.Kept[p] }))
+	}
 	if len(r.Overdue) > 0 {
 		add(diagnose.RoutesOverdue, "", count(len(r.Overdue), "route stays for an overdue lease", "routes stay for overdue leases"),
 			some(r.Overdue, netip.Prefix.String))

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/routes/table"
+	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
@@ -18,7 +19,7 @@ import (
 const (
 	patience    = 300 * time.Millisecond // with a silent server, before the next one is asked as well
 	dataTimeout = 30 * time.Second       // of a server that has stopped in its answer; the round is repeated
-	spoolMemory = 1 << 30                // an answer is kept in memory until it is complete: a router may have no disk to spare
+	endsKept    = 24 * time.Hour         // the longest that a cluster keeps the ends of leases
 )
 
 // round is the result of one bulk query for each link.
@@ -39,35 +40,10 @@ func (s *service) ask(ctx context.Context, dialTimeout time.Duration) (r round) 
 	client := s.client
 	client.DialTimeout, client.Keep = dialTimeout, &requestor.Connections{}
 	defer client.Keep.Close()
-	for _, link := range r.links {
-		s.with(func(t *table.Table) { t.Asking(link) })
-		err := s.askLink(ctx, client, link, func(c *requestor.Client) {
-			if r.base == nil && c.HasBaseTime {
-				r.base = new(c.BaseTime - uint32(time.Since(began)/time.Second) - 1)
-			}
-		})
-		switch {
-		case err == nil:
-			r.answered++
-			s.with(func(t *table.Table) { t.Answered(link) })
-		case notConfigured(err):
-			r.unknown = append(r.unknown, link.Masked())
-		default:
-			s.metrics.failures.Inc()
-			if r.aborted = !ofOneLink(err); r.err == nil {
-				r.err = fmt.Errorf("ask for link %v: %w", link.Masked(), err)
-			}
-		}
-		if r.aborted {
-			break
-		}
-	}
-	// A customer who has moved meanwhile to a link that was answered already is in no answer. So look there again before a route is removed.
-	complete, again := r.err == nil && r.answered > 0, false
-	s.with(func(t *table.Table) { again = !r.aborted && len(t.Missing(complete)) > 0 })
-	for i := 0; again && i < len(r.links)-1; i++ {
-		err := s.askLink(ctx, client, r.links[i], func(*requestor.Client) {})
-		again = err == nil || ofOneLink(err)
+	s.askLinks(ctx, client, &r)
+	complete := r.err == nil && r.answered > 0
+	if !r.aborted {
+		s.askMissing(ctx, client, r.links, complete)
 	}
 	if ctx.Err() == nil {
 		s.with(func(t *table.Table) {
@@ -81,8 +57,75 @@ func (s *service) ask(ctx context.Context, dialTimeout time.Duration) (r round) 
 	return r
 }
 
-// askLink asks for the clients of one link. The table gets them only if the answer is complete.
-func (s *service) askLink(ctx context.Context, client requestor.Config, link netip.Prefix, seen func(*requestor.Client)) error {
+// askNew asks only for the links that have come since the last round. The subscription goes on.
+func (s *service) askNew(ctx context.Context, keep *requestor.Connections) (r round) {
+	s.asking.Lock()
+	defer s.asking.Unlock()
+	s.with(func(t *table.Table) { r.links = t.TakeNewLinks() })
+	client := s.client
+	client.Keep = keep
+	s.askLinks(ctx, client, &r)
+	s.metrics.links.Add(float64(len(r.links)))
+	s.metrics.unknown.Add(float64(len(r.unknown)))
+	return r
+}
+
+// askLinks asks for each link of a round.
+func (s *service) askLinks(ctx context.Context, client requestor.Config, r *round) {
+	began := time.Now()
+	for _, link := range r.links {
+		s.with(func(t *table.Table) { t.Asking(link) })
+		err := s.askLink(ctx, client, link, nil, func(c *requestor.Client) {
+			if r.base == nil && c.HasBaseTime {
+				r.base = new(c.BaseTime - uint32(time.Since(began)/time.Second) - 1)
+			}
+			s.apply(c, link.Masked())
+		})
+		switch {
+		case err == nil:
+			r.answered++
+			s.with(func(t *table.Table) { t.Answered(link) })
+		case notConfigured(err):
+			r.unknown = append(r.unknown, link.Masked())
+		default:
+			s.metrics.failures.Inc()
+			if errors.Is(err, requestor.ErrTooLarge) {
+				err = fmt.Errorf("%w (see max_answer_mib)", err)
+			}
+			if r.aborted = !ofOneLink(err); r.err == nil {
+				r.err = fmt.Errorf("ask for link %v: %w", link.Masked(), err)
+			}
+		}
+		if r.aborted {
+			return
+		}
+	}
+}
+
+// askMissing looks for the leases that the answers of a round have lacked. A failure only means that less is known about them.
+func (s *service) askMissing(ctx context.Context, client requestor.Config, links []netip.Prefix, complete bool) {
+	var missing map[netip.Prefix]uint32
+	s.with(func(t *table.Table) { missing = t.Missing(complete) })
+	for link, since := range missing { // a server that keeps the ends of leases reports them for a span of time (RFC 7653 9.2)
+		if since == 0 {
+			since = binding.Time(time.Now().Add(-endsKept).UnixMilli()).BaseTime()
+		}
+		since-- // see table.Lease.Transaction: it may be a second late
+		err := s.askLink(ctx, client, link, &since, func(c *requestor.Client) { s.with(func(t *table.Table) { t.ApplyChange(c) }) })
+		if err != nil && !ofOneLink(err) {
+			break
+		}
+	}
+	// A customer who has moved meanwhile to a link that was answered already is in no answer. So look there again before a route is removed.
+	for i := 0; len(missing) > 0 && i < len(links); i++ {
+		if err := s.askLink(ctx, client, links[i], nil, func(c *requestor.Client) { s.apply(c, links[i].Masked()) }); err != nil && !ofOneLink(err) {
+			break
+		}
+	}
+}
+
+// askLink asks for the clients of one link, or for those that have changed since a base time. found gets them only if the answer is complete.
+func (s *service) askLink(ctx context.Context, client requestor.Config, link netip.Prefix, since *uint32, found func(*requestor.Client)) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	failed := map[string]bool{}
@@ -93,15 +136,14 @@ func (s *service) askLink(ctx context.Context, client requestor.Config, link net
 			failed[a.Server] = true
 		}
 	}
-	q := requestor.Query{Type: dhcpv6.QueryByLinkAddress, LinkAddress: link.Addr(), RelayData: true, BaseTime: s.cfg.Active}
+	q := requestor.Query{Type: dhcpv6.QueryByLinkAddress, LinkAddress: link.Addr(), RelayData: true, BaseTime: true, StartTime: since}
 	err := requestor.QueryAny(ctx, s.servers, client, q, func(c *requestor.Client) error {
-		seen(c)
-		s.apply(c, link.Masked())
+		found(c)
 		return nil
 	})
 	for server := range failed { // so that thousands of links do not each wait for it
 		if strings.HasPrefix(server, s.servers[0]) {
-			s.servers = append(s.servers[1:], s.servers[0])
+			s.servers = slices.Concat(s.servers[1:], s.servers[:1])
 			break
 		}
 	}
@@ -120,7 +162,7 @@ func (s *service) apply(c *requestor.Client, asked netip.Prefix) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.table.Apply(c, asked, time.Now()) {
-		signal(s.newLinks)
+		signal(s.nowhere)
 	}
 	signal(s.dirty) // the kernel works on the first routes of a large answer while the others are read
 }
@@ -142,7 +184,8 @@ func notConfigured(err error) bool {
 // ofOneLink reports whether a query has failed in such a way that the query for another link may succeed.
 func ofOneLink(err error) bool {
 	return anyStatus(err, func(s *requestor.StatusError) bool { return s.Partial || s.Status != dhcpv6.StatusQueryTerminated }) ||
-		errors.Is(err, requestor.ErrProtocol) || errors.Is(err, requestor.ErrIncomplete) && !errors.Is(err, requestor.ErrTurnedAway)
+		errors.Is(err, requestor.ErrProtocol) || errors.Is(err, requestor.ErrTooLarge) ||
+		errors.Is(err, requestor.ErrIncomplete) && !errors.Is(err, requestor.ErrTurnedAway)
 }
 
 // unconnected reports whether a query has failed without any connection to a server, so that trying again costs the servers nothing.

@@ -38,11 +38,14 @@ func Command() *cobra.Command {
 		Short: "Keep the routes to delegated prefixes on a Linux router with a DHCPv6 relay",
 		Long: "Ask a leasequery server for the prefixes that are delegated on this router's links, and install a route for each, with protocol 139.\n" +
 			"Then follow the changes, and put back routes that the kernel or another program removes. Any server with bulk leasequery will do.\n" +
+			"Only one command at a time changes a routing table; --dry-run may run beside it.\n" +
 			"The routes stay when the command ends. Without --config and --server it reads /etc/leasehold/routes.yaml; for its keys see\n" +
 			"leasehold config reference --routes, and docs/routes.md.\n\n" +
-			"With --json: one object a line, {\"event\":…,\"prefix\":…,\"via\":…,\"interface\":…}. The events are add, change and remove; unplaced and\n" +
-			"refused (by the kernel), with a \"reason\"; silent and answers, for next hops. A pool's route has \"unreachable\":true.\n\n" +
-			"Exit status of --once and --dry-run: 0 every prefix has its route, 2 some have none or the server knows no link, 1 anything else.",
+			"With --json: one object a line, {\"event\":…,\"prefix\":…,\"via\":…,\"interface\":…}. The events are add, change and remove; unplaced, kept and\n" +
+			"refused (by the kernel), with a \"reason\"; silent and answers, for next hops; lost, if the reader was too slow. A pool's route has\n" +
+			"\"unreachable\":true.\n\n" +
+			"Exit status of --once and --dry-run: 0 every prefix has its route, 2 some have none, no lease confirms a route, or the server\n" +
+			"knows no link, 1 anything else.",
 		Example: "  leasehold routes --server 2001:db8::1,2001:db8::2,2001:db8::3 --dry-run\n" +
 			"  leasehold routes --server 2001:db8::1 --set 'interfaces=[cust*]' --json",
 		Args: cobra.NoArgs,
@@ -100,8 +103,10 @@ func (f *flags) run(cmd *cobra.Command) (err error) {
 	if single {
 		out = newOutput(slog.New(slog.DiscardHandler)) // it prints each event anyway
 	}
-	if single || f.json {
+	if single {
 		out.printTo(cmd.OutOrStdout(), f.json)
+	} else if f.json {
+		defer out.stream(cmd.OutOrStdout())()
 	}
 	s, err := newService(cfg, k, log, out)
 	if err != nil {
@@ -124,6 +129,8 @@ func runOnce(ctx context.Context, s *service) error {
 		return cli.ExitStatus{Code: exitIncomplete, Message: fmt.Sprintf("the server knows none of this router's links, such as %v", r.Unknown[0])}
 	case len(r.Unplaced) > 0:
 		return cli.ExitStatus{Code: exitIncomplete, Message: binding.FormatCount(len(r.Unplaced), "prefix has", "prefixes have") + " no route"}
+	case len(r.Kept) > 0:
+		return cli.ExitStatus{Code: exitIncomplete, Message: "no lease confirms " + binding.FormatCount(len(r.Kept), "route", "routes")}
 	}
 	s.log.Info("done", "routes", r.Routes, "differed", r.Differ, "links", r.Links, "unknown_links", len(r.Unknown), "dry_run", s.dryRun)
 	return nil

@@ -1,8 +1,10 @@
 package routes
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"math"
 	"math/rand/v2"
 	"net/netip"
 	"sync"
@@ -41,6 +43,8 @@ type follower struct {
 	since      *uint32       // base time up to which the table has all changes; nil: not known
 	backoff    time.Duration // the last pause after a failure
 	subscribed atomic.Bool   // and caught up
+	searching  bool          // the next round is for a lease that may be this router's
+	searched   time.Time     // when the last such round began
 	logged     bool          // that there is no subscription
 }
 
@@ -53,6 +57,9 @@ func (s *service) follow(ctx context.Context) {
 		eager, dialTimeout := time.Since(start) < eagerFor, requestor.DefaultDialTimeout
 		if eager {
 			dialTimeout = eagerDialTimeout
+		}
+		if f.searching {
+			f.searching, f.searched = false, time.Now()
 		}
 		r := s.ask(ctx, dialTimeout)
 		if ctx.Err() != nil {
@@ -72,7 +79,7 @@ func (s *service) follow(ctx context.Context) {
 			pause(ctx, f.slower(time.Second))
 		case r.aborted:
 			pause(ctx, f.slower(longestAway))
-		case r.err != nil:
+		case r.err != nil || r.answered == 0 && len(r.links) > 0: // the servers may learn of the links at any moment
 			f.wait(ctx, r, f.slower(s.cfg.PollInterval))
 		default:
 			f.wait(ctx, r, 0)
@@ -88,35 +95,47 @@ func (f *follower) slower(most time.Duration) time.Duration {
 
 // wait subscribes, if the servers allow it, and returns when another round is needed: after retry at the latest, unless that is 0.
 func (f *follower) wait(ctx context.Context, last round, retry time.Duration) {
-	began := time.Now()
-	ended := make(chan error, 1)
+	began, servers, ended := time.Now(), f.servers, make(chan error, 1)
+	retryIn := func(d time.Duration) { retry = min(cmp.Or(retry, math.MaxInt64), time.Since(began)+max(d, 1)) }
+	var only netip.Addr // RFC 7653 has no subscription to several links
+	if len(last.links) == 1 && len(last.unknown) == 0 {
+		only = last.links[0].Addr()
+	}
 	if f.cfg.Active && len(last.links) > 0 {
 		subscription, cancel := context.WithCancel(ctx)
 		var watching sync.WaitGroup
-		watching.Go(func() { ended <- f.subscribe(subscription, last.links) })
+		watching.Go(func() { ended <- f.subscribe(subscription, servers, only) })
 		defer watching.Wait()
 		defer cancel()
 	}
-	check := time.NewTicker(checkEvery)
+	check, keep := time.NewTicker(checkEvery), &requestor.Connections{}
 	defer check.Stop()
+	defer func() { keep.Close() }()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-f.newLinks:
 			var are bool
-			if f.with(func(t *table.Table) { are = t.HasNewLinks() }); are {
-				pause(ctx, last.took-time.Since(began)) // interfaces that come one after the other get at most half of the time
+			switch f.with(func(t *table.Table) { are = t.HasNewLinks() }); {
+			case are && (only.IsValid() || len(last.links) == 0): // the subscription lacks them
 				return
+			case are && f.askNew(ctx, keep).err != nil:
+				retryIn(f.slower(longestAway))
 			}
+		case <-f.nowhere: // all routers get such a lease, so they must not ask for each
+			retryIn(f.cfg.PollInterval - time.Since(f.searched))
+			f.searching = true
 		case err := <-ended:
 			if errors.Is(err, errSubscribed) {
 				return
 			}
 			if errors.Is(err, requestor.ErrDataMissing) { // with a pause, or a server without any history would be asked without end
-				retry = time.Since(began) + f.slower(f.cfg.PollInterval)
+				retryIn(f.slower(f.cfg.PollInterval))
 			}
 		case <-check.C:
+			keep.Close()
+			keep = &requestor.Connections{}
 		}
 		waited := time.Since(began)
 		if retry == 0 && waited > longestAway {
@@ -132,7 +151,12 @@ func (f *follower) wait(ctx context.Context, last round, retry time.Duration) {
 func (f *follower) due(waited, took time.Duration) (due bool) {
 	interval, delay := f.cfg.PollInterval, rounding
 	if f.subscribed.Load() {
-		interval, delay = max(interval, recheck), endDelay
+		delay = endDelay
+		f.with(func(t *table.Table) {
+			if t.Counts().Kept == 0 { // no change reports that a lease which the servers lack has ended
+				interval = max(interval, recheck)
+			}
+		})
 	}
 	// A lease that seems to have ended may have been renewed, so only a round removes it. Such rounds take little of the servers' time.
 	if waited > max(time.Second, 50*took) || waited > f.cfg.PollInterval {
@@ -141,12 +165,12 @@ func (f *follower) due(waited, took time.Duration) (due bool) {
 	return due || waited >= interval
 }
 
-// subscribe follows the changes until ctx ends, data is missing, or all servers refuse.
-func (f *follower) subscribe(ctx context.Context, links []netip.Prefix) error {
+// subscribe follows the changes until ctx ends, data is missing, or all servers refuse. only is the zero Addr for all links.
+func (f *follower) subscribe(ctx context.Context, servers []string, only netip.Addr) error {
 	defer f.setSubscribed(false)
 	q := requestor.ActiveQuery{Query: requestor.Query{RelayData: true, StartTime: f.since}, NoTable: true}
-	if len(links) == 1 { // RFC 7653 has no subscription to several links
-		q.Type, q.LinkAddress = dhcpv6.QueryByLinkAddress, links[0].Addr()
+	if only.IsValid() {
+		q.Type, q.LinkAddress = dhcpv6.QueryByLinkAddress, only
 	}
 	client := f.client
 	client.FirstAnswer, client.MaxBackoff = longestAway, time.Minute
@@ -157,9 +181,11 @@ func (f *follower) subscribe(ctx context.Context, links []netip.Prefix) error {
 				"server", a.Server, "error", a.Err, "poll_interval", f.cfg.PollInterval)
 		}
 	}
-	err := requestor.Watch(ctx, f.servers, client, q, func(e *requestor.Event) error {
+	err := requestor.Watch(ctx, servers, client, q, func(e *requestor.Event) error {
 		if e.Client != nil {
+			f.asking.Lock()
 			f.apply(e.Client, netip.Prefix{})
+			f.asking.Unlock()
 		}
 		switch {
 		case e.Kind == requestor.EventSubscribed && q.StartTime == nil:

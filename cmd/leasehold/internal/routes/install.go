@@ -13,6 +13,7 @@ import (
 const (
 	inspectEvery = 10 * time.Second       // next hops are looked at, and refused routes tried again
 	kernelPause  = 250 * time.Millisecond // after an error of the kernel
+	kernelRest   = 10 * time.Millisecond  // between two looks at the kernel's notifications: an interface causes several
 	readyAfter   = 20 * time.Second       // at the latest: a server that hangs must not hold up the router's start
 )
 
@@ -22,6 +23,7 @@ func (s *service) keepInstalled(ctx context.Context) error {
 	defer inspect.Stop()
 	asked, late, stale := s.asked, time.After(readyAfter), s.stale
 	var rested <-chan time.Time
+	routes := false // whether the kernel's routes are to be read
 	for {
 		var err error
 		stands := false
@@ -36,19 +38,19 @@ func (s *service) keepInstalled(ctx context.Context) error {
 			stands = true
 		case <-stale:
 			began := time.Now()
-			err = s.readKernel()
-			stale, rested = nil, time.After(time.Since(began)) // a link that flaps gets at most half of the time
+			err, routes = s.readKernel(routes), false
+			stale, rested = nil, time.After(max(time.Since(began), kernelRest)) // a link that flaps gets at most half of the time
 		case <-rested:
 			stale = s.stale
 		case <-inspect.C:
-			if len(s.refused) > 0 {
+			if routes = routes || len(s.refused) > 0; routes {
 				signal(s.stale)
 			}
 			err = s.inspectNextHops()
 		}
 		if err = cmp.Or(err, s.install()); err != nil {
 			s.kernelFailed(err)
-			stale, rested = nil, time.After(kernelPause)
+			stale, rested, routes = nil, time.After(kernelPause), true
 		}
 		s.reportOverdue()
 		if err := s.out.flush(); err != nil {
@@ -74,28 +76,31 @@ func (s *service) reportOverdue() {
 	s.overdue = overdue
 }
 
-// kernelFailed handles an error that may pass, as when thousands of interfaces are made while they are listed. The kernel is read again,
-// which also shows which changes were made.
+// kernelFailed handles an error that may pass. The kernel is read again, which also shows which changes were made.
 func (s *service) kernelFailed(err error) {
 	s.failing.Do(func() { s.log.Error("cannot use the kernel's routes; retrying", "error", err) })
 	signal(s.stale)
 }
 
-// readKernel gives the kernel's interfaces and routes to the table.
-func (s *service) readKernel() error {
-	interfaces, err := s.kernel.Interfaces()
+// readKernel gives the table what has changed in the kernel. It reads all routes if routes is true, or notifications are not enough.
+func (s *service) readKernel(routes bool) error {
+	u, err := s.kernel.Update()
 	if err != nil {
 		return fmt.Errorf("read the interfaces: %w", err)
 	}
-	routes, err := s.kernel.Routes()
-	if err != nil {
-		return fmt.Errorf("read the routes: %w", err)
-	}
 	s.with(func(t *table.Table) {
-		if t.SetRoutes(routes); t.SetInterfaces(interfaces) {
+		if t.Update(u); t.HasNewLinks() {
 			signal(s.newLinks)
 		}
 	})
+	if !routes && !u.ReadRoutes {
+		return nil
+	}
+	all, err := s.kernel.Routes()
+	if err != nil {
+		return fmt.Errorf("read the routes: %w", err)
+	}
+	s.with(func(t *table.Table) { t.SetRoutes(all) })
 	return nil
 }
 
@@ -103,8 +108,8 @@ func (s *service) readKernel() error {
 func (s *service) install() error {
 	for {
 		var changes []table.Change
-		var unplaced []table.Unplaced
-		s.with(func(t *table.Table) { changes, unplaced = t.Plan() })
+		var problems []table.Problem
+		s.with(func(t *table.Table) { changes, problems = t.Plan() })
 		var failed map[int]error
 		if !s.dryRun && len(changes) > 0 {
 			var err error
@@ -112,7 +117,7 @@ func (s *service) install() error {
 				return fmt.Errorf("change routes: %w", err)
 			}
 		}
-		s.note(changes, failed, unplaced)
+		s.note(changes, failed, problems)
 		if len(failed) == 0 { // after a refusal an old route may have to go
 			return nil
 		}
@@ -120,7 +125,7 @@ func (s *service) install() error {
 }
 
 // note reports the changes that were made, and gives those that failed back to the table.
-func (s *service) note(changes []table.Change, failed map[int]error, unplaced []table.Unplaced) {
+func (s *service) note(changes []table.Change, failed map[int]error, problems []table.Problem) {
 	names, made := map[int]string{}, map[string]int{}
 	s.with(func(t *table.Table) {
 		for i, c := range changes {
@@ -129,10 +134,14 @@ func (s *service) note(changes []table.Change, failed map[int]error, unplaced []
 				t.Refused(c, err)
 			}
 		}
-		installed, unplaced, refused := t.Counts()
-		s.metrics.installed.Set(float64(installed))
-		s.metrics.unplaced.Set(float64(unplaced))
-		if s.metrics.refused.Set(float64(refused)); refused == 0 {
+		for _, p := range problems {
+			names[p.Kept.Index] = t.InterfaceName(p.Kept.Index)
+		}
+		n := t.Counts()
+		s.metrics.installed.Set(float64(n.Installed))
+		s.metrics.unplaced.Set(float64(n.Unplaced))
+		s.metrics.kept.Set(float64(n.Kept))
+		if s.metrics.refused.Set(float64(n.Refused)); n.Refused == 0 {
 			s.refused = map[netip.Prefix]bool{}
 		}
 	})
@@ -156,8 +165,12 @@ func (s *service) note(changes []table.Change, failed map[int]error, unplaced []
 	for kind, n := range made {
 		s.metrics.changes.WithLabelValues(kind).Add(float64(n))
 	}
-	for _, u := range unplaced {
-		s.out.write(Event{Event: eventUnplaced, Prefix: u.Prefix, Reason: u.Reason})
+	for _, p := range problems {
+		e := Event{Event: eventUnplaced, Prefix: p.Prefix, Reason: p.Reason}
+		if p.Kept != (table.Route{}) {
+			e.Event, e.Via, e.Interface = eventKept, p.Kept.Via, names[p.Kept.Index]
+		}
+		s.out.write(e)
 	}
 }
 

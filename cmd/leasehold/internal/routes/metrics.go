@@ -3,7 +3,7 @@ package routes
 import "github.com/prometheus/client_golang/prometheus"
 
 type metrics struct {
-	installed, unplaced, refused, silent, links, unknown, subscribed, lastAnswer prometheus.Gauge
+	installed, unplaced, kept, refused, silent, links, unknown, subscribed, lastAnswer prometheus.Gauge
 
 	changes         *prometheus.CounterVec
 	failures, flaws prometheus.Counter
@@ -19,6 +19,7 @@ func newMetrics() *metrics {
 	m := &metrics{
 		installed:  gauge("installed", "Routes that this program has in the kernel."),
 		unplaced:   gauge("unplaced", "Delegated prefixes without a route, because their interface or next hop is not known."),
+		kept:       gauge("kept", "Routes that stay although the servers lack their leases, or these can no longer be placed."),
 		refused:    gauge("refused", "Changes of routes that the kernel refuses."),
 		silent:     gauge("silent", "Routes whose next hop does not answer neighbour solicitations."),
 		links:      gauge("links", "Links that the router asks for."),
@@ -36,7 +37,7 @@ func newMetrics() *metrics {
 }
 
 func (m *metrics) register(r prometheus.Registerer) {
-	r.MustRegister(m.installed, m.unplaced, m.refused, m.silent, m.links, m.unknown, m.subscribed, m.lastAnswer, m.changes, m.failures, m.flaws)
+	r.MustRegister(m.installed, m.unplaced, m.kept, m.refused, m.silent, m.links, m.unknown, m.subscribed, m.lastAnswer, m.changes, m.failures, m.flaws)
 }
 
 // DescribeMetrics registers the command's metrics without values, for the reference.

@@ -20,6 +20,7 @@ type Report struct {
 	Unanswered    error                   // nil: every link was answered
 	Differ        int                     // routes that were changed, or would be
 	Unplaced      map[netip.Prefix]string // why; also those that the kernel has refused
+	Kept          map[netip.Prefix]string // routes that stay without a lease that confirms them, and why
 	Silent        []netip.Prefix          // routes whose next hop does not answer
 	Overdue       []netip.Prefix          // according to the state file; only Examine sets it
 }
@@ -61,12 +62,14 @@ func (s *service) once(ctx context.Context) (Report, error) {
 	if err := s.begin(nil); err != nil {
 		return Report{}, err
 	}
-	report := Report{Unplaced: map[netip.Prefix]string{}}
+	report := Report{Unplaced: map[netip.Prefix]string{}, Kept: map[netip.Prefix]string{}}
 	next := s.out.each
 	s.out.each = func(e Event) {
 		switch e.Event {
 		case eventUnplaced, eventRefused:
 			report.Unplaced[e.Prefix] = e.Reason
+		case eventKept:
+			report.Kept[e.Prefix] = e.Reason
 		case eventSilent:
 			report.Silent = append(report.Silent, e.Prefix)
 		default:
@@ -96,7 +99,7 @@ func (s *service) once(ctx context.Context) (Report, error) {
 		}
 	}
 	err = errors.Join(err, s.inspectNextHops(), s.out.flush())
-	report.Routes, _, _ = s.table.Counts()
+	report.Routes = s.table.Counts().Installed
 	slices.SortFunc(report.Silent, netip.Prefix.Compare)
 	return report, err
 }

@@ -1,7 +1,7 @@
 package routes
 
 import (
-	"bufio"
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/daemon"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/routes/table"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/protocol/requestor"
@@ -23,6 +24,7 @@ const (
 	eventChange   = "change"
 	eventRemove   = "remove"
 	eventUnplaced = "unplaced"
+	eventKept     = "kept"    // the route stays, but no lease confirms it
 	eventRefused  = "refused" // by the kernel
 	eventSilent   = "silent"  // the next hop does not answer
 	eventAnswers  = "answers" // the kernel no longer has the next hop as failed
@@ -58,8 +60,9 @@ func (e Event) append(b []byte) []byte {
 
 // output reports events: all of them to each, and some in the log.
 type output struct {
-	each  func(Event) // nil: nobody
-	lines *bufio.Writer
+	each  func(Event)  // nil: nobody
+	to    io.Writer    // nil: events are not printed
+	lines bytes.Buffer // since the last flush
 	log   *slog.Logger
 	limit *rate.Limiter // of warnings
 	left  int           // warnings that were left out
@@ -70,10 +73,24 @@ func newOutput(log *slog.Logger) *output {
 	return &output{log: log, limit: rate.NewLimiter(rate.Every(time.Second), 20)}
 }
 
-// printTo prints each event as a line. Errors are returned by flush.
+// eventRoom is how many octets of events may wait for a slow reader: those of more than 100,000 routes.
+const eventRoom = 16 << 20
+
+// stream prints each event as JSON, and never waits for the reader. Call the result before the process ends.
+func (o *output) stream(w io.Writer) (flush func()) {
+	queue, flush := daemon.NewLineQueue(w, eventRoom, func(uint64) error {
+		o.log.Warn("the reader of --json was too slow, and has lost events")
+		_, err := io.WriteString(w, `{"event":"lost"}`+"\n")
+		return err
+	})
+	o.printTo(queue, true)
+	return flush
+}
+
+// printTo prints each event as a line, at the next flush.
 func (o *output) printTo(w io.Writer, asJSON bool) {
-	o.lines = bufio.NewWriterSize(w, 64<<10)
-	encoder := json.NewEncoder(o.lines)
+	o.to = w
+	encoder := json.NewEncoder(&o.lines)
 	o.each = func(e Event) {
 		if asJSON {
 			_ = encoder.Encode(e)
@@ -91,6 +108,8 @@ func (o *output) write(e Event) {
 	switch e.Event {
 	case eventUnplaced:
 		warning = "a prefix has no route, because it cannot be placed"
+	case eventKept:
+		warning = "a route stays, although no lease confirms it"
 	case eventRefused:
 		warning = "the kernel refuses a route; trying again every 10 s"
 	case eventSilent:
@@ -121,10 +140,11 @@ func (o *output) flush() error {
 		o.log.Warn("more warnings about routes were left out; leasehold routes --dry-run lists them all", "count", o.left)
 		o.left = 0
 	}
-	if o.lines == nil {
+	if o.lines.Len() == 0 {
 		return nil
 	}
-	if err := o.lines.Flush(); err != nil {
+	defer func() { o.lines = bytes.Buffer{} }() // it may have grown large
+	if _, err := o.lines.WriteTo(o.to); err != nil {
 		return fmt.Errorf("print changes: %w", err)
 	}
 	return nil

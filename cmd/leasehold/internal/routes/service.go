@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
+	"net"
 	"net/netip"
 	"sync"
 	"time"
@@ -20,7 +22,7 @@ import (
 
 // router is the kernel: *kernel.Kernel.
 type router interface {
-	Interfaces() ([]table.Interface, error)
+	Update() (table.Update, error)
 	Routes() ([]table.Route, error)
 	Apply([]table.Change) (failed map[int]error, err error)
 	Watch(ctx context.Context, changed func()) error
@@ -48,12 +50,16 @@ type service struct {
 	overdue bool                  // reported already
 	failing rate.Sometimes        // logs errors of the kernel
 
+	// asking is held while new links are asked for beside the subscription. What that reports afterwards is at least as new as the answers.
+	asking sync.Mutex
+
 	mu    sync.Mutex
 	table *table.Table
 
 	dirty     chan struct{} // the table has changed
 	stale     chan struct{} // the kernel has changed
 	newLinks  chan struct{} // there may be a link that nobody has asked for
+	nowhere   chan struct{} // the subscription has reported a lease that may be this router's
 	asked     chan struct{} // closed when the first round is over
 	alive     chan struct{} // read as long as routes are installed
 	ready     chan struct{}
@@ -65,13 +71,18 @@ func newService(cfg config.Routes, k router, log *slog.Logger, out *output) (*se
 		cfg: cfg, kernel: k, log: log, out: out, metrics: newMetrics(), table: table.New(cfg.Table()),
 		silent: map[table.Route]bool{}, refused: map[netip.Prefix]bool{}, failing: rate.Sometimes{Interval: time.Minute},
 		dirty: make(chan struct{}, 1), stale: make(chan struct{}, 1), newLinks: make(chan struct{}, 1),
-		asked: make(chan struct{}), alive: make(chan struct{}), ready: make(chan struct{}),
+		nowhere: make(chan struct{}, 1), asked: make(chan struct{}), alive: make(chan struct{}), ready: make(chan struct{}),
 	}
-	s.client = requestor.Config{ClientID: cli.NewDUID(), Tolerant: true, Rounds: 1, Patience: patience, DataTimeout: dataTimeout, SpoolMemory: spoolMemory}
+	s.client = requestor.Config{ClientID: cli.NewDUID(), Tolerant: true, Rounds: 1, Patience: patience, DataTimeout: dataTimeout, Lookup: s.lookup}
+	s.client.MaxAnswer = int64(cfg.MaxAnswerMiB) << 20
+	s.client.SpoolMemory = int(min(s.client.MaxAnswer, math.MaxInt)) // a router may have no disk to spare
 	for _, given := range cfg.Servers {
 		server, err := requestor.ServerAddress(given) // as failed attempts name it
 		if err != nil {
 			return nil, err
+		}
+		if at, err := netip.ParseAddrPort(server); err == nil {
+			s.table.AddServer(at.Addr())
 		}
 		s.servers = append(s.servers, server)
 	}
@@ -82,6 +93,15 @@ func newService(cfg config.Routes, k router, log *slog.Logger, out *output) (*se
 		}
 	}
 	return s, nil
+}
+
+// lookup resolves the name of a server, and keeps routes away from its addresses.
+func (s *service) lookup(ctx context.Context, host string) ([]netip.Addr, error) {
+	addresses, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	for _, a := range addresses {
+		s.with(func(t *table.Table) { t.AddServer(a) })
+	}
+	return addresses, err
 }
 
 // Ready is closed when the first table stands: that of the state file, or else that of the first round, even if no server has answered.
@@ -106,8 +126,8 @@ func (s *service) Run(ctx context.Context) error {
 	if err := s.out.flush(); err != nil {
 		return err
 	}
-	if installed, _, _ := s.table.Counts(); len(saved) > 0 {
-		s.log.Info("restored the state file", "leases", len(s.table.Leases()), "routes", installed)
+	if len(saved) > 0 {
+		s.log.Info("restored the state file", "leases", len(s.table.Leases()), "routes", s.table.Counts().Installed)
 		s.setReady()
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -129,7 +149,7 @@ func (s *service) Run(ctx context.Context) error {
 
 // begin makes the first table, of the kernel's routes and the saved leases.
 func (s *service) begin(saved []*table.Lease) error {
-	if err := s.readKernel(); err != nil {
+	if err := s.readKernel(true); err != nil {
 		return err
 	}
 	s.table.Restore(saved, time.Now())

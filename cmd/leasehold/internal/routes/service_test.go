@@ -45,13 +45,14 @@ func (s *site) with(f func()) {
 	f()
 }
 
-func (s *site) Interfaces() (_ []table.Interface, err error) {
+func (s *site) Update() (_ table.Update, err error) {
 	s.with(func() {
 		if s.busy--; s.busy >= 0 {
 			err = errors.New("interrupted")
 		}
 	})
-	return []table.Interface{{Index: 2, Name: "cust1", Up: true, Addresses: []netip.Prefix{netip.MustParsePrefix("2001:db8:1::1/64")}}}, err
+	cust1 := table.Interface{Index: 2, Name: "cust1", Up: true, Addresses: []netip.Prefix{netip.MustParsePrefix("2001:db8:1::1/64")}}
+	return table.Update{Interfaces: []table.Interface{cust1}}, err
 }
 
 func (s *site) Routes() (all []table.Route, _ error) {

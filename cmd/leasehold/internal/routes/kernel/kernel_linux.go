@@ -2,7 +2,6 @@ package kernel
 
 import (
 	"cmp"
-	"encoding"
 	"errors"
 	"fmt"
 	"math"
@@ -24,12 +23,15 @@ type Kernel struct {
 	sequence            uint32   // of the last message on write
 	buffer              []byte   // for the messages of a batch
 	metrics             []uint32 // those that our routes have had, for the filter of events
+	owner               int      // the socket that locks the table; -1: none
+	devices             devices
+	listed              bool // whether devices and the notifications that wait make up all changes
 }
 
-// Open opens the sockets. Watch reports changes from this moment on. Open fails if the VRF does not exist, and, unless cfg.ReadOnly is
-// set, if the process may not change routes.
+// Open opens the sockets. It fails if the VRF does not exist, and, unless cfg.ReadOnly is set, if the process may not change routes or
+// another process keeps the table.
 func Open(cfg Config) (*Kernel, error) {
-	k := &Kernel{cfg: cfg, table: cmp.Or(cfg.Table, unix.RT_TABLE_MAIN)}
+	k := &Kernel{cfg: cfg, table: cmp.Or(cfg.Table, unix.RT_TABLE_MAIN), owner: -1}
 	if err := k.open(); err != nil {
 		_ = k.Close()
 		return nil, err
@@ -55,7 +57,10 @@ func (k *Kernel) open() (err error) {
 	if k.cfg.ReadOnly {
 		return nil
 	}
-	return k.checkPermission()
+	if err := k.checkPermission(); err != nil {
+		return err
+	}
+	return k.own()
 }
 
 // checkPermission removes a route that does not exist. Only the kernel knows whether a capability counts in this network namespace.
@@ -74,6 +79,9 @@ func (k *Kernel) checkPermission() error {
 
 // Close closes the sockets. The routes stay.
 func (k *Kernel) Close() (err error) {
+	if k.owner >= 0 {
+		err, k.owner = unix.Close(k.owner), -1
+	}
 	for _, c := range []*netlink.Conn{k.read, k.write, k.events} {
 		if c != nil {
 			err = errors.Join(err, c.Close())
@@ -83,42 +91,29 @@ func (k *Kernel) Close() (err error) {
 }
 
 // dumpAttempts is how often a list is asked for while the kernel says that it changed during the answer.
-const dumpAttempts = 20
+const dumpAttempts = 3
 
-// dump asks for a list, and returns what convert makes of its entries, without those for which it returns false.
-func dump[T, M any, P interface {
-	*M
-	encoding.BinaryUnmarshaler
-}](c *netlink.Conn, kind netlink.HeaderType, filter encoding.BinaryMarshaler, convert func(P) (T, bool)) ([]T, error) {
-	data, err := filter.MarshalBinary()
-	if err != nil {
-		return nil, err
-	}
-	for range dumpAttempts {
-		if _, err := c.Send(netlink.Message{Header: netlink.Header{Type: kind, Flags: netlink.Request | netlink.Dump}, Data: data}); err != nil {
-			return nil, err
+// dump asks for a list, and calls f with each entry. A list that changes meanwhile may lack an entry that has not changed. While thousands
+// of interfaces come, no list is undisturbed, so f gets the entries of all attempts.
+func dump(c *netlink.Conn, kind netlink.HeaderType, filter []byte, f func(entry []byte)) error {
+	for n, interrupted := 0, true; interrupted && n < dumpAttempts; n++ {
+		if _, err := c.Send(netlink.Message{Header: netlink.Header{Type: kind, Flags: netlink.Request | netlink.Dump}, Data: filter}); err != nil {
+			return err
 		}
-		var list []T
-		interrupted := false
+		interrupted = false
 		for m, err := range c.ReceiveIter() {
 			if err != nil {
-				return nil, err
+				return err
 			}
 			interrupted = interrupted || m.Header.Flags&netlink.DumpInterrupted != 0
-			entry := P(new(M))
-			if err := entry.UnmarshalBinary(m.Data); err != nil {
-				return nil, err
-			}
-			if v, ok := convert(entry); ok {
-				list = append(list, v)
-			}
-		}
-		if !interrupted {
-			return list, nil
+			f(m.Data)
 		}
 	}
-	return nil, fmt.Errorf("the list changed while it was read, %d times in a row", dumpAttempts)
+	return nil
 }
+
+// ofIPv6 returns the filter of a list that names only the family. size is that of the struct in the list's messages.
+func ofIPv6(size int) []byte { return append([]byte{unix.AF_INET6}, make([]byte, size-1)...) }
 
 // address returns the zero Addr for an attribute that is absent.
 func address(ip net.IP) netip.Addr {

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/jsimonetti/rtnetlink/v2"
 	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 
@@ -176,10 +175,41 @@ func TestForeignRoutesStay(t *testing.T) {
 
 	r.apply(nil, table.Change{New: route(3)})
 	r.ip("route append 2001:db8:8003::/48 via fe80::99 dev cust1 proto static metric 1139")
-	r.wantRoutes(route(3))
+	altered := route(3)
+	altered.Altered = true
+	r.wantRoutes(altered)
 	r.apply(nil, table.Change{Old: route(3)})
 	r.wantRoutes()
 	r.wantShown("proto static", "2001:db8:8003::/48 via fe80::99")
+}
+
+func TestAlteredRoutesAreMended(t *testing.T) {
+	r := newRouter(t, Config{})
+	r.apply(nil, additions(2)...)
+	r.ip("route append 2001:db8:8000::/48 via fe80::99 dev cust1 proto 139 metric 1139",
+		"route replace 2001:db8:8001::/48 via fe80::2 dev cust1 proto 139 metric 1139 expires 600")
+	changes := additions(2)
+	for i := range changes {
+		changes[i].Old = route(i)
+		changes[i].Old.Altered = true
+	}
+	r.wantRoutes(changes[0].Old, changes[1].Old)
+	r.apply(nil, changes...)
+	r.wantRoutes(route(0), route(1))
+}
+
+func TestTableHasOneOwner(t *testing.T) {
+	r := newRouter(t, Config{})
+	if _, err := r.open(Config{Table: unix.RT_TABLE_MAIN}); err == nil || !strings.Contains(err.Error(), fmt.Sprint("process ", os.Getpid())) {
+		t.Errorf("a second Open: %v, want the process that has the table", err)
+	}
+	for _, cfg := range []Config{{ReadOnly: true}, {Table: 7}} {
+		_, err := r.open(cfg)
+		errtest.Must(t, err)
+	}
+	errtest.Must(t, r.Close())
+	_, err := r.open(Config{})
+	errtest.Must(t, err)
 }
 
 func TestRefusalsAreReportedByIndex(t *testing.T) {
@@ -223,10 +253,8 @@ func TestInterfacesAndLinkDown(t *testing.T) {
 	r := newRouter(t, Config{})
 	want := func(i table.Interface) {
 		t.Helper()
-		got, err := r.Interfaces()
-		slices.SortFunc(got, func(a, b table.Interface) int { return a.Index - b.Index })
-		if want := []table.Interface{i, {Index: 102, Name: "peer1", Up: true}}; err != nil || fmt.Sprint(got) != fmt.Sprint(want) {
-			t.Fatalf("Interfaces = %v, %v; want %v", got, err, want)
+		if got := r.update().Interfaces; len(got) == 0 || fmt.Sprint(got[0]) != fmt.Sprint(i) {
+			t.Fatalf("interfaces %v, want %v first", got, i)
 		}
 	}
 	want(table.Interface{Index: cust1, Name: "cust1", Up: true, Addresses: []netip.Prefix{netip.MustParsePrefix("2001:db8:1::1/64")}})
@@ -293,8 +321,8 @@ func TestVRF(t *testing.T) {
 	if r.Kernel, err = r.open(Config{VRF: "red"}); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := r.Interfaces(); err != nil || len(got) != 1 || got[0].Name != "cust1" {
-		t.Errorf("Interfaces = %v, %v; want cust1", got, err)
+	if got := r.update().Interfaces; len(got) != 1 || got[0].Name != "cust1" {
+		t.Errorf("interfaces %v, want cust1", got)
 	}
 	r.apply(nil, additions(1)...)
 	r.wantShown("table 7", "2001:db8:8000::/48 via fe80::1")
@@ -302,7 +330,7 @@ func TestVRF(t *testing.T) {
 
 // Not every kernel has VRFs, so this test makes their messages, as drivers/net/vrf.c does.
 func TestMembersOfVRF(t *testing.T) {
-	var links []link
+	all := devices{links: map[int]link{}}
 	for i, d := range []struct {
 		name, kind, slaveKind string
 		master                uint32
@@ -317,18 +345,19 @@ func TestMembersOfVRF(t *testing.T) {
 			return nil
 		})
 		attributes, err := e.Encode()
-		var m rtnetlink.LinkMessage
-		errtest.Must(t, errors.Join(err, m.UnmarshalBinary(append(make([]byte, unix.SizeofIfInfomsg), attributes...))))
-		m.Index = uint32(i + 1)
-		l, _ := linkOf(&m)
-		links = append(links, l)
+		errtest.Must(t, err)
+		l, _ := linkOf(append(make([]byte, unix.SizeofIfInfomsg), attributes...))
+		l.Index = i + 1
+		all.links[l.Index] = l
 	}
-	if vrf, err := findVRF(links, "blue"); err != nil || vrf.vrfTable != 1001 {
-		t.Errorf("findVRF = %+v, %v; want table 1001", vrf, err)
+	if err := all.findVRF("blue"); err != nil || all.links[all.vrf].vrfTable != 1001 {
+		t.Errorf("findVRF finds %+v, %v; want table 1001", all.links[all.vrf], err)
 	}
 	for vrf, want := range map[string]string{"red": "cust1", "blue": "cust2", "": "port"} {
-		if got, err := members(links, vrf); err != nil || len(got) != 1 || got[0].Name != want {
-			t.Errorf("members of %q = %v, %v; want %s", vrf, got, err, want)
+		var u table.Update
+		errtest.Must(t, all.findVRF(vrf))
+		if all.describe(&u, map[int]bool{1: true, 2: true, 3: true, 4: true, 5: true}); len(u.Interfaces) != 1 || u.Interfaces[0].Name != want {
+			t.Errorf("members of %q = %v; want %s", vrf, u.Interfaces, want)
 		}
 	}
 }

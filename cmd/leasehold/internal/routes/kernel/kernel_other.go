@@ -21,8 +21,8 @@ func Open(Config) (*Kernel, error) { return nil, errNotLinux }
 // Close fails on this system.
 func (*Kernel) Close() error { return errNotLinux }
 
-// Interfaces fails on this system.
-func (*Kernel) Interfaces() ([]table.Interface, error) { return nil, errNotLinux }
+// Update fails on this system.
+func (*Kernel) Update() (table.Update, error) { return table.Update{}, errNotLinux }
 
 // Routes fails on this system.
 func (*Kernel) Routes() ([]table.Route, error) { return nil, errNotLinux }

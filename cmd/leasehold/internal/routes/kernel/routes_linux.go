@@ -27,8 +27,16 @@ const (
 // Routes returns our routes in the table, of any metric, sorted by prefix. If another program changes the table meanwhile, the kernel
 // can leave routes out; Apply accepts it if they are added again.
 func (k *Kernel) Routes() ([]table.Route, error) {
-	filter := &rtnetlink.RouteMessage{Family: unix.AF_INET6, Protocol: Protocol, Attributes: rtnetlink.RouteAttributes{Table: k.table}}
-	routes, err := dump(k.read, unix.RTM_GETROUTE, filter, k.routeOf)
+	filter, err := (&rtnetlink.RouteMessage{Family: unix.AF_INET6, Protocol: Protocol, Attributes: rtnetlink.RouteAttributes{Table: k.table}}).MarshalBinary()
+	if err != nil {
+		return nil, err
+	}
+	var routes []table.Route
+	err = dump(k.read, unix.RTM_GETROUTE, filter, func(b []byte) {
+		if r, ours := k.routeOf(b); ours {
+			routes = append(routes, r)
+		}
+	})
 	if err != nil && !errors.Is(err, unix.ENOENT) { // a table exists only once it has had a route
 		return nil, fmt.Errorf("listing the routes of table %d: %w", k.table, err)
 	}
@@ -42,16 +50,32 @@ func (k *Kernel) Routes() ([]table.Route, error) {
 	return slices.Compact(routes), nil
 }
 
-func (k *Kernel) routeOf(m *rtnetlink.RouteMessage) (table.Route, bool) {
+// routeOf reads a struct rtmsg and its attributes, and reports whether the route is ours.
+func (k *Kernel) routeOf(b []byte) (_ table.Route, ours bool) {
+	var m rtnetlink.RouteMessage
+	if m.UnmarshalBinary(b) != nil {
+		return table.Route{}, false
+	}
 	a := &m.Attributes
 	r := table.Route{Prefix: netip.PrefixFrom(cmp.Or(address(a.Dst), netip.IPv6Unspecified()), int(m.DstLength)), Metric: a.Priority}
 	switch {
 	case m.Type != unix.RTN_UNICAST:
+		r.Altered = m.Type != unix.RTN_UNREACHABLE
 	case len(a.Multipath) > 0: // somebody has appended next hops to ours
-		r.Via, r.Index = address(a.Multipath[0].Gateway), int(a.Multipath[0].Hop.IfIndex)
+		r.Via, r.Index, r.Altered = address(a.Multipath[0].Gateway), int(a.Multipath[0].Hop.IfIndex), true
 	default:
 		r.Via, r.Index = address(a.Gateway), int(a.OutIface)
 	}
+	attributes(b[unix.SizeofRtMsg:], func(d *netlink.AttributeDecoder) {
+		const expires = 8 // in struct rta_cacheinfo
+		switch d.Type() {
+		case unix.RTA_CACHEINFO:
+			info := d.Bytes()
+			r.Altered = r.Altered || len(info) >= expires+4 && binary.NativeEndian.Uint32(info[expires:]) != 0
+		case unix.RTA_ENCAP, unix.RTA_METRICS:
+			r.Altered = true
+		}
+	})
 	return r, m.Family == unix.AF_INET6 && m.Protocol == Protocol && a.Table == k.table && m.SrcLength == 0
 }
 
@@ -130,11 +154,11 @@ func (k *Kernel) occupiedByUs(r table.Route) bool {
 		return false
 	}
 	answer, err := k.read.Execute(netlink.Message{Header: netlink.Header{Type: unix.RTM_GETROUTE, Flags: netlink.Request}, Data: data})
-	if err != nil || len(answer) != 1 || m.UnmarshalBinary(answer[0].Data) != nil {
+	if err != nil || len(answer) != 1 {
 		return false
 	}
-	found, ours := k.routeOf(&m)
-	return ours && found.Prefix == r.Prefix && found.Metric == r.Metric && len(m.Attributes.Multipath) == 0
+	found, ours := k.routeOf(answer[0].Data)
+	return ours && found.Prefix == r.Prefix && found.Metric == r.Metric && !found.Altered
 }
 
 // send sends the requests in one system call, and adds the refusals to failed. Only the last request asks for an acknowledgement: the

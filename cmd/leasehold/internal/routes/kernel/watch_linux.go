@@ -6,29 +6,116 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"syscall"
 	"time"
 
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/routes/table"
 )
 
 // maxMetrics bounds the filter. Our routes have one metric, and for a moment two after it was configured anew.
 const maxMetrics = 16
 
-// Watch calls changed when an interface or an IPv6 address changes, when another program or the kernel adds, removes or overwrites a
-// route that has our protocol or our metric, and when notifications were lost. It returns nil when ctx ends. A link that goes down
-// causes a call for each of its routes, so changed should only note that there is work.
+// eventBuffer is how many octets of notifications may wait: those of some thousand interfaces.
+const eventBuffer = 16 << 20
+
+// Watch calls changed when Update may have news. It returns nil when ctx ends.
 func (k *Kernel) Watch(ctx context.Context, changed func()) error {
 	defer context.AfterFunc(ctx, func() { _ = k.events.SetReadDeadline(time.Unix(1, 0)) })()
-	for {
-		_, err := k.events.Receive()
-		if ctx.Err() != nil {
+	raw, err := k.events.SyscallConn()
+	if err == nil {
+		err = raw.Read(func(uintptr) bool { // the runtime calls it again after each notification
+			changed()
+			return false
+		})
+	}
+	if ctx.Err() != nil {
+		return nil
+	}
+	return fmt.Errorf("watching interfaces and routes: %w", err)
+}
+
+// Update returns what has changed since its last call: interfaces, their IPv6 addresses, and routes that have our protocol or our metric,
+// unless Apply has changed them. It does not wait. It lists all interfaces only at its first call, and after notifications were lost.
+func (k *Kernel) Update() (u table.Update, err error) {
+	changed := map[int]bool{}
+	if err := k.receive(&u, changed); err != nil {
+		return u, err
+	}
+	if !k.listed {
+		if err := k.listDevices(); err != nil {
+			return u, err
+		}
+		k.listed, u.All, u.ReadRoutes = true, true, true
+		if err := k.receive(&u, changed); err != nil { // if it loses some again, the next notification brings another list
+			return u, err
+		}
+		for index := range k.devices.links {
+			changed[index] = true
+		}
+	}
+	k.devices.describe(&u, changed)
+	return u, nil
+}
+
+// receive applies the notifications that wait to the copy of the devices, and adds the indexes of these to changed.
+func (k *Kernel) receive(u *table.Update, changed map[int]bool) error {
+	raw, err := k.events.SyscallConn()
+	for k.buffer = slices.Grow(k.buffer[:0], 1<<16); err == nil; {
+		var n int
+		if failed := raw.Control(func(fd uintptr) { n, _, err = unix.Recvfrom(int(fd), k.buffer[:cap(k.buffer)], unix.MSG_DONTWAIT) }); failed != nil {
+			err = failed
+		}
+		switch {
+		case errors.Is(err, unix.EAGAIN):
 			return nil
+		case errors.Is(err, unix.ENOBUFS):
+			k.listed, err = false, nil
+		case err == nil:
+			var messages []syscall.NetlinkMessage
+			messages, err = syscall.ParseNetlinkMessage(k.buffer[:n])
+			for i := 0; i < len(messages) && k.listed; i++ {
+				k.notice(messages[i].Header.Type, messages[i].Data, u, changed)
+			}
 		}
-		if err != nil && !errors.Is(err, unix.ENOBUFS) {
-			return fmt.Errorf("watching interfaces and routes: %w", err)
+	}
+	k.listed = false
+	return fmt.Errorf("reading changes of interfaces and routes: %w", err)
+}
+
+// notice applies one notification.
+func (k *Kernel) notice(kind uint16, b []byte, u *table.Update, changed map[int]bool) {
+	d := &k.devices
+	switch kind {
+	case unix.RTM_NEWLINK, unix.RTM_DELLINK:
+		l, ok := linkOf(b)
+		if !ok {
+			return
 		}
-		changed()
+		if changed[l.Index] = true; d.links[l.Index].Up && (!l.Up || kind == unix.RTM_DELLINK) {
+			u.WentDown = append(u.WentDown, l.Index)
+		}
+		l.Appeared = k.appeared(l.Index)
+		if d.links[l.Index] = l; kind == unix.RTM_DELLINK {
+			delete(d.links, l.Index)
+			delete(d.addresses, l.Index)
+		}
+		if l.vrfTable != 0 && (l.Name == k.cfg.VRF) != (l.Index == d.vrf) { // it was made anew, or renamed
+			k.listed = false
+		}
+	case unix.RTM_NEWADDR, unix.RTM_DELADDR:
+		if a, ok := addressOf(b); ok {
+			d.setAddress(a, kind == unix.RTM_NEWADDR)
+			changed[a.index] = true
+		}
+	default:
+		if r, ours := k.routeOf(b); ours && kind == unix.RTM_DELROUTE && !r.Altered {
+			u.Deleted = append(u.Deleted, r)
+		} else {
+			u.ReadRoutes = true
+		}
 	}
 }
 
@@ -36,6 +123,7 @@ func (k *Kernel) subscribe() error {
 	if err := k.setFilter(); err != nil {
 		return err
 	}
+	_ = k.events.SetReadBuffer(eventBuffer) // with a smaller one, interfaces are only listed more often
 	for _, group := range []uint32{unix.RTNLGRP_LINK, unix.RTNLGRP_IPV6_IFADDR, unix.RTNLGRP_IPV6_ROUTE} {
 		if err := k.events.JoinGroup(group); err != nil {
 			return fmt.Errorf("subscribing to changes of interfaces and routes: %w", err)

@@ -3,9 +3,11 @@ package kernel
 import (
 	"context"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/routes/table"
 	"github.com/leasehold/leasehold/internal/errtest"
 )
 
@@ -60,16 +62,44 @@ func TestWatchReportsLinksAndAddresses(t *testing.T) {
 	}
 }
 
-func TestWatchReportsLostNotificationsAndGoesOn(t *testing.T) {
+func (r *router) update() table.Update {
+	r.t.Helper()
+	u, err := r.Update()
+	errtest.Must(r.t, err)
+	return u
+}
+
+func TestUpdateHasOnlyWhatChanged(t *testing.T) {
 	r := newRouter(t, Config{})
+	r.update()
+	r.apply(nil, additions(2)...)
+	r.ip("route del "+route(1).Prefix.String(), "tuntap add ppp0 mode tun", "address add fe80::1 peer fe80::2/128 dev ppp0",
+		"link add vrrp.7 link cust1 address 00:00:5e:00:02:07 type macvlan", "link add plain link cust1 type macvlan")
+	u := r.update()
+	var got []string
+	for _, i := range u.Interfaces {
+		got = append(got, fmt.Sprint(i.Name, " ", i.Peers, i.Session, i.Parent, i.Appeared.IsZero()))
+	}
+	want := []string{"ppp0 [fe80::2] true 0 false", "vrrp.7 [] false 101 false", "plain [] false 0 false"}
+	if got = slices.DeleteFunc(got, func(s string) bool { return s[:5] == "cust1" || s[:5] == "peer1" }); u.All || u.ReadRoutes ||
+		!slices.Equal(got, want) || !slices.Equal(u.Deleted, []table.Route{route(1)}) {
+		t.Errorf("Update = %+v, want one deleted route and %q", u, want)
+	}
+	session := u.Interfaces[slices.IndexFunc(u.Interfaces, func(i table.Interface) bool { return i.Session })].Index
+	r.ip("link del ppp0", "link set cust1 down", "link set cust1 up")
+	if u := r.update(); u.All || !slices.Equal(u.Removed, []int{session}) || !slices.Equal(u.WentDown, []int{cust1}) {
+		t.Errorf("Update = %+v, want that ppp0 is removed, and cust1 was down", u)
+	}
+}
+
+func TestUpdateListsAllAfterLostNotifications(t *testing.T) {
+	r := newRouter(t, Config{})
+	r.update()
 	r.apply(nil, additions(2000)...)
 	errtest.Must(t, r.events.SetReadBuffer(4096))
-	r.ip("route flush proto 139")
-	// The first thing that Watch reads is the overflow. Each call then empties the socket, so that the next needs a new notification.
-	i := 0
-	r.watch(2, func() {
-		r.notified()
-		i++
-		r.ip(fmt.Sprintf("route add %s via fe80::99 dev cust1 proto 139", route(i).Prefix))
-	})
+	r.ip("route flush proto 139", "link add late type bridge")
+	r.watch(1, func() {})
+	if u := r.update(); !u.All || !u.ReadRoutes || len(u.Interfaces) != 3 {
+		t.Errorf("Update = %+v, want all three interfaces", u)
+	}
 }

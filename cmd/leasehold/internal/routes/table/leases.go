@@ -2,6 +2,7 @@ package table
 
 import (
 	"bytes"
+	"cmp"
 	"math"
 	"net/netip"
 	"slices"
@@ -12,8 +13,9 @@ import (
 )
 
 // Apply takes what a server has reported about a client at the time now. asked is the link whose bulk answer has the client, and zero for
-// a change of a subscription, which may be about any router's customer. It returns true if the client has shown a new link.
-func (t *Table) Apply(c *requestor.Client, asked netip.Prefix, now time.Time) (newLink bool) {
+// a change of a subscription, which may be about any router's customer. It returns true if the client has a prefix, and nothing shows
+// whose customer it is: only a round can find that out.
+func (t *Table) Apply(c *requestor.Client, asked netip.Prefix, now time.Time) (nowhere bool) {
 	if c.Unreadable {
 		t.unread[string(c.DUID)] = true
 		return false
@@ -21,35 +23,46 @@ func (t *Table) Apply(c *requestor.Client, asked netip.Prefix, now time.Time) (n
 	for _, a := range c.Addresses {
 		t.applyAddress(c.DUID, a, now)
 	}
-	if len(c.Prefixes) == 0 {
-		return false
-	}
-	links := len(t.links)
 	found := t.locate(c, asked, now)
+	if l := t.links[asked]; l != nil {
+		l.shown.add(found.Transaction)
+	}
 	for _, p := range c.Prefixes {
 		l, old := found, t.leases[p.Prefix.Masked()]
 		l.Prefix, l.Until = p.Prefix.Masked(), until(p.Valid, now)
 		same := old != nil && bytes.Equal(old.DUID, c.DUID)
 		l.Lifetime = uint32(min(uint64(c.LastTransaction)+uint64(p.Valid), math.MaxUint32))
-		if same && overdue(old.Lifetime, c.LastTransaction, p.Valid) {
-			l.Lifetime, l.Overdue = old.Lifetime, true
-		}
-		if same && len(l.Levels) == 0 && !l.Address.IsValid() { // it says nothing of where the client is
-			l.Link, l.Levels, l.Address, l.AddressUntil = old.Link, old.Levels, old.Address, old.AddressUntil
-		} else if same && !l.Link.IsValid() && clientLink(l.Levels) == clientLink(old.Levels) {
-			l.Link = old.Link
+		if same {
+			l.follow(old, c.LastTransaction, p.Valid)
 		}
 		switch {
-		case p.Valid == 0 && !same && (old == nil || old.adopted == nil): // the end of a former client's lease has come late
-		case p.Valid > 0 && c.Flaw != nil && old != nil && old.adopted != nil: // its relay data cannot be read
+		case p.Valid == 0 && (same || old != nil && old.adopted != nil):
+			t.remove(l.Prefix)
+		case p.Valid == 0: // the end of a former client's lease has come late
+		case c.Flaw != nil && old != nil && old.adopted != nil: // its relay data cannot be read
 			t.put(&Lease{Prefix: l.Prefix, Until: l.Until, round: t.round, adopted: old.adopted})
-		case p.Valid == 0 || !l.Link.IsValid(): // it has ended, or is behind another router now
+		case old != nil && isOlder(c, old, asked):
+			t.applyOlder(&l, old)
+		case !l.Link.IsValid(): // it is behind another router
+			nowhere = nowhere || len(l.Levels) == 0 && len(c.Addresses) == 0
 			t.remove(l.Prefix)
 		default:
 			t.put(&l)
 		}
 	}
-	return len(t.links) > links
+	return nowhere
+}
+
+// follow completes a report with the same client's lease before it. age and valid are the report's, in seconds.
+func (l *Lease) follow(old *Lease, age, valid uint32) {
+	if overdue(old.Lifetime, age, valid) {
+		l.Lifetime, l.Overdue = old.Lifetime, true
+	}
+	if len(l.Levels) == 0 && !l.Address.IsValid() { // it says nothing of where the client is
+		l.Link, l.Levels, l.Address, l.AddressUntil = old.Link, old.Levels, old.Address, old.AddressUntil
+	} else if !l.Link.IsValid() && len(l.Levels) > 0 && clientLink(l.Levels) == clientLink(old.Levels) {
+		l.Link = old.Link
+	}
 }
 
 // overdue reports whether a server has moved the end of a lease without a transaction. All times are in seconds. Such a lease is older than
@@ -79,33 +92,32 @@ func clientLink(levels []Level) netip.Addr {
 
 // locate returns what all leases of a client have in common. Its Link is zero if the client is not known to be this router's customer.
 func (t *Table) locate(c *requestor.Client, asked netip.Prefix, now time.Time) Lease {
-	l := Lease{DUID: bytes.Clone(c.DUID), round: t.round}
-	relayed := false // by this router
-	if c.HasRelay {
-		for _, level := range c.Relay.Levels {
-			var id []byte
-			if i := slices.IndexFunc(level.Options, func(o requestor.Option) bool { return o.Code == dhcpv6.OptionInterfaceID }); i >= 0 {
-				id = bytes.Clone(level.Options[i].Data)
+	l := Lease{DUID: bytes.Clone(c.DUID), Link: asked, Transaction: transactionOf(c), round: t.round}
+	for i := 0; c.HasRelay && i < len(c.Relay.Levels); i++ {
+		level := Level{Link: c.Relay.Levels[i].Link, Peer: c.Relay.Levels[i].Peer}
+		for _, o := range c.Relay.Levels[i].Options {
+			if o.Code == dhcpv6.OptionInterfaceID && level.ID == nil {
+				level.ID = bytes.Clone(o.Data)
 			}
-			l.Levels = append(l.Levels, Level{Link: level.Link, Peer: level.Peer, ID: id})
-			relayed = relayed || len(t.byAddress[level.Link]) > 0
 		}
-		l.Link, _ = longest(t.links, t.lengths, clientLink(l.Levels))
+		l.Levels = append(l.Levels, level)
+	}
+	switch before := &t.previous; {
+	case len(l.Levels) > 0:
+		inner, _ := longest(t.links, t.lengths, clientLink(l.Levels))
+		own, _ := longest(t.links, t.lengths, l.Levels[t.ownLevel(l.Levels)].Link) // then it is reported, whatever its inner link is
+		l.Link = cmp.Or(asked, inner, own)
+	case len(c.Addresses) == 0 && bytes.Equal(before.DUID, c.DUID) && before.AddressUntil.After(now): // a client that needs several messages
+		l.Link, l.Address, l.AddressUntil = cmp.Or(asked, before.Link), before.Address, before.AddressUntil
 	}
 	for _, a := range c.Addresses {
-		if p, _ := longest(t.links, t.lengths, a.Address); len(l.Levels) == 0 && a.Valid > 0 && !l.Link.IsValid() && (p.IsValid() || asked.IsValid()) {
-			l.Link, l.Address, l.AddressUntil = p, a.Address, until(a.Valid, now)
+		if p, _ := longest(t.links, t.lengths, a.Address); len(l.Levels) == 0 && a.Valid > 0 && (p.IsValid() || asked.IsValid()) {
+			if l.Link, l.Address, l.AddressUntil = cmp.Or(asked, p), a.Address, until(a.Valid, now); p.IsValid() {
+				break
+			}
 		}
 	}
-	switch {
-	case l.Link.IsValid():
-	case asked.IsValid():
-		l.Link = asked
-	case relayed && slices.ContainsFunc(c.Prefixes, func(p requestor.Prefix) bool { return p.Valid > 0 }): // behind a further relay that is not configured
-		p := netip.PrefixFrom(clientLink(l.Levels), 64)
-		t.addLink(p)
-		l.Link = p.Masked()
-	}
+	t.previous = l
 	return l
 }
 
@@ -118,14 +130,19 @@ func (t *Table) applyAddress(duid []byte, a requestor.Address, now time.Time) {
 			l.AddressUntil = until(a.Valid, now)
 		case same || a.Valid > 0:
 			l.Address, l.AddressUntil = netip.Addr{}, time.Time{}
+		default:
+			continue
 		}
 		t.put(&l)
 	}
 }
 
 func (t *Table) put(l *Lease) {
+	old := t.leases[l.Prefix]
+	moved := t.moved[l.Prefix] || old == nil || t.hasMoved(old, l)
 	t.remove(l.Prefix)
-	t.leases[l.Prefix], t.dirty[l.Prefix] = l, struct{}{}
+	t.leases[l.Prefix], t.dirty[l.Prefix], t.moved[l.Prefix] = l, struct{}{}, moved
+	t.leaseTree.Insert(l.Prefix)
 	t.version++
 	if l.Overdue {
 		t.overdue++
@@ -148,6 +165,8 @@ func (t *Table) remove(p netip.Prefix) {
 		return
 	}
 	delete(t.leases, p)
+	delete(t.doubts, p)
+	t.leaseTree.Delete(p)
 	t.dirty[p] = struct{}{}
 	t.version++
 	if l.Overdue {
@@ -201,7 +220,7 @@ func (t *Table) Leases() []*Lease {
 // adoptedFor is how long a route stays without a server's word if the state file says that its lease has ended: it may be renewed.
 const adoptedFor = time.Minute
 
-// Restore is called once, after SetInterfaces and SetRoutes, with the leases of the state file. The kernel's routes may be newer than
+// Restore is called once, after Update and SetRoutes, with the leases of the state file. The kernel's routes may be newer than
 // that file. So they stay as they are until a server has answered, whatever the file says.
 func (t *Table) Restore(saved []*Lease, now time.Time) {
 	ends := map[netip.Prefix]time.Time{}
@@ -220,8 +239,8 @@ func (t *Table) Restore(saved []*Lease, now time.Time) {
 		}
 		if l := t.leases[p]; l == nil {
 			t.put(&Lease{Prefix: p, Until: ends[p], adopted: &r})
-		} else if want, _ := t.place(l); want.Via != r.Via || want.Index != r.Index {
-			t.put(&Lease{Prefix: p, Until: l.Until, adopted: &r})
+		} else if want := t.place(l).route; want.Via != r.Via || want.Index != r.Index {
+			t.put(&Lease{Prefix: p, Until: l.Until, Transaction: l.Transaction, adopted: &r})
 		}
 	}
 }

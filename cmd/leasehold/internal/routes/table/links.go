@@ -2,19 +2,21 @@ package table
 
 import (
 	"cmp"
+	"iter"
 	"net/netip"
-	"path"
 	"slices"
+
+	"github.com/gaissmai/bart"
 )
 
 // link is a link that the router asks for. It stays while it has leases, also when its interface is down (RFC 8987 S-2).
 type link struct {
-	address  netip.Addr   // to ask by
-	further  *FurtherLink // nil: it is not configured
-	present  bool         // an interface has it
-	answered uint32       // the last round in which a server has reported all its clients
-	asked    uint32       // the last round that has asked for it
-	listed   bool         // by BeginRound
+	address    netip.Addr // to ask by
+	further    bool       // it is in Config.Further
+	interfaces int        // how many addresses of interfaces are on it
+	answered   uint32     // the last round in which a server has reported all its clients
+	asked      uint32     // the last round that has asked for it
+	shown      evidence   // by its newest answer
 }
 
 // linkOf is the link of an interface's address. A server may divide a larger prefix into several links.
@@ -27,7 +29,7 @@ func (t *Table) addLink(p netip.Prefix) *link {
 	l := t.links[p.Masked()]
 	if l == nil {
 		l = &link{address: p.Addr()}
-		t.links[p.Masked()], t.lengths = l, withLength(t.lengths, p.Bits())
+		t.links[p.Masked()], t.lengths, t.newLinks = l, withLength(t.lengths, p.Bits()), append(t.newLinks, p.Masked())
 	}
 	return l
 }
@@ -51,79 +53,26 @@ func longest[V any](m map[netip.Prefix]V, lengths []int, a netip.Addr) (p netip.
 	return p, v
 }
 
-// SetInterfaces replaces what the table knows of the router's interfaces, and reports whether anything differs.
-func (t *Table) SetInterfaces(all []Interface) (changed bool) {
-	all = slices.DeleteFunc(slices.Clone(all), func(i Interface) bool {
-		return !slices.ContainsFunc(t.config.Interfaces, func(pattern string) bool {
-			ok, _ := path.Match(pattern, i.Name) // a wrong pattern matches nothing
-			return ok
-		})
-	})
-	t.keepAddresses(all)
-	changed = !slices.EqualFunc(all, t.interfaces, func(a, b Interface) bool {
-		return a.Index == b.Index && a.Name == b.Name && a.Up == b.Up && slices.Equal(a.Addresses, b.Addresses)
-	})
-	t.interfaces, t.onLengths = all, nil
-	t.byAddress, t.byName, t.byIndex = map[netip.Addr][]*Interface{}, map[string]*Interface{}, map[int]*Interface{}
-	t.onLink = map[netip.Prefix][]*Interface{}
-	for _, l := range t.links {
-		l.present = false
-	}
-	for n := range all {
-		i := &all[n]
-		t.byName[i.Name], t.byIndex[i.Index] = i, i
-		for _, a := range i.Addresses {
-			t.byAddress[a.Addr()] = append(t.byAddress[a.Addr()], i)
-			if on := t.onLink[a.Masked()]; len(on) == 0 || on[len(on)-1] != i {
-				t.onLink[a.Masked()], t.onLengths = append(on, i), withLength(t.onLengths, a.Bits())
+// overlapping yields the prefixes of a tree that contain p, or lie within it.
+func overlapping(tree *bart.Lite, p netip.Prefix) iter.Seq[netip.Prefix] {
+	return func(yield func(netip.Prefix) bool) {
+		for q := range tree.Supernets(p) {
+			if !yield(q) {
+				return
 			}
-			l := t.addLink(linkOf(a))
-			l.address, l.present = a.Addr(), true
 		}
+		tree.Subnets(p)(yield)
 	}
-	if changed {
-		t.reconsider()
-	}
-	return changed
 }
 
-// keepAddresses lets an interface that has lost all its addresses keep them, unless they have moved to another. The kernel removes them
-// when the interface goes down. If several interfaces share an address, its customers would else be placed on one that is still up.
-func (t *Table) keepAddresses(all []Interface) {
-	gained := map[netip.Prefix]bool{} // by link that an interface has now: whether one has it newly
-	for _, i := range all {
-		for _, a := range i.Addresses {
-			old := t.byName[i.Name]
-			gained[a.Masked()] = gained[a.Masked()] || old == nil || !slices.Contains(old.Addresses, a)
-		}
-	}
-	wentDown := map[string]bool{}
-	for n, i := range all {
-		if old := t.byName[i.Name]; old != nil && len(i.Addresses) == 0 {
-			wentDown[i.Name] = !i.Up || t.wentDown[i.Name]
-			all[n].Addresses = slices.DeleteFunc(slices.Clone(old.Addresses), func(a netip.Prefix) bool {
-				newly, elsewhere := gained[a.Masked()]
-				return newly || elsewhere && !wentDown[i.Name]
-			})
-		}
-	}
-	t.wentDown = wentDown
-}
+// HasNewLinks reports whether there is a link that nobody has asked for.
+func (t *Table) HasNewLinks() bool { return len(t.newLinks) > 0 }
 
-// HasNewLinks reports whether there is a link that no round has asked for.
-func (t *Table) HasNewLinks() bool {
-	for _, l := range t.links {
-		if !l.listed {
-			return true
-		}
+// TakeNewLinks returns the links that nobody has asked for, like BeginRound. Their answers only add leases.
+func (t *Table) TakeNewLinks() (out []netip.Prefix) {
+	for _, p := range t.newLinks {
+		out = append(out, netip.PrefixFrom(t.links[p].address, p.Bits()))
 	}
-	return false
-}
-
-// InterfaceName is the name of the interface with the index; empty if the table does not have it.
-func (t *Table) InterfaceName(index int) string {
-	if i := t.byIndex[index]; i != nil {
-		return i.Name
-	}
-	return ""
+	t.newLinks = nil
+	return out
 }

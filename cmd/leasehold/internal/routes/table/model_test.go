@@ -33,7 +33,7 @@ func (w *world) right() map[netip.Prefix]Route {
 	out := map[netip.Prefix]Route{}
 	for p, c := range w.leases {
 		if c.link <= len(w.interfaces) && w.interfaces[c.link-1].Up {
-			out[p] = Route{p, netip.MustParseAddr(fmt.Sprintf("fe80::%d", c.peer)), w.interfaces[c.link-1].Index, 1139}
+			out[p] = Route{p, netip.MustParseAddr(fmt.Sprintf("fe80::%d", c.peer)), w.interfaces[c.link-1].Index, 1139, false}
 		}
 	}
 	return out
@@ -72,12 +72,26 @@ func (w *world) flap(t *rapid.T) {
 	w.current = w.current && !w.HasNewLinks()
 }
 
+// notify tells the table of one interface that goes down and up, as the kernel's notifications do.
+func (w *world) notify(t *rapid.T) {
+	if i := rapid.SampledFrom(w.interfaces).Draw(t, "interface"); i.Up {
+		maps.DeleteFunc(w.kernel, func(_ netip.Prefix, r Route) bool { return r.Index == i.Index })
+		if rapid.Bool().Draw(t, "seen down") {
+			w.Update(Update{Interfaces: []Interface{{Index: i.Index, Name: i.Name}}})
+			w.Plan()
+		}
+		w.Update(Update{WentDown: []int{i.Index}, Interfaces: []Interface{i}})
+	}
+}
+
 func (w *world) ask(*rapid.T) {
 	answers := map[string][]*requestor.Client{link1: nil, link2: nil}
 	for p, c := range w.leases {
 		link := fmt.Sprintf("2001:db8:%d::/64", c.link)
 		answers[link] = append(answers[link], c.report(p, 60))
 	}
+	answers[link1] = append(answers[link1], client("only an address", "", 60, "2001:db8:1::a")) // an empty answer removes nothing
+	answers[link2] = append(answers[link2], client("only an address", "", 60, "2001:db8:2::a"))
 	w.round(true, answers)
 	w.current = true
 }
@@ -125,7 +139,7 @@ func TestRoutesFollowLeases(t *testing.T) {
 		w := &world{leases: map[netip.Prefix]customer{}, interfaces: usual()[1:], kernel: map[netip.Prefix]Route{}}
 		w.rig = newRig(t, Config{}, w.interfaces)
 		rt.Repeat(map[string]func(*rapid.T){
-			"change": w.change, "another change": w.change, "flap": w.flap, "ask": w.ask, "restart": w.restart,
+			"change": w.change, "another change": w.change, "flap": w.flap, "notify": w.notify, "ask": w.ask, "restart": w.restart,
 			"save":         w.save,
 			"servers gone": func(*rapid.T) { w.current = false },
 			"flush":        func(*rapid.T) { clear(w.kernel); w.readKernel() },

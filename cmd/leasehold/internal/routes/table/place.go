@@ -1,102 +1,220 @@
 package table
 
 import (
+	"bytes"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
+	"time"
 )
 
-// shortestPrefix is the fewest bits that a delegated prefix can have. A wrong lease must not take over the default route.
-const shortestPrefix = 16
+const (
+	// shortestPrefix is the fewest bits that a delegated prefix can have. A wrong lease must not take over the default route.
+	shortestPrefix = 16
+	// sessionSlack is how much later than its first DHCP message an interface may be noticed.
+	sessionSlack = 5 * time.Second
+	causeBits    = 64
+)
 
-// place returns the route of a lease, or why it has none. It returns neither while the lease's interface is down or not there.
-func (t *Table) place(l *Lease) (r Route, why string) {
-	if l.adopted != nil {
-		r = *l.adopted
-		r.Metric = t.config.Metric
-		if i := t.byIndex[r.Index]; i == nil && t.installed[l.Prefix] != r || i != nil && !i.Up {
-			return Route{}, ""
+// placement is the route of a lease, or why it has none.
+type placement struct {
+	route  Route
+	why    string
+	unsure bool     // nothing shows that the customer has left its place
+	last   Route    // if unsure: the route that it had, also while that interface is down
+	causes [2]cause // after whose change it may be placed
+}
+
+// cause is the interface with a name, or the interfaces on a link. The zero cause is any interface.
+type cause struct {
+	name string
+	link netip.Prefix
+}
+
+func causeOf(a netip.Addr) cause { return cause{link: netip.PrefixFrom(a, causeBits).Masked()} }
+
+// wrong is the placement of a lease that must have no route.
+func wrong(c cause, format string, args ...any) placement {
+	return placement{why: fmt.Sprintf(format, args...), causes: [2]cause{c, c}}
+}
+
+// unsure is the placement of a lease whose place cannot be found.
+func unsure(c cause, format string, args ...any) placement {
+	x := wrong(c, format, args...)
+	x.unsure = true
+	return x
+}
+
+// place finds the route of a lease.
+func (t *Table) place(l *Lease) placement {
+	if r := l.adopted; r != nil {
+		if i := t.ports[r.Index]; i != nil && i.customer {
+			return t.routeOn(l, r.Via, i)
 		}
-		return r, ""
+		if have := t.installed[l.Prefix]; have.Via == r.Via && have.Index == r.Index {
+			return placement{route: have}
+		}
+		return placement{}
 	}
 	if !l.Prefix.Addr().IsGlobalUnicast() || l.Prefix.Addr().Is4In6() || l.Prefix.Bits() < shortestPrefix {
-		return r, "this is no prefix that can be delegated"
+		return wrong(causeOf(l.Link.Addr()), "this is no prefix that can be delegated")
 	}
-	via, i, why := t.nextHop(l)
-	switch link := t.links[l.Link]; {
-	case why != "" && link != nil && !link.present && link.further == nil && len(l.Levels) <= 1:
-		return r, ""
-	case why != "":
-		return r, why
-	case !via.IsLinkLocalUnicast() && !via.IsGlobalUnicast():
-		return r, fmt.Sprintf("its peer-address %v is no next hop", via)
-	case !i.Up:
-		return r, ""
-	}
-	return Route{Prefix: l.Prefix, Via: via, Index: i.Index, Metric: t.config.Metric}, ""
-}
-
-// nextHop finds the neighbour that a client is, or is behind: the peer-address in the level that this router's relay wrote.
-func (t *Table) nextHop(l *Lease) (via netip.Addr, _ *Interface, why string) {
 	if len(l.Levels) == 0 {
 		if !l.Address.IsValid() {
-			return via, nil, "the server has no relay data for it, and its client has no address (in Kea, set store-extended-info)"
+			return wrong(causeOf(l.Link.Addr()), "the server has no relay data for it, and its client has no address (in Kea, set store-extended-info)")
 		}
-		_, on := longest(t.onLink, t.onLengths, l.Address)
-		i, why := only(on, l.Address)
-		return l.Address, i, why
-	}
-	for _, level := range slices.Backward(l.Levels) {
-		if have := t.byAddress[level.Link]; len(have) > 0 {
-			return t.byLevel(level, have)
+		i, x := t.only(t.linkPorts(l.Address), l.Address)
+		if i == nil {
+			return x
 		}
+		return t.routeOn(l, l.Address, i)
 	}
-	inner := l.Levels[len(l.Levels)-1]
-	_, on := longest(t.onLink, t.onLengths, inner.Link)
-	link := t.links[l.Link]
-	if len(on) > 0 || link == nil || link.further == nil || len(l.Levels) == 1 { // such as by the other router of a pair, whose Interface-Ids are its own
-		i, why := only(on, inner.Link)
-		return inner.Peer, i, why
-	}
-	// This router's relay wrote no link-address, because the message came from a relay (RFC 8415 19.1.2).
-	for _, level := range slices.Backward(l.Levels[:len(l.Levels)-1]) {
-		if _, on := longest(t.onLink, t.onLengths, level.Peer); len(on) > 0 && len(t.byAddress[level.Peer]) == 0 {
-			return t.byLevel(level, on)
+	own := t.ownLevel(l.Levels)
+	inner := clientLink(l.Levels[own+1:])
+	i, x := t.byLevel(l.Levels[own], inner)
+	if i == nil {
+		if len(l.Levels) > 1 && x.causes[0].name == "" { // any new address may show that another level is this router's
+			x.causes = [2]cause{}
 		}
+		return x
 	}
-	if i := t.byName[link.further.Interface]; i != nil {
-		return l.Levels[len(l.Levels)-2].Peer, i, ""
+	if f, ok := t.further.Lookup(inner); inner.IsValid() && !i.isOn(inner) && (!ok || f.Interface != "" && t.named(f.Interface) != i) {
+		return unsure(cause{name: i.Name}, "a relay behind %s names the link-address %v, which is neither on that interface nor in further_links for it", i.Name, inner)
 	}
-	return via, nil, fmt.Sprintf("its relay data does not say which interface leads to %v: name one that exists in further_links", l.Link)
+	return t.routeOn(l, l.Levels[own].Peer, i)
 }
 
-// byLevel chooses among the interfaces that fit a level of this router's relay. Its Interface-Id may be a number from before a restart, so
-// it counts only if the configuration says what it means.
-func (t *Table) byLevel(level Level, fit []*Interface) (via netip.Addr, _ *Interface, why string) {
+// ownLevel returns which level of relay data this router's relay, or its partner's, may have written. A customer can write any level
+// inside that, and the customers of other routers can write what looks like this router's. So it is the outermost level, except for those
+// of relays that this router sends to: these have its address as their peer, or are configured.
+func (t *Table) ownLevel(levels []Level) (own int) {
+	for ; own < len(levels)-1 && len(t.byAddress[levels[own].Link]) == 0; own++ {
+		if own >= t.config.Upstream && len(t.own[levels[own].Peer]) == 0 {
+			break
+		}
+	}
+	return own
+}
+
+// byLevel returns the interface that a message came in by, or nil and why. inner is the link-address of a relay behind this router's, if
+// there is one. An Interface-Id may be a number from before a restart, so it counts only if the configuration says what it means.
+func (t *Table) byLevel(level Level, inner netip.Addr) (*port, placement) {
+	at, fit := level.Link, t.byAddress[level.Link]
+	partners := len(fit) == 0
+	if !at.IsGlobalUnicast() && inner.IsValid() { // the message came from a relay (RFC 8415 19.1.2)
+		f, _ := t.further.Lookup(inner)
+		if at, partners = level.Peer, false; len(t.linkPorts(at)) == 0 {
+			if i := t.named(f.Interface); i != nil {
+				return i, placement{}
+			}
+			return nil, unsure(cause{}, "its relay data does not say which interface leads to %v: name one that exists in further_links", inner)
+		}
+	}
+	if len(fit) == 0 {
+		fit = t.linkPorts(at)
+	}
 	name := t.config.IDs[string(level.ID)]
 	if name == "" && t.config.IDsAreNames {
 		name = string(level.ID)
 	}
-	if name != "" {
-		if i := t.byName[name]; i != nil && slices.ContainsFunc(i.Addresses, func(a netip.Prefix) bool { return a.Addr() == level.Link || a.Contains(level.Peer) }) {
-			return level.Peer, i, ""
-		}
-		return via, nil, fmt.Sprintf("its Interface-Id means interface %q, which is not there or does not have link-address %v", name, level.Link)
+	switch i := t.named(name); {
+	case i != nil && i.isOn(at):
+		return i, placement{}
+	case name != "" && i == nil && partners: // the other router of a pair may have other Interface-Ids
+		return nil, unsure(cause{name: name}, "its Interface-Id means interface %q, which is not there", name)
+	case name != "" && i == nil:
+		return nil, wrong(cause{name: name}, "its Interface-Id means interface %q, which is not there", name)
+	case name != "" && (!partners || len(fit) != 1 || len(i.Addresses) == 0):
+		return nil, unsure(cause{name: name}, "its Interface-Id means interface %q, which is not on the link of %v", name, at)
 	}
-	i, why := only(fit, level.Link)
-	if i != nil && t.fixed[i.Name] {
-		return via, nil, fmt.Sprintf("its Interface-Id (%x) is not in interface_ids.fixed", level.ID)
+	i, x := t.only(fit, at)
+	if i != nil && name == "" && t.fixed[i.Name] {
+		return nil, unsure(causeOf(at), "its Interface-Id (%x) is not in interface_ids.fixed", level.ID)
 	}
-	return level.Peer, i, why
+	return i, x
 }
 
-// only returns the one interface that is on the link of an address.
-func only(on []*Interface, a netip.Addr) (_ *Interface, why string) {
-	switch len(on) {
-	case 0:
-		return nil, fmt.Sprintf("no interface is on the link of %v", a)
-	case 1:
-		return on[0], ""
-	}
-	return nil, fmt.Sprintf("%s and %s are both on the link of %v, and no Interface-Id says which is meant (see interface_ids)", on[0].Name, on[1].Name, a)
+// linkPorts returns the customers' interfaces that are on the link of an address.
+func (t *Table) linkPorts(a netip.Addr) ports {
+	_, on := longest(t.onLink, t.onLengths, a)
+	return on
 }
+
+func (p *port) isOn(a netip.Addr) bool {
+	return slices.ContainsFunc(p.Addresses, func(link netip.Prefix) bool { return link.Contains(a) })
+}
+
+// only returns the one interface that is on the link of an address, or nil and why.
+func (t *Table) only(on ports, a netip.Addr) (*port, placement) {
+	const advice = "on the link of %v, and no Interface-Id says which is meant (see interface_ids)"
+	if len(on) > 2 {
+		return nil, unsure(causeOf(a), "several interfaces are "+advice, a)
+	}
+	switch indexes := slices.Sorted(maps.Keys(on)); len(indexes) {
+	case 1:
+		return t.ports[indexes[0]], placement{}
+	case 2:
+		return nil, unsure(causeOf(a), "%s and %s are both "+advice, t.ports[indexes[0]].Name, t.ports[indexes[1]].Name, a)
+	}
+	return nil, unsure(causeOf(a), "no interface is on the link of %v", a)
+}
+
+// routeOn returns the route of a lease to a next hop, unless that would send its packets to somebody else.
+func (t *Table) routeOn(l *Lease, via netip.Addr, i *port) placement {
+	c := cause{name: i.Name}
+	switch {
+	case !via.IsLinkLocalUnicast() && !via.IsGlobalUnicast():
+		return wrong(c, "its peer-address %v is no next hop", via)
+	case !i.Up:
+		return wrong(c, "its interface %s is down", i.Name)
+	// A point-to-point interface has no neighbour discovery: whoever is at the other end gets the packets.
+	case i.Session && len(i.Peers) == 0:
+		return wrong(c, "the kernel has no link-local peer address for %s, so the session may be another customer's", i.Name)
+	case len(i.Peers) > 0 && !slices.Contains(i.Peers, via):
+		return wrong(c, "the peer of %s is %v, not %v", i.Name, i.Peers[0], via)
+	case i.Session && len(t.byPeer[via]) > 1 && l.adopted == nil && l.before(i.Appeared.Add(-sessionSlack)):
+		return wrong(c, "the session of %s is newer than the lease, and several sessions have the peer %v", i.Name, via)
+	}
+	for link := range overlapping(&t.linkTree, l.Prefix) {
+		if _, own := t.ownLinks[link][i.Index]; !own {
+			return wrong(c, "it overlaps %v, the link of another interface", link)
+		}
+	}
+	if n := slices.IndexFunc(t.servers, l.Prefix.Contains); n >= 0 {
+		return wrong(c, "it contains the address of the server %v", t.servers[n])
+	}
+	return placement{route: Route{Prefix: l.Prefix, Via: via, Index: i.Index, Metric: t.config.Metric}, causes: [2]cause{c, c}}
+}
+
+// before reports whether the last transaction of a lease may have been before a time. Nothing is before the zero time.
+func (l *Lease) before(t time.Time) bool {
+	return t.After(time.Time{}) && (l.Overdue || l.Until.Add(-time.Duration(l.Lifetime)*time.Second).Before(t))
+}
+
+// hasMoved reports whether a lease shows that the route of the lease before it is wrong. Relay data from behind the router's relay that
+// cannot be placed shows nothing: anybody can send it, also with another customer's DUID.
+func (t *Table) hasMoved(old, l *Lease) bool {
+	switch {
+	case l.adopted != nil:
+		return false
+	case old.adopted == nil && !bytes.Equal(old.DUID, l.DUID):
+		return true
+	case len(l.Levels) == 0:
+		return l.Address != old.Address && (old.adopted == nil || l.Address != old.adopted.Via)
+	}
+	own := t.ownLevel(l.Levels)
+	now := l.Levels[own]
+	switch {
+	case clientLink(l.Levels[own+1:]).IsValid() && t.place(l).unsure:
+		return false
+	case old.adopted != nil:
+		return now.Peer != old.adopted.Via
+	case len(old.Levels) == 0:
+		return true
+	}
+	was := old.Levels[t.ownLevel(old.Levels)]
+	return now.Peer != was.Peer || causeOf(now.Link) != causeOf(was.Link) || now.Link == was.Link && t.hasIDs() && !bytes.Equal(now.ID, was.ID)
+}
+
+func (t *Table) hasIDs() bool { return t.config.IDsAreNames || len(t.config.IDs) > 0 }

@@ -1,20 +1,22 @@
 package table
 
 import (
+	"cmp"
 	"maps"
 	"net/netip"
 	"slices"
 )
 
-// Unplaced is a lease that has no route, and why.
-type Unplaced struct {
+// Problem is a lease that has no route, or whose route stays only because nothing shows that it is wrong.
+type Problem struct {
 	Prefix netip.Prefix
+	Kept   Route // zero if it has none
 	Reason string
 }
 
 // SetRoutes replaces what the table knows of its routes in the kernel.
 func (t *Table) SetRoutes(routes []Route) {
-	t.installed, t.surplus = make(map[netip.Prefix]Route, len(routes)), nil
+	t.installed, t.routesOn, t.surplus = make(map[netip.Prefix]Route, len(routes)), sets[int, netip.Prefix]{}, nil
 	for _, r := range routes {
 		if other, twice := t.installed[r.Prefix]; twice {
 			if other.Metric == t.config.Metric {
@@ -22,9 +24,39 @@ func (t *Table) SetRoutes(routes []Route) {
 			}
 			t.surplus = append(t.surplus, other)
 		}
-		t.installed[r.Prefix] = r
+		t.setInstalled(r.Prefix, r)
 	}
 	t.reconsider()
+}
+
+// setInstalled notes the kernel's route for a prefix; the zero Route for none.
+func (t *Table) setInstalled(p netip.Prefix, r Route) {
+	t.routesOn.change(t.installed[p].Index, p, false)
+	if delete(t.installed, p); r != (Route{}) {
+		t.installed[p] = r
+		t.routesOn.change(r.Index, p, true)
+	}
+}
+
+// forgetRoutes notes that the kernel has dropped the routes of an interface, which it may do without a notification.
+func (t *Table) forgetRoutes(index int) {
+	for p := range t.routesOn[index] {
+		t.setInstalled(p, Route{})
+		t.dirty[p] = struct{}{}
+	}
+}
+
+// reconsiderOn makes the next Plan look at the routes of some interfaces.
+func (t *Table) reconsiderOn(interfaces ports) {
+	for index := range interfaces {
+		maps.Copy(t.dirty, t.routesOn[index])
+	}
+}
+
+// wake makes the next Plan look at the leases that have a problem with this cause.
+func (t *Table) wake(c cause) {
+	maps.Copy(t.dirty, t.waiting[c])
+	delete(t.waiting, c)
 }
 
 // reconsider makes the next Plan look at every prefix.
@@ -40,9 +72,9 @@ func (t *Table) reconsider() {
 	}
 }
 
-// Plan returns the changes that make the kernel's routes right, and the leases that cannot be placed, unless it has returned those before.
-// It assumes that the changes are made: see Refused.
-func (t *Table) Plan() (changes []Change, unplaced []Unplaced) {
+// Plan returns the changes that make the kernel's routes right, and the problems that it has not returned before. It assumes that the
+// changes are made: see Refused.
+func (t *Table) Plan() (changes []Change, problems []Problem) {
 	for _, r := range t.surplus {
 		changes = append(changes, Change{Old: r})
 	}
@@ -50,32 +82,70 @@ func (t *Table) Plan() (changes []Change, unplaced []Unplaced) {
 	prefixes := slices.AppendSeq(make([]netip.Prefix, 0, len(t.dirty)), maps.Keys(t.dirty))
 	slices.SortFunc(prefixes, netip.Prefix.Compare)
 	for i, p := range prefixes {
-		var want Route
-		var why string
-		if l := t.leases[p]; l != nil {
-			want, why = t.place(l)
+		x := t.decide(p)
+		if t.noteProblem(p, x) {
+			problems = append(problems, Problem{p, x.route, x.why})
 		}
-		if why == "" {
-			delete(t.unplaced, p)
-		} else if why != t.unplaced[p] {
-			t.unplaced[p], unplaced = why, append(unplaced, Unplaced{p, why})
-		}
+		want := x.route
 		if want == (Route{}) && slices.Contains(t.config.Unreachable, p) {
 			want = Route{Prefix: p, Metric: t.config.Metric}
 		}
 		delete(t.refused, p)
 		switch have := t.installed[p]; {
 		case want == have:
+			continue
 		case want == Route{}:
 			removals = append(removals, Change{Old: have})
-			delete(t.installed, p)
 		default:
 			changes = append(slices.Grow(changes, len(prefixes)-i), Change{Old: have, New: want}) // grows once
-			t.installed[p] = want
 		}
+		t.setInstalled(p, want)
 	}
-	t.surplus, t.dirty = nil, map[netip.Prefix]struct{}{}
-	return append(changes, removals...), unplaced // a prefix that was divided or joined is never without a route
+	t.surplus, t.dirty, t.moved = nil, map[netip.Prefix]struct{}{}, map[netip.Prefix]bool{}
+	return append(changes, removals...), problems // a prefix that was divided or joined is never without a route
+}
+
+// decide returns the route that a prefix should have. A lease that can no longer be placed keeps its route, unless its customer has moved.
+func (t *Table) decide(p netip.Prefix) placement {
+	l := t.leases[p]
+	if l == nil {
+		return placement{}
+	}
+	x := t.place(l)
+	last := cmp.Or(t.problems[p].last, t.installed[p])
+	if i := t.ports[last.Index]; x.unsure && !t.moved[p] && i != nil && i.customer {
+		x.last, x.causes[1] = Route{Prefix: p, Via: last.Via, Index: last.Index, Metric: t.config.Metric}, cause{name: i.Name}
+		x.route = t.routeOn(l, last.Via, i).route
+	}
+	if x.why == "" && x.route != (Route{}) {
+		x.why = t.doubts[p].why
+	}
+	return x
+}
+
+// noteProblem stores what decide has returned, and reports whether that is a new problem.
+func (t *Table) noteProblem(p netip.Prefix, x placement) bool {
+	old, had := t.problems[p]
+	if had {
+		t.indexProblem(p, old, false)
+	}
+	if delete(t.problems, p); x.why == "" {
+		return false
+	}
+	t.problems[p] = x
+	t.indexProblem(p, x, true)
+	return x.why != old.why || x.route != old.route
+}
+
+func (t *Table) indexProblem(p netip.Prefix, x placement, add bool) {
+	if x.route != (Route{}) && add {
+		t.kept++
+	} else if x.route != (Route{}) {
+		t.kept--
+	}
+	for _, c := range x.causes {
+		t.waiting.change(c, p, add)
+	}
 }
 
 // Refused notes that the kernel has refused a change of the last Plan. If the old route is still there, the next Plan removes it: it leads
@@ -86,15 +156,18 @@ func (t *Table) Refused(c Change, why error) {
 		return
 	}
 	t.refused[c.New.Prefix] = why.Error()
-	delete(t.installed, c.New.Prefix)
+	t.setInstalled(c.New.Prefix, Route{})
 	if c.Old != (Route{}) && (c.Old.Via != c.New.Via || c.Old.Index != c.New.Index) {
 		t.surplus = append(t.surplus, c.Old)
 	}
 }
 
-// Counts returns how many routes are installed, how many leases cannot be placed, and how many changes the kernel has refused.
-func (t *Table) Counts() (installed, unplaced, refused int) {
-	return len(t.installed), len(t.unplaced), len(t.refused)
+// Counts has the numbers of routes, of problems without and with a route, and of changes that the kernel has refused.
+type Counts struct{ Installed, Unplaced, Kept, Refused int }
+
+// Counts returns the numbers after the last Plan.
+func (t *Table) Counts() Counts {
+	return Counts{len(t.installed), len(t.problems) - t.kept, t.kept, len(t.refused)}
 }
 
 // Through returns the installed routes whose next hop is one of hops.

@@ -4,22 +4,25 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+
+	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
 // A round asks for each link once. Leases that its answers do not have are removed only at its end, so that the route of a customer who has
-// moved to another link changes in one step.
+// moved to another link changes in one step. evidence.go decides whether such a lease has ended.
 
 // BeginRound returns the links to ask for, each with the address to ask by. Those that a broken round has left out come first.
 func (t *Table) BeginRound() []netip.Prefix {
 	t.round++
 	clear(t.unread)
+	t.newLinks = nil
 	used := map[netip.Prefix]bool{}
 	for _, l := range t.leases {
 		used[l.Link] = true
 	}
 	var out []netip.Prefix
 	for p, l := range t.links {
-		if l.listed = true; l.present || l.further != nil || used[p] {
+		if l.interfaces > 0 || l.further || used[p] {
 			out = append(out, netip.PrefixFrom(l.address, p.Bits()))
 		} else {
 			delete(t.links, p)
@@ -32,20 +35,61 @@ func (t *Table) BeginRound() []netip.Prefix {
 }
 
 // Asking notes that this round has come to a link.
-func (t *Table) Asking(link netip.Prefix) { t.links[link.Masked()].asked = t.round }
+func (t *Table) Asking(link netip.Prefix) {
+	l := t.links[link.Masked()]
+	l.asked, l.shown, t.previous = t.round, evidence{}, Lease{}
+}
 
 // Answered notes that Apply has had all clients of a link of this round. It is not called for a link that the server does not know.
 func (t *Table) Answered(link netip.Prefix) { t.links[link.Masked()].answered = t.round }
 
-// EndRound removes the leases that the complete answers of this round did not have. complete says that a link was answered, and no query has failed.
+// EndRound removes the leases that the answers of this round show to have ended. The other missing ones become problems. complete says
+// that a link was answered, and no query has failed.
 func (t *Table) EndRound(complete bool) {
-	for _, p := range t.Missing(complete) {
-		t.remove(p)
+	for p, links := range t.missing(complete) {
+		d := t.doubts[p]
+		if d.why = t.whyKept(t.leases[p], links); d.why != "" && !d.ended {
+			t.doubts[p], t.dirty[p] = d, struct{}{}
+		} else if d.older != nil && d.older.round == t.round {
+			t.put(d.older)
+		} else {
+			t.remove(p)
+		}
 	}
 }
 
-// Missing returns the prefixes that EndRound would remove.
-func (t *Table) Missing(complete bool) (missing []netip.Prefix) {
+// Missing returns the links whose answers lack leases, or have older ones, each with the address to ask by. The value is the oldest
+// Transaction of these leases. Ask for the changes since then, and give them to ApplyChange before EndRound.
+func (t *Table) Missing(complete bool) map[netip.Prefix]uint32 {
+	out := map[netip.Prefix]uint32{}
+	for p, links := range t.missing(complete) {
+		for _, link := range links {
+			link = netip.PrefixFrom(t.links[link].address, link.Bits())
+			if since, ok := out[link]; !ok || t.leases[p].Transaction < since {
+				out[link] = t.leases[p].Transaction
+			}
+		}
+	}
+	return out
+}
+
+// ApplyChange takes a client that has changed since a time of Missing. What it says about a missing lease is newer than that lease.
+func (t *Table) ApplyChange(c *requestor.Client) {
+	for _, reported := range c.Prefixes {
+		p := reported.Prefix.Masked()
+		l, d := t.leases[p], t.doubts[p]
+		if l == nil || l.round == t.round || !c.HasBaseTime {
+			continue
+		}
+		if reported.Valid == 0 && (l.adopted != nil || string(l.DUID) == string(c.DUID)) || reported.Valid > 0 && !isOlder(c, l, netip.Prefix{}) {
+			d.ended = true
+			t.doubts[p] = d
+		}
+	}
+}
+
+// missing returns the leases that this round has not confirmed, each with the answered links that should have had it.
+func (t *Table) missing(complete bool) map[netip.Prefix][]netip.Prefix {
 	if t.unread[""] {
 		return nil
 	}
@@ -56,16 +100,33 @@ func (t *Table) Missing(complete bool) (missing []netip.Prefix) {
 		open[f.Interface] = open[f.Interface] || !answered(f.Prefix.Masked())
 	}
 	complete = complete && len(t.unread) == 0 && !open[""]
+	out := map[netip.Prefix][]netip.Prefix{}
 	for p, l := range t.leases {
-		gone := l.round != t.round && answered(l.Link) && !t.unread[string(l.DUID)]
-		if l.adopted != nil {
-			i := t.byIndex[l.adopted.Index]
-			gone = complete && l.round != t.round &&
-				(i == nil || !open[i.Name] && slices.ContainsFunc(i.Addresses, func(a netip.Prefix) bool { return answered(linkOf(a).Masked()) }))
-		}
-		if gone {
-			missing = append(missing, p)
+		switch {
+		case l.round == t.round:
+		case l.adopted == nil && answered(l.Link) && !t.unread[string(l.DUID)]:
+			out[p] = []netip.Prefix{l.Link}
+		case l.adopted != nil && complete:
+			i := t.ports[l.adopted.Index]
+			if i == nil || !i.customer {
+				out[p] = nil
+			} else if links := slices.DeleteFunc(t.linksBehind(i), func(p netip.Prefix) bool { return !answered(p) }); len(links) > 0 && !open[i.Name] {
+				out[p] = links
+			}
 		}
 	}
-	return missing
+	return out
+}
+
+// linksBehind returns the links of an interface, and the further links that are configured for it.
+func (t *Table) linksBehind(i *port) (links []netip.Prefix) {
+	for _, a := range i.Addresses {
+		links = append(links, linkOf(a).Masked())
+	}
+	for _, f := range t.config.Further {
+		if f.Interface == "" || f.Interface == i.Name {
+			links = append(links, f.Prefix.Masked())
+		}
+	}
+	return links
 }

@@ -1,13 +1,17 @@
 package table
 
-import "net/netip"
+import (
+	"net/netip"
+	"time"
+)
 
 // Route is a route of the kernel. The zero Route is none.
 type Route struct {
-	Prefix netip.Prefix
-	Via    netip.Addr // the next hop, without a zone; zero in an unreachable route
-	Index  int        // of the interface; 0 in an unreachable route
-	Metric uint32
+	Prefix  netip.Prefix
+	Via     netip.Addr // the next hop, without a zone; zero in an unreachable route
+	Index   int        // of the interface; 0 in an unreachable route
+	Metric  uint32
+	Altered bool // another program has given it further next hops, an expiry or the like
 }
 
 // Change makes one route out of another. Without Old it adds a route, and without New it removes one.
@@ -19,6 +23,20 @@ type Interface struct {
 	Name      string
 	Up        bool           // administratively; it takes routes then, also without a carrier
 	Addresses []netip.Prefix // its global IPv6 addresses, tentative ones too, each with the length of its on-link prefix
+	Peers     []netip.Addr   // the link-local addresses of the other end of a point-to-point interface
+	Session   bool           // it belongs to one session, as those of PPP do, so its name goes from customer to customer
+	Parent    int            // if it is a virtual router's (VRRP): the index of the interface below it
+	Appeared  time.Time      // zero if it was there before the command
+}
+
+// Update is what has changed in the kernel.
+type Update struct {
+	All        bool        // Interfaces has every interface, not only those that have changed
+	Interfaces []Interface // that are new, or have changed
+	Removed    []int       // indexes of interfaces
+	WentDown   []int       // indexes of interfaces that have lost their routes; they may be up again
+	Deleted    []Route     // by the kernel or another program
+	ReadRoutes bool        // routes have changed in another way: call SetRoutes
 }
 
 // NextHop is a neighbour of the router.

@@ -2,13 +2,17 @@ package table
 
 import (
 	"net/netip"
+	"slices"
 	"time"
+
+	"github.com/gaissmai/bart"
 )
 
 // Config is what the operator says about the router.
 type Config struct {
 	Interfaces  []string          // patterns of path.Match: the interfaces that customers may be behind
 	Further     []FurtherLink     // links behind further relays
+	Upstream    int               // how many relays there may be between this router and the DHCP server
 	IDsAreNames bool              // the relay's Interface-Id is the interface's name
 	IDs         map[string]string // names of interfaces, by the octets of Interface-Ids that never change
 	Unreachable []netip.Prefix    // pools that get an unreachable route
@@ -18,7 +22,7 @@ type Config struct {
 // FurtherLink is a link whose relay forwards to this router's relay.
 type FurtherLink struct {
 	Prefix    netip.Prefix
-	Interface string // that the relay is behind; needed only if this router's relay writes no link-address
+	Interface string // that the relay is behind; "": any
 }
 
 // Lease is a delegated prefix, and where its client is. The state file has it as JSON.
@@ -37,6 +41,9 @@ type Lease struct {
 	// then without a transaction: it cannot learn whether the client has renewed.
 	Lifetime uint32 `json:"lifetime,omitempty"`
 	Overdue  bool   `json:"overdue,omitempty"`
+
+	// Transaction is when the client last spoke to its DHCP server, as a base time by the leasequery server's clock; 0 if that sends none.
+	Transaction uint32 `json:"transaction,omitempty"`
 
 	round   uint32 // in which it was last reported
 	adopted *Route // the kernel had this route at the start, and no server has reported its lease yet
@@ -59,49 +66,81 @@ func (l *Lease) end() time.Time {
 
 // Table has the leases of a router's customers, its interfaces, and the routes that its kernel has. It is not safe for concurrent use.
 type Table struct {
-	config Config
-	fixed  map[string]bool // the interfaces of Config.IDs
+	config  Config
+	fixed   map[string]bool // the interfaces of Config.IDs
+	further bart.Table[FurtherLink]
+	servers []netip.Addr
+
+	// interfaces.go
+	reported  map[int]*Interface
+	byName    map[string]int
+	virtual   sets[int, int] // the interfaces of virtual routers, by parent
+	ports     map[int]*port
+	byAddress sets[netip.Addr, int]   // customers' interfaces
+	onLink    sets[netip.Prefix, int] // likewise
+	onLengths []int                   // of the keys of onLink, the longest first
+	lostOn    sets[netip.Prefix, int] // by the links of port.lost
+	byPeer    sets[netip.Addr, int]
+	own       sets[netip.Addr, int]   // all interfaces
+	ownLinks  sets[netip.Prefix, int] // likewise
+	linkTree  bart.Lite               // the keys of ownLinks
 
 	// links.go
-	interfaces []Interface
-	wentDown   map[string]bool // interfaces that have had no address since then
-	links      map[netip.Prefix]*link
-	lengths    []int // of the links' prefixes, the longest first
-	byAddress  map[netip.Addr][]*Interface
-	byName     map[string]*Interface
-	byIndex    map[int]*Interface
-	onLink     map[netip.Prefix][]*Interface
-	onLengths  []int // of the keys of onLink, the longest first
+	links    map[netip.Prefix]*link
+	lengths  []int // of the links' prefixes, the longest first
+	newLinks []netip.Prefix
 
-	// leases.go, round.go
-	leases   map[netip.Prefix]*Lease
-	through  map[netip.Addr][]netip.Prefix // the prefixes of each Lease.Address
-	firstEnd time.Time                     // no lease ends earlier; zero: there is none
-	round    uint32
-	unread   map[string]bool // DUIDs of clients that this round could not read; "": any
-	version  uint64
-	overdue  int // leases
+	// leases.go
+	leases    map[netip.Prefix]*Lease
+	leaseTree bart.Lite                     // the keys of leases
+	through   map[netip.Addr][]netip.Prefix // the prefixes of each Lease.Address
+	previous  Lease                         // what locate has returned last
+	firstEnd  time.Time                     // no lease ends earlier; zero: there is none
+	version   uint64
+	overdue   int // leases
+
+	// round.go
+	round  uint32
+	unread map[string]bool // DUIDs of clients that this round could not read; "": any
+	doubts map[netip.Prefix]doubt
 
 	// plan.go
 	installed map[netip.Prefix]Route
-	surplus   []Route // the kernel has another of our routes for their prefixes
+	routesOn  sets[int, netip.Prefix] // the keys of installed, by interface
+	surplus   []Route                 // the kernel has another of our routes for their prefixes
 	dirty     map[netip.Prefix]struct{}
-	unplaced  map[netip.Prefix]string
+	moved     map[netip.Prefix]bool // since the last Plan, the prefix has got another customer, or its customer another place
+	problems  map[netip.Prefix]placement
+	kept      int // problems that have a route
+	waiting   sets[cause, netip.Prefix]
 	refused   map[netip.Prefix]string
 }
 
 // New returns a table without leases and interfaces.
 func New(c Config) *Table {
 	t := &Table{
-		config: c, fixed: map[string]bool{}, links: map[netip.Prefix]*link{}, leases: map[netip.Prefix]*Lease{},
-		through: map[netip.Addr][]netip.Prefix{}, unread: map[string]bool{}, installed: map[netip.Prefix]Route{},
-		dirty: map[netip.Prefix]struct{}{}, unplaced: map[netip.Prefix]string{}, refused: map[netip.Prefix]string{},
+		config: c, fixed: map[string]bool{}, reported: map[int]*Interface{}, byName: map[string]int{}, virtual: sets[int, int]{}, ports: map[int]*port{},
+		byAddress: sets[netip.Addr, int]{}, onLink: sets[netip.Prefix, int]{}, lostOn: sets[netip.Prefix, int]{}, byPeer: sets[netip.Addr, int]{},
+		own: sets[netip.Addr, int]{}, ownLinks: sets[netip.Prefix, int]{}, links: map[netip.Prefix]*link{}, leases: map[netip.Prefix]*Lease{},
+		through: map[netip.Addr][]netip.Prefix{}, unread: map[string]bool{}, doubts: map[netip.Prefix]doubt{}, installed: map[netip.Prefix]Route{},
+		routesOn: sets[int, netip.Prefix]{}, dirty: map[netip.Prefix]struct{}{}, moved: map[netip.Prefix]bool{}, problems: map[netip.Prefix]placement{},
+		waiting: sets[cause, netip.Prefix]{}, refused: map[netip.Prefix]string{},
 	}
 	for _, name := range c.IDs {
 		t.fixed[name] = true
 	}
 	for _, f := range c.Further {
-		t.addLink(f.Prefix).further = &f
+		t.addLink(f.Prefix).further = true
+		t.further.Insert(f.Prefix.Masked(), f)
 	}
+	t.reconsider()
 	return t
+}
+
+// AddServer notes the address of a leasequery server. No prefix that contains it gets a route.
+func (t *Table) AddServer(a netip.Addr) {
+	if a = a.WithZone(""); a.Is6() && !slices.Contains(t.servers, a) {
+		t.servers = append(t.servers, a)
+		t.reconsider()
+	}
 }

@@ -69,6 +69,8 @@ func newRig(t *testing.T, c Config, interfaces []Interface) rig {
 	return r
 }
 
+func (r rig) SetInterfaces(all []Interface) { r.Update(Update{All: true, Interfaces: all}) }
+
 func (r rig) apply(asked string, clients ...*requestor.Client) {
 	link, _ := netip.ParsePrefix(asked) // zero for a subscription
 	for _, c := range clients {
@@ -80,6 +82,7 @@ func (r rig) apply(asked string, clients ...*requestor.Client) {
 func (r rig) round(complete bool, answers map[string][]*requestor.Client) {
 	for _, link := range r.BeginRound() {
 		if clients, ok := answers[link.Masked().String()]; ok {
+			r.Asking(link)
 			r.apply(link.Masked().String(), clients...)
 			r.Answered(link)
 		}
@@ -100,7 +103,11 @@ func (r rig) plan() (lines []string) {
 		}
 	}
 	for _, u := range unplaced {
-		lines = append(lines, "unplaced: "+u.Reason)
+		if u.Kept == (Route{}) {
+			lines = append(lines, "unplaced: "+u.Reason)
+		} else {
+			lines = append(lines, "kept: "+u.Reason)
+		}
 	}
 	return lines
 }
@@ -136,6 +143,14 @@ func TestPlace(t *testing.T) {
 		{"by the client's address", Config{}, usual(), []string{"2001:db8:2::a"}, "2001:db8:2::a 3"},
 		{"without relay data or address", Config{}, usual(), nil, "store-extended-info"},
 		{"another router's link", Config{}, usual(), []string{"2001:db8:9::1 fe80::a"}, "no interface is on the link of 2001:db8:9::1"},
+		{"a customer names another interface", Config{}, usual(), []string{"2001:db8:1::1 fe80::a", "2001:db8:2::1 fe80::b"}, "neither on that interface"},
+		{"a customer names a further link", further("cust2"), usual(), []string{"2001:db8:1::1 fe80::a", "2001:db8:3::1 fe80::b"}, "neither on that interface"},
+		{"a customer names its own link", Config{}, usual(), []string{"2001:db8:1::1 fe80::a", "2001:db8:1::1 fe80::b"}, "fe80::a 2"},
+		{"another router's customer names this router", Config{}, usual(), []string{"2001:db8:9::1 fe80::a", "2001:db8:1::1 fe80::b"}, "no interface is on"},
+		{"two relays before this router's", Config{Upstream: 2}, usual(), []string{":: 2001:db8:fe::1", ":: fe80::7", "2001:db8:1::1 fe80::a"}, "fe80::a 2"},
+		{"an LDRA", Config{}, usual(), []string{"2001:db8:1::1 fe80::a", ":: fe80::a port"}, "fe80::a 2"},
+		{"a shared address, by the partner", Config{IDsAreNames: true}, shared, []string{"2001:db8:1::2 fe80::a cust2"}, "fe80::a 3"},
+		{"the partner names an interface that comes later", Config{IDsAreNames: true}, shared[:1], []string{"2001:db8:1::2 fe80::a cust2"}, "not there"},
 		{"no peer", Config{}, usual(), []string{"2001:db8:1::1 ::"}, "is no next hop"},
 		{"a shared address", Config{}, shared, []string{"2001:db8:1::1 fe80::a b"}, "cust1 and cust2 are both"},
 		{"a shared address, fixed", fixed, shared, []string{"2001:db8:1::1 fe80::a b"}, "fe80::a 3"},
@@ -157,6 +172,26 @@ func TestWrongPrefixesGetNoRoute(t *testing.T) {
 		r.apply(link1, client("a", p, 60, "2001:db8:1::1 fe80::a"))
 		r.want(p, "unplaced: this is no prefix that can be delegated")
 	}
+}
+
+func TestPrefixesThatCoverTheRouterGetNoRoute(t *testing.T) {
+	for p, want := range map[string]string{
+		"2001:db8:2::/65":   "unplaced: it overlaps 2001:db8:2::/64, the link of another interface",
+		"2001:db8:ff::/48":  "unplaced: it overlaps 2001:db8:ff::/64, the link of another interface",
+		"2001:db8:547::/48": "unplaced: it contains the address of the server 2001:db8:547::1",
+		"2001:db8:1::/48":   "add 2001:db8:1::/48 fe80::a 2", // RFC 6603
+	} {
+		r := newRig(t, Config{}, usual())
+		r.AddServer(netip.MustParseAddr("2001:db8:547::1"))
+		r.apply(link1, client("a", p, 60, "2001:db8:1::1 fe80::a"))
+		r.want(p, want)
+	}
+}
+
+func TestClientInSeveralMessages(t *testing.T) {
+	r := newRig(t, Config{}, usual())
+	r.apply(link1, client("a", p1, 60, "2001:db8:1::a"), client("a", p2, 60))
+	r.want("only the first has the address", "add "+p1+" 2001:db8:1::a 2", "add "+p2+" 2001:db8:1::a 2")
 }
 
 func TestChanges(t *testing.T) {
@@ -206,7 +241,7 @@ func TestLinksDownAndUp(t *testing.T) {
 	r.SetRoutes(nil)
 	r.SetInterfaces(nil)
 	r.round(true, nil)
-	r.want("no interface")
+	r.want("no interface", "unplaced: no interface is on the link of 2001:db8:1::1")
 	r.SetInterfaces([]Interface{iface(7, "cust1", "2001:db8:1::1/64")})
 	r.want("numbered anew", "add "+p1+" fe80::a 7")
 	r.SetInterfaces([]Interface{iface(7, "cust1"), iface(8, "cust2", "2001:db8:1::1/64")})

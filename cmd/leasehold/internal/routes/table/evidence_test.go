@@ -1,0 +1,59 @@
+package table
+
+import (
+	"testing"
+
+	"github.com/leasehold/leasehold/protocol/requestor"
+)
+
+// spoke dates a client: its last transaction was so many seconds before the answer.
+func spoke(ago uint32, c *requestor.Client) *requestor.Client {
+	c.HasBaseTime, c.BaseTime, c.LastTransaction = true, 1_000_000, ago
+	return c
+}
+
+func TestOnlyNewerEvidenceRemoves(t *testing.T) {
+	const toA, toB = "2001:db8:1::1 fe80::a", "2001:db8:1::1 fe80::b"
+	older, newer := spoke(11, client("x", "", 60, toB)), spoke(9, client("x", "", 60, toB))
+	former := spoke(11, client("b", p1, 60, toB))
+	for name, c := range map[string]struct {
+		answer, changes []*requestor.Client
+		want            []string
+	}{
+		"an empty answer":                  {want: []string{"kept: " + whyEmpty}},
+		"an old answer":                    {answer: []*requestor.Client{older}, want: []string{"kept: " + whyOlder}},
+		"a newer answer":                   {answer: []*requestor.Client{older, newer}, want: []string{"remove " + p1}},
+		"the DHCP server's own answer":     {answer: []*requestor.Client{client("x", "", 60, toB)}, want: []string{"remove " + p1}},
+		"the last customer has released":   {changes: []*requestor.Client{spoke(0, client("a", p1, 0, toA))}, want: []string{"remove " + p1}},
+		"a former customer has released":   {changes: []*requestor.Client{spoke(0, client("b", p1, 0, toB))}, want: []string{"kept: " + whyEmpty}},
+		"the former customer, of a backup": {answer: []*requestor.Client{former}, want: []string{"kept: " + whyOlder}},
+		"the same in a newer answer":       {answer: []*requestor.Client{former, newer}, want: []string{"change " + p1 + " fe80::b 2"}},
+		"a change that seems older":        {[]*requestor.Client{former}, []*requestor.Client{former}, []string{"change " + p1 + " fe80::b 2"}},
+		"an older renewal":                 {answer: []*requestor.Client{spoke(50, client("a", p1, 10, toA))}},
+	} {
+		r := newRig(t, Config{}, usual()[1:2])
+		r.apply(link1, spoke(10, client("a", p1, 60, toA)))
+		r.plan()
+		link := r.BeginRound()[0]
+		r.Asking(link)
+		r.apply(link1, c.answer...)
+		r.Answered(link)
+		for _, change := range c.changes {
+			r.ApplyChange(change)
+		}
+		r.EndRound(true)
+		r.Expire(until(59, epoch()))
+		r.want(name, c.want...)
+		if r.Expire(until(61, epoch())); len(r.Leases()) > 0 {
+			t.Errorf("%s: the lease outlives its end", name)
+		}
+	}
+}
+
+func TestChangeOfABackupTakesNoPrefix(t *testing.T) {
+	r := newRig(t, Config{}, usual())
+	r.apply(link1, spoke(10, client("a", p1, 60, "2001:db8:1::1 fe80::a")))
+	r.plan()
+	r.apply(subscription, spoke(100, client("b", p1, 60, "2001:db8:2::1 fe80::b")), spoke(100, client("c", p1, 60, "2001:db8:9::1 fe80::c")))
+	r.want("overdue leases of former customers", "kept: "+whyOlder)
+}

@@ -1,0 +1,106 @@
+package table
+
+import (
+	"fmt"
+	"net/netip"
+	"testing"
+	"time"
+)
+
+func (r rig) set(all ...Interface) { r.Update(Update{Interfaces: all}) }
+
+func session(index int, name, peer string, appeared time.Time) Interface {
+	i := iface(index, name, "2001:db8:1::1/128")
+	if i.Session, i.Appeared = true, appeared; peer != "" {
+		i.Peers = []netip.Addr{netip.MustParseAddr(peer)}
+	}
+	return i
+}
+
+func TestNameGoesToTheNextCustomer(t *testing.T) {
+	later := epoch().Add(time.Minute)
+	for _, c := range []struct{ peer, want string }{
+		{"", "unplaced: the kernel has no link-local peer address for ppp0, so the session may be another customer's"},
+		{"fe80::b", "unplaced: the peer of ppp0 is fe80::b, not fe80::a"},
+		{"fe80::a", "add " + p1 + " fe80::a 9"},
+	} {
+		r := newRig(t, Config{IDsAreNames: true}, []Interface{session(2, "ppp0", "fe80::a", time.Time{})})
+		r.apply(link1, client("a", p1, 600, "2001:db8:1::1 fe80::a ppp0"))
+		r.want("the first session", "add "+p1+" fe80::a 2")
+		r.Update(Update{Removed: []int{2}, Interfaces: []Interface{session(9, "ppp0", c.peer, later)}})
+		if r.want("the next has the peer "+c.peer, c.want); c.peer == "fe80::a" {
+			r.set(session(10, "ppp1", "fe80::a", later))
+			r.want("all sessions have that peer", "remove "+p1,
+				"unplaced: the session of ppp0 is newer than the lease, and several sessions have the peer fe80::a")
+			r.Apply(client("a", p1, 600, "2001:db8:1::1 fe80::a ppp0"), netip.Prefix{}, later)
+			r.want("a renewal in that session", "add "+p1+" fe80::a 9")
+		}
+	}
+}
+
+func TestTakeoverChangesNoRoute(t *testing.T) {
+	r := newRig(t, Config{}, usual())
+	r.apply(link1, client("a", p1, 60, "2001:db8:1::3 fe80::a"))
+	r.plan()
+	virtual := iface(9, "vrrp.7", "2001:db8:1::7/64")
+	virtual.Parent = 2
+	r.set(virtual)
+	r.apply(subscription, client("b", p2, 60, "2001:db8:1::7 fe80::b"))
+	r.want("as the master", "add "+p2+" fe80::b 2")
+	r.Update(Update{Removed: []int{9}})
+	r.want("as the backup")
+}
+
+func TestRenumberedLinkKeepsItsRoutes(t *testing.T) {
+	const why = "no interface is on the link of 2001:db8:1::1"
+	r := newRig(t, Config{}, usual())
+	r.apply(link1, client("a", p1, 60, "2001:db8:1::1 fe80::a"), client("b", p2, 60, "2001:db8:1::1 fe80::b"))
+	r.plan()
+	r.set(iface(2, "cust1", "2001:db8:a::1/64"))
+	r.want("renumbered", "kept: "+why, "kept: "+why)
+	r.apply(subscription, client("c", p2, 60, "2001:db8:1::1 fe80::b"))
+	r.want("another customer", "remove "+p2, "unplaced: "+why)
+	r.set(Interface{Index: 2, Name: "cust1"})
+	r.want("down", "unplaced: "+why)
+	r.set(iface(2, "cust1", "2001:db8:a::1/64"))
+	r.want("up", "add "+p1+" fe80::a 2", "kept: "+why)
+}
+
+func TestRelayDataOfACustomerReplacesNoRoute(t *testing.T) {
+	const why = "a relay behind cust1 names the link-address 2001:db8:2::5, which is neither on that interface nor in further_links for it"
+	r := newRig(t, Config{}, usual())
+	r.apply(link2, client("b", p1, 60, "2001:db8:2::1 fe80::b"))
+	r.plan()
+	r.apply(subscription, client("b", p1, 60, "2001:db8:1::1 fe80::a", "2001:db8:2::5 fe80::3"))
+	r.want("with the DUID of another customer", "kept: "+why)
+	r.apply(subscription, client("a", p1, 60, "2001:db8:1::1 fe80::a", "2001:db8:2::5 fe80::3"))
+	r.want("the prefix is no longer that customer's", "remove "+p1, "unplaced: "+why)
+}
+
+// An interface that comes or goes makes the table look at its own prefixes alone, whether it has a link of its own or not.
+func TestWorkOfAnInterfaceIsBounded(t *testing.T) {
+	const sessions = 200
+	for _, links := range []int{1, sessions} {
+		r := newRig(t, Config{IDsAreNames: true}, nil)
+		address := func(n int) string { return fmt.Sprintf("2001:db8:%x::1", n%links) }
+		for n := 1; n <= sessions; n++ {
+			r.apply(link1, client(fmt.Sprint(n), fmt.Sprintf("2001:db8:%x::/48", 0x8000+n), 60, fmt.Sprintf("%s fe80::%x vlan%d", address(n), n, n)))
+		}
+		r.plan()
+		looked := 0
+		for n := 1; n <= 2*sessions; n++ {
+			if n <= sessions {
+				r.set(iface(n, fmt.Sprint("vlan", n), address(n)+"/64"))
+			} else {
+				r.Update(Update{Removed: []int{n - sessions}})
+			}
+			looked += len(r.dirty)
+			if r.plan(); r.Counts().Installed != min(n, 2*sessions-n) {
+				t.Fatalf("%d links, step %d: %+v", links, n, r.Counts())
+			}
+		}
+		if looked > 3*sessions {
+			t.Errorf("%d links: looked at %d prefixes for %d changes", links, looked, 2*sessions)
+		}
+	}
+}
