@@ -156,7 +156,8 @@ func (p *routesPage) checkBird() {
 	}
 }
 
-// checkRules requires that the page's rules of nftables drop a neighbour's source address, and a packet that would go back to its sender.
+// checkRules requires that the page's rules of nftables drop a neighbour's source address, a packet that would go back to its sender, and
+// a customer's Relay-Forward.
 func (p *routesPage) checkRules() {
 	rules := strings.NewReplacer("ppp*", "cust*", " drop", " counter drop").Replace(p.block("nft", "saddr"))
 	p.run(p.router, "nft flush ruleset; nft -f - <<'END'\n"+rules+"END")
@@ -173,6 +174,10 @@ func (p *routesPage) checkRules() {
 		})
 	}
 	p.customers[0].Run("ip", "address", "delete", p.addresses[1]+"/128", "dev", "lo")
+
+	p.run(p.router, "nft -f - <<'END'\n"+strings.Replace(p.block("nft", "dport 547"), " drop", " counter drop", 1)+"END")
+	p.run(p.customers[1], `for type in 01 0c; do printf "\x${type}abc" >/dev/udp/fe80::1%wan/547; done`) // Solicit, and Relay-Forward
+	p.await("only the relay's message is dropped", p.router, "nft list table ip6 relays | grep 'counter packets 1 '")
 }
 
 func (p *routesPage) restartWithStateFile() {

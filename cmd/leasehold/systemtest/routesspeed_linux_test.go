@@ -70,7 +70,7 @@ func newRoutesBench(b *testing.B) *routesBench {
 	r := &routesBench{B: b, host: lab.Host("router"), dir: lab.Dir(), binary: clitest.Binary(b)}
 	r.host.Run("ip", "-batch", r.write("links", "link add cust1 up type veth peer name peer1\nlink set peer1 up\naddress add 2001:db8:1::1/64 dev cust1 nodad\n"))
 	r.host.Start(r.binary, "server", "--config", r.write("node.yaml",
-		fmt.Sprintf(`{name: node, data_dir: %q, requestors: [{name: router, prefixes: ["::1/128"]}]}`, filepath.Join(r.dir, "data"))))
+		fmt.Sprintf(`{name: node, data_dir: %q, active: {enabled: true, insecure: true}, requestors: [{name: router, prefixes: ["::1/128"]}]}`, filepath.Join(r.dir, "data"))))
 	clitest.Until(b, clitest.Deadline(b, time.Minute), "the node is ready", func() bool {
 		_, err := r.host.TryRun(r.binary, "ready", "--http", "127.0.0.1:5473")
 		return err == nil
