@@ -42,7 +42,7 @@ func routerRules() []Rule {
 		Means:  "This router has routes that no lease confirms, and nothing shows that their leases have ended.",
 		Effect: "The routes stay until their leases would have ended. If the servers hide or lack the leases of a link, new customers there get no route.",
 		Cure: "Check that this router's stanza in the policy has all its links, and that the agents run. " +
-			"Remove a route that is known to be wrong with ip -6 route delete, while the service is stopped.",
+			"To remove a route that is known to be wrong, stop the service, and delete the route and the state file.",
 		Commands: []string{"leasehold policy get", "leasehold sources"},
 	}, {
 		ID: RoutesOverdue, About: Machine, Severity: Warning,

@@ -28,8 +28,9 @@ type doubt struct {
 }
 
 const (
-	whyEmpty = "the answer for its link is empty; see this router's stanza in the policy, and leasehold sources on a node"
-	whyOlder = "the servers lack its lease, and have no newer one on its link; see leasehold sources on a node"
+	whyEmpty   = "the answer for its link is empty; see this router's stanza in the policy, and leasehold sources on a node"
+	whyUnknown = "the servers do not know a link of its interface, or one of further_links"
+	whyOlder   = "the servers lack its lease, and have no newer one on its link; see leasehold sources on a node"
 )
 
 // transactionOf returns the value for Lease.Transaction.

@@ -171,12 +171,13 @@ func (t *Table) index(p *port, add bool) {
 		} else {
 			t.indexOwn(a, p.Index, add)
 		}
-		if p.customer {
+		if t.wake(causeOf(a.Addr())); p.customer {
 			t.indexCustomers(a, p.Index, add)
 		}
 	}
 	for _, peer := range p.Peers {
 		if t.byPeer.change(peer, p.Index, add); add && len(t.byPeer[peer]) == 2 {
+			t.sharedPeers[peer] = true
 			t.reconsiderOn(t.byPeer[peer])
 		}
 	}
@@ -220,7 +221,7 @@ func (t *Table) indexCustomers(a netip.Prefix, index int, add bool) {
 	} else {
 		l.interfaces--
 	}
-	if t.wake(causeOf(a.Addr())); a.Bits() < causeBits {
+	if a.Bits() < causeBits {
 		for c := range t.waiting {
 			if c.link.IsValid() && a.Overlaps(c.link) {
 				t.wake(c)

@@ -32,6 +32,9 @@ func TestNameGoesToTheNextCustomer(t *testing.T) {
 			r.set(session(10, "ppp1", "fe80::a", later))
 			r.want("all sessions have that peer", "remove "+p1,
 				"unplaced: the session of ppp0 is newer than the lease, and several sessions have the peer fe80::a")
+			r.Update(Update{Removed: []int{10}})
+			r.apply(link1, client("a", p1, 600, "2001:db8:1::1 fe80::a ppp0"))
+			r.want("only one of them is left")
 			r.Apply(client("a", p1, 600, "2001:db8:1::1 fe80::a ppp0"), netip.Prefix{}, later)
 			r.want("a renewal in that session", "add "+p1+" fe80::a 9")
 		}
@@ -58,6 +61,15 @@ func TestRenumberedLinkKeepsItsRoutes(t *testing.T) {
 	r.plan()
 	r.set(iface(2, "cust1", "2001:db8:a::1/64"))
 	r.want("renumbered", "kept: "+why, "kept: "+why)
+	for _, saved := range [][]*Lease{nil, r.Leases()} {
+		again := newRig(t, Config{}, []Interface{iface(2, "cust1", "2001:db8:a::1/64")})
+		again.SetRoutes([]Route{r.installed[netip.MustParsePrefix(p1)]})
+		again.Restore(saved, epoch())
+		again.apply("2001:db8:a::/64", client("a", p1, 60, "2001:db8:1::1 fe80::a"))
+		if got := again.plan(); got[0] != "kept: "+why {
+			t.Errorf("after a restart with %d saved leases: %q", len(saved), got)
+		}
+	}
 	r.apply(subscription, client("c", p2, 60, "2001:db8:1::1 fe80::b"))
 	r.want("another customer", "remove "+p2, "unplaced: "+why)
 	r.set(Interface{Index: 2, Name: "cust1"})

@@ -93,6 +93,7 @@ func clientLink(levels []Level) netip.Addr {
 // locate returns what all leases of a client have in common. Its Link is zero if the client is not known to be this router's customer.
 func (t *Table) locate(c *requestor.Client, asked netip.Prefix, now time.Time) Lease {
 	l := Lease{DUID: bytes.Clone(c.DUID), Link: asked, Transaction: transactionOf(c), round: t.round}
+	l.heard = now.Add(-time.Duration(c.LastTransaction) * time.Second)
 	for i := 0; c.HasRelay && i < len(c.Relay.Levels); i++ {
 		level := Level{Link: c.Relay.Levels[i].Link, Peer: c.Relay.Levels[i].Peer}
 		for _, o := range c.Relay.Levels[i].Options {
@@ -139,7 +140,7 @@ func (t *Table) applyAddress(duid []byte, a requestor.Address, now time.Time) {
 
 func (t *Table) put(l *Lease) {
 	old := t.leases[l.Prefix]
-	moved := t.moved[l.Prefix] || old == nil || t.hasMoved(old, l)
+	moved := t.moved[l.Prefix] || l.adopted == nil && (old == nil || t.hasMoved(old, l))
 	t.remove(l.Prefix)
 	t.leases[l.Prefix], t.dirty[l.Prefix], t.moved[l.Prefix] = l, struct{}{}, moved
 	t.leaseTree.Insert(l.Prefix)
@@ -239,7 +240,10 @@ func (t *Table) Restore(saved []*Lease, now time.Time) {
 		}
 		if l := t.leases[p]; l == nil {
 			t.put(&Lease{Prefix: p, Until: ends[p], adopted: &r})
-		} else if want := t.place(l).route; want.Via != r.Via || want.Index != r.Index {
+		} else if x := t.place(l); x.unsure && !t.hasMoved(&Lease{adopted: &r}, l) { // it was kept before, too
+			delete(t.moved, p)
+		} else if x.route.Via != r.Via || x.route.Index != r.Index {
+			delete(t.moved, p)
 			t.put(&Lease{Prefix: p, Until: l.Until, Transaction: l.Transaction, adopted: &r})
 		}
 	}

@@ -74,8 +74,8 @@ func (t *Table) place(l *Lease) placement {
 	inner := clientLink(l.Levels[own+1:])
 	i, x := t.byLevel(l.Levels[own], inner)
 	if i == nil {
-		if len(l.Levels) > 1 && x.causes[0].name == "" { // any new address may show that another level is this router's
-			x.causes = [2]cause{}
+		if x.causes[1] = causeOf(l.Levels[own].Peer); inner.IsValid() { // an uplink with that address would make it an upstream relay's level
+			x.why += "; if a relay is between this router and the DHCP server, set upstream_relays"
 		}
 		return x
 	}
@@ -87,14 +87,19 @@ func (t *Table) place(l *Lease) placement {
 
 // ownLevel returns which level of relay data this router's relay, or its partner's, may have written. A customer can write any level
 // inside that, and the customers of other routers can write what looks like this router's. So it is the outermost level, except for those
-// of relays that this router sends to: these have its address as their peer, or are configured.
+// of relays that this router sends to: these are configured, or have the address of an uplink as their peer.
 func (t *Table) ownLevel(levels []Level) (own int) {
 	for ; own < len(levels)-1 && len(t.byAddress[levels[own].Link]) == 0; own++ {
-		if own >= t.config.Upstream && len(t.own[levels[own].Peer]) == 0 {
+		if own >= t.config.Upstream && !t.isUplink(levels[own].Peer) {
 			break
 		}
 	}
 	return own
+}
+
+// isUplink reports whether the router has an address on an interface without customers. If Config.Interfaces matches all, any may be one.
+func (t *Table) isUplink(a netip.Addr) bool {
+	return len(t.own[a]) > 0 && (len(t.byAddress[a]) == 0 || slices.Contains(t.config.Interfaces, "*"))
 }
 
 // byLevel returns the interface that a message came in by, or nil and why. inner is the link-address of a relay behind this router's, if
@@ -125,11 +130,12 @@ func (t *Table) byLevel(level Level, inner netip.Addr) (*port, placement) {
 		return nil, unsure(cause{name: name}, "its Interface-Id means interface %q, which is not there", name)
 	case name != "" && i == nil:
 		return nil, wrong(cause{name: name}, "its Interface-Id means interface %q, which is not there", name)
-	case name != "" && (!partners || len(fit) != 1 || len(i.Addresses) == 0):
-		return nil, unsure(cause{name: name}, "its Interface-Id means interface %q, which is not on the link of %v", name, at)
 	}
 	i, x := t.only(fit, at)
-	if i != nil && name == "" && t.fixed[i.Name] {
+	switch {
+	case name != "" && (!partners || t.config.IDsAreNames || i == nil || t.fixed[i.Name]):
+		return nil, unsure(cause{name: name}, "its Interface-Id means interface %q, which is not on the link of %v", name, at)
+	case i != nil && t.fixed[i.Name]:
 		return nil, unsure(causeOf(at), "its Interface-Id (%x) is not in interface_ids.fixed", level.ID)
 	}
 	return i, x
@@ -173,7 +179,7 @@ func (t *Table) routeOn(l *Lease, via netip.Addr, i *port) placement {
 		return wrong(c, "the kernel has no link-local peer address for %s, so the session may be another customer's", i.Name)
 	case len(i.Peers) > 0 && !slices.Contains(i.Peers, via):
 		return wrong(c, "the peer of %s is %v, not %v", i.Name, i.Peers[0], via)
-	case i.Session && len(t.byPeer[via]) > 1 && l.adopted == nil && l.before(i.Appeared.Add(-sessionSlack)):
+	case i.Session && t.sharedPeers[via] && l.adopted == nil && l.heard.Add(sessionSlack).Before(i.Appeared):
 		return wrong(c, "the session of %s is newer than the lease, and several sessions have the peer %v", i.Name, via)
 	}
 	for link := range overlapping(&t.linkTree, l.Prefix) {
@@ -187,17 +193,10 @@ func (t *Table) routeOn(l *Lease, via netip.Addr, i *port) placement {
 	return placement{route: Route{Prefix: l.Prefix, Via: via, Index: i.Index, Metric: t.config.Metric}, causes: [2]cause{c, c}}
 }
 
-// before reports whether the last transaction of a lease may have been before a time. Nothing is before the zero time.
-func (l *Lease) before(t time.Time) bool {
-	return t.After(time.Time{}) && (l.Overdue || l.Until.Add(-time.Duration(l.Lifetime)*time.Second).Before(t))
-}
-
 // hasMoved reports whether a lease shows that the route of the lease before it is wrong. Relay data from behind the router's relay that
 // cannot be placed shows nothing: anybody can send it, also with another customer's DUID.
 func (t *Table) hasMoved(old, l *Lease) bool {
 	switch {
-	case l.adopted != nil:
-		return false
 	case old.adopted == nil && !bytes.Equal(old.DUID, l.DUID):
 		return true
 	case len(l.Levels) == 0:

@@ -56,6 +56,11 @@ func (t *Table) EndRound(complete bool) {
 			t.remove(p)
 		}
 	}
+	for p, l := range t.leases {
+		if complete && l.adopted != nil && l.round != t.round && t.doubts[p].why == "" {
+			t.doubts[p], t.dirty[p] = doubt{why: whyUnknown}, struct{}{}
+		}
+	}
 }
 
 // Missing returns the links whose answers lack leases, or have older ones, each with the address to ask by. The value is the oldest

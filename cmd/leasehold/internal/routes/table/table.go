@@ -45,8 +45,9 @@ type Lease struct {
 	// Transaction is when the client last spoke to its DHCP server, as a base time by the leasequery server's clock; 0 if that sends none.
 	Transaction uint32 `json:"transaction,omitempty"`
 
-	round   uint32 // in which it was last reported
-	adopted *Route // the kernel had this route at the start, and no server has reported its lease yet
+	heard   time.Time // the last transaction by this router's clock; zero in a lease of the state file
+	round   uint32    // in which it was last reported
+	adopted *Route    // the kernel had this route at the start, and no server has reported its lease yet
 }
 
 // Level is what one relay wrote about a client's message (RFC 8415 9).
@@ -72,18 +73,19 @@ type Table struct {
 	servers []netip.Addr
 
 	// interfaces.go
-	reported  map[int]*Interface
-	byName    map[string]int
-	virtual   sets[int, int] // the interfaces of virtual routers, by parent
-	ports     map[int]*port
-	byAddress sets[netip.Addr, int]   // customers' interfaces
-	onLink    sets[netip.Prefix, int] // likewise
-	onLengths []int                   // of the keys of onLink, the longest first
-	lostOn    sets[netip.Prefix, int] // by the links of port.lost
-	byPeer    sets[netip.Addr, int]
-	own       sets[netip.Addr, int]   // all interfaces
-	ownLinks  sets[netip.Prefix, int] // likewise
-	linkTree  bart.Lite               // the keys of ownLinks
+	reported    map[int]*Interface
+	byName      map[string]int
+	virtual     sets[int, int] // the interfaces of virtual routers, by parent
+	ports       map[int]*port
+	byAddress   sets[netip.Addr, int]   // customers' interfaces
+	onLink      sets[netip.Prefix, int] // likewise
+	onLengths   []int                   // of the keys of onLink, the longest first
+	lostOn      sets[netip.Prefix, int] // by the links of port.lost
+	byPeer      sets[netip.Addr, int]
+	sharedPeers map[netip.Addr]bool     // two interfaces have had them at once
+	own         sets[netip.Addr, int]   // all interfaces
+	ownLinks    sets[netip.Prefix, int] // likewise
+	linkTree    bart.Lite               // the keys of ownLinks
 
 	// links.go
 	links    map[netip.Prefix]*link
@@ -121,7 +123,8 @@ func New(c Config) *Table {
 	t := &Table{
 		config: c, fixed: map[string]bool{}, reported: map[int]*Interface{}, byName: map[string]int{}, virtual: sets[int, int]{}, ports: map[int]*port{},
 		byAddress: sets[netip.Addr, int]{}, onLink: sets[netip.Prefix, int]{}, lostOn: sets[netip.Prefix, int]{}, byPeer: sets[netip.Addr, int]{},
-		own: sets[netip.Addr, int]{}, ownLinks: sets[netip.Prefix, int]{}, links: map[netip.Prefix]*link{}, leases: map[netip.Prefix]*Lease{},
+		sharedPeers: map[netip.Addr]bool{},
+		own:         sets[netip.Addr, int]{}, ownLinks: sets[netip.Prefix, int]{}, links: map[netip.Prefix]*link{}, leases: map[netip.Prefix]*Lease{},
 		through: map[netip.Addr][]netip.Prefix{}, unread: map[string]bool{}, doubts: map[netip.Prefix]doubt{}, installed: map[netip.Prefix]Route{},
 		routesOn: sets[int, netip.Prefix]{}, dirty: map[netip.Prefix]struct{}{}, moved: map[netip.Prefix]bool{}, problems: map[netip.Prefix]placement{},
 		waiting: sets[cause, netip.Prefix]{}, refused: map[netip.Prefix]string{},

@@ -63,7 +63,9 @@ type rig struct {
 }
 
 func newRig(t *testing.T, c Config, interfaces []Interface) rig {
-	c.Interfaces, c.Metric = []string{"*"}, 1139
+	if c.Metric = 1139; c.Interfaces == nil {
+		c.Interfaces = []string{"*"}
+	}
 	r := rig{New(c), t}
 	r.SetInterfaces(interfaces)
 	return r
@@ -134,7 +136,7 @@ func TestPlace(t *testing.T) {
 	}{
 		{"by link-address", Config{}, usual(), []string{"2001:db8:2::1 fe80::a"}, "fe80::a 3"},
 		{"an Interface-Id is not believed", Config{}, usual(), []string{"2001:db8:2::1 fe80::a \x02\x00\x00\x00"}, "fe80::a 3"},
-		{"by the other router of a pair", fixed, usual(), []string{"2001:db8:2::2 fe80::a a"}, "fe80::a 3"},
+		{"by the other router of a pair", Config{IDs: map[string]string{"a": "cust1"}}, usual(), []string{"2001:db8:2::2 fe80::a a"}, "fe80::a 3"},
 		{"a relay before this router's", Config{}, usual(), []string{"2001:db8:ff::1 2001:db8:ff::2", "2001:db8:1::1 fe80::a"}, "fe80::a 2"},
 		{"a relay behind this router's", further(""), usual(), []string{"2001:db8:1::1 fe80::b", "2001:db8:3::1 fe80::a"}, "fe80::b 2"},
 		{"without link-address, by the peer", further(""), usual(), []string{":: 2001:db8:2::b", "2001:db8:3::1 fe80::a"}, "2001:db8:2::b 3"},
@@ -148,6 +150,9 @@ func TestPlace(t *testing.T) {
 		{"a customer names its own link", Config{}, usual(), []string{"2001:db8:1::1 fe80::a", "2001:db8:1::1 fe80::b"}, "fe80::a 2"},
 		{"another router's customer names this router", Config{}, usual(), []string{"2001:db8:9::1 fe80::a", "2001:db8:1::1 fe80::b"}, "no interface is on"},
 		{"two relays before this router's", Config{Upstream: 2}, usual(), []string{":: 2001:db8:fe::1", ":: fe80::7", "2001:db8:1::1 fe80::a"}, "fe80::a 2"},
+		{"a customer sends from the gateway's address", Config{Interfaces: []string{"cust*"}}, usual(), []string{":: 2001:db8:1::1", "2001:db8:2::1 fe80::b"}, "neither on"},
+		{"a relay before this router's, by the uplink", Config{Interfaces: []string{"cust*"}}, usual(), []string{":: 2001:db8:ff::2", "2001:db8:2::1 fe80::b"}, "fe80::b 3"},
+		{"the partner names an interface that has left the link", Config{IDsAreNames: true}, usual(), []string{"2001:db8:2::2 fe80::a cust1"}, "is not on the link"},
 		{"an LDRA", Config{}, usual(), []string{"2001:db8:1::1 fe80::a", ":: fe80::a port"}, "fe80::a 2"},
 		{"a shared address, by the partner", Config{IDsAreNames: true}, shared, []string{"2001:db8:1::2 fe80::a cust2"}, "fe80::a 3"},
 		{"the partner names an interface that comes later", Config{IDsAreNames: true}, shared[:1], []string{"2001:db8:1::2 fe80::a cust2"}, "not there"},
@@ -268,7 +273,7 @@ func TestRestartChangesOnlyWhatDiffers(t *testing.T) {
 		r.want("the kernel is newer than the state file")
 		r.round(false, map[string][]*requestor.Client{link2: nil})
 		r.round(true, map[string][]*requestor.Client{link1: nil})
-		r.want("their link is not answered in a complete round")
+		r.want("their link is not answered in a complete round", "kept: "+whyUnknown, "kept: "+whyUnknown)
 		flawed := client("b", p2, 60)
 		flawed.Flaw = errors.New("relay data")
 		r.round(true, map[string][]*requestor.Client{link1: nil, link2: {moved, flawed}})
