@@ -119,7 +119,7 @@ func (f *flags) run(cmd *cobra.Command) (err error) {
 }
 
 func runOnce(ctx context.Context, s *service) error {
-	r, err := s.once(ctx)
+	r, err := s.once(ctx, nil)
 	switch {
 	case err != nil || r.Unanswered != nil:
 		return errors.Join(err, r.Unanswered)

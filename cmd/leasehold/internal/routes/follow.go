@@ -43,6 +43,7 @@ type follower struct {
 	since      *uint32       // base time up to which the table has all changes; nil: not known
 	backoff    time.Duration // the last pause after a failure
 	subscribed atomic.Bool   // and caught up
+	worked     atomic.Bool   // the subscription that runs, or has just ended, has caught up
 	searching  bool          // the next round is for a lease that may be this router's
 	searched   time.Time     // when the last such round began
 	logged     bool          // that there is no subscription
@@ -98,9 +99,11 @@ func (f *follower) wait(ctx context.Context, last round, retry time.Duration) {
 	began, servers, ended := time.Now(), f.servers, make(chan error, 1)
 	retryIn := func(d time.Duration) { retry = min(cmp.Or(retry, math.MaxInt64), time.Since(began)+max(d, 1)) }
 	var only netip.Addr // RFC 7653 has no subscription to several links
-	if len(last.links) == 1 && len(last.unknown) == 0 {
-		only = last.links[0].Addr()
-	}
+	f.with(func(t *table.Table) {
+		if len(last.links) == 1 && len(last.unknown) == 0 && !t.HasDoubts() { // a route in doubt may belong to any link
+			only = last.links[0].Addr()
+		}
+	})
 	if f.cfg.Active && len(last.links) > 0 {
 		subscription, cancel := context.WithCancel(ctx)
 		var watching sync.WaitGroup
@@ -129,6 +132,9 @@ func (f *follower) wait(ctx context.Context, last round, retry time.Duration) {
 		case err := <-ended:
 			if errors.Is(err, errSubscribed) {
 				return
+			}
+			if f.worked.Swap(false) {
+				f.backoff = 0
 			}
 			if errors.Is(err, requestor.ErrDataMissing) { // with a pause, or a server without any history would be asked without end
 				retryIn(f.slower(f.cfg.PollInterval))
@@ -194,6 +200,7 @@ func (f *follower) subscribe(ctx context.Context, servers []string, only netip.A
 		case e.Kind == requestor.EventCatchUpComplete:
 			f.log.Info("following the changes of leases", "server", e.Server)
 			f.logged = false
+			f.worked.Store(true)
 			f.setSubscribed(true)
 		case e.Kind == requestor.EventTerminated:
 			f.setSubscribed(false)

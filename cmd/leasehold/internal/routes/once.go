@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/routes/kernel"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/routes/table"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
@@ -38,7 +39,8 @@ func Examine(ctx context.Context, cfg config.Routes) (_ Report, err error) {
 		return Report{}, err
 	}
 	s.dryRun = true
-	report, err := s.once(ctx)
+	saved, _ := readState(cfg.StateFile, time.Now()) // what the service knows; only its user and root may read that
+	report, err := s.once(ctx, saved)
 	report.Overdue = savedOverdue(cfg.StateFile, time.Now())
 	return report, err
 }
@@ -57,9 +59,9 @@ func savedOverdue(stateFile string, now time.Time) (prefixes []netip.Prefix) {
 // onceRounds is how often a single run asks if no server answers: an election may be under way.
 const onceRounds = 3
 
-// once asks for each link, and changes the routes. It does not use the state file.
-func (s *service) once(ctx context.Context) (Report, error) {
-	if err := s.begin(nil); err != nil {
+// once asks for each link, and changes the routes. saved are leases that are known already.
+func (s *service) once(ctx context.Context, saved []*table.Lease) (Report, error) {
+	if err := s.begin(saved); err != nil {
 		return Report{}, err
 	}
 	report := Report{Unplaced: map[netip.Prefix]string{}, Kept: map[netip.Prefix]string{}}
@@ -94,7 +96,7 @@ func (s *service) once(ctx context.Context) (Report, error) {
 		case r := <-asked:
 			over, report.Links, report.Unknown, report.Unanswered = true, len(r.links), r.unknown, r.err
 		}
-		if err == nil {
+		if err == nil && (over || !s.dryRun) { // a dry run reports only the result
 			err = s.install()
 		}
 	}

@@ -33,6 +33,7 @@ type ifAddress struct {
 	own    netip.Prefix
 	peer   netip.Addr
 	global bool
+	added  time.Time
 }
 
 // devices is this process's copy of the kernel's devices and their addresses.
@@ -114,6 +115,12 @@ func addressOf(b []byte) (a ifAddress, ok bool) {
 		own, a.peer = local, own
 	}
 	a.index, a.own, a.global = int(m.Index), netip.PrefixFrom(own, int(m.PrefixLength)), m.Scope == unix.RT_SCOPE_UNIVERSE
+	var now unix.Timespec
+	if unix.ClockGettime(unix.CLOCK_MONOTONIC, &now) == nil { // the kernel counts hundredths of a second since its start, modulo 2^32
+		const hundredth = 10 * time.Millisecond
+		age := int32(uint32(time.Duration(now.Nano())/hundredth) - m.Attributes.CacheInfo.Created)
+		a.added = time.Now().Add(-time.Duration(age).Abs() * hundredth)
+	}
 	return a, a.global || a.peer.IsLinkLocalUnicast()
 }
 
@@ -136,7 +143,7 @@ func (d *devices) member(index int) (_ table.Interface, ok bool) {
 			l.Addresses = append(l.Addresses, a.own)
 		}
 		if l.pointToPoint && a.peer.IsLinkLocalUnicast() {
-			l.Peers = append(l.Peers, a.peer)
+			l.Peers, l.PeerSince = append(l.Peers, a.peer), a.added
 		}
 	}
 	return l.Interface, ok && l.inVRF == d.vrf && l.vrfTable == 0 && !l.loopback
@@ -171,7 +178,6 @@ func (k *Kernel) listDevices() error {
 	d := devices{links: map[int]link{}, addresses: map[int][]ifAddress{}}
 	if err := dump(k.read, unix.RTM_GETLINK, append(make([]byte, unix.SizeofIfInfomsg), withoutCounters...), func(b []byte) {
 		if l, ok := linkOf(b); ok {
-			l.Appeared = k.appeared(l.Index)
 			d.links[l.Index] = l
 		}
 	}); err != nil {
@@ -189,14 +195,6 @@ func (k *Kernel) listDevices() error {
 	}
 	k.devices = d
 	return nil
-}
-
-// appeared returns the value for table.Interface.Appeared.
-func (k *Kernel) appeared(index int) time.Time {
-	if l, known := k.devices.links[index]; known || k.devices.links == nil {
-		return l.Appeared
-	}
-	return time.Now()
 }
 
 func (k *Kernel) useVRF() error {

@@ -97,7 +97,6 @@ func (k *Kernel) notice(kind uint16, b []byte, u *table.Update, changed map[int]
 		if changed[l.Index] = true; d.links[l.Index].Up && (!l.Up || kind == unix.RTM_DELLINK) {
 			u.WentDown = append(u.WentDown, l.Index)
 		}
-		l.Appeared = k.appeared(l.Index)
 		if d.links[l.Index] = l; kind == unix.RTM_DELLINK {
 			delete(d.links, l.Index)
 			delete(d.addresses, l.Index)

@@ -78,9 +78,9 @@ func TestUpdateHasOnlyWhatChanged(t *testing.T) {
 	u := r.update()
 	var got []string
 	for _, i := range u.Interfaces {
-		got = append(got, fmt.Sprint(i.Name, " ", i.Peers, i.Session, i.Parent, i.Appeared.IsZero()))
+		got = append(got, fmt.Sprint(i.Name, " ", i.Peers, i.Session, i.Parent, time.Since(i.PeerSince) < time.Minute))
 	}
-	want := []string{"ppp0 [fe80::2] true 0 false", "vrrp.7 [] false 101 false", "plain [] false 0 false"}
+	want := []string{"ppp0 [fe80::2] true 0 true", "vrrp.7 [] false 101 false", "plain [] false 0 false"}
 	if got = slices.DeleteFunc(got, func(s string) bool { return s[:5] == "cust1" || s[:5] == "peer1" }); u.All || u.ReadRoutes ||
 		!slices.Equal(got, want) || !slices.Equal(u.Deleted, []table.Route{route(1)}) {
 		t.Errorf("Update = %+v, want one deleted route and %q", u, want)

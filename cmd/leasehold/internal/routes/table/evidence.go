@@ -12,13 +12,23 @@ import (
 // may hide them, or the cluster was restored from a backup. Times are compared on the server's clock, by the base time of RFC 7653. A server
 // that sends none is taken for the DHCP server itself, which is never behind its own leases.
 
-// evidence is what the answer for a link shows.
-type evidence struct {
-	covers bool   // it has a client
-	newest uint32 // the newest Transaction; 0 if it has no base time
+// evidence is what the answer for a link shows: the newest Transaction behind each relay, by its link-address. The policy may hide the
+// clients of one relay of a link, such as the partner's.
+type evidence map[netip.Addr]uint32
+
+func (e evidence) add(l *Lease) {
+	e[clientLink(l.Levels)] = max(e[clientLink(l.Levels)], l.Transaction)
 }
 
-func (e *evidence) add(transaction uint32) { e.covers, e.newest = true, max(e.newest, transaction) }
+// outdates reports whether the answer would have had a lease that is still in use. The relay of an adopted route is not known.
+func (e evidence) outdates(l *Lease) bool {
+	for relay, newest := range e {
+		if newest == 0 || newest > l.Transaction && (l.adopted != nil || relay == clientLink(l.Levels)) {
+			return true
+		}
+	}
+	return false
+}
 
 // doubt is about a lease that the servers do not confirm.
 type doubt struct {
@@ -28,9 +38,9 @@ type doubt struct {
 }
 
 const (
-	whyEmpty   = "the answer for its link is empty; see this router's stanza in the policy, and leasehold sources on a node"
+	whyEmpty   = "the answer for its link is empty; if the servers are Leasehold's, see this router's stanza and leasehold sources"
 	whyUnknown = "the servers do not know a link of its interface, or one of further_links"
-	whyOlder   = "the servers lack its lease, and have no newer one on its link; see leasehold sources on a node"
+	whyOlder   = "the servers lack its lease, and have no newer one from its relay; see this router's stanza and leasehold sources"
 )
 
 // transactionOf returns the value for Lease.Transaction.
@@ -72,9 +82,9 @@ func (t *Table) applyOlder(l, lease *Lease) {
 func (t *Table) whyKept(l *Lease, links []netip.Prefix) (why string) {
 	for _, p := range links {
 		switch shown := t.links[p].shown; {
-		case shown.covers && (shown.newest == 0 || shown.newest > l.Transaction):
+		case shown.outdates(l):
 			return ""
-		case shown.covers:
+		case len(shown) > 0:
 			why = whyOlder
 		case why == "":
 			why = whyEmpty

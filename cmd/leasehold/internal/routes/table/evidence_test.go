@@ -15,6 +15,7 @@ func spoke(ago uint32, c *requestor.Client) *requestor.Client {
 func TestOnlyNewerEvidenceRemoves(t *testing.T) {
 	const toA, toB = "2001:db8:1::1 fe80::a", "2001:db8:1::1 fe80::b"
 	older, newer := spoke(11, client("x", "", 60, toB)), spoke(9, client("x", "", 60, toB))
+	partners := spoke(0, client("x", "", 60, "2001:db8:1::2 fe80::b"))
 	former := spoke(11, client("b", p1, 60, toB))
 	for name, c := range map[string]struct {
 		answer, changes []*requestor.Client
@@ -22,6 +23,8 @@ func TestOnlyNewerEvidenceRemoves(t *testing.T) {
 	}{
 		"an empty answer":                  {want: []string{"kept: " + whyEmpty}},
 		"an old answer":                    {answer: []*requestor.Client{older}, want: []string{"kept: " + whyOlder}},
+		"only the partner's clients":       {answer: []*requestor.Client{partners}, want: []string{"kept: " + whyOlder}},
+		"a backup's version has run out":   {changes: []*requestor.Client{spoke(50, client("a", p1, 0, toA))}, want: []string{"kept: " + whyEmpty}},
 		"a newer answer":                   {answer: []*requestor.Client{older, newer}, want: []string{"remove " + p1}},
 		"the DHCP server's own answer":     {answer: []*requestor.Client{client("x", "", 60, toB)}, want: []string{"remove " + p1}},
 		"the last customer has released":   {changes: []*requestor.Client{spoke(0, client("a", p1, 0, toA))}, want: []string{"remove " + p1}},
@@ -56,4 +59,6 @@ func TestChangeOfABackupTakesNoPrefix(t *testing.T) {
 	r.plan()
 	r.apply(subscription, spoke(100, client("b", p1, 60, "2001:db8:2::1 fe80::b")), spoke(100, client("c", p1, 60, "2001:db8:9::1 fe80::c")))
 	r.want("overdue leases of former customers", "kept: "+whyOlder)
+	r.apply(subscription, spoke(100, client("a", p1, 0, "2001:db8:1::1 fe80::a")))
+	r.want("the end of an older version")
 }

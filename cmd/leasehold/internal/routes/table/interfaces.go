@@ -216,7 +216,7 @@ func (t *Table) indexCustomers(a netip.Prefix, index int, add bool) {
 	}
 	t.onLengths = withLength(t.onLengths, a.Bits())
 	if l := t.addLink(linkOf(a)); add {
-		l.address = a.Addr()
+		l.address, l.shared = a.Addr(), l.shared || len(t.onLink[a.Masked()]) > 1
 		l.interfaces++
 	} else {
 		l.interfaces--

@@ -11,7 +11,7 @@ func (r rig) set(all ...Interface) { r.Update(Update{Interfaces: all}) }
 
 func session(index int, name, peer string, appeared time.Time) Interface {
 	i := iface(index, name, "2001:db8:1::1/128")
-	if i.Session, i.Appeared = true, appeared; peer != "" {
+	if i.Session, i.PeerSince = true, appeared; peer != "" {
 		i.Peers = []netip.Addr{netip.MustParseAddr(peer)}
 	}
 	return i

@@ -25,7 +25,7 @@ func (t *Table) Apply(c *requestor.Client, asked netip.Prefix, now time.Time) (n
 	}
 	found := t.locate(c, asked, now)
 	if l := t.links[asked]; l != nil {
-		l.shown.add(found.Transaction)
+		l.shown.add(&found)
 	}
 	for _, p := range c.Prefixes {
 		l, old := found, t.leases[p.Prefix.Masked()]
@@ -36,9 +36,11 @@ func (t *Table) Apply(c *requestor.Client, asked netip.Prefix, now time.Time) (n
 			l.follow(old, c.LastTransaction, p.Valid)
 		}
 		switch {
-		case p.Valid == 0 && (same || old != nil && old.adopted != nil):
+		case p.Valid == 0 && (old == nil || !same && old.adopted == nil): // the end of a former client's lease has come late
+		case p.Valid == 0 && isOlder(c, old, netip.Prefix{}): // a backup has run out
+			t.doubts[l.Prefix], t.dirty[l.Prefix] = doubt{why: whyOlder}, struct{}{}
+		case p.Valid == 0:
 			t.remove(l.Prefix)
-		case p.Valid == 0: // the end of a former client's lease has come late
 		case c.Flaw != nil && old != nil && old.adopted != nil: // its relay data cannot be read
 			t.put(&Lease{Prefix: l.Prefix, Until: l.Until, round: t.round, adopted: old.adopted})
 		case old != nil && isOlder(c, old, asked):
@@ -228,7 +230,9 @@ func (t *Table) Restore(saved []*Lease, now time.Time) {
 	for _, l := range saved {
 		_, routed := t.installed[l.Prefix]
 		if l.end().After(now) {
-			t.addLink(l.Link)
+			if t.addLink(l.Link); !l.Overdue {
+				l.heard = l.Until.Add(-time.Duration(l.Lifetime) * time.Second)
+			}
 			t.put(l)
 		} else if routed {
 			ends[l.Prefix] = now.Add(adoptedFor)

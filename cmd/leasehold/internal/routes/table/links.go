@@ -16,6 +16,7 @@ type link struct {
 	interfaces int        // how many addresses of interfaces are on it
 	answered   uint32     // the last round in which a server has reported all its clients
 	asked      uint32     // the last round that has asked for it
+	shared     bool       // several interfaces have been on it at once
 	shown      evidence   // by its newest answer
 }
 
@@ -28,7 +29,7 @@ func linkOf(address netip.Prefix) netip.Prefix {
 func (t *Table) addLink(p netip.Prefix) *link {
 	l := t.links[p.Masked()]
 	if l == nil {
-		l = &link{address: p.Addr()}
+		l = &link{address: p.Addr(), shown: evidence{}}
 		t.links[p.Masked()], t.lengths, t.newLinks = l, withLength(t.lengths, p.Bits()), append(t.newLinks, p.Masked())
 	}
 	return l

@@ -12,7 +12,7 @@ import (
 const (
 	// shortestPrefix is the fewest bits that a delegated prefix can have. A wrong lease must not take over the default route.
 	shortestPrefix = 16
-	// sessionSlack is how much later than its first DHCP message an interface may be noticed.
+	// sessionSlack is how far the age of a session and that of its lease may be wrong.
 	sessionSlack = 5 * time.Second
 	causeBits    = 64
 )
@@ -62,7 +62,7 @@ func (t *Table) place(l *Lease) placement {
 	}
 	if len(l.Levels) == 0 {
 		if !l.Address.IsValid() {
-			return wrong(causeOf(l.Link.Addr()), "the server has no relay data for it, and its client has no address (in Kea, set store-extended-info)")
+			return unsure(causeOf(l.Link.Addr()), "the server has no relay data for it, and its client has no address (in Kea, set store-extended-info)")
 		}
 		i, x := t.only(t.linkPorts(l.Address), l.Address)
 		if i == nil {
@@ -132,7 +132,9 @@ func (t *Table) byLevel(level Level, inner netip.Addr) (*port, placement) {
 		return nil, wrong(cause{name: name}, "its Interface-Id means interface %q, which is not there", name)
 	}
 	i, x := t.only(fit, at)
-	switch {
+	switch _, link := longest(t.links, t.lengths, at); {
+	case name == "" && t.config.IDsAreNames && link != nil && link.shared: // also while only one of them is there
+		return nil, unsure(causeOf(at), "it has no Interface-Id, and several interfaces use the link of %v", at)
 	case name != "" && (!partners || t.config.IDsAreNames || i == nil || t.fixed[i.Name]):
 		return nil, unsure(cause{name: name}, "its Interface-Id means interface %q, which is not on the link of %v", name, at)
 	case i != nil && t.fixed[i.Name]:
@@ -179,7 +181,7 @@ func (t *Table) routeOn(l *Lease, via netip.Addr, i *port) placement {
 		return wrong(c, "the kernel has no link-local peer address for %s, so the session may be another customer's", i.Name)
 	case len(i.Peers) > 0 && !slices.Contains(i.Peers, via):
 		return wrong(c, "the peer of %s is %v, not %v", i.Name, i.Peers[0], via)
-	case i.Session && t.sharedPeers[via] && l.adopted == nil && l.heard.Add(sessionSlack).Before(i.Appeared):
+	case i.Session && t.sharedPeers[via] && l.adopted == nil && l.heard.Add(sessionSlack).Before(i.PeerSince):
 		return wrong(c, "the session of %s is newer than the lease, and several sessions have the peer %v", i.Name, via)
 	}
 	for link := range overlapping(&t.linkTree, l.Prefix) {
@@ -199,8 +201,10 @@ func (t *Table) hasMoved(old, l *Lease) bool {
 	switch {
 	case old.adopted == nil && !bytes.Equal(old.DUID, l.DUID):
 		return true
+	case len(l.Levels) == 0 && old.adopted != nil:
+		return l.Address.IsValid() && l.Address != old.adopted.Via
 	case len(l.Levels) == 0:
-		return l.Address != old.Address && (old.adopted == nil || l.Address != old.adopted.Via)
+		return l.Address != old.Address
 	}
 	own := t.ownLevel(l.Levels)
 	now := l.Levels[own]

@@ -113,7 +113,7 @@ func (t *Table) decide(p netip.Prefix) placement {
 	}
 	x := t.place(l)
 	last := cmp.Or(t.problems[p].last, t.installed[p])
-	if i := t.ports[last.Index]; x.unsure && !t.moved[p] && i != nil && i.customer {
+	if i := t.ports[last.Index]; x.unsure && !t.moved[p] && i != nil {
 		x.last, x.causes[1] = Route{Prefix: p, Via: last.Via, Index: last.Index, Metric: t.config.Metric}, cause{name: i.Name}
 		x.route = t.routeOn(l, last.Via, i).route
 	}

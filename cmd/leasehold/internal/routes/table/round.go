@@ -83,15 +83,18 @@ func (t *Table) ApplyChange(c *requestor.Client) {
 	for _, reported := range c.Prefixes {
 		p := reported.Prefix.Masked()
 		l, d := t.leases[p], t.doubts[p]
-		if l == nil || l.round == t.round || !c.HasBaseTime {
+		if l == nil || l.round == t.round || !c.HasBaseTime || isOlder(c, l, netip.Prefix{}) {
 			continue
 		}
-		if reported.Valid == 0 && (l.adopted != nil || string(l.DUID) == string(c.DUID)) || reported.Valid > 0 && !isOlder(c, l, netip.Prefix{}) {
+		if reported.Valid > 0 || l.adopted != nil || string(l.DUID) == string(c.DUID) {
 			d.ended = true
 			t.doubts[p] = d
 		}
 	}
 }
+
+// HasDoubts reports whether there is a lease that the servers do not confirm.
+func (t *Table) HasDoubts() bool { return len(t.doubts) > 0 }
 
 // missing returns the leases that this round has not confirmed, each with the answered links that should have had it.
 func (t *Table) missing(complete bool) map[netip.Prefix][]netip.Prefix {

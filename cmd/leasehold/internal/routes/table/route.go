@@ -26,7 +26,7 @@ type Interface struct {
 	Peers     []netip.Addr   // the link-local addresses of the other end of a point-to-point interface
 	Session   bool           // it belongs to one session, as those of PPP do, so its name goes from customer to customer
 	Parent    int            // if it is a virtual router's (VRRP): the index of the interface below it
-	Appeared  time.Time      // zero if it was there before the command
+	PeerSince time.Time      // when it got its peer
 }
 
 // Update is what has changed in the kernel.

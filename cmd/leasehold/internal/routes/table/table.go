@@ -45,7 +45,7 @@ type Lease struct {
 	// Transaction is when the client last spoke to its DHCP server, as a base time by the leasequery server's clock; 0 if that sends none.
 	Transaction uint32 `json:"transaction,omitempty"`
 
-	heard   time.Time // the last transaction by this router's clock; zero in a lease of the state file
+	heard   time.Time // the last transaction by this router's clock
 	round   uint32    // in which it was last reported
 	adopted *Route    // the kernel had this route at the start, and no server has reported its lease yet
 }

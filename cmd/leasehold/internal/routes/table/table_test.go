@@ -153,6 +153,7 @@ func TestPlace(t *testing.T) {
 		{"a customer sends from the gateway's address", Config{Interfaces: []string{"cust*"}}, usual(), []string{":: 2001:db8:1::1", "2001:db8:2::1 fe80::b"}, "neither on"},
 		{"a relay before this router's, by the uplink", Config{Interfaces: []string{"cust*"}}, usual(), []string{":: 2001:db8:ff::2", "2001:db8:2::1 fe80::b"}, "fe80::b 3"},
 		{"the partner names an interface that has left the link", Config{IDsAreNames: true}, usual(), []string{"2001:db8:2::2 fe80::a cust1"}, "is not on the link"},
+		{"a shared address, names, and no Interface-Id", Config{IDsAreNames: true}, shared, []string{"2001:db8:1::1 fe80::a"}, "it has no Interface-Id"},
 		{"an LDRA", Config{}, usual(), []string{"2001:db8:1::1 fe80::a", ":: fe80::a port"}, "fe80::a 2"},
 		{"a shared address, by the partner", Config{IDsAreNames: true}, shared, []string{"2001:db8:1::2 fe80::a cust2"}, "fe80::a 3"},
 		{"the partner names an interface that comes later", Config{IDsAreNames: true}, shared[:1], []string{"2001:db8:1::2 fe80::a cust2"}, "not there"},
