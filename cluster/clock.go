@@ -18,12 +18,17 @@ const (
 // monotonic time, slewed by at most a tenth towards the median wall clock that a majority of the voters agrees on. An instant is a monotonic
 // duration since an origin that the caller chooses. A stamper is not safe for concurrent use.
 type stamper struct {
-	clock  int64         // nanoseconds since 1970, as of at
-	at     time.Duration // monotonic instant of clock
-	target int64         // median wall clock in nanoseconds since 1970, as of seen
-	seen   time.Duration
-	slew   int64 // part of elapsed time by which the clock may run fast or slow; 0: there is no target
+	caughtUp bool          // whether catchUp was called
+	clock    int64         // nanoseconds since 1970, as of at
+	at       time.Duration // monotonic instant of clock
+	target   int64         // median wall clock in nanoseconds since 1970, as of seen
+	seen     time.Duration
+	slew     int64 // part of elapsed time by which the clock may run fast or slow; 0: there is no target
 }
+
+// carriedLag is how far behind a new leader's clock may begin: its node may have applied the last entry long after that was stamped, as
+// after a restart. The leader makes that up in one step. If it slewed, the leases of its first seconds would end that much too early.
+const carriedLag = 2 * time.Second
 
 // newStamper makes the clock by which a new leader stamps log entries: it shows start at the instant at.
 func newStamper(start binding.Time, at time.Duration) *stamper {
@@ -44,7 +49,15 @@ func (s *stamper) follow(median binding.Time, v clockAgreement, maxStep, at time
 	return now
 }
 
-// step moves the leader's clock forward to t, if t is later. Only a new leader may do this: see settleClock.
+// catchUp steps to the median of the voters' wall clocks, if it is the first of the term and at most carriedLag ahead.
+func (s *stamper) catchUp(median binding.Time, v clockAgreement, maxStep, at time.Duration) {
+	if !s.caughtUp && v == agreed && median.Sub(s.stamp(at)) <= min(carriedLag, maxStep) {
+		s.step(median, at)
+	}
+	s.caughtUp = true
+}
+
+// step moves the leader's clock forward to t, if t is later. Only a new leader may do this: see settleClock and catchUp.
 func (s *stamper) step(t binding.Time, at time.Duration) {
 	s.advance(at)
 	s.clock = max(s.clock, int64(t)*int64(time.Millisecond))

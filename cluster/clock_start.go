@@ -82,11 +82,8 @@ func (n *Node) settleClock(ctx context.Context) (settled bool) {
 		}
 	}
 	last := n.sm.Clock()
-	median, v := compareWallClocks(walls, voters, n.cfg.ClockMaxStep, at)
-	if lag := median.Sub(now); v == agreed && lag > 0 && lag <= min(carriedLag, n.cfg.ClockMaxStep) {
-		now = median
-	}
 	if now == 0 {
+		median, v := compareWallClocks(walls, voters, n.cfg.ClockMaxStep, at)
 		switch {
 		case v == unheard:
 			return false
@@ -104,10 +101,6 @@ func (n *Node) settleClock(ctx context.Context) (settled bool) {
 	n.changed.notify()
 	return true
 }
-
-// carriedLag is how far the time that nodes carry over an election may be behind, because they apply an entry later than it was stamped.
-// The new leader makes that up at once. If it slewed instead, the leases of its first seconds would end that much too early.
-const carriedLag = 2 * time.Second
 
 // jump records how far wall clocks alone have moved cluster time, and how many leases expired because of that.
 type jump struct {

@@ -47,7 +47,10 @@ func (n *Node) slewClock(ctx context.Context, logged string) string {
 		return logged
 	}
 	var now binding.Time
-	n.proposer.adjust(func(s *stamper) { now = s.follow(median, v, n.cfg.ClockMaxStep, at) })
+	n.proposer.adjust(func(s *stamper) {
+		s.catchUp(median, v, n.cfg.ClockMaxStep, at)
+		now = s.follow(median, v, n.cfg.ClockMaxStep, at)
+	})
 	if now == 0 { // the term has ended
 		return logged
 	}

@@ -55,6 +55,21 @@ func TestStampSlewsByATenth(t *testing.T) {
 	}
 }
 
+func TestNewLeaderMakesUpASmallLagOnce(t *testing.T) {
+	const start = binding.Time(1_000_000)
+	for _, c := range []struct {
+		ahead, want binding.Time
+		v           clockAgreement
+	}{{900, 900, agreed}, {900, 0, disputed}, {2001, 0, agreed}, {-900, 0, agreed}} {
+		s := newStamper(start, 0)
+		s.catchUp(start+c.ahead, c.v, time.Minute, 0)
+		s.catchUp(start+1000, agreed, time.Minute, 0)
+		if got := s.stamp(0) - start; got != c.want {
+			t.Errorf("%+v: the clock has moved by %d ms", c, got)
+		}
+	}
+}
+
 func TestStampNeverRunsBackwardNorFasterThanATenth(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		at := time.Duration(0)
