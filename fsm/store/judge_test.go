@@ -424,3 +424,19 @@ func TestALateUpdateOfAPartnerShortensNoLease(t *testing.T) {
 		t.Errorf("the newer lease is gone: %+v", c)
 	}
 }
+
+// The agent of one server reports a release and freezes. The next lease is of the same second, so it seems older than the release.
+func TestPartnerReportsALeaseOfTheSecondOfARelease(t *testing.T) {
+	s, a, b := newProving(), run("a", 1), run("b", 2)
+	release, next := host4("192.0.2.1", 1, s.now-3000), host4("192.0.2.1", 2, s.now-900)
+	s.state("x", b)
+	s.state("x", a, release)
+	release.Event, release.Reason, release.Binding.LastTransaction = binding.End, binding.Released, s.now-400
+	s.apply("x", a.Epoch, release)
+	s.apply("x", b.Epoch, next)
+	v := s.View()
+	defer v.Release()
+	if v.Len() != 1 {
+		t.Errorf("%d leases, want that of the next client", v.Len())
+	}
+}

@@ -46,13 +46,14 @@ func (s *Store) hasMoved(duid []byte, e *entry, chain []byte) (moved bool) {
 }
 
 // returnsAtOnce reports whether the lease e may have been granted right after the reported end old. Servers write whole seconds, so the
-// lease may seem older than the end. Within a session the order of reports decides; this rule is for an agent that restarted in between. It
-// does not apply to the other server of a pair, whose report may just be late.
+// lease may seem older than the end. Within a session the order of reports decides; this rule is for an agent that restarted in between. From
+// format level 10 on it is also for the other server of a pair, whose agent may be the only one that reports the lease. If that report is
+// only late, the same agent reports the end, too.
 func (s *Store) returnsAtOnce(src *source, old, e *entry) bool {
 	if s.level < boundedLevel || !old.ended() || old.own || old.source != e.source || int32(e.stamp-old.stamp) < 0 || e.lt <= old.lt-1000-halfSecond {
 		return false
 	}
-	return src.speaker == nil || !slices.ContainsFunc(src.statements, func(x statement) bool {
+	return s.proves || src.speaker == nil || !slices.ContainsFunc(src.statements, func(x statement) bool {
 		return sessionOf(x.Epoch) == old.ender() && x.foreign(src.speaker.Agent)
 	})
 }
