@@ -35,6 +35,13 @@ func TestNameGoesToTheNextCustomer(t *testing.T) {
 			r.Update(Update{Removed: []int{10}})
 			r.apply(link1, client("a", p1, 600, "2001:db8:1::1 fe80::a ppp0"))
 			r.want("only one of them is left")
+			r.apply(link1, client("b", p2, 600, "2001:db8:1::1 fe80::a ppp1"))
+			r.plan()
+			again := newRig(t, r.config, []Interface{session(9, "ppp0", c.peer, later)})
+			again.Restore(r.Leases(), epoch())
+			if got := again.plan(); again.Counts().Installed > 0 {
+				t.Errorf("after a restart: %q", got)
+			}
 			r.Apply(client("a", p1, 600, "2001:db8:1::1 fe80::a ppp0"), netip.Prefix{}, later)
 			r.want("a renewal in that session", "add "+p1+" fe80::a 9")
 		}

@@ -82,7 +82,7 @@ type Table struct {
 	onLengths   []int                   // of the keys of onLink, the longest first
 	lostOn      sets[netip.Prefix, int] // by the links of port.lost
 	byPeer      sets[netip.Addr, int]
-	sharedPeers map[netip.Addr]bool     // two interfaces have had them at once
+	sharedPeers map[netip.Addr]bool     // several customers have had them at once
 	own         sets[netip.Addr, int]   // all interfaces
 	ownLinks    sets[netip.Prefix, int] // likewise
 	linkTree    bart.Lite               // the keys of ownLinks
