@@ -81,5 +81,5 @@ func Complain(message string) {
 	}
 	queue := &logQueue{to: os.Stderr} // a process that has failed must end, even if nobody reads
 	fmt.Fprintln(queue, text)
-	queue.flush()
+	queue.flush(flushTime)
 }

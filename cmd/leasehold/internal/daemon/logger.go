@@ -43,7 +43,7 @@ type queuedLog struct {
 // FlushLog waits until the lines of a logger of NewLogger are written, but only for a short time.
 func FlushLog(log *slog.Logger) {
 	if h, ok := log.Handler().(queuedLog); ok {
-		h.queue.flush()
+		h.queue.flush(flushTime)
 	}
 }
 

@@ -34,7 +34,7 @@ type logQueue struct {
 // called to write how many. Call flush before the process ends.
 func NewLineQueue(w io.Writer, room int, report func(dropped uint64) error) (_ io.Writer, flush func()) {
 	q := &logQueue{to: w, room: room, report: report}
-	return q, q.flush
+	return q, func() { q.flush(flushTime / 4) } // the log may take its whole time afterwards
 }
 
 // Write queues one line.
@@ -82,15 +82,15 @@ func (q *logQueue) take(written int) (lines [][]byte) {
 	return lines
 }
 
-// flush waits until the queue is empty, for flushTime at most.
-func (q *logQueue) flush() {
+// flush waits until the queue is empty, or the time is over.
+func (q *logQueue) flush(most time.Duration) {
 	q.mu.Lock()
 	drained := q.drained
 	q.mu.Unlock()
 	if drained != nil {
 		select {
 		case <-drained:
-		case <-time.After(flushTime):
+		case <-time.After(most):
 		}
 	}
 }
