@@ -71,7 +71,7 @@ func (p *pump) begin(ctx context.Context, w *readerRun, b *record.ResyncStart) e
 		b.Memory, b.Since = feed.NewMemory(), p.arbiter.now
 	}
 	p.checkClock()
-	p.sql = b.SQL
+	p.sql, p.overwritten = b.SQL, p.overwritten || b.Overwritten
 	if anew := b.Memory != p.memory && (b.Memory != 0 || !b.SQL); (anew || !b.Partial) && (!w.file || p.pages() == nil) {
 		if anew {
 			if err := p.apart(ctx, b.Since); err != nil {
@@ -87,7 +87,10 @@ func (p *pump) begin(ctx context.Context, w *readerRun, b *record.ResyncStart) e
 			p.open, p.looked, p.vague, p.lost = w, p.arbiter.now, false, p.lostPushes.Load()
 			p.strays.begin(b.Links, b.Linked, b.Reserved)
 		}
-		if err := p.beginStatement(ctx, feed.Statement{Links: b.Linked && !b.Partial, Memory: b.Memory, Lost: b.Lost, Clock: true, Skew: p.significantSkew()}); err != nil {
+		// Without a partner, a lease goes back only if somebody has set the clock or changed it.
+		p.reportsLoss = p.overwritten && p.progress.setup.Partner
+		st := feed.Statement{Links: b.Linked && !b.Partial, Memory: b.Memory, Lost: b.Lost || p.reportsLoss, Clock: true, Skew: p.significantSkew()}
+		if err := p.beginStatement(ctx, st); err != nil {
 			return err
 		}
 	}
@@ -150,7 +153,7 @@ func (p *pump) end(ctx context.Context, w *readerRun) error {
 			return err
 		}
 	}
-	p.open = nil
+	p.open, p.overwritten = nil, p.overwritten && !p.reportsLoss
 	p.arbiter.endResync()
 	p.strays.end(p.log)
 	p.mendedPushes.Store(p.lost)

@@ -20,19 +20,21 @@ const (
 // pump is the one goroutine that states, in one run. Pushes go first.
 type pump struct {
 	*Server
-	sink       feed.Sink
-	writer     *writer
-	answers    chan lookupResult
-	open       *readerRun // whose full statement is under way
-	looked     time.Time  // when Kea was first looked at for it; zero: not yet
-	vague      bool       // a row in it may be older than reports that the arbiter has forgotten
-	flush      *time.Timer
-	armed      bool      // whether flush runs
-	sent       time.Time // when the newest batch went
-	mended     time.Time
-	lost       uint64             // lostPushes when the statement under way began
-	configured control.LinkReader // with pushes alone
-	again      *time.Timer        // until the next full statement may be asked for because of missed pushes
+	sink        feed.Sink
+	writer      *writer
+	answers     chan lookupResult
+	open        *readerRun // whose full statement is under way
+	looked      time.Time  // when Kea was first looked at for it; zero: not yet
+	overwritten bool       // see record.ResyncStart; no statement has reported it yet
+	reportsLoss bool       // the statement that is under way does
+	vague       bool       // a row in it may be older than reports that the arbiter has forgotten
+	flush       *time.Timer
+	armed       bool      // whether flush runs
+	sent        time.Time // when the newest batch went
+	mended      time.Time
+	lost        uint64             // lostPushes when the statement under way began
+	configured  control.LinkReader // with pushes alone
+	again       *time.Timer        // until the next full statement may be asked for because of missed pushes
 
 	ways      []*readerRun    // the readers of this run, for Look
 	ended     <-chan struct{} // closed when this run ends

@@ -31,9 +31,10 @@ type FileIndex struct {
 	Last     map[[16]byte]place // by address alone, as in Kea: an address is never leased and a delegated prefix at once
 	Ends     bool               // whether Last also has lines that say that an address is not leased: the reader goes on to follow Kea
 	shared   shared.Leases[struct{}]
-	ranOut   map[[16]byte]int64 // addresses whose last line has a lease that ran out between since and now: when it did
-	released map[[16]byte]bool  // IPv4 addresses whose line in Last is a release
-	since    int64              // seconds since 1970; 0: ranOut is not needed
+	ranOut   map[[16]byte]int64       // addresses whose last line has a lease that ran out between since and now: when it did
+	released map[[16]byte]bool        // IPv4 addresses whose line in Last is a release
+	leased   map[[4]byte]runningLease // the newest running lease of each IPv4 address; nil: not needed
+	since    int64                    // seconds since 1970; 0: ranOut is not needed
 	now      int64
 	Totals   Totals
 	oldest   int64           // transaction of any line, seconds since 1970; 0: none
@@ -126,6 +127,7 @@ func (s *FileIndex) note(i int, line []byte, err error) {
 		delete(s.ranOut, key)
 	}
 	s.noteNetwork(r)
+	s.noteOrder(r)
 	if s.Ends && r.IPv4() && s.reclaimsReleased(key, r) {
 		s.Totals.Ended++
 		return
@@ -139,6 +141,40 @@ func (s *FileIndex) note(i int, line []byte, err error) {
 	} else {
 		delete(s.Last, key)
 	}
+}
+
+// runningLease is a lease of a file that has not run out.
+type runningLease struct {
+	transaction uint32 // seconds since 1970
+	overwritten bool   // a later line has an older lease
+}
+
+// noteOrder notes whether a line replaces a running IPv4 lease by an older one. After a cut line, Kea stores the late updates of its HA
+// partner, whatever it has. Threads may swap the lines of neighbouring seconds.
+func (s *FileIndex) noteOrder(r *record.Row) {
+	if s.leased == nil || !r.IPv4() {
+		return
+	}
+	key := r.Prefix.Addr().As4()
+	switch newest := s.leased[key]; {
+	case r.Transaction()+1 < int64(newest.transaction) && (r.Leased() || newest.overwritten):
+		newest.overwritten = true
+		s.leased[key] = newest
+	case r.Leased() && r.Until() > s.now:
+		s.leased[key] = runningLease{transaction: uint32(r.Transaction())}
+	default:
+		delete(s.leased, key)
+	}
+}
+
+// hasOverwritten reports whether Kea has lost a running lease in the way that noteOrder finds.
+func (s *FileIndex) hasOverwritten() bool {
+	for _, l := range s.leased {
+		if l.overwritten {
+			return true
+		}
+	}
+	return false
 }
 
 // reclaimsReleased reports whether a line of the DHCPv4 server only reclaims a lease that was released. Then the line of the release stays the

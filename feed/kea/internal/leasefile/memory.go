@@ -24,7 +24,7 @@ func (t *resync) begin() *record.ResyncStart {
 		t.recall(t.next.Files[0])
 	}
 	compacted := slices.ContainsFunc(t.older, func(f LeaseFile) bool { return !strings.HasSuffix(f.Name(), ".1") })
-	b := &record.ResyncStart{Partial: t.compacted && !compacted, Since: t.Clock(), Lost: t.lost}
+	b := &record.ResyncStart{Partial: t.compacted && !compacted, Since: t.Clock(), Lost: t.lost, Overwritten: t.survey.hasOverwritten()}
 	if t.Tail != nil && t.Tail.Broken != nil && !t.Tail.Broken.at.IsZero() {
 		b.Since = t.Tail.Broken.at // lines appended since then were stated, although Kea may have lost leases: see record.ResyncStart
 	}

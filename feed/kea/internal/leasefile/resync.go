@@ -56,6 +56,9 @@ func (s *FollowRun) open() (*resync, error) {
 	t.survey = NewFileIndex(t.reported)
 	t.survey.Parser.Family = s.Config.Family
 	t.survey.Ends, t.survey.since, t.survey.now = true, t.stated, s.Clock().Unix()
+	if s.memory == 0 { // later, the agent has sent each line when Kea wrote it
+		t.survey.leased = map[[4]byte]runningLease{}
+	}
 	for _, f := range files {
 		r, err := NewFileCursor(f)
 		if err != nil {

@@ -55,9 +55,11 @@ type ResyncStart struct {
 	Partial bool      // Kea's HA partner has more leases: missing leases have not ended, and no End follows
 	// SQL means that Kea's leases are in an SQL database, which may lose the newest ones while Kea keeps running, or that Kea has lost some in
 	// this way. So a lease that Kea does not find may be lost, and need not have ended.
-	SQL    bool
-	Lost   bool // see feed.Statement
-	Behind bool // Kea's leases are older than its HA partner's: of a partial resync, only events are sent
+	SQL  bool
+	Lost bool // see feed.Statement
+	// Overwritten means that the lease file has a running IPv4 lease, and after it an older lease of the same address. Kea has only the older.
+	Overwritten bool
+	Behind      bool // Kea's leases are older than its HA partner's: of a partial resync, only events are sent
 
 	Setup    Setup
 	Loads    uint64 // control.Health.Loads from before the links were read; 0: Kea does not report it

@@ -1,0 +1,38 @@
+package leasefile
+
+import (
+	"net/netip"
+	"testing"
+
+	"github.com/leasehold/leasehold/feed/kea/internal/record"
+)
+
+func TestLateUpdateOverwritesARunningLease(t *testing.T) {
+	const now = 1000
+	lease := func(transaction int64) record.Row {
+		return record.Row{Prefix: netip.MustParsePrefix("192.0.2.1/32"), Valid: 100, Expire: transaction + 100}
+	}
+	deleted, reclaimed := lease(990), lease(850)
+	deleted.Valid, deleted.Expire, reclaimed.State = 0, 990, record.StateReclaimed
+	for name, c := range map[string]struct {
+		rows []record.Row
+		want bool
+	}{
+		"renewals":                    {[]record.Row{lease(950), lease(990)}, false},
+		"threads":                     {[]record.Row{lease(990), lease(989)}, false},
+		"a late update":               {[]record.Row{lease(990), lease(950)}, true},
+		"which Kea reclaims":          {[]record.Row{lease(990), lease(850), reclaimed}, true},
+		"and a renewal":               {[]record.Row{lease(990), lease(950), lease(995)}, false},
+		"after a release":             {[]record.Row{lease(990), deleted, lease(950)}, false},
+		"of a lease that has run out": {[]record.Row{lease(890), lease(850)}, false},
+	} {
+		s := NewFileIndex(nil)
+		s.now, s.leased = now, map[[4]byte]runningLease{}
+		for _, r := range c.rows {
+			s.noteOrder(&r)
+		}
+		if got := s.hasOverwritten(); got != c.want {
+			t.Errorf("%s: overwritten = %v", name, got)
+		}
+	}
+}
