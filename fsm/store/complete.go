@@ -40,6 +40,10 @@ type agent struct {
 	renamed bool // whether another agent may have taken its place: see replaceAgents
 }
 
+// coverable reports whether a partner's proof may count for this agent's server. It does not if that server works alone. Nor if it was apart
+// at the agent's last look: when the line is back, late updates can overwrite the leases of that time, and only its own file shows that.
+func (a *agent) coverable() bool { return a.Partner.Covers() || a.Complete == 0 }
+
 func (c *completeness) agent(name string) *agent {
 	if i := slices.IndexFunc(c.agents, func(a agent) bool { return a.Agent == name }); i >= 0 {
 		return &c.agents[i]
@@ -87,7 +91,7 @@ func (c *completeness) provenFor(a *agent) binding.Time {
 		return 0
 	}
 	t := a.Complete
-	if a.Partner == proof.None && t > 0 { // no other server has its leases
+	if !a.coverable() {
 		return t
 	}
 	for i := range c.agents {
@@ -294,7 +298,7 @@ func (v *View) Completeness(name string) (status proof.Status, ok bool) {
 
 // covered reports whether another agent of the source has a newer proof that also counts for all pools of a.
 func (v *View) covered(src *source, a *agent) bool {
-	return (a.Partner != proof.None || a.Complete == 0) && slices.ContainsFunc(src.proof.agents, func(other agent) bool {
+	return a.coverable() && slices.ContainsFunc(src.proof.agents, func(other agent) bool {
 		return other.Partner.Covers() && other.Complete > a.Complete && v.hasPoolsOf(src, &other, a)
 	})
 }

@@ -43,7 +43,7 @@ func (src *source) proven(looks []proof.Look, a *agent, k proof.Key, covers func
 		return true
 	}
 	for i := range looks {
-		if l := &looks[i]; !apart && (a.Partner != proof.None || a.Complete == 0) && l.Agent != a.Agent && l.Partner.Covers() && l.Proves(k) {
+		if l := &looks[i]; !apart && a.coverable() && l.Agent != a.Agent && l.Partner.Covers() && l.Proves(k) {
 			if other := src.proof.agent(l.Agent); other != nil && covers(other) {
 				return true
 			}

@@ -440,3 +440,15 @@ func TestPartnerReportsALeaseOfTheSecondOfARelease(t *testing.T) {
 		t.Errorf("%d leases, want that of the next client", v.Len())
 	}
 }
+
+func TestNoPartnerCoversAServerThatWasLastSeenApart(t *testing.T) {
+	s, pool := newProving(), subnet4("n", "192.0.2.0/24", "192.0.2.0/25")
+	s.state("x", run("a", 1), pool)
+	s.state("x", run("b", 2), pool)
+	for last, want := range map[proof.Partner]string{proof.Apart: "? ?", proof.Shared: "F u"} {
+		s.looked("x", "b", last)
+		if got := s.judged(looks{"x": {fresh("a", proof.Shared)}}, "192.0.2.2"); got != want {
+			t.Errorf("b's last look had the partner %v: %q, want %q", last, got, want)
+		}
+	}
+}
