@@ -18,7 +18,7 @@ type Routes struct {
 	TLS            ClientTLS      `yaml:"tls"`     // STARTTLS is used if a certificate is set
 	Interfaces     []string       `yaml:"interfaces"`
 	FurtherLinks   []FurtherLink  `yaml:"further_links"`
-	UpstreamRelays uint16         `yaml:"upstream_relays"`
+	UpstreamRelays int            `yaml:"upstream_relays" range:"0,8"`
 	InterfaceIDs   InterfaceIDs   `yaml:"interface_ids"`
 	Unreachable    []netip.Prefix `yaml:"unreachable"`
 	TableID        uint32         `yaml:"table"` // the routing table; 0 selects the main table, or the VRF's table
@@ -94,7 +94,7 @@ func ParseRoutes(file string, data []byte, sets []string) (Routes, []Problem, er
 // Table returns the settings that package table needs to compute the routes.
 func (r *Routes) Table() table.Config {
 	c := table.Config{Interfaces: r.Interfaces, IDsAreNames: r.InterfaceIDs.Names, IDs: map[string]string{}, Unreachable: r.Unreachable, Metric: r.Metric}
-	c.Upstream = int(r.UpstreamRelays)
+	c.Upstream = r.UpstreamRelays
 	for _, l := range r.FurtherLinks {
 		c.Further = append(c.Further, table.FurtherLink(l))
 	}
