@@ -10,6 +10,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/proof"
+	"github.com/leasehold/leasehold/internal/shell"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -48,8 +49,8 @@ func (s *Service) addDoubt(out *adminv1.SourcesResponse, states []fsm.SourceStat
 const noList = "it has not sent a full list of its leases yet"
 
 func mayHaveLost(x *fsm.SourceState) string {
-	return fmt.Sprintf("its server may have lost leases that no agent had read; these can last until %s. If it has lost none, run: "+
-		"leasehold sources forget %s --missing", instant(x.LostUntil), x.Name)
+	return fmt.Sprintf("its server may have lost leases that no agent had read; these can last until %s. If it has lost none, run: %s",
+		instant(x.LostUntil), forgetMissing(x.Name))
 }
 
 // unvouched is incomplete for an IPv4 source at format level 9.
@@ -77,10 +78,10 @@ func incomplete(x *fsm.SourceState, status *proof.Status, p *adminv1.Source, now
 	case now < x.LostUntil:
 		return mayHaveLost(x), 0
 	case !status.Pushed && len(status.Agents) == 0:
-		return fmt.Sprintf("its leases were imported once, and no agent looks at its server: start one, or run: leasehold sources forget %s --all", x.Name), 0
+		return "its leases were imported once, and no agent looks at its server: start one, or run: " + shell.Command("leasehold sources forget %s --all", x.Name), 0
 	case status.Alone:
-		return fmt.Sprintf("the server of agent %s may lack the leases of its partner, which has no agent: start one there. If the partner gives no leases, run: "+
-			"leasehold sources forget %s --missing", status.Agents[0].Agent, x.Name), 0
+		return fmt.Sprintf("the server of agent %s may lack the leases of its partner, which has no agent: start one there. If the partner gives no leases, run: %s",
+			status.Agents[0].Agent, forgetMissing(x.Name)), 0
 	}
 	for _, a := range status.Agents {
 		since := cmp.Or(a.Complete, x.LastResync, x.LastBatch)
@@ -89,13 +90,13 @@ func incomplete(x *fsm.SourceState, status *proof.Status, p *adminv1.Source, now
 		}
 		why = fmt.Sprintf("agent %s has not looked at its server since %s", a.Agent, instant(since))
 		if len(status.Agents) > 1 && !reports(p, a.Agent) {
-			why += fmt.Sprintf(": start it. If its server gives no leases, run: leasehold sources forget %s --agent %s --keep-leases", x.Name, a.Agent)
+			why += ": start it. If its server gives no leases, run: " + shell.Command("leasehold sources forget %s --agent %s --keep-leases", x.Name, a.Agent)
 		}
 		return why, since
 	}
 	if status.Overdue > 0 && status.LostAt > 0 {
 		return cmp.Or(partlyIncomplete(status), fmt.Sprintf("its server had lost data at %s, and clients may have renewed the missing leases before; "+
-			"these stay for one lifetime. If they have really ended, run: leasehold sources forget %s --missing", instant(status.LostAt), x.Name)), 0
+			"these stay for one lifetime. If they have really ended, run: %s", instant(status.LostAt), forgetMissing(x.Name))), 0
 	}
 	return partlyIncomplete(status), 0
 }
@@ -143,4 +144,8 @@ func proofLimit(status *proof.Status, p *adminv1.Source) string {
 		}
 	}
 	return ""
+}
+
+func forgetMissing(source string) string {
+	return shell.Command("leasehold sources forget %s --missing", source)
 }

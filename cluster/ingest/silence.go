@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/internal/shell"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -67,7 +68,7 @@ func troubles(source, instance string, agents []Report, comparisons []store.Comp
 				until = "the last at " + time.UnixMilli(int64(c.Until)).UTC().Format(time.RFC3339)
 			}
 			out = append(out, trouble{LostLeases, fmt.Sprintf("this server no longer lists %s, and may have lost its data: the cluster keeps missing leases until they expire (%s). "+
-				"If they have really ended, run: leasehold sources forget %s --missing", binding.FormatCount(c.Missing, "lease", "leases"), until, source)})
+				"If they have really ended, run: %s", binding.FormatCount(c.Missing, "lease", "leases"), until, shell.Command("leasehold sources forget %s --missing", source))})
 		}
 		for _, other := range c.Others {
 			if theirs := connected(other.Agent); theirs != nil && (unpaired(mine) || unpaired(theirs)) {

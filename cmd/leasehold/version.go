@@ -12,7 +12,7 @@ func versionCommand(version string) *cobra.Command {
 		Short: "Print the version",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			_, err := fmt.Fprintf(cmd.OutOrStdout(), "leasehold %s\n", version)
+			_, err := fmt.Fprintln(cmd.OutOrStdout(), "leasehold", version)
 			return err
 		},
 	}

@@ -11,6 +11,8 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	"github.com/leasehold/leasehold/internal/shell"
 )
 
 // maxPEM is how long a PEM file may be, in octets: a bundle of a hundred authorities is shorter.
@@ -74,7 +76,7 @@ func readKey(name string) ([]byte, error) {
 			continue
 		}
 		if b.label == "ENCRYPTED PRIVATE KEY" || strings.Contains(b.body, "Proc-Type:") { // PKCS #8, or RFC 1421 4.6.1.1
-			return nil, fmt.Errorf("%s: the key is encrypted with a password; decrypt it: openssl pkey -in %[1]s -out new.key", name)
+			return nil, fmt.Errorf("%s: the key is encrypted with a password; decrypt it: openssl pkey -in %s -out new.key", name, shell.Word(name))
 		}
 		der, err := b.decode()
 		if err != nil {
@@ -157,7 +159,7 @@ func (b block) certificate(name string) (*x509.Certificate, error) {
 	case err != nil:
 		return nil, err
 	case b.label == "TRUSTED CERTIFICATE" || b.label == "X509 CERTIFICATE":
-		return nil, fmt.Errorf("it is a %s, a format of OpenSSL; convert each one: openssl x509 -in %s -out new.pem", b.label, name)
+		return nil, fmt.Errorf("it is a %s, a format of OpenSSL; convert each one: openssl x509 -in %s -out new.pem", b.label, shell.Word(name))
 	case firstTag(der) == asn1.TagOID: // Windows labels PKCS #7 as CERTIFICATE
 		return nil, binaryFormat(der, name, "pem")
 	case b.label != "CERTIFICATE":
@@ -178,16 +180,16 @@ func binaryFormat(der []byte, name, form string) error {
 		return nil
 	}
 	if _, err := x509.ParseCertificates(der); err == nil {
-		return fmt.Errorf("it is a certificate in DER, not PEM; convert it: openssl x509 -inform der -in %s -out new.pem", name)
+		return fmt.Errorf("it is a certificate in DER, not PEM; convert it: openssl x509 -inform der -in %s -out new.pem", shell.Word(name))
 	}
 	var pfx struct{ Version int }
 	if _, err := asn1.Unmarshal(der, &pfx); err == nil && pfx.Version == 3 { // RFC 7292 4; keys have the version 0 or 1
-		return fmt.Errorf("it is PKCS #12 (.pfx, .p12), not PEM; convert it: openssl pkcs12 -nodes -in %s -out new.pem", name)
+		return fmt.Errorf("it is PKCS #12 (.pfx, .p12), not PEM; convert it: openssl pkcs12 -nodes -in %s -out new.pem", shell.Word(name))
 	}
 	if tag == asn1.TagOID {
-		return fmt.Errorf("it is PKCS #7 (.p7b); convert it: openssl pkcs7 -print_certs -inform %s -in %s -out new.pem", form, name)
+		return fmt.Errorf("it is PKCS #7 (.p7b); convert it: openssl pkcs7 -print_certs -inform %s -in %s -out new.pem", shell.Word(form), shell.Word(name))
 	}
-	return fmt.Errorf("it is DER, not PEM; if it is a key, convert it: openssl pkey -inform der -in %s -out new.key", name)
+	return fmt.Errorf("it is DER, not PEM; if it is a key, convert it: openssl pkey -inform der -in %s -out new.key", shell.Word(name))
 }
 
 // firstTag returns the tag of the first element of the ASN.1 sequence that der begins with, if that may begin a certificate, a key or a

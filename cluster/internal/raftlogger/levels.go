@@ -7,6 +7,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"github.com/leasehold/leasehold/internal/shell"
 )
 
 // Raft's library logs warnings that are normal in every election, start and stop. An operator who looks for warnings should only find real
@@ -70,7 +72,7 @@ func (s *sink) replaces(msg string, args []any) bool {
 		if err := argument[error](args); err != nil { // perhaps it runs, and refuses
 			log = log.With("error", err)
 		}
-		log.Warn(name + " does not answer the leader: start it, or repair the network between them. If it is gone for good, run: leasehold remove " + name)
+		log.Warn(name + " does not answer the leader: start it, or repair the network between them. If it is gone for good, run: " + shell.Command("leasehold remove %s", name))
 	}
 	return true
 }

@@ -7,6 +7,8 @@ import (
 	"os/exec"
 	"runtime"
 	"syscall"
+
+	"github.com/leasehold/leasehold/internal/shell"
 )
 
 // startBehindVeth starts the server in new network and mount namespaces, and makes its client in another network namespace. ISC dhcpd needs
@@ -39,7 +41,7 @@ func (s *otherServer) startFromHere() (err error) {
 			s.stop()
 		}
 	}()
-	script := fmt.Sprintf("ip link add client type veth peer name server netns %d && ip address add %s/24 dev client && ip link set client up", s.cmd.Process.Pid, dhcpdClient)
+	script := fmt.Sprintf("ip link add client type veth peer name server netns %d && ip address add %s/24 dev client && ip link set client up", s.cmd.Process.Pid, shell.Word(dhcpdClient))
 	if said, err := exec.Command("sh", "-c", script).CombinedOutput(); err != nil {
 		return fmt.Errorf("make a veth pair: %w: %s", err, said)
 	}

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 
 	"github.com/spf13/pflag"
+
+	"github.com/leasehold/leasehold/internal/shell"
 )
 
 // Where a node's configuration is unless somebody says otherwise, and the environment variable that does.
@@ -23,7 +25,7 @@ func AgentFile() string { return filepath.Join(filepath.Dir(NodeFile()), "feed.y
 // HowToStart says how to start this machine's node, and where to find out why it has ended. It continues a sentence.
 func HowToStart() string {
 	if file := os.Getenv(NodeFileVariable); file != "" {
-		return "start it: leasehold server --config " + file
+		return "start it: " + shell.Command("leasehold server --config %s", file)
 	}
 	return "start it: systemctl start leasehold. If it ends again, `journalctl -u leasehold` says why"
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/certfolder"
 	"github.com/leasehold/leasehold/internal/keyfile"
+	"github.com/leasehold/leasehold/internal/shell"
 )
 
 // Written is what Write has done.
@@ -54,13 +55,14 @@ func (w *Written) Next(found func(name string) bool) string {
 
 // machines returns the names of the machines as a list for people, and with their addresses as words for the shell.
 func (c *Cluster) machines() (names, words string) {
-	var list, shell []string
+	var list, quoted []string
 	add := func(name, address string) {
 		list = append(list, name)
+		word := shell.Word(name)
 		if name != address {
-			name += "=" + address
+			word += "=" + shell.Word(address)
 		}
-		shell = append(shell, name)
+		quoted = append(quoted, word)
 	}
 	for _, n := range c.Nodes {
 		add(n.Name, n.Address)
@@ -68,7 +70,7 @@ func (c *Cluster) machines() (names, words string) {
 	for _, s := range c.Servers {
 		add(s.Name, s.Address)
 	}
-	return strings.Join(list, ", "), strings.Join(shell, " ")
+	return strings.Join(list, ", "), strings.Join(quoted, " ")
 }
 
 // install says how new machines get their files.
@@ -88,7 +90,7 @@ func (w *Written) install(say printer) {
 		begin = "This is a new cluster. "
 	}
 	say("%sThe folder %s has all files of %s. Copy them and the package to the machines:", begin, w.Dir, names)
-	say(`  for m in %s; do scp -r %s/${m%%%%=*}/etc leasehold_*_amd64.deb "root@[${m#*=}]:/"; done`, words, quoted(w.Dir))
+	say(`  for m in %s; do scp -r %s/${m%%%%=*}/etc leasehold_*_amd64.deb "root@[${m#*=}]:/"; done`, words, shell.Word(w.Dir))
 	say("Then on each machine:")
 	say("  apt install --reinstall /leasehold_*_amd64.deb    # starts the node, or beside a DHCP server the agent")
 }
@@ -100,7 +102,7 @@ func (w *Written) renewal(say printer) {
 	}
 	if names, words := w.Keys.machines(); names != "" {
 		say("Copy only certificates and keys to %s, so that the configuration there stays. They are read within 10 seconds:", names)
-		say(`  for m in %s; do scp -r %s/${m%%%%=*}/%s/*-tls "root@[${m#*=}]:/%s/"; done`, words, quoted(w.Dir), etc, etc)
+		say(`  for m in %s; do scp -r %s/${m%%%%=*}/%s/*-tls "root@[${m#*=}]:/%s/"; done`, words, shell.Word(w.Dir), shell.Word(etc), shell.Word(etc))
 	}
 	if len(w.Successors) > 0 {
 		say("A former certificate stays valid until it expires. To end it when the new one is in use: leasehold tls revoke --before FILE (%s)", strings.Join(w.Successors, ", "))
@@ -119,13 +121,13 @@ func (w *Written) operators(say printer) {
 		say("  ~/.config/leasehold has the files of another cluster. Move it away first to keep them: cp asks before it replaces one.")
 	}
 	for i, o := range operators {
-		from, how := quoted(filepath.Join(w.Dir, o, desk)), "-r"
+		from, how := filepath.Join(w.Dir, o, desk), "-r"
 		if replaces || slices.Contains(w.Rewritten.desks(), o) {
 			how = "-ri"
 		}
-		line := fmt.Sprintf("  mkdir -p ~/.config && cp %s %s ~/.config", how, from)
+		line := shell.Command("  mkdir -p ~/.config && cp "+how+" %s ~/.config", from)
 		if i >= len(w.New.desks()) {
-			line = fmt.Sprintf("  cp %s %s/*.pem %s/*.key ~/%s/", how, from, from, desk)
+			line = shell.Command("  cp "+how+" %s/*.pem %s/*.key ~/%s/", from, from, desk)
 		}
 		if len(operators) > 1 {
 			line += "    # " + o
@@ -234,7 +236,7 @@ func (w *Written) byDNS(say printer, found func(name string) bool) {
 	if len(bare) > 0 {
 		how := fmt.Sprintf("delete the new files in %s, and run the same command again with %s=ADDRESS", w.Dir, bare[0])
 		if w.Begun { // it has the keys of machines that run
-			how = fmt.Sprintf("write it into %s, delete %s, and type leasehold init --out %s", filepath.Join(w.Dir, memory), filepath.Join(w.Dir, bare[0]), w.Dir)
+			how = fmt.Sprintf("write it into %s, delete %s, and type leasehold init --out %s", filepath.Join(w.Dir, memory), filepath.Join(w.Dir, bare[0]), shell.Word(w.Dir))
 		}
 		say("%s: no address was given, so all machines will look up the name by DNS. To give an address instead, %s.", strings.Join(bare, ", "), how)
 	}
@@ -269,12 +271,4 @@ func (w *Written) warn(say printer) {
 	if !w.Begun {
 		say("Whoever has %s can pose as a node: do not copy it to the nodes.", filepath.Join(w.Dir, certificates, "cluster-ca.key"))
 	}
-}
-
-// quoted is a path as a shell takes it.
-func quoted(path string) string {
-	if strings.Trim(path, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-") == "" {
-		return path
-	}
-	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/feed/kea"
+	"github.com/leasehold/leasehold/internal/shell"
 )
 
 // demoTimeout bounds the whole demonstration.
@@ -98,7 +99,7 @@ func (f *demoFlags) run(ctx context.Context, out io.Writer) (err error) {
 		}
 	}
 	d.say("everything worked")
-	fmt.Fprintf(out, "\nTo look at such a cluster yourself: %s dev --sample\n", os.Args[0])
+	fmt.Fprintf(out, "\nTo look at such a cluster yourself: %s dev --sample\n", shell.Word(os.Args[0]))
 	return nil
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
+	"github.com/leasehold/leasehold/internal/shell"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -26,28 +27,28 @@ func printHints(out io.Writer, cluster *localcluster.Cluster, lease string) {
 			fmt.Fprintf(out, "  export %s=\n", cli.CertificateVariable) // this cluster speaks clear text
 		}
 		if !unnamed {
-			fmt.Fprintf(out, "  export %s=%s\n", cli.ClusterVariable, strings.Join(cluster.GRPC(), ","))
+			fmt.Fprintf(out, "  export %s=%s\n", cli.ClusterVariable, shell.Word(strings.Join(cluster.GRPC(), ",")))
 		}
 		for _, c := range commands {
-			fmt.Fprintf(out, "  %s %s\n", os.Args[0], c)
+			fmt.Fprintf(out, "  %s %s\n", shell.Word(os.Args[0]), c)
 		}
 	}
-	server := " --server '" + strings.Join(cluster.Leasequery(), ",") + "'" // a shell may take brackets for a pattern
+	server := " --server " + shell.Word(strings.Join(cluster.Leasequery(), ","))
 	if strings.Contains(lease, ".") {
 		section("In another terminal", "status", "find "+lease)
 		if at := cluster.DHCPv4(); len(at) > 0 {
-			fmt.Fprintf(out, "  %s query %s --server %s\n", os.Args[0], lease, strings.Join(at, ","))
+			fmt.Fprintf(out, "  %s query %s --server %s\n", shell.Word(os.Args[0]), lease, strings.Join(at, ","))
 		}
 	} else if lease != "" {
 		section("In another terminal", "status", "query "+lease+server, "watch"+server)
 	} else {
 		section("There are no leases yet. In another terminal, follow those of a Kea on this machine",
-			"feed kea --leases /var/lib/kea/kea-leases6.csv --kea-config /etc/kea/kea-dhcp6.conf --source kea-a --cluster "+strings.Join(cluster.GRPC(), ","))
+			"feed kea --leases /var/lib/kea/kea-leases6.csv --kea-config /etc/kea/kea-dhcp6.conf --source kea-a --cluster "+shell.Word(strings.Join(cluster.GRPC(), ",")))
 		section("While that runs, in a third terminal", "status", "bindings", "query ADDRESS"+server, "watch"+server)
 	}
 	if nodes := cluster.GRPC(); unnamed && len(nodes) > 1 && !slices.Contains(asked, nodes[1]) {
 		fmt.Fprintf(out, "\nIf you stop the first node, add%s to query and watch, and type this for other commands:\n  export %s=%s\n",
-			server, cli.ClusterVariable, strings.Join(nodes, ","))
+			server, cli.ClusterVariable, shell.Word(strings.Join(nodes, ",")))
 	}
 	fmt.Fprintln(out)
 }
@@ -59,7 +60,7 @@ func reportExits(ctx context.Context, out io.Writer, cluster *localcluster.Clust
 		waiting.Go(func() {
 			select {
 			case <-n.Exited():
-				fmt.Fprintf(out, "%s ended. To start it again, type in another terminal: %s server --config %s\nStop it there before you stop `leasehold dev`\n", n.Name, os.Args[0], n.Config)
+				fmt.Fprintf(out, "%s ended. To start it again, type in another terminal: %s server --config %s\nStop it there before you stop `leasehold dev`\n", n.Name, shell.Word(os.Args[0]), shell.Word(n.Config))
 			case <-ctx.Done():
 			}
 		})

@@ -3,11 +3,13 @@ package diagnose
 import (
 	"cmp"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/shell"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -225,7 +227,11 @@ func relayUnknown(o *adminv1.Overview) []*Finding {
 // AddRelay returns the command that lets a stranger ask from an address. It leaves the name to the operator: that a stranger asks by a
 // relay's relay-id proves nothing.
 func AddRelay(address string) string {
-	return "leasehold relays add NAME " + Word(address, "ADDRESS")
+	if _, err := netip.ParseAddr(address); err != nil {
+		address = "ADDRESS"
+	}
+	address, _, _ = strings.Cut(address, "%") // the policy has no zones
+	return shell.Command("leasehold relays add NAME %s", address)
 }
 
 func relayNeverAsked(o *adminv1.Overview) []*Finding {

@@ -82,7 +82,7 @@ func TestThresholds(t *testing.T) {
 
 func TestOthersTextIsPrintedAsText(t *testing.T) {
 	var out strings.Builder
-	Print(&out, []*Finding{{Title: "a\x1b[2J", Evidence: "b\u202e", Commands: []string{"x " + Word("$(reboot)", "NAME")}}})
+	Print(&out, []*Finding{{Title: "a\x1b[2J", Evidence: "b\u202e", Commands: []string{AddRelay("$(reboot)")}}})
 	if got := out.String(); strings.ContainsAny(got, "\x1b\u202e$") {
 		t.Errorf("%q", got)
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leasehold/leasehold/internal/shell"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -140,7 +141,7 @@ func reachesStep(report *adminv1.RelayReport, r *adminv1.Relay) Step {
 	for _, other := range report.GetTroubled() {
 		if p := ProblemOf(other, adminv1.RelayProblem_STRANGER); p != nil && len(r.GetRelayId()) > 0 && slices.Equal(other.GetRelayId(), r.GetRelayId()) {
 			return Step{State: Failed, Finding: RelayUnknown, Evidence: "no query from its addresses, but another address asks by its relay-id: " + Evidence(report, other, p),
-				Cure: "That proves nothing. If the address is this relay's, add it:", Commands: []string{"leasehold relays add " + Word(r.GetName(), "NAME") + " " + Word(p.GetQuery().GetFrom(), "ADDRESS")}}
+				Cure: "That proves nothing. If the address is this relay's, add it:", Commands: []string{shell.Command("leasehold relays add %s %s", r.GetName(), p.GetQuery().GetFrom())}}
 		}
 	}
 	return Step{State: Failed, Finding: RelayNeverAsked, Cure: NeverAsked,

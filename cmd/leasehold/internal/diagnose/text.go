@@ -2,7 +2,6 @@ package diagnose
 
 import (
 	"fmt"
-	"strings"
 	"time"
 )
 
@@ -22,15 +21,4 @@ func Span(d time.Duration) string {
 // milliseconds is a time of the gRPC contract. Others may have sent it, so it can be of any size.
 func milliseconds[T int64 | uint64](ms T) time.Duration {
 	return time.Duration(max(min(float64(ms), 1<<42), -1<<42)) * time.Millisecond
-}
-
-// Word returns others' text as one word of a command that people copy, or the placeholder if it would need quotes.
-func Word(text, placeholder string) string {
-	plain := func(r rune) bool {
-		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("-_.:/@", r)
-	}
-	if text == "" || text[0] == '-' || strings.ContainsFunc(text, func(r rune) bool { return !plain(r) }) {
-		return placeholder
-	}
-	return text
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
+	"github.com/leasehold/leasehold/internal/shell"
 )
 
 // file adds the warnings and the error from loading a configuration file as findings. It reports whether the configuration can be used for
@@ -31,5 +32,5 @@ func (e *examination) file(file string, warnings []config.Problem, err error) bo
 // notRunning adds the finding that a configured service does not answer.
 func (e *examination) notRunning(what, unit string, err error) {
 	e.add(diagnose.NotRunning, &diagnose.Finding{Subject: unit, Title: "This machine's " + what + " does not run", Evidence: err.Error(),
-		Commands: []string{"systemctl start " + unit, "journalctl -u " + unit + " -n 20"}})
+		Commands: []string{shell.Command("systemctl start %s", unit), shell.Command("journalctl -u %s -n 20", unit)}})
 }

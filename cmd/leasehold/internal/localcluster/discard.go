@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/leasehold/leasehold/internal/shell"
 )
 
 // missing lists the paths that a cluster with so many nodes will create in dir. If dir does not exist, that is only dir.
@@ -45,7 +47,7 @@ func startCommands(binary, dir string) string {
 	files, _ := filepath.Glob(filepath.Join(dir, "node*.yaml")) // only a wrong pattern gives an error
 	var b strings.Builder
 	for _, file := range files {
-		fmt.Fprintf(&b, "\n  %s server --config %s", binary, file)
+		fmt.Fprintf(&b, "\n  %s server --config %s", shell.Word(binary), shell.Word(file))
 	}
 	return b.String()
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/internal/shell"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
@@ -31,18 +32,23 @@ func mistyped(cmd *cobra.Command, first, second string) error {
 	}
 	known := fmt.Sprintf("%q is not a query type (%s)", first, strings.Join(queryTypes, ", "))
 	if slices.Contains(queryTypes, second) {
-		return fmt.Errorf("%s\nThe type comes first: %s %s %s", known, cmd.CommandPath(), second, first)
+		return fmt.Errorf("%s\nThe type comes first: %s", known, command(cmd, second, first))
 	}
 	if _, err := Guess(first); err == nil {
 		return fmt.Errorf("%s%s", known, behindServer(cmd, second, first))
 	}
 	if meant := knownBy(beginning(first), second); meant != "" {
-		return fmt.Errorf("%s\nIf you mean %s: %s %s %s", known, meant, cmd.CommandPath(), meant, second)
+		return fmt.Errorf("%s\nIf you mean %s: %s", known, meant, command(cmd, meant, second))
 	}
 	if _, err := Guess(second); err == nil {
-		return fmt.Errorf("%s\nLeave it out, and the value decides: %s %s", known, cmd.CommandPath(), second)
+		return fmt.Errorf("%s\nLeave it out, and the value decides: %s", known, command(cmd, second))
 	}
 	return fmt.Errorf("%s", known)
+}
+
+// command returns the running command with other arguments, for pasting.
+func command(cmd *cobra.Command, args ...string) string {
+	return shell.Command(cmd.CommandPath()+strings.Repeat(" %s", len(args)), args...)
 }
 
 // beginning returns the query type that begins with a word; empty if there is none, or more than one.
@@ -93,7 +99,7 @@ func notValue(cmd *cobra.Command, value string, err error) error {
 
 // behindServer returns the right command for a user who has given a server as an argument.
 func behindServer(cmd *cobra.Command, server string, args ...string) string {
-	return fmt.Sprintf("\nIf %s is the server: %s --server %s", server, strings.Join(append([]string{cmd.CommandPath()}, args...), " "), server)
+	return fmt.Sprintf("\nIf %s is the server: %s", server, shell.Command(cmd.CommandPath()+strings.Repeat(" %s", len(args))+" --server %s", append(slices.Clip(args), server)...))
 }
 
 // ParsePlace reads an address on the command line, or a prefix, which stands for the address that it is written with.

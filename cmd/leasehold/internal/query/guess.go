@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/shell"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
@@ -108,7 +109,7 @@ func (f *WatchFlags) choose(cmd *cobra.Command, cfg requestor.Config, given stri
 	questions[chosen].tell(cmd, given, len(questions))
 	for i, q := range questions {
 		if i != chosen && answered && !there {
-			fmt.Fprintf(cmd.ErrOrStderr(), "leasehold: no client found yet. If you mean something else: %s %s %s\n", cmd.CommandPath(), q.Kind, q.Value)
+			fmt.Fprintf(cmd.ErrOrStderr(), "leasehold: no client found yet. If you mean something else: %s\n", command(cmd, q.Kind, q.Value))
 		}
 	}
 	return f.query(questions[chosen].Kind, questions[chosen].Value)
@@ -150,7 +151,7 @@ func Guess(value string) ([]guessed, error) {
 	}
 	if err == nil && len(id) == macOctets {
 		return nil, fmt.Errorf("%s is a MAC address. Relays cannot ask by it for IPv6, but you can search for it: leasehold find %[2]s\n"+
-			"For IPv4: leasehold query mac %[2]s", value, binding.FormatDUID(id))
+			"For IPv4: leasehold query mac %[2]s", value, shell.Word(binding.FormatDUID(id)))
 	}
 	if _, err := cli.ParseRemoteID(value); err == nil {
 		return []guessed{{"remote-id", value, "is a remote-id"}}, nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/shell"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
@@ -53,11 +54,11 @@ func partOf(asked netip.Prefix, c *requestor.Client) string {
 	}) {
 		return ""
 	}
-	link := "LINK (`leasehold links` lists them)"
+	link := "leasehold query link-address LINK (`leasehold links` lists them)"
 	if len(c.Addresses) > 0 {
-		link = c.Addresses[0].Address.String()
+		link = shell.Command("leasehold query link-address %s", c.Addresses[0].Address.String())
 	}
-	return fmt.Sprintf("this is only the lease at %v, not all leases in %v. For all leases on its link: leasehold query link-address %s", asked.Addr(), asked, link)
+	return fmt.Sprintf("this is only the lease at %v, not all leases in %v. For all leases on its link: %s", asked.Addr(), asked, link)
 }
 
 // appendClient writes a client of a server's answer for people: a line for the client, then one for each binding and relay.

@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
+	"github.com/leasehold/leasehold/internal/shell"
 	"github.com/leasehold/leasehold/internal/wording"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
@@ -54,15 +55,15 @@ func strangers(failed *requestor.AttemptsError) string {
 // allow returns advice on how to add this machine to the policy; from is its source address. `leasehold init` does not allow a node's own
 // machine, because every user of that machine could then read all leases without a certificate.
 func allow(from netip.Addr) string {
-	who, add := "Nodes do not answer this machine. To allow it", "NAME ADDRESS"
+	who, add := "Nodes do not answer this machine. To allow it", "leasehold relays add NAME ADDRESS"
 	switch {
 	case from.IsLoopback():
-		who, add = "The node does not answer its own machine. To let all users of the nodes' machines ask", "this-machine "+from.String()
+		who, add = "The node does not answer its own machine. To let all users of the nodes' machines ask", shell.Command("leasehold relays add this-machine %s", from.String())
 	case from.IsValid():
 		who = fmt.Sprintf("Nodes do not answer this machine, which asks from %v. To allow it", from)
-		add = "NAME " + from.String() + "\nIf there is NAT on the way, the node's log has the address that it saw. If the address changes from day to day, allow its /64."
+		add = shell.Command("leasehold relays add NAME %s", from.String()) + "\nIf there is NAT on the way, the node's log has the address that it saw. If the address changes from day to day, allow its /64."
 	}
-	return fmt.Sprintf("\n%s, an operator runs:\n  leasehold relays add %s\n`leasehold bindings` shows operators all leases", who, add)
+	return fmt.Sprintf("\n%s, an operator runs:\n  %s\n`leasehold bindings` shows operators all leases", who, add)
 }
 
 // source is the address from which this machine asks a server, the zero value if unknown. A UDP socket that is only connected sends nothing.
@@ -138,7 +139,7 @@ func elsewhere(failed *requestor.AttemptsError) string {
 		const usual = "\nNodes answer leasequeries at leasequery.listen, port 547 unless it was changed"
 		at, err := netip.ParseAddrPort(a.Server[strings.LastIndexByte(a.Server, ' ')+1:]) // the name of the server may come before the address
 		if err == nil && at.Addr().IsLoopback() && !slices.Contains(localcluster.UsualLeasequery, at.String()) {
-			return usual + ". If this is the cluster of leasehold dev: --server '" + localcluster.UsualLeasequery[0] + "'"
+			return usual + ". If this is the cluster of leasehold dev: --server " + shell.Word(localcluster.UsualLeasequery[0])
 		}
 		return usual
 	}

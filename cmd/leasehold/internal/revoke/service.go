@@ -22,6 +22,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/certificate"
 	"github.com/leasehold/leasehold/internal/revocation"
+	"github.com/leasehold/leasehold/internal/shell"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -141,7 +142,7 @@ func (s *Service) Unrevoke(ctx context.Context, r *adminv1.UnrevokeRequest) (*ad
 			case ok:
 				return left, nil
 			case len(remaining) > 0:
-				return nil, status.Errorf(codes.NotFound, "no such entry, but one for %s: leasehold tls unrevoke %s", remaining[0], handle(remaining[0]))
+				return nil, status.Errorf(codes.NotFound, "no such entry, but one for %s: %s", remaining[0], shell.Command("leasehold tls unrevoke %s", handle(remaining[0])))
 			}
 			return nil, status.Errorf(codes.NotFound, "%s is not revoked; `leasehold tls revoked` lists what is", cmp.Or(e.Serial, e.Holder()))
 		})

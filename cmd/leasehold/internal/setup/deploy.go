@@ -14,6 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/deployment"
+	"github.com/leasehold/leasehold/internal/shell"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -70,7 +71,7 @@ func (f *deployFlags) complete(cmd *cobra.Command) error {
 		for _, a := range n.Addresses() {
 			addresses = append(addresses, a.String())
 		}
-		line = append(line, "--node", n.Name+"="+strings.Join(addresses, ","))
+		line = append(line, "--node", shell.Word(n.Name)+"="+shell.Word(strings.Join(addresses, ",")))
 	}
 	for _, name := range repeatable {
 		fl := cmd.Flags().Lookup(name)
@@ -82,7 +83,7 @@ func (f *deployFlags) complete(cmd *cobra.Command) error {
 			values = list.GetSlice()
 		}
 		for _, v := range values {
-			line = append(line, "--"+name+"="+v)
+			line = append(line, "--"+name+"="+shell.Word(v))
 		}
 	}
 	f.plan.Command = strings.Join(append(line, "--out", "."), " ")

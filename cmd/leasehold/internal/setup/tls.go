@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/certfolder"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/revoke"
+	"github.com/leasehold/leasehold/internal/shell"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
 
@@ -176,7 +177,7 @@ func describeUse(usage authority.Usage, w certfolder.Files, names []string) stri
 	}
 	return fmt.Sprintf("Copy both and ca.pem to the requestor: leasehold query … --tls --tls-ca ca.pem --tls-cert %s --tls-key %s\n"+
 		"and let the nodes know it:\n  requestors:\n    - name: %q\n      names: [%q]\n",
-		filepath.Base(w.Certificate), filepath.Base(w.Key), names[0], names[0])
+		shell.Word(filepath.Base(w.Certificate)), shell.Word(filepath.Base(w.Key)), names[0], names[0])
 }
 
 // tell prints what was written and what it is for.

@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/certfolder"
+	"github.com/leasehold/leasehold/internal/shell"
 )
 
 // What is to be done after an authority has a new certificate.
@@ -184,7 +185,7 @@ func (f *memberFlags) use(holder *mtls.Identity) string {
 	if f.renew {
 		return "Copy both to where the former ones are. They are read within 10 seconds, without a restart.\n" +
 			"The former certificate stays valid until it ends. If its key is lost, revoke it; otherwise do so once the new one is in use:\n" +
-			"  leasehold tls revoke --before " + f.folder().Files(f.base).Certificate + "\n"
+			shell.Command("  leasehold tls revoke --before %s", f.folder().Files(f.base).Certificate) + "\n"
 	}
 	files := func(indent string) string {
 		return fmt.Sprintf("%scertificate: %s\n%skey: %s\n%sca: %s\n", indent, f.base+certfolder.CertEnding, indent, f.base+certfolder.KeyEnding, indent, certfolder.ClusterCA+certfolder.CertEnding)

@@ -18,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/query"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/shell"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -43,7 +44,7 @@ func noBindingArgs(cmd *cobra.Command, args []string) error {
 	if flag == "link-address" {
 		flag = "link"
 	}
-	return fmt.Errorf("a value needs its flag: %s --%s %s", cmd.CommandPath(), flag, meant[0].Value)
+	return fmt.Errorf("a value needs its flag: %s --%s %s", cmd.CommandPath(), flag, shell.Word(meant[0].Value))
 }
 
 // BindingsCommand returns the command `leasehold bindings`.
@@ -79,7 +80,7 @@ func BindingsCommand() *cobra.Command {
 				listed, err := listBindings(ctx, admin, req, &p)
 				if err == nil && listed == 0 {
 					if strings.Contains(f.address, "/") {
-						cli.Fprintf(cmd.ErrOrStderr(), "leasehold: no binding has the first address of %s. For all on that link: %s --link %s\n", f.address, cmd.CommandPath(), f.address)
+						cli.Fprintf(cmd.ErrOrStderr(), "leasehold: no binding has the first address of %s. For all on that link: %s --link %s\n", f.address, cmd.CommandPath(), shell.Word(f.address))
 					}
 					noteUnknownSource(ctx, admin, f.source, cmd.ErrOrStderr())
 				}
