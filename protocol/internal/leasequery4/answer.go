@@ -215,7 +215,7 @@ func (a *Answer) nextLease() *binding.Entry {
 			e := &c.Entries[a.entry]
 			a.entry++
 			matches := len(c.Entries) == 1 || a.query.matches(c.DUID, e) // the cursor has compared a client's only entry
-			if matches && inForce(e, a.began) && a.span.has(e.Change) && a.sight.sees(c.Link, e) {
+			if matches && inForce(e, a.began) && a.span.has(e) && a.sight.sees(c.Link, e) {
 				return e
 			}
 		}
@@ -236,7 +236,7 @@ func (a *Answer) nextLease() *binding.Entry {
 func (a *Answer) appendLease(dst []byte, e *binding.Entry) []byte {
 	c := &a.walk.client
 	if !inForce(e, a.now) {
-		address := e.Prefix.Addr()
+		address, last := e.Prefix.Addr(), e.LastTransaction
 		if !a.takeNewest() {
 			return dst
 		}
@@ -244,7 +244,7 @@ func (a *Answer) appendLease(dst []byte, e *binding.Entry) []byte {
 			e = a.overdue(address)
 		}
 		if e == nil && a.query.kind == leasequery.QueryForAll {
-			return a.appendUnassigned(dst, address, dhcpv4.StateExpired, a.now, 0)
+			return a.appendUnassigned(dst, address, freed{state: dhcpv4.StateExpired, since: a.now, last: last})
 		}
 		if there := (sight{to: a.sight.to, view: a.newest}); e == nil || !a.query.matches(c.DUID, e) || !there.sees(c.Link, e) {
 			return dst

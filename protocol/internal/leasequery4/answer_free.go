@@ -23,10 +23,18 @@ func (a *Answer) nextPooled() bool {
 	return false
 }
 
+// freed is how an address has become free.
+type freed struct {
+	state  dhcpv4.State
+	since  binding.Time
+	last   binding.Time // the last transaction of its last client; 0 if none is kept
+	holder uint16       // as in proof.Judge
+}
+
 // appendFree appends DHCPLEASEUNASSIGNED for an address of a pool, if it has no lease in the view. In a query for a span of time it must
 // have become free then. If the span begins before the oldest end that is kept, it may have: otherwise a requestor would miss a release.
 func (a *Answer) appendFree(dst []byte, address netip.Addr) []byte {
-	state, since, change, holder := dhcpv4.StateAvailable, a.now, uint64(0), uint16(0)
+	f, change, inSpan := freed{state: dhcpv4.StateAvailable, since: a.now}, uint64(0), false
 	selection, c := byAddress(address), &a.lookup.client
 	selection.Ended = true
 	for a.lookup.begin(a.view, selection); a.lookup.next(); {
@@ -36,20 +44,21 @@ func (a *Answer) appendFree(dst []byte, address netip.Addr) []byte {
 			case inForce(e, a.began):
 				return dst
 			case e.Change >= change && e.State != binding.Moved:
-				state, since, change = stateAfter(e), e.Changed, e.Change
+				f.state, f.since, f.last = stateAfter(e), e.Changed, e.LastTransaction
+				change, inSpan = e.Change, a.span.has(e)
 				if e.State == binding.Active {
-					holder = e.Source
+					f.holder = e.Source
 				}
-				if state == dhcpv4.StateExpired {
-					since, _ = binding.Expiry(e.Valid, e.LastTransaction)
+				if f.state == dhcpv4.StateExpired {
+					f.since, _ = binding.Expiry(e.Valid, e.LastTransaction)
 				}
 			}
 		}
 	}
-	if change > 0 && !a.span.has(change) || change == 0 && !a.span.forgotten(a.view) {
+	if change > 0 && !inSpan || change == 0 && !a.span.forgotten(a.view) {
 		return dst
 	}
-	return a.appendUnassigned(dst, address, state, since, holder)
+	return a.appendUnassigned(dst, address, f)
 }
 
 // stateAfter returns the state of an address whose newest entry is not in force.
@@ -67,11 +76,10 @@ func stateAfter(e *binding.Entry) dhcpv4.State {
 	return dhcpv4.StateAvailable
 }
 
-// appendUnassigned appends DHCPLEASEUNASSIGNED, unless the address is in doubt, or the newest state has a lease of it. holder is as in
-// proof.Judge.
-func (a *Answer) appendUnassigned(dst []byte, address netip.Addr, state dhcpv4.State, since binding.Time, holder uint16) []byte {
+// appendUnassigned appends DHCPLEASEUNASSIGNED, unless the address is in doubt, or the newest state has a lease of it.
+func (a *Answer) appendUnassigned(dst []byte, address netip.Addr, f freed) []byte {
 	if a.judge != nil {
-		if vacancy, _ := a.judge.JudgeAddress(a.proof, address, holder, a.began); vacancy != binding.Free { // lastDoubt finds the doubt, too
+		if vacancy, _ := a.judge.JudgeAddress(a.proof, address, f.holder, a.began); vacancy != binding.Free { // lastDoubt finds the doubt, too
 			return dst
 		}
 	}
@@ -85,5 +93,8 @@ func (a *Answer) appendUnassigned(dst []byte, address netip.Addr, state dhcpv4.S
 	h := a.query.header
 	h.ClientAddress = address
 	dst, a.server = begin(dst, &h, dhcpv4.MessageLeaseUnassigned, a.server), netip.Addr{}
-	return dhcpv4.AppendEnd(a.appendState(dst, state, since))
+	if f.last != 0 && a.query.asked.has(dhcpv4.OptionLastTransaction) {
+		dst = a.query.appendSeconds(dst, dhcpv4.OptionLastTransaction, secondsSince(f.last, a.now))
+	}
+	return dhcpv4.AppendEnd(a.appendState(dst, f.state, f.since))
 }

@@ -237,8 +237,14 @@ func (b *Batch) mayBeRenewed() bool {
 
 // appendActive appends the DHCPLEASEACTIVE. Option 92 lists all addresses, if there are several (RFC 4388 6.4.2), or the newest that fit.
 func (b *Batch) appendActive(dst []byte, r Request) []byte {
-	q, limit := &b.query, len(dst)+room(r.Message)
+	q, start, limit := &b.query, len(dst), len(dst)+room(r.Message)
 	dst = b.newest.begin(dst, q, r.Server)
+	for _, code := range [...]dhcpv4.OptionCode{dhcpv4.OptionClientID, dhcpv4.OptionRelayAgentInfo} {
+		if len(dst)+b.newest.tail(q) > limit && !q.asked.has(code) { // the requestor could lose the answer for an option that it does not want
+			q.shown.remove(code)
+			dst = b.newest.begin(dst[:start], q, r.Server)
+		}
+	}
 	if len(b.addresses) > 1 && q.shown.has(dhcpv4.OptionAssociatedIP) {
 		fit := dhcpv4.AddressesIn(limit - len(dst) - b.newest.tail(q))
 		dst = dhcpv4.AppendAddresses(dst, dhcpv4.OptionAssociatedIP, b.addresses[:min(len(b.addresses), fit)]...)

@@ -119,6 +119,13 @@ func TestRFC6926Times(t *testing.T) {
 	n.lists(forAll.with(from(10), to(10)), "unassigned 198.51.100.10", "done")
 	n.lists(forAll.with(from(21)), "done")
 	n.lists(byMAC(1).with(to(19)), "active 203.0.113.9", "done")
+	// Anna's lease on the cable was given 50 s before the cluster stored it.
+	n.lists(byMAC(1).with(opt(154, u32(second-60)), opt(155, u32(second-40))), "active 203.0.113.9", "done")
+	conn := n.dial("127.0.0.1")
+	n.write(conn, forAll.with(from(10), to(10), opt(55, []byte{91})).frame())
+	if got := n.decode(n.read(conn)).Options[91]; !bytes.Equal(got, u32(10)) {
+		t.Errorf("option 91 of an address that was released 10 s ago: %v", got)
+	}
 	// Before the history, any free address may have had a lease.
 	n.lists(forAll.with(opt(154, u32(1)), to(9)), "active 203.0.113.9", "active 198.51.100.200", "unassigned 198.51.100.8", "unassigned 198.51.100.11", "unassigned 203.0.113.8", "done")
 }

@@ -203,6 +203,12 @@ func TestRFC6148ManyAddresses(t *testing.T) {
 	if b := n.ask(byRemoteID("crowd").with(opt(57, []byte{4, 176}))); len(b) > 1200-28 {
 		t.Errorf("%d octets, but the requestor takes packets of 1,200", len(b))
 	}
+	if b := n.ask(byRemoteID("crowd").with(opt(57, []byte{2, 64}))); len(b) > 576-28 {
+		t.Errorf("%d octets, but the requestor takes packets of 576", len(b))
+	}
+	if b := n.ask(byRemoteID("crowd").with(opt(57, []byte{3, 132}))); len(b) > 900-28 || len(n.decode(b).Options[82]) != 510 {
+		t.Errorf("%d octets for packets of 900: the client-id must give way to option 82", len(b))
+	}
 }
 
 func TestRFC4388Policy(t *testing.T) {

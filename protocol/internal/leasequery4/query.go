@@ -67,6 +67,7 @@ type query struct {
 	selection binding.Query
 	header    dhcpv4.Header // of the answers, without a client
 	shown     codes         // the options that answers have, where there is a value
+	asked     codes         // the options in its request list
 	vpn       bool          // whether it names a VPN (RFC 6607)
 	info      dhcpv4.SubOptions
 	clientID  []byte
@@ -83,13 +84,14 @@ func (q *query) read(m *dhcpv4.Message) Refusal {
 		return malformed("option 82 is malformed")
 	}
 	// Kea and ISC dhcpd send these whether they are asked for or not, and devices are tested against them.
-	q.shown = codes{}
+	q.shown, q.asked = codes{}, codes{}
 	for _, c := range [...]dhcpv4.OptionCode{dhcpv4.OptionLeaseTime, dhcpv4.OptionLastTransaction, dhcpv4.OptionClientID, dhcpv4.OptionRelayAgentInfo, dhcpv4.OptionAssociatedIP} {
 		q.shown.add(c)
 	}
 	q.scratch, _ = m.Options.Value(dhcpv4.OptionRequestList, q.scratch[:0])
 	for _, c := range q.scratch {
 		q.shown.add(dhcpv4.OptionCode(c))
+		q.asked.add(dhcpv4.OptionCode(c))
 	}
 	var named bool
 	q.scratch, named = m.Options.Value(dhcpv4.OptionVSS, q.scratch[:0])

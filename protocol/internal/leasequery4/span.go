@@ -25,11 +25,13 @@ func parseSpan(o *dhcpv4.Options) (s span, _ Refusal) {
 	return span{binding.Time(start) * 1000, binding.Time(end)*1000 + 999}, Refusal{}
 }
 
-// has reports whether the change with this number was made in the span.
-func (s span) has(change uint64) bool {
-	t := binding.ChangeTime(change)
-	return s.from <= t && t <= s.to
+// has reports whether an entry has changed in the span: at its server, or in the cluster. A requestor that asks for everything since its last
+// base-time needs the second, because a change may reach the cluster late.
+func (s span) has(e *binding.Entry) bool {
+	return s.contains(binding.ChangeTime(e.Change)) || s.contains(e.LastTransaction)
 }
+
+func (s span) contains(t binding.Time) bool { return s.from <= t && t <= s.to }
 
 // forgotten reports whether leases may have ended in the span that the view no longer has.
 func (s span) forgotten(view binding.View) bool {
