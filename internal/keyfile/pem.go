@@ -115,7 +115,23 @@ func readPEM(name string) ([]block, error) {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}
+	if text := beforeDER(raw); len(text) < len(raw) {
+		return nil, fmt.Errorf("%s: line %d: a part of it is DER, not PEM: convert that part before you join the files", name, 1+bytes.Count(text, []byte("\n")))
+	}
 	return blocksOf(raw), nil
+}
+
+// beforeDER returns what comes before the first certificate or CRL in DER, even one that is cut off; all of raw if there is none. These begin
+// with a sequence of 128 octets or more, which begins with another sequence. No text in UTF-8 has such octets.
+func beforeDER(raw []byte) []byte {
+	const sequence, longForm = 0x30, 0x80
+	wide := bytes.HasPrefix(raw, []byte("\xff\xfe")) || bytes.HasPrefix(raw, []byte("\xfe\xff")) // but Japanese in UTF-16 has
+	for i := 0; i+5 < len(raw); i++ {
+		if n := int(raw[i+1]) - longForm; raw[i] == sequence && n >= 1 && n <= 3 && raw[i+2+n] == sequence && (!wide || firstTag(raw[i:]) != 0) {
+			return raw[:i]
+		}
+	}
+	return raw
 }
 
 // blocksOf is readPEM for the octets of a file.
