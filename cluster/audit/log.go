@@ -9,6 +9,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/safejson"
 )
 
 // marker is the log message that identifies audit records in the node's ordinary log.
@@ -38,7 +40,7 @@ func Open(path string, log *slog.Logger) (*Log, error) {
 	if err := l.file.open(0); err != nil {
 		return nil, err
 	}
-	l.lines = slog.NewJSONHandler(l.file, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+	l.lines = slog.NewJSONHandler(safejson.Writer{To: l.file}, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
 		if a.Key == slog.LevelKey || a.Key == slog.MessageKey {
 			return slog.Attr{} // they are the same in every line
 		}

@@ -2,7 +2,6 @@ package agent
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"log/slog"
@@ -15,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/jsonlines"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/safejson"
 )
 
 // ExitLines is the exit status when everything was taken but some lines, or a full statement was not completed.
@@ -88,7 +88,7 @@ func (j *jsonImport) run(ctx context.Context) error {
 	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}))
 	cfg := jsonlines.Config{Input: j.in, Resync: j.resync, Links: j.links, Logger: log}
 	if j.ack {
-		enc := json.NewEncoder(j.out)
+		enc := safejson.NewEncoder(j.out)
 		tell := func(a AckLine) {
 			if err := enc.Encode(a); err != nil {
 				log.Error("cannot print an acknowledgement", "error", err)

@@ -22,6 +22,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/rpc"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/internal/notfresh"
+	"github.com/leasehold/leasehold/internal/safejson"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -211,7 +212,7 @@ func PrintJSON(w io.Writer, v any) error {
 	if err != nil {
 		return fmt.Errorf("encode JSON: %w", err)
 	}
-	_, err = fmt.Fprintf(w, "%s\n", b)
+	_, err = fmt.Fprintf(w, "%s\n", safejson.Escape(b))
 	return err
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/internal/safejson"
 )
 
 // NewLogger is the log of a long-running command, on standard error. Its level is in level, which may be changed while it is used. The
@@ -61,7 +62,7 @@ func RegisterLogMetric(r prometheus.Registerer, log *slog.Logger) {
 
 func handlerOf(c config.Log, w io.Writer, o *slog.HandlerOptions) slog.Handler {
 	if c.Format == "json" {
-		return slog.NewJSONHandler(w, o)
+		return slog.NewJSONHandler(safejson.Writer{To: w}, o)
 	}
 	return slog.NewTextHandler(w, o)
 }

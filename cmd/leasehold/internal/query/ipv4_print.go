@@ -2,7 +2,6 @@ package query
 
 import (
 	"encoding/hex"
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/netip"
@@ -15,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/dhcpv4"
+	"github.com/leasehold/leasehold/internal/safejson"
 )
 
 // leaseIPv4 is an address in the answer to a DHCPv4 query, as `leasehold query --json` prints it. Programs outside the project read it.
@@ -145,7 +145,7 @@ func (p *leasePrinter) print(m *dhcpv4.Message) (err error) {
 	p.printed++
 	l := readLease(m, p.options)
 	if p.json {
-		return json.NewEncoder(p.w).Encode(l)
+		return safejson.NewEncoder(p.w).Encode(l)
 	}
 	_, err = p.w.Write(l.appendText(nil))
 	return err

@@ -15,6 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/safejson"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
@@ -222,7 +223,7 @@ func (p *eventPrinter) write(e *requestor.Event) error {
 		if p.line, err = e.AppendJSON(p.line); err != nil {
 			return err
 		}
-		p.line = append(p.line, '\n')
+		p.line = append(safejson.Escape(p.line), '\n')
 	} else {
 		p.line = appendEvent(p.line, e)
 	}

@@ -3,7 +3,6 @@ package routes
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"log/slog"
@@ -15,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/daemon"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/routes/table"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/safejson"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
@@ -90,7 +90,7 @@ func (o *output) stream(w io.Writer) (flush func()) {
 // printTo prints each event as a line, at the next flush.
 func (o *output) printTo(w io.Writer, asJSON bool) {
 	o.to = w
-	encoder := json.NewEncoder(&o.lines)
+	encoder := safejson.NewEncoder(&o.lines)
 	o.each = func(e Event) {
 		if asJSON {
 			_ = encoder.Encode(e)

@@ -1,7 +1,6 @@
 package setup
 
 import (
-	"encoding/json"
 	"fmt"
 	"net/url"
 	"os"
@@ -14,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/certfolder"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/revoke"
+	"github.com/leasehold/leasehold/internal/safejson"
 	"github.com/leasehold/leasehold/internal/shell"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
@@ -183,7 +183,7 @@ func describeUse(usage authority.Usage, w certfolder.Files, names []string) stri
 // tell prints what was written and what it is for.
 func (o *tlsOutput) tell(cmd *cobra.Command, w certfolder.Files, where string) error {
 	if o.json {
-		return json.NewEncoder(cmd.OutOrStdout()).Encode(w)
+		return safejson.NewEncoder(cmd.OutOrStdout()).Encode(w)
 	}
 	_, err := fmt.Fprintf(cmd.OutOrStdout(), "wrote %s\nwrote %s\n%s", w.Certificate, w.Key, where)
 	return err

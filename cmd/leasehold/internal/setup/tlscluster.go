@@ -1,7 +1,6 @@
 package setup
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/certfolder"
+	"github.com/leasehold/leasehold/internal/safejson"
 	"github.com/leasehold/leasehold/internal/shell"
 )
 
@@ -149,7 +149,7 @@ func (f *memberFlags) run(cmd *cobra.Command, name string, hosts []string) error
 // tellMember prints what was written, when it ends and what it is for.
 func (o *tlsOutput) tellMember(cmd *cobra.Command, made certfolder.Issued, use string) error {
 	if o.json {
-		return json.NewEncoder(cmd.OutOrStdout()).Encode(made)
+		return safejson.NewEncoder(cmd.OutOrStdout()).Encode(made)
 	}
 	return o.tell(cmd, made.Files, "The certificate ends on "+made.NotAfter.Format("2006-01-02 15:04 MST")+".\n"+use)
 }

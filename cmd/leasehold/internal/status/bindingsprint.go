@@ -18,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/search"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/safejson"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -53,7 +54,7 @@ func (p *bindingPrinter) print(list []*adminv1.Binding) (err error) {
 		err = p.csv.Write("address", "prefix", "duid", "iaid", "link", "preferred", "valid", "last_transaction", "source",
 			"relay_name", "relay_address", "interface_id", "remote_id")
 	}
-	enc := json.NewEncoder(p.w)
+	enc := safejson.NewEncoder(p.w)
 	for i := 0; i < len(list) && err == nil; i++ {
 		switch b := list[i]; {
 		case !p.json:

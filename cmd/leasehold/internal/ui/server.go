@@ -6,7 +6,6 @@ import (
 	"context"
 	"crypto/x509"
 	"embed"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"html/template"
@@ -21,6 +20,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/internal/safejson"
 )
 
 //go:embed assets
@@ -172,7 +172,7 @@ func (s *Server) write(w http.ResponseWriter, r *request, p *page) error {
 	switch kind, list := r.format(), p.list(); {
 	case kind == "json":
 		w.Header().Set("Content-Type", "application/json")
-		err = json.NewEncoder(&body).Encode(p)
+		err = safejson.NewEncoder(&body).Encode(p)
 	case kind == "csv" && list != nil:
 		s.cfg.Log.Info("export", "page", r.path, "rows", len(list.Rows), "for", cli.Text(r.person))
 		w.Header().Set("Content-Type", "text/csv; charset=utf-8")
