@@ -124,10 +124,11 @@ func newCustomers(view binding.View, found []hit) *customers {
 	}
 	for _, h := range found {
 		var own []string
-		c := h.read(view)
+		c, seen := h.read(view), map[string]bool{}
 		(&traits{each: func(trait []byte) {
-			if !slices.Contains(own, string(trait)) {
-				own, x.sharing[string(trait)] = append(own, string(trait)), new([2][]hit)
+			if !seen[string(trait)] {
+				t := string(trait)
+				own, seen[t], x.sharing[t] = append(own, t), true, new([2][]hit)
 			}
 		}}).of(&c)
 		x.traits, x.wanted = append(x.traits, own), append(x.wanted, binding.IPv4-h.family)
@@ -180,6 +181,9 @@ func (x *customers) join(found []hit) (all []hit, relations []relation) {
 			}
 			for _, h := range sharing[x.wanted[i]] {
 				j := slices.IndexFunc(all, h.is)
+				if j < 0 && len(all) > maxClients { // the answer is cut short anyway
+					continue
+				}
 				if j < 0 {
 					j, all = len(all), append(all, h)
 				}
@@ -201,7 +205,7 @@ func relate(clients []*adminv1.FoundClient, relations []relation) {
 		if i < 0 {
 			i, c.Related = len(c.Related), append(c.Related, &adminv1.Relation{Client: uint32(r.other)})
 		}
-		if x := c.Related[i]; !slices.Contains(x.Reasons, r.reason) {
+		if x := c.Related[i]; len(x.Reasons) < maxLeases && !slices.Contains(x.Reasons, r.reason) {
 			x.Reasons = append(x.Reasons, r.reason)
 		}
 	}
