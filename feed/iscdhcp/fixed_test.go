@@ -2,6 +2,7 @@ package iscdhcp
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -42,5 +43,16 @@ include "more.conf";
 	}
 	if err := errors.Join(f.close(), os.WriteFile(conf, []byte("subnet6 2001:db8:1::/64 { } host e { }"), 0o600), CheckHosts(conf)); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestLeadingZerosAreDecimal(t *testing.T) {
+	conf := filepath.Join(t.TempDir(), "dhcpd.conf")
+	errtest.Must(t, os.WriteFile(conf, []byte(`subnet 192.000.002.000 netmask 255.255.255.000 { range 192.000.002.010 192.000.002.099; }
+host a { fixed-address 192.000.002.051; }`), 0o600))
+	c, err := readConfig(conf)
+	errtest.Must(t, err)
+	if got := fmt.Sprint(c.v4.Prefixes, c.v4.Ranges, c.v4.Fixed); got != "[192.0.2.0/24] [{192.0.2.10 192.0.2.99}] [192.0.2.51]" {
+		t.Error(got)
 	}
 }

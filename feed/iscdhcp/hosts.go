@@ -12,12 +12,13 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/typed"
 )
 
 // fixedAddresses reads the words after fixed-address: addresses and names, with commas between them.
 func fixedAddresses(words []token) (addresses []netip.Addr, names []string) {
 	for text := range strings.SplitSeq(string(join(words).text), ",") {
-		if a, err := netip.ParseAddr(text); err == nil {
+		if a, err := typed.Address(text); err == nil {
 			addresses = append(addresses, a)
 		} else if name := strings.Trim(text, `"`); name != "" {
 			names = append(names, name)

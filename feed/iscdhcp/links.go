@@ -7,11 +7,13 @@ import (
 	"net/netip"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/leasehold/leasehold/feed/internal/filewatch"
 	"github.com/leasehold/leasehold/feed/internal/serverconf"
 	"github.com/leasehold/leasehold/feed/text"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/typed"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -262,7 +264,8 @@ func (c *configReader) network(name token, depth int) error {
 
 // subnet reads a subnet6 and its block. network is the shared network around it; nil: none.
 func (c *configReader) subnet(t token, network *binding.Link, depth int) error {
-	p, err := netip.ParsePrefix(string(t.text))
+	address, length, _ := strings.Cut(string(t.text), "/")
+	p, err := netip.ParsePrefix(address + "/" + typed.Decimal(length))
 	if err != nil || !p.Addr().Is6() || p != p.Masked() {
 		return c.fail(t, ErrMeaning, "subnet6")
 	}

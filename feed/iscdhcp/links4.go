@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/feed/internal/serverconf"
+	"github.com/leasehold/leasehold/internal/typed"
 )
 
 // subnets4 is what a configuration says of IPv4. A pool of a shared network may stand outside its subnet, so the links are made at the end.
@@ -20,8 +21,8 @@ type subnets4 struct {
 
 // subnet4 reads "subnet 192.0.2.0 netmask 255.255.255.0".
 func (c *configReader) subnet4(words []token) {
-	a, _ := netip.ParseAddr(string(words[1].text)) // dhcpd also takes names
-	mask, _ := netip.ParseAddr(string(words[3].text))
+	a, _ := typed.Address(string(words[1].text)) // dhcpd also takes names
+	mask, _ := typed.Address(string(words[3].text))
 	bits, of := net.IPMask(mask.AsSlice()).Size()
 	if !a.Is4() || of != 32 {
 		c.v4.Skipped = append(c.v4.Skipped, c.fail(words[1], ErrMeaning, "subnet"))

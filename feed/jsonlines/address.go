@@ -7,26 +7,22 @@ import (
 
 	"github.com/leasehold/leasehold/feed/internal/serverconf"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/typed"
 )
 
 // parseAddress reads an address in a JSON line. Routers write its length behind it, as in 2001:db8::1/128. Any other length may be that of a
 // delegated prefix, or of the network around the address, and nobody can tell which.
 func parseAddress(text string) (netip.Addr, error) {
-	text = strings.TrimSpace(text)
-	address, _, is := strings.Cut(text, "/")
-	if !is {
-		return netip.ParseAddr(text)
+	a, err := typed.Address(text)
+	if err != nil && strings.Contains(text, "/") && !strings.Contains(text, ".") {
+		err = fmt.Errorf(`%w (a lease gives a delegated prefix as "prefix")`, err)
 	}
-	p, err := netip.ParsePrefix(text)
-	if err == nil && !p.IsSingleIP() {
-		err = fmt.Errorf("%.60q is not an address alone: write %s (a lease gives a delegated prefix as \"prefix\")", text, address)
-	}
-	return p.Addr(), err
+	return a, err
 }
 
 // parseNetwork reads a prefix of a link in a JSON line. Routers write it with the address that they have there, as in 2001:db8::1/64.
 func parseNetwork(text string) (netip.Prefix, error) {
-	p, err := netip.ParsePrefix(strings.TrimSpace(text))
+	p, err := typed.Prefix(text)
 	return p.Masked(), err
 }
 

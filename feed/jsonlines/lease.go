@@ -3,9 +3,9 @@ package jsonlines
 import (
 	"math"
 	"net/netip"
-	"strings"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/typed"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -141,7 +141,7 @@ func (o *keyObject) key() (kind binding.Kind, prefix netip.Prefix, duid []byte, 
 		return 0, prefix, nil, newFieldError("address", "want either address or prefix")
 	case o.Prefix != "":
 		kind, field = binding.PD, "prefix"
-		if prefix, err = netip.ParsePrefix(strings.TrimSpace(o.Prefix)); err != nil {
+		if prefix, err = typed.Prefix(o.Prefix); err != nil {
 			return 0, prefix, nil, newFieldError(field, "%w", err)
 		}
 		if o.Temporary {
@@ -167,7 +167,7 @@ func (o *keyObject) key() (kind binding.Kind, prefix netip.Prefix, duid []byte, 
 	if o.DUID == "" {
 		return kind, prefix, nil, nil
 	}
-	if duid, err = hexField("duid", o.DUID, binding.MaxDUID); err != nil {
+	if duid, err = idField("duid", o.DUID, binding.MaxDUID); err != nil {
 		return 0, prefix, nil, err
 	}
 	return kind, prefix, duid, nil
@@ -193,9 +193,13 @@ func parseWhen(age, at *seconds, name string) (timestamp, error) {
 	return timestamp{}, nil
 }
 
-// hexField reads a member of a JSON line, of 1 to limit octets in hex.
-func hexField(name, text string, limit int) ([]byte, error) {
-	b, err := binding.ParseHex(text)
+// idField reads a member of a JSON line that is an id of 1 to limit octets.
+func idField(name, text string, limit int) ([]byte, error) {
+	return octetsField(typed.ID, name, text, limit)
+}
+
+func octetsField(read func(string) ([]byte, error), name, text string, limit int) ([]byte, error) {
+	b, err := read(text)
 	if err != nil {
 		return nil, newFieldError(name, "%w", err)
 	}

@@ -5,9 +5,9 @@ import (
 	"encoding/json"
 	"math"
 	"net/netip"
-	"strings"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/typed"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -44,14 +44,13 @@ type end4Object struct {
 	Ended  *seconds `json:"ended"`
 }
 
-// address4 returns the value of the member "address" if that is an IPv4 address.
-func address4(member json.RawMessage) (netip.Addr, bool) {
+// memberAddress reads the member "address", which decides what other members a line may have. It is the zero Addr unless the member is a text.
+func memberAddress(member json.RawMessage) (netip.Addr, error) {
 	var text string
-	if bytes.IndexByte(member, ':') >= 0 || json.Unmarshal(member, &text) != nil {
-		return netip.Addr{}, false
+	if json.Unmarshal(member, &text) != nil || text == "" {
+		return netip.Addr{}, nil
 	}
-	a, err := parseAddress(text)
-	return a, err == nil && a.Is4()
+	return parseAddress(text)
 }
 
 func parseLease4(octets []byte, a netip.Addr) (line, error) {
@@ -109,8 +108,8 @@ func (o *key4Object) client(a netip.Addr) (mac, clientID []byte, err error) {
 		return nil, nil, newFieldError("hardware_type", "%d, want at most %d", o.HardwareType, math.MaxUint8)
 	}
 	if o.MAC != "" {
-		if mac, err = hexField("mac", o.MAC, binding.MaxHardwareAddress); err != nil {
-			return nil, nil, err
+		if mac, err = typed.MAC(o.MAC); err != nil {
+			return nil, nil, newFieldError("mac", "%w", err)
 		}
 	}
 	clientID, err = identifier("client_id", o.ClientID, binding.MaxOption4)
@@ -120,7 +119,7 @@ func (o *key4Object) client(a netip.Addr) (mac, clientID []byte, err error) {
 // relayAgentInfo returns the value of option 82: the whole, or one made of the sub-options that the line names. If it has both, they must agree.
 func (o *lease4Object) relayAgentInfo() (info []byte, err error) {
 	if o.RelayAgentInfo != "" {
-		if info, err = hexField("relay_agent_info", o.RelayAgentInfo, binding.MaxRelayAgentInfo); err != nil {
+		if info, err = octetsField(typed.Hex, "relay_agent_info", o.RelayAgentInfo, binding.MaxRelayAgentInfo); err != nil {
 			return nil, err
 		}
 	}
@@ -148,19 +147,10 @@ func (o *lease4Object) relayAgentInfo() (info []byte, err error) {
 	return info, nil
 }
 
-// identifier reads hex octets, or text behind "text:"; nil if there is nothing. Guessing would not do: a port may be called "1001".
+// identifier is idField for a member that may be missing; then it is nil.
 func identifier(name, written string, limit int) ([]byte, error) {
-	text, is := strings.CutPrefix(written, "text:")
-	switch {
-	case written == "":
+	if written == "" {
 		return nil, nil
-	case !is:
-		if _, err := binding.ParseHex(written); err != nil {
-			return nil, newFieldError(name, "%w (if it is text, write %.60q)", err, "text:"+written)
-		}
-		return hexField(name, written, limit)
-	case len(text) == 0 || len(text) > limit:
-		return nil, newFieldError(name, "%d octets, want 1 to %d", len(text), limit)
 	}
-	return []byte(text), nil
+	return idField(name, written, limit)
 }

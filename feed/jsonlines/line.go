@@ -102,8 +102,11 @@ func parse(octets []byte) (line, error) {
 	if head.Change != nil {
 		what = tidy(*head.Change)
 	}
-	if a, is := address4(head.Address); is {
-		switch {
+	if head.DUID == nil || bytes.IndexByte(head.Address, '.') >= 0 { // else it is IPv6, and is read only once
+		switch a, err := memberAddress(head.Address); {
+		case err != nil:
+			return line{}, newFieldError("address", "%w", err)
+		case !a.Is4():
 		case head.DUID != nil:
 			return line{}, newFieldError("address", "%v is not IPv6: a lease of DHCPv4 has mac or client_id in place of duid and iaid", a)
 		case what == changeLease:

@@ -3,10 +3,11 @@ package jsonlines
 import (
 	"encoding/binary"
 	"fmt"
-	"strconv"
+	"net/netip"
 	"strings"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/typed"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
@@ -76,10 +77,10 @@ func (r *relayObject) level(at string, hops int) (*ingestv1.RelayLevel, error) {
 		name, text string
 		read       func(name, text string, limit int) ([]byte, error)
 	}{
-		{dhcpv6.OptionInterfaceID, "interface_id", r.InterfaceID, hexField},
+		{dhcpv6.OptionInterfaceID, "interface_id", r.InterfaceID, idField},
 		{dhcpv6.OptionRemoteID, "remote_id", r.RemoteID, remoteID},
-		{dhcpv6.OptionSubscriberID, "subscriber_id", r.SubscriberID, hexField},
-		{dhcpv6.OptionRelayID, "relay_id", r.RelayID, hexField},
+		{dhcpv6.OptionSubscriberID, "subscriber_id", r.SubscriberID, idField},
+		{dhcpv6.OptionRelayID, "relay_id", r.RelayID, idField},
 	} {
 		if o.text == "" {
 			continue
@@ -94,18 +95,15 @@ func (r *relayObject) level(at string, hops int) (*ingestv1.RelayLevel, error) {
 	return level, err
 }
 
+const enterpriseOctets = 4
+
 // remoteID reads ENTERPRISE:HEX in a JSON line as the octets of OPTION_REMOTE_ID.
 func remoteID(name, text string, limit int) ([]byte, error) {
-	number, rest, _ := strings.Cut(text, ":")
-	enterprise, err := strconv.ParseUint(number, 10, 32)
-	if err != nil {
-		return nil, newFieldError(name, "%.40q: want ENTERPRISE:HEX, such as 32473:6f6c74", text)
+	id, err := octetsField(typed.RemoteID, name, text, limit)
+	if len(id) == enterpriseOctets {
+		return nil, newFieldError(name, "0 octets behind the enterprise number")
 	}
-	id, err := hexField(name, rest, limit)
-	if err != nil {
-		return nil, err
-	}
-	return append(binary.BigEndian.AppendUint32(nil, uint32(enterprise)), id...), nil
+	return id, err
 }
 
 // optionalAddress reads an IPv6 address in a JSON line; nil when there is none.
@@ -117,6 +115,8 @@ func optionalAddress(name, text string) ([]byte, error) {
 	switch {
 	case err != nil:
 		return nil, newFieldError(name, "%w", err)
+	case a.Is4() && strings.Contains(text, ":"): // a relay's message can have an IPv4-mapped address
+		a = netip.AddrFrom16(a.As16())
 	case !a.Is6() || a.Zone() != "":
 		return nil, newFieldError(name, "%q is not an IPv6 address without zone", text)
 	}
@@ -133,7 +133,7 @@ func appendOptions(dst []byte, name string, options []optionObject, limit int) (
 		if o.Code == uint16(dhcpv6.OptionRelayMessage) {
 			return nil, newFieldError(at+".code", "%d (relay message) is not allowed", o.Code)
 		}
-		value, err := binding.ParseHex(o.Data)
+		value, err := typed.Hex(o.Data)
 		if err != nil {
 			return nil, newFieldError(at+".data", "%w", err)
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/typed"
 )
 
 // Range is the IPv4 addresses from First to Last.
@@ -15,16 +16,16 @@ type Range struct{ First, Last netip.Addr }
 
 // ParseRange reads "192.0.2.10 - 192.0.2.99", with or without the spaces, a prefix, or one address.
 func ParseRange(text string) (Range, error) {
-	if p, err := netip.ParsePrefix(strings.ReplaceAll(text, " ", "")); err == nil && p.Addr().Is4() {
+	if p, err := typed.Prefix(strings.ReplaceAll(text, " ", "")); err == nil && p.Addr().Is4() {
 		return rangeOf(p), nil
 	}
 	from, to, two := strings.Cut(text, "-")
 	if !two {
 		to = from
 	}
-	first, _ := netip.ParseAddr(strings.TrimSpace(from)) // what is no address is not IPv4
-	last, _ := netip.ParseAddr(strings.TrimSpace(to))
-	if !first.Is4() || !last.Is4() || last.Less(first) {
+	first, _ := typed.Address(from) // what is no address is not IPv4
+	last, _ := typed.Address(to)
+	if !first.Is4() || !last.Is4() || last.Less(first) || strings.Contains(text, ":") {
 		return Range{}, fmt.Errorf("%.60q is neither an IPv4 prefix nor a range such as 192.0.2.10-192.0.2.99", text)
 	}
 	return Range{first, last}, nil
