@@ -19,7 +19,8 @@ type checker struct {
 	folder   string // the folder of the configuration file; relative paths start there
 	errors   []Problem
 	warnings []Problem
-	denied   bool // one of the errors is that a file could not be read for lack of permission
+	unclear  []Problem // values that may not do what their writer expects; see unclearf
+	denied   bool      // one of the errors is that a file could not be read for lack of permission
 }
 
 // index records the line of each key below n.

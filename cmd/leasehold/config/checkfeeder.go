@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/feed/upstream"
+	"github.com/leasehold/leasehold/internal/typed"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
@@ -165,7 +166,7 @@ func (c *checker) upstream(key string, u *Upstream) {
 
 func (c *checker) identifiers(key string, hex []string, most int) {
 	for i, s := range hex {
-		if b, err := parseHex(s); err != nil || len(b) == 0 || len(b) > most {
+		if b, err := typed.ID(s); err != nil || len(b) == 0 || len(b) > most {
 			c.errorf(fmt.Sprintf("%s[%d]", key, i), "%q: want 1 to %d octets in hex", s, most)
 		}
 	}
@@ -182,14 +183,14 @@ func (c *checker) links(key string, links []Link) {
 		}
 		names[l.Name] = true
 		for j, p := range l.Prefixes {
-			if x, err := netip.ParsePrefix(p); err != nil || !x.Addr().Is6() {
+			if x, err := typed.Prefix(p); err != nil || !x.Addr().Is6() {
 				c.errorf(fmt.Sprintf("%s.prefixes[%d]", key, j), "%q: want an IPv6 prefix", p)
 			} else if x.Masked() != x {
 				c.errorf(fmt.Sprintf("%s.prefixes[%d]", key, j), "%q: has bits set after its length", p)
 			}
 		}
 		for j, r := range l.Relays {
-			if a, err := netip.ParseAddr(r); err != nil || !a.Is6() || a.Zone() != "" {
+			if a, err := typed.Address(r); err != nil || !a.Is6() || a.Zone() != "" {
 				c.errorf(fmt.Sprintf("%s.relays[%d]", key, j), "%q: want an IPv6 address", r)
 			}
 		}

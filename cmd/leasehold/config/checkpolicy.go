@@ -1,14 +1,11 @@
 package config
 
 import (
-	"encoding/hex"
 	"fmt"
 	"log/slog"
 	"net/netip"
-	"slices"
-	"strings"
 
-	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/typed"
 )
 
 // queryTypes are the names that a requestor stanza may list, with their numbers (RFC 5007 4.1.2.1, RFC 5460 5.1). The last two
@@ -28,7 +25,7 @@ func (r *Requestor) QueryTypeNumbers() []uint8 {
 
 // ServerDUIDBytes returns the configured server DUID. If it is empty, the cluster generates one.
 func (c *Config) ServerDUIDBytes() []byte {
-	b, _ := parseHex(c.ServerDUID) // checked when the file was read
+	b, _ := typed.ID(c.ServerDUID) // checked when the file was read
 	return b
 }
 
@@ -36,30 +33,16 @@ func (c *Config) ServerDUIDBytes() []byte {
 func (r *Restricted) RelayIDBytes() [][]byte {
 	var out [][]byte
 	for _, s := range r.RelayIDs {
-		b, _ := parseHex(s) // checked when the file was read
+		b, _ := typed.ID(s) // checked when the file was read
 		out = append(out, b)
 	}
 	return out
 }
 
-// parseHex decodes hex, such as a DUID. It also accepts colons between groups of whole octets. It refuses groups without their leading zeros, as
-// in an IPv6 address, because the digits would then give different octets.
-func parseHex(s string) ([]byte, error) {
-	b, err := binding.ParseHex(s)
-	if err == nil {
-		return b, nil
-	}
-	groups := strings.Split(s, ":")
-	if strings.Contains(s, "::") || slices.ContainsFunc(groups, func(g string) bool { return len(g)%2 != 0 }) {
-		return nil, err
-	}
-	return hex.DecodeString(strings.Join(groups, ""))
-}
-
 // policy checks the requestor stanzas, the relay data setting, the server DUID and the first policy.
 func (c *checker) policy(cfg *Config) {
 	c.relayData("relay_data", cfg.RelayData, false)
-	if b, err := parseHex(cfg.ServerDUID); err != nil || len(b) > 130 || (len(b) > 0 && len(b) < 3) {
+	if b, err := typed.ID(cfg.ServerDUID); err != nil || len(b) > 130 || (len(b) > 0 && len(b) < 3) {
 		c.errorf("server_duid", "%q, want 3 to 130 octets in hex", cfg.ServerDUID)
 	}
 	c.firstPolicy(cfg.Cluster.FirstPolicy)

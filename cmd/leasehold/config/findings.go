@@ -17,7 +17,7 @@ type Findings struct {
 // "note", so it is not logged and raises no alert.
 type Silence struct {
 	ID      string `yaml:"id"`
-	Subject string `yaml:"subject"` // the name of a node, source or relay; empty matches every subject
+	Subject string `yaml:"subject" empty:"silences the finding for all"` // the name of a node, source or relay; empty matches every subject
 	Reason  string `yaml:"reason"`
 }
 

@@ -124,6 +124,8 @@ func parse[T any](file string, data []byte, sets []string, c T, check func(*chec
 	if len(problems) > 0 {
 		return none, nil, newError(file, problems)
 	}
+	ck := checker{lines: map[string]int{}, folder: filepath.Dir(file)}
+	ck.asWritten(root, reflect.TypeFor[T]())
 	var unreadable error
 	if root.Kind != 0 {
 		unreadable = root.Load(&c, yaml.WithKnownFields())
@@ -132,7 +134,6 @@ func parse[T any](file string, data []byte, sets []string, c T, check func(*chec
 	if len(problems) > maxProblems || hasDuplicateKey(unreadable) { // the library reads nothing from a mapping with a duplicate key
 		return none, nil, newError(file, problems)
 	}
-	ck := checker{lines: map[string]int{}, folder: filepath.Dir(file)}
 	ck.index("", root)
 	check(&ck, &c)
 	unread := map[int]bool{} // lines whose value could not be read; they already have an error
@@ -151,7 +152,7 @@ func parse[T any](file string, data []byte, sets []string, c T, check func(*chec
 		err.denied = ck.denied
 		return none, nil, err
 	}
-	return c, append(ck.warnings, typography(data)...), nil
+	return c, slices.Concat(ck.unclear, ck.warnings, typography(data)), nil
 }
 
 // document parses the configuration file as one YAML mapping; an empty file is an empty mapping.

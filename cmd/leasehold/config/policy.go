@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/leasehold/leasehold/internal/typed"
 )
 
 // Limits on the cluster's policy.
@@ -42,28 +44,20 @@ type Relay struct {
 func (r *Relay) Prefixes() []netip.Prefix {
 	out := make([]netip.Prefix, len(r.Addresses))
 	for i, a := range r.Addresses {
-		out[i], _ = parsePrefix(a)
+		// An older version may have stored an IPv4-mapped prefix. Until the next change it matches nobody, at old and new nodes alike.
+		if strings.Contains(a, "/") {
+			out[i], _ = netip.ParsePrefix(a)
+		} else {
+			out[i], _ = typed.AddressOrPrefix(a)
+		}
 	}
 	return out
 }
 
 // RelayIDBytes returns RelayID, decoded from hex. The result is empty if no relay-id is configured. The relay must already be validated.
 func (r *Relay) RelayIDBytes() []byte {
-	b, _ := parseHex(r.RelayID)
+	b, _ := typed.ID(r.RelayID)
 	return b
-}
-
-// parsePrefix parses a prefix. A single address becomes a /32 or /128 prefix.
-func parsePrefix(s string) (netip.Prefix, error) {
-	if strings.Contains(s, "/") {
-		return netip.ParsePrefix(s)
-	}
-	a, err := netip.ParseAddr(strings.Trim(s, "[]"))
-	if err == nil && a.Zone() != "" {
-		err = errors.New("it has a zone")
-	}
-	a = a.Unmap()
-	return netip.PrefixFrom(a, a.BitLen()), err
 }
 
 // FormatPrefix formats a prefix, and omits the length if the prefix is a single address.
@@ -106,7 +100,14 @@ func (p *Policy) Check() error {
 	return nil
 }
 
+// clusterPolicy checks a policy that is about to be applied. Somebody is there to correct it, so what is unclear is an error.
 func (c *checker) clusterPolicy(p *Policy) {
+	if c.policyRules(p); len(c.errors) == 0 {
+		c.errors = c.unclear
+	}
+}
+
+func (c *checker) policyRules(p *Policy) {
 	c.tags(p)
 	c.relayData("relay_data", p.RelayData, true)
 	c.optionsIPv4("sensitive_options_ipv4", p.SensitiveIPv4)
@@ -149,7 +150,7 @@ func (c *checker) relay(key string, r *Relay, seen *stanzas) {
 	}
 	for i, a := range r.Addresses {
 		at := key + ".addresses[" + strconv.Itoa(i) + "]"
-		p, err := parsePrefix(a)
+		p, err := typed.AddressOrPrefix(a)
 		if err != nil {
 			c.errorf(at, "%q, want an address without a zone, or a prefix", a)
 			continue
@@ -157,8 +158,8 @@ func (c *checker) relay(key string, r *Relay, seen *stanzas) {
 		c.prefix(at, "relay "+r.Name, p, seen)
 		r.Addresses[i] = FormatPrefix(p)
 	}
-	if id, err := parseHex(r.RelayID); err != nil || len(id) > 130 {
-		c.errorf(key+".relay_id", "%q, want 1 to 130 octets in hex", r.RelayID)
+	if id, err := typed.ID(r.RelayID); err != nil || len(id) > 130 {
+		c.errorf(key+".relay_id", "%q, want 1 to 130 octets in hex, or text:ID", r.RelayID)
 	} else {
 		r.RelayID = fmt.Sprintf("%x", id)
 	}
@@ -177,12 +178,29 @@ func (c *checker) policySize(p *Policy) {
 	c.errorf(key, "the policy has %d octets as JSON, want at most %d: one stanza with a prefix can allow many relays", len(b), MaxPolicy)
 }
 
+// LoadFirstPolicy is LoadPolicy for the file of cluster.first_policy. A node reads that at each start, so what is unclear is only a warning.
+func LoadFirstPolicy(file string) (p Policy, unclear []Problem, err error) {
+	data, err := read(file)
+	if err != nil {
+		return p, nil, err
+	}
+	p, _, err = parse(file, data, nil, p, func(c *checker, p *Policy) {
+		c.policyRules(p)
+		unclear = c.unclear
+	})
+	return p, unclear, err
+}
+
 // firstPolicy checks the file of cluster.first_policy. The file may be missing, because a cluster that has a policy does not need it.
 func (c *checker) firstPolicy(file string) {
 	if file == "" {
 		return
 	}
-	if _, err := LoadPolicy(file); errors.Is(err, fs.ErrNotExist) {
+	_, unclear, err := LoadFirstPolicy(file)
+	for _, p := range unclear {
+		c.warnf("cluster.first_policy", "%s: %v", file, p)
+	}
+	if errors.Is(err, fs.ErrNotExist) {
 		c.warnf("cluster.first_policy", "%s does not exist: a new node would not start with it", file)
 	} else if err != nil {
 		c.errorf("cluster.first_policy", "%v", err)

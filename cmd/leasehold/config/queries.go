@@ -1,13 +1,12 @@
 package config
 
 import (
+	"encoding/binary"
 	"fmt"
-	"net/netip"
-	"strconv"
-	"strings"
 
 	"github.com/leasehold/leasehold/feed/upstream"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/typed"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -30,10 +29,10 @@ func (u *Upstream) Source() (upstream.Config, error) {
 		out.RemoteIDs = append(out.RemoteIDs, id)
 	}
 	var err error
-	if out.RelayIDs, err = parseAllHex(u.RelayIDs); err != nil {
+	if out.RelayIDs, err = parseIDs(u.RelayIDs); err != nil {
 		return out, err
 	}
-	out.ClientIDs, err = parseAllHex(u.ClientIDs)
+	out.ClientIDs, err = parseIDs(u.ClientIDs)
 	return out, err
 }
 
@@ -41,14 +40,14 @@ func (u *Upstream) Source() (upstream.Config, error) {
 func (l *Link) Definition() (*binding.Link, error) {
 	out := &binding.Link{Label: l.Name, Names: []string{l.Name}}
 	for _, s := range l.Prefixes {
-		p, err := netip.ParsePrefix(s)
+		p, err := typed.Prefix(s)
 		if err != nil {
 			return nil, fmt.Errorf("link %q: %w", l.Name, err)
 		}
 		out.Prefixes = append(out.Prefixes, p)
 	}
 	for _, s := range l.Relays {
-		a, err := netip.ParseAddr(s)
+		a, err := typed.Address(s)
 		if err != nil {
 			return nil, fmt.Errorf("link %q: %w", l.Name, err)
 		}
@@ -59,18 +58,16 @@ func (l *Link) Definition() (*binding.Link, error) {
 
 // parseRemoteID reads ENTERPRISE:HEX.
 func parseRemoteID(s string) (dhcpv6.RemoteID, error) {
-	number, rest, _ := strings.Cut(s, ":")
-	enterprise, err := strconv.ParseUint(number, 10, 32)
+	b, err := typed.RemoteID(s)
 	if err != nil {
-		return dhcpv6.RemoteID{}, fmt.Errorf("%q: want ENTERPRISE:HEX", s)
+		return dhcpv6.RemoteID{}, err
 	}
-	id, err := parseHex(rest)
-	return dhcpv6.RemoteID{Enterprise: uint32(enterprise), ID: id}, err
+	return dhcpv6.RemoteID{Enterprise: binary.BigEndian.Uint32(b), ID: b[4:]}, nil
 }
 
-func parseAllHex(all []string) (out [][]byte, err error) {
+func parseIDs(all []string) (out [][]byte, err error) {
 	for _, s := range all {
-		b, err := parseHex(s)
+		b, err := typed.ID(s)
 		if err != nil {
 			return nil, fmt.Errorf("%q: %w", s, err)
 		}

@@ -224,9 +224,9 @@ requestors:
     prefixes: ["2001:db8:ffff::/48"]
     # Names in the certificate (DNS, URI, address or mail address). An entry with names needs no prefixes.
     names: []
-    # address, client-id, relay-id, link-address, remote-id; for DHCPv4 also mac, and all (the query for all addresses). An empty
-    # list allows every type.
-    query_types: []
+    # address, client-id, relay-id, link-address, remote-id; for DHCPv4 also mac, and all (the query for all addresses). Without the
+    # key: every type, and subscriptions to everything.
+    # query_types: [address]
     # Relayed queries over UDP: allow or refuse.
     relayed: refuse
     # Subscriptions, if active.enabled is true: allow or refuse.

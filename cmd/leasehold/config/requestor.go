@@ -1,11 +1,14 @@
 package config
 
 import (
+	"encoding/hex"
 	"fmt"
 	"net/netip"
 	"strings"
 
+	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/certificate"
+	"github.com/leasehold/leasehold/internal/typed"
 )
 
 // Requestor is one entry (a "stanza") in the policy's list of requestors. It identifies requestors by source prefix or certificate name, and
@@ -13,13 +16,13 @@ import (
 type Requestor struct {
 	Name       string         `yaml:"name" json:"name,omitempty"`
 	Prefixes   []netip.Prefix `yaml:"prefixes" json:"prefixes,omitempty"`
-	Names      []string       `yaml:"names" json:"names,omitempty"`             // DNS names, URIs, IP or mail addresses in the requestor's certificate
-	QueryTypes []string       `yaml:"query_types" json:"query_types,omitempty"` // address, client-id, relay-id, link-address, remote-id, mac, all; if empty, every type
-	Restricted *Restricted    `yaml:"restricted" json:"restricted,omitempty"`   // if nil, the requestor sees all leases
+	Names      []string       `yaml:"names" json:"names,omitempty"`                                       // DNS names, URIs, IP or mail addresses in the requestor's certificate
+	QueryTypes []string       `yaml:"query_types" json:"query_types,omitempty" empty:"allows every type"` // see queryTypes
+	Restricted *Restricted    `yaml:"restricted" json:"restricted,omitempty"`                             // if nil, the requestor sees all leases
 	Sensitive  []uint16       `yaml:"sensitive_options" json:"sensitive_options,omitempty"`
-	RelayData  RelayData      `yaml:"relay_data" json:"relay_data,omitzero"` // if empty, the top-level relay_data setting applies
-	Relayed    string         `yaml:"relayed" json:"relayed,omitempty"`      // allow or refuse relayed queries over UDP
-	Active     string         `yaml:"active" json:"active,omitempty"`        // allow or refuse subscriptions
+	RelayData  RelayData      `yaml:"relay_data" json:"relay_data,omitzero"`                       // if empty, the top-level relay_data setting applies
+	Relayed    string         `yaml:"relayed" json:"relayed,omitempty"`                            // allow or refuse relayed queries over UDP
+	Active     string         `yaml:"active" json:"active,omitempty" empty:"allows subscriptions"` // allow or refuse subscriptions
 
 	ActiveSensitive         []uint16 `yaml:"active_sensitive_options" json:"active_sensitive_options,omitempty"`
 	Rate                    float64  `yaml:"rate" json:"rate,omitempty" range:"0,1e9" want:"0 to 1e9 queries a second"`
@@ -146,9 +149,14 @@ func (c *checker) restricted(key string, r *Requestor) {
 		}
 		return
 	}
+	if len(x.Links)+len(x.RelayIDs)+len(x.Addresses) == 0 && (x.Links != nil || x.RelayIDs != nil || x.Addresses != nil) {
+		c.unclearf(c.line(key), key, "has only empty lists, which shows the leases that the requestor has relayed itself: fill one, or write {} if you mean that")
+	}
 	for i, id := range x.RelayIDs {
-		if b, err := parseHex(id); err != nil || len(b) == 0 || len(b) > 130 {
-			c.errorf(fmt.Sprintf("%s.relay_ids[%d]", key, i), "%q, want 1 to 130 octets in hex", id)
+		if b, err := typed.ID(id); err != nil || len(b) == 0 || len(b) > 130 {
+			c.errorf(fmt.Sprintf("%s.relay_ids[%d]", key, i), "%q, want 1 to 130 octets in hex, or text:ID", id)
+		} else if _, err := binding.ParseHex(id); err != nil { // older nodes read the cluster's policy too
+			x.RelayIDs[i] = hex.EncodeToString(b)
 		}
 	}
 }

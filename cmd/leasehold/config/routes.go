@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/routes/table"
-	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/typed"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
@@ -62,7 +62,7 @@ func (f FixedID) forms() []string {
 	if f.Number != nil && f.Hex == "" {
 		return []string{string(binary.BigEndian.AppendUint32(nil, *f.Number)), string(binary.LittleEndian.AppendUint32(nil, *f.Number))}
 	}
-	if id, err := binding.ParseHex(f.Hex); err == nil && len(id) > 0 && f.Number == nil {
+	if id, err := typed.ID(f.Hex); err == nil && len(id) > 0 && f.Number == nil {
 		return []string{string(id)}
 	}
 	return nil

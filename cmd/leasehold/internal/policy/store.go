@@ -27,7 +27,7 @@ func NewStore(firstPolicy string, founds bool) (*Store, error) {
 	if firstPolicy == "" {
 		return &Store{}, nil
 	}
-	first, err := config.LoadPolicy(firstPolicy)
+	first, _, err := config.LoadFirstPolicy(firstPolicy)
 	if err != nil && (founds || !errors.Is(err, fs.ErrNotExist)) {
 		return nil, fmt.Errorf("cluster.first_policy: %w", err)
 	}

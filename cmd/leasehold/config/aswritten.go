@@ -1,0 +1,126 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"reflect"
+	"strconv"
+	"strings"
+
+	"go.yaml.in/yaml/v4"
+
+	"github.com/leasehold/leasehold/internal/typed"
+)
+
+// unclearf notes a value that may not do what its writer expects. It is an error in a policy that is applied, and elsewhere a warning: a file
+// with which a node has started must not stop it after an upgrade.
+func (c *checker) unclearf(line int, key, format string, args ...any) {
+	if len(c.unclear) < maxProblems {
+		c.unclear = append(c.unclear, Problem{Line: line, Key: key, Text: fmt.Sprintf(format, args...)})
+	}
+}
+
+// asWritten prepares a document that is read into the type t, so that the YAML library reads what people mean: numbers and addresses as
+// package typed does. It notes the values that the library would pass over.
+func (c *checker) asWritten(root *yaml.Node, t reflect.Type) {
+	(&rewriter{c, map[anchorUse]bool{}}).value("", root, t)
+}
+
+type rewriter struct {
+	*checker
+	seen map[anchorUse]bool // a mapping can be merged into itself
+}
+
+type anchorUse struct {
+	node *yaml.Node
+	into reflect.Type
+}
+
+// value returns the node to read in place of the one that was written. A scalar is copied, because an alias may also use it as text.
+func (r *rewriter) value(key string, written *yaml.Node, t reflect.Type) *yaml.Node {
+	n := cmp.Or(written.Alias, written)
+	section := hasKeys(t) || t.Kind() == reflect.Slice && hasKeys(t.Elem()) // its lines may all be comments
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	if n.Anchor != "" && n.Kind != yaml.ScalarNode {
+		if r.seen[anchorUse{n, t}] {
+			return written
+		}
+		r.seen[anchorUse{n, t}] = true
+	}
+	if n.Style&yaml.TaggedStyle != 0 && !strings.HasPrefix(n.ShortTag(), "!!") {
+		r.unclearf(written.Line, key, "%.40q is a tag to YAML, and has no effect: remove it, or put the value in quotes", n.Tag)
+	}
+	switch {
+	case n.Kind == yaml.MappingNode && hasKeys(t):
+		r.mapping(key, n, t)
+	case n.Kind == yaml.SequenceNode && t.Kind() == reflect.Slice:
+		r.list(key, n, t.Elem())
+	case n.Kind != yaml.ScalarNode || section:
+	case n.Tag == "!!null":
+		r.unclearf(written.Line, key, "has no value, and so no effect: give it one, or remove it")
+	case isNumber(t) && strings.HasSuffix(n.Value, ".000"):
+		r.unclearf(written.Line, key, "%.40s is read as %.40s: write the number without a dot", n.Value, strings.TrimSuffix(n.Value, ".000"))
+	default:
+		if plain := plainForm(n.Value, t); plain != n.Value {
+			return &yaml.Node{Kind: n.Kind, Style: n.Style, Tag: n.Tag, Value: plain, Line: written.Line}
+		}
+	}
+	return written
+}
+
+func (r *rewriter) mapping(path string, n *yaml.Node, t reflect.Type) {
+	for i := 0; i+1 < len(n.Content); i += 2 {
+		name, value := n.Content[i], n.Content[i+1]
+		if name.Tag == "!!merge" && value.Kind == yaml.SequenceNode {
+			r.list(path, value, t)
+		} else if name.Tag == "!!merge" {
+			r.value(path, value, t)
+		}
+		for field := range t.Fields() {
+			if own, _, _ := strings.Cut(field.Tag.Get("yaml"), ","); own != name.Value {
+				continue
+			}
+			key, v := join(path, name.Value), cmp.Or(value.Alias, value)
+			if effect := field.Tag.Get("empty"); effect != "" && (v.Tag == "!!null" || v.Value == "" && len(v.Content) == 0) {
+				r.unclearf(name.Line, key, "is empty, which %s: give it a value, or remove the key if you mean that", effect)
+			} else {
+				n.Content[i+1] = r.value(key, value, field.Type)
+			}
+		}
+	}
+}
+
+func (r *rewriter) list(path string, n *yaml.Node, element reflect.Type) {
+	has := map[string]bool{}
+	for _, e := range n.Content {
+		has[e.Value] = true
+	}
+	for i, e := range n.Content {
+		plain := r.value(path+"["+strconv.Itoa(i)+"]", e, element)
+		if element != reflect.TypeFor[netip.Prefix]() || !has[plain.Value] { // a prefix beside its IPv4-mapped form is no duplicate
+			n.Content[i] = plain
+		}
+	}
+}
+
+func isNumber(t reflect.Type) bool { return t.Kind() >= reflect.Int && t.Kind() <= reflect.Float64 }
+
+// plainForm returns a number, an address or a prefix as the YAML library needs it. What is wrong stays, for the error.
+func plainForm(text string, t reflect.Type) string {
+	switch {
+	case isNumber(t):
+		return typed.Decimal(text)
+	case t == reflect.TypeFor[netip.Prefix]():
+		if p, err := typed.Prefix(text); err == nil {
+			return p.String()
+		}
+	case t == reflect.TypeFor[netip.Addr]():
+		if a, err := typed.Address(text); err == nil && a.Is6() { // these are addresses in DHCPv6 messages, where a mapped one stays mapped
+			return a.String()
+		}
+	}
+	return text
+}
