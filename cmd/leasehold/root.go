@@ -37,6 +37,7 @@ func newRoot(version string) *cobra.Command {
 		return cli.WithUsage(c, err)
 	})
 	addUsageToErrors(root)
+	cli.DecimalFlags(root)
 	return root
 }
 

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"unicode"
+
+	"github.com/leasehold/leasehold/internal/typed"
 )
 
 // Node is a machine with a node of the cluster.
@@ -107,12 +109,8 @@ func checkName(name string) error {
 
 // parseHost checks an address by which machines reach each other.
 func parseHost(s string) (string, error) {
-	bare := s
-	if inside, ok := strings.CutPrefix(s, "["); ok && strings.HasSuffix(inside, "]") {
-		bare = strings.TrimSuffix(inside, "]")
-	}
-	if a, err := netip.ParseAddr(bare); err == nil {
-		if a = a.Unmap(); a.Zone() != "" || a.IsUnspecified() || a.IsMulticast() || a.IsLinkLocalUnicast() {
+	if a, err := typed.Address(s); err == nil {
+		if a.Zone() != "" || a.IsUnspecified() || a.IsMulticast() || a.IsLinkLocalUnicast() {
 			return "", fmt.Errorf("other machines cannot reach it at %s", s)
 		}
 		return a.String(), nil
@@ -126,10 +124,7 @@ func parseHost(s string) (string, error) {
 
 // ParseRelays reads the prefix that relays ask from, or the address of one.
 func ParseRelays(s string) (netip.Prefix, error) {
-	if a, err := netip.ParseAddr(s); err == nil && a.Zone() == "" {
-		return netip.PrefixFrom(a, a.BitLen()), nil
-	}
-	p, err := netip.ParsePrefix(s)
+	p, err := typed.AddressOrPrefix(s)
 	if err != nil {
 		return p, fmt.Errorf("--relays %q: want a prefix, such as 2001:db8:ffff::/48, or an address", s)
 	}

@@ -26,7 +26,7 @@ func AddCommand() *cobra.Command {
 		Example: "  leasehold relays add bng-7 2001:db8:ffff::7 --relay-id 00:03:00:01:02:00:5e:00:53:07",
 		Args:    cobra.MinimumNArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			added := config.Policy{Relays: []config.Relay{{Name: args[0], Addresses: args[1:], RelayID: relayID}}}
+			added := config.Policy{Relays: []config.Relay{{Name: args[0], Addresses: strings.FieldsFunc(strings.Join(args[1:], ","), func(r rune) bool { return r == ',' }), RelayID: relayID}}}
 			if err := added.Check(); err != nil {
 				if wrong, ok := errors.AsType[*config.Error](err); ok { // the user has written no file, and no list of relays
 					wrong.File = "the relay"
@@ -47,7 +47,7 @@ func AddCommand() *cobra.Command {
 		},
 	}
 	call.ChangeFlags(c)
-	c.Flags().StringVar(&relayID, "relay-id", "", "the relay's DUID, in hex, which it sends as OPTION_RELAY_ID, or in option 82 of DHCPv4")
+	c.Flags().StringVar(&relayID, "relay-id", "", "the relay's id, in hex or as text:ID, which it sends as OPTION_RELAY_ID, or in option 82 of DHCPv4")
 	return c
 }
 

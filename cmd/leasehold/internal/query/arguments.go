@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/internal/shell"
+	"github.com/leasehold/leasehold/internal/typed"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
@@ -107,7 +108,7 @@ func ParsePlace(s string) (netip.Addr, error) {
 	if !strings.Contains(s, "/") {
 		return cli.ParseAddress(s)
 	}
-	p, err := netip.ParsePrefix(s)
+	p, err := typed.Prefix(s)
 	if err != nil {
 		return netip.Addr{}, fmt.Errorf("%q is not an IPv6 prefix", s)
 	}
@@ -116,7 +117,7 @@ func ParsePlace(s string) (netip.Addr, error) {
 
 // TellOneLink says on standard error which link is asked for, if the user has given a prefix that may have several.
 func TellOneLink(cmd *cobra.Command, given string) {
-	if p, err := netip.ParsePrefix(given); err == nil && p.Bits() < linkBits {
+	if p, err := typed.Prefix(given); err == nil && p.Bits() < linkBits {
 		fmt.Fprintf(cmd.ErrOrStderr(), "leasehold: a query asks for one link. This one asks for the link of %v, not for all links in %v\n", p.Addr(), p)
 	}
 }

@@ -13,7 +13,7 @@ import (
 // TestMisplacedArgumentsAreExplained: who gives a server, a type or a value in the wrong place reads what to type instead.
 func TestMisplacedArgumentsAreExplained(t *testing.T) {
 	for _, tc := range []struct{ args, want string }{
-		{"query 2001:db8::1 [::1]:5547", "If [::1]:5547 is the server: query 2001:db8::1 --server [::1]:5547"},
+		{"query 2001:db8::1 [::1]:5547", "If [::1]:5547 is the server: query 2001:db8::1 --server '[::1]:5547'"},
 		{"query address 2001:db8::1 node1", "If node1 is the server: query address 2001:db8::1 --server node1"},
 		{"query 192.0.2.1:547", "If 192.0.2.1:547 is the server: query VALUE --server 192.0.2.1:547"},
 		{"query 2001:db8::1 address", "The type comes first: query address 2001:db8::1"},
@@ -27,7 +27,7 @@ func TestMisplacedArgumentsAreExplained(t *testing.T) {
 		{"query client-id 2001:db8::1", "it is an address: use address"},
 		{"query address 2001:db8::x", `"2001:db8::x" is not an IPv6 address`},
 		{"query remote-id 9:ab/1", "If it is text, write it as hex: 9:61622f31"},
-		{"watch [::1]:5547", "If [::1]:5547 is the server: watch --server [::1]:5547"},
+		{"watch [::1]:5547", "If [::1]:5547 is the server: watch --server '[::1]:5547'"},
 		{"watch 2001:db8::1 ::1", "If ::1 is the server: watch 2001:db8::1 --server ::1"},
 	} {
 		args := strings.Fields(tc.args)

@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/shell"
+	"github.com/leasehold/leasehold/internal/typed"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
@@ -120,8 +121,8 @@ func Guess(value string) ([]guessed, error) {
 	if slices.Contains(queryTypes, value) {
 		return nil, fmt.Errorf("%s needs a value after it", value)
 	}
-	_, noAddress := netip.ParseAddr(strings.Trim(value, "[]"))
-	id, err := binding.ParseHex(value)
+	_, noAddress := typed.Address(value)
+	id, err := typed.Hex(value)
 	if err == nil && isDUID(id) && (noAddress != nil || len(value) == len(binding.FormatDUID(id))) {
 		duid := binding.FormatDUID(id)
 		return []guessed{{"client-id", duid, "may be a client's DUID"}, {"relay-id", duid, "may be a relay's DUID"}}, nil
@@ -133,15 +134,12 @@ func Guess(value string) ([]guessed, error) {
 		}
 		return []guessed{{"address", a.String(), "is an address"}}, nil
 	}
-	if p, err := netip.ParsePrefix(value); err == nil {
+	if p, err := typed.Prefix(value); err == nil {
 		if _, err := ParsePlace(value); err != nil {
 			return nil, err
 		}
 		who, link := guessed{"address", p.Addr().String(), "may be a client's prefix"}, guessed{"link-address", p.Addr().String(), "may be a link's prefix"}
-		switch p.Bits() {
-		case 128:
-			return []guessed{{"address", p.Addr().String(), "is an address"}}, nil
-		case linkBits:
+		if p.Bits() == linkBits {
 			return []guessed{link, who}, nil
 		}
 		if p.Bits() < linkBits {
@@ -149,11 +147,11 @@ func Guess(value string) ([]guessed, error) {
 		}
 		return []guessed{who, link}, nil
 	}
-	if err == nil && len(id) == macOctets {
+	if isMAC(value) {
 		return nil, fmt.Errorf("%s is a MAC address. Relays cannot ask by it for IPv6, but you can search for it: leasehold find %[2]s\n"+
 			"For IPv4: leasehold query mac %[2]s", value, shell.Word(binding.FormatDUID(id)))
 	}
-	if _, err := cli.ParseRemoteID(value); err == nil {
+	if _, err := typed.RemoteID(value); err == nil {
 		return []guessed{{"remote-id", value, "is a remote-id"}}, nil
 	}
 	what := "is not an address, prefix, DUID in hex or ENTERPRISE:HEX:"
@@ -164,11 +162,14 @@ func Guess(value string) ([]guessed, error) {
 	return nil, fmt.Errorf("%q %s put a type before it, one of %s", value, what, strings.Join(queryTypes, ", "))
 }
 
-// macOctets is how long a MAC address is. All kinds of DUIDs are longer (RFC 8415 11).
-const macOctets = 6
+// isMAC tells whether a value alone is a MAC address. All kinds of DUIDs are longer (RFC 8415 11), and with one colon it is ENTERPRISE:HEX.
+func isMAC(value string) bool {
+	mac, _ := typed.MAC(value)
+	return len(mac) == typed.MACOctets && strings.Count(value, ":") != 1
+}
 
 // isDUID tells whether octets on the command line begin as a DUID does (RFC 8415 11.1), with a type that is known. Eight
 // octets with colons between them would be an address as well: they are one if leading zeros were left out.
 func isDUID(id []byte) bool {
-	return len(id) > 2 && len(id) != macOctets && id[0] == 0 && id[1] >= 1 && id[1] <= 4
+	return len(id) > 2 && len(id) != typed.MACOctets && id[0] == 0 && id[1] >= 1 && id[1] <= 4
 }

@@ -3,7 +3,6 @@ package query
 import (
 	"errors"
 	"fmt"
-	"net/netip"
 	"slices"
 	"strings"
 	"syscall"
@@ -15,21 +14,23 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/requestor4"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/dhcpv4"
+	"github.com/leasehold/leasehold/internal/shell"
+	"github.com/leasehold/leasehold/internal/typed"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
 // ipv4Question returns the type and value of a DHCPv4 query, if the command asks for one.
 func (f *QueryFlags) ipv4Question(args []string) (kind, value string, ok bool) {
 	value = args[len(args)-1]
-	a, _ := netip.ParseAddr(value)
-	switch id, _ := binding.ParseHex(value); {
+	place, _ := typed.AddressOrPrefix(value)
+	switch a := place.Addr(); {
 	case args[0] == "all", args[0] == "mac":
 		return args[0], strings.Join(args[1:], ""), true
 	case len(args) == 2:
 		return args[0], value, f.ipv4 || args[0] == "address" && a.Is4()
 	case a.Is4():
 		return "address", value, true
-	case len(id) == macOctets:
+	case isMAC(value):
 		return "mac", value, f.ipv4
 	}
 	return "", value, f.ipv4
@@ -39,19 +40,19 @@ func (f *QueryFlags) ipv4Question(args []string) (kind, value string, ok bool) {
 func (f *QueryFlags) queryIPv4(cmd *cobra.Command, kind, value string) (q requestor4.Query, err error) {
 	switch kind {
 	case "address":
-		if q.Address, _ = netip.ParseAddr(value); !q.Address.Is4() || q.Address.IsUnspecified() {
+		if q.Address, err = typed.Address(value); err == nil && (!q.Address.Is4() || q.Address.IsUnspecified()) {
 			err = fmt.Errorf("%q is not the IPv4 address of a client", value)
 		}
 	case "mac":
-		if q.MAC, err = binding.ParseHex(value); err != nil || len(q.MAC) > dhcpv4.MaxHardwareAddress || strings.Trim(string(q.MAC), "\x00") == "" {
+		if q.MAC, err = typed.MAC(value); err != nil || strings.Trim(string(q.MAC), "\x00") == "" {
 			err = fmt.Errorf("%q: want a MAC address, such as 02:00:5e:00:53:01", value)
 		}
 	case "client-id":
-		q.ClientID, err = hexOrText(cmd, value)
+		q.ClientID, err = idIPv4(value)
 	case "remote-id":
-		q.RemoteID, err = hexOrText(cmd, value)
+		q.RemoteID, err = idIPv4(value)
 	case "relay-id":
-		q.RelayID, err = hexOrText(cmd, value)
+		q.RelayID, err = idIPv4(value)
 	case "all":
 		if value != "" {
 			err = fmt.Errorf("%q is one argument too many%s", value, behindServer(cmd, value, "all"))
@@ -78,19 +79,13 @@ func (f *QueryFlags) queryIPv4(cmd *cobra.Command, kind, value string) (q reques
 	return q, nil
 }
 
-// hexOrText reads an id of DHCPv4. Many are text, such as the name of a port.
-func hexOrText(cmd *cobra.Command, value string) ([]byte, error) {
-	id, err := binding.ParseHex(value)
-	if err != nil {
-		id = []byte(value)
-	}
-	if len(id) == 0 || len(id) > binding.MaxOption4 {
+// idIPv4 reads an id that fits into an option of DHCPv4.
+func idIPv4(value string) ([]byte, error) {
+	id, err := typed.ID(value)
+	if err == nil && (len(id) == 0 || len(id) > binding.MaxOption4) {
 		return nil, fmt.Errorf("has %d octets, want 1 to %d", len(id), binding.MaxOption4)
 	}
-	if err != nil {
-		fmt.Fprintf(cmd.ErrOrStderr(), "leasehold: %q is not hex, so it is taken as text: %x\n", value, id)
-	}
-	return id, nil
+	return id, err
 }
 
 // checkIPv4 chooses the transport, and returns why the flags do not fit it.
@@ -142,11 +137,33 @@ func (f *QueryFlags) findServerIPv4(cmd *cobra.Command) error {
 	return nil
 }
 
-// askIPv4 is ask for DHCPv4.
+// askIPv4 is ask for DHCPv4. Many ids are text, and some of those look like hex, as a telephone number does: these are asked both ways.
 func (f *QueryFlags) askIPv4(cmd *cobra.Command, kind, value string) error {
 	if err := f.checkIPv4(cmd, kind); err != nil {
 		return err
 	}
+	if !strings.HasSuffix(kind, "-id") {
+		return f.exchangeIPv4(cmd, kind, value)
+	}
+	readings := typed.Readings(value)
+	if readings[0] != value {
+		fmt.Fprintf(cmd.ErrOrStderr(), "leasehold: %q is not hex, so it is taken as text: %[1]x\n", value)
+	}
+	err := f.exchangeIPv4(cmd, kind, readings[0])
+	status, ok := errors.AsType[cli.ExitStatus](err)
+	if !ok || len(readings) == 1 {
+		return err
+	}
+	if status.Code != ExitNothing {
+		fmt.Fprintf(cmd.ErrOrStderr(), "leasehold: %q was taken as hex. If it is text, write %s\n", value, shell.Word(readings[1]))
+		return err
+	}
+	fmt.Fprintf(cmd.ErrOrStderr(), "leasehold: no lease has %q as hex, so it is taken as text: %[1]x\n", value)
+	return f.exchangeIPv4(cmd, kind, readings[1])
+}
+
+// exchangeIPv4 sends one query, and prints its answer.
+func (f *QueryFlags) exchangeIPv4(cmd *cobra.Command, kind, value string) error {
 	q, err := f.queryIPv4(cmd, kind, value)
 	if err == nil {
 		err = f.findServerIPv4(cmd)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/typed"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/querylog"
 	"github.com/leasehold/leasehold/protocol/requestor"
@@ -67,8 +67,9 @@ func QueryCommand() *cobra.Command {
 			"be a client's or a relay's, and a prefix a client's or a link's: then both are tried in turn, and standard error shows it.\n\n" +
 			"An IPv4 address, the type mac, and -4 ask for IPv4 leases, by DHCPv4 leasequery at port 67. Queries by address, mac, client-id\n" +
 			"and remote-id go over UDP (RFC 4388, RFC 6148), and give one lease. With --tcp, and by relay-id, all matching leases come\n" +
-			"(RFC 6926). `leasehold query all` also lists the free addresses of the pools. Ids are hex, or else text. ISC dhcpd answers only\n" +
-			"to port 67, so to ask it this command needs that port: as root, on a machine without a DHCP server or relay.\n\n" +
+			"(RFC 6926). `leasehold query all` also lists the free addresses of the pools. An id is tried as hex, and then as text;\n" +
+			"text:ID is only text. ISC dhcpd answers only to port 67, so to ask it this command needs that port: as root, on a\n" +
+			"machine without a DHCP server or relay.\n\n" +
 			"Without --server the node of this machine is asked, or the cluster of `leasehold dev`. The examples find leases in\n" +
 			"`leasehold dev --sample`.\n\n" +
 			"Exit status: 0 something found, 3 nothing found, 4 every server answered with an error status, 1 anything else.",
@@ -143,7 +144,7 @@ func (f *QueryFlags) ask(cmd *cobra.Command, kind, value string) error {
 	out := newOutput(cmd.OutOrStdout(), f.stream)
 	p := clientPrinter{w: out, json: f.json, left: &left}
 	if q.Type == dhcpv6.QueryByAddress {
-		p.asked, _ = netip.ParsePrefix(f.given) // an address is none
+		p.asked, _ = typed.Prefix(f.given) // an address is none
 	}
 	err = f.exchange(cmd.Context(), cfg, q, p.print)
 	left.end()
@@ -200,10 +201,10 @@ func (f *QueryFlags) query(kind, value string) (q requestor.Query, err error) {
 		q.Address, err = ParsePlace(value)
 	case "client-id":
 		q.Type = dhcpv6.QueryByClientID
-		q.ClientID, err = binding.ParseHex(value)
+		q.ClientID, err = typed.ID(value)
 	case "relay-id":
 		q.Type = dhcpv6.QueryByRelayID
-		q.RelayID, err = binding.ParseHex(value)
+		q.RelayID, err = typed.ID(value)
 	case "link-address":
 		if f.Link != "" {
 			return q, errors.New("link-address takes no --link")
@@ -213,7 +214,7 @@ func (f *QueryFlags) query(kind, value string) (q requestor.Query, err error) {
 	case "remote-id":
 		q.Type = dhcpv6.QueryByRemoteID
 		var b []byte
-		if b, err = cli.ParseRemoteID(value); err == nil {
+		if b, err = typed.RemoteID(value); err == nil {
 			q.RemoteID, err = dhcpv6.ParseRemoteID(b)
 		}
 	default:
@@ -240,7 +241,7 @@ func (f *QueryFlags) everything() (q requestor.Query, err error) {
 // duid is the DUID with which `leasehold query` asks: unless one was given, one by which nodes know that a person tries something.
 func (f *QueryFlags) duid() ([]byte, error) {
 	if f.requestorID != "" {
-		b, err := binding.ParseHex(f.requestorID)
+		b, err := typed.ID(f.requestorID)
 		if err != nil {
 			return nil, fmt.Errorf("--requestor-id: %w", err)
 		}

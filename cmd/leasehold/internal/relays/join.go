@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/typed"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -251,10 +252,11 @@ func called(all []*relay, name string) []*relay {
 	if named := slices.DeleteFunc(slices.Clone(all), func(x *relay) bool { return x.Name != name }); len(named) > 0 {
 		return named
 	}
-	a, _ := netip.ParseAddr(name) // no prefix contains the zero Addr
-	id, _ := binding.ParseHex(name)
+	a, _ := typed.Address(name) // no prefix contains the zero Addr
+	id, _ := typed.ID(name)
 	return slices.DeleteFunc(all, func(x *relay) bool {
-		return !slices.ContainsFunc(x.prefixes, func(p netip.Prefix) bool { return p.Contains(a) }) && (len(id) == 0 || !bytes.Equal(id, x.RelayId))
+		hasID := len(x.RelayId) > 0 && (bytes.Equal(id, x.RelayId) || name == string(x.RelayId))
+		return !hasID && !slices.ContainsFunc(x.prefixes, func(p netip.Prefix) bool { return p.Contains(a) })
 	})
 }
 

@@ -49,6 +49,9 @@ func TestOneCustomerInBothFamilies(t *testing.T) {
 		"2001:db8:e::1":    "2001:db8:e::/56 by prefix", // the remote-id of a whole switch
 		"192.0.2.30":       "192.0.2.30 by address",     // a DUID like the one that the store makes up for IPv4
 		"192.0.2.28/30":    "192.0.2.30 by address",
+		"192.000.002.030":  "192.0.2.30 by address",
+		"other":            "192.0.2.5 by relay-id",
+		"text:other":       "192.0.2.5 by relay-id",
 		"192.0.2.200":      "",
 	} {
 		var got []string

@@ -72,6 +72,8 @@ func (m *matcher) client4(c *binding.Client) {
 				m.identifier("circuit-id", value)
 			case binding.SubOptionRemoteID:
 				m.identifier("remote-id", value)
+			case binding.SubOptionRelayID:
+				m.relayID(value)
 			case subOptionSubscriberID:
 				m.identifier("subscriber-id", value)
 			}
@@ -121,6 +123,8 @@ func (m *matcher) options(options []byte) {
 			m.identifier("interface-id", value)
 		case dhcpv6.OptionRemoteID:
 			m.identifier("remote-id", withoutEnterprise(value))
+		case dhcpv6.OptionRelayID:
+			m.relayID(value)
 		case dhcpv6.OptionSubscriberID:
 			m.identifier("subscriber-id", value)
 		case dhcpv6.OptionClientFQDN:
@@ -152,6 +156,13 @@ func (m *matcher) identifier(field string, value []byte) {
 	m.inOctets(field, value)
 	if len(value) >= len(m.part) && bytes.Contains(m.toLower(value), m.part) {
 		m.note(field, len(value) == len(m.part))
+	}
+}
+
+// relayID matches only the whole id: a part of it would bring all clients of many relays.
+func (m *matcher) relayID(value []byte) {
+	if bytes.EqualFold(value, m.part) || m.octets != nil && bytes.Equal(value, m.octets) {
+		m.note("relay-id", true)
 	}
 }
 

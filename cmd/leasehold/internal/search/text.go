@@ -2,22 +2,20 @@ package search
 
 import (
 	"encoding/binary"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"net/netip"
 	"strings"
-	"unicode"
 	"unicode/utf8"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/typed"
 )
 
 const (
 	maxText   = 1024 // octets: the longest DUID with colons has 389
 	minOctets = 3    // of hex that is searched as octets; fewer would match by chance
-	macOctets = 6
+	macOctets = typed.MACOctets
 )
 
 // Text is all that a text may mean. Many texts have several meanings: 000c01020304 is a MAC address, and may be part of a remote-id.
@@ -38,50 +36,32 @@ func Read(text string) (t Text, err error) {
 	case !utf8.ValidString(text):
 		return t, errors.New("the text to search for is not UTF-8; give such octets in hex")
 	}
-	// Text that is copied from a mail or a web page often has invisible characters at its ends.
-	text = strings.TrimFunc(text, func(r rune) bool { return unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) })
+	text, onlyText := strings.CutPrefix(typed.Trim(text), typed.TextMark)
 	if text == "" {
 		return t, errors.New("the text to search for is empty")
 	}
 	t.part = []byte(strings.ToLower(text))
-	if a, err := netip.ParseAddr(strings.Trim(text, "[]")); err == nil {
-		t.address = a.WithZone("").Unmap()
-	} else if p, err := netip.ParsePrefix(text); err == nil {
-		if p.IsSingleIP() || p != p.Masked() { // as `ip address` prints an address
+	if onlyText {
+		return t, nil
+	}
+	if a, err := typed.Address(strings.Trim(text, "[]")); err == nil {
+		t.address = a.WithZone("")
+	} else if p, err := typed.Prefix(text); err == nil {
+		if p != p.Masked() { // as `ip address` prints an address
 			t.address = p.Addr()
 		} else {
 			t.prefix = p
 		}
 	}
-	if octets := readHex(string(t.part)); len(octets) >= minOctets && !t.address.Is4() { // 10.10.10.10 is no hex
+	if octets := typed.MaybeHex(text); len(octets) >= minOctets && !t.address.Is4() { // 10.10.10.10 is no hex
 		t.octets = octets
 	}
 	if len(t.octets) == macOctets {
 		t.mac = t.octets
-	} else if id, err := cli.ParseRemoteID(text); err == nil && !t.address.IsValid() && strings.Count(text, ":") != len(t.octets)-1 {
+	} else if id, err := typed.RemoteID(text); err == nil && !t.address.IsValid() && strings.Count(text, ":") != len(t.octets)-1 {
 		t.remoteID = id
 	}
 	return t, nil
-}
-
-// readHex reads octets in groups of any even size, or one by one without leading zeros; nil if the text is not hex.
-func readHex(text string) []byte {
-	if strings.Contains(text, "::") {
-		return nil
-	}
-	groups := strings.FieldsFunc(strings.TrimPrefix(text, "0x"), func(r rune) bool { return strings.ContainsRune(":-. ", r) })
-	for i, g := range groups {
-		if len(g) == 1 && len(groups) >= macOctets {
-			groups[i] = "0" + g
-		} else if len(g)%2 != 0 {
-			return nil
-		}
-	}
-	octets, err := hex.DecodeString(strings.Join(groups, ""))
-	if err != nil {
-		return nil
-	}
-	return octets
 }
 
 // isDUID reports whether the octets begin with a known type of DUID (RFC 8415 11.1).

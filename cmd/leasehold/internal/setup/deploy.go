@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"net/netip"
 	"path/filepath"
 	"strings"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/deployment"
 	"github.com/leasehold/leasehold/internal/shell"
+	"github.com/leasehold/leasehold/internal/typed"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -108,7 +108,7 @@ func parseNodes(list []string) ([]deployment.Node, error) {
 func nodeAt(name string, addresses ...string) (n deployment.Node, ok bool) {
 	n.Name = name
 	for _, s := range addresses {
-		switch a, err := netip.ParseAddr(s); {
+		switch a, err := typed.Address(s); {
 		case err != nil || n.On(a).IsValid():
 			return n, false
 		case a.Is4():
@@ -170,7 +170,7 @@ func deployKeepalivedCommand() *cobra.Command {
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			for _, s := range addresses {
-				a, err := netip.ParsePrefix(s)
+				a, err := typed.Prefix(s)
 				if err != nil {
 					return fmt.Errorf("--address: %w", err)
 				}

@@ -3,13 +3,13 @@ package setup
 import (
 	"errors"
 	"fmt"
-	"net/netip"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/deployment"
+	"github.com/leasehold/leasehold/internal/typed"
 )
 
 func deployBirdCommand() *cobra.Command {
@@ -52,7 +52,7 @@ func deployBirdCommand() *cobra.Command {
 
 func parseBird(b *deployment.Bird, addresses, peers []string, ids string) error {
 	for _, s := range addresses {
-		a, err := netip.ParseAddr(s)
+		a, err := typed.Address(s)
 		if err != nil {
 			return fmt.Errorf("--address: %w", err)
 		}
@@ -61,7 +61,7 @@ func parseBird(b *deployment.Bird, addresses, peers []string, ids string) error 
 	for _, s := range peers {
 		p := deployment.Peer{}
 		addr, as, ok := strings.Cut(s, "=")
-		a, err := netip.ParseAddr(addr)
+		a, err := typed.Address(addr)
 		number, asErr := strconv.ParseUint(as, 10, 32)
 		if !ok || err != nil || asErr != nil {
 			return fmt.Errorf("--peer %q: want address=AS, such as 2001:db8:547::fe=64500", s)
@@ -70,7 +70,7 @@ func parseBird(b *deployment.Bird, addresses, peers []string, ids string) error 
 		b.Peers = append(b.Peers, p)
 	}
 	var err error
-	if b.RouterIDs, err = netip.ParseAddr(ids); err != nil {
+	if b.RouterIDs, err = typed.Address(ids); err != nil {
 		return fmt.Errorf("--router-ids: %w", err)
 	}
 	return nil

@@ -17,8 +17,8 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/query"
-	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/shell"
+	"github.com/leasehold/leasehold/internal/typed"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -62,9 +62,14 @@ func BindingsCommand() *cobra.Command {
 		SuggestFor: []string{"get", "leases", "list"},
 		Args:       noBindingArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			req, err := f.request()
-			if err != nil {
-				return err
+			var requests []*adminv1.ListBindingsRequest
+			for _, reading := range f.readings() {
+				req, err := reading.request()
+				if err != nil {
+					return err
+				}
+				req.RelayChains = !call.JSON || p.relayData
+				requests = append(requests, req)
 			}
 			if f.conflicts {
 				return f.listConflicts(cmd, &call)
@@ -73,11 +78,13 @@ func BindingsCommand() *cobra.Command {
 				query.TellOneLink(cmd, f.link)
 			}
 			p.json = call.JSON
-			req.RelayChains = !p.json || p.relayData
 			return call.Ask(cmd.Context(), func(ctx context.Context, conn grpc.ClientConnInterface) error {
 				admin := adminv1.NewAdminClient(conn)
 				p.begin(ctx, conn, cmd.OutOrStdout())
-				listed, err := listBindings(ctx, admin, req, &p)
+				listed, err := listBindings(ctx, admin, requests[0], &p)
+				if err == nil && listed == 0 && len(requests) > 1 {
+					listed, err = listBindings(ctx, admin, requests[1], &p)
+				}
 				if err == nil && listed == 0 {
 					if strings.Contains(f.address, "/") {
 						cli.Fprintf(cmd.ErrOrStderr(), "leasehold: no binding has the first address of %s. For all on that link: %s --link %s\n", f.address, cmd.CommandPath(), shell.Word(f.address))
@@ -92,11 +99,11 @@ func BindingsCommand() *cobra.Command {
 	c.Flags().Lookup("timeout").DefValue = "0s"
 	call.Timeout = 0
 	c.Flags().StringVar(&f.address, "address", "", "only the binding of this address or delegated prefix, or the delegated prefix that contains it")
-	c.Flags().StringVar(&f.clientID, "client-id", "", "only this client: its DUID, or its DHCPv4 client-id, in hex")
+	c.Flags().StringVar(&f.clientID, "client-id", "", "only this client: its DUID, or its DHCPv4 client-id, in hex or as text:ID")
 	c.Flags().StringVar(&f.mac, "mac", "", "only the IPv4 leases of this MAC address")
 	c.Flags().BoolVarP(&f.ipv4, "ipv4", "4", false, "only IPv4 leases")
 	c.Flags().BoolVarP(&f.ipv6, "ipv6", "6", false, "only IPv6 leases")
-	c.Flags().StringVar(&f.relayID, "relay-id", "", "only bindings that came through this relay, its DUID in hex")
+	c.Flags().StringVar(&f.relayID, "relay-id", "", "only bindings that came through this relay: its relay-id, in hex or as text:ID")
 	c.Flags().StringVar(&f.remoteID, "remote-id", "", "only bindings with this remote-id, ENTERPRISE:HEX; with -4, hex or else text")
 	c.Flags().StringVar(&f.link, "link", "", "only bindings on the link of this address or prefix")
 	c.Flags().StringVar(&f.source, "source", "", "only bindings of this source")
@@ -128,18 +135,18 @@ func (f *bindingFilter) request() (*adminv1.ListBindingsRequest, error) {
 		req.Address = a.AsSlice()
 	}
 	var err error
-	if req.Duid, err = binding.ParseHex(f.clientID); err != nil {
+	if req.Duid, err = typed.ID(f.clientID); err != nil {
 		return nil, fmt.Errorf("--client-id: %w", err)
 	}
-	if req.RelayId, err = binding.ParseHex(f.relayID); err != nil {
+	if req.RelayId, err = typed.ID(f.relayID); err != nil {
 		return nil, fmt.Errorf("--relay-id: %w", err)
 	}
-	if req.Mac, err = binding.ParseHex(f.mac); err != nil {
+	if req.Mac, err = typed.MAC(f.mac); err != nil && f.mac != "" {
 		return nil, fmt.Errorf("--mac: %w", err)
 	}
-	parseRemoteID := cli.ParseRemoteID
-	if f.ipv4 || f.mac != "" {
-		req.IpVersion, parseRemoteID = 4, hexOrText
+	parseRemoteID := typed.RemoteID
+	if f.ipv4 || f.mac != "" || !f.ipv6 && strings.HasPrefix(f.remoteID, typed.TextMark) {
+		req.IpVersion, parseRemoteID = 4, typed.ID
 	} else if f.ipv6 {
 		req.IpVersion = 6
 	}
@@ -154,18 +161,23 @@ func (f *bindingFilter) request() (*adminv1.ListBindingsRequest, error) {
 // parsePlace is query.ParsePlace for both families.
 func parsePlace(s string) (netip.Addr, error) {
 	address, _, _ := strings.Cut(s, "/")
-	if a, err := netip.ParseAddr(address); err == nil && a.Is4() {
+	if a, err := typed.Address(address); err == nil && a.Is4() {
 		return a, nil
 	}
 	return query.ParsePlace(s)
 }
 
-// hexOrText reads an identifier of DHCPv4, as `leasehold query` does.
-func hexOrText(s string) ([]byte, error) {
-	if id, err := binding.ParseHex(s); err == nil {
-		return id, nil
+// readings returns what the flags may mean, the likelier first: an id of DHCPv4 may be hex or text. A node takes only one id.
+func (f bindingFilter) readings() (all []bindingFilter) {
+	for _, id := range []*string{&f.clientID, &f.relayID, &f.remoteID} {
+		if *id != "" && f.ipv4 {
+			for _, *id = range typed.Readings(*id) {
+				all = append(all, f)
+			}
+			return all
+		}
 	}
-	return []byte(s), nil
+	return []bindingFilter{f}
 }
 
 // mostSorted is how many bindings are sorted by address, which costs some 50 MB. A longer list is printed as it comes.

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +15,8 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/search"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/safejson"
+	"github.com/leasehold/leasehold/internal/typed"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -62,7 +63,7 @@ func (f *bindingFilter) listConflicts(cmd *cobra.Command, call *cli.AdminCall) e
 
 func (f *bindingFilter) printConflicts(out io.Writer, r *adminv1.ListConflictsResponse, asJSON bool) error {
 	w := bufio.NewWriter(out)
-	enc := json.NewEncoder(w)
+	enc := safejson.NewEncoder(w)
 	for _, c := range r.GetConflicts() {
 		match, err := f.matchesConflict(c)
 		switch {
@@ -103,7 +104,7 @@ func (f *bindingFilter) matchesConflict(c *adminv1.Conflict) (bool, error) {
 		return false, nil
 	}
 	if f.clientID != "" {
-		duid, err := binding.ParseHex(f.clientID)
+		duid, err := typed.ID(f.clientID)
 		if err != nil || !bytes.Equal(duid, c.GetLost().GetDuid()) && !bytes.Equal(duid, c.GetWon().GetDuid()) {
 			return false, err
 		}

@@ -8,10 +8,9 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
 
-	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
-
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/fsm/binding"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
 // forgetObject is what `sources forget --json` prints.
@@ -42,6 +41,9 @@ func forgetCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if all == (missing || agent != "") {
 				return cli.WithUsage(cmd, errors.New("set what to forget: --missing, --agent NAME, or --all"))
+			}
+			if agent == "" && cmd.Flags().Changed("agent") { // as from a variable that is not set
+				return cli.WithUsage(cmd, errors.New("--agent is empty: name one, or leave the flag out for all agents"))
 			}
 			if keep && (missing || agent == "") {
 				return cli.WithUsage(cmd, errors.New("--keep-leases needs --agent NAME, and nothing else"))

@@ -141,7 +141,7 @@ func listenUnix(path string) (net.Listener, error) {
 }
 
 func (f *flags) listenTLS(cfg *Config) (err error) {
-	if cfg.Token, err = keyfile.ReadPassword(f.token); err != nil {
+	if cfg.Token, err = readToken(f.token); err != nil {
 		return fmt.Errorf("--token-file: %w", err)
 	}
 	if len(cfg.Token) < minToken {
