@@ -55,7 +55,7 @@ func TestNodesAnswerIPv4(t *testing.T) {
 	clitest.Until(t, clitest.Deadline(t, time.Minute), "the leases are pushed", func() bool {
 		push := exec.Command(clitest.Binary(t), "feed", "push", "--source=kea", "--resync", cluster)
 		push.Stdin = strings.NewReader(`{"change":"link","link":"a","prefixes":["198.51.100.0/24"],"pools":["198.51.100.8/31"]}
-{"address":"198.51.100.9","mac":"02:00:5e:00:53:01","valid":4294967295,"age_seconds":0,"relay_id":"626e67","host_name":"tv"}`)
+{"address":"198.51.100.9","mac":"02:00:5e:00:53:01","valid":4294967295,"age_seconds":0,"relay_id":"626e67","remote_id":"text:4930","host_name":"tv"}`)
 		return push.Run() == nil
 	})
 	printsInTime(t, 4, "leasehold relays add this-machine 127.0.0.1", "query", "all", servers[0])
@@ -66,6 +66,11 @@ func TestNodesAnswerIPv4(t *testing.T) {
 	printsInTime(t, 3, "DHCPLEASEUNASSIGNED", "query", "198.51.100.8", servers[1])
 	printsInTime(t, 0, `host name     "tv"`, "query", "mac", "02-00-5E-00-53-01", servers[0])
 	printsInTime(t, 0, "address 198.51.100.9  active  valid infinite", "query", "-4", "relay-id", "bng", servers[1])
+	for _, id := range []string{"4930", "text:4930", "34:39:33:30"} {
+		printsInTime(t, 0, "198.51.100.9", "query", "-4", "remote-id", id, servers[1])
+		printsInTime(t, 0, "198.51.100.9", "bindings", "-4", "--remote-id", id, cluster)
+	}
+	printsInTime(t, 1, "--agent is empty", "sources", "forget", "kea", "--missing", "--agent=", cluster)
 	printsInTime(t, 0, "address 198.51.100.8  available", "query", "all", servers[2])
 
 	// An ARRIS that was left at its default.
