@@ -45,7 +45,9 @@ func (w *writer) render(to, file, source string, data any, check func(path strin
 	if exists(w.configuration(to, file)) {
 		return nil
 	}
-	w.whole[to] = true
+	if file != policyFile && file != userFile { // only its main configuration makes a machine count as new
+		w.whole[to] = true
+	}
 	text, err := fill(source, data)
 	if err != nil {
 		return fmt.Errorf("write %s: %w", file, err)

@@ -166,7 +166,8 @@ func (w *writer) node(n Node) error {
 	if err != nil {
 		return err
 	}
-	if w.RelaysInPolicy { // on every node: any of them may be the first leader
+	// A configuration from before the policy does not name the file.
+	if text, err := os.ReadFile(w.configuration(n.Name, nodeFile)); w.RelaysInPolicy && (err != nil || bytes.Contains(text, []byte("first_policy"))) { // on every node: any of them may be the first leader
 		if err := w.render(n.Name, policyFile, "policy.yaml.tmpl", w.Cluster, nil); err != nil {
 			return err
 		}
@@ -240,9 +241,18 @@ func (w *writer) reader(name string) (changed bool, err error) {
 
 // certify puts a certificate, its key and the authority's certificate into a folder of whoever is to show it.
 func (w *writer) certify(to, folder string, holder mtls.Identity, hosts ...string) error {
-	err := w.keys.Ensure(certfolder.Order{Holder: holder, Base: to, Hosts: hosts, Valid: certfolder.MemberDays * 24 * time.Hour})
-	if err != nil {
+	order := certfolder.Order{Holder: holder, Base: to, Hosts: hosts, Valid: certfolder.MemberDays * 24 * time.Hour}
+	certificate := w.keys.Files(to).Certificate
+	replaced := w.known[to] != "" && exists(certificate) && !exists(filepath.Join(w.dir, to))
+	if err := w.keys.Ensure(order); err != nil {
 		return err
+	}
+	if replaced { // the former machine may be stolen, and its certificate revoked
+		order.Renew, order.Hosts = true, nil
+		if _, _, err := w.keys.Issue(order); err != nil {
+			return err
+		}
+		w.successors = append(w.successors, certificate)
 	}
 	pair, err := w.keys.Read(to)
 	if err != nil {

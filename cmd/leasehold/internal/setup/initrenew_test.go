@@ -103,6 +103,26 @@ func TestInitKeepsRelaysInTheFilesOfAnOlderCluster(t *testing.T) {
 		t.Errorf("it does not say how to move the relays:\n%s", said)
 	}
 	require("node2", false)
+
+	imported := strings.Replace(filesBelow(t, dir)["cluster.yaml"], "relays_in_policy: false\n", "", 1) + "relays_in_policy: true\n"
+	errtest.Must(t, os.WriteFile(filepath.Join(dir, "cluster.yaml"), []byte(imported), 0o600))
+	if said := initCluster(t, dir, "--ipv4"); strings.Contains(said, "has all files") || !strings.Contains(said, "On node1, node2, ") {
+		t.Errorf("after the import, a running node counts as new:\n%s", said)
+	}
+}
+
+func TestInitGivesAReplacementANewKey(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "cluster")
+	initCluster(t, dir, "node1=2001:db8::1 node2=2001:db8::2 --relays 2001:db8:ffff::/48")
+	before := filesBelow(t, dir)
+	errtest.Must(t, os.RemoveAll(filepath.Join(dir, "node2")))
+	initCluster(t, dir, "")
+	for node, isNew := range map[string]bool{"node1": false, "node2": true} {
+		key := node + "/etc/leasehold/cluster-tls/" + node + ".key"
+		if now := filesBelow(t, dir)[key]; now == "" || (now != before[key]) != isNew {
+			t.Errorf("%s is missing, or want it to be new: %t", key, isNew)
+		}
+	}
 }
 
 // TestInitWritesForNonVotersAndReaders: a node without a vote founds nothing, and Prometheus can reach all nodes.
