@@ -36,6 +36,8 @@ type Recovered struct {
 	LastIndex    uint64       // the index of the newest log entry; all entries up to it count as committed
 	HistorySince binding.Time // the new start of the history of changes: see fsm.FSM.Succeed
 	Members      []Member     // the new membership: only this node, as a voter
+
+	Documents [fsm.DocumentKinds]fsm.Document // the policy and the revocations that the cluster continues with
 }
 
 // Recover repairs a cluster that has lost its quorum. It turns one surviving node into a cluster of one node, and the other nodes then join
@@ -73,12 +75,12 @@ func Recover(ctx context.Context, r Recovery, logger *slog.Logger) (_ Recovered,
 		return Recovered{}, fmt.Errorf("recover: finish an interrupted recovery: %w\nIf the other nodes have a leader (leasehold status), do not recover: %s, "+
 			"and start it. If they have none, stop them and run this again", err, storage.JoinAgainHint(r.DataDir))
 	}
-	last, since, err := execute(plan, id, st, logger)
+	last, machine, err := execute(plan, id, st, logger)
 	if err != nil {
 		return Recovered{}, fmt.Errorf("recover: %w: a copy of the state before the recovery is in %q", err, plan.Backup)
 	}
-	return Recovered{OldID: plan.OldID, NewID: plan.NewID, Backup: plan.Backup, LastIndex: last, HistorySince: since,
-		Members: offlineMembers(plan.Servers())}, nil
+	return Recovered{OldID: plan.OldID, NewID: plan.NewID, Backup: plan.Backup, LastIndex: last, HistorySince: machine.succession.HistorySince,
+		Members: offlineMembers(plan.Servers()), Documents: machine.documents()}, nil
 }
 
 // begin plans a recovery, copies the node's files, and saves the plan.
@@ -149,27 +151,27 @@ func listens(ctx context.Context, addr string) bool {
 	return true
 }
 
-// execute carries out a planned recovery, and may be repeated. last is the index of the newest entry, and since is the start of the history.
-func execute(p *storage.RecoveryPlan, id Identity, st *storage.Storage, logger *slog.Logger) (last uint64, since binding.Time, err error) {
-	if since, err = rewrite(p, st, logger); err != nil {
-		return 0, 0, err
+// execute carries out a planned recovery, and may be repeated. last is the index of the newest entry, and machine has the state.
+func execute(p *storage.RecoveryPlan, id Identity, st *storage.Storage, logger *slog.Logger) (last uint64, machine *recoveredMachine, err error) {
+	if machine, err = rewrite(p, st, logger); err != nil {
+		return 0, nil, err
 	}
 	i, err := inspect(id, st)
 	if err != nil {
-		return 0, 0, err
+		return 0, nil, err
 	}
 	if want := offlineMembers(p.Servers()); !slices.Equal(i.Members, want) {
-		return 0, 0, fmt.Errorf("the membership on disk is %+v, want %+v", i.Members, want)
+		return 0, nil, fmt.Errorf("the membership on disk is %+v, want %+v", i.Members, want)
 	}
 	id.NodeID, id.HasLog = p.NewID, true
-	return i.LastIndex, since, st.EndRecovery(id)
+	return i.LastIndex, machine, st.EndRecovery(id)
 }
 
 // errHalted is thrown by the state machine of a recovery at an entry that it cannot apply.
 type errHalted struct{ error }
 
-// rewrite replaces the log and the snapshots by one snapshot with the new membership. It returns where the history begins.
-func rewrite(p *storage.RecoveryPlan, st *storage.Storage, logger *slog.Logger) (since binding.Time, err error) {
+// rewrite replaces the log and the snapshots by one snapshot with the new membership. It returns the state in that snapshot.
+func rewrite(p *storage.RecoveryPlan, st *storage.Storage, logger *slog.Logger) (machine *recoveredMachine, err error) {
 	defer func() {
 		switch x := recover().(type) {
 		case nil:
@@ -180,9 +182,8 @@ func rewrite(p *storage.RecoveryPlan, st *storage.Storage, logger *slog.Logger) 
 		}
 	}()
 	refuse := func(err error) { panic(errHalted{err}) }
-	machine := &recoveredMachine{FSM: fsm.New(fsm.Config{Logger: logger, Halt: refuse, Diverged: refuse})}
-	err = st.Rewrite(p, machine)
-	return machine.succession.HistorySince, err
+	machine = &recoveredMachine{FSM: fsm.New(fsm.Config{Logger: logger, Halt: refuse, Diverged: refuse})}
+	return machine, st.Rewrite(p, machine)
 }
 
 // recoveredMachine is the state machine of a recovered or restored cluster, which may have lost acknowledged changes. Its snapshot records
@@ -191,6 +192,13 @@ type recoveredMachine struct {
 	*fsm.FSM
 	clusterID  string         // the new cluster id; empty: keep the old one
 	succession fsm.Succession // the result of Succeed for the newest snapshot
+}
+
+func (l *recoveredMachine) documents() (all [fsm.DocumentKinds]fsm.Document) {
+	for kind := range fsm.DocumentKinds {
+		all[kind] = l.Document(kind)
+	}
+	return all
 }
 
 // Snapshot returns the state from which a recovered or restored cluster continues.

@@ -36,6 +36,8 @@ type Restored struct {
 	HistorySince binding.Time // when the new cluster's history of changes begins
 	Bindings     uint64
 	Members      []Member // the new membership: only this node, as a voter
+
+	Documents [fsm.DocumentKinds]fsm.Document // the policy and the revocations that the cluster continues with
 }
 
 // Restore creates a new cluster from a saved snapshot, offline, with this node as its only voter. Other nodes then join with empty data
@@ -72,7 +74,7 @@ func Restore(ctx context.Context, r Restoration, from io.Reader, logger *slog.Lo
 	v := machine.View()
 	defer v.Release()
 	done.Index, done.HistorySince = machine.succession.Index, machine.succession.HistorySince
-	done.Bindings, done.Members = v.Len(), offlineMembers(servers)
+	done.Bindings, done.Members, done.Documents = v.Len(), offlineMembers(servers), machine.documents()
 	return done, nil
 }
 

@@ -15,6 +15,8 @@ import (
 	"github.com/leasehold/leasehold/cluster/rpc"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/revocation"
 )
 
 // RecoverCommand returns the command `leasehold recover`.
@@ -34,7 +36,7 @@ func RecoverCommand() *cobra.Command {
 			"All that this node has is then valid, even if no quorum ever had it. What only the lost members had is gone. Feeders\n" +
 			"notice this and feed everything again; subscribers of active leasequery read everything again. This works only if the\n" +
 			"clock of this machine is right. The data directory keeps a copy of the old state. The node gets a new id, so that no\n" +
-			"former member can disturb it.",
+			"former member can disturb it. Repeat the revocations and the changes of the policy that this node has missed.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			cfg, log, err := stoppedNode(cmd, file, sets)
@@ -60,7 +62,11 @@ func RecoverCommand() *cobra.Command {
 			if err != nil {
 				return recoverError(err, cfg.DataDir, log)
 			}
+			if err := resetRevocations(cfg.DataDir, done.Documents[fsm.DocumentRevocations]); err != nil {
+				return fmt.Errorf("the node is recovered, but remove its %s before you start it: %w", revocation.File, err)
+			}
 			if asJSON {
+				printKeptRules(cmd.ErrOrStderr(), done.Documents)
 				return cli.PrintJSON(cmd.OutOrStdout(), RecoveredJSON(done))
 			}
 			return printRecovered(cmd.OutOrStdout(), done)
@@ -165,6 +171,7 @@ func printRecovered(w io.Writer, r cluster.Recovered) error {
 	cli.Fprintf(w, "node %s is now %s; everything up to entry %d counts as committed\n", r.OldID, r.NewID, r.LastIndex)
 	cli.Fprintf(w, "copy of what was before: %s\n", r.Backup)
 	cli.Fprintf(w, "history begins at %s; feeders and subscribers are told, and read or send everything again\n", formatClock(r.HistorySince))
+	printKeptRules(w, r.Documents)
 	fmt.Fprintln(w, "start this node, then the others, each with an empty data directory. The cluster from now on:")
 	fmt.Fprintln(w)
 	return printMembership(w, r.Members)

@@ -69,7 +69,7 @@ func snapshotRestoreCommand() *cobra.Command {
 			"Stop every node of the old cluster first. The new cluster has another id, but the old server DUID and settings. Feeders\n" +
 			"notice this and feed everything again; subscribers of active leasequery learn that data is missing, and read everything\n" +
 			"again. This works only if the clock of this machine is right.\n\n" +
-			"Certificates that were revoked after the snapshot was saved are valid again: repeat `leasehold tls revoke` for them.\n\n" +
+			"The policy and the revoked certificates are those of the snapshot: repeat all later changes of them.\n\n" +
 			"The file is verified before anything is written. After an error no new files remain.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
@@ -98,7 +98,7 @@ func snapshotRestoreCommand() *cobra.Command {
 				return fmt.Errorf("%s: %w", args[0], err)
 			}
 			if asJSON {
-				fmt.Fprint(cmd.ErrOrStderr(), laterRevocations(done))
+				printKeptRules(cmd.ErrOrStderr(), done.Documents)
 				return cli.PrintJSON(cmd.OutOrStdout(), RestoredJSON(done))
 			}
 			return printRestored(cmd.OutOrStdout(), done)
@@ -170,15 +170,10 @@ func RestoredJSON(r cluster.Restored) restoredObject {
 func printRestored(w io.Writer, r cluster.Restored) error {
 	cli.Fprintf(w, "restored %s of cluster %s, entry %d, of %s\n", binding.FormatCount(r.Bindings, "binding", "bindings"), r.SavedCluster, r.Index, formatClock(r.Saved))
 	cli.Fprintf(w, "node %s creates cluster %s; its history begins at %s\n", r.NodeID, r.ClusterID, formatClock(r.HistorySince))
-	fmt.Fprint(w, laterRevocations(r))
+	printKeptRules(w, r.Documents)
 	fmt.Fprintln(w, "start this node, then the others, each with an empty data directory. The cluster from now on:")
 	fmt.Fprintln(w)
 	return printMembership(w, r.Members)
-}
-
-// laterRevocations warns that a restored cluster accepts keys again that the lost one had refused.
-func laterRevocations(r cluster.Restored) string {
-	return "revocations after " + formatClock(r.Saved) + " are missing: see `leasehold tls revoked`, and revoke those certificates again\n"
 }
 
 // formatClock writes the time of a snapshot, or of a recovery, for people.
