@@ -194,6 +194,9 @@ func (n *Node) awaitMembers(ctx context.Context, kind fsm.DocumentKind, version 
 		asking, cancel := context.WithCancel(ctx)
 		needed, peers := map[string]bool{}, n.peers()
 		for _, m := range waiting {
+			if long, revoked := n.revokedFor(m); revoked && long > 2*(n.cfg.HeartbeatTimeout+reachTimeout) {
+				continue // it has found itself isolated by now: see checkIsolation
+			}
 			if m.Gossip != membership.Dead && m.Gossip != membership.Left && !peers[m.ID].Stopping {
 				needed[m.ID] = true
 			}

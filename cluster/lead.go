@@ -65,7 +65,7 @@ func (n *Node) lead(ctx context.Context) {
 	}()
 	settled := n.beginClock(ctx)
 	n.leadTerm.Store(term)
-	if !n.found(ctx) || !n.openTerm(ctx) {
+	if !n.found(ctx) || !n.openTerm(ctx) || n.awaitDocuments(ctx) != nil { // the leader judges callers by the newest revocations
 		return
 	}
 	var work sync.WaitGroup

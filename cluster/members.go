@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -116,7 +117,17 @@ func (n *Node) member(s raft.Server, leader raft.ServerID, peers map[string]memb
 	} else if p, ok := peers[m.ID]; ok {
 		m.Gossip = p.State
 	}
+	_, m.Revoked = n.revokedFor(m)
 	return m
+}
+
+// revokedFor reports whether this node refuses a member's certificate as revoked, and for how long it has done so.
+func (n *Node) revokedFor(m Member) (time.Duration, bool) {
+	if n.deps.TLS == nil {
+		return 0, false
+	}
+	since, revoked := n.deps.TLS.NodeRevoked(m.GRPCAddress)
+	return time.Since(since), revoked
 }
 
 // lookup finds a member by id or name.

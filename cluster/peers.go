@@ -118,4 +118,5 @@ type Member struct {
 	Voter       bool
 	Leader      bool
 	Gossip      string // the member's state in gossip, only a hint: alive, suspect, dead, left or unknown
+	Revoked     bool   // this node refuses the member, because the member's certificate is revoked
 }

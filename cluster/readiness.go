@@ -47,11 +47,16 @@ func (n *Node) Reasons() []string {
 		}
 		out = append(out, notready.Joining.Reason(why))
 	}
-	if n.isolated.Load() {
+	age, proven := n.Fresh()
+	fresh, isolated := proven && age <= n.readyStaleness(), n.isolated.Load()
+	// A node that the majority hears is not shut out, whatever one member with an old list says.
+	if (isolated || !fresh) && r.State() != raft.Leader && n.deps.TLS != nil && n.deps.TLS.OwnRevoked() {
+		out = append(out, notready.Revoked.Reason("the other nodes refuse this node's certificate"))
+	}
+	if isolated {
 		out = append(out, notready.Isolated.Reason("no majority of the voters answers this node"))
 	}
-	age, proven := n.Fresh()
-	if proven && age <= n.readyStaleness() {
+	if fresh {
 		return out
 	}
 	if o := n.overdue.Load(); o != nil && r.State() == raft.Leader {

@@ -16,30 +16,61 @@ import (
 // role=operator&name=alice&from=192.0.2.7:50312.
 const onBehalfKey = "leasehold-for"
 
+// certificatesKey is the gRPC metadata key for the certificates, in DER, of all who have made or forwarded a call before its sender.
+const certificatesKey = "leasehold-for-certificate-bin"
+
 // DialOptions returns the gRPC options for connections to other nodes. They add the original caller's identity to forwarded
 // calls.
 func (g *Guard) DialOptions() []grpc.DialOption {
 	return []grpc.DialOption{
 		grpc.WithChainUnaryInterceptor(func(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn, next grpc.UnaryInvoker, o ...grpc.CallOption) error {
-			return next(g.onBehalf(ctx, method), method, request, reply, conn, o...)
+			ctx, err := g.onBehalf(ctx, method, conn)
+			if err != nil {
+				return err
+			}
+			return next(ctx, method, request, reply, conn, o...)
 		}),
 		grpc.WithChainStreamInterceptor(func(ctx context.Context, d *grpc.StreamDesc, conn *grpc.ClientConn, method string, next grpc.Streamer, o ...grpc.CallOption) (grpc.ClientStream, error) {
-			return next(g.onBehalf(ctx, method), d, conn, method, o...)
+			ctx, err := g.onBehalf(ctx, method, conn)
+			if err != nil {
+				return nil, err
+			}
+			return next(ctx, d, conn, method, o...)
 		}),
 	}
 }
 
 // onBehalf adds the original caller to the metadata of a forwarded call. It adds nothing to calls that the node itself starts.
-func (g *Guard) onBehalf(ctx context.Context, method string) context.Context {
-	if !g.methods[method].passedOn {
-		return ctx
-	}
-	if _, called := peer.FromContext(ctx); !called {
-		return ctx
+func (g *Guard) onBehalf(ctx context.Context, method string, leader *grpc.ClientConn) (context.Context, error) {
+	if _, called := peer.FromContext(ctx); !called || !g.methods[method].passedOn {
+		return ctx, nil
 	}
 	c := g.callOf(ctx, method)
 	by := c.by(ctx)
-	return metadata.AppendToOutgoingContext(ctx, onBehalfKey, url.Values{"role": {by.Role}, "name": {by.Name}, "from": {by.From}}.Encode())
+	pairs := []string{onBehalfKey, url.Values{"role": {by.Role}, "name": {by.Name}, "from": {by.From}}.Encode()}
+	if c.tls {
+		if g.revocations != nil {
+			if err := g.revocations.BeforeForward(ctx, leader); err != nil {
+				return nil, err
+			}
+		}
+		if err := CheckRevoked(ctx); err != nil {
+			return nil, err
+		}
+		conn := mtls.FromContext(ctx)
+		for _, der := range append(forwardedCertificates(ctx, conn), string(conn.PeerCertificate().Raw)) {
+			pairs = append(pairs, certificatesKey, der)
+		}
+	}
+	return metadata.AppendToOutgoingContext(ctx, pairs...), nil
+}
+
+// forwardedCertificates returns the certificates that a node has sent with a call.
+func forwardedCertificates(ctx context.Context, conn *mtls.Conn) []string {
+	if who, _ := conn.Identity(); who.Role != mtls.Node && !conn.Clear() {
+		return nil
+	}
+	return metadata.ValueFromIncomingContext(ctx, certificatesKey)
 }
 
 // Caller returns the caller of the gRPC call in ctx. For a call that a node has forwarded, it returns the original caller.

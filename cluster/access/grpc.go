@@ -13,6 +13,9 @@ import (
 // log.
 func (g *Guard) Unary(ctx context.Context, request any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
 	c := g.callOf(ctx, info.FullMethod)
+	if err := g.refuseRevoked(ctx, &c); err != nil {
+		return nil, err
+	}
 	if why := g.check(&c, request); why != nil {
 		if err := g.settle(&c, c.by(ctx), object(request), why); err != nil {
 			return nil, err
@@ -49,6 +52,7 @@ type stream struct {
 	guard *Guard
 	call
 	begun    bool     // the first request has come
+	checked  uint64   // mtls.Credentials.RevocationChanges when the caller was last checked
 	answered bool     // the first answer was sent
 	on       string   // what the first request is about
 	wrong    *refusal // why the caller is refused once TLS is required; nil if the caller is authorized
@@ -65,6 +69,9 @@ func (s *stream) settle() error {
 // the caller lacks the right and TLS has become required in the meantime.
 func (s *stream) RecvMsg(request any) error {
 	if err := s.ServerStream.RecvMsg(request); err != nil {
+		return err
+	}
+	if err := s.refuseRevoked(); err != nil {
 		return err
 	}
 	if !s.begun {

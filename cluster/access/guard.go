@@ -27,6 +27,7 @@ type Config struct {
 // Guard allows or refuses calls by the caller's role. Create it with New. It is safe for concurrent use.
 type Guard struct {
 	credentials *mtls.Credentials
+	revocations Revocations // may be nil
 	audit       *audit.Log
 	node        string
 	log         *slog.Logger

@@ -22,7 +22,12 @@ type rule struct {
 	public   bool         // open to all callers, even without a certificate and in clear text
 	action   audit.Action // the action in the audit log; empty: only refused calls are logged
 	repeated bool         // programs repeat the call automatically, so its audit lines are rate-limited
+
+	diagnostic bool // a node whose own certificate is revoked still answers, so that operators can find that out
 }
+
+// onlyNodes reports whether the call is one of the cluster's own protocol.
+func (r *rule) onlyNodes() bool { return len(r.roles) == 1 && r.roles[0] == mtls.Node }
 
 // methodRules is the table of the methods of gRPC.
 func methodRules() map[string]rule {
@@ -52,7 +57,7 @@ func methodRules() map[string]rule {
 		adminv1.Policy_Change_FullMethodName:  {does: "change the policy", roles: operator, passedOn: true, action: audit.ChangePolicy},
 		adminv1.Policy_Files_FullMethodName:   {does: "list the stanzas in the nodes' files", roles: looksOn},
 
-		adminv1.Monitor_GetOverview_FullMethodName: {does: "see the findings", roles: looksOn},
+		adminv1.Monitor_GetOverview_FullMethodName: {does: "see the findings", diagnostic: true, roles: looksOn},
 		adminv1.Monitor_GetFacts_FullMethodName:    {does: "ask a node about itself", roles: node},
 
 		adminv1.Relays_ListRelays_FullMethodName:     {does: "list the relays", roles: looksOn}, // the service hides customers' values from readers
@@ -60,8 +65,8 @@ func methodRules() map[string]rule {
 		adminv1.Relays_CountLinks_FullMethodName:     {does: "count the leases", roles: looksOn},
 		adminv1.Relays_ListRequestors_FullMethodName: {does: "ask a node about its requestors", roles: node},
 
-		adminv1.Admin_Status_FullMethodName:  {does: "see the state of the cluster", roles: everyRole}, // an agent that copies leases from another server checks that this is not its own cluster
-		adminv1.Admin_Members_FullMethodName: {does: "list the members", roles: looksOn},               // a new node looks for its address among them
+		adminv1.Admin_Status_FullMethodName:  {does: "see the state of the cluster", diagnostic: true, roles: everyRole}, // an agent that copies leases from another server checks that this is not its own cluster
+		adminv1.Admin_Members_FullMethodName: {does: "list the members", diagnostic: true, roles: looksOn},               // a new node looks for its address among them
 		adminv1.Admin_Links_FullMethodName:   {does: "list the links", roles: looksOn},
 		adminv1.Admin_Sources_FullMethodName: {does: "list the sources", roles: looksOn, passedOn: true},
 
@@ -74,12 +79,12 @@ func methodRules() map[string]rule {
 		adminv1.Revocations_Revoke_FullMethodName:          {does: "revoke a certificate", roles: operator, passedOn: true, action: audit.Revoke},
 		adminv1.Revocations_PlanRevocation_FullMethodName:  {does: "revoke a certificate", roles: operator, passedOn: true},
 		adminv1.Revocations_Unrevoke_FullMethodName:        {does: "take back a revocation", roles: operator, passedOn: true, action: audit.Unrevoke},
-		adminv1.Revocations_ListRevocations_FullMethodName: {does: "list the revoked certificates", roles: []mtls.Role{mtls.Operator, mtls.Node}}, // a node that was away asks the others
+		adminv1.Revocations_ListRevocations_FullMethodName: {does: "list the revoked certificates", diagnostic: true, roles: []mtls.Role{mtls.Operator, mtls.Node}}, // a node that was away asks the others
 		adminv1.Revocations_NodeCertificate_FullMethodName: {does: "ask a node for its certificate", roles: node},
 
-		healthv1.Health_Check_FullMethodName: {does: "ask whether a node is ready", roles: everyRole},
-		healthv1.Health_List_FullMethodName:  {does: "ask whether a node is ready", roles: everyRole},
-		healthv1.Health_Watch_FullMethodName: {does: "ask whether a node is ready", roles: everyRole},
+		healthv1.Health_Check_FullMethodName: {does: "ask whether a node is ready", diagnostic: true, roles: everyRole},
+		healthv1.Health_List_FullMethodName:  {does: "ask whether a node is ready", diagnostic: true, roles: everyRole},
+		healthv1.Health_Watch_FullMethodName: {does: "ask whether a node is ready", diagnostic: true, roles: everyRole},
 
 		reflectionv1.ServerReflection_ServerReflectionInfo_FullMethodName: {does: "list the methods of gRPC", roles: operator},
 	}

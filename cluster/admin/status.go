@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/internal/notready"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -91,6 +92,9 @@ func (s *Service) describe(ctx context.Context, m cluster.Member, hash bool) *ad
 	d, err := s.ask(ctx, m, hash)
 	if err != nil {
 		n.Reasons = []string{plainReason(err)}
+		if m.Revoked {
+			n.Reasons = []string{notready.Revoked.Reason(s.node.Name() + " refuses its certificate")}
+		}
 		return n
 	}
 	n.State, n.AppliedIndex, n.Bindings, n.Ready = d.State, d.AppliedIndex, d.Bindings, d.Ready

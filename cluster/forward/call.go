@@ -45,9 +45,9 @@ func Call[T any](ctx context.Context, n Node, dialer Dialer, forwarded bool, hol
 	return out, nil
 }
 
-// RequireCaughtUp returns an error that wraps cluster.ErrNotFresh if n has never been ready and is not the leader. Such a node must not
-// forward calls: the node may not know yet that the caller's certificate is revoked, and the leader trusts forwarded calls without
-// checking that certificate.
+// RequireCaughtUp returns an error that wraps cluster.ErrNotFresh if n has never been ready and is not the leader.
+//
+// Deprecated: no call needs it. The leader checks the certificate of a forwarded call: see access.CheckRevoked.
 func RequireCaughtUp(n *cluster.Node) error {
 	select {
 	case <-n.Ready():

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/access"
 )
 
 // Node is the part of *cluster.Node that this package uses.
@@ -32,8 +33,8 @@ func Leader(n Node) (addr string, ok bool) {
 // Await is like Leader, but waits until there is a leader, for example during an election. The argument "hold" is the timeout for this wait.
 // The argument "forwarded" is true if another node has already forwarded the call to n. In that case Await fails unless n is the leader.
 //
-// Errors: cluster.ErrNoLeader after the timeout, cluster.ErrNotLeader if the call was forwarded to the wrong node, or the cause of ctx if
-// ctx ends.
+// Errors: cluster.ErrNoLeader after the timeout, cluster.ErrNotLeader if the call was forwarded to the wrong node, the cause of ctx if
+// ctx ends, or that of access.CheckRevoked.
 func Await(ctx context.Context, n Node, forwarded bool, hold time.Duration) (addr string, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, hold, fmt.Errorf("waited %v for a leader: %w", hold, cluster.ErrNoLeader))
 	defer cancel()
@@ -44,7 +45,7 @@ func Await(ctx context.Context, n Node, forwarded bool, hold time.Duration) (add
 		case ok && addr != "" && forwarded:
 			return "", fmt.Errorf("forwarded to the wrong node: %w", cluster.ErrNotLeader)
 		case ok:
-			return addr, nil
+			return addr, access.CheckRevoked(ctx) // the node may have got revocations while the call waited
 		}
 		select {
 		case <-changed:

@@ -160,6 +160,7 @@ func (c *Conn) Read(b []byte) (int, error) {
 	case n > 0:
 		c.heard = true
 	case err != nil && !c.heard && c.addr != "" && !isTimeout(err):
+		c.credentials.dialled.noteRead(c.credentials.Certificate(), err)
 		c.credentials.failed(c, err) // a node's refusal of the certificate (RFC 8446 4.4.2.4), or of clear text, shows only in the first read
 	}
 	return n, err

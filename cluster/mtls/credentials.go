@@ -58,6 +58,9 @@ type Credentials struct {
 	warnings  certificate.EndWarnings
 	fallbacks fallbacks
 	open      openConns
+
+	revocations atomic.Uint64 // see RevocationChanges
+	dialled     dialled
 }
 
 // rules are the parts that a reload of the configuration may change.

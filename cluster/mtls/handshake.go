@@ -54,7 +54,9 @@ func (c *Credentials) checkNode(m *keyfile.Material, s tls.ConnectionState, addr
 	if err := c.checkChains(chains); err != nil {
 		return err
 	}
-	if err := c.checkRevoked(s.PeerCertificates); err != nil {
+	err = c.checkRevoked(s.PeerCertificates)
+	c.dialled.noteChain(addr, s.PeerCertificates, err != nil)
+	if err != nil {
 		return err
 	}
 	r := c.rules.Load()

@@ -26,6 +26,7 @@ func (c *Credentials) checkRevoked(chain []*x509.Certificate) error {
 // EndRevoked immediately closes all incoming and outgoing connections whose peer has a revoked certificate. Call EndRevoked
 // whenever the callback Config.Revoked begins to reject a different set of certificates.
 func (c *Credentials) EndRevoked() {
+	c.revocations.Add(1)
 	c.open.mu.Lock()
 	conns := slices.Collect(maps.Keys(c.open.conns))
 	c.open.mu.Unlock()
@@ -35,4 +36,17 @@ func (c *Credentials) EndRevoked() {
 			_ = conn.Close() // its user sees the error
 		}
 	}
+}
+
+// RevocationChanges counts the calls of EndRevoked. A certificate that was not revoked need not be checked again until this number changes.
+func (c *Credentials) RevocationChanges() uint64 { return c.revocations.Load() }
+
+// CheckRevoked returns an error if the peer's certificate is revoked now, or one of the others, on whose behalf the peer calls.
+func (c *Conn) CheckRevoked(others ...*x509.Certificate) error {
+	for _, other := range others {
+		if err := c.credentials.checkRevoked([]*x509.Certificate{other}); err != nil {
+			return err
+		}
+	}
+	return c.credentials.checkRevoked(c.peer)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/certificate"
 	"github.com/leasehold/leasehold/internal/notfresh"
 )
 
@@ -43,6 +44,7 @@ func mappings() []mapping {
 		{binding.ErrInvalid, codes.InvalidArgument, "INVALID_BINDING"},
 		{fsm.ErrDiverged, codes.Unavailable, "DIVERGED"},
 		{cluster.ErrNotLeader, codes.Unavailable, "NOT_LEADER"},
+		{certificate.ErrRevoked, codes.Unavailable, "REVOKED"},
 		{cluster.ErrBusy, codes.Unavailable, "BUSY"},
 		{cluster.ErrUnknown, codes.Unavailable, "UNKNOWN_OUTCOME"},
 		{cluster.ErrNotFresh, codes.Unavailable, "NOT_FRESH"},

@@ -17,6 +17,7 @@ const (
 	Restoring Kind = "restoring" // the node is reading its newest snapshot
 	Stopping  Kind = "stopping"  // Raft or the HTTP server has shut down
 	Removed   Kind = "removed"   // the node was removed from the cluster
+	Revoked   Kind = "revoked"   // the other nodes refuse the node's certificate
 	Joining   Kind = "joining"   // the node is not a member of a cluster yet
 	Isolated  Kind = "isolated"  // the node cannot reach a majority of the voters
 	Waiting   Kind = "waiting"   // the leader waits for agents after an outage, a restore or a recovery

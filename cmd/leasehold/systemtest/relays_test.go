@@ -150,7 +150,7 @@ func (s relayScene) says(want string, args ...string) string {
 func TestRelayThatMayNotAsk(t *testing.T) {
 	s := newRelayScene(t, 1, "requestors=[]")
 	s.push(0, 10, sceneLease(sceneRelay))
-	s.until(true, "warning nobody-allowed")
+	s.until(true, "critical nobody-allowed")
 	s.refused(sceneQuery, dhcpv6.StatusNotAllowed)
 	s.until(true, "note relay-unknown", "::1 asks", "relay of 10 leases")
 	s.says("not in the policy", "relays")

@@ -248,6 +248,12 @@ func TestRevokedNode(t *testing.T) {
 		return status == 200
 	}
 	clitest.Until(t, ctx, "node1 is not ready", func() bool { return !ready(first) })
+	r.run("alice", []string{first.GRPC}, "node1 is shut out", "find", "2001:db8::1")
+	r.run("alice", []string{first.GRPC}, "This is the list of node1", "tls", "revoked")
+	r.run("alice", r.GRPC(), "revoked the certificates", "tls", "revoke", "operator/bob")
+	r.run("alice", r.GRPC(), "bob", "tls", "revoked")
+	r.unrevoke(r.GRPC(), "operator/bob")
+	r.run("alice", r.GRPC(), "The certificate of node1 is revoked", "status")
 	r.run("alice", staying, "the quorum needs node2", "tls", "revoke", "node/node2")
 
 	// With a new certificate node1 returns, so that the others have a quorum without node3.

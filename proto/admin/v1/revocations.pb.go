@@ -654,6 +654,9 @@ type ListRevocationsResponse struct {
 	Version       uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
 	ChangedMs     int64                  `protobuf:"zigzag64,3,opt,name=changed_ms,json=changedMs,proto3" json:"changed_ms,omitempty"` // cluster time of the last change of the list, milliseconds since 1970
 	Revocations   []*Revocation          `protobuf:"bytes,4,rep,name=revocations,proto3" json:"revocations,omitempty"`
+	Node          string                 `protobuf:"bytes,5,opt,name=node,proto3" json:"node,omitempty"`                       // the name of the called node
+	Behind        bool                   `protobuf:"varint,6,opt,name=behind,proto3" json:"behind,omitempty"`                  // the node is not ready, so the cluster may have a newer list
+	AgeMs         *uint64                `protobuf:"varint,7,opt,name=age_ms,json=ageMs,proto3,oneof" json:"age_ms,omitempty"` // how long ago the node was known to be up to date; absent: not since it started
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -714,6 +717,27 @@ func (x *ListRevocationsResponse) GetRevocations() []*Revocation {
 		return x.Revocations
 	}
 	return nil
+}
+
+func (x *ListRevocationsResponse) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *ListRevocationsResponse) GetBehind() bool {
+	if x != nil {
+		return x.Behind
+	}
+	return false
+}
+
+func (x *ListRevocationsResponse) GetAgeMs() uint64 {
+	if x != nil && x.AgeMs != nil {
+		return *x.AgeMs
+	}
+	return 0
 }
 
 type NodeCertificateRequest struct {
@@ -855,14 +879,18 @@ const file_admin_v1_revocations_proto_rawDesc = "" +
 	"\x10UnrevokeResponse\x128\n" +
 	"\aremoved\x18\x01 \x01(\v2\x1e.leasehold.admin.v1.RevocationR\aremoved\x12<\n" +
 	"\tremaining\x18\x02 \x03(\v2\x1e.leasehold.admin.v1.RevocationR\tremaining\"\x18\n" +
-	"\x16ListRevocationsRequest\"\xb3\x01\n" +
+	"\x16ListRevocationsRequest\"\x86\x02\n" +
 	"\x17ListRevocationsResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x1d\n" +
 	"\n" +
 	"changed_ms\x18\x03 \x01(\x12R\tchangedMs\x12@\n" +
-	"\vrevocations\x18\x04 \x03(\v2\x1e.leasehold.admin.v1.RevocationR\vrevocations\"\x18\n" +
+	"\vrevocations\x18\x04 \x03(\v2\x1e.leasehold.admin.v1.RevocationR\vrevocations\x12\x12\n" +
+	"\x04node\x18\x05 \x01(\tR\x04node\x12\x16\n" +
+	"\x06behind\x18\x06 \x01(\bR\x06behind\x12\x1a\n" +
+	"\x06age_ms\x18\a \x01(\x04H\x00R\x05ageMs\x88\x01\x01B\t\n" +
+	"\a_age_ms\"\x18\n" +
 	"\x16NodeCertificateRequest\"Z\n" +
 	"\x17NodeCertificateResponse\x12 \n" +
 	"\vcertificate\x18\x01 \x01(\fR\vcertificate\x12\x1d\n" +
@@ -934,6 +962,7 @@ func file_admin_v1_revocations_proto_init() {
 	if File_admin_v1_revocations_proto != nil {
 		return
 	}
+	file_admin_v1_revocations_proto_msgTypes[10].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

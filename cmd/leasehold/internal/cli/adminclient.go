@@ -21,6 +21,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cluster/rpc"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/internal/certificate"
 	"github.com/leasehold/leasehold/internal/notfresh"
 	"github.com/leasehold/leasehold/internal/safejson"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
@@ -118,7 +119,7 @@ func nobodyThere(err error) bool {
 func MayHaveRun(err error) bool {
 	why := rpc.FromStatus(err)
 	return status.Code(err) == codes.Unavailable && withoutLeader(err) == "" && !errors.Is(why, cluster.ErrNotLeader) && !errors.Is(why, cluster.ErrBusy) &&
-		!strings.Contains(err.Error(), grpcNotConnected)
+		!errors.Is(why, certificate.ErrRevoked) && !strings.Contains(err.Error(), grpcNotConnected)
 }
 
 // Unwrap returns the gRPC error, which has the status code.

@@ -72,6 +72,10 @@ func noQuorum(o *adminv1.Overview) []*Finding {
 	if len(silent) > 0 {
 		evidence += "; no answer from " + strings.Join(silent, ", ")
 	}
+	if len(nodeRevoked(o)) > 0 {
+		return []*Finding{{Title: "The cluster has no leader", Evidence: evidence + ". Certificates of nodes are revoked",
+			Cure: "Give the revoked nodes new certificates, and start the other voters. See A key is lost in docs/security.md."}}
+	}
 	if 2*len(silent) < voters {
 		evidence += ". That is a majority, so their Raft ports are probably closed to each other"
 	}

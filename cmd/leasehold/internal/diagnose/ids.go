@@ -4,6 +4,7 @@ package diagnose
 const (
 	NoQuorum          = "no-quorum"
 	NodeDown          = "node-down"
+	NodeRevoked       = "node-revoked"
 	PeerBlocked       = "peer-blocked"
 	Disk              = "disk"
 	SourceUnfed       = "source-unfed"

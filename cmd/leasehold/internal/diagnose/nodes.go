@@ -15,7 +15,13 @@ import (
 
 func nodeRules() []Rule {
 	return []Rule{{
-		ID: NodeDown, About: Node, Severity: Warning, Alert: 2 * time.Minute, Find: nodeDown, HiddenBy: []string{NoQuorum},
+		ID: NodeRevoked, About: Node, Severity: Warning, Alert: 2 * time.Minute, Find: nodeRevoked,
+		Means:    "The other nodes refuse a member, because its certificate is revoked.",
+		Effect:   "Its relays must ask the other nodes. If a majority of the voters fails, all answers stop.",
+		Cure:     "Make a new certificate and copy it to the node, or stop the node and remove it. See A key is lost in docs/security.md.",
+		Commands: []string{"leasehold tls revoked", "leasehold tls node NAME --renew"},
+	}, {
+		ID: NodeDown, About: Node, Severity: Warning, Alert: 2 * time.Minute, Find: nodeDown, HiddenBy: []string{NoQuorum, NodeRevoked},
 		Means:  "A member does not answer, or is not ready. A restart that takes less than a minute does not count. Critical if no node is ready.",
 		Effect: "Its relays must ask the other nodes. If a majority of the voters fails, all answers stop.",
 		Cure:   "Look at the node's own machine. See A node is not ready in docs/operations.md.", Commands: []string{"systemctl status leasehold", "leasehold doctor"},
@@ -56,6 +62,15 @@ func starting(o *adminv1.Overview, n *adminv1.NodeStatus) bool {
 	return slices.ContainsFunc(o.GetFacts(), func(f *adminv1.NodeFacts) bool {
 		return f.GetName() == n.GetName() && milliseconds(f.GetUptimeMs()) < grace
 	})
+}
+
+func nodeRevoked(o *adminv1.Overview) (out []*Finding) {
+	for _, n := range o.GetStatus().GetNodes() {
+		if hasReason(n, notready.Revoked) {
+			out = append(out, &Finding{Subject: n.GetName(), Title: "The certificate of " + n.GetName() + " is revoked"})
+		}
+	}
+	return out
 }
 
 func nodeDown(o *adminv1.Overview) (out []*Finding) {

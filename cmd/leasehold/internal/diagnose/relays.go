@@ -24,7 +24,7 @@ const noRoutes = "After a restart the relay does not learn its leases, so its cu
 
 func relayRules() []Rule {
 	return []Rule{{
-		ID: "nobody-allowed", About: Cluster, Severity: Warning, Alert: 30 * time.Minute, Find: nobodyAllowed,
+		ID: "nobody-allowed", About: Cluster, Severity: Critical, Alert: time.Minute, Find: nobodyAllowed,
 		Means: "The cluster has leases, and its policy has neither a relay nor a stanza.", Effect: "Every query is refused. " + noRoutes,
 		Cure: "Add each relay, with the address that it asks from:", Commands: []string{"leasehold relays add NAME ADDRESS"},
 	}, {

@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
+	"github.com/leasehold/leasehold/internal/notready"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -80,7 +81,7 @@ func fromStatus(ctx context.Context, admin adminv1.AdminClient, sources bool) (o
 func answering(o *adminv1.Overview) int {
 	n := min(len(o.GetStatus().GetFounding().GetNodes()), 9)
 	for _, node := range o.GetStatus().GetNodes() {
-		if node.GetState() != "unreachable" {
+		if node.GetState() != "unreachable" && !notready.Has(node.GetReasons(), notready.Revoked) {
 			n += 10
 		}
 	}

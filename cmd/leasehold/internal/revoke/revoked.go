@@ -18,23 +18,47 @@ func revokedCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "revoked",
 		Short: "List the revoked certificates",
-		Long: "List what `leasehold tls revoke` has revoked, as it is in force on the node that answers. This works without a quorum.\n" +
-			"Certificates in CRL files are not listed. --json prints one object a line.",
+		Long: "List what `leasehold tls revoke` has revoked. If no node is ready, the command prints the newest list that a node has, and\n" +
+			"says so. Certificates in CRL files are not listed. --json prints one object a line.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var list revocation.List
-			if err := ask(cmd.Context(), &call, func(ctx context.Context, c adminv1.RevocationsClient) error {
-				r, err := c.ListRevocations(ctx, &adminv1.ListRevocationsRequest{})
-				list = fromWire(r.GetRevocations()...)
-				return err
-			}); err != nil {
+			r, err := newestList(cmd.Context(), &call)
+			if err != nil {
 				return err
 			}
-			return printList(cmd, list, call.JSON)
+			if r.GetBehind() {
+				age := "has not been up to date since it started"
+				if r.AgeMs != nil {
+					age = fmt.Sprintf("was last up to date %v ago", time.Duration(r.GetAgeMs()/1000)*time.Second)
+				}
+				cli.Fprintf(cmd.ErrOrStderr(), "leasehold: no ready node answers. This is the list of %s, which %s\n", r.GetNode(), age)
+			}
+			return printList(cmd, fromWire(r.GetRevocations()...), call.JSON)
 		},
 	}
 	call.Flags(c)
 	return c
+}
+
+// newestList returns the list of the first ready node, or else the newest one that a node has.
+func newestList(ctx context.Context, call *cli.AdminCall) (best *adminv1.ListRevocationsResponse, err error) {
+	err = ask(ctx, call, func(ctx context.Context, c adminv1.RevocationsClient) error {
+		r, err := c.ListRevocations(ctx, &adminv1.ListRevocationsRequest{})
+		if err != nil {
+			return err
+		}
+		if best == nil || !r.GetBehind() || r.GetChangedMs() > best.GetChangedMs() {
+			best = r
+		}
+		if r.GetBehind() {
+			return cli.ErrAskBetter
+		}
+		return nil
+	})
+	if best != nil {
+		return best, nil
+	}
+	return nil, err
 }
 
 func printList(cmd *cobra.Command, list revocation.List, asJSON bool) error {

@@ -36,12 +36,13 @@ type Service struct {
 	store       *revocation.Store
 	credentials *mtls.Credentials // nil: TLS is off on the cluster's own ports
 	dialer      forward.Dialer
+	level       func() uint32 // the cluster's format level
 	log         *slog.Logger
 }
 
 // NewService returns the service of a node, whose list in force is in store.
-func NewService(node *cluster.Node, store *revocation.Store, credentials *mtls.Credentials, dialer forward.Dialer, log *slog.Logger) *Service {
-	return &Service{node: node, store: store, credentials: credentials, dialer: dialer, log: log}
+func NewService(node *cluster.Node, store *revocation.Store, credentials *mtls.Credentials, dialer forward.Dialer, level func() uint32, log *slog.Logger) *Service {
+	return &Service{node: node, store: store, credentials: credentials, dialer: dialer, level: level, log: log}
 }
 
 // Enforce puts a version of the replicated list in force: see cluster.Node.EnforceDocument.
@@ -55,15 +56,18 @@ func (s *Service) Enforce(d fsm.Document) error {
 
 // ListRevocations returns the list in force on this node.
 func (s *Service) ListRevocations(context.Context, *adminv1.ListRevocationsRequest) (*adminv1.ListRevocationsResponse, error) {
+	behind := len(s.node.Reasons()) > 0 // first: a node has the list before it is ready
 	c := s.store.Current()
-	return &adminv1.ListRevocationsResponse{ClusterId: s.node.ClusterID(), Version: c.Version, ChangedMs: c.ChangedMS, Revocations: toWire(c.Entries...)}, nil
+	out := &adminv1.ListRevocationsResponse{ClusterId: s.node.ClusterID(), Version: c.Version, ChangedMs: c.ChangedMS, Revocations: toWire(c.Entries...),
+		Node: s.node.Name(), Behind: behind}
+	if age, proven := s.node.Fresh(); proven {
+		out.AgeMs = new(uint64(age.Milliseconds()))
+	}
+	return out, nil
 }
 
 // Revoke adds an entry to the list.
 func (s *Service) Revoke(ctx context.Context, r *adminv1.RevokeRequest) (*adminv1.RevokeResponse, error) {
-	if err := forward.RequireCaughtUp(s.node); err != nil {
-		return nil, err
-	}
 	// It may end its caller's own connection. The audit log must not say then that it has failed.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.ChangeTimeout)
 	defer cancel()
@@ -125,9 +129,6 @@ func (s *Service) change(ctx context.Context, edit func(revocation.List) (revoca
 
 // Unrevoke removes an entry from the list.
 func (s *Service) Unrevoke(ctx context.Context, r *adminv1.UnrevokeRequest) (*adminv1.UnrevokeResponse, error) {
-	if err := forward.RequireCaughtUp(s.node); err != nil {
-		return nil, err
-	}
 	return forward.Call(ctx, s.node, s.dialer, r.GetForwarded(), leaderHold, func() (*adminv1.UnrevokeResponse, error) {
 		e, err := newEntry(ctx, r.GetTarget())
 		if err != nil {

@@ -110,7 +110,11 @@ func (s *Service) FetchWhileBehind(ctx context.Context) {
 			var asking sync.WaitGroup
 			for _, m := range s.node.Members() {
 				if m.ID != s.node.ID() && m.GRPCAddress != "" {
-					asking.Go(func() { s.fetch(ctx, m) })
+					asking.Go(func() {
+						if conn, err := s.dialer.Conn(m.GRPCAddress); err == nil {
+							_ = s.fetch(ctx, conn) // Raft and gossip report members that do not answer
+						}
+					})
 				}
 			}
 			asking.Wait()
@@ -123,18 +127,16 @@ func (s *Service) FetchWhileBehind(ctx context.Context) {
 	}
 }
 
-func (s *Service) fetch(ctx context.Context, m cluster.Member) {
+// fetch takes another node's list if that is newer.
+func (s *Service) fetch(ctx context.Context, conn grpc.ClientConnInterface) error {
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
-	conn, err := s.dialer.Conn(m.GRPCAddress)
-	if err != nil {
-		return
-	}
 	r, err := adminv1.NewRevocationsClient(conn).ListRevocations(ctx, &adminv1.ListRevocationsRequest{})
 	if err != nil || r.GetClusterId() != s.node.ClusterID() {
-		return // Raft and gossip report members that do not answer
+		return err
 	}
 	if err := s.store.Take(revocation.Copy{Version: r.GetVersion(), ChangedMS: r.GetChangedMs(), Entries: fromWire(r.GetRevocations()...)}); err != nil {
-		s.log.Error("the revoked certificates are in force only until the next start", "error", err)
+		s.log.Error("cannot save the revocation list; it applies now, but is lost at restart", "error", err)
 	}
+	return nil
 }
