@@ -62,6 +62,8 @@ func jsonLines(t *testing.T, root *cobra.Command) []string {
 		fieldsOf(t, "leasehold doctor", filled[diagnose.Object]()),
 		fieldsOf(t, "leasehold policy get", filled[policy.Object]()),
 		fieldsOf(t, "leasehold policy apply", filled[policy.ChangeObject]()),
+		fieldsOf(t, "leasehold policy history", filled[policy.VersionObject]()),
+		fieldsOf(t, "leasehold policy rollback", filled[policy.ChangeObject]()),
 		fieldsOf(t, "leasehold policy import", filled[policy.ChangeObject]()),
 		fieldsOf(t, "leasehold relays", filled[relays.Object]()),
 		fieldsOf(t, "leasehold relays add", filled[policy.ChangeObject]()),

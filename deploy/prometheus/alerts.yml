@@ -34,7 +34,7 @@ groups:
           description: "None now. A new node may not know which cluster to join. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#other-cluster."
       - alert: LeaseholdNobodyAllowed
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"nobody-allowed\"})"
-        for: 1800s
+        for: 60s
         annotations:
           summary: "{{ $labels.subject }}: The cluster has leases, and its policy has neither a relay nor a stanza."
           description: "Every query is refused. After a restart the relay does not learn its leases, so its customers have no route until they renew. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#nobody-allowed."
@@ -158,6 +158,12 @@ groups:
         annotations:
           summary: "{{ $labels.subject }}: 90 % of a pool of prefixes is delegated."
           description: "When all pools of a link are full, new customers get no prefix. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#pool-full."
+      - alert: LeaseholdNodeRevoked
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"node-revoked\"})"
+        for: 120s
+        annotations:
+          summary: "{{ $labels.subject }}: The other nodes refuse a member, because its certificate is revoked."
+          description: "Its relays must ask the other nodes. If a majority of the voters fails, all answers stop. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#node-revoked."
       - alert: LeaseholdNodeDown
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"node-down\"})"
         for: 120s

@@ -91,6 +91,20 @@ func LoadPolicy(file string) (Policy, error) {
 	return p, err
 }
 
+// LoadPolicyToApply is LoadPolicy for a file that is to replace the cluster's policy. It also refuses a file without any key, as a failed
+// `leasehold policy get > FILE` leaves it.
+func LoadPolicyToApply(file string) (Policy, error) {
+	data, err := read(file)
+	if err != nil {
+		return Policy{}, err
+	}
+	if root, problems := document(data); len(problems) == 0 && len(root.Content) == 0 {
+		return Policy{}, fmt.Errorf("%s has no content: begin with what `leasehold policy get` prints", file)
+	}
+	p, _, err := parse(file, data, nil, Policy{}, (*checker).clusterPolicy)
+	return p, err
+}
+
 // Check checks a policy that does not come from a file, and normalizes the addresses and relay-ids of its relays. The error is an *Error.
 func (p *Policy) Check() error {
 	var c checker

@@ -99,7 +99,7 @@ func TestPolicyReachesEveryNode(t *testing.T) {
 	reconfigure(t, c.Nodes[0], "", everybody)
 	untilSaid(t, c, 0, "only in the file of node1: requestor loopback", "status")
 	without := policyFile(t, "version: 2\nrelays: [{name: bng-1, addresses: ['2001:db8::1']}]\n")
-	untilSaid(t, c, 0, "- relay here: ::1\nnote: the file of node1 still lets ::1 ask, by its stanza loopback", "policy", "apply", without, "--dry-run")
+	untilSaid(t, c, 1, "- relay here: ::1\nshuts out ::1 (relay here) at node2\nshuts out ::1 (relay here) at node3\nnote: the file of node1 still lets ::1 ask, by its stanza loopback", "policy", "apply", without, "--dry-run")
 	errtest.Must(t, c.AwaitReady(clitest.Deadline(t, time.Minute)))
 	untilSaid(t, c, 0, "has version 3", "policy", "apply", without, "--force")
 	requireAllowed(t, true, c.Nodes[0])
@@ -155,7 +155,7 @@ func TestApplyLosesNothing(t *testing.T) {
 	defer conn.Close()
 	empty := policyFile(t, "version: 6\n")
 	untilSaid(t, c, 1, "shuts out ::1 (relay here) at node1", "policy", "apply", empty, "--dry-run")
-	untilSaid(t, c, 1, "this would shut out requestors that are connected now: ::1", "policy", "apply", empty)
+	untilSaid(t, c, 1, "this would shut out requestors that are in use: ::1", "policy", "apply", empty)
 	requireAllowed(t, true, c.Nodes...)
 	untilSaid(t, c, 0, "has version 7", "relays", "remove", "here")
 	requireAllowed(t, false, c.Nodes...)
@@ -163,4 +163,49 @@ func TestApplyLosesNothing(t *testing.T) {
 		lines, _ := os.ReadFile(audit)
 		return strings.Contains(string(lines), `"action":"change policy","on":"version 7: -relay here"`)
 	})
+}
+
+func TestOneSlipShutsNobodyOut(t *testing.T) {
+	s := newRelayScene(t, 1, "requestors=[]")
+	s.push(0, 10, sceneLease(sceneRelay))
+	const here, idle = "{name: here, addresses: ['::1'], relay_id: '" + sceneRelayID + "'}", "{name: idle, addresses: ['2001:db8::99']}"
+	apply := func(status int, want, text string, flags ...string) {
+		t.Helper()
+		untilSaid(t, s.c, status, want, append([]string{"policy", "apply", policyFile(t, text)}, flags...)...)
+	}
+	apply(0, "has version 1", "relays: ["+here+", "+idle+"]")
+	apply(1, "has no content", "# The cluster's policy\n", "--force")
+	apply(1, "no relay could ask any more", "version: 1")
+	apply(0, "- relay here", "{version: 1, relays: ["+idle+"]}", "--dry-run") // it has never asked
+
+	node := s.c.Nodes[0]
+	clitest.Until(t, clitest.Deadline(t, time.Minute), "an answer over UDP", func() bool {
+		status, _, _ := clitest.Run(t, "query", "client-id", "0003000102000000ffff", "--udp", "--server", node.LeasequeryUDP)
+		return status == 3
+	})
+	apply(1, "in use: ::1 (relay here) at node1", "{version: 1, relays: ["+idle+"]}")
+	errtest.Must(t, s.ask(0, sceneQuery))
+	apply(0, "will no longer see 10 leases, 10 OF THEM ITS OWN", "{version: 1, relays: ["+here+"], requestors: [{prefixes: ['::1/128'], restricted: {links: ['3fff::/64']}}]}")
+	s.says("has version 3", "policy", "rollback")
+
+	errtest.Must(t, node.Kill())
+	errtest.Must(t, node.Start())
+	apply(1, "::1 (relay here), the relay of 10 leases", "{version: 3, relays: ["+idle+"]}")
+	apply(0, "leasehold policy rollback 3", "version: 3", "--force")
+	requireAllowed(t, false, node)
+	s.says("-relay here, -relay idle", "policy", "history")
+	s.says("name: idle", "policy", "get", "3")
+	untilSaid(t, s.c, 1, "it keeps 0 to 4", "policy", "rollback", "9")
+	s.says("has version 5", "policy", "rollback")
+	errtest.Must(t, s.ask(0, sceneQuery))
+	untilSaid(t, s.c, 1, "in use", "policy", "rollback") // typed twice
+
+	backup := filepath.Join(t.TempDir(), "backup")
+	s.says("", "snapshot", "save", backup)
+	errtest.Must(t, node.Kill())
+	for _, args := range [][]string{{"recover"}, {"snapshot", "restore", backup, "--set", "data_dir=" + t.TempDir()}} {
+		if _, out, errs := clitest.Run(t, append(args, "--config", node.Config)...); !strings.Contains(out, "policy: version 5, changed by ") {
+			t.Errorf("%s does not name the policy that it keeps:\n%s%s", args, out, errs)
+		}
+	}
 }

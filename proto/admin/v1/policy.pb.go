@@ -26,6 +26,8 @@ const (
 type GetPolicyRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Forwarded     bool                   `protobuf:"varint,1,opt,name=forwarded,proto3" json:"forwarded,omitempty"`
+	Version       *uint64                `protobuf:"varint,2,opt,name=version,proto3,oneof" json:"version,omitempty"` // a former version; NOT_FOUND if the cluster does not keep it. Absent: the current one
+	History       bool                   `protobuf:"varint,3,opt,name=history,proto3" json:"history,omitempty"`       // whether to fill in GetPolicyResponse.history
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -67,11 +69,26 @@ func (x *GetPolicyRequest) GetForwarded() bool {
 	return false
 }
 
+func (x *GetPolicyRequest) GetVersion() uint64 {
+	if x != nil && x.Version != nil {
+		return *x.Version
+	}
+	return 0
+}
+
+func (x *GetPolicyRequest) GetHistory() bool {
+	if x != nil {
+		return x.History
+	}
+	return false
+}
+
 type GetPolicyResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Policy        []byte                 `protobuf:"bytes,1,opt,name=policy,proto3" json:"policy,omitempty"`                           // the policy as JSON, including its version
 	Author        string                 `protobuf:"bytes,2,opt,name=author,proto3" json:"author,omitempty"`                           // author of the last change; empty if the policy was never set
 	ChangedMs     int64                  `protobuf:"zigzag64,3,opt,name=changed_ms,json=changedMs,proto3" json:"changed_ms,omitempty"` // cluster time of the last change
+	History       []*PolicyVersion       `protobuf:"bytes,4,rep,name=history,proto3" json:"history,omitempty"`                         // the versions that the cluster keeps, the current one first
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -127,19 +144,96 @@ func (x *GetPolicyResponse) GetChangedMs() int64 {
 	return 0
 }
 
+func (x *GetPolicyResponse) GetHistory() []*PolicyVersion {
+	if x != nil {
+		return x.History
+	}
+	return nil
+}
+
+// PolicyVersion describes one version of the policy.
+type PolicyVersion struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	Author        string                 `protobuf:"bytes,2,opt,name=author,proto3" json:"author,omitempty"`
+	ChangedMs     int64                  `protobuf:"zigzag64,3,opt,name=changed_ms,json=changedMs,proto3" json:"changed_ms,omitempty"`
+	Summary       string                 `protobuf:"bytes,4,opt,name=summary,proto3" json:"summary,omitempty"` // how it differs from the version before; empty if that is not kept
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PolicyVersion) Reset() {
+	*x = PolicyVersion{}
+	mi := &file_admin_v1_policy_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PolicyVersion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PolicyVersion) ProtoMessage() {}
+
+func (x *PolicyVersion) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_v1_policy_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PolicyVersion.ProtoReflect.Descriptor instead.
+func (*PolicyVersion) Descriptor() ([]byte, []int) {
+	return file_admin_v1_policy_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *PolicyVersion) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *PolicyVersion) GetAuthor() string {
+	if x != nil {
+		return x.Author
+	}
+	return ""
+}
+
+func (x *PolicyVersion) GetChangedMs() int64 {
+	if x != nil {
+		return x.ChangedMs
+	}
+	return 0
+}
+
+func (x *PolicyVersion) GetSummary() string {
+	if x != nil {
+		return x.Summary
+	}
+	return ""
+}
+
 type ChangePolicyRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Policy        []byte                 `protobuf:"bytes,1,opt,name=policy,proto3" json:"policy,omitempty"`                            // the new policy as JSON; its version is the version of the policy that the caller edited
 	AnyVersion    bool                   `protobuf:"varint,2,opt,name=any_version,json=anyVersion,proto3" json:"any_version,omitempty"` // replace the policy without checking its version
 	Force         bool                   `protobuf:"varint,3,opt,name=force,proto3" json:"force,omitempty"`                             // apply the change even if requestors would lose access, or relays would lose their restrictions
 	Forwarded     bool                   `protobuf:"varint,4,opt,name=forwarded,proto3" json:"forwarded,omitempty"`
+	Rollback      bool                   `protobuf:"varint,5,opt,name=rollback,proto3" json:"rollback,omitempty"` // the policy is a former version: relays may lose restrictions that they did not have then
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ChangePolicyRequest) Reset() {
 	*x = ChangePolicyRequest{}
-	mi := &file_admin_v1_policy_proto_msgTypes[2]
+	mi := &file_admin_v1_policy_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -151,7 +245,7 @@ func (x *ChangePolicyRequest) String() string {
 func (*ChangePolicyRequest) ProtoMessage() {}
 
 func (x *ChangePolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_policy_proto_msgTypes[2]
+	mi := &file_admin_v1_policy_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -164,7 +258,7 @@ func (x *ChangePolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePolicyRequest.ProtoReflect.Descriptor instead.
 func (*ChangePolicyRequest) Descriptor() ([]byte, []int) {
-	return file_admin_v1_policy_proto_rawDescGZIP(), []int{2}
+	return file_admin_v1_policy_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ChangePolicyRequest) GetPolicy() []byte {
@@ -195,24 +289,32 @@ func (x *ChangePolicyRequest) GetForwarded() bool {
 	return false
 }
 
+func (x *ChangePolicyRequest) GetRollback() bool {
+	if x != nil {
+		return x.Rollback
+	}
+	return false
+}
+
 type ChangePolicyResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Version uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`               // the version of the policy after the call
 	Changes []string               `protobuf:"bytes,2,rep,name=changes,proto3" json:"changes,omitempty"`                // one line for each change: "+ relay …", "- requestor …"; empty if the policy is unchanged
 	Summary string                 `protobuf:"bytes,3,opt,name=summary,proto3" json:"summary,omitempty"`                // a short summary of the changes, for the audit log
-	ShutOut []string               `protobuf:"bytes,4,rep,name=shut_out,json=shutOut,proto3" json:"shut_out,omitempty"` // connected requestors that lose access through the change
+	ShutOut []string               `protobuf:"bytes,4,rep,name=shut_out,json=shutOut,proto3" json:"shut_out,omitempty"` // requestors in use that lose access through the change
 	// Warnings that the change does not take full effect, for example because a node's configuration file has its own entry for a
 	// requestor.
 	Notes []string `protobuf:"bytes,5,rep,name=notes,proto3" json:"notes,omitempty"`
 	// Relays that may query all leases after the change, because it removes the requestors entry that restricted them.
 	Unrestricted  []string `protobuf:"bytes,6,rep,name=unrestricted,proto3" json:"unrestricted,omitempty"`
+	NobodyLeft    bool     `protobuf:"varint,7,opt,name=nobody_left,json=nobodyLeft,proto3" json:"nobody_left,omitempty"` // no requestor may ask after the change
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ChangePolicyResponse) Reset() {
 	*x = ChangePolicyResponse{}
-	mi := &file_admin_v1_policy_proto_msgTypes[3]
+	mi := &file_admin_v1_policy_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -224,7 +326,7 @@ func (x *ChangePolicyResponse) String() string {
 func (*ChangePolicyResponse) ProtoMessage() {}
 
 func (x *ChangePolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_policy_proto_msgTypes[3]
+	mi := &file_admin_v1_policy_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -237,7 +339,7 @@ func (x *ChangePolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePolicyResponse.ProtoReflect.Descriptor instead.
 func (*ChangePolicyResponse) Descriptor() ([]byte, []int) {
-	return file_admin_v1_policy_proto_rawDescGZIP(), []int{3}
+	return file_admin_v1_policy_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ChangePolicyResponse) GetVersion() uint64 {
@@ -282,6 +384,13 @@ func (x *ChangePolicyResponse) GetUnrestricted() []string {
 	return nil
 }
 
+func (x *ChangePolicyResponse) GetNobodyLeft() bool {
+	if x != nil {
+		return x.NobodyLeft
+	}
+	return false
+}
+
 type PolicyFilesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Own           bool                   `protobuf:"varint,1,opt,name=own,proto3" json:"own,omitempty"` // return only the settings from the called node's own configuration file
@@ -291,7 +400,7 @@ type PolicyFilesRequest struct {
 
 func (x *PolicyFilesRequest) Reset() {
 	*x = PolicyFilesRequest{}
-	mi := &file_admin_v1_policy_proto_msgTypes[4]
+	mi := &file_admin_v1_policy_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -303,7 +412,7 @@ func (x *PolicyFilesRequest) String() string {
 func (*PolicyFilesRequest) ProtoMessage() {}
 
 func (x *PolicyFilesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_policy_proto_msgTypes[4]
+	mi := &file_admin_v1_policy_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -316,7 +425,7 @@ func (x *PolicyFilesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyFilesRequest.ProtoReflect.Descriptor instead.
 func (*PolicyFilesRequest) Descriptor() ([]byte, []int) {
-	return file_admin_v1_policy_proto_rawDescGZIP(), []int{4}
+	return file_admin_v1_policy_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PolicyFilesRequest) GetOwn() bool {
@@ -335,7 +444,7 @@ type PolicyFilesResponse struct {
 
 func (x *PolicyFilesResponse) Reset() {
 	*x = PolicyFilesResponse{}
-	mi := &file_admin_v1_policy_proto_msgTypes[5]
+	mi := &file_admin_v1_policy_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -347,7 +456,7 @@ func (x *PolicyFilesResponse) String() string {
 func (*PolicyFilesResponse) ProtoMessage() {}
 
 func (x *PolicyFilesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_policy_proto_msgTypes[5]
+	mi := &file_admin_v1_policy_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -360,7 +469,7 @@ func (x *PolicyFilesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyFilesResponse.ProtoReflect.Descriptor instead.
 func (*PolicyFilesResponse) Descriptor() ([]byte, []int) {
-	return file_admin_v1_policy_proto_rawDescGZIP(), []int{5}
+	return file_admin_v1_policy_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PolicyFilesResponse) GetFiles() []*PolicyFile {
@@ -376,13 +485,15 @@ type PolicyFile struct {
 	Error         string                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`   // if the node's settings could not be fetched: the reason
 	Policy        []byte                 `protobuf:"bytes,3,opt,name=policy,proto3" json:"policy,omitempty"` // JSON with requestors, relay_data and sensitive_options from the node's file
 	Connected     []*ConnectedRequestor  `protobuf:"bytes,4,rep,name=connected,proto3" json:"connected,omitempty"`
+	Answered      []*AnsweredRequestor   `protobuf:"bytes,5,rep,name=answered,proto3" json:"answered,omitempty"`
+	RememberedMs  uint64                 `protobuf:"varint,6,opt,name=remembered_ms,json=rememberedMs,proto3" json:"remembered_ms,omitempty"` // how far back the field answered goes: to the start of the node
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PolicyFile) Reset() {
 	*x = PolicyFile{}
-	mi := &file_admin_v1_policy_proto_msgTypes[6]
+	mi := &file_admin_v1_policy_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -394,7 +505,7 @@ func (x *PolicyFile) String() string {
 func (*PolicyFile) ProtoMessage() {}
 
 func (x *PolicyFile) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_policy_proto_msgTypes[6]
+	mi := &file_admin_v1_policy_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -407,7 +518,7 @@ func (x *PolicyFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyFile.ProtoReflect.Descriptor instead.
 func (*PolicyFile) Descriptor() ([]byte, []int) {
-	return file_admin_v1_policy_proto_rawDescGZIP(), []int{6}
+	return file_admin_v1_policy_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PolicyFile) GetNode() string {
@@ -438,6 +549,113 @@ func (x *PolicyFile) GetConnected() []*ConnectedRequestor {
 	return nil
 }
 
+func (x *PolicyFile) GetAnswered() []*AnsweredRequestor {
+	if x != nil {
+		return x.Answered
+	}
+	return nil
+}
+
+func (x *PolicyFile) GetRememberedMs() uint64 {
+	if x != nil {
+		return x.RememberedMs
+	}
+	return 0
+}
+
+// AnsweredRequestor is a requestor that has got an answer from a node.
+type AnsweredRequestor struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Address       string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
+	Names         []string               `protobuf:"bytes,2,rep,name=names,proto3" json:"names,omitempty"` // the names in the requestor's certificate; none for its queries over UDP
+	Subscribed    bool                   `protobuf:"varint,3,opt,name=subscribed,proto3" json:"subscribed,omitempty"`
+	QueryTypes    []uint32               `protobuf:"varint,4,rep,packed,name=query_types,json=queryTypes,proto3" json:"query_types,omitempty"` // the numbers of RFC 5007 and RFC 5460; for DHCPv4 also 6 (by MAC address) and 7 (for all)
+	Ipv4          bool                   `protobuf:"varint,5,opt,name=ipv4,proto3" json:"ipv4,omitempty"`                                      // whether it has sent DHCPv4 queries
+	Links         [][]byte               `protobuf:"bytes,6,rep,name=links,proto3" json:"links,omitempty"`                                     // the link-addresses of its newest queries, 16 octets each
+	RelayId       []byte                 `protobuf:"bytes,7,opt,name=relay_id,json=relayId,proto3" json:"relay_id,omitempty"`                  // of its newest query by relay-id
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AnsweredRequestor) Reset() {
+	*x = AnsweredRequestor{}
+	mi := &file_admin_v1_policy_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AnsweredRequestor) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AnsweredRequestor) ProtoMessage() {}
+
+func (x *AnsweredRequestor) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_v1_policy_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AnsweredRequestor.ProtoReflect.Descriptor instead.
+func (*AnsweredRequestor) Descriptor() ([]byte, []int) {
+	return file_admin_v1_policy_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *AnsweredRequestor) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *AnsweredRequestor) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+func (x *AnsweredRequestor) GetSubscribed() bool {
+	if x != nil {
+		return x.Subscribed
+	}
+	return false
+}
+
+func (x *AnsweredRequestor) GetQueryTypes() []uint32 {
+	if x != nil {
+		return x.QueryTypes
+	}
+	return nil
+}
+
+func (x *AnsweredRequestor) GetIpv4() bool {
+	if x != nil {
+		return x.Ipv4
+	}
+	return false
+}
+
+func (x *AnsweredRequestor) GetLinks() [][]byte {
+	if x != nil {
+		return x.Links
+	}
+	return nil
+}
+
+func (x *AnsweredRequestor) GetRelayId() []byte {
+	if x != nil {
+		return x.RelayId
+	}
+	return nil
+}
+
 // ConnectedRequestor is a requestor with an open TCP connection.
 type ConnectedRequestor struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -450,7 +668,7 @@ type ConnectedRequestor struct {
 
 func (x *ConnectedRequestor) Reset() {
 	*x = ConnectedRequestor{}
-	mi := &file_admin_v1_policy_proto_msgTypes[7]
+	mi := &file_admin_v1_policy_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -462,7 +680,7 @@ func (x *ConnectedRequestor) String() string {
 func (*ConnectedRequestor) ProtoMessage() {}
 
 func (x *ConnectedRequestor) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_policy_proto_msgTypes[7]
+	mi := &file_admin_v1_policy_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -475,7 +693,7 @@ func (x *ConnectedRequestor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectedRequestor.ProtoReflect.Descriptor instead.
 func (*ConnectedRequestor) Descriptor() ([]byte, []int) {
-	return file_admin_v1_policy_proto_rawDescGZIP(), []int{7}
+	return file_admin_v1_policy_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ConnectedRequestor) GetAddress() string {
@@ -503,37 +721,64 @@ var File_admin_v1_policy_proto protoreflect.FileDescriptor
 
 const file_admin_v1_policy_proto_rawDesc = "" +
 	"\n" +
-	"\x15admin/v1/policy.proto\x12\x12leasehold.admin.v1\"0\n" +
+	"\x15admin/v1/policy.proto\x12\x12leasehold.admin.v1\"u\n" +
 	"\x10GetPolicyRequest\x12\x1c\n" +
-	"\tforwarded\x18\x01 \x01(\bR\tforwarded\"b\n" +
+	"\tforwarded\x18\x01 \x01(\bR\tforwarded\x12\x1d\n" +
+	"\aversion\x18\x02 \x01(\x04H\x00R\aversion\x88\x01\x01\x12\x18\n" +
+	"\ahistory\x18\x03 \x01(\bR\ahistoryB\n" +
+	"\n" +
+	"\b_version\"\x9f\x01\n" +
 	"\x11GetPolicyResponse\x12\x16\n" +
 	"\x06policy\x18\x01 \x01(\fR\x06policy\x12\x16\n" +
 	"\x06author\x18\x02 \x01(\tR\x06author\x12\x1d\n" +
 	"\n" +
-	"changed_ms\x18\x03 \x01(\x12R\tchangedMs\"\x82\x01\n" +
+	"changed_ms\x18\x03 \x01(\x12R\tchangedMs\x12;\n" +
+	"\ahistory\x18\x04 \x03(\v2!.leasehold.admin.v1.PolicyVersionR\ahistory\"z\n" +
+	"\rPolicyVersion\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x16\n" +
+	"\x06author\x18\x02 \x01(\tR\x06author\x12\x1d\n" +
+	"\n" +
+	"changed_ms\x18\x03 \x01(\x12R\tchangedMs\x12\x18\n" +
+	"\asummary\x18\x04 \x01(\tR\asummary\"\x9e\x01\n" +
 	"\x13ChangePolicyRequest\x12\x16\n" +
 	"\x06policy\x18\x01 \x01(\fR\x06policy\x12\x1f\n" +
 	"\vany_version\x18\x02 \x01(\bR\n" +
 	"anyVersion\x12\x14\n" +
 	"\x05force\x18\x03 \x01(\bR\x05force\x12\x1c\n" +
-	"\tforwarded\x18\x04 \x01(\bR\tforwarded\"\xb9\x01\n" +
+	"\tforwarded\x18\x04 \x01(\bR\tforwarded\x12\x1a\n" +
+	"\brollback\x18\x05 \x01(\bR\brollback\"\xda\x01\n" +
 	"\x14ChangePolicyResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x18\n" +
 	"\achanges\x18\x02 \x03(\tR\achanges\x12\x18\n" +
 	"\asummary\x18\x03 \x01(\tR\asummary\x12\x19\n" +
 	"\bshut_out\x18\x04 \x03(\tR\ashutOut\x12\x14\n" +
 	"\x05notes\x18\x05 \x03(\tR\x05notes\x12\"\n" +
-	"\funrestricted\x18\x06 \x03(\tR\funrestricted\"&\n" +
+	"\funrestricted\x18\x06 \x03(\tR\funrestricted\x12\x1f\n" +
+	"\vnobody_left\x18\a \x01(\bR\n" +
+	"nobodyLeft\"&\n" +
 	"\x12PolicyFilesRequest\x12\x10\n" +
 	"\x03own\x18\x01 \x01(\bR\x03own\"K\n" +
 	"\x13PolicyFilesResponse\x124\n" +
-	"\x05files\x18\x01 \x03(\v2\x1e.leasehold.admin.v1.PolicyFileR\x05files\"\x94\x01\n" +
+	"\x05files\x18\x01 \x03(\v2\x1e.leasehold.admin.v1.PolicyFileR\x05files\"\xfc\x01\n" +
 	"\n" +
 	"PolicyFile\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x16\n" +
 	"\x06policy\x18\x03 \x01(\fR\x06policy\x12D\n" +
-	"\tconnected\x18\x04 \x03(\v2&.leasehold.admin.v1.ConnectedRequestorR\tconnected\"d\n" +
+	"\tconnected\x18\x04 \x03(\v2&.leasehold.admin.v1.ConnectedRequestorR\tconnected\x12A\n" +
+	"\banswered\x18\x05 \x03(\v2%.leasehold.admin.v1.AnsweredRequestorR\banswered\x12#\n" +
+	"\rremembered_ms\x18\x06 \x01(\x04R\frememberedMs\"\xc9\x01\n" +
+	"\x11AnsweredRequestor\x12\x18\n" +
+	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x14\n" +
+	"\x05names\x18\x02 \x03(\tR\x05names\x12\x1e\n" +
+	"\n" +
+	"subscribed\x18\x03 \x01(\bR\n" +
+	"subscribed\x12\x1f\n" +
+	"\vquery_types\x18\x04 \x03(\rR\n" +
+	"queryTypes\x12\x12\n" +
+	"\x04ipv4\x18\x05 \x01(\bR\x04ipv4\x12\x14\n" +
+	"\x05links\x18\x06 \x03(\fR\x05links\x12\x19\n" +
+	"\brelay_id\x18\a \x01(\fR\arelayId\"d\n" +
 	"\x12ConnectedRequestor\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x14\n" +
 	"\x05names\x18\x02 \x03(\tR\x05names\x12\x1e\n" +
@@ -558,33 +803,37 @@ func file_admin_v1_policy_proto_rawDescGZIP() []byte {
 	return file_admin_v1_policy_proto_rawDescData
 }
 
-var file_admin_v1_policy_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_admin_v1_policy_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_admin_v1_policy_proto_goTypes = []any{
 	(*GetPolicyRequest)(nil),     // 0: leasehold.admin.v1.GetPolicyRequest
 	(*GetPolicyResponse)(nil),    // 1: leasehold.admin.v1.GetPolicyResponse
-	(*ChangePolicyRequest)(nil),  // 2: leasehold.admin.v1.ChangePolicyRequest
-	(*ChangePolicyResponse)(nil), // 3: leasehold.admin.v1.ChangePolicyResponse
-	(*PolicyFilesRequest)(nil),   // 4: leasehold.admin.v1.PolicyFilesRequest
-	(*PolicyFilesResponse)(nil),  // 5: leasehold.admin.v1.PolicyFilesResponse
-	(*PolicyFile)(nil),           // 6: leasehold.admin.v1.PolicyFile
-	(*ConnectedRequestor)(nil),   // 7: leasehold.admin.v1.ConnectedRequestor
+	(*PolicyVersion)(nil),        // 2: leasehold.admin.v1.PolicyVersion
+	(*ChangePolicyRequest)(nil),  // 3: leasehold.admin.v1.ChangePolicyRequest
+	(*ChangePolicyResponse)(nil), // 4: leasehold.admin.v1.ChangePolicyResponse
+	(*PolicyFilesRequest)(nil),   // 5: leasehold.admin.v1.PolicyFilesRequest
+	(*PolicyFilesResponse)(nil),  // 6: leasehold.admin.v1.PolicyFilesResponse
+	(*PolicyFile)(nil),           // 7: leasehold.admin.v1.PolicyFile
+	(*AnsweredRequestor)(nil),    // 8: leasehold.admin.v1.AnsweredRequestor
+	(*ConnectedRequestor)(nil),   // 9: leasehold.admin.v1.ConnectedRequestor
 }
 var file_admin_v1_policy_proto_depIdxs = []int32{
-	6, // 0: leasehold.admin.v1.PolicyFilesResponse.files:type_name -> leasehold.admin.v1.PolicyFile
-	7, // 1: leasehold.admin.v1.PolicyFile.connected:type_name -> leasehold.admin.v1.ConnectedRequestor
-	0, // 2: leasehold.admin.v1.Policy.Get:input_type -> leasehold.admin.v1.GetPolicyRequest
-	2, // 3: leasehold.admin.v1.Policy.Preview:input_type -> leasehold.admin.v1.ChangePolicyRequest
-	2, // 4: leasehold.admin.v1.Policy.Change:input_type -> leasehold.admin.v1.ChangePolicyRequest
-	4, // 5: leasehold.admin.v1.Policy.Files:input_type -> leasehold.admin.v1.PolicyFilesRequest
-	1, // 6: leasehold.admin.v1.Policy.Get:output_type -> leasehold.admin.v1.GetPolicyResponse
-	3, // 7: leasehold.admin.v1.Policy.Preview:output_type -> leasehold.admin.v1.ChangePolicyResponse
-	3, // 8: leasehold.admin.v1.Policy.Change:output_type -> leasehold.admin.v1.ChangePolicyResponse
-	5, // 9: leasehold.admin.v1.Policy.Files:output_type -> leasehold.admin.v1.PolicyFilesResponse
-	6, // [6:10] is the sub-list for method output_type
-	2, // [2:6] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	2, // 0: leasehold.admin.v1.GetPolicyResponse.history:type_name -> leasehold.admin.v1.PolicyVersion
+	7, // 1: leasehold.admin.v1.PolicyFilesResponse.files:type_name -> leasehold.admin.v1.PolicyFile
+	9, // 2: leasehold.admin.v1.PolicyFile.connected:type_name -> leasehold.admin.v1.ConnectedRequestor
+	8, // 3: leasehold.admin.v1.PolicyFile.answered:type_name -> leasehold.admin.v1.AnsweredRequestor
+	0, // 4: leasehold.admin.v1.Policy.Get:input_type -> leasehold.admin.v1.GetPolicyRequest
+	3, // 5: leasehold.admin.v1.Policy.Preview:input_type -> leasehold.admin.v1.ChangePolicyRequest
+	3, // 6: leasehold.admin.v1.Policy.Change:input_type -> leasehold.admin.v1.ChangePolicyRequest
+	5, // 7: leasehold.admin.v1.Policy.Files:input_type -> leasehold.admin.v1.PolicyFilesRequest
+	1, // 8: leasehold.admin.v1.Policy.Get:output_type -> leasehold.admin.v1.GetPolicyResponse
+	4, // 9: leasehold.admin.v1.Policy.Preview:output_type -> leasehold.admin.v1.ChangePolicyResponse
+	4, // 10: leasehold.admin.v1.Policy.Change:output_type -> leasehold.admin.v1.ChangePolicyResponse
+	6, // 11: leasehold.admin.v1.Policy.Files:output_type -> leasehold.admin.v1.PolicyFilesResponse
+	8, // [8:12] is the sub-list for method output_type
+	4, // [4:8] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_admin_v1_policy_proto_init() }
@@ -592,13 +841,14 @@ func file_admin_v1_policy_proto_init() {
 	if File_admin_v1_policy_proto != nil {
 		return
 	}
+	file_admin_v1_policy_proto_msgTypes[0].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_v1_policy_proto_rawDesc), len(file_admin_v1_policy_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -39,7 +39,7 @@ type PolicyClient interface {
 	// Preview returns the response that Change would give, but changes nothing.
 	Preview(ctx context.Context, in *ChangePolicyRequest, opts ...grpc.CallOption) (*ChangePolicyResponse, error)
 	// Change replaces the policy, and returns when every ready node uses the new policy. Errors: INVALID_ARGUMENT if the new policy
-	// is invalid; ABORTED if the new policy is not based on the current version; FAILED_PRECONDITION if a connected requestor would
+	// is invalid; ABORTED if the new policy is not based on the current version; FAILED_PRECONDITION if a requestor in use would
 	// lose access, or while the cluster's format level is below 8.
 	Change(ctx context.Context, in *ChangePolicyRequest, opts ...grpc.CallOption) (*ChangePolicyResponse, error)
 	// Files returns, for each member, the policy settings in that member's local configuration file.
@@ -106,7 +106,7 @@ type PolicyServer interface {
 	// Preview returns the response that Change would give, but changes nothing.
 	Preview(context.Context, *ChangePolicyRequest) (*ChangePolicyResponse, error)
 	// Change replaces the policy, and returns when every ready node uses the new policy. Errors: INVALID_ARGUMENT if the new policy
-	// is invalid; ABORTED if the new policy is not based on the current version; FAILED_PRECONDITION if a connected requestor would
+	// is invalid; ABORTED if the new policy is not based on the current version; FAILED_PRECONDITION if a requestor in use would
 	// lose access, or while the cluster's format level is below 8.
 	Change(context.Context, *ChangePolicyRequest) (*ChangePolicyResponse, error)
 	// Files returns, for each member, the policy settings in that member's local configuration file.

@@ -3,6 +3,7 @@ package policy
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -13,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/shell"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -20,13 +22,16 @@ import (
 const level = fsm.DocumentLevel
 
 // get asks for the cluster's policy.
-func get(ctx context.Context, call *cli.AdminCall) (p config.Policy, r *adminv1.GetPolicyResponse, err error) {
+func get(ctx context.Context, call *cli.AdminCall, request *adminv1.GetPolicyRequest) (p config.Policy, r *adminv1.GetPolicyResponse, err error) {
 	err = call.AskAtLevel(ctx, level, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
-		if r, err = adminv1.NewPolicyClient(conn).Get(ctx, &adminv1.GetPolicyRequest{}); err == nil {
+		if r, err = adminv1.NewPolicyClient(conn).Get(ctx, request); err == nil {
 			p, err = fromJSON(r.GetPolicy())
 		}
 		return err
 	})
+	if err == nil && (request.GetHistory() && len(r.GetHistory()) == 0 || request.Version != nil && request.GetVersion() != p.Version) {
+		err = errNoHistory
+	}
 	return p, r, err
 }
 
@@ -46,11 +51,29 @@ func send(ctx context.Context, call *cli.AdminCall, p config.Policy, r *adminv1.
 	return out, err
 }
 
+// replace sends a whole policy, prints the outcome, and returns the cluster's version. A dry run fails if the change would.
+func replace(cmd *cobra.Command, call *cli.AdminCall, p config.Policy, request *adminv1.ChangePolicyRequest, dryRun bool) (uint64, error) {
+	r, err := send(cmd.Context(), call, p, request, dryRun)
+	if err != nil {
+		return 0, err
+	}
+	if err := report(cmd, call, r, dryRun); err != nil {
+		return 0, err
+	}
+	if why := needsForce(r); dryRun && !request.GetForce() && why != "" {
+		return 0, errors.New(why)
+	}
+	if !dryRun && !call.JSON && !request.GetRollback() && len(r.GetChanges()) > 0 {
+		cli.Fprintf(cmd.OutOrStdout(), "to take this back: %s\n", shell.Command("leasehold policy rollback %s", fmt.Sprint(r.GetVersion()-1)))
+	}
+	return r.GetVersion(), nil
+}
+
 // Edit lets edit change the cluster's policy, and stores the result. If somebody else changes the policy meanwhile, it begins again:
 // each time another change has succeeded, so all get their turn.
 func Edit(ctx context.Context, call *cli.AdminCall, dryRun bool, edit func(*config.Policy) error) (*adminv1.ChangePolicyResponse, error) {
 	for {
-		p, _, err := get(ctx, call)
+		p, _, err := get(ctx, call, &adminv1.GetPolicyRequest{})
 		if err != nil {
 			return nil, err
 		}

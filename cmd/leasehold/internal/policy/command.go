@@ -1,7 +1,6 @@
 package policy
 
 import (
-	"errors"
 	"io"
 
 	"github.com/spf13/cobra"
@@ -19,7 +18,7 @@ func Command() *cobra.Command {
 		Long: "The cluster has one policy, which says who may ask and what they see. Every node obeys it, in addition to the stanzas in\n" +
 			"its own file. To add one relay, `leasehold relays add` is enough. docs/policy.md lists all that a policy can say.",
 	}
-	c.AddCommand(getCommand(), applyCommand(), importCommand())
+	c.AddCommand(getCommand(), applyCommand(), historyCommand(), rollbackCommand(), importCommand())
 	return c
 }
 
@@ -33,11 +32,15 @@ type Object struct {
 func getCommand() *cobra.Command {
 	var call cli.AdminCall
 	c := &cobra.Command{
-		Use:   "get",
-		Short: "Print the cluster's policy as YAML",
-		Args:  cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			p, r, err := get(cmd.Context(), &call)
+		Use:   "get [VERSION]",
+		Short: "Print the cluster's policy, or a former version of it, as YAML",
+		Args:  cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			request, err := versionRequest(args)
+			if err != nil {
+				return err
+			}
+			p, r, err := get(cmd.Context(), &call, request)
 			if err != nil {
 				return err
 			}
@@ -64,32 +67,26 @@ func applyCommand() *cobra.Command {
 		Use:   "apply FILE",
 		Short: "Replace the cluster's policy by a file",
 		Long: "Replace the cluster's policy by a file, as `leasehold policy get` prints it, and show the difference. The file is refused if\n" +
-			"the policy has changed since the version in it, or if it would shut out requestors that are connected now.",
+			"the policy has changed since the version in it, if it would shut out requestors that are in use, or if it leaves nobody.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			p, err := config.LoadPolicy(args[0])
+			p, err := config.LoadPolicyToApply(args[0])
 			if err != nil {
 				return err
 			}
-			r, err := send(cmd.Context(), &call, p, &adminv1.ChangePolicyRequest{AnyVersion: force, Force: force}, dryRun)
+			version, err := replace(cmd, &call, p, &adminv1.ChangePolicyRequest{AnyVersion: force, Force: force}, dryRun)
 			if err != nil {
 				return err
 			}
-			if err := report(cmd, &call, r, dryRun); err != nil {
-				return err
-			}
-			if why := needsForce(r); dryRun && !force && why != "" {
-				return errors.New(why)
-			}
-			if !dryRun && !call.JSON && r.GetVersion() != p.Version {
-				cli.Fprintf(cmd.OutOrStdout(), "before you change %s again, write \"version: %d\" in it\n", args[0], r.GetVersion())
+			if !dryRun && !call.JSON && version != p.Version {
+				cli.Fprintf(cmd.OutOrStdout(), "before you change %s again, write \"version: %d\" in it\n", args[0], version)
 			}
 			return nil
 		},
 	}
 	call.ChangeFlags(c)
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "show the difference and change nothing; fails if the file would be refused")
-	c.Flags().BoolVar(&force, "force", false, "also if the file was made from another version, shuts out connected requestors, or lifts a relay's restriction")
+	c.Flags().BoolVar(&force, "force", false, "also if the file was made from another version, shuts out requestors in use, or lifts a relay's restriction")
 	return c
 }
 

@@ -19,6 +19,7 @@ type change struct {
 	prefixes []netip.Prefix // the addresses of the requestor or relay
 	names    []string
 	relay    string // the name of the relay, if the change is about one
+	relayID  []byte
 }
 
 func (c change) String() string { return fmt.Sprintf("%s %s: %s", c.sign(), c.what, c.value) }
@@ -74,7 +75,7 @@ func missing(a, b config.Policy, added bool) (out []change) {
 			if r.RelayID != "" {
 				value += ", relay-id " + r.RelayID
 			}
-			out = append(out, change{added: added, what: "relay " + r.Name, value: value, prefixes: r.Prefixes(), relay: r.Name})
+			out = append(out, change{added: added, what: "relay " + r.Name, value: value, prefixes: r.Prefixes(), relay: r.Name, relayID: r.RelayIDBytes()})
 		}
 	}
 	return out

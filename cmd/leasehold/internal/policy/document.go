@@ -14,9 +14,14 @@ import (
 // encode returns a policy as the cluster stores it: JSON, compressed with gzip. The version is the document's own.
 func encode(p config.Policy) ([]byte, error) {
 	p.Version = 0
+	return compress(p)
+}
+
+// compress returns the JSON form of v as one gzip member.
+func compress(v any) ([]byte, error) {
 	var b bytes.Buffer
 	w, _ := gzip.NewWriterLevel(&b, gzip.BestSpeed) // fails only for a wrong level
-	if err := json.NewEncoder(w).Encode(p); err != nil {
+	if err := json.NewEncoder(w).Encode(v); err != nil {
 		return nil, fmt.Errorf("encode the policy: %w", err)
 	}
 	err := w.Close()

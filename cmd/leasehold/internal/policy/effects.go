@@ -1,7 +1,6 @@
 package policy
 
 import (
-	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -17,42 +16,51 @@ import (
 // maxNotes is how many lines of one kind a change reports.
 const maxNotes = 20
 
-// effects returns the connected requestors that a new policy shuts out, and notes on where its changes do not have their full effect.
-func effects(next config.Policy, changes []change, files []*adminv1.PolicyFile) (shutOut, notes []string, err error) {
+// effects adds to out which requestors in use a new policy shuts out, and notes: on what others no longer see, and on where its changes do not
+// have their full effect.
+func effects(out *adminv1.ChangePolicyResponse, old, next config.Policy, changes []change, files []*adminv1.PolicyFile, u *usage) error {
+	before, err := Requestors(old, nil)
+	if err != nil {
+		return err
+	}
 	alone, err := Requestors(next, nil)
 	if err != nil {
-		return nil, nil, err
+		return err
 	}
-	notes = stillCovered(next, changes, alone)
+	notes := stillCovered(next, changes, alone)
 	nodesOf := map[string][]string{} // by note
 	for _, f := range files {
 		if f.GetError() != "" {
-			notes = append(notes, fmt.Sprintf("%s does not answer. It obeys before it is ready again; its file was not compared", f.GetNode()))
+			notes = append(notes, fmt.Sprintf("%s does not answer. It obeys before it is ready again; its file and its requestors were not compared", f.GetNode()))
 			continue
 		}
 		file, err := fromJSON(f.GetPolicy())
-		if err != nil {
-			return nil, nil, fmt.Errorf("file of %s: %w", f.GetNode(), err)
-		}
-		there := alone
-		if len(file.Requestors) > 0 {
-			if there, err = Requestors(Merge(next, config.Policy{Requestors: file.Requestors}), nil); err != nil {
-				return nil, nil, fmt.Errorf("file of %s: %w", f.GetNode(), err)
+		was, there := before, alone
+		if stanzas := (config.Policy{Requestors: file.Requestors}); len(file.Requestors) > 0 {
+			if was, err = Requestors(Merge(old, stanzas), nil); err == nil {
+				there, err = Requestors(Merge(next, stanzas), nil)
 			}
+		} else if len(next.Relays)+len(next.Requestors) == 0 && len(old.Relays)+len(old.Requestors) > 0 {
+			out.NobodyLeft = true
+		}
+		if err != nil {
+			return fmt.Errorf("file of %s: %w", f.GetNode(), err)
 		}
 		for _, note := range defeated(next, changes, file, alone, there) {
 			if !slices.Contains(nodesOf[note], f.GetNode()) {
 				nodesOf[note] = append(nodesOf[note], f.GetNode())
 			}
 		}
-		shutOut = append(shutOut, refusedBy(there, changes, f)...)
+		u.compare(was, there, changes, f)
 	}
 	for note, nodes := range nodesOf {
 		notes = append(notes, fmt.Sprintf("the file of %s %s", strings.Join(nodes, ", "), note))
 	}
-	slices.Sort(notes)
-	slices.Sort(shutOut)
-	return first(slices.Compact(shutOut), maxNotes), first(slices.Compact(notes), maxNotes), nil
+	list := func(lines []string) []string {
+		return first(slices.Compact(slices.Sorted(slices.Values(lines))), maxNotes)
+	}
+	out.ShutOut, out.Notes = list(u.shutOut), append(list(u.notes), list(notes)...)
+	return nil
 }
 
 // unrestricted names the relays that lose a stanza which limits what they may ask or see, and get none instead. Who deletes a stanza
@@ -80,28 +88,6 @@ func unrestricted(old, next config.Policy) (relays []string) {
 		}
 	}
 	return first(relays, maxNotes)
-}
-
-// refusedBy names the requestors connected to a node that a change takes away from, and that the node's new policy refuses.
-func refusedBy(there *leasequery.Policy, changes []change, f *adminv1.PolicyFile) (out []string) {
-	for _, c := range f.GetConnected() {
-		from, _ := netip.ParseAddr(c.GetAddress()) // a node wrote it
-		r, known := there.LookupNames(c.GetNames())
-		if !known {
-			r, known = there.Lookup(from)
-		}
-		if known && !(c.GetSubscribed() && r.NoActive) {
-			continue
-		}
-		for _, ch := range changes {
-			byAddress := slices.ContainsFunc(ch.prefixes, func(p netip.Prefix) bool { return p.Contains(from) })
-			if byAddress || len(ch.names) > 0 && len(c.GetNames()) > 0 {
-				out = append(out, fmt.Sprintf("%s (%s) at %s", from, cmp.Or(strings.Join(c.GetNames(), " "), ch.what), f.GetNode()))
-				break
-			}
-		}
-	}
-	return out
 }
 
 // stillCovered notes removed relays that a stanza of the cluster's policy still allows.

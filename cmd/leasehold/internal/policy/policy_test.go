@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"fmt"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/errtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/leasequery"
@@ -85,21 +87,22 @@ requestors:
 func TestEffectsOfAChange(t *testing.T) {
 	old := load(t, `{sensitive_options: [79], relays: [{name: a, addresses: ["::a"]}, {name: b, addresses: ["::b"]}, {name: c, addresses: ["::c"]}], requestors: [{name: p, prefixes: ["::d/128"]}]}`)
 	next := load(t, `{relay_data: on-request, requestors: [{name: p, prefixes: ["::c/127"], active: refuse}]}`)
-	shutOut, notes, err := effects(next, diff(old, next), []*adminv1.PolicyFile{
+	out := &adminv1.ChangePolicyResponse{}
+	err := effects(out, old, next, diff(old, next), []*adminv1.PolicyFile{
 		fileOf(t, "node1", "{}", &adminv1.ConnectedRequestor{Address: "::a"}, &adminv1.ConnectedRequestor{Address: "::c"}, &adminv1.ConnectedRequestor{Address: "::d", Subscribed: true}),
 		fileOf(t, "node2", `{relay_data: always, sensitive_options: [79], requestors: [{name: old, prefixes: ["::a/128", "::d/128"]}]}`, &adminv1.ConnectedRequestor{Address: "::a"}),
 		{Node: "node3", Error: "refused"},
-	})
+	}, &usage{})
 	errtest.Must(t, err)
 	if d := cmp.Diff([]string{
 		"::a (relay a) at node1", "::d (requestor p) at node1",
 		"::c may still ask: p in the policy covers it",
-		"node3 does not answer. It obeys before it is ready again; its file was not compared",
+		"node3 does not answer. It obeys before it is ready again; its file and its requestors were not compared",
 		"the file of node2 has the stanza old, which counts there for ::d",
 		"the file of node2 sets relay_data, which counts there",
 		"the file of node2 still has 79 in sensitive_options",
 		"the file of node2 still lets ::a ask, by its stanza old",
-	}, append(shutOut, notes...)); d != "" {
+	}, append(out.GetShutOut(), out.GetNotes()...)); d != "" {
 		t.Errorf("(-want +got):\n%s", d)
 	}
 }
@@ -125,6 +128,31 @@ func TestImportJoinsFilesThatAgree(t *testing.T) {
 	} {
 		if _, err := joinFiles([]*adminv1.PolicyFile{one, other}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
+		}
+	}
+}
+
+func TestDocumentKeepsTheLastVersions(t *testing.T) {
+	policy := func(version uint64) config.Policy {
+		return config.Policy{Version: version, Sensitive: []uint16{uint16(version)}}
+	}
+	data, err := encode(policy(1)) // as released
+	errtest.Must(t, err)
+	d := fsm.Document{Version: 1, Author: "1", Time: 1, Data: data}
+	for v := uint64(2); v < 2*maxFormer; v++ {
+		data, err := encodeAfter(d, policy(v))
+		errtest.Must(t, err)
+		d = fsm.Document{Version: v, Author: fmt.Sprint(v), Time: binding.Time(v), Data: data}
+		all := versions(d)
+		if want := min(int(v), maxFormer+1); len(all) != want {
+			t.Fatalf("version %d keeps %d versions, want %d", v, len(all), want)
+		}
+		all[0] = d // releases read the whole document with decode
+		for i, kept := range all {
+			want := v - uint64(i)
+			if p, err := decode(kept); err != nil || compact(p) != compact(policy(want)) || kept.Author != fmt.Sprint(want) || kept.Time != binding.Time(want) {
+				t.Fatalf("in version %d: %s by %s, %v; want version %d", v, compact(p), kept.Author, err, want)
+			}
 		}
 	}
 }

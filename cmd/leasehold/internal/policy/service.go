@@ -21,6 +21,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/bulk"
+	"github.com/leasehold/leasehold/protocol/querylog"
 )
 
 const (
@@ -34,22 +35,32 @@ type Service struct {
 	Node      *cluster.Node
 	Dialer    forward.Dialer
 	Store     *Store
-	File      func() config.Policy     // what the node's file adds now
-	Connected func() []bulk.Connection // the requestors that are connected to the node
-	Level     func() uint32            // the cluster's format level
-	IPv4      bool                     // whether the node answers DHCPv4 leasequery
+	File      func() config.Policy         // what the node's file adds now
+	Connected func() []bulk.Connection     // the requestors that are connected to the node
+	Queries   *querylog.Log                // what requestors have asked the node
+	Leases    func(context.Context) Leases // counts the leases; nil if that takes too long
+	Level     func() uint32                // the cluster's format level
+	IPv4      bool                         // whether the node answers DHCPv4 leasequery
 }
 
-// Get returns the newest policy.
+// Get returns the newest policy, or a former one.
 func (s *Service) Get(ctx context.Context, r *adminv1.GetPolicyRequest) (*adminv1.GetPolicyResponse, error) {
 	return forward.Call(ctx, s.Node, s.Dialer, r.GetForwarded(), leaderHold, func() (*adminv1.GetPolicyResponse, error) {
-		d := s.Node.Document(fsm.DocumentPolicy)
-		p, err := s.Store.Of(d)
+		all := versions(s.Node.Document(fsm.DocumentPolicy))
+		i := slices.IndexFunc(all, func(d fsm.Document) bool { return r.Version == nil || d.Version == r.GetVersion() })
+		if i < 0 {
+			return nil, status.Errorf(codes.NotFound, "the cluster has no version %d of the policy: it keeps %d to %d", r.GetVersion(), all[len(all)-1].Version, all[0].Version)
+		}
+		p, err := s.Store.Of(all[i])
 		if err != nil {
 			return nil, err
 		}
-		b, err := json.Marshal(p)
-		return &adminv1.GetPolicyResponse{Policy: b, Author: d.Author, ChangedMs: int64(d.Time)}, err
+		out := &adminv1.GetPolicyResponse{Author: all[i].Author, ChangedMs: int64(all[i].Time)}
+		if r.GetHistory() {
+			out.History = s.Store.history(all)
+		}
+		out.Policy, err = json.Marshal(p)
+		return out, err
 	}, func(conn grpc.ClientConnInterface) (*adminv1.GetPolicyResponse, error) {
 		r.Forwarded = true
 		return adminv1.NewPolicyClient(conn).Get(ctx, r)
@@ -59,7 +70,7 @@ func (s *Service) Get(ctx context.Context, r *adminv1.GetPolicyRequest) (*adminv
 // Preview returns what Change would do.
 func (s *Service) Preview(ctx context.Context, r *adminv1.ChangePolicyRequest) (*adminv1.ChangePolicyResponse, error) {
 	return forward.Call(ctx, s.Node, s.Dialer, r.GetForwarded(), leaderHold, func() (*adminv1.ChangePolicyResponse, error) {
-		out, _, err := s.plan(s.Node.Document(fsm.DocumentPolicy), r, s.files(ctx))
+		out, _, err := s.plan(ctx, s.Node.Document(fsm.DocumentPolicy), r, s.files(ctx))
 		return out, err
 	}, func(conn grpc.ClientConnInterface) (*adminv1.ChangePolicyResponse, error) {
 		r.Forwarded = true
@@ -69,22 +80,19 @@ func (s *Service) Preview(ctx context.Context, r *adminv1.ChangePolicyRequest) (
 
 // Change replaces the policy, and returns when every ready node obeys.
 func (s *Service) Change(ctx context.Context, r *adminv1.ChangePolicyRequest) (*adminv1.ChangePolicyResponse, error) {
-	if err := forward.RequireCaughtUp(s.Node); err != nil {
-		return nil, err
-	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.ChangeTimeout) // the audit log needs the outcome, also if the caller has gone
 	defer cancel()
 	return forward.Call(ctx, s.Node, s.Dialer, r.GetForwarded(), leaderHold, func() (out *adminv1.ChangePolicyResponse, err error) {
 		files := s.files(ctx)
 		d, err := s.Node.ChangeDocument(ctx, fsm.DocumentPolicy, access.Caller(ctx).String(), func(old fsm.Document) ([]byte, error) {
 			var next config.Policy
-			if out, next, err = s.plan(old, r, files); err != nil || len(out.GetChanges()) == 0 {
+			if out, next, err = s.plan(ctx, old, r, files); err != nil || len(out.GetChanges()) == 0 {
 				return nil, err
 			}
 			if why := needsForce(out); why != "" && !r.GetForce() {
 				return nil, status.Error(codes.FailedPrecondition, why)
 			}
-			return encode(next)
+			return encodeAfter(old, next)
 		})
 		if err != nil {
 			return nil, err
@@ -101,7 +109,9 @@ func (s *Service) Change(ctx context.Context, r *adminv1.ChangePolicyRequest) (*
 func needsForce(r *adminv1.ChangePolicyResponse) string {
 	switch {
 	case len(r.GetShutOut()) > 0:
-		return "nothing was changed: this would shut out requestors that are connected now: " + strings.Join(r.GetShutOut(), ", ") + ". If you want that, use --force"
+		return "nothing was changed: this would shut out requestors that are in use: " + strings.Join(r.GetShutOut(), ", ") + ". If you want that, use --force"
+	case r.GetNobodyLeft():
+		return "nothing was changed: no relay could ask any more (" + r.GetSummary() + "). Is the file cut short? If you want that, use --force"
 	case len(r.GetUnrestricted()) > 0:
 		return "nothing was changed: without their stanza these relays could ask for everything: " + strings.Join(r.GetUnrestricted(), ", ") +
 			". Remove them too. If you want that, use --force"
@@ -110,7 +120,7 @@ func needsForce(r *adminv1.ChangePolicyResponse) string {
 }
 
 // plan checks a new policy, and compares it with the one in a document and with the members' files.
-func (s *Service) plan(d fsm.Document, r *adminv1.ChangePolicyRequest, files []*adminv1.PolicyFile) (*adminv1.ChangePolicyResponse, config.Policy, error) {
+func (s *Service) plan(ctx context.Context, d fsm.Document, r *adminv1.ChangePolicyRequest, files []*adminv1.PolicyFile) (*adminv1.ChangePolicyResponse, config.Policy, error) {
 	next, err := fromJSON(r.GetPolicy())
 	if err == nil {
 		err = next.Check()
@@ -138,8 +148,11 @@ func (s *Service) plan(d fsm.Document, r *adminv1.ChangePolicyRequest, files []*
 		out.Changes = append(out.Changes, c.String())
 	}
 	out.Changes, out.Summary = first(out.Changes, maxChanges), summary(changes)
-	out.Unrestricted = unrestricted(old, next)
-	out.ShutOut, out.Notes, err = effects(next, changes, files)
+	if !r.GetRollback() {
+		out.Unrestricted = unrestricted(old, next)
+	}
+	u := usage{leases: sync.OnceValue(func() Leases { return s.Leases(ctx) }), forgotten: forgotten(d, s.Node.Now(), files), until: time.Now().Add(compareTimeout)}
+	err = effects(out, old, next, changes, files, &u)
 	for _, stanza := range next.Requestors {
 		if s.IPv4 && stanza.SeesNoIPv4() {
 			out.Notes = append(out.Notes, fmt.Sprintf("DHCPv4 queries of %s are refused: its key restricted %s", StanzaName(stanza), config.NoIPv4))
@@ -168,7 +181,8 @@ func (s *Service) Files(ctx context.Context, r *adminv1.PolicyFilesRequest) (*ad
 }
 
 func (s *Service) ownFile() *adminv1.PolicyFile {
-	f := &adminv1.PolicyFile{Node: s.Node.Name(), Policy: []byte(compact(s.File()))}
+	f := &adminv1.PolicyFile{Node: s.Node.Name(), Policy: []byte(compact(s.File())),
+		Answered: answered(s.Queries.Records(false)), RememberedMs: uint64(time.Since(s.Queries.Since()).Milliseconds())}
 	for _, c := range s.Connected() {
 		f.Connected = append(f.Connected, &adminv1.ConnectedRequestor{Address: c.Address.String(), Names: c.Names, Subscribed: c.Subscribed})
 	}

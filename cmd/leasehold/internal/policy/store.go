@@ -14,7 +14,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// Store returns the cluster's policy on a node, and decodes each version once. Any number of goroutines may use it.
+// Store returns the cluster's policy on a node, and decodes the newest version once. Any number of goroutines may use it.
 type Store struct {
 	first config.Policy // counts until the cluster has a policy
 
@@ -44,7 +44,7 @@ func (s *Store) Of(d fsm.Document) (config.Policy, error) {
 	defer s.mu.Unlock()
 	if s.newest.Version != d.Version {
 		p, err := decode(d)
-		if err != nil {
+		if err != nil || d.Version < s.newest.Version {
 			return p, err
 		}
 		s.newest = p

@@ -220,12 +220,21 @@ func (w *walker) addPath(id binding.LinkID, e *binding.Entry) int {
 	return i
 }
 
+// within returns where the addresses of a prefix were seen.
+func (c *census) within(p netip.Prefix) []seenAt {
+	i, _ := slices.BinarySearchFunc(c.byAddress, p.Masked().Addr(), func(s seenAt, a netip.Addr) int { return s.address.Compare(a) })
+	end := i
+	for end < len(c.byAddress) && p.Contains(c.byAddress[end].address) {
+		end++
+	}
+	return c.byAddress[i:end]
+}
+
 // through returns the paths on which a relay has an address in one of the prefixes.
 func (c *census) through(prefixes []netip.Prefix) (paths []int) {
 	for _, p := range prefixes {
-		i, _ := slices.BinarySearchFunc(c.byAddress, p.Masked().Addr(), func(s seenAt, a netip.Addr) int { return s.address.Compare(a) })
-		for ; i < len(c.byAddress) && p.Contains(c.byAddress[i].address); i++ {
-			paths = append(paths, c.byAddress[i].path)
+		for _, s := range c.within(p) {
+			paths = append(paths, s.path)
 		}
 	}
 	slices.Sort(paths)

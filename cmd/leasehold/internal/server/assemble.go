@@ -207,7 +207,7 @@ func (n *Process) assembleServices(machine *fsm.FSM, registry *prometheus.Regist
 	adminv1.RegisterRelaysServer(n.rpc, n.relays)
 	n.node.EnforceDocument(fsm.DocumentPolicy, n.enforcePolicy)
 	policies := &policy.Service{Node: n.node, Dialer: n.pool, Store: n.rules.store, Connected: n.connections, Level: machine.Level, IPv4: n.bulk4 != nil,
-		File: func() config.Policy { return n.now.Load().Policy() }}
+		Queries: n.queries, Leases: n.relays.Leases, File: func() config.Policy { return n.now.Load().Policy() }}
 	adminv1.RegisterPolicyServer(n.rpc, policies)
 	n.assembleMonitor(policies, registry)
 	RegisterNodeMetrics(registry, n.node, machine)

@@ -1,0 +1,86 @@
+package policy
+
+import (
+	"bytes"
+	"compress/gzip"
+	"encoding/json"
+	"io"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/binding"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// Limits of the former versions that a document has. Each change writes all of them to the log.
+const (
+	maxFormer       = 20
+	maxFormerOctets = 1 << 20
+)
+
+// formerVersion is an earlier policy. Its JSON form is stored.
+type formerVersion struct {
+	Version uint64       `json:"version"`
+	Author  string       `json:"author"`
+	Time    binding.Time `json:"time"`
+	Data    []byte       `json:"data"` // from encode
+}
+
+// versions returns the versions that a document keeps, each as a document of its own, the current one first.
+//
+// The former versions are a second gzip member (RFC 1952 2.2) behind the policy. Releases that do not know it stop reading before it, so
+// it needs no format level.
+func versions(d fsm.Document) []fsm.Document {
+	rest := bytes.NewReader(d.Data)
+	r, err := gzip.NewReader(rest)
+	if err == nil {
+		r.Multistream(false)
+		_, err = io.Copy(io.Discard, r)
+	}
+	d.Data = d.Data[:len(d.Data)-rest.Len()]
+	all := []fsm.Document{d}
+	var former []formerVersion
+	if err != nil || r.Reset(rest) != nil || json.NewDecoder(r).Decode(&former) != nil {
+		return all // an older release wrote the document
+	}
+	for _, f := range former {
+		all = append(all, fsm.Document(f))
+	}
+	return all
+}
+
+// encodeAfter returns the data of the document that replaces old: a policy, and as many former versions as fit.
+func encodeAfter(old fsm.Document, p config.Policy) ([]byte, error) {
+	data, err := encode(p)
+	if err != nil {
+		return nil, err
+	}
+	var former []formerVersion
+	room := min(maxFormerOctets, (fsm.MaxDocument-len(data))*2/3) // base64 adds a third
+	for _, d := range versions(old) {
+		if room -= len(d.Data) + fsm.MaxAuthor; room < 0 || len(former) == maxFormer {
+			break
+		}
+		former = append(former, formerVersion(d))
+	}
+	history, err := compress(former)
+	return append(data, history...), err
+}
+
+// history describes the versions of a document.
+func (s *Store) history(all []fsm.Document) (out []*adminv1.PolicyVersion) {
+	var newer *config.Policy
+	for i, d := range all {
+		out = append(out, &adminv1.PolicyVersion{Version: d.Version, Author: d.Author, ChangedMs: int64(d.Time)})
+		p, err := s.Of(d)
+		if err != nil { // it is listed all the same; `policy get` has the error
+			newer = nil
+			continue
+		}
+		if newer != nil {
+			out[i-1].Summary = summary(diff(p, *newer))
+		}
+		newer = &p
+	}
+	return out
+}

@@ -1,0 +1,189 @@
+package policy
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/binding"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+	"github.com/leasehold/leasehold/protocol/dhcpv6"
+	"github.com/leasehold/leasehold/protocol/leasequery"
+	"github.com/leasehold/leasehold/protocol/querylog"
+)
+
+// compareTimeout limits how long a change counts the leases that requestors would no longer see.
+const compareTimeout = 10 * time.Second
+
+// Leases counts the cluster's leases by what a policy can say about them.
+type Leases interface {
+	// Behind returns how many leases came through a relay at an address in the prefix for which refused is true. Leases with the
+	// relay's id, which may be empty, count for the prefix's first address.
+	Behind(prefix netip.Prefix, relayID []byte, refused func(netip.Addr) bool) uint64
+	// Hidden returns the leases that a requestor sees under one restriction and not under the next; nil is no restriction. own is how many
+	// of all these came through it, or are on links that it has asked for. links are their links, those of its own leases first.
+	Hidden(who *adminv1.AnsweredRequestor, old, next *leasequery.Restriction) (all, own uint64, links []string)
+}
+
+// usage collects what a change of the policy takes from the requestors that are in use.
+type usage struct {
+	leases    func() Leases // may return nil
+	forgotten bool          // the nodes may have forgotten a requestor
+	until     time.Time     // when to stop counting leases
+
+	shutOut, notes []string
+}
+
+// forgotten reports whether a node may have answered requestors of a policy that it does not name: it has restarted since, or is away.
+func forgotten(d fsm.Document, now binding.Time, files []*adminv1.PolicyFile) bool {
+	all := versions(d)
+	i := slices.IndexFunc(all, func(d fsm.Document) bool { return d.Version == 1 })
+	return i < 0 || slices.ContainsFunc(files, func(f *adminv1.PolicyFile) bool { return int64(f.GetRememberedMs()) < int64(now-all[i].Time) })
+}
+
+// answered returns the requestors that have got an answer. Queries over UDP are a requestor of their own, because they show no certificate.
+func answered(records []querylog.Record) (out []*adminv1.AnsweredRequestor) {
+	type key struct {
+		address netip.Addr
+		named   bool
+	}
+	known := map[key]*adminv1.AnsweredRequestor{}
+	for _, r := range records {
+		for _, o := range r.Outcomes {
+			if o.End != querylog.Complete && o.End != querylog.Running && o.End != querylog.CutOff && o.End != querylog.Unanswered {
+				continue
+			}
+			named := o.Kind != querylog.UDP && len(r.Names) > 0
+			a := known[key{r.Address, named}]
+			if a == nil {
+				a = &adminv1.AnsweredRequestor{Address: r.Address.String()}
+				if named {
+					a.Names = r.Names
+				}
+				known[key{r.Address, named}], out = a, append(out, a)
+			}
+			a.Subscribed, a.Ipv4 = a.GetSubscribed() || o.Kind == querylog.Subscription, a.GetIpv4() || o.IPv4
+			if !o.Trial && (o.Type != 0 || o.Kind == querylog.Subscription) && !slices.Contains(a.GetQueryTypes(), uint32(o.Type)) {
+				a.QueryTypes = append(a.QueryTypes, uint32(o.Type))
+			}
+			if o.Link.IsValid() {
+				a.Links = append(a.Links, o.Link.AsSlice())
+			} else if o.Type == dhcpv6.QueryByRelayID && a.RelayId == nil {
+				a.RelayId = o.Value
+			}
+		}
+	}
+	return out
+}
+
+// compare compares the rights of a node's requestors under its present and its next policy.
+func (u *usage) compare(was, next *leasequery.Policy, changes []change, f *adminv1.PolicyFile) {
+	requestors, named := slices.Clone(f.GetAnswered()), len(u.shutOut)
+	for _, c := range f.GetConnected() {
+		requestors = append(requestors, &adminv1.AnsweredRequestor{Address: c.GetAddress(), Names: c.GetNames(), Subscribed: c.GetSubscribed()})
+	}
+	noted := map[string]bool{}
+	for _, r := range requestors {
+		before, after := stanzaOf(was, r), stanzaOf(next, r)
+		if before == nil || after != nil && before.SameRights(after) {
+			continue
+		}
+		who := fmt.Sprintf("%s (%s)", r.GetAddress(), cmp.Or(strings.Join(r.GetNames(), " "), entryName(before, changes)))
+		if after == nil || refusesMore(before, after, r) {
+			u.shutOut = append(u.shutOut, who+" at "+f.GetNode())
+		} else if !noted[who] {
+			noted[who] = true
+			u.noteLosses(who, before, after, r)
+		}
+	}
+	if u.forgotten && len(u.shutOut) == named {
+		u.compareByLeases(was, next, changes)
+	}
+}
+
+// compareByLeases counts relays as in use that leases came through. Many relays ask only when they start, which may be long before a node did.
+func (u *usage) compareByLeases(was, next *leasequery.Policy, changes []change) {
+	refused := func(a netip.Addr) bool {
+		_, before := was.Lookup(a)
+		_, after := next.Lookup(a)
+		return before && !after
+	}
+	for _, c := range changes {
+		for _, p := range c.prefixes {
+			if c.added || u.leases() == nil {
+				break
+			}
+			if n := u.leases().Behind(p, c.relayID, refused); n > 0 {
+				u.shutOut = append(u.shutOut, fmt.Sprintf("%s (%s), the relay of %s", config.FormatPrefix(p), c.what, binding.FormatCount(n, "lease", "leases")))
+			}
+		}
+	}
+}
+
+// stanzaOf returns nil if the policy refuses the requestor.
+func stanzaOf(p *leasequery.Policy, r *adminv1.AnsweredRequestor) *leasequery.Requestor {
+	stanza, known := p.LookupNames(r.GetNames())
+	if !known {
+		from, _ := netip.ParseAddr(r.GetAddress()) // a node wrote it
+		stanza, _ = p.Lookup(from.WithZone(""))
+	}
+	return stanza
+}
+
+// entryName names a stanza as the changes do, which are sorted.
+func entryName(r *leasequery.Requestor, changes []change) string {
+	for _, what := range []string{"requestor " + nameOf(r), "relay " + nameOf(r)} {
+		if _, found := slices.BinarySearchFunc(changes, what, func(c change, what string) int { return strings.Compare(c.what, what) }); found {
+			return what
+		}
+	}
+	return nameOf(r)
+}
+
+// refusesMore reports whether a new stanza refuses queries that a requestor sends, and that its present stanza allows.
+func refusesMore(before, after *leasequery.Requestor, r *adminv1.AnsweredRequestor) bool {
+	seesIPv4 := func(s *leasequery.Requestor) bool { return s.Restricted == nil || s.Restricted.MatchesIPv4() }
+	return r.GetSubscribed() && after.NoActive && !before.NoActive || r.GetIpv4() && seesIPv4(before) && !seesIPv4(after) ||
+		slices.ContainsFunc(r.GetQueryTypes(), func(t uint32) bool { return before.Allows(dhcpv6.QueryType(t)) && !after.Allows(dhcpv6.QueryType(t)) })
+}
+
+// noteLosses notes what a requestor that may still ask will no longer see.
+func (u *usage) noteLosses(who string, before, after *leasequery.Requestor, r *adminv1.AnsweredRequestor) {
+	note := func(format string, args ...any) {
+		u.notes = append(u.notes, who+" will no longer "+fmt.Sprintf(format, args...))
+	}
+	if r.GetIpv4() {
+		for _, code := range added(before.SensitiveIPv4, after.SensitiveIPv4) {
+			note("get DHCPv4 option %d", code)
+		}
+	} else {
+		for _, code := range added(before.Sensitive, after.Sensitive) {
+			note("get option %d", code)
+		}
+		if before.RelayData == leasequery.RelayDataAlways && after.RelayData != before.RelayData {
+			note("get relay data unless it asks for it")
+		}
+	}
+	switch {
+	case after.Restricted == nil || reflect.DeepEqual(before.Restricted, after.Restricted):
+	case time.Now().After(u.until) || u.leases() == nil:
+		note("see leases outside its new restriction; they were not counted")
+	default:
+		if all, own, links := u.leases().Hidden(r, before.Restricted, after.Restricted); own > 0 {
+			note("see %s, %d OF THEM ITS OWN, on %s", binding.FormatCount(all, "lease", "leases"), own, strings.Join(first(links, 5), ", "))
+		} else if all > 0 {
+			note("see %s, on %s", binding.FormatCount(all, "lease", "leases"), strings.Join(first(links, 5), ", "))
+		}
+	}
+}
+
+// added returns the elements of after that before lacks.
+func added[T comparable](before, after []T) []T {
+	return slices.DeleteFunc(slices.Clone(after), func(x T) bool { return slices.Contains(before, x) })
+}
