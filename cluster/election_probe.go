@@ -135,7 +135,15 @@ func (n *Node) probe(ctx context.Context, leader raft.Server, term uint64, worke
 		case probing.Err() != nil:
 			return errors.New("it no longer leads")
 		case worked && !answered: // a port that was never reached proves nothing: a firewall may be in the way
-			return fmt.Errorf("%w: %w", errClosed, err)
+			// A new firewall refuses too, but only the end of the process also ends the connections that the leader has opened.
+			select {
+			case <-n.link.SenderGone():
+				return fmt.Errorf("%w: %w", errClosed, err)
+			case <-time.After(n.cfg.probeInterval()):
+				continue
+			case <-ctx.Done():
+				return nil
+			}
 		case !answered:
 			pause(ctx, n.cfg.probeInterval())
 		case worked: // one connection after the other ends: do not spin

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -24,6 +25,19 @@ type conn struct {
 	stall    time.Duration
 	message  bool  // a message has begun and is not answered yet
 	stalled  error // set after a timeout; every later Read returns it
+
+	ofRaft bool            // it carries Raft's messages, not probes or requests for read indexes
+	open   context.Context // ends with Close
+	end    context.CancelFunc
+}
+
+// SenderGone returns a channel that is closed when the connection that has brought the latest Raft message has ended. At a follower
+// that is a connection of its leader, and ends with the leader's process. Before the first message the channel is nil.
+func (t *Transport) SenderGone() <-chan struct{} {
+	if c := t.layer.latest.Load(); c != nil {
+		return c.open.Done()
+	}
+	return nil
 }
 
 // Read reads a Raft message. It waits without limit for a message to begin, and returns ErrStalled if the peer then pauses too
@@ -40,6 +54,9 @@ func (c *conn) Read(b []byte) (int, error) {
 		return 0, err
 	}
 	n, err := c.Conn.Read(b)
+	if c.ofRaft && n > 0 {
+		c.layer.latest.Store(c)
+	}
 	c.message = c.message || n > 0
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		c.stalled = fmt.Errorf("%w: %s sent nothing for %v: %w", ErrStalled, c.RemoteAddr(), c.stall, err)
@@ -56,6 +73,7 @@ func (c *conn) Write(b []byte) (int, error) {
 
 // Close closes the connection, which then does not count towards MaxConns.
 func (c *conn) Close() error {
+	c.end()
 	c.layer.mu.Lock()
 	delete(c.layer.open, c.socket)
 	c.layer.mu.Unlock()

@@ -41,6 +41,7 @@ type Layer struct {
 
 	answerIndex atomic.Pointer[func(context.Context, IndexRequest) (IndexAnswer, error)]
 	status      atomic.Pointer[func() Status]
+	latest      atomic.Pointer[conn] // has brought the latest Raft message
 
 	start   sync.Once
 	running sync.WaitGroup
@@ -195,6 +196,7 @@ func (l *Layer) receive(socket net.Conn) {
 		c = l.tls.Server(socket, mtls.Raft)
 	}
 	counted := &conn{Conn: c, socket: socket, layer: l, stall: l.stall}
+	counted.open, counted.end = context.WithCancel(context.Background())
 	magic, asker, err := l.welcome(socket, c)
 	l.mu.Lock()
 	if i := slices.Index(l.unread, socket); i >= 0 {
@@ -214,6 +216,7 @@ func (l *Layer) receive(socket net.Conn) {
 	case magicProbe:
 		l.answerProbes(counted)
 	default:
+		counted.ofRaft = true
 		select {
 		case l.ready <- counted:
 		case <-l.done:

@@ -201,6 +201,16 @@ func TestNoElectionByARejectedFollower(t *testing.T) {
 	})
 }
 
+// TestNoElectionByARejectedPort: the leader's firewall resets all connections to Raft's port, but those that the leader has opened go on.
+func TestNoElectionByARejectedPort(t *testing.T) {
+	slowtest.SkipUnlessLong(t, othersCauseElections)
+	startNSCluster(t, 3).requireNoElection(t, func(leader *nsNode) {
+		leader.Host.Run("nft", "add table inet f; add chain inet f in { type filter hook input priority 0; }; add rule inet f in tcp dport 5471 reject with tcp reset")
+		<-time.After(5 * time.Second) // no election may happen during this time
+		leader.Host.Run("nft", "delete table inet f")
+	})
+}
+
 // TestNoElectionWithDelay: with the default configuration and 40 ms of delay in each direction, the leader stays, at rest and under ingest.
 // So does the next one after a handover, although the connections for its probes have to be made first.
 func TestNoElectionWithDelay(t *testing.T) {
