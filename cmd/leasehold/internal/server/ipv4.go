@@ -33,8 +33,8 @@ func (l *listeners) listenIPv4(ctx context.Context, at netip.AddrPort, log *slog
 		return nil
 	case errors.Is(err, syscall.EADDRINUSE):
 		return fmt.Errorf("leasequery.listen_ipv4: %w: another program has the port (`ss -tulpn sport = %d` names it), and a node never shares it. "+
-			"Beside Kea, give the node an address that Kea does not use. ISC dhcpd and dhcrelay take the port of all addresses: "+
-			"beside them the node needs another machine or network namespace", err, at.Port())
+			"%s. ISC dhcpd and dhcrelay take the port of all addresses: "+
+			"beside them the node needs another machine or network namespace", err, at.Port(), config.BesideKea)
 	case errors.Is(err, syscall.EACCES):
 		return fmt.Errorf("leasequery.listen_ipv4: %w: ports below 1024 need root or CAP_NET_BIND_SERVICE, which the unit leasehold.service gives", err)
 	}
