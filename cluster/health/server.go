@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/pprof"
@@ -34,6 +35,7 @@ type Server struct {
 	reasons  func() []string
 	changed  func() <-chan struct{}
 	tls      *mtls.Credentials // nil: clear text
+	header   http.Header       // see Describe
 	ready    chan struct{}
 	ending   chan struct{} // closed when Run ends
 	watchers chan struct{} // semaphore for readers of /readyz/watch on other machines
@@ -72,6 +74,9 @@ func (s *Server) ServeProfiles() {
 	s.mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
 	s.mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
 }
+
+// Describe adds these headers to the answers of /readyz and /readyz/watch. It must be called before Run.
+func (s *Server) Describe(h http.Header) { s.header = h }
 
 // Secure enables TLS with the credentials c, so that clients are identified by their certificates. The argument guard is a middleware that
 // authorises each request; Secure wraps all handlers in it. Call Secure after ServeProfiles and before Run.
@@ -125,6 +130,7 @@ func (s *Server) livez(w http.ResponseWriter, _ *http.Request) { answer(w, http.
 
 // readyz answers whether relays may query this node, and if not, why.
 func (s *Server) readyz(w http.ResponseWriter, _ *http.Request) {
+	maps.Copy(w.Header(), s.header)
 	why, code := s.reasons(), http.StatusOK
 	if len(why) > 0 {
 		code = http.StatusServiceUnavailable

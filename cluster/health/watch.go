@@ -3,6 +3,7 @@ package health
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net"
 	"net/http"
 	"net/netip"
@@ -40,6 +41,7 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request) {
 		answer(w, http.StatusInternalServerError, "cannot stream over this connection\n")
 		return
 	}
+	maps.Copy(w.Header(), s.header)
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.Header().Set("Cache-Control", "no-store")
 	say := func(why []string) bool {

@@ -21,6 +21,9 @@ func IsActiveNeedsTLS(text string) bool {
 	return strings.Contains(text, ActiveNeedsTLS) || strings.Contains(text, firstActiveNeedsTLS)
 }
 
+// ListensIPv4 is in the limits among the facts of a node that answers DHCPv4. Commands read it from other releases too, so it never changes.
+const ListensIPv4 = "leasequery.listen_ipv4 is set"
+
 // Beginnings of error messages that continue with "ADDRESS: ". A command that has already printed the address removes them.
 const (
 	ConnectTo         = "connect to "

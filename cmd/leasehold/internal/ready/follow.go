@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/health"
@@ -16,6 +18,10 @@ import (
 const (
 	beat        = health.Heartbeat
 	followPause = 50 * time.Millisecond // between attempts to reach the node
+
+	// A node hangs when it is late for longer than a leader may be. Its last line came up to a beat before the delay.
+	beyondLease    = beat
+	defaultSilence = 600*time.Millisecond + beyondLease // for a node that has not said its lease
 )
 
 // errSilent means that the node's process hangs: its connection is open, but no line arrives.
@@ -25,6 +31,7 @@ var errSilent = errors.New("the node is silent")
 type follower struct {
 	url     string
 	silence time.Duration
+	byLease bool                           // silence follows the leader's lease of the node
 	tell    func(is readiness, why string) // must not block
 }
 
@@ -48,10 +55,16 @@ func (f *follower) run(ctx context.Context) {
 
 // stream reads the lines of one connection, and returns the reason why the connection ended.
 func (f *follower) stream(ctx context.Context, client *http.Client) error {
+	var counting sync.WaitGroup
+	defer counting.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	silent := time.AfterFunc(f.silence, func() { cancel(errSilent) })
-	defer silent.Stop()
+	var left atomic.Int64
+	left.Store(int64(f.silence))
+	counting.Go(func() {
+		countDown(ctx, &left)
+		cancel(errSilent)
+	})
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, f.url, nil)
 	if err != nil {
 		return fmt.Errorf("ask %s: %w", f.url, err)
@@ -64,10 +77,13 @@ func (f *follower) stream(ctx context.Context, client *http.Client) error {
 	if r.StatusCode != http.StatusOK {
 		return fmt.Errorf("%s: %s", f.url, r.Status)
 	}
+	if lease, err := time.ParseDuration(r.Header.Get(notready.LeaseHeader)); err == nil && f.byLease {
+		f.silence = lease + beyondLease
+	}
 	lines := bufio.NewScanner(r.Body)
 	lines.Buffer(nil, cli.MaxReadyLine)
 	for lines.Scan() {
-		silent.Reset(f.silence)
+		left.Store(int64(f.silence))
 		switch reasons, ok := notready.ParseLine(lines.Text()); {
 		case !ok:
 			return fmt.Errorf("%s: unknown line %q", f.url, lines.Text())
@@ -83,6 +99,23 @@ func (f *follower) stream(ctx context.Context, client *http.Client) error {
 		return orCause(ctx, err)
 	}
 	return errors.New("the node has closed the stream")
+}
+
+// countDown takes a beat from the nanoseconds in left at each tick, and returns when they are overdrawn or ctx ends. Like the probes of a
+// leader it counts ticks: if this process was late too, as in a pause of the whole machine, the node has missed only one beat.
+func countDown(ctx context.Context, left *atomic.Int64) {
+	tick := time.NewTicker(beat)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+			if left.Add(-int64(beat)) < 0 {
+				return
+			}
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // orCause returns the cause of ctx if ctx has ended, and err otherwise.

@@ -25,6 +25,7 @@ type readyFlags struct {
 	http    string
 	own     bool // http is from the configuration of this machine's node
 	timeout time.Duration
+	listens []string
 	follow  bool
 	silence time.Duration
 	repeat  time.Duration
@@ -42,7 +43,9 @@ func Command() *cobra.Command {
 			"With --follow the command keeps running, as the agent that moves virtual addresses and routes. It reports each change of\n" +
 			"the node within milliseconds, a killed node at once, and a hanging node after --silence. --track-file is for keepalived's\n" +
 			"track_file: 0 ready, 1 not ready, 3 draining, hanging or gone. --up and --down are shell commands, such as `birdc enable\n" +
-			"anycast`, run at each change and again every --repeat. When you stop the agent, it reports the node as gone.",
+			"anycast`, run at each change and again every --repeat. When you stop the agent, it reports the node as gone.\n\n" +
+			"With --listens the command asks only whether the node listens for relays at an address, ready or not. Exit status: 0 it\n" +
+			"does, or is of a release that does not say; 3 it does not, or does not answer.",
 		Example: "  leasehold ready --http 127.0.0.1:5473\n" +
 			"  leasehold ready --follow --track-file /run/leasehold/not-ready\n" +
 			"  leasehold ready --follow --up 'birdc enable leasehold' --down 'birdc disable leasehold'",
@@ -62,11 +65,13 @@ func Command() *cobra.Command {
 	fl.StringVar(&f.http, "http", "127.0.0.1:5473", "the node's HTTP address: host, host:port or http:// URL; if not set, http.listen of the node's configuration, if there is one")
 	fl.DurationVar(&f.timeout, "timeout", time.Second, "a node that has not answered for this long is not ready")
 	fl.BoolVar(&f.follow, "follow", false, "keep running, and report each change")
-	fl.DurationVar(&f.silence, "silence", 300*time.Millisecond, "with --follow: a node that is silent for this long is not ready; it speaks every 100ms")
+	fl.DurationVar(&f.silence, "silence", defaultSilence, "with --follow: a node that is silent for this long is not ready; it speaks every 100ms. If not set, 100ms more than its raft.leader_lease")
 	fl.StringVar(&f.tell.file, "track-file", "", "with --follow: file to write 0 (ready), 1 (not ready) or 3 (gone) to")
 	fl.StringVar(&f.tell.up, "up", "", "with --follow: shell command to run when the node is ready")
 	fl.StringVar(&f.tell.down, "down", "", "with --follow: shell command to run when the node is not ready")
 	fl.DurationVar(&f.repeat, "repeat", 10*time.Second, "with --follow: run --up or --down again this often, because the program that they control may restart; 0: never")
+	fl.StringArrayVar(&f.listens, "listens", nil, "ask whether the node listens at this virtual or anycast address; if repeated, at all of them")
+	c.MarkFlagsMutuallyExclusive("listens", "follow")
 	return c
 }
 
@@ -81,6 +86,9 @@ func httpAddress(given string) string {
 
 func (f *readyFlags) run(cmd *cobra.Command) error {
 	f.http = httpAddress(f.http)
+	if len(f.listens) > 0 {
+		return f.checkListens(cmd.Context())
+	}
 	if !f.follow {
 		err := cli.CheckReady(cmd.Context(), f.http, f.timeout)
 		switch {
@@ -116,7 +124,7 @@ func (f *readyFlags) run(cmd *cobra.Command) error {
 		defer close(told)
 		a.run(cmd.Context())
 	}()
-	follower := &follower{url: "http://" + f.http + "/readyz/watch", silence: f.silence, tell: a.want}
+	follower := &follower{url: "http://" + f.http + "/readyz/watch", silence: f.silence, byLease: !cmd.Flags().Changed("silence"), tell: a.want}
 	follower.run(cmd.Context())
 	<-told
 	return nil

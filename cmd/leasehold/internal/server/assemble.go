@@ -214,6 +214,7 @@ func (n *Process) assembleServices(machine *fsm.FSM, registry *prometheus.Regist
 	n.RegisterGossipMetric(registry)
 	n.RegisterDrainMetric(registry)
 	n.health = health.New(n.node.Reasons, n.node.ReadinessChanged, registry, n.log.With("part", "http"))
+	n.health.Describe(n.readyHeader())
 	if n.cfg.HTTP.Pprof {
 		n.health.ServeProfiles()
 	}

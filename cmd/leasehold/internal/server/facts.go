@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/monitor"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/certificate"
+	"github.com/leasehold/leasehold/internal/wording"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -67,7 +68,7 @@ func limits(started, now *config.Config) string {
 	text := fmt.Sprintf("bulk.max_connections %d, udp.enabled %t, tls.mode %s, active.enabled %t, active.sensitive_options %v",
 		now.Bulk.MaxConnections, started.UDP.Enabled, started.TLS.Mode, started.Active.Enabled, now.Active.Sensitive)
 	if started.Leasequery.ListenIPv4.IsValid() {
-		text += ", leasequery.listen_ipv4 is set"
+		text += ", " + wording.ListensIPv4
 	}
 	return text
 }
