@@ -140,7 +140,7 @@ faults-long: test-tools
 	$(PASSED)
 
 faults-elections: test-tools
-	LEASEHOLD_LONG=1 CGO_ENABLED=0 $(PART) -timeout 40m -run '^(TestUDPWhileTheLeaderIsKilled|TestLeaderLinkDown|TestLeaderOfMixedClusterIsReplaced|TestNoElectionUnderLoad|TestNoElectionByARejectedFollower|TestNoElectionWithDelay)$$' ./cmd/leasehold/systemtest
+	LEASEHOLD_LONG=1 CGO_ENABLED=0 $(PART) -timeout 40m -run '^(TestUDPWhileTheLeaderIsKilled|TestLeaderLinkDown|TestLeaderOfMixedClusterIsReplaced|TestNoElectionUnderLoad|TestNoElectionByARejectedFollower|TestNoElectionByARejectedPort|TestNoElectionWithDelay|TestKeepalivedMovesOnlyWhenItMust)$$' ./cmd/leasehold/systemtest
 	$(PASSED)
 
 faults-history: test-tools

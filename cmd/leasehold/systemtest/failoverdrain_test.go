@@ -89,8 +89,8 @@ func (r *failoverRig) askKept(ctx context.Context, l *ledger) {
 }
 
 // drain stops the node that the address leads to in order while requestors ask, and starts it again. No requestor that tries again
-// once may see an error. It returns how long the address took to leave the node, and how often others took it before the node had
-// ended, where that is known.
+// once may see an error. It returns how long the address took to leave the node, and how often it was taken until the node was
+// back, where that is known.
 func (r *failoverRig) drain(t *testing.T, leader bool) (left time.Duration, moves int, ledgers []*ledger) {
 	t.Helper()
 	n := r.prepare(t, leader)
@@ -122,11 +122,11 @@ func (r *failoverRig) drain(t *testing.T, leader bool) (left time.Duration, move
 	if err := n.Err(); err != nil {
 		t.Fatalf("%s did not stop in order: %v\n%s", n.Name, err, n.Output())
 	}
+	n.Start()
+	r.holder(t)
 	if r.Takeovers != nil {
 		moves += r.Takeovers()
 	}
-	n.Start()
-	r.holder(t)
 	cancel()
 	asking.Wait()
 	return left, moves, ledgers
@@ -139,17 +139,14 @@ func (r *failoverRig) runDrain(t *testing.T, rounds int, leaders ...bool) {
 			var left, second []time.Duration
 			for range rounds {
 				d, moves, ledgers := r.drain(t, leader)
-				// On a busy machine keepalived may move the address more than once, and each move resets connections. Such a round says
-				// nothing about the node, so it is made again.
-				for again := 0; moves > 1 && again < 3; again++ {
-					t.Logf("the address was taken %d times; draining again", moves)
-					d, moves, ledgers = r.drain(t, leader)
+				if r.Takeovers != nil && moves != 1 {
+					t.Errorf("the address was taken %d times, want once", moves)
 				}
 				left = append(left, d)
 				for _, l := range ledgers {
 					t.Log(l)
 					second = append(second, l.tries...)
-					if l.second > 0 && moves <= 1 {
+					if l.second > 0 {
 						t.Errorf("%s: errors after one retry: %v", l.kind, l.errs)
 					}
 					if l.asked == 0 {

@@ -20,24 +20,37 @@ const virtual = "2001:db8:547::547"
 // startKeepalived runs a cluster whose nodes share a virtual address: agents and keepalived as leasehold deploy writes them.
 func startKeepalived(t testing.TB, set ...string) *failoverRig {
 	t.Helper()
+	needs(t, "keepalived", "keepalived")
+	return shareAddress(t, startNSCluster(t, 3, set...))
+}
+
+// shareAddress runs agents and keepalived beside the nodes. flags are further ones of leasehold deploy.
+func shareAddress(t testing.TB, c *nsCluster, flags ...string) *failoverRig {
+	t.Helper()
 	keepalived := needs(t, "keepalived", "keepalived")
 	binary := safeBinary(t)
-	r := &failoverRig{nsCluster: startNSCluster(t, 3, set...), Server: net.JoinHostPort(virtual, "547")}
+	r := &failoverRig{nsCluster: c, Server: net.JoinHostPort(virtual, "547")}
 	r.Relay = r.Lab.Host("relay")
 	tracks := map[*nsNode]string{}
-	var daemons []*netlab.Process
+	daemons := map[*nsNode]*netlab.Process{}
 	for _, n := range r.Nodes {
 		dir := filepath.Join(r.Lab.Dir(), "run-"+n.Name)
 		errtest.Must(t, os.Mkdir(dir, 0o755))
 		tracks[n] = filepath.Join(dir, "keepalived")
-		n.Host.Run(binary, "deploy", "keepalived", "--cluster", n.GRPC, "--address", virtual+"/64", "--interface", netlab.Interface,
-			"--binary", binary, "--track-file", tracks[n], "--out", dir)
+		n.Host.Run(binary, append([]string{"deploy", "keepalived", "--cluster", n.GRPC, "--address", virtual + "/64", "--interface", netlab.Interface,
+			"--binary", binary, "--track-file", tracks[n], "--out", dir}, flags...)...)
 		out := filepath.Join(dir, n.Name)
 		n.Host.Start(binary, unitCommands(t, filepath.Join(out, "leasehold-ready.service"))[0][1:]...)
-		daemons = append(daemons, n.Host.Start(keepalived, "--dont-fork", "--log-console", "--log-detail", "--use-file", filepath.Join(out, "keepalived.conf"),
-			"--pid", filepath.Join(dir, "pid"), "--vrrp_pid", filepath.Join(dir, "vrrp"), "--checkers_pid", filepath.Join(dir, "checkers")))
+		daemons[n] = n.Host.Start(keepalived, "--dont-fork", "--log-console", "--log-detail", "--use-file", filepath.Join(out, "keepalived.conf"),
+			"--pid", filepath.Join(dir, "pid"), "--vrrp_pid", filepath.Join(dir, "vrrp"), "--checkers_pid", filepath.Join(dir, "checkers"))
 	}
 	r.Told = func(t testing.TB, n *nsNode, is string) bool {
+		log := daemons[n].Output()
+		for _, script := range []string{"VRRP_Script(leasehold_asked) ", "VRRP_Script(leasehold1_listens) "} {
+			if i := strings.LastIndex(log, script); is == "0" && (i < 0 || !strings.HasPrefix(log[i:], script+"succeeded")) {
+				return false
+			}
+		}
 		b, err := os.ReadFile(tracks[n])
 		return err == nil && strings.TrimSpace(string(b)) == is
 	}

@@ -53,24 +53,22 @@ func (b Bird) Files() ([]File, error) {
 	if b.Socket != "" {
 		birdc += " -s " + b.Socket
 	}
-	tell := func(verb string) string { // a static protocol has one family
-		var commands []string
-		if len(b.Of(false)) > 0 {
-			commands = append(commands, birdc+" "+verb+" leasehold")
+	var enable, disable []string
+	for i, protocol := range []string{"leasehold", "leasehold_ipv4"} { // a static protocol has one family
+		if addresses := b.Of(i == 1); len(addresses) > 0 {
+			enable = append(enable, fmt.Sprintf("if %s; then %s enable %s; fi", b.IfListens(addresses...), birdc, protocol))
+			disable = append(disable, birdc+" disable "+protocol)
 		}
-		if len(b.Of(true)) > 0 {
-			commands = append(commands, birdc+" "+verb+" leasehold_ipv4")
-		}
-		return strings.Join(commands, " && ")
 	}
+	up, down := strings.Join(enable, " && "), strings.Join(disable, " && ")
 	first := b.RouterIDs.As4()
 	var files []File
 	for i, n := range b.Nodes {
 		var id [4]byte
 		binary.BigEndian.PutUint32(id[:], binary.BigEndian.Uint32(first[:])+uint32(i)+1)
 		data := birdNode{Bird: b, Node: n, RouterID: netip.AddrFrom4(id),
-			Agent:    fmt.Sprintf("--up \"%s\" --down \"%s\"", tell("enable"), tell("disable")),
-			AfterAll: tell("disable"), User: "bird"}
+			Agent:    fmt.Sprintf("--up \"%s\" --down \"%s\"", up, down),
+			AfterAll: down, User: "bird"}
 		for _, f := range [][2]string{{"bird.conf", "bird.conf.tmpl"}, {"leasehold-ready.service", "ready.service.tmpl"},
 			{"leasehold-anycast.service", "anycast.service.tmpl"}} {
 			file, err := render(n.Name, f[0], f[1], data)

@@ -14,9 +14,19 @@ const (
 	TrackFile       = "/run/leasehold-ready/keepalived" // as the agent's unit writes it
 )
 
-// priority is that of every node: with equal ones the address stays where it is when a node comes back, and still leaves one
-// whose priority falls (keepalived's nopreempt would keep it there).
-const priority = 200
+// VRRP's priorities. When the holder gives up, a backup waits (256 - priority)/256 of an advertisement's interval (RFC 5798 6.1), so
+// backups of one priority would all take the address. The holder has the highest, so that a node that returns does not take it back.
+const (
+	holderPriority = 254
+	firstPriority  = 253
+	lastPriority   = 121 // above a node that is not ready and has the files of an older release
+	priorityStep   = 50  // 20 ms by default
+)
+
+// priority returns that of node i of n while it is ready and does not hold the address.
+func priority(i, n int) int {
+	return firstPriority - min(i*priorityStep, i*(firstPriority-lastPriority)/max(n-1, 1))
+}
 
 // Keepalived is a deployment of virtual addresses on one network.
 type Keepalived struct {
@@ -53,7 +63,8 @@ func (k Keepalived) Files() ([]File, error) {
 		writes = "" // the unit makes that folder
 	}
 	var files []File
-	for _, n := range k.Nodes {
+	for i, n := range k.Nodes {
+		own := priority(i, len(k.Nodes))
 		var peers []Node
 		for _, other := range k.Nodes {
 			if other != n {
@@ -66,13 +77,15 @@ func (k Keepalived) Files() ([]File, error) {
 			Peers    []Node
 			Routers  []vrrp
 			Priority int
+			Holding  int // added to the priority of the holder
 			Seconds  string
 			Agent    string
 			AfterAll string
 			User     string
 			Before   string
 			Writes   string
-		}{k, n, peers, routers, priority, seconds(k.Advert), "--track-file " + k.TrackFile, "echo 3 >" + k.TrackFile, "", "keepalived.service", writes}
+		}{k, n, peers, routers, own, holderPriority - own, seconds(k.Advert),
+			"--track-file " + k.TrackFile, "echo 3 >" + k.TrackFile, "", "keepalived.service", writes}
 		for _, f := range [][2]string{{"keepalived.conf", "keepalived.conf.tmpl"}, {"leasehold-ready.service", "ready.service.tmpl"}} {
 			file, err := render(n.Name, f[0], f[1], data)
 			if err != nil {

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"text/template"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/ready"
 )
 
 // Defaults of a plan.
@@ -137,6 +139,15 @@ func (p Plan) reaches(a netip.Addr) error {
 		}
 	}
 	return nil
+}
+
+// IfListens returns shell commands that fail if the node does not listen at all of the addresses.
+func (p Plan) IfListens(addresses ...netip.Addr) string {
+	ask := p.Binary + " ready --http " + p.HTTP + " --timeout 2s"
+	for _, a := range addresses {
+		ask += " --listens " + a.String()
+	}
+	return fmt.Sprintf("%s; test $? -ne %d", ask, ready.StatusNotListening)
 }
 
 // render makes a node's file, such as keepalived.conf, from a template.
