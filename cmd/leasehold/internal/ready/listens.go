@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/internal/notready"
+	"github.com/leasehold/leasehold/internal/typed"
 )
 
 // StatusNotListening is the exit status of --listens for a node that must not get the address. Releases without that flag never exit with it,
@@ -20,7 +21,7 @@ const StatusNotListening = 3
 func (f *readyFlags) checkListens(ctx context.Context) error {
 	var wanted []netip.Addr
 	for _, s := range f.listens {
-		a, err := netip.ParseAddr(s)
+		a, err := typed.Address(s)
 		if err != nil {
 			return fmt.Errorf("--listens: %w", err)
 		}
