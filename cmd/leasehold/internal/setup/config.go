@@ -37,6 +37,7 @@ func ConfigCommand() *cobra.Command {
 				var c config.Config
 				c, warnings, err = config.Load(args[0], sets)
 				warnings = append(warnings, c.Certificates(time.Now())...)
+				warnings = append(warnings, c.KeaConflicts("/")...)
 			}
 			for _, w := range warnings {
 				fmt.Fprintf(cmd.ErrOrStderr(), "%s: warning: %s\n", args[0], cli.Lines(w.String()))

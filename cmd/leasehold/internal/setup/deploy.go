@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"net/netip"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -183,6 +185,9 @@ func deployKeepalivedCommand() *cobra.Command {
 			files, err := k.Files()
 			if err != nil {
 				return err
+			}
+			if slices.ContainsFunc(k.Addresses, func(a netip.Prefix) bool { return a.Addr().Is4() }) {
+				f.warnIPv4(cmd)
 			}
 			return f.write(cmd, files)
 		},

@@ -34,6 +34,9 @@ func deployBirdCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if len(b.Of(true)) > 0 {
+				f.warnIPv4(cmd)
+			}
 			return f.write(cmd, files)
 		},
 	}
