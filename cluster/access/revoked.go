@@ -20,6 +20,8 @@ type Revocations interface {
 	ShutOut() bool
 	// Lists reports whether any certificate of a holder is revoked.
 	Lists(role, name string) bool
+	// InForceAt reports whether the member with this name has this node's list.
+	InForceAt(ctx context.Context, member string) bool
 	// BeforeForward is called before a call is forwarded. If the leader may be too old to judge the caller, it takes the leader's list.
 	BeforeForward(ctx context.Context, leader grpc.ClientConnInterface) error
 }
@@ -61,6 +63,9 @@ func (g *Guard) refuseRevoked(ctx context.Context, c *call) error {
 	case g.revocations.ShutOut():
 		return fmt.Errorf("%s is shut out of the cluster (%w): ask another node", g.node, certificate.ErrRevoked)
 	case by.Through != "" && len(forwardedCertificates(ctx, mtls.FromContext(ctx))) == 0 && g.revocations.Lists(by.Role, by.Name):
+		if c.action == audit.Feed && g.revocations.InForceAt(ctx, by.Through) {
+			return nil // it has closed the connection of a revoked feeder, so no batch of one can follow
+		}
 		err = fmt.Errorf("%s is too old to forward the certificate of %s, so the leader must assume that %w: ask an upgraded node",
 			by.Through, by.Name, certificate.ErrRevoked)
 	}

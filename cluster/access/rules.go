@@ -66,7 +66,7 @@ func methodRules() map[string]rule {
 		adminv1.Relays_ListRequestors_FullMethodName: {does: "ask a node about its requestors", roles: node},
 
 		adminv1.Admin_Status_FullMethodName:  {does: "see the state of the cluster", diagnostic: true, roles: everyRole}, // an agent that copies leases from another server checks that this is not its own cluster
-		adminv1.Admin_Members_FullMethodName: {does: "list the members", diagnostic: true, roles: looksOn},               // a new node looks for its address among them
+		adminv1.Admin_Members_FullMethodName: {does: "list the members", roles: looksOn},                                 // a new node looks for its address among them
 		adminv1.Admin_Links_FullMethodName:   {does: "list the links", roles: looksOn},
 		adminv1.Admin_Sources_FullMethodName: {does: "list the sources", roles: looksOn, passedOn: true},
 

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
@@ -188,8 +189,16 @@ func TestOneSlipShutsNobodyOut(t *testing.T) {
 	apply(0, "will no longer see 10 leases, 10 OF THEM ITS OWN", "{version: 1, relays: ["+here+"], requestors: [{prefixes: ['::1/128'], restricted: {links: ['3fff::/64']}}]}")
 	s.says("has version 3", "policy", "rollback")
 
-	errtest.Must(t, node.Kill())
-	errtest.Must(t, node.Start())
+	cfg, _, err := config.Load(node.Config, nil)
+	errtest.Must(t, err)
+	memory := filepath.Join(cfg.DataDir, "answered.json")
+	clitest.Until(t, clitest.Deadline(t, time.Minute), "the node saves its requestors", func() bool {
+		_, err := os.Stat(memory)
+		return err == nil
+	})
+	errtest.Must(t, errors.Join(node.Kill(), node.Start()))
+	apply(1, "in use: ::1 (relay here) at node1", "{version: 3, relays: ["+idle+"]}")
+	errtest.Must(t, errors.Join(node.Kill(), os.Remove(memory), node.Start()))
 	apply(1, "::1 (relay here), the relay of 10 leases", "{version: 3, relays: ["+idle+"]}")
 	apply(0, "leasehold policy rollback 3", "version: 3", "--force")
 	requireAllowed(t, false, node)

@@ -480,15 +480,15 @@ func (x *PolicyFilesResponse) GetFiles() []*PolicyFile {
 }
 
 type PolicyFile struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	Error         string                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`   // if the node's settings could not be fetched: the reason
-	Policy        []byte                 `protobuf:"bytes,3,opt,name=policy,proto3" json:"policy,omitempty"` // JSON with requestors, relay_data and sensitive_options from the node's file
-	Connected     []*ConnectedRequestor  `protobuf:"bytes,4,rep,name=connected,proto3" json:"connected,omitempty"`
-	Answered      []*AnsweredRequestor   `protobuf:"bytes,5,rep,name=answered,proto3" json:"answered,omitempty"`
-	RememberedMs  uint64                 `protobuf:"varint,6,opt,name=remembered_ms,json=rememberedMs,proto3" json:"remembered_ms,omitempty"` // how far back the field answered goes: to the start of the node
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Node            string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Error           string                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`   // if the node's settings could not be fetched: the reason
+	Policy          []byte                 `protobuf:"bytes,3,opt,name=policy,proto3" json:"policy,omitempty"` // JSON with requestors, relay_data and sensitive_options from the node's file
+	Connected       []*ConnectedRequestor  `protobuf:"bytes,4,rep,name=connected,proto3" json:"connected,omitempty"`
+	Answered        []*AnsweredRequestor   `protobuf:"bytes,5,rep,name=answered,proto3" json:"answered,omitempty"`
+	AnsweredSinceMs int64                  `protobuf:"zigzag64,6,opt,name=answered_since_ms,json=answeredSinceMs,proto3" json:"answered_since_ms,omitempty"` // how far back the field answered goes, in milliseconds since 1970
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *PolicyFile) Reset() {
@@ -556,9 +556,9 @@ func (x *PolicyFile) GetAnswered() []*AnsweredRequestor {
 	return nil
 }
 
-func (x *PolicyFile) GetRememberedMs() uint64 {
+func (x *PolicyFile) GetAnsweredSinceMs() int64 {
 	if x != nil {
-		return x.RememberedMs
+		return x.AnsweredSinceMs
 	}
 	return 0
 }
@@ -573,6 +573,7 @@ type AnsweredRequestor struct {
 	Ipv4          bool                   `protobuf:"varint,5,opt,name=ipv4,proto3" json:"ipv4,omitempty"`                                      // whether it has sent DHCPv4 queries
 	Links         [][]byte               `protobuf:"bytes,6,rep,name=links,proto3" json:"links,omitempty"`                                     // the link-addresses of its newest queries, 16 octets each
 	RelayId       []byte                 `protobuf:"bytes,7,opt,name=relay_id,json=relayId,proto3" json:"relay_id,omitempty"`                  // of its newest query by relay-id
+	LastDay       uint32                 `protobuf:"varint,8,opt,name=last_day,json=lastDay,proto3" json:"last_day,omitempty"`                 // of its newest query, in days since 1970
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -654,6 +655,13 @@ func (x *AnsweredRequestor) GetRelayId() []byte {
 		return x.RelayId
 	}
 	return nil
+}
+
+func (x *AnsweredRequestor) GetLastDay() uint32 {
+	if x != nil {
+		return x.LastDay
+	}
+	return 0
 }
 
 // ConnectedRequestor is a requestor with an open TCP connection.
@@ -759,15 +767,15 @@ const file_admin_v1_policy_proto_rawDesc = "" +
 	"\x12PolicyFilesRequest\x12\x10\n" +
 	"\x03own\x18\x01 \x01(\bR\x03own\"K\n" +
 	"\x13PolicyFilesResponse\x124\n" +
-	"\x05files\x18\x01 \x03(\v2\x1e.leasehold.admin.v1.PolicyFileR\x05files\"\xfc\x01\n" +
+	"\x05files\x18\x01 \x03(\v2\x1e.leasehold.admin.v1.PolicyFileR\x05files\"\x83\x02\n" +
 	"\n" +
 	"PolicyFile\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x16\n" +
 	"\x06policy\x18\x03 \x01(\fR\x06policy\x12D\n" +
 	"\tconnected\x18\x04 \x03(\v2&.leasehold.admin.v1.ConnectedRequestorR\tconnected\x12A\n" +
-	"\banswered\x18\x05 \x03(\v2%.leasehold.admin.v1.AnsweredRequestorR\banswered\x12#\n" +
-	"\rremembered_ms\x18\x06 \x01(\x04R\frememberedMs\"\xc9\x01\n" +
+	"\banswered\x18\x05 \x03(\v2%.leasehold.admin.v1.AnsweredRequestorR\banswered\x12*\n" +
+	"\x11answered_since_ms\x18\x06 \x01(\x12R\x0fansweredSinceMs\"\xe4\x01\n" +
 	"\x11AnsweredRequestor\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x14\n" +
 	"\x05names\x18\x02 \x03(\tR\x05names\x12\x1e\n" +
@@ -778,7 +786,8 @@ const file_admin_v1_policy_proto_rawDesc = "" +
 	"queryTypes\x12\x12\n" +
 	"\x04ipv4\x18\x05 \x01(\bR\x04ipv4\x12\x14\n" +
 	"\x05links\x18\x06 \x03(\fR\x05links\x12\x19\n" +
-	"\brelay_id\x18\a \x01(\fR\arelayId\"d\n" +
+	"\brelay_id\x18\a \x01(\fR\arelayId\x12\x19\n" +
+	"\blast_day\x18\b \x01(\rR\alastDay\"d\n" +
 	"\x12ConnectedRequestor\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x14\n" +
 	"\x05names\x18\x02 \x03(\tR\x05names\x12\x1e\n" +

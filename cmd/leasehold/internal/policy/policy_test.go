@@ -156,3 +156,22 @@ func TestDocumentKeepsTheLastVersions(t *testing.T) {
 		}
 	}
 }
+
+func TestRequestorsInUseAreProtected(t *testing.T) {
+	const cmts = `relays: [{name: cmts, addresses: [192.0.2.1, 192.0.2.2]}]`
+	old, file := load(t, cmts), fileOf(t, "node1", "{}")
+	file.Answered = []*adminv1.AnsweredRequestor{{Address: "192.0.2.1", Ipv4: true, QueryTypes: []uint32{1}}}
+	for text, shutOut := range map[string]int{
+		`relays: [{name: renamed, addresses: [192.0.2.0/24]}]`:                      0,
+		`relays: [{name: cmts, addresses: [192.0.2.1, 192.0.2.3]}]`:                 1,
+		cmts + "\nrequestors: [{prefixes: [192.0.2.0/24], query_types: [mac]}]":     1,
+		cmts + "\nrequestors: [{prefixes: [192.0.2.0/24], query_types: [address]}]": 0,
+		cmts + "\nrequestors: [{prefixes: [192.0.2.0/24], restricted: {}}]":         1,
+	} {
+		next, out := load(t, text), &adminv1.ChangePolicyResponse{}
+		errtest.Must(t, effects(out, old, next, diff(old, next), []*adminv1.PolicyFile{file}, &usage{}))
+		if len(out.GetShutOut()) != shutOut {
+			t.Errorf("%s shuts out %q, want %d", text, out.GetShutOut(), shutOut)
+		}
+	}
+}

@@ -21,7 +21,6 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/bulk"
-	"github.com/leasehold/leasehold/protocol/querylog"
 )
 
 const (
@@ -35,9 +34,9 @@ type Service struct {
 	Node      *cluster.Node
 	Dialer    forward.Dialer
 	Store     *Store
-	File      func() config.Policy         // what the node's file adds now
-	Connected func() []bulk.Connection     // the requestors that are connected to the node
-	Queries   *querylog.Log                // what requestors have asked the node
+	File      func() config.Policy     // what the node's file adds now
+	Connected func() []bulk.Connection // the requestors that are connected to the node
+	Answered  *Answered
 	Leases    func(context.Context) Leases // counts the leases; nil if that takes too long
 	Level     func() uint32                // the cluster's format level
 	IPv4      bool                         // whether the node answers DHCPv4 leasequery
@@ -151,7 +150,7 @@ func (s *Service) plan(ctx context.Context, d fsm.Document, r *adminv1.ChangePol
 	if !r.GetRollback() {
 		out.Unrestricted = unrestricted(old, next)
 	}
-	u := usage{leases: sync.OnceValue(func() Leases { return s.Leases(ctx) }), forgotten: forgotten(d, s.Node.Now(), files), until: time.Now().Add(compareTimeout)}
+	u := usage{leases: sync.OnceValue(func() Leases { return s.Leases(ctx) }), forgotten: forgotten(d, files), until: time.Now().Add(compareTimeout)}
 	err = effects(out, old, next, changes, files, &u)
 	for _, stanza := range next.Requestors {
 		if s.IPv4 && stanza.SeesNoIPv4() {
@@ -181,8 +180,8 @@ func (s *Service) Files(ctx context.Context, r *adminv1.PolicyFilesRequest) (*ad
 }
 
 func (s *Service) ownFile() *adminv1.PolicyFile {
-	f := &adminv1.PolicyFile{Node: s.Node.Name(), Policy: []byte(compact(s.File())),
-		Answered: answered(s.Queries.Records(false)), RememberedMs: uint64(time.Since(s.Queries.Since()).Milliseconds())}
+	f := s.Answered.all(false)
+	f.Node, f.Policy = s.Node.Name(), []byte(compact(s.File()))
 	for _, c := range s.Connected() {
 		f.Connected = append(f.Connected, &adminv1.ConnectedRequestor{Address: c.Address.String(), Names: c.Names, Subscribed: c.Subscribed})
 	}

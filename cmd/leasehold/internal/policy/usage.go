@@ -15,7 +15,6 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
-	"github.com/leasehold/leasehold/protocol/querylog"
 )
 
 // compareTimeout limits how long a change counts the leases that requestors would no longer see.
@@ -40,46 +39,13 @@ type usage struct {
 	shutOut, notes []string
 }
 
-// forgotten reports whether a node may have answered requestors of a policy that it does not name: it has restarted since, or is away.
-func forgotten(d fsm.Document, now binding.Time, files []*adminv1.PolicyFile) bool {
+// forgotten reports whether a node may have answered requestors of a policy that it does not name: it is newer than the policy, or away.
+func forgotten(d fsm.Document, files []*adminv1.PolicyFile) bool {
 	all := versions(d)
 	i := slices.IndexFunc(all, func(d fsm.Document) bool { return d.Version == 1 })
-	return i < 0 || slices.ContainsFunc(files, func(f *adminv1.PolicyFile) bool { return int64(f.GetRememberedMs()) < int64(now-all[i].Time) })
-}
-
-// answered returns the requestors that have got an answer. Queries over UDP are a requestor of their own, because they show no certificate.
-func answered(records []querylog.Record) (out []*adminv1.AnsweredRequestor) {
-	type key struct {
-		address netip.Addr
-		named   bool
-	}
-	known := map[key]*adminv1.AnsweredRequestor{}
-	for _, r := range records {
-		for _, o := range r.Outcomes {
-			if o.End != querylog.Complete && o.End != querylog.Running && o.End != querylog.CutOff && o.End != querylog.Unanswered {
-				continue
-			}
-			named := o.Kind != querylog.UDP && len(r.Names) > 0
-			a := known[key{r.Address, named}]
-			if a == nil {
-				a = &adminv1.AnsweredRequestor{Address: r.Address.String()}
-				if named {
-					a.Names = r.Names
-				}
-				known[key{r.Address, named}], out = a, append(out, a)
-			}
-			a.Subscribed, a.Ipv4 = a.GetSubscribed() || o.Kind == querylog.Subscription, a.GetIpv4() || o.IPv4
-			if !o.Trial && (o.Type != 0 || o.Kind == querylog.Subscription) && !slices.Contains(a.GetQueryTypes(), uint32(o.Type)) {
-				a.QueryTypes = append(a.QueryTypes, uint32(o.Type))
-			}
-			if o.Link.IsValid() {
-				a.Links = append(a.Links, o.Link.AsSlice())
-			} else if o.Type == dhcpv6.QueryByRelayID && a.RelayId == nil {
-				a.RelayId = o.Value
-			}
-		}
-	}
-	return out
+	return i < 0 || slices.ContainsFunc(files, func(f *adminv1.PolicyFile) bool {
+		return f.GetAnsweredSinceMs() == 0 || f.GetAnsweredSinceMs() > int64(all[i].Time)
+	})
 }
 
 // compare compares the rights of a node's requestors under its present and its next policy.
@@ -91,6 +57,9 @@ func (u *usage) compare(was, next *leasequery.Policy, changes []change, f *admin
 	noted := map[string]bool{}
 	for _, r := range requestors {
 		before, after := stanzaOf(was, r), stanzaOf(next, r)
+		if before != nil && after != nil && r.GetIpv4() {
+			u.compareGiaddrs(was, next, changes, r)
+		}
 		if before == nil || after != nil && before.SameRights(after) {
 			continue
 		}
@@ -107,13 +76,30 @@ func (u *usage) compare(was, next *leasequery.Policy, changes []change, f *admin
 	}
 }
 
-// compareByLeases counts relays as in use that leases came through. Many relays ask only when they start, which may be long before a node did.
-func (u *usage) compareByLeases(was, next *leasequery.Policy, changes []change) {
-	refused := func(a netip.Addr) bool {
-		_, before := was.Lookup(a)
-		_, after := next.Lookup(a)
-		return before && !after
+// compareGiaddrs counts all IPv4 addresses of a DHCPv4 requestor's entry as in use: its answers may go to any of them.
+func (u *usage) compareGiaddrs(was, next *leasequery.Policy, changes []change, r *adminv1.AnsweredRequestor) {
+	from, _ := netip.ParseAddr(r.GetAddress()) // a node wrote it
+	for _, c := range changes {
+		if c.added || !slices.ContainsFunc(c.prefixes, func(p netip.Prefix) bool { return p.Contains(from) }) {
+			continue
+		}
+		for _, p := range c.prefixes {
+			if a := p.Addr(); a.Is4() && shutsOut(was, next, a) {
+				u.shutOut = append(u.shutOut, fmt.Sprintf("%s (%s), which may be a giaddr of %s", config.FormatPrefix(p), c.what, from))
+			}
+		}
 	}
+}
+
+func shutsOut(was, next *leasequery.Policy, a netip.Addr) bool {
+	_, before := was.Lookup(a)
+	_, after := next.Lookup(a)
+	return before && !after
+}
+
+// compareByLeases counts relays as in use that leases came through. Many relays ask only when they start, which may be before a node's memory begins.
+func (u *usage) compareByLeases(was, next *leasequery.Policy, changes []change) {
+	refused := func(a netip.Addr) bool { return shutsOut(was, next, a) }
 	for _, c := range changes {
 		for _, p := range c.prefixes {
 			if c.added || u.leases() == nil {
@@ -121,6 +107,8 @@ func (u *usage) compareByLeases(was, next *leasequery.Policy, changes []change) 
 			}
 			if n := u.leases().Behind(p, c.relayID, refused); n > 0 {
 				u.shutOut = append(u.shutOut, fmt.Sprintf("%s (%s), the relay of %s", config.FormatPrefix(p), c.what, binding.FormatCount(n, "lease", "leases")))
+			} else if refused(p.Addr()) {
+				u.notes = append(u.notes, "a node is away, or does not remember all of the past: "+c.what+" may be in use")
 			}
 		}
 	}
@@ -171,7 +159,9 @@ func (u *usage) noteLosses(who string, before, after *leasequery.Requestor, r *a
 		}
 	}
 	switch {
-	case after.Restricted == nil || reflect.DeepEqual(before.Restricted, after.Restricted):
+	case reflect.DeepEqual(before.Restricted, after.Restricted):
+	case after.Restricted == nil:
+		note("be restricted: it sees all leases")
 	case time.Now().After(u.until) || u.leases() == nil:
 		note("see leases outside its new restriction; they were not counted")
 	default:

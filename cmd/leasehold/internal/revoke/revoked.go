@@ -47,10 +47,11 @@ func newestList(ctx context.Context, call *cli.AdminCall) (best *adminv1.ListRev
 		if err != nil {
 			return err
 		}
-		if best == nil || !r.GetBehind() || r.GetChangedMs() > best.GetChangedMs() {
+		ready := !r.GetBehind() && r.GetNode() != "" // version 0.3.0 does not say
+		if best == nil || ready || r.GetChangedMs() > best.GetChangedMs() {
 			best = r
 		}
-		if r.GetBehind() {
+		if !ready {
 			return cli.ErrAskBetter
 		}
 		return nil

@@ -2,15 +2,18 @@ package revoke
 
 import (
 	"context"
+	"slices"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/access"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/notready"
 	"github.com/leasehold/leasehold/internal/revocation"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
 var _ access.Revocations = (*Service)(nil)
@@ -32,4 +35,18 @@ func (s *Service) BeforeForward(ctx context.Context, leader grpc.ClientConnInter
 		return status.Error(codes.Unavailable, "ask the leader for the revoked certificates: "+status.Convert(err).Message())
 	}
 	return nil
+}
+
+// InForceAt reports whether the member with this name has this node's list.
+func (s *Service) InForceAt(ctx context.Context, member string) bool {
+	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+	defer cancel()
+	return slices.ContainsFunc(s.node.Members(), func(m cluster.Member) bool {
+		conn, err := s.dialer.Conn(m.GRPCAddress)
+		if m.Name != member || err != nil {
+			return false
+		}
+		r, _ := adminv1.NewRevocationsClient(conn).ListRevocations(ctx, &adminv1.ListRevocationsRequest{}) // no answer has no list
+		return r.GetChangedMs() >= s.store.Current().ChangedMS
+	})
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/internal/certificate"
 	"github.com/leasehold/leasehold/internal/keyfile"
 	"github.com/leasehold/leasehold/internal/revocation"
+	"github.com/leasehold/leasehold/internal/typed"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -45,6 +46,10 @@ func parseTarget(arg string, now time.Time) (*adminv1.RevocationTarget, error) {
 			return nil, err
 		}
 		t.Role, t.Name = string(i.Role), i.Name
+	}
+	t.Name = typed.Trim(t.GetName())
+	if a, err := typed.Address(t.GetName()); err == nil {
+		t.Name = a.String()
 	}
 	return t, nil
 }

@@ -59,8 +59,9 @@ type Process struct {
 	raftMetrics    *RaftMetrics
 	reloadError    atomic.Pointer[string] // why the newest reload was refused; nil: it was not
 
-	queries *querylog.Log // what requestors have asked
-	relays  *relays.Service
+	queries  *querylog.Log // what requestors have asked
+	answered *policy.Answered
+	relays   *relays.Service
 
 	bulk   *bulk.Server
 	udp    *udp.Server           // nil where leasequery over UDP is off
@@ -206,8 +207,9 @@ func (n *Process) assembleServices(machine *fsm.FSM, registry *prometheus.Regist
 	n.relays = relays.NewService(relays.Config{Node: n.node, Dialer: n.pool, Queries: n.queries, Policy: n.rules.inForce})
 	adminv1.RegisterRelaysServer(n.rpc, n.relays)
 	n.node.EnforceDocument(fsm.DocumentPolicy, n.enforcePolicy)
+	n.answered = policy.NewAnswered(n.cfg.DataDir, n.queries, n.log.With("part", "policy"))
 	policies := &policy.Service{Node: n.node, Dialer: n.pool, Store: n.rules.store, Connected: n.connections, Level: machine.Level, IPv4: n.bulk4 != nil,
-		Queries: n.queries, Leases: n.relays.Leases, File: func() config.Policy { return n.now.Load().Policy() }}
+		Answered: n.answered, Leases: n.relays.Leases, File: func() config.Policy { return n.now.Load().Policy() }}
 	adminv1.RegisterPolicyServer(n.rpc, policies)
 	n.assembleMonitor(policies, registry)
 	RegisterNodeMetrics(registry, n.node, machine)

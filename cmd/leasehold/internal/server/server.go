@@ -114,6 +114,7 @@ func (n *Process) run(ctx context.Context, hangup <-chan os.Signal) error {
 	watching.Go(func() { n.security.revocations.FetchWhileBehind(watch) })
 	watching.Go(func() { n.administration.FollowLeadership(watch) })
 	watching.Go(func() { n.relays.Run(watch) })
+	watching.Go(func() { n.answered.Run(watch) })
 	watching.Go(func() { n.ingest.FollowAgents(watch) })
 	watching.Go(func() { n.rules.store.StoreFirst(watch, n.node, n.machine.Level, n.log) })
 	watching.Go(func() { n.monitor.Run(watch) })
