@@ -612,6 +612,7 @@ type NodeFacts struct {
 	Answers       uint64       `protobuf:"varint,14,opt,name=answers,proto3" json:"answers,omitempty"`   // number of queries from allowed requestors that were answered completely, since the node started
 	Failures      uint64       `protobuf:"varint,15,opt,name=failures,proto3" json:"failures,omitempty"` // number of queries that were refused or whose answer was aborted, since the node started
 	Changes       uint64       `protobuf:"varint,16,opt,name=changes,proto3" json:"changes,omitempty"`   // lease changes since the node started
+	Revoked       bool         `protobuf:"varint,17,opt,name=revoked,proto3" json:"revoked,omitempty"`   // whether the node's own list revokes its certificate; a node that is alone still works
 	Backup        *BackupFacts `protobuf:"bytes,20,opt,name=backup,proto3" json:"backup,omitempty"`      // status of the backups; absent if backups are not set up on the node's machine
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -757,6 +758,13 @@ func (x *NodeFacts) GetChanges() uint64 {
 		return x.Changes
 	}
 	return 0
+}
+
+func (x *NodeFacts) GetRevoked() bool {
+	if x != nil {
+		return x.Revoked
+	}
+	return false
 }
 
 func (x *NodeFacts) GetBackup() *BackupFacts {
@@ -964,7 +972,7 @@ const file_admin_v1_monitor_proto_rawDesc = "" +
 	"\bsince_ms\x18\n" +
 	" \x01(\x12R\asinceMs\x12\x1a\n" +
 	"\bsilenced\x18\v \x01(\tR\bsilenced\"\x11\n" +
-	"\x0fGetFactsRequest\"\xe2\x04\n" +
+	"\x0fGetFactsRequest\"\xfc\x04\n" +
 	"\tNodeFacts\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tuptime_ms\x18\x02 \x01(\x04R\buptimeMs\x12 \n" +
@@ -983,7 +991,8 @@ const file_admin_v1_monitor_proto_rawDesc = "" +
 	"\x06limits\x18\r \x01(\tR\x06limits\x12\x18\n" +
 	"\aanswers\x18\x0e \x01(\x04R\aanswers\x12\x1a\n" +
 	"\bfailures\x18\x0f \x01(\x04R\bfailures\x12\x18\n" +
-	"\achanges\x18\x10 \x01(\x04R\achanges\x127\n" +
+	"\achanges\x18\x10 \x01(\x04R\achanges\x12\x18\n" +
+	"\arevoked\x18\x11 \x01(\bR\arevoked\x127\n" +
 	"\x06backup\x18\x14 \x01(\v2\x1f.leasehold.admin.v1.BackupFactsR\x06backupB\f\n" +
 	"\n" +
 	"_disk_free\"}\n" +

@@ -66,7 +66,7 @@ func starting(o *adminv1.Overview, n *adminv1.NodeStatus) bool {
 
 func nodeRevoked(o *adminv1.Overview) (out []*Finding) {
 	for _, n := range o.GetStatus().GetNodes() {
-		if hasReason(n, notready.Revoked) {
+		if hasReason(n, notready.Revoked) || slices.ContainsFunc(o.GetFacts(), func(f *adminv1.NodeFacts) bool { return f.GetName() == n.GetName() && f.GetRevoked() }) {
 			out = append(out, &Finding{Subject: n.GetName(), Title: "The certificate of " + n.GetName() + " is revoked"})
 		}
 	}

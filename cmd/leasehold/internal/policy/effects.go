@@ -63,9 +63,19 @@ func effects(out *adminv1.ChangePolicyResponse, old, next config.Policy, changes
 	return nil
 }
 
-// unrestricted names the relays that lose a stanza which limits what they may ask or see, and get none instead. Who deletes a stanza
+// unrestricted names the relays that lose a stanza which limits what they may ask or see, and get none instead, and the stanzas that
+// lose their key restricted, as at the end of a file that is cut short. Who deletes a stanza
 // usually means to take rights away.
 func unrestricted(old, next config.Policy) (relays []string) {
+	restricted := map[string]bool{}
+	for _, r := range old.Requestors {
+		restricted[fmt.Sprint(r.Prefixes, r.Names)] = r.Restricted != nil
+	}
+	for _, r := range next.Requestors {
+		if r.Restricted == nil && restricted[fmt.Sprint(r.Prefixes, r.Names)] {
+			relays = append(relays, StanzaName(r))
+		}
+	}
 	var limited, covered bart.Lite
 	for _, r := range old.Requestors {
 		if r.Restricted != nil || r.Active == config.Refuse || len(r.QueryTypes)+len(r.Sensitive)+len(r.SensitiveIPv4)+len(r.ActiveSensitive) > 0 {
@@ -73,9 +83,6 @@ func unrestricted(old, next config.Policy) (relays []string) {
 				limited.Insert(p)
 			}
 		}
-	}
-	if limited.Size() == 0 {
-		return nil
 	}
 	for _, r := range next.Requestors {
 		for _, p := range r.Prefixes {

@@ -113,6 +113,9 @@ func TestRemovedRestrictionIsNoticed(t *testing.T) {
 	if got := unrestricted(old, load(t, relays)); len(got) != 1 || got[0] != "partner" || unrestricted(old, old) != nil {
 		t.Errorf("%q, want the partner, and only without its stanza", got)
 	}
+	if got := unrestricted(old, load(t, `requestors: [{prefixes: ["::10/124"]}]`)); len(got) != 1 {
+		t.Errorf("%q, want the stanza that was cut short", got)
+	}
 }
 
 func TestImportJoinsFilesThatAgree(t *testing.T) {

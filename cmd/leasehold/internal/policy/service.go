@@ -112,8 +112,8 @@ func needsForce(r *adminv1.ChangePolicyResponse) string {
 	case r.GetNobodyLeft():
 		return "nothing was changed: no relay could ask any more (" + r.GetSummary() + "). Is the file cut short? If you want that, use --force"
 	case len(r.GetUnrestricted()) > 0:
-		return "nothing was changed: without their stanza these relays could ask for everything: " + strings.Join(r.GetUnrestricted(), ", ") +
-			". Remove them too. If you want that, use --force"
+		return "nothing was changed: these would lose their restriction, and could ask for everything: " + strings.Join(r.GetUnrestricted(), ", ") +
+			". If you want that, use --force"
 	}
 	return ""
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/leasehold/leasehold/cluster/membership"
+	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/daemon"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/monitor"
@@ -55,6 +56,7 @@ func (n *Process) facts() *adminv1.NodeFacts {
 	}
 	if c := n.security.credentials; c != nil {
 		add("cluster.tls.certificate", c.Certificate(), c.NotAfter())
+		f.Revoked = n.security.revoked.Check(c.Certificate(), string(mtls.Node)) != nil
 	}
 	if n.tls != nil {
 		chain := n.tls.Chain()
