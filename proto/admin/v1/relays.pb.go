@@ -1267,12 +1267,13 @@ type LeaseCounts struct {
 	SourcesWithoutRelayData []string               `protobuf:"bytes,5,rep,name=sources_without_relay_data,json=sourcesWithoutRelayData,proto3" json:"sources_without_relay_data,omitempty"`
 	RelayIdCount            uint32                 `protobuf:"varint,6,opt,name=relay_id_count,json=relayIdCount,proto3" json:"relay_id_count,omitempty"`
 	RelayIds                []*RelayIDCount        `protobuf:"bytes,7,rep,name=relay_ids,json=relayIds,proto3" json:"relay_ids,omitempty"` // at most 20; relay-ids that match no known relay come first
-	Pools                   []*PoolCount           `protobuf:"bytes,8,rep,name=pools,proto3" json:"pools,omitempty"`                       // the 20 fullest pools
+	Pools                   []*PoolCount           `protobuf:"bytes,8,rep,name=pools,proto3" json:"pools,omitempty"`                       // the 20 fullest single pools of delegated prefixes
 	Falls                   []*LeaseFall           `protobuf:"bytes,9,rep,name=falls,proto3" json:"falls,omitempty"`                       // the 20 largest drops in the number of leases
 	CountedMs               int64                  `protobuf:"varint,10,opt,name=counted_ms,json=countedMs,proto3" json:"counted_ms,omitempty"`
 	// The same statistics for IPv4 leases; absent if there are no IPv4 leases. For IPv4, relay data means option 82. The fields above
 	// count only IPv6 leases, except for the field falls, which covers both families.
 	Ipv4          *LeaseCounts `protobuf:"bytes,11,opt,name=ipv4,proto3" json:"ipv4,omitempty"`
+	LinkPools     []*PoolCount `protobuf:"bytes,12,rep,name=link_pools,json=linkPools,proto3" json:"link_pools,omitempty"` // the 100 fullest entries of all links' pool_use, of both families, the fullest first
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1384,6 +1385,13 @@ func (x *LeaseCounts) GetIpv4() *LeaseCounts {
 	return nil
 }
 
+func (x *LeaseCounts) GetLinkPools() []*PoolCount {
+	if x != nil {
+		return x.LinkPools
+	}
+	return nil
+}
+
 type RelayIDCount struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	RelayId       []byte                 `protobuf:"bytes,1,opt,name=relay_id,json=relayId,proto3" json:"relay_id,omitempty"`
@@ -1450,9 +1458,11 @@ type LinkCount struct {
 	Labels           []string               `protobuf:"bytes,2,rep,name=labels,proto3" json:"labels,omitempty"`
 	Leases           uint64                 `protobuf:"varint,3,opt,name=leases,proto3" json:"leases,omitempty"`
 	WithoutRelayData uint64                 `protobuf:"varint,4,opt,name=without_relay_data,json=withoutRelayData,proto3" json:"without_relay_data,omitempty"`
-	// Pool utilization, from 0 to 1. IPv6: of the link's fullest pool. IPv4: of all the link's pools together.
-	PoolUsed      float64  `protobuf:"fixed64,5,opt,name=pool_used,json=poolUsed,proto3" json:"pool_used,omitempty"`
-	Pools         []string `protobuf:"bytes,6,rep,name=pools,proto3" json:"pools,omitempty"` // pools of delegated prefixes, or ranges of IPv4 addresses; at most 20
+	// Pool utilization, from 0 to 1. It is that of the fullest entry in pool_use.
+	PoolUsed      float64      `protobuf:"fixed64,5,opt,name=pool_used,json=poolUsed,proto3" json:"pool_used,omitempty"`
+	Pools         []string     `protobuf:"bytes,6,rep,name=pools,proto3" json:"pools,omitempty"`                    // pools of delegated prefixes, or ranges of IPv4 addresses; at most 20
+	Name          string       `protobuf:"bytes,7,opt,name=name,proto3" json:"name,omitempty"`                      // the link's name in its DHCP server's configuration; empty if it has none
+	PoolUse       []*PoolCount `protobuf:"bytes,8,rep,name=pool_use,json=poolUse,proto3" json:"pool_use,omitempty"` // one entry for each kind of pool that the link has, the fullest first
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1529,12 +1539,32 @@ func (x *LinkCount) GetPools() []string {
 	return nil
 }
 
-// PoolCount is the usage of one pool of delegated prefixes.
+func (x *LinkCount) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *LinkCount) GetPoolUse() []*PoolCount {
+	if x != nil {
+		return x.PoolUse
+	}
+	return nil
+}
+
+// PoolCount is the usage of all pools of one kind on a link. In LeaseCounts.pools it is that of one pool, and has only the first
+// three fields.
 type PoolCount struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Prefix        string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	Leases        uint64                 `protobuf:"varint,2,opt,name=leases,proto3" json:"leases,omitempty"`
-	Used          float64                `protobuf:"fixed64,3,opt,name=used,proto3" json:"used,omitempty"` // utilization of the pool's address space, from 0 to 1
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Prefix string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"` // the link's first prefix; in LeaseCounts.pools, the pool
+	Leases uint64                 `protobuf:"varint,2,opt,name=leases,proto3" json:"leases,omitempty"`
+	Used   float64                `protobuf:"fixed64,3,opt,name=used,proto3" json:"used,omitempty"` // utilization of the pool's address space, from 0 to 1
+	Kind   string                 `protobuf:"bytes,4,opt,name=kind,proto3" json:"kind,omitempty"`   // "ipv4-addresses", "ipv6-addresses" or "prefixes"
+	Name   string                 `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`   // see LinkCount.name
+	// How many leases fit into the pools. For prefixes it follows from the lengths of those that are delegated, and is 0 if none is.
+	Size          float64  `protobuf:"fixed64,6,opt,name=size,proto3" json:"size,omitempty"`
+	Pools         []string `protobuf:"bytes,7,rep,name=pools,proto3" json:"pools,omitempty"` // prefixes, or ranges of addresses; at most 20
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1588,6 +1618,34 @@ func (x *PoolCount) GetUsed() float64 {
 		return x.Used
 	}
 	return 0
+}
+
+func (x *PoolCount) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *PoolCount) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *PoolCount) GetSize() float64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *PoolCount) GetPools() []string {
+	if x != nil {
+		return x.Pools
+	}
+	return nil
 }
 
 // LeaseFall describes a sudden drop in the number of leases of one source or one relay-id. A drop counts if it is at least 20 % and
@@ -1796,7 +1854,7 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\bSTRANGER\x10\t\x12\x0e\n" +
 	"\n" +
 	"UNANSWERED\x10\n" +
-	"\"\x9a\x04\n" +
+	"\"\xd8\x04\n" +
 	"\vLeaseCounts\x12\x16\n" +
 	"\x06leases\x18\x01 \x01(\x04R\x06leases\x12,\n" +
 	"\x12without_relay_data\x18\x02 \x01(\x04R\x10withoutRelayData\x12;\n" +
@@ -1810,22 +1868,30 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\n" +
 	"counted_ms\x18\n" +
 	" \x01(\x03R\tcountedMs\x123\n" +
-	"\x04ipv4\x18\v \x01(\v2\x1f.leasehold.admin.v1.LeaseCountsR\x04ipv4\"W\n" +
+	"\x04ipv4\x18\v \x01(\v2\x1f.leasehold.admin.v1.LeaseCountsR\x04ipv4\x12<\n" +
+	"\n" +
+	"link_pools\x18\f \x03(\v2\x1d.leasehold.admin.v1.PoolCountR\tlinkPools\"W\n" +
 	"\fRelayIDCount\x12\x19\n" +
 	"\brelay_id\x18\x01 \x01(\fR\arelayId\x12\x16\n" +
 	"\x06leases\x18\x02 \x01(\x04R\x06leases\x12\x14\n" +
-	"\x05relay\x18\x03 \x01(\tR\x05relay\"\xb4\x01\n" +
+	"\x05relay\x18\x03 \x01(\tR\x05relay\"\x82\x02\n" +
 	"\tLinkCount\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x16\n" +
 	"\x06labels\x18\x02 \x03(\tR\x06labels\x12\x16\n" +
 	"\x06leases\x18\x03 \x01(\x04R\x06leases\x12,\n" +
 	"\x12without_relay_data\x18\x04 \x01(\x04R\x10withoutRelayData\x12\x1b\n" +
 	"\tpool_used\x18\x05 \x01(\x01R\bpoolUsed\x12\x14\n" +
-	"\x05pools\x18\x06 \x03(\tR\x05pools\"O\n" +
+	"\x05pools\x18\x06 \x03(\tR\x05pools\x12\x12\n" +
+	"\x04name\x18\a \x01(\tR\x04name\x128\n" +
+	"\bpool_use\x18\b \x03(\v2\x1d.leasehold.admin.v1.PoolCountR\apoolUse\"\xa1\x01\n" +
 	"\tPoolCount\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x16\n" +
 	"\x06leases\x18\x02 \x01(\x04R\x06leases\x12\x12\n" +
-	"\x04used\x18\x03 \x01(\x01R\x04used\"~\n" +
+	"\x04used\x18\x03 \x01(\x01R\x04used\x12\x12\n" +
+	"\x04kind\x18\x04 \x01(\tR\x04kind\x12\x12\n" +
+	"\x04name\x18\x05 \x01(\tR\x04name\x12\x12\n" +
+	"\x04size\x18\x06 \x01(\x01R\x04size\x12\x14\n" +
+	"\x05pools\x18\a \x03(\tR\x05pools\"~\n" +
 	"\tLeaseFall\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x19\n" +
 	"\brelay_id\x18\x02 \x01(\fR\arelayId\x12\x14\n" +
@@ -1899,19 +1965,21 @@ var file_admin_v1_relays_proto_depIdxs = []int32{
 	20, // 17: leasehold.admin.v1.LeaseCounts.pools:type_name -> leasehold.admin.v1.PoolCount
 	21, // 18: leasehold.admin.v1.LeaseCounts.falls:type_name -> leasehold.admin.v1.LeaseFall
 	17, // 19: leasehold.admin.v1.LeaseCounts.ipv4:type_name -> leasehold.admin.v1.LeaseCounts
-	3,  // 20: leasehold.admin.v1.Relays.ListRelays:input_type -> leasehold.admin.v1.ListRelaysRequest
-	5,  // 21: leasehold.admin.v1.Relays.CountLeases:input_type -> leasehold.admin.v1.CountLeasesRequest
-	7,  // 22: leasehold.admin.v1.Relays.CountLinks:input_type -> leasehold.admin.v1.CountLinksRequest
-	9,  // 23: leasehold.admin.v1.Relays.ListRequestors:input_type -> leasehold.admin.v1.ListRequestorsRequest
-	4,  // 24: leasehold.admin.v1.Relays.ListRelays:output_type -> leasehold.admin.v1.ListRelaysResponse
-	6,  // 25: leasehold.admin.v1.Relays.CountLeases:output_type -> leasehold.admin.v1.CountLeasesResponse
-	8,  // 26: leasehold.admin.v1.Relays.CountLinks:output_type -> leasehold.admin.v1.CountLinksResponse
-	10, // 27: leasehold.admin.v1.Relays.ListRequestors:output_type -> leasehold.admin.v1.ListRequestorsResponse
-	24, // [24:28] is the sub-list for method output_type
-	20, // [20:24] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	20, // 20: leasehold.admin.v1.LeaseCounts.link_pools:type_name -> leasehold.admin.v1.PoolCount
+	20, // 21: leasehold.admin.v1.LinkCount.pool_use:type_name -> leasehold.admin.v1.PoolCount
+	3,  // 22: leasehold.admin.v1.Relays.ListRelays:input_type -> leasehold.admin.v1.ListRelaysRequest
+	5,  // 23: leasehold.admin.v1.Relays.CountLeases:input_type -> leasehold.admin.v1.CountLeasesRequest
+	7,  // 24: leasehold.admin.v1.Relays.CountLinks:input_type -> leasehold.admin.v1.CountLinksRequest
+	9,  // 25: leasehold.admin.v1.Relays.ListRequestors:input_type -> leasehold.admin.v1.ListRequestorsRequest
+	4,  // 26: leasehold.admin.v1.Relays.ListRelays:output_type -> leasehold.admin.v1.ListRelaysResponse
+	6,  // 27: leasehold.admin.v1.Relays.CountLeases:output_type -> leasehold.admin.v1.CountLeasesResponse
+	8,  // 28: leasehold.admin.v1.Relays.CountLinks:output_type -> leasehold.admin.v1.CountLinksResponse
+	10, // 29: leasehold.admin.v1.Relays.ListRequestors:output_type -> leasehold.admin.v1.ListRequestorsResponse
+	26, // [26:30] is the sub-list for method output_type
+	22, // [22:26] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_admin_v1_relays_proto_init() }

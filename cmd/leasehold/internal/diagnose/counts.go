@@ -11,9 +11,6 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// fullPool is how much of a pool is delegated when it counts as full.
-const fullPool = 0.9
-
 // minWithoutRelayData is how many leases on links with a relay lack relay data when it counts: a few clients may be on such a link
 // and reach the DHCP server directly.
 const minWithoutRelayData = 10

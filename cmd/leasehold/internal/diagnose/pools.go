@@ -1,0 +1,47 @@
+package diagnose
+
+import (
+	"fmt"
+
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// The kinds of pool, as in PoolCount.Kind.
+const (
+	IPv4Addresses = "ipv4-addresses"
+	IPv6Addresses = "ipv6-addresses"
+	Prefixes      = "prefixes"
+)
+
+// fullPool is how much of a link's pools is in use when they count as full.
+const fullPool = 0.9
+
+// PoolSeverity returns the severity of the finding for pools with this use, from 0 to 1. It is empty if they have room.
+func PoolSeverity(used float64) string {
+	switch {
+	case used >= 1:
+		return Critical
+	case used >= fullPool:
+		return Warning
+	}
+	return ""
+}
+
+// PoolKind returns what the pools hold, such as "IPv4 addresses".
+func PoolKind(p *adminv1.PoolCount) string {
+	switch p.GetKind() {
+	case IPv4Addresses:
+		return "IPv4 addresses"
+	case IPv6Addresses:
+		return "IPv6 addresses"
+	}
+	return "prefixes"
+}
+
+// PoolUse returns the use of pools in words, such as "81 of 90 IPv4 addresses". It leaves out a size that is unknown or too long to read.
+func PoolUse(p *adminv1.PoolCount) string {
+	if p.GetSize() == 0 || p.GetSize() >= 1e9 {
+		return fmt.Sprintf("%d of the %s", p.GetLeases(), PoolKind(p))
+	}
+	return fmt.Sprintf("%d of %.0f %s", p.GetLeases(), p.GetSize(), PoolKind(p))
+}
