@@ -50,6 +50,7 @@ type conn struct {
 	rules      *rules                // by which it was judged last
 	entry      *leasequery.Requestor // its policy; nil for a stranger
 	barred     bool                  // the policy has come to know it no longer
+	validity   [2]int64              // when its certificate begins and ends, in seconds since 1970
 	names      []string              // in the certificate that it showed; written with admission.mu held
 	requestor  *requestor            // its source address's counts
 	subscriber bool                  // see admission.subscribers; guarded by admission.mu

@@ -187,6 +187,7 @@ func (c *conn) handle(frame []byte) error {
 	if err != nil {
 		c.log.Debug("message discarded", "reason", discardFraming, "error", err)
 		c.discard(discardFraming)
+		c.server.recordConnection(c.from(), querylog.Refused, "its message has malformed options")
 		return nil
 	}
 	if m.isQuery() && !c.judge() {
@@ -213,6 +214,7 @@ func (c *conn) handle(frame []byte) error {
 		return c.startSubscription(m)
 	}
 	c.discard(discardType)
+	c.server.recordConnection(c.from(), querylog.Refused, "its message is no leasequery")
 	return nil
 }
 
@@ -235,6 +237,7 @@ func (c *conn) discard(why string) { c.server.metrics.discarded.WithLabelValues(
 
 // discarded counts a message on a TCP connection that gets no answer because package leasequery refused it.
 func (c *conn) discarded(err error) {
+	c.server.recordConnection(c.from(), querylog.Refused, err.Error())
 	why := "leasequery"
 	if d, ok := errors.AsType[*leasequery.DiscardError](err); ok {
 		why = d.Reason

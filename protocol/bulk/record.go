@@ -30,7 +30,7 @@ func (c *conn) note(q *query, m message) {
 
 // from returns who asks on the TCP connection. Only the receiver may call it.
 func (c *conn) from() querylog.From {
-	return querylog.From{Address: c.peer.Addr(), Names: c.names, Stranger: c.entry == nil || c.barred}
+	return querylog.From{Address: c.peer.Addr(), Names: c.names, Stranger: c.entry == nil || c.barred, NotBefore: c.validity[0], NotAfter: c.validity[1]}
 }
 
 // record writes how q has ended to the log of queries. sent says whether the kernel has its last message; if not, why is the reason.

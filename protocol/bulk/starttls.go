@@ -155,7 +155,15 @@ func (c *conn) handshake() error {
 			level = slog.LevelInfo
 		}
 		c.log.Log(c.ctx, level, "TLS handshake failed; closing the connection", "names", who.names, "error", err)
-		c.server.recordConnection(c.from(), querylog.Handshake, err.Error())
+		from := c.from()
+		if bad, ok := errors.AsType[*tls.CertificateVerificationError](err); ok && len(bad.UnverifiedCertificates) > 0 {
+			for _, name := range certificate.Names(bad.UnverifiedCertificates[0]) { // it proves nothing, but tells an operator which relay this may be
+				if _, known := c.rules.policy.LookupNames([]string{name}); known && from.Stranger {
+					from.Names = []string{name}
+				}
+			}
+		}
+		c.server.recordConnection(from, querylog.Handshake, err.Error())
 		c.end(endHandshake, "the TLS handshake failed")
 		return errStop
 	}
@@ -169,6 +177,9 @@ func (c *conn) handshake() error {
 	}
 	c.log = c.log.With("names", who.names)
 	state := t.State()
+	if chain := state.PeerCertificates; len(chain) > 0 {
+		c.validity = [2]int64{chain[0].NotBefore.Unix(), certificate.FirstEnd(chain).Unix()}
+	}
 	c.log.Debug("TLS handshake complete", "version", tls.VersionName(state.Version), "suite", tls.CipherSuiteName(state.CipherSuite), "stanza", who.entry.Name)
 	c.maxQueries = orDefault(c.entry.MaxQueriesPerConnection, c.rules.config.MaxQueriesPerConnection)
 	now := time.Now()

@@ -23,6 +23,8 @@ type From struct {
 	Address  netip.Addr
 	Names    []string // the names in the sender's TLS certificate
 	Stranger bool     // true if the policy does not allow the sender
+
+	NotBefore, NotAfter int64 // when its certificate begins and ends, in seconds since 1970; 0 without one
 }
 
 // Record holds the recent query outcomes of one requestor. Log.Records can return several Records for one address.
@@ -80,7 +82,7 @@ func (l *Log) Add(from From, o *Outcome) {
 	}
 	r := t.record(from.Address)
 	if len(from.Names) == 0 {
-		from.Names = r.Names // a failed handshake has no names: keep the known ones
+		from.Names, from.NotBefore, from.NotAfter = r.Names, r.NotBefore, r.NotAfter // a failed handshake has no names: keep the known ones
 	}
 	r.From = from
 	r.add(o)

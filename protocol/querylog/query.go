@@ -45,6 +45,8 @@ type Query struct {
 	Value []byte           // the address, DUID or remote-id that the query looks up
 	Trial bool             // whether this is a test query, sent with a TrialDUID or with TrialVendorClass
 	IPv4  bool             // whether this is a DHCPv4 query
+
+	Narrowed bool // whether the query asks only for a span of time, or by relay-id only for one link
 }
 
 // Read extracts the Query from a LEASEQUERY or ACTIVELEASEQUERY. Fields that cannot be parsed stay zero. Value points into the message.
@@ -73,6 +75,12 @@ func Read(m dhcpv6.Message) Query {
 	default:
 		return q
 	}
+	for _, code := range [...]dhcpv6.OptionCode{dhcpv6.OptionLQStartTime, dhcpv6.OptionLQEndTime} {
+		_, inQuery := lq.Options.First(code)
+		_, inMessage := m.Options.First(code)
+		q.Narrowed = q.Narrowed || q.Kind == Bulk && (inQuery || inMessage)
+	}
+	q.Narrowed = q.Narrowed || lq.Type == dhcpv6.QueryByRelayID && !lq.LinkAddress.IsUnspecified()
 	q.Type, q.Value = lq.Type, q.Value[:min(len(q.Value), maxValue)]
 	return q
 }

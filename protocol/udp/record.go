@@ -51,9 +51,9 @@ func (w *worker) recordDropped(q *query, reason string, now time.Time) {
 	case discardGiaddr:
 		text = "the query's giaddr, where the answer goes, is the node's own, or not in the sender's relay or stanza of the policy; the node's log names it"
 	case discardRate:
-		end, text = querylog.Limited, "the requestor sends more than udp.rate queries a second"
+		end, text = querylog.Limited, "the requestor sends more queries than its rate allows"
 		if q.giaddr.IsValid() {
-			text = "the requestor sends more than udp.rate queries a second, or that many name its giaddr"
+			text = "the requestor sends more queries than its rate allows, or that many name its giaddr"
 		}
 	}
 	if text == "" || w.record.log == nil {

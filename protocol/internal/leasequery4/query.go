@@ -226,7 +226,8 @@ func IsTrial(m *dhcpv4.Message) bool {
 
 // Describe returns what a DHCPBULKLEASEQUERY asks for, for the log of queries.
 func Describe(m *dhcpv4.Message) querylog.Query {
-	out := querylog.Query{Kind: querylog.Bulk, IPv4: true, Trial: IsTrial(m)}
+	out := querylog.Query{Kind: querylog.Bulk, IPv4: true, Trial: IsTrial(m),
+		Narrowed: m.Options.Has(dhcpv4.OptionQueryStartTime) || m.Options.Has(dhcpv4.OptionQueryEndTime)}
 	var q query
 	if q.parseTCP(m); q.kind == leasequery.QueryByMAC {
 		out.Type, out.Value = q.kind, m.HardwareAddress
