@@ -62,6 +62,24 @@ groups:
         annotations:
           summary: "{{ $labels.subject }}: A relay asks by a relay-id that no lease has, or only for links that are not known. It is a note if no lease can be the relay's."
           description: "After a restart the relay does not learn its leases, so its customers have no route until they renew. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#relay-empty."
+      - alert: LeaseholdRelayIncomplete
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"relay-incomplete\"})"
+        for: 300s
+        annotations:
+          summary: "{{ $labels.subject }}: The cluster has leases of a relay that it does not get: its stanza hides them, its queries do not select them, or its answer lacked them."
+          description: "After a restart the relay has no route for these customers until they renew. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#relay-incomplete."
+      - alert: LeaseholdRelayIdShared
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"relay-id-shared\"})"
+        for: 300s
+        annotations:
+          summary: "{{ $labels.subject }}: Two relays ask by one relay-id, as after a configuration was copied. It is a note if some relay asks for every lease."
+          description: "After a restart the relay does not learn its leases, so its customers have no route until they renew. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#relay-id-shared."
+      - alert: LeaseholdRelayCertificate
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"relay-certificate\"})"
+        for: 300s
+        annotations:
+          summary: "{{ $labels.subject }}: The certificate of a relay's last handshake ends within two days, or within 30 days and in the last quarter of its lifetime."
+          description: "When it has ended, the relay is refused. After a restart the relay does not learn its leases, so its customers have no route until they renew. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#relay-certificate."
       - alert: LeaseholdRelayGone
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"relay-gone\"})"
         for: 300s

@@ -443,6 +443,8 @@ type Finding struct {
 	// Set if the configuration silences this finding: the reason that the configuration gives. The severity of a silenced finding is
 	// "note".
 	Silenced      string `protobuf:"bytes,11,opt,name=silenced,proto3" json:"silenced,omitempty"`
+	Customers     uint64 `protobuf:"varint,12,opt,name=customers,proto3" json:"customers,omitempty"` // how many customers may be affected at most; each lease counts as one
+	Size          string `protobuf:"bytes,13,opt,name=size,proto3" json:"size,omitempty"`            // the same as a sentence; empty if it is not known
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -550,6 +552,20 @@ func (x *Finding) GetSinceMs() int64 {
 func (x *Finding) GetSilenced() string {
 	if x != nil {
 		return x.Silenced
+	}
+	return ""
+}
+
+func (x *Finding) GetCustomers() uint64 {
+	if x != nil {
+		return x.Customers
+	}
+	return 0
+}
+
+func (x *Finding) GetSize() string {
+	if x != nil {
+		return x.Size
 	}
 	return ""
 }
@@ -958,7 +974,7 @@ const file_admin_v1_monitor_proto_rawDesc = "" +
 	"\bseverity\x18\x02 \x01(\tR\bseverity\x12\x14\n" +
 	"\x05about\x18\x03 \x01(\tR\x05about\x12\x18\n" +
 	"\asubject\x18\x04 \x01(\tR\asubject\x12\x12\n" +
-	"\x04text\x18\x05 \x01(\tR\x04text\"\x96\x02\n" +
+	"\x04text\x18\x05 \x01(\tR\x04text\"\xc8\x02\n" +
 	"\aFinding\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\bseverity\x18\x02 \x01(\tR\bseverity\x12\x14\n" +
@@ -971,7 +987,9 @@ const file_admin_v1_monitor_proto_rawDesc = "" +
 	"\bcommands\x18\t \x03(\tR\bcommands\x12\x19\n" +
 	"\bsince_ms\x18\n" +
 	" \x01(\x12R\asinceMs\x12\x1a\n" +
-	"\bsilenced\x18\v \x01(\tR\bsilenced\"\x11\n" +
+	"\bsilenced\x18\v \x01(\tR\bsilenced\x12\x1c\n" +
+	"\tcustomers\x18\f \x01(\x04R\tcustomers\x12\x12\n" +
+	"\x04size\x18\r \x01(\tR\x04size\"\x11\n" +
 	"\x0fGetFactsRequest\"\xfc\x04\n" +
 	"\tNodeFacts\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +

@@ -75,7 +75,7 @@ func (x RelayQuery_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RelayQuery_Kind.Descriptor instead.
 func (RelayQuery_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{12, 0}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{13, 0}
 }
 
 type RelayQuery_End int32
@@ -139,7 +139,7 @@ func (x RelayQuery_End) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RelayQuery_End.Descriptor instead.
 func (RelayQuery_End) EnumDescriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{12, 1}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{13, 1}
 }
 
 type RelayProblem_Kind int32
@@ -156,6 +156,12 @@ const (
 	RelayProblem_RELAY_DATA_UNASKED RelayProblem_Kind = 8
 	RelayProblem_STRANGER           RelayProblem_Kind = 9
 	RelayProblem_UNANSWERED         RelayProblem_Kind = 10
+	RelayProblem_HIDDEN             RelayProblem_Kind = 11 // its stanza hides leases of its own
+	RelayProblem_UNASKED            RelayProblem_Kind = 12 // its queries do not select all of its leases
+	RelayProblem_UNSENT             RelayProblem_Kind = 13 // its answer lacked leases that its clients had by then
+	RelayProblem_SHARED             RelayProblem_Kind = 14 // another relay asks by the same relay-id
+	RelayProblem_MOVED              RelayProblem_Kind = 15 // an address outside the policy has asked for its leases since its own last query
+	RelayProblem_CERTIFICATE        RelayProblem_Kind = 16 // its certificate ends soon; since_ms is the end
 )
 
 // Enum value maps for RelayProblem_Kind.
@@ -172,6 +178,12 @@ var (
 		8:  "RELAY_DATA_UNASKED",
 		9:  "STRANGER",
 		10: "UNANSWERED",
+		11: "HIDDEN",
+		12: "UNASKED",
+		13: "UNSENT",
+		14: "SHARED",
+		15: "MOVED",
+		16: "CERTIFICATE",
 	}
 	RelayProblem_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED":   0,
@@ -185,6 +197,12 @@ var (
 		"RELAY_DATA_UNASKED": 8,
 		"STRANGER":           9,
 		"UNANSWERED":         10,
+		"HIDDEN":             11,
+		"UNASKED":            12,
+		"UNSENT":             13,
+		"SHARED":             14,
+		"MOVED":              15,
+		"CERTIFICATE":        16,
 	}
 )
 
@@ -212,13 +230,13 @@ func (x RelayProblem_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RelayProblem_Kind.Descriptor instead.
 func (RelayProblem_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{13, 0}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{14, 0}
 }
 
 type ListRelaysRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`                                      // only the relay with this name, address or relay-id; empty: all
-	Brief         bool                   `protobuf:"varint,2,opt,name=brief,proto3" json:"brief,omitempty"`                                   // shorten the query lists: for each node, kind of query and result, return only the newest query
+	Brief         bool                   `protobuf:"varint,2,opt,name=brief,proto3" json:"brief,omitempty"`                                   // shorten long query lists: for each node, kind of query and result, return only the newest query
 	RecentCounts  bool                   `protobuf:"varint,3,opt,name=recent_counts,json=recentCounts,proto3" json:"recent_counts,omitempty"` // accept cached lease counts up to a minute old, so that the node need not read all leases
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -601,13 +619,16 @@ func (x *ListRequestorsResponse) GetRequestors() []*Requestor {
 
 // Requestor holds the queries that one node has received from one IP address.
 type Requestor struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Address       string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
-	Allowed       bool                   `protobuf:"varint,2,opt,name=allowed,proto3" json:"allowed,omitempty"`        // whether the node's current policy allows the requestor
-	Certificate   string                 `protobuf:"bytes,3,opt,name=certificate,proto3" json:"certificate,omitempty"` // the first name in the requestor's certificate
-	Queries       []*RelayQuery          `protobuf:"bytes,4,rep,name=queries,proto3" json:"queries,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state                protoimpl.MessageState `protogen:"open.v1"`
+	Address              string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
+	Allowed              bool                   `protobuf:"varint,2,opt,name=allowed,proto3" json:"allowed,omitempty"`        // whether the node's current policy allows the requestor
+	Certificate          string                 `protobuf:"bytes,3,opt,name=certificate,proto3" json:"certificate,omitempty"` // the first name in the requestor's certificate
+	Queries              []*RelayQuery          `protobuf:"bytes,4,rep,name=queries,proto3" json:"queries,omitempty"`
+	Whole                bool                   `protobuf:"varint,5,opt,name=whole,proto3" json:"whole,omitempty"`                                                          // whether queries has every link and relay-id that it has asked for since the node started
+	CertificateNotAfter  int64                  `protobuf:"varint,6,opt,name=certificate_not_after,json=certificateNotAfter,proto3" json:"certificate_not_after,omitempty"` // when the certificate of its newest handshake ends, in seconds since 1970; 0: none
+	CertificateNotBefore int64                  `protobuf:"varint,7,opt,name=certificate_not_before,json=certificateNotBefore,proto3" json:"certificate_not_before,omitempty"`
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *Requestor) Reset() {
@@ -668,6 +689,27 @@ func (x *Requestor) GetQueries() []*RelayQuery {
 	return nil
 }
 
+func (x *Requestor) GetWhole() bool {
+	if x != nil {
+		return x.Whole
+	}
+	return false
+}
+
+func (x *Requestor) GetCertificateNotAfter() int64 {
+	if x != nil {
+		return x.CertificateNotAfter
+	}
+	return 0
+}
+
+func (x *Requestor) GetCertificateNotBefore() int64 {
+	if x != nil {
+		return x.CertificateNotBefore
+	}
+	return 0
+}
+
 // RelayReport is a summary of all relays.
 type RelayReport struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -684,6 +726,8 @@ type RelayReport struct {
 	NeverAskedNames  []string `protobuf:"bytes,10,rep,name=never_asked_names,json=neverAskedNames,proto3" json:"never_asked_names,omitempty"`       // names of the first few relays counted in never_asked
 	Troubled         []*Relay `protobuf:"bytes,11,rep,name=troubled,proto3" json:"troubled,omitempty"`                                              // relays that have problems, at most 20 for each kind of problem; their field queries is empty
 	AskedByRelayData bool     `protobuf:"varint,12,opt,name=asked_by_relay_data,json=askedByRelayData,proto3" json:"asked_by_relay_data,omitempty"` // whether any relay queries IPv6 leases by relay-id or by remote-id
+	Answers          []*Relay `protobuf:"bytes,13,rep,name=answers,proto3" json:"answers,omitempty"`                                                // the 20 newest whole answers and subscriptions; each has only name, and one entry in queries
+	UnaskedLeases    uint64   `protobuf:"varint,14,opt,name=unasked_leases,json=unaskedLeases,proto3" json:"unasked_leases,omitempty"`              // leases with a relay-id that belong to no relay of which a query is remembered
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -802,6 +846,20 @@ func (x *RelayReport) GetAskedByRelayData() bool {
 	return false
 }
 
+func (x *RelayReport) GetAnswers() []*Relay {
+	if x != nil {
+		return x.Answers
+	}
+	return nil
+}
+
+func (x *RelayReport) GetUnaskedLeases() uint64 {
+	if x != nil {
+		return x.UnaskedLeases
+	}
+	return 0
+}
+
 // RelayWitness is a node that was asked for its query log.
 type RelayWitness struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -887,6 +945,10 @@ type Relay struct {
 	WithoutRelayData uint64          `protobuf:"varint,10,opt,name=without_relay_data,json=withoutRelayData,proto3" json:"without_relay_data,omitempty"` // number of leases without relay data on the relay's links
 	Queries          []*RelayQuery   `protobuf:"bytes,11,rep,name=queries,proto3" json:"queries,omitempty"`                                              // the newest first, at most 48
 	Problems         []*RelayProblem `protobuf:"bytes,12,rep,name=problems,proto3" json:"problems,omitempty"`
+	Trial            bool            `protobuf:"varint,13,opt,name=trial,proto3" json:"trial,omitempty"`                             // whether only people's trials came from this address, and the policy does not name it: it is no relay
+	LeasesIpv4       uint64          `protobuf:"varint,14,opt,name=leases_ipv4,json=leasesIpv4,proto3" json:"leases_ipv4,omitempty"` // the part of leases that is IPv4
+	Entry            string          `protobuf:"bytes,15,opt,name=entry,proto3" json:"entry,omitempty"`                              // the entry of the policy that gives it its rights: a stanza, or else a relay
+	Answers          []*RelayAnswer  `protobuf:"bytes,16,rep,name=answers,proto3" json:"answers,omitempty"`                          // for each family in which it has asked
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -1005,6 +1067,103 @@ func (x *Relay) GetProblems() []*RelayProblem {
 	return nil
 }
 
+func (x *Relay) GetTrial() bool {
+	if x != nil {
+		return x.Trial
+	}
+	return false
+}
+
+func (x *Relay) GetLeasesIpv4() uint64 {
+	if x != nil {
+		return x.LeasesIpv4
+	}
+	return 0
+}
+
+func (x *Relay) GetEntry() string {
+	if x != nil {
+		return x.Entry
+	}
+	return ""
+}
+
+func (x *Relay) GetAnswers() []*RelayAnswer {
+	if x != nil {
+		return x.Answers
+	}
+	return nil
+}
+
+// RelayAnswer compares what a relay was last sent in one family with what the cluster has for it.
+type RelayAnswer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Query         *RelayQuery            `protobuf:"bytes,1,opt,name=query,proto3" json:"query,omitempty"`                                              // its newest query for a list of leases, or else its newest query of any kind
+	Sent          uint64                 `protobuf:"varint,2,opt,name=sent,proto3" json:"sent,omitempty"`                                               // leases in the answers to that query, and to those that came with it
+	Missing       uint64                 `protobuf:"varint,3,opt,name=missing,proto3" json:"missing,omitempty"`                                         // its leases that it does not get
+	HiddenOptions []uint32               `protobuf:"varint,4,rep,packed,name=hidden_options,json=hiddenOptions,proto3" json:"hidden_options,omitempty"` // options that locate a customer, and that the policy hides from it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RelayAnswer) Reset() {
+	*x = RelayAnswer{}
+	mi := &file_admin_v1_relays_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RelayAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RelayAnswer) ProtoMessage() {}
+
+func (x *RelayAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_v1_relays_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RelayAnswer.ProtoReflect.Descriptor instead.
+func (*RelayAnswer) Descriptor() ([]byte, []int) {
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *RelayAnswer) GetQuery() *RelayQuery {
+	if x != nil {
+		return x.Query
+	}
+	return nil
+}
+
+func (x *RelayAnswer) GetSent() uint64 {
+	if x != nil {
+		return x.Sent
+	}
+	return 0
+}
+
+func (x *RelayAnswer) GetMissing() uint64 {
+	if x != nil {
+		return x.Missing
+	}
+	return 0
+}
+
+func (x *RelayAnswer) GetHiddenOptions() []uint32 {
+	if x != nil {
+		return x.HiddenOptions
+	}
+	return nil
+}
+
 // RelayQuery is a query and its result. Repetitions of a query are merged into one RelayQuery. Then all fields except first_ms and
 // count describe the newest repetition.
 type RelayQuery struct {
@@ -1029,13 +1188,14 @@ type RelayQuery struct {
 	DelayMs       int64          `protobuf:"varint,17,opt,name=delay_ms,json=delayMs,proto3" json:"delay_ms,omitempty"`                     // for a running subscription: how long changes have been waiting to be sent
 	DataMissingMs int64          `protobuf:"varint,18,opt,name=data_missing_ms,json=dataMissingMs,proto3" json:"data_missing_ms,omitempty"` // for a subscription: when the node last sent it the status DataMissing; 0: never
 	Ipv4          bool           `protobuf:"varint,19,opt,name=ipv4,proto3" json:"ipv4,omitempty"`                                          // whether this is a DHCPv4 query
+	Narrowed      bool           `protobuf:"varint,20,opt,name=narrowed,proto3" json:"narrowed,omitempty"`                                  // whether it asks only for a span of time, or by relay-id only for one link
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RelayQuery) Reset() {
 	*x = RelayQuery{}
-	mi := &file_admin_v1_relays_proto_msgTypes[12]
+	mi := &file_admin_v1_relays_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1047,7 +1207,7 @@ func (x *RelayQuery) String() string {
 func (*RelayQuery) ProtoMessage() {}
 
 func (x *RelayQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[12]
+	mi := &file_admin_v1_relays_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1060,7 +1220,7 @@ func (x *RelayQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayQuery.ProtoReflect.Descriptor instead.
 func (*RelayQuery) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{12}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RelayQuery) GetNode() string {
@@ -1196,19 +1356,30 @@ func (x *RelayQuery) GetIpv4() bool {
 	return false
 }
 
+func (x *RelayQuery) GetNarrowed() bool {
+	if x != nil {
+		return x.Narrowed
+	}
+	return false
+}
+
 // RelayProblem is an unresolved problem with a relay's queries.
 type RelayProblem struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Kind          RelayProblem_Kind      `protobuf:"varint,1,opt,name=kind,proto3,enum=leasehold.admin.v1.RelayProblem_Kind" json:"kind,omitempty"`
-	SinceMs       int64                  `protobuf:"varint,2,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
-	Query         *RelayQuery            `protobuf:"bytes,3,opt,name=query,proto3" json:"query,omitempty"` // the query that shows the problem
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Kind    RelayProblem_Kind      `protobuf:"varint,1,opt,name=kind,proto3,enum=leasehold.admin.v1.RelayProblem_Kind" json:"kind,omitempty"`
+	SinceMs int64                  `protobuf:"varint,2,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
+	Query   *RelayQuery            `protobuf:"bytes,3,opt,name=query,proto3" json:"query,omitempty"`    // the query that shows the problem
+	Leases  uint64                 `protobuf:"varint,4,opt,name=leases,proto3" json:"leases,omitempty"` // HIDDEN, UNASKED, UNSENT: how many it lacks
+	// HIDDEN, UNASKED: the first links of these leases. SHARED: the other relays. STRANGER: the relays whose leases it asks for.
+	Names         []string `protobuf:"bytes,5,rep,name=names,proto3" json:"names,omitempty"`
+	OwnLimit      bool     `protobuf:"varint,6,opt,name=own_limit,json=ownLimit,proto3" json:"own_limit,omitempty"` // LIMIT: whether its stanza sets this kind of limit
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RelayProblem) Reset() {
 	*x = RelayProblem{}
-	mi := &file_admin_v1_relays_proto_msgTypes[13]
+	mi := &file_admin_v1_relays_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1220,7 +1391,7 @@ func (x *RelayProblem) String() string {
 func (*RelayProblem) ProtoMessage() {}
 
 func (x *RelayProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[13]
+	mi := &file_admin_v1_relays_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1233,7 +1404,7 @@ func (x *RelayProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayProblem.ProtoReflect.Descriptor instead.
 func (*RelayProblem) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{13}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RelayProblem) GetKind() RelayProblem_Kind {
@@ -1255,6 +1426,27 @@ func (x *RelayProblem) GetQuery() *RelayQuery {
 		return x.Query
 	}
 	return nil
+}
+
+func (x *RelayProblem) GetLeases() uint64 {
+	if x != nil {
+		return x.Leases
+	}
+	return 0
+}
+
+func (x *RelayProblem) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+func (x *RelayProblem) GetOwnLimit() bool {
+	if x != nil {
+		return x.OwnLimit
+	}
+	return false
 }
 
 // LeaseCounts holds statistics from one scan of all leases. The lists in it have a limited length, and may be incomplete.
@@ -1280,7 +1472,7 @@ type LeaseCounts struct {
 
 func (x *LeaseCounts) Reset() {
 	*x = LeaseCounts{}
-	mi := &file_admin_v1_relays_proto_msgTypes[14]
+	mi := &file_admin_v1_relays_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1292,7 +1484,7 @@ func (x *LeaseCounts) String() string {
 func (*LeaseCounts) ProtoMessage() {}
 
 func (x *LeaseCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[14]
+	mi := &file_admin_v1_relays_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1305,7 +1497,7 @@ func (x *LeaseCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseCounts.ProtoReflect.Descriptor instead.
 func (*LeaseCounts) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{14}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *LeaseCounts) GetLeases() uint64 {
@@ -1403,7 +1595,7 @@ type RelayIDCount struct {
 
 func (x *RelayIDCount) Reset() {
 	*x = RelayIDCount{}
-	mi := &file_admin_v1_relays_proto_msgTypes[15]
+	mi := &file_admin_v1_relays_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1415,7 +1607,7 @@ func (x *RelayIDCount) String() string {
 func (*RelayIDCount) ProtoMessage() {}
 
 func (x *RelayIDCount) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[15]
+	mi := &file_admin_v1_relays_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1428,7 +1620,7 @@ func (x *RelayIDCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayIDCount.ProtoReflect.Descriptor instead.
 func (*RelayIDCount) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{15}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RelayIDCount) GetRelayId() []byte {
@@ -1469,7 +1661,7 @@ type LinkCount struct {
 
 func (x *LinkCount) Reset() {
 	*x = LinkCount{}
-	mi := &file_admin_v1_relays_proto_msgTypes[16]
+	mi := &file_admin_v1_relays_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1481,7 +1673,7 @@ func (x *LinkCount) String() string {
 func (*LinkCount) ProtoMessage() {}
 
 func (x *LinkCount) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[16]
+	mi := &file_admin_v1_relays_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1494,7 +1686,7 @@ func (x *LinkCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkCount.ProtoReflect.Descriptor instead.
 func (*LinkCount) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{16}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *LinkCount) GetPrefix() string {
@@ -1571,7 +1763,7 @@ type PoolCount struct {
 
 func (x *PoolCount) Reset() {
 	*x = PoolCount{}
-	mi := &file_admin_v1_relays_proto_msgTypes[17]
+	mi := &file_admin_v1_relays_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1583,7 +1775,7 @@ func (x *PoolCount) String() string {
 func (*PoolCount) ProtoMessage() {}
 
 func (x *PoolCount) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[17]
+	mi := &file_admin_v1_relays_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1596,7 +1788,7 @@ func (x *PoolCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolCount.ProtoReflect.Descriptor instead.
 func (*PoolCount) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{17}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *PoolCount) GetPrefix() string {
@@ -1663,7 +1855,7 @@ type LeaseFall struct {
 
 func (x *LeaseFall) Reset() {
 	*x = LeaseFall{}
-	mi := &file_admin_v1_relays_proto_msgTypes[18]
+	mi := &file_admin_v1_relays_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1675,7 +1867,7 @@ func (x *LeaseFall) String() string {
 func (*LeaseFall) ProtoMessage() {}
 
 func (x *LeaseFall) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[18]
+	mi := &file_admin_v1_relays_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1688,7 +1880,7 @@ func (x *LeaseFall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseFall.ProtoReflect.Descriptor instead.
 func (*LeaseFall) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{18}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *LeaseFall) GetSource() string {
@@ -1753,12 +1945,15 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\bsince_ms\x18\x01 \x01(\x03R\asinceMs\x12=\n" +
 	"\n" +
 	"requestors\x18\x02 \x03(\v2\x1d.leasehold.admin.v1.RequestorR\n" +
-	"requestors\"\x9b\x01\n" +
+	"requestors\"\x9b\x02\n" +
 	"\tRequestor\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x18\n" +
 	"\aallowed\x18\x02 \x01(\bR\aallowed\x12 \n" +
 	"\vcertificate\x18\x03 \x01(\tR\vcertificate\x128\n" +
-	"\aqueries\x18\x04 \x03(\v2\x1e.leasehold.admin.v1.RelayQueryR\aqueries\"\xe6\x03\n" +
+	"\aqueries\x18\x04 \x03(\v2\x1e.leasehold.admin.v1.RelayQueryR\aqueries\x12\x14\n" +
+	"\x05whole\x18\x05 \x01(\bR\x05whole\x122\n" +
+	"\x15certificate_not_after\x18\x06 \x01(\x03R\x13certificateNotAfter\x124\n" +
+	"\x16certificate_not_before\x18\a \x01(\x03R\x14certificateNotBefore\"\xc2\x04\n" +
 	"\vRelayReport\x12\x15\n" +
 	"\x06now_ms\x18\x01 \x01(\x03R\x05nowMs\x12\x19\n" +
 	"\bsince_ms\x18\x02 \x01(\x03R\asinceMs\x126\n" +
@@ -1773,12 +1968,14 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\x11never_asked_names\x18\n" +
 	" \x03(\tR\x0fneverAskedNames\x125\n" +
 	"\btroubled\x18\v \x03(\v2\x19.leasehold.admin.v1.RelayR\btroubled\x12-\n" +
-	"\x13asked_by_relay_data\x18\f \x01(\bR\x10askedByRelayData\"g\n" +
+	"\x13asked_by_relay_data\x18\f \x01(\bR\x10askedByRelayData\x123\n" +
+	"\aanswers\x18\r \x03(\v2\x19.leasehold.admin.v1.RelayR\aanswers\x12%\n" +
+	"\x0eunasked_leases\x18\x0e \x01(\x04R\runaskedLeases\"g\n" +
 	"\fRelayWitness\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\bsince_ms\x18\x02 \x01(\x03R\asinceMs\x12\x14\n" +
 	"\x05error\x18\x03 \x01(\tR\x05error\x12\x12\n" +
-	"\x04runs\x18\x04 \x01(\bR\x04runs\"\xbc\x03\n" +
+	"\x04runs\x18\x04 \x01(\bR\x04runs\"\xc4\x04\n" +
 	"\x05Relay\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\x12\x19\n" +
@@ -1795,7 +1992,17 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\x12without_relay_data\x18\n" +
 	" \x01(\x04R\x10withoutRelayData\x128\n" +
 	"\aqueries\x18\v \x03(\v2\x1e.leasehold.admin.v1.RelayQueryR\aqueries\x12<\n" +
-	"\bproblems\x18\f \x03(\v2 .leasehold.admin.v1.RelayProblemR\bproblems\"\xf0\x05\n" +
+	"\bproblems\x18\f \x03(\v2 .leasehold.admin.v1.RelayProblemR\bproblems\x12\x14\n" +
+	"\x05trial\x18\r \x01(\bR\x05trial\x12\x1f\n" +
+	"\vleases_ipv4\x18\x0e \x01(\x04R\n" +
+	"leasesIpv4\x12\x14\n" +
+	"\x05entry\x18\x0f \x01(\tR\x05entry\x129\n" +
+	"\aanswers\x18\x10 \x03(\v2\x1f.leasehold.admin.v1.RelayAnswerR\aanswers\"\x98\x01\n" +
+	"\vRelayAnswer\x124\n" +
+	"\x05query\x18\x01 \x01(\v2\x1e.leasehold.admin.v1.RelayQueryR\x05query\x12\x12\n" +
+	"\x04sent\x18\x02 \x01(\x04R\x04sent\x12\x18\n" +
+	"\amissing\x18\x03 \x01(\x04R\amissing\x12%\n" +
+	"\x0ehidden_options\x18\x04 \x03(\rR\rhiddenOptions\"\x8c\x06\n" +
 	"\n" +
 	"RelayQuery\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
@@ -1818,7 +2025,8 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\bstranger\x18\x10 \x01(\bR\bstranger\x12\x19\n" +
 	"\bdelay_ms\x18\x11 \x01(\x03R\adelayMs\x12&\n" +
 	"\x0fdata_missing_ms\x18\x12 \x01(\x03R\rdataMissingMs\x12\x12\n" +
-	"\x04ipv4\x18\x13 \x01(\bR\x04ipv4\"Q\n" +
+	"\x04ipv4\x18\x13 \x01(\bR\x04ipv4\x12\x1a\n" +
+	"\bnarrowed\x18\x14 \x01(\bR\bnarrowed\"Q\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\b\n" +
 	"\x04BULK\x10\x01\x12\x10\n" +
@@ -1835,11 +2043,14 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\tHANDSHAKE\x10\x05\x12\v\n" +
 	"\aRUNNING\x10\x06\x12\x0e\n" +
 	"\n" +
-	"UNANSWERED\x10\a\"\xc7\x02\n" +
+	"UNANSWERED\x10\a\"\xdf\x03\n" +
 	"\fRelayProblem\x129\n" +
 	"\x04kind\x18\x01 \x01(\x0e2%.leasehold.admin.v1.RelayProblem.KindR\x04kind\x12\x19\n" +
 	"\bsince_ms\x18\x02 \x01(\x03R\asinceMs\x124\n" +
-	"\x05query\x18\x03 \x01(\v2\x1e.leasehold.admin.v1.RelayQueryR\x05query\"\xaa\x01\n" +
+	"\x05query\x18\x03 \x01(\v2\x1e.leasehold.admin.v1.RelayQueryR\x05query\x12\x16\n" +
+	"\x06leases\x18\x04 \x01(\x04R\x06leases\x12\x14\n" +
+	"\x05names\x18\x05 \x03(\tR\x05names\x12\x1b\n" +
+	"\town_limit\x18\x06 \x01(\bR\bownLimit\"\xf7\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\v\n" +
 	"\aREFUSED\x10\x01\x12\t\n" +
@@ -1854,7 +2065,16 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\bSTRANGER\x10\t\x12\x0e\n" +
 	"\n" +
 	"UNANSWERED\x10\n" +
-	"\"\xd8\x04\n" +
+	"\x12\n" +
+	"\n" +
+	"\x06HIDDEN\x10\v\x12\v\n" +
+	"\aUNASKED\x10\f\x12\n" +
+	"\n" +
+	"\x06UNSENT\x10\r\x12\n" +
+	"\n" +
+	"\x06SHARED\x10\x0e\x12\t\n" +
+	"\x05MOVED\x10\x0f\x12\x0f\n" +
+	"\vCERTIFICATE\x10\x10\"\xd8\x04\n" +
 	"\vLeaseCounts\x12\x16\n" +
 	"\x06leases\x18\x01 \x01(\x04R\x06leases\x12,\n" +
 	"\x12without_relay_data\x18\x02 \x01(\x04R\x10withoutRelayData\x12;\n" +
@@ -1919,7 +2139,7 @@ func file_admin_v1_relays_proto_rawDescGZIP() []byte {
 }
 
 var file_admin_v1_relays_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_admin_v1_relays_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_admin_v1_relays_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_admin_v1_relays_proto_goTypes = []any{
 	(RelayQuery_Kind)(0),           // 0: leasehold.admin.v1.RelayQuery.Kind
 	(RelayQuery_End)(0),            // 1: leasehold.admin.v1.RelayQuery.End
@@ -1936,50 +2156,54 @@ var file_admin_v1_relays_proto_goTypes = []any{
 	(*RelayReport)(nil),            // 12: leasehold.admin.v1.RelayReport
 	(*RelayWitness)(nil),           // 13: leasehold.admin.v1.RelayWitness
 	(*Relay)(nil),                  // 14: leasehold.admin.v1.Relay
-	(*RelayQuery)(nil),             // 15: leasehold.admin.v1.RelayQuery
-	(*RelayProblem)(nil),           // 16: leasehold.admin.v1.RelayProblem
-	(*LeaseCounts)(nil),            // 17: leasehold.admin.v1.LeaseCounts
-	(*RelayIDCount)(nil),           // 18: leasehold.admin.v1.RelayIDCount
-	(*LinkCount)(nil),              // 19: leasehold.admin.v1.LinkCount
-	(*PoolCount)(nil),              // 20: leasehold.admin.v1.PoolCount
-	(*LeaseFall)(nil),              // 21: leasehold.admin.v1.LeaseFall
+	(*RelayAnswer)(nil),            // 15: leasehold.admin.v1.RelayAnswer
+	(*RelayQuery)(nil),             // 16: leasehold.admin.v1.RelayQuery
+	(*RelayProblem)(nil),           // 17: leasehold.admin.v1.RelayProblem
+	(*LeaseCounts)(nil),            // 18: leasehold.admin.v1.LeaseCounts
+	(*RelayIDCount)(nil),           // 19: leasehold.admin.v1.RelayIDCount
+	(*LinkCount)(nil),              // 20: leasehold.admin.v1.LinkCount
+	(*PoolCount)(nil),              // 21: leasehold.admin.v1.PoolCount
+	(*LeaseFall)(nil),              // 22: leasehold.admin.v1.LeaseFall
 }
 var file_admin_v1_relays_proto_depIdxs = []int32{
 	12, // 0: leasehold.admin.v1.ListRelaysResponse.report:type_name -> leasehold.admin.v1.RelayReport
 	14, // 1: leasehold.admin.v1.ListRelaysResponse.relays:type_name -> leasehold.admin.v1.Relay
-	17, // 2: leasehold.admin.v1.CountLeasesResponse.counts:type_name -> leasehold.admin.v1.LeaseCounts
-	19, // 3: leasehold.admin.v1.CountLinksResponse.links:type_name -> leasehold.admin.v1.LinkCount
+	18, // 2: leasehold.admin.v1.CountLeasesResponse.counts:type_name -> leasehold.admin.v1.LeaseCounts
+	20, // 3: leasehold.admin.v1.CountLinksResponse.links:type_name -> leasehold.admin.v1.LinkCount
 	11, // 4: leasehold.admin.v1.ListRequestorsResponse.requestors:type_name -> leasehold.admin.v1.Requestor
-	15, // 5: leasehold.admin.v1.Requestor.queries:type_name -> leasehold.admin.v1.RelayQuery
+	16, // 5: leasehold.admin.v1.Requestor.queries:type_name -> leasehold.admin.v1.RelayQuery
 	13, // 6: leasehold.admin.v1.RelayReport.nodes:type_name -> leasehold.admin.v1.RelayWitness
-	17, // 7: leasehold.admin.v1.RelayReport.counts:type_name -> leasehold.admin.v1.LeaseCounts
+	18, // 7: leasehold.admin.v1.RelayReport.counts:type_name -> leasehold.admin.v1.LeaseCounts
 	14, // 8: leasehold.admin.v1.RelayReport.troubled:type_name -> leasehold.admin.v1.Relay
-	19, // 9: leasehold.admin.v1.Relay.links:type_name -> leasehold.admin.v1.LinkCount
-	15, // 10: leasehold.admin.v1.Relay.queries:type_name -> leasehold.admin.v1.RelayQuery
-	16, // 11: leasehold.admin.v1.Relay.problems:type_name -> leasehold.admin.v1.RelayProblem
-	0,  // 12: leasehold.admin.v1.RelayQuery.kind:type_name -> leasehold.admin.v1.RelayQuery.Kind
-	1,  // 13: leasehold.admin.v1.RelayQuery.end:type_name -> leasehold.admin.v1.RelayQuery.End
-	2,  // 14: leasehold.admin.v1.RelayProblem.kind:type_name -> leasehold.admin.v1.RelayProblem.Kind
-	15, // 15: leasehold.admin.v1.RelayProblem.query:type_name -> leasehold.admin.v1.RelayQuery
-	18, // 16: leasehold.admin.v1.LeaseCounts.relay_ids:type_name -> leasehold.admin.v1.RelayIDCount
-	20, // 17: leasehold.admin.v1.LeaseCounts.pools:type_name -> leasehold.admin.v1.PoolCount
-	21, // 18: leasehold.admin.v1.LeaseCounts.falls:type_name -> leasehold.admin.v1.LeaseFall
-	17, // 19: leasehold.admin.v1.LeaseCounts.ipv4:type_name -> leasehold.admin.v1.LeaseCounts
-	20, // 20: leasehold.admin.v1.LeaseCounts.link_pools:type_name -> leasehold.admin.v1.PoolCount
-	20, // 21: leasehold.admin.v1.LinkCount.pool_use:type_name -> leasehold.admin.v1.PoolCount
-	3,  // 22: leasehold.admin.v1.Relays.ListRelays:input_type -> leasehold.admin.v1.ListRelaysRequest
-	5,  // 23: leasehold.admin.v1.Relays.CountLeases:input_type -> leasehold.admin.v1.CountLeasesRequest
-	7,  // 24: leasehold.admin.v1.Relays.CountLinks:input_type -> leasehold.admin.v1.CountLinksRequest
-	9,  // 25: leasehold.admin.v1.Relays.ListRequestors:input_type -> leasehold.admin.v1.ListRequestorsRequest
-	4,  // 26: leasehold.admin.v1.Relays.ListRelays:output_type -> leasehold.admin.v1.ListRelaysResponse
-	6,  // 27: leasehold.admin.v1.Relays.CountLeases:output_type -> leasehold.admin.v1.CountLeasesResponse
-	8,  // 28: leasehold.admin.v1.Relays.CountLinks:output_type -> leasehold.admin.v1.CountLinksResponse
-	10, // 29: leasehold.admin.v1.Relays.ListRequestors:output_type -> leasehold.admin.v1.ListRequestorsResponse
-	26, // [26:30] is the sub-list for method output_type
-	22, // [22:26] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	14, // 9: leasehold.admin.v1.RelayReport.answers:type_name -> leasehold.admin.v1.Relay
+	20, // 10: leasehold.admin.v1.Relay.links:type_name -> leasehold.admin.v1.LinkCount
+	16, // 11: leasehold.admin.v1.Relay.queries:type_name -> leasehold.admin.v1.RelayQuery
+	17, // 12: leasehold.admin.v1.Relay.problems:type_name -> leasehold.admin.v1.RelayProblem
+	15, // 13: leasehold.admin.v1.Relay.answers:type_name -> leasehold.admin.v1.RelayAnswer
+	16, // 14: leasehold.admin.v1.RelayAnswer.query:type_name -> leasehold.admin.v1.RelayQuery
+	0,  // 15: leasehold.admin.v1.RelayQuery.kind:type_name -> leasehold.admin.v1.RelayQuery.Kind
+	1,  // 16: leasehold.admin.v1.RelayQuery.end:type_name -> leasehold.admin.v1.RelayQuery.End
+	2,  // 17: leasehold.admin.v1.RelayProblem.kind:type_name -> leasehold.admin.v1.RelayProblem.Kind
+	16, // 18: leasehold.admin.v1.RelayProblem.query:type_name -> leasehold.admin.v1.RelayQuery
+	19, // 19: leasehold.admin.v1.LeaseCounts.relay_ids:type_name -> leasehold.admin.v1.RelayIDCount
+	21, // 20: leasehold.admin.v1.LeaseCounts.pools:type_name -> leasehold.admin.v1.PoolCount
+	22, // 21: leasehold.admin.v1.LeaseCounts.falls:type_name -> leasehold.admin.v1.LeaseFall
+	18, // 22: leasehold.admin.v1.LeaseCounts.ipv4:type_name -> leasehold.admin.v1.LeaseCounts
+	21, // 23: leasehold.admin.v1.LeaseCounts.link_pools:type_name -> leasehold.admin.v1.PoolCount
+	21, // 24: leasehold.admin.v1.LinkCount.pool_use:type_name -> leasehold.admin.v1.PoolCount
+	3,  // 25: leasehold.admin.v1.Relays.ListRelays:input_type -> leasehold.admin.v1.ListRelaysRequest
+	5,  // 26: leasehold.admin.v1.Relays.CountLeases:input_type -> leasehold.admin.v1.CountLeasesRequest
+	7,  // 27: leasehold.admin.v1.Relays.CountLinks:input_type -> leasehold.admin.v1.CountLinksRequest
+	9,  // 28: leasehold.admin.v1.Relays.ListRequestors:input_type -> leasehold.admin.v1.ListRequestorsRequest
+	4,  // 29: leasehold.admin.v1.Relays.ListRelays:output_type -> leasehold.admin.v1.ListRelaysResponse
+	6,  // 30: leasehold.admin.v1.Relays.CountLeases:output_type -> leasehold.admin.v1.CountLeasesResponse
+	8,  // 31: leasehold.admin.v1.Relays.CountLinks:output_type -> leasehold.admin.v1.CountLinksResponse
+	10, // 32: leasehold.admin.v1.Relays.ListRequestors:output_type -> leasehold.admin.v1.ListRequestorsResponse
+	29, // [29:33] is the sub-list for method output_type
+	25, // [25:29] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_admin_v1_relays_proto_init() }
@@ -1993,7 +2217,7 @@ func file_admin_v1_relays_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_v1_relays_proto_rawDesc), len(file_admin_v1_relays_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   19,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -21,13 +21,17 @@ type Object struct {
 	Commands []string `json:"commands,omitempty"`
 	SinceMS  int64    `json:"since_ms,omitempty"`
 	Silenced string   `json:"silenced,omitempty"`
+
+	Customers uint64 `json:"customers"` // how many may be affected at most
+	Size      string `json:"size,omitempty"`
 }
 
 // Objects returns findings for --json.
 func Objects(findings []*Finding) []Object {
 	out := make([]Object, len(findings))
 	for i, f := range findings {
-		out[i] = Object{f.GetId(), f.GetSeverity(), f.GetAbout(), f.GetSubject(), f.GetTitle(), f.GetEffect(), f.GetEvidence(), f.GetCure(), f.GetCommands(), f.GetSinceMs(), f.GetSilenced()}
+		out[i] = Object{f.GetId(), f.GetSeverity(), f.GetAbout(), f.GetSubject(), f.GetTitle(), f.GetEffect(), f.GetEvidence(), f.GetCure(), f.GetCommands(), f.GetSinceMs(), f.GetSilenced(),
+			f.GetCustomers(), f.GetSize()}
 	}
 	return out
 }
@@ -46,7 +50,7 @@ func Print(w io.Writer, findings []*Finding) {
 			continue
 		}
 		cli.Fprintf(w, "\n%s: %s [%s]\n", strings.ToUpper(f.GetSeverity()), f.GetTitle(), f.GetId())
-		for _, part := range [][2]string{{"seen", f.GetEvidence()}, {"effect", f.GetEffect()}, {"do", f.GetCure()}, {"silent", f.GetSilenced()}} {
+		for _, part := range [][2]string{{"seen", f.GetEvidence()}, {"effect", strings.TrimSpace(f.GetSize() + " " + f.GetEffect())}, {"do", f.GetCure()}, {"silent", f.GetSilenced()}} {
 			for line := range strings.Lines(part[1]) {
 				cli.Fprintf(w, "  %-7s %s\n", part[0], strings.TrimSuffix(line, "\n"))
 				part[0] = ""

@@ -51,6 +51,21 @@ func relayRules() []Rule {
 		Effect: noRoutes,
 		Cure:   "Make the relay ask by the relay-id or link-address that it puts into its clients' messages, and let the DHCP server store relay data.",
 	}, {
+		ID: RelayIncomplete, About: Relay, Severity: Warning, Alert: 5 * time.Minute, Find: relayIncomplete,
+		Means:  "The cluster has leases of a relay that it does not get: its stanza hides them, its queries do not select them, or its answer lacked them.",
+		Effect: "After a restart the relay has no route for these customers until they renew.",
+		Cure:   "Correct its stanza or its queries, and make it ask again.",
+	}, {
+		ID: RelayIDShared, About: Relay, Severity: Warning, Alert: 5 * time.Minute, Find: byRelay(adminv1.RelayProblem_SHARED, 0, "%s asks by another relay's relay-id"),
+		Means: "Two relays ask by one relay-id, as after a configuration was copied. It is a note if some relay asks for every lease.", Effect: noRoutes,
+		Cure: "Give each relay its own relay-id. If the addresses are those of one relay or pair, name them together:", Commands: []string{"leasehold relays add NAME ADDRESS ADDRESS"},
+	}, {
+		ID: RelayCertificate, About: Relay, Severity: Warning, Alert: 5 * time.Minute, HiddenBy: []string{RelayRefused},
+		Find:   byRelay(adminv1.RelayProblem_CERTIFICATE, 0, "%s needs a new certificate"),
+		Means:  "The certificate of a relay's last handshake ends within two days, or within 30 days and in the last quarter of its lifetime.",
+		Effect: "When it has ended, the relay is refused. " + noRoutes,
+		Cure:   "Give the relay a new certificate (docs/tls.md). The finding ends when it connects with that.",
+	}, {
 		ID: RelayGone, About: Relay, Severity: Warning, Alert: 5 * time.Minute, HiddenBy: []string{NoQuorum, RelayLimit, RelayRefused},
 		Find:  byRelay(adminv1.RelayProblem_GONE, resubscribeGrace, "%s is no longer subscribed"),
 		Means: "A relay's subscription ended 30 s ago or more, and it has none at any node.", Effect: "The relay does not learn of changes.",
@@ -61,12 +76,12 @@ func relayRules() []Rule {
 		Cure: "Look at the relay's load and at the network. After DataMissing it must ask for all of its leases; a longer active.catch_up makes that rarer.",
 	}, {
 		ID: RelayUnknown, About: Cluster, Severity: Note, Find: relayUnknown,
-		Means: "An address that the policy does not allow has asked. Anybody can send a packet, so this is never more than a note.", Effect: "If it is a relay of yours: " + noRoutes,
+		Means: "An address that the policy does not allow has asked. Anybody can send a packet, so this is never more than a note.", Effect: "If it is a relay of yours, its customers have no route after its restart.",
 		Cure: "If the address is yours, add it:",
 	}, {
 		ID: RelayNeverAsked, About: Cluster, Severity: Note, Find: relayNeverAsked,
-		Means:  "No node remembers a query of a relay in the policy. Many relays ask only when they start, and nodes forget at a restart.",
-		Effect: "If it has tried: " + noRoutes, Cure: NeverAsked, Commands: []string{"leasehold relays"},
+		Means:  "No node remembers a query of a relay in the policy, or of one that leases came through. Many relays ask only when they start, and nodes forget at a restart.",
+		Effect: "None, unless the relay has tried to ask: then its customers may have no route.", Cure: NeverAsked, Commands: []string{"leasehold relays"},
 	}, {
 		ID: RelayDataUnasked, About: Cluster, Severity: Note, Find: relayDataUnasked,
 		Means:  "A relay's bulk query did not ask for relay data (option 47), so its answer had none.",
@@ -87,13 +102,8 @@ func byRelay(kind adminv1.RelayProblem_Kind, grace time.Duration, title string) 
 			if p == nil || grace > 0 && milliseconds(report.GetNowMs()-p.GetSinceMs()) < grace {
 				continue
 			}
-			f := &Finding{Subject: r.GetName(), Title: fmt.Sprintf(title, r.GetName()), Evidence: Evidence(report, r, p)}
-			if unproven(report, r, p) {
-				f.Severity = Note
-			}
-			if p.GetQuery().GetIpv4() {
-				f.Effect = blocked
-			}
+			f := explain(report, r, p)
+			f.Title = fmt.Sprintf(title, r.GetName())
 			out = append(out, f)
 		}
 		return out
@@ -106,6 +116,12 @@ func unproven(report *adminv1.RelayReport, r *adminv1.Relay, p *adminv1.RelayPro
 	movesOn := p.GetKind() == adminv1.RelayProblem_CUT_OFF || p.GetKind() == adminv1.RelayProblem_GONE || p.GetKind() == adminv1.RelayProblem_LIMIT
 	switch q := p.GetQuery(); {
 	case movesOn && slices.ContainsFunc(report.GetNodes(), (*adminv1.RelayWitness).GetRuns): // that node may have answered it, as during an upgrade
+		return true
+	case p.GetKind() == adminv1.RelayProblem_HIDDEN, p.GetKind() == adminv1.RelayProblem_CERTIFICATE:
+		return false
+	case p.GetKind() == adminv1.RelayProblem_SHARED:
+		return report.GetUnaskedLeases() == 0
+	case q.GetStranger() && r.GetLeases() == 0: // anybody can show a certificate with the relay's name
 		return true
 	case q.GetKind() == adminv1.RelayQuery_UDP: // anybody can send a datagram with the relay's address
 		return true
@@ -126,26 +142,6 @@ func ProblemOf(r *adminv1.Relay, kinds ...adminv1.RelayProblem_Kind) *adminv1.Re
 		}
 	}
 	return nil
-}
-
-// Evidence says what shows a relay's problem.
-func Evidence(report *adminv1.RelayReport, r *adminv1.Relay, p *adminv1.RelayProblem) string {
-	q := p.GetQuery()
-	text := fmt.Sprintf("%s from %s at %s, %s ago: %s", Asked(q), q.GetFrom(), q.GetNode(), Span(max(milliseconds(report.GetNowMs()-q.GetLastMs()), 0)), Got(q))
-	if q.GetReason() != "" {
-		text += " (" + q.GetReason() + ")"
-	}
-	switch kind := p.GetKind(); {
-	case kind == adminv1.RelayProblem_DATA_MISSING:
-		text += fmt.Sprintf("\nit got DataMissing %s ago, and has sent no bulk query since", Span(milliseconds(report.GetNowMs()-p.GetSinceMs())))
-	case kind == adminv1.RelayProblem_EMPTY && q.GetIpv4():
-		text += "\n" + noSuchRelayID4(countsFor(report, q))
-	case kind == adminv1.RelayProblem_EMPTY && q.GetType() == "relay-id":
-		text += "\n" + NoSuchRelayID(report.GetCounts())
-	case kind == adminv1.RelayProblem_STRANGER && r.GetLeases() > 0:
-		text += "\nit seems to be the relay of " + leases(r.GetLeases())
-	}
-	return text
 }
 
 // Asked says what a query asked for.
@@ -198,6 +194,11 @@ func nobodyAllowed(o *adminv1.Overview) []*Finding {
 	return nil
 }
 
+func relayIncomplete(o *adminv1.Overview) []*Finding {
+	return slices.Concat(byRelay(adminv1.RelayProblem_HIDDEN, 0, "The policy hides leases of %s from it")(o),
+		byRelay(adminv1.RelayProblem_UNASKED, 0, "%s does not ask for all of its leases")(o), byRelay(adminv1.RelayProblem_UNSENT, 0, "%s did not get all of its leases")(o))
+}
+
 func relayBehind(o *adminv1.Overview) []*Finding {
 	return append(byRelay(adminv1.RelayProblem_BEHIND, maxDelay, "%s is behind")(o), byRelay(adminv1.RelayProblem_DATA_MISSING, maxDelay, "%s has missed changes")(o)...)
 }
@@ -218,6 +219,10 @@ func relayUnknown(o *adminv1.Overview) []*Finding {
 	var seen []string
 	for _, r := range strangers[:min(len(strangers), maxNamed)] {
 		p := ProblemOf(r, adminv1.RelayProblem_STRANGER)
+		f.Customers += r.GetLeases()
+		if len(strangers) == 1 && len(p.GetNames()) > 0 {
+			f.Title += "; it may be " + p.GetNames()[0]
+		}
 		seen, f.Commands = append(seen, Evidence(o.GetRelays(), r, p)), append(f.Commands, AddRelay(p.GetQuery().GetFrom()))
 	}
 	f.Evidence = strings.Join(seen, "\n")
@@ -236,24 +241,29 @@ func AddRelay(address string) string {
 
 func relayNeverAsked(o *adminv1.Overview) []*Finding {
 	r := o.GetRelays()
+	who := some(r.GetNeverAskedNames(), int(r.GetNeverAsked()))
 	if r.GetNeverAsked() == 0 {
-		return nil
+		if r.GetUnaskedLeases() == 0 || r.GetRelays() == 0 {
+			return nil
+		}
+		who = "the relays of " + leases(r.GetUnaskedLeases())
 	}
-	return []*Finding{{Title: "No query has arrived from " + some(r.GetNeverAskedNames(), int(r.GetNeverAsked())),
+	return []*Finding{{Title: "No query has arrived from " + who, Customers: r.GetUnaskedLeases(),
 		Evidence: "the nodes remember all queries of the last " + Span(milliseconds(r.GetNowMs()-r.GetSinceMs()))}}
 }
 
 func relayDataUnasked(o *adminv1.Overview) []*Finding {
 	var names []string
+	var customers uint64
 	for _, r := range o.GetRelays().GetTroubled() {
 		if ProblemOf(r, adminv1.RelayProblem_RELAY_DATA_UNASKED) != nil {
-			names = append(names, r.GetName())
+			names, customers = append(names, r.GetName()), customers+r.GetLeases()
 		}
 	}
 	if len(names) == 0 {
 		return nil
 	}
-	return []*Finding{{Title: "Answers have no relay data for " + some(names, len(names)), Evidence: "the queries did not ask for option 47, or the policy hides it"}}
+	return []*Finding{{Title: "Answers have no relay data for " + some(names, len(names)), Customers: customers, Evidence: "the queries did not ask for option 47, or the policy hides it"}}
 }
 
 // some lists the first of n names.

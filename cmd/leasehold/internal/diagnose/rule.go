@@ -64,6 +64,7 @@ func Find(o *adminv1.Overview) []*Finding {
 		byRule[i] = r.Find(o)
 		for _, f := range byRule[i] {
 			r.complete(f)
+			addSize(o, f)
 			found[key{f.GetId(), f.GetSubject()}] = true
 		}
 	}
@@ -97,9 +98,11 @@ func (r *Rule) complete(f *Finding) {
 	}
 }
 
-// Sort puts the worst findings first, and else keeps their order.
+// Sort puts the worst findings first, and of equally bad ones those with most customers. Else it keeps their order.
 func Sort(findings []*Finding) {
-	slices.SortStableFunc(findings, func(a, b *Finding) int { return Rank(b.GetSeverity()) - Rank(a.GetSeverity()) })
+	slices.SortStableFunc(findings, func(a, b *Finding) int {
+		return cmp.Or(Rank(b.GetSeverity())-Rank(a.GetSeverity()), cmp.Compare(b.GetCustomers(), a.GetCustomers()))
+	})
 }
 
 // Rank orders severities: 3 is critical, 2 a warning, 1 a note, and 0 anything else.

@@ -41,7 +41,7 @@ func leasesOverdue(o *adminv1.Overview) (out []*Finding) {
 			continue
 		}
 		until := time.UnixMilli(s.GetOverdueUntilMs()).UTC().Format(time.RFC3339)
-		out = append(out, &Finding{Subject: s.GetName(), Effect: effectOf(s), Evidence: s.GetIncomplete(),
+		out = append(out, &Finding{Subject: s.GetName(), Effect: effectOf(s), Evidence: s.GetIncomplete(), Customers: s.GetOverdue(),
 			Title: fmt.Sprintf("%s has %s, kept at least until %s", s.GetName(), binding.FormatCount(s.GetOverdue(), "overdue lease", "overdue leases"), until)})
 	}
 	return out
@@ -91,7 +91,7 @@ func sourceRules() []Rule {
 		Effect: missed4,
 		Cure:   "What was seen names the reason and its cure. If an agent is connected and does not look, `leasehold sources` shows its trouble.",
 	}, {
-		ID: "leases-overdue", About: Source, Severity: Warning, Alert: 2 * time.Minute, Find: leasesOverdue, HiddenBy: []string{NoQuorum},
+		ID: LeasesOverdue, About: Source, Severity: Warning, Alert: 2 * time.Minute, Find: leasesOverdue, HiddenBy: []string{NoQuorum},
 		Means:  "Leases have run out, and the cluster keeps them because no agent has shown that they were not renewed.",
 		Effect: "Routers keep their routes until the grace time ends, and then remove them. A prefix that another customer has got meanwhile keeps its old route.",
 		Cure:   "If the source's agent is away, start it. If that takes longer, lengthen the time with `leasehold sources grace`. On the agent's machine:", Commands: atAgent,
@@ -127,12 +127,12 @@ func sourceRules() []Rule {
 		Effect: "Queries by relay-id and remote-id find none of its leases, and relays do not learn a client's port.",
 		Cure:   `Set "store-extended-info": true in Kea's "Dhcp6" or "Dhcp4", and reload Kea. Each lease gets its relay data when the client renews.`,
 	}, {
-		ID: "source-lost-leases", About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: problem("The DHCP server of %s may have lost leases", ingest.LostLeases),
+		ID: SourceLostLeases, About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: problem("The DHCP server of %s may have lost leases", ingest.LostLeases),
 		Means:  "A DHCP server no longer lists leases that it had, and did not report their end.",
 		Effect: "The cluster keeps them, so relays are served. But the server may give the same prefixes to other clients.",
 		Cure:   "Restore the server's lease database. If the leases have really ended, run `leasehold sources forget SOURCE --missing`.",
 	}, {
-		ID: "sources-disagree", About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: sourcesDisagree,
+		ID: SourcesDisagree, About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: sourcesDisagree,
 		Means:  "Two sources gave one address to different clients, two servers or agents share a name by mistake, or both servers of a pair serve alone.",
 		Effect: "A prefix may be routed to the wrong customer.",
 		Cure:   "See What TROUBLE says and Sources that disagree in docs/operations.md.", Commands: []string{"leasehold sources", "leasehold bindings --conflicts"},
@@ -240,7 +240,7 @@ func sourcesDisagree(o *adminv1.Overview) []*Finding {
 		conflicts = max(conflicts, n.GetConflicts())
 	}
 	if conflicts > 0 {
-		out = append(out, &Finding{About: Cluster, Subject: "conflicts", Title: "Two sources give the same addresses to different clients", Evidence: fmt.Sprintf("%d leases in 15 minutes", conflicts)})
+		out = append(out, &Finding{About: Cluster, Subject: "conflicts", Customers: conflicts, Title: "Two sources give the same addresses to different clients", Evidence: fmt.Sprintf("%d leases in 15 minutes", conflicts)})
 	}
 	return out
 }

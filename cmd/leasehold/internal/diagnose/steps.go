@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/leasehold/leasehold/internal/shell"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
@@ -41,11 +42,18 @@ type Step struct {
 // findings.
 func Steps(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Finding) []Step {
 	steps := []Step{leasesStep(report, r, findings), relayDataStep(report, r, findings), reachesStep(report, r), allowedStep(report, r), answerStep(report, r, findings)}
-	for i, name := range [][2]string{
-		{StepLeases, "Its leases are here"}, {StepRelayData, "Relay data is stored"}, {StepReaches, "It reaches a node"},
-		{StepAllowed, "It may ask"}, {StepAnswer, "It gets a whole answer"},
+	broken := false
+	for i, name := range [][3]string{
+		{StepLeases, "Its leases are here", "It may lack leases"}, {StepRelayData, "Relay data is stored", "Relay data is missing"},
+		{StepReaches, "It reaches a node", "It may have a new address"}, {StepAllowed, "It may ask", "It may not ask"},
+		{StepAnswer, "It gets a whole answer", "It gets no whole answer"},
 	} {
-		steps[i].ID, steps[i].Title = name[0], name[1]
+		s := &steps[i]
+		if s.ID, s.Title = name[0], name[1]; s.State == Failed {
+			s.Title, broken = name[2], true
+		} else if broken {
+			s.State = Unknown
+		}
 	}
 	return steps
 }
@@ -56,16 +64,28 @@ func failed(id, evidence string) Step {
 	return Step{State: Failed, Evidence: evidence, Finding: id, Cure: f.GetCure(), Commands: f.GetCommands()}
 }
 
+// failedAt returns the step that fails by a problem of the relay.
+func failedAt(report *adminv1.RelayReport, r *adminv1.Relay, p *adminv1.RelayProblem) Step {
+	f := New(RuleOf(p.GetKind()), explain(report, r, p))
+	step := Step{State: Failed, Evidence: f.GetEvidence(), Short: Got(p.GetQuery()), Finding: f.GetId(), Cure: f.GetCure(), Commands: f.GetCommands()}
+	if p.GetLeases() > 0 {
+		step.Short = "it lacks " + leases(p.GetLeases())
+	} else if p.GetKind() == adminv1.RelayProblem_SHARED {
+		step.Short = "another relay has the same relay-id"
+	}
+	return step
+}
+
 // failedBy returns the step that fails by the first finding with one of the ids that can concern the relay.
 func failedBy(r *adminv1.Relay, findings []*Finding, ids ...string) (Step, bool) {
 	for _, f := range findings {
-		concerns := f.GetAbout() == Cluster || f.GetAbout() == Relay && f.GetSubject() == r.GetName() ||
+		concerns := f.GetAbout() == Cluster || f.GetAbout() == Node && f.GetSeverity() == Critical || f.GetAbout() == Relay && f.GetSubject() == r.GetName() ||
 			f.GetAbout() == Source && (len(r.GetSources()) == 0 || slices.Contains(r.GetSources(), f.GetSubject()))
 		if f.GetId() == SourceInDoubt {
 			concerns = concerns && f.GetSeverity() != Note && slices.ContainsFunc(r.GetQueries(), (*adminv1.RelayQuery).GetIpv4)
 		}
 		if concerns && slices.Contains(ids, f.GetId()) {
-			return Step{State: Failed, Evidence: f.GetTitle() + ": " + f.GetEvidence(), Finding: f.GetId(), Cure: f.GetCure(), Commands: f.GetCommands()}, true
+			return Step{State: Failed, Evidence: f.GetTitle() + ": " + f.GetEvidence(), Short: f.GetTitle(), Finding: f.GetId(), Cure: f.GetCure(), Commands: f.GetCommands()}, true
 		}
 	}
 	return Step{}, false
@@ -77,8 +97,13 @@ func ConcernsRelays(f *Finding) bool {
 }
 
 func leasesStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Finding) Step {
-	if step, ok := failedBy(r, findings, SourceUnfed, SourceUnreadable, SourceInDoubt, SourceSilent, SourceLagging, LeasesFalling); ok {
+	if step, ok := failedBy(r, findings, SourceUnfed, SourceUnreadable, SourceInDoubt, SourceSilent, SourceLagging, LeasesFalling, LeasesOverdue, SourceLostLeases, SourcesDisagree); ok {
 		return step
+	}
+	for _, l := range r.GetLinks() {
+		if l.GetPoolUsed() >= 1 {
+			return failed("pool-full", "the pools of its link "+l.GetPrefix()+" are full, so new customers get no lease")
+		}
 	}
 	counts, none := report.GetCounts(), "the cluster has no leases"
 	all := counts.GetIpv4().GetLeases()
@@ -99,6 +124,9 @@ func leasesStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Findi
 		return Step{State: Unknown, Evidence: "the cluster has " + leases(all) + ", but none with this relay's relay-id or address"}
 	}
 	text := fmt.Sprintf("%s, by its %s", leases(r.GetLeases()), r.GetMatchedBy())
+	if r.GetLeasesIpv4() > 0 {
+		text = RelayLeases(r) + ", by its " + r.GetMatchedBy()
+	}
 	if len(r.GetSources()) > 0 {
 		text += ", from " + some(r.GetSources(), len(r.GetSources()))
 	}
@@ -130,22 +158,23 @@ func relayDataStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Fi
 }
 
 func reachesStep(report *adminv1.RelayReport, r *adminv1.Relay) Step {
-	if len(r.GetQueries()) > 0 {
-		var nodes []string
-		for _, q := range r.GetQueries() {
-			nodes = append(nodes, q.GetNode())
-		}
-		slices.Sort(nodes)
-		return Step{State: Passed, Evidence: fmt.Sprintf("%s; last %s ago", strings.Join(slices.Compact(nodes), ", "), Span(max(milliseconds(report.GetNowMs()-r.GetQueries()[0].GetLastMs()), 0)))}
-	}
+	moved := ProblemOf(r, adminv1.RelayProblem_MOVED)
 	for _, other := range report.GetTroubled() {
-		if p := ProblemOf(other, adminv1.RelayProblem_STRANGER); p != nil && len(r.GetRelayId()) > 0 && slices.Equal(other.GetRelayId(), r.GetRelayId()) {
-			return Step{State: Failed, Finding: RelayUnknown, Evidence: "no query from its addresses, but another address asks by its relay-id: " + Evidence(report, other, p),
-				Cure: "That proves nothing. If the address is this relay's, add it:", Commands: []string{shell.Command("leasehold relays add %s %s", r.GetName(), p.GetQuery().GetFrom())}}
+		if p := ProblemOf(other, adminv1.RelayProblem_STRANGER); len(r.GetQueries()) == 0 && slices.Contains(p.GetNames(), r.GetName()) {
+			moved = p
 		}
 	}
-	return Step{State: Failed, Finding: RelayNeverAsked, Cure: NeverAsked,
-		Evidence: fmt.Sprintf("no query has arrived from %s in the %s that the nodes remember", some(r.GetAddresses(), len(r.GetAddresses())), Span(milliseconds(report.GetNowMs()-report.GetSinceMs())))}
+	if q := moved.GetQuery(); q != nil {
+		return Step{State: Failed, Finding: RelayUnknown, Short: q.GetFrom() + " asks for its leases, and is refused",
+			Evidence: "The newest query for its leases came from another address.\n" + queryInWords(report, q) + "\n" + resultInWords(q),
+			Cure:     "That is no proof. If the address is this relay's, add it:", Commands: []string{shell.Command("leasehold relays add %s %s", r.GetName(), q.GetFrom())}}
+	}
+	if len(r.GetQueries()) == 0 {
+		return Step{State: Unknown, Finding: RelayNeverAsked, Cure: NeverAsked,
+			Evidence: "no query has arrived from it since the nodes started, at " + time.UnixMilli(report.GetSinceMs()).UTC().Format("2006-01-02 15:04 MST")}
+	}
+	q := r.GetQueries()[0]
+	return Step{State: Passed, Evidence: fmt.Sprintf("%s, %s ago", q.GetNode(), Span(max(milliseconds(report.GetNowMs()-q.GetLastMs()), 0)))}
 }
 
 // RuleOf returns the id of the rule about a kind of problem.
@@ -163,7 +192,13 @@ func RuleOf(kind adminv1.RelayProblem_Kind) string {
 		return RelayEmpty
 	case adminv1.RelayProblem_GONE:
 		return RelayGone
-	case adminv1.RelayProblem_STRANGER:
+	case adminv1.RelayProblem_HIDDEN, adminv1.RelayProblem_UNASKED, adminv1.RelayProblem_UNSENT:
+		return RelayIncomplete
+	case adminv1.RelayProblem_SHARED:
+		return RelayIDShared
+	case adminv1.RelayProblem_CERTIFICATE:
+		return RelayCertificate
+	case adminv1.RelayProblem_STRANGER, adminv1.RelayProblem_MOVED:
 		return RelayUnknown
 	case adminv1.RelayProblem_BEHIND, adminv1.RelayProblem_DATA_MISSING:
 		return RelayBehind
@@ -176,36 +211,22 @@ func RuleOf(kind adminv1.RelayProblem_Kind) string {
 func allowedStep(report *adminv1.RelayReport, r *adminv1.Relay) Step {
 	if r.GetStranger() && len(r.GetQueries()) > 0 {
 		q := r.GetQueries()[0]
-		step := failed(RelayUnknown, "it is not in the policy: "+Evidence(report, r, &adminv1.RelayProblem{Query: q}))
-		step.Commands = []string{AddRelay(q.GetFrom())}
+		step := failed(RelayUnknown, "It is not in the policy.\n"+Evidence(report, r, &adminv1.RelayProblem{Query: q}))
+		step.Short, step.Commands = "it is not in the policy", []string{AddRelay(q.GetFrom())}
 		return step
 	}
 	if p := ProblemOf(r, adminv1.RelayProblem_REFUSED, adminv1.RelayProblem_LIMIT); p != nil {
-		return failed(RuleOf(p.GetKind()), Evidence(report, r, p))
+		return failedAt(report, r, p)
 	}
-	return Step{State: Passed, Evidence: "the policy allows it"}
+	if p := ProblemOf(r, adminv1.RelayProblem_CERTIFICATE); p != nil {
+		return Step{State: Unknown, Evidence: Evidence(report, r, p)}
+	}
+	if !slices.ContainsFunc(r.GetAnswers(), func(a *adminv1.RelayAnswer) bool { return admitted(a.GetQuery()) }) {
+		return Step{State: Unknown, Evidence: "the policy allows its address"}
+	}
+	return Step{State: Passed, Evidence: "its last query was accepted"}
 }
 
-func answerStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Finding) Step {
-	if step, ok := failedBy(r, findings, NoQuorum); ok {
-		return step
-	}
-	if p := ProblemOf(r, adminv1.RelayProblem_CUT_OFF, adminv1.RelayProblem_UNANSWERED, adminv1.RelayProblem_EMPTY,
-		adminv1.RelayProblem_GONE, adminv1.RelayProblem_DATA_MISSING, adminv1.RelayProblem_BEHIND); p != nil {
-		return failed(RuleOf(p.GetKind()), Evidence(report, r, p))
-	}
-	answers := slices.DeleteFunc(slices.Clone(r.GetQueries()), func(q *adminv1.RelayQuery) bool {
-		return q.GetEnd() != adminv1.RelayQuery_COMPLETE && q.GetEnd() != adminv1.RelayQuery_RUNNING
-	})
-	if len(answers) == 0 {
-		return Step{State: Unknown, Evidence: "no node remembers one"}
-	}
-	listing := slices.IndexFunc(answers, func(q *adminv1.RelayQuery) bool { return q.GetType() == "relay-id" || q.GetType() == "link-address" })
-	q := answers[max(listing, 0)]
-	step := Step{State: Passed, Evidence: Evidence(report, r, &adminv1.RelayProblem{Query: q}), Short: Got(q)}
-	if q.GetType() == "relay-id" && q.GetEnd() == adminv1.RelayQuery_COMPLETE && q.GetLeases() == 0 && r.GetLeases() > 0 {
-		const why = "\nits leases came later, or its stanza is restricted and hides them"
-		step.State, step.Evidence, step.Short = Unknown, step.Evidence+why, step.Short+why
-	}
-	return step
+func admitted(q *adminv1.RelayQuery) bool {
+	return arrived(q) || q.GetEnd() == adminv1.RelayQuery_CUT_OFF || q.GetEnd() == adminv1.RelayQuery_UNANSWERED
 }

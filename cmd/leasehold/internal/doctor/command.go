@@ -150,6 +150,8 @@ func (e *examination) print(w io.Writer, asJSON bool) error {
 	verdict := "Nothing is wrong."
 	if count[diagnose.Critical]+count[diagnose.Warning] > 0 {
 		verdict = fmt.Sprintf("%d critical, %s.", count[diagnose.Critical], binding.FormatCount(count[diagnose.Warning], "warning", "warnings"))
+	} else if slices.ContainsFunc(e.findings, diagnose.MayConcernCustomers) {
+		verdict = "No fault is proven, but read the notes: they may concern customers."
 	}
 	if len(e.checked) > 0 {
 		verdict += " Checked: " + strings.Join(e.checked, ", ") + "."

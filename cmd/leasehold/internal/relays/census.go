@@ -56,6 +56,8 @@ type census struct {
 	byAddress              []seenAt         // sorted by address
 	falls                  []fall
 
+	pathIndex pathIndex
+
 	ipv4 *census // in the census of IPv6: that of the same view
 }
 

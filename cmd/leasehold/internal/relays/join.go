@@ -23,6 +23,11 @@ type relay struct {
 	*adminv1.Relay
 	prefixes []netip.Prefix
 	links    []binding.LinkID // of its leases
+
+	group     *config.Relay      // the entry of the policy that allows its address among others; may be nil
+	certified *adminv1.Requestor // the record with its newest certificate; may be nil
+	forgotten bool               // whether nodes have dropped some of its queries
+	families  [2]family          // DHCPv6, DHCPv4
 }
 
 // joined is the policy, the nodes' memory and the counts together.
@@ -34,10 +39,13 @@ type joined struct {
 	seen   []*relay                 // that have asked, by name
 	known  map[*config.Relay]*relay // of these, those in the policy
 	owners map[string]string        // names by relay-id
+	groups map[*config.Relay]bool   // groups from which a relay has asked
+	askers map[selector][]*relay    // who asks for what, by the newest queries
 }
 
 func join(r *roster, m memory, c *census, now time.Time) *joined {
-	j := &joined{roster: r, memory: m, census: c, now: now, known: map[*config.Relay]*relay{}, owners: maps.Clone(r.owners)}
+	j := &joined{roster: r, memory: m, census: c, now: now, known: map[*config.Relay]*relay{}, owners: maps.Clone(r.owners),
+		groups: map[*config.Relay]bool{}, askers: map[selector][]*relay{}}
 	others := map[netip.Addr]*relay{}
 	for _, requestor := range m.requestors {
 		a, err := netip.ParseAddr(requestor.GetAddress())
@@ -45,20 +53,24 @@ func join(r *roster, m memory, c *census, now time.Time) *joined {
 			continue
 		}
 		var x *relay
-		if named, ok := r.byAddress.Lookup(a); ok {
+		if named, ok := r.byAddress.Lookup(a); ok && !isGroup(named) {
 			if x = j.known[named]; x == nil {
 				x = configured(named)
 				j.known[named], j.seen = x, append(j.seen, x)
 			}
 		} else {
 			if x = others[a]; x == nil {
-				x = &relay{Relay: &adminv1.Relay{Name: cmp.Or(r.stanzaName(a), a.String()), Addresses: []string{a.String()}, Stranger: true},
-					prefixes: []netip.Prefix{netip.PrefixFrom(a, a.BitLen())}}
+				x = r.single(a)
+				x.Stranger = true
 				others[a], j.seen = x, append(j.seen, x)
 			}
 			x.Name, x.Stranger = cmp.Or(requestor.GetCertificate(), x.Name), x.Stranger && !requestor.GetAllowed()
 		}
 		x.Queries = append(x.Queries, requestor.GetQueries()...)
+		x.forgotten = x.forgotten || !requestor.GetWhole()
+		if requestor.GetCertificateNotAfter() != 0 && requestor.GetCertificateNotBefore() >= x.certified.GetCertificateNotBefore() {
+			x.certified = requestor
+		}
 	}
 	slices.SortFunc(j.seen, func(a, b *relay) int {
 		return cmp.Or(strings.Compare(a.Name, b.Name), slices.Compare(a.Addresses, b.Addresses))
@@ -66,13 +78,31 @@ func join(r *roster, m memory, c *census, now time.Time) *joined {
 	for _, x := range j.seen {
 		slices.SortStableFunc(x.Queries, func(a, b *adminv1.RelayQuery) int { return cmp.Compare(b.GetLastMs(), a.GetLastMs()) })
 		markTrials(x.Queries)
+		x.Trial = !x.Configured && !askedItself(x.Queries)
+		j.groups[x.group] = j.groups[x.group] || !x.Trial
+		j.readQueries(x)
+	}
+	for _, x := range j.seen {
 		j.match(x)
 		x.Problems = j.problems(x)
+		j.compare(x)
 		if id := string(x.RelayId); id != "" && !x.Stranger && j.owners[id] == "" && askedItself(x.Queries) {
 			j.owners[id] = x.Name
 		}
 	}
+	for _, x := range j.seen {
+		j.compareWithOthers(x)
+	}
 	return j
+}
+
+// single returns the relay at an address that the policy does not name as a device.
+func (r *roster) single(a netip.Addr) *relay {
+	x := &relay{Relay: &adminv1.Relay{Name: a.String(), Addresses: []string{a.String()}}, prefixes: []netip.Prefix{netip.PrefixFrom(a, a.BitLen())}}
+	if x.group, _ = r.byAddress.Lookup(a); x.group == nil {
+		x.Name = cmp.Or(r.stanzaName(a), x.Name)
+	}
+	return x
 }
 
 func configured(r *config.Relay) *relay {
@@ -111,71 +141,16 @@ func ofFamily(queries []*adminv1.RelayQuery, ipv4 bool) []*adminv1.RelayQuery {
 	return slices.DeleteFunc(slices.Clone(queries), other)
 }
 
-// match finds the leases of a relay, in each family.
-func (j *joined) match(x *relay) {
-	configured := x.RelayId
-	for _, ipv4 := range []bool{false, true} {
-		queries, id := ofFamily(ownQueries(x.Queries), ipv4), configured
-		if i := slices.IndexFunc(queries, func(q *adminv1.RelayQuery) bool { return q.GetType() == byRelayID }); i >= 0 && (len(id) == 0 || ipv4) {
-			id, _ = binding.ParseHex(queries[i].GetValue()) // a malformed query has none
-		}
-		if len(x.RelayId) == 0 {
-			x.RelayId = id
-		}
-		if j.census != nil {
-			x.matchIn(j.census.of(ipv4), ipv4, id, queries)
-		}
-	}
-	slices.Sort(x.Sources)
-}
-
-// matchIn adds the relay's leases of one family: by its relay-id, else by its addresses in their relay data, else by the links that it asks
-// for. IPv4 leases do not have their relay's address, but a relay that asks for them has an address on each of its links, as giaddr.
-func (x *relay) matchIn(c *census, ipv4 bool, relayID []byte, queries []*adminv1.RelayQuery) {
-	paths, by := c.byRelayID[string(relayID)], byRelayID
-	if len(paths) == 0 {
-		paths, by = c.through(x.prefixes), byAddress
-	}
-	var links []binding.LinkID
-	leases := c.on(paths)
-	for _, i := range paths {
-		links = append(links, c.paths[i].link)
-		if !slices.Contains(x.Sources, c.paths[i].source) {
-			x.Sources = append(x.Sources, c.paths[i].source)
-		}
-	}
-	for _, q := range queries {
-		if a, err := netip.ParseAddr(q.GetValue()); len(paths) == 0 && q.GetType() == byLink && err == nil {
-			links, by = append(links, c.selected(a)...), "link"
-		}
-	}
-	for _, p := range x.prefixes {
-		if ipv4 && len(paths) == 0 && len(queries) > 0 && p.Addr().Is4() {
-			links, by = slices.AppendSeq(links, c.table.Containing(p.Addr())), "link"
-		}
-	}
-	slices.Sort(links)
-	for _, id := range slices.Compact(links) {
-		on := cmp.Or(c.links[id], &linkCount{})
-		if x.links = append(x.links, id); !ipv4 { // many DHCPv4 relays send no option 82
-			x.WithoutRelayData += on.withoutRelayData
-		}
-		if len(paths) == 0 {
-			leases += on.leases
-		}
-	}
-	if x.Leases += leases; leases > 0 {
-		x.MatchedBy = cmp.Or(x.MatchedBy, by)
-	}
-}
-
 // report returns what is known about all relays together.
 func (j *joined) report() *adminv1.RelayReport {
 	out := &adminv1.RelayReport{
 		NowMs: j.now.UnixMilli(), SinceMs: j.memory.since, Nodes: j.memory.nodes, NobodyAllowed: j.roster.nobodyAllowed,
-		Relays: uint32(len(j.roster.relays)),
 	}
 	for i := range j.roster.relays {
+		if j.groups[&j.roster.relays[i]] {
+			continue
+		}
+		out.Relays++
 		if x := j.known[&j.roster.relays[i]]; x == nil || !askedItself(x.Queries) {
 			out.NeverAsked++
 			out.NeverAskedNames = first(append(out.NeverAskedNames, j.roster.relays[i].Name), maxListed)
@@ -186,7 +161,7 @@ func (j *joined) report() *adminv1.RelayReport {
 	for _, x := range byLeases { // of many with one problem, those with most customers are listed
 		if x.Stranger {
 			out.Strangers++
-		} else if !x.Configured {
+		} else if !x.Configured && !x.Trial {
 			out.Relays++
 		}
 		for _, q := range x.Queries {
@@ -196,6 +171,11 @@ func (j *joined) report() *adminv1.RelayReport {
 			if (q.GetType() == byRelayID || q.GetType() == byRemoteID) && !q.GetTrial() && !x.Stranger && !q.GetIpv4() {
 				out.AskedByRelayData = true
 			}
+		}
+		if i := slices.IndexFunc(x.Queries, func(q *adminv1.RelayQuery) bool {
+			return !q.GetTrial() && (lists(q) && q.GetEnd() == adminv1.RelayQuery_COMPLETE || q.GetEnd() == adminv1.RelayQuery_RUNNING)
+		}); i >= 0 {
+			out.Answers = append(out.Answers, &adminv1.Relay{Name: x.Name, Queries: []*adminv1.RelayQuery{public(x.Queries[i])}})
 		}
 		var problems []*adminv1.RelayProblem
 		for _, p := range x.Problems {
@@ -208,9 +188,12 @@ func (j *joined) report() *adminv1.RelayReport {
 			out.Troubled = append(out.Troubled, &adminv1.Relay{
 				Name: x.Name, Addresses: first(x.Addresses, maxListed), RelayId: x.RelayId, Configured: x.Configured, Stranger: x.Stranger,
 				Leases: x.Leases, MatchedBy: x.MatchedBy, Sources: x.Sources, WithoutRelayData: x.WithoutRelayData, Problems: problems,
+				LeasesIpv4: x.LeasesIpv4, Entry: x.Entry,
 			})
 		}
 	}
+	slices.SortStableFunc(out.Answers, func(a, b *adminv1.Relay) int { return cmp.Compare(b.Queries[0].GetLastMs(), a.Queries[0].GetLastMs()) })
+	out.Answers, out.UnaskedLeases = first(out.Answers, maxListed), j.unasked()
 	out.Counts = j.census.summary(j.owners, nil, j.now)
 	return out
 }
@@ -219,14 +202,20 @@ func (j *joined) report() *adminv1.RelayReport {
 func (j *joined) list(name string) (out []*adminv1.Relay) {
 	all := slices.Clone(j.seen)
 	for i := range j.roster.relays {
-		if r := &j.roster.relays[i]; j.known[r] == nil {
+		if r := &j.roster.relays[i]; j.known[r] == nil && !j.groups[r] {
 			x := configured(r)
-			j.match(x)
+			if j.match(x); isGroup(r) {
+				x.prefixes = nil // an address in it is a relay of its own
+			}
 			all = append(all, x)
 		}
 	}
 	if name != "" {
 		all = called(all, name)
+		if a, err := typed.Address(name); len(all) == 0 && err == nil && j.roster.stanzaOf(a.String(), "") != nil {
+			all = []*relay{j.roster.single(a)}
+			j.match(all[0])
+		}
 	}
 	for _, x := range all {
 		if name != "" {
@@ -247,9 +236,9 @@ func (j *joined) list(name string) (out []*adminv1.Relay) {
 	return out
 }
 
-// called returns the relays with a name; if there are none, those with this address or relay-id.
+// called returns the relays with a name, or of a group with that name; if there are none, those with this address or relay-id.
 func called(all []*relay, name string) []*relay {
-	if named := slices.DeleteFunc(slices.Clone(all), func(x *relay) bool { return x.Name != name }); len(named) > 0 {
+	if named := slices.DeleteFunc(slices.Clone(all), func(x *relay) bool { return x.Name != name && (x.group == nil || x.group.Name != name) }); len(named) > 0 {
 		return named
 	}
 	a, _ := typed.Address(name) // no prefix contains the zero Addr

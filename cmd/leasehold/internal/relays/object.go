@@ -17,6 +17,8 @@ type Object struct {
 	Stranger         bool            `json:"stranger"`
 	Leases           uint64          `json:"leases"`
 	WithoutRelayData uint64          `json:"without_relay_data"` // leases on its links
+	LeasesIPv4       uint64          `json:"leases_ipv4"`        // the part of Leases that is IPv4
+	Trial            bool            `json:"trial,omitempty"`    // only people's trials came from this address
 	Sources          []string        `json:"sources,omitempty"`
 	Trouble          []string        `json:"trouble,omitempty"` // ids of findings
 	Queries          []QueryObject   `json:"queries"`           // the newest first
@@ -48,6 +50,7 @@ func objectOf(r *adminv1.Relay, steps []diagnose.Step) Object {
 	o := Object{
 		Name: r.GetName(), Addresses: r.GetAddresses(), RelayID: binding.FormatDUID(r.GetRelayId()), Configured: r.GetConfigured(), Stranger: r.GetStranger(),
 		Leases: r.GetLeases(), WithoutRelayData: r.GetWithoutRelayData(), Sources: r.GetSources(), Queries: []QueryObject{}, Steps: steps,
+		LeasesIPv4: r.GetLeasesIpv4(), Trial: r.GetTrial(),
 	}
 	for _, p := range r.GetProblems() {
 		o.Trouble = append(o.Trouble, diagnose.RuleOf(p.GetKind()))

@@ -26,16 +26,19 @@ func printSilent(w io.Writer, report *adminv1.RelayReport) {
 func printAll(w io.Writer, report *adminv1.RelayReport, relays []*adminv1.Relay) error {
 	var rows [][]string
 	for _, r := range relays {
-		when, asked, got, subscription := "never", "-", "-", "-"
+		when, asked, got, subscription := "-", "-", "-", "-"
 		if queries := ownQueries(r.GetQueries()); len(queries) > 0 {
 			when, asked, got = ago(report, queries[0].GetLastMs())+" ago", diagnose.Asked(queries[0]), diagnose.Got(queries[0])
+		}
+		if len(r.GetAnswers()) > 1 {
+			got = diagnose.Results(r)
 		}
 		for _, q := range r.GetQueries() {
 			if q.GetEnd() == adminv1.RelayQuery_RUNNING {
 				subscription = fmt.Sprintf("%s, delay %s", q.GetNode(), diagnose.Span(time.Duration(q.GetDelayMs())*time.Millisecond))
 			}
 		}
-		rows = append(rows, []string{r.GetName(), addresses(r), fmt.Sprint(r.GetLeases()), when, asked, got, subscription, trouble(r)})
+		rows = append(rows, []string{r.GetName(), addresses(r), diagnose.RelayLeases(r), when, asked, got, subscription, trouble(r)})
 	}
 	if len(rows) == 0 {
 		fmt.Fprintln(w, "The policy names no relay, and none has asked. To add one: leasehold relays add NAME ADDRESS")
@@ -64,7 +67,7 @@ func trouble(r *adminv1.Relay) string {
 	case r.GetStranger():
 		return "not in the policy"
 	case len(r.GetQueries()) == 0:
-		all = append(all, "never asked: is port "+diagnose.Port(r)+" open?")
+		all = append(all, "unknown: no query since the nodes started")
 	}
 	for _, p := range r.GetProblems() {
 		switch kind := p.GetKind(); {
@@ -97,6 +100,10 @@ func printCounts(w io.Writer, c *adminv1.LeaseCounts) error {
 		}
 		fmt.Fprint(w, "IPv6: ")
 	}
+	if c.GetLeases() == 0 {
+		fmt.Fprintln(w, "The cluster has no leases.")
+		return nil
+	}
 	if c.GetWithoutRelayId() > 0 {
 		fmt.Fprintf(w, "%d of %d leases came through a relay that sends no relay-id.\n", c.GetWithoutRelayId(), c.GetLeases())
 	}
@@ -124,6 +131,9 @@ func printOne(w io.Writer, report *adminv1.RelayReport, r *adminv1.Relay, steps 
 	cause := slices.IndexFunc(steps, func(s diagnose.Step) bool { return s.State == diagnose.Failed })
 	if cause >= 0 {
 		cli.Fprintf(w, "%s: step %d fails [%s]\n", r.GetName(), cause+1, cmp.Or(steps[cause].Finding, steps[cause].ID))
+	} else if steps[len(steps)-1].State != diagnose.Passed {
+		cli.Fprintf(w, "%s: unknown. Nothing shows that it has got its leases.\n", r.GetName())
+		cause = slices.IndexFunc(steps, func(s diagnose.Step) bool { return s.Cure != "" })
 	} else {
 		unknown := "whether the relay made routes from it"
 		if diagnose.AsksOnlyIPv4(r) {
@@ -142,7 +152,7 @@ func printOne(w io.Writer, report *adminv1.RelayReport, r *adminv1.Relay, steps 
 			head = fmt.Sprintf("%d  FAILED   %s", i+1, s.Title)
 		}
 		for line := range strings.SplitSeq(s.Evidence, "\n") {
-			cli.Fprintf(w, "%-35s %s\n", head, line)
+			cli.Fprintf(w, "%-36s %s\n", head, line)
 			head = ""
 		}
 	}

@@ -40,12 +40,23 @@ func (j *joined) problems(x *relay) (out []*adminv1.RelayProblem) {
 		if kind == 0 || slices.ContainsFunc(out, func(p *adminv1.RelayProblem) bool { return p.GetKind() == kind }) {
 			continue
 		}
-		shown := proto.CloneOf(q)
-		HideCustomer(shown) // problems go into findings, which everybody reads
-		out = append(out, &adminv1.RelayProblem{Kind: kind, SinceMs: since, Query: shown})
+		p := &adminv1.RelayProblem{Kind: kind, SinceMs: since, Query: public(q)}
+		if s := j.roster.stanzaOf(q.GetFrom(), x.certified.GetCertificate()); s != nil && kind == adminv1.RelayProblem_LIMIT {
+			p.OwnLimit = map[adminv1.RelayQuery_Kind]bool{
+				adminv1.RelayQuery_UDP: s.Rate > 0, adminv1.RelayQuery_CONNECTION: s.MaxConnections > 0, adminv1.RelayQuery_SUBSCRIPTION: s.MaxSubscriptions > 0,
+			}[q.GetKind()]
+		}
+		out = append(out, p)
 	}
 	slices.SortFunc(out, func(a, b *adminv1.RelayProblem) int { return int(a.GetKind() - b.GetKind()) })
 	return out
+}
+
+// public returns a copy of a query for findings, which everybody reads.
+func public(q *adminv1.RelayQuery) *adminv1.RelayQuery {
+	q = proto.CloneOf(q)
+	HideCustomer(q)
+	return q
 }
 
 // problem returns which problem one of a relay's queries shows, and since when; 0 for none.
@@ -54,7 +65,7 @@ func (j *joined) problem(x *relay, q *adminv1.RelayQuery, all []*adminv1.RelayQu
 	switch {
 	case x.Stranger && q.GetStranger() && age < problemLasts && (x.Leases > 0 || age < passingLasts):
 		return adminv1.RelayProblem_STRANGER, q.GetFirstMs()
-	case x.Stranger, q.GetStranger(): // the policy has changed since
+	case x.Stranger, q.GetStranger() && j.roster.stanzaOf(q.GetFrom(), "") != nil: // the policy has changed since; else it is known only by its certificate
 		return 0, 0
 	case end == adminv1.RelayQuery_RUNNING:
 		return j.problemOfSubscription(q, all)
@@ -73,7 +84,8 @@ func (j *joined) problem(x *relay, q *adminv1.RelayQuery, all []*adminv1.RelayQu
 	if kind == 0 || slices.ContainsFunc(all, func(o *adminv1.RelayQuery) bool { return makesGood(o, q, kind) }) {
 		return 0, 0
 	}
-	if kind == adminv1.RelayProblem_GONE || kind == adminv1.RelayProblem_CUT_OFF || kind == adminv1.RelayProblem_LIMIT { // earlier ones that are folded into it may have been made good
+	// Earlier ones that are folded into it may have been made good. At a rate, some datagrams always pass.
+	if kind == adminv1.RelayProblem_GONE || kind == adminv1.RelayProblem_CUT_OFF || kind == adminv1.RelayProblem_LIMIT && q.GetKind() != adminv1.RelayQuery_UDP {
 		return kind, failingSince(q, all)
 	}
 	return kind, q.GetFirstMs()
@@ -146,14 +158,14 @@ func makesGood(o, q *adminv1.RelayQuery, kind adminv1.RelayProblem_Kind) bool {
 	if !subscribed && !answered(o) {
 		return false
 	}
-	began := q.GetLastMs() - q.GetTookUs()/1000
+	began := began(q)
 	if o.GetNode() != q.GetNode() {
 		began -= slack.Milliseconds()
 	}
 	later := o.GetLastMs() >= began
 	switch {
 	case kind == adminv1.RelayProblem_EMPTY && q.GetType() == byLink: // a relay asks for each of its links, also for those without DHCPv6
-		return o.GetType() == byLink && o.GetLeases() > 0
+		return runs || lists(o) && o.GetLeases() > 0 && (later || o.GetType() == byLink && o.GetLastMs() >= began-roundGap.Milliseconds())
 	case kind == adminv1.RelayProblem_EMPTY:
 		return later && lists(o) && o.GetLeases() > 0
 	case q.GetKind() == adminv1.RelayQuery_SUBSCRIPTION:

@@ -37,8 +37,9 @@ const (
 // ownRequestors returns what this node remembers.
 func (s *Service) ownRequestors(brief bool) (out []*adminv1.Requestor) {
 	_, requestors := s.config.Policy()
-	for _, r := range s.config.Queries.Records(brief) {
-		x := &adminv1.Requestor{Address: r.Address.String()}
+	for _, r := range s.config.Queries.Records(false) {
+		x := &adminv1.Requestor{Address: r.Address.String(), Whole: len(r.Outcomes) < querylog.MaxOutcomes,
+			CertificateNotBefore: r.NotBefore, CertificateNotAfter: r.NotAfter}
 		_, x.Allowed = requestors.Lookup(r.Address)
 		if _, ok := requestors.LookupNames(r.Names); ok {
 			x.Allowed, x.Certificate = true, strings.ToValidUTF8(r.Names[0], "?")
@@ -46,7 +47,11 @@ func (s *Service) ownRequestors(brief bool) (out []*adminv1.Requestor) {
 		for i := range r.Outcomes {
 			q := queryOf(&r.Outcomes[i])
 			q.Node, q.From, q.Stranger = s.config.Node.Name(), x.Address, r.Stranger
-			x.Queries = append(x.Queries, q)
+			if !brief || x.GetWhole() || q.GetType() != byLink || !slices.ContainsFunc(x.Queries, func(o *adminv1.RelayQuery) bool {
+				return o.GetType() == byLink && o.GetKind() == q.GetKind() && o.GetStatus() == q.GetStatus() && (o.GetLeases() == 0) == (q.GetLeases() == 0)
+			}) {
+				x.Queries = append(x.Queries, q)
+			}
 		}
 		out = append(out, x)
 	}
@@ -56,7 +61,7 @@ func (s *Service) ownRequestors(brief bool) (out []*adminv1.Requestor) {
 func queryOf(o *querylog.Outcome) *adminv1.RelayQuery {
 	q := &adminv1.RelayQuery{
 		Kind: adminv1.RelayQuery_Kind(o.Kind), End: adminv1.RelayQuery_End(o.End), // both have the same numbers
-		Reason: strings.ToValidUTF8(o.Reason, "?"), Leases: o.Leases, Count: o.Count, RelayData: o.RelayData, Trial: o.Trial, Ipv4: o.IPv4,
+		Reason: strings.ToValidUTF8(o.Reason, "?"), Leases: o.Leases, Count: o.Count, RelayData: o.RelayData, Trial: o.Trial, Ipv4: o.IPv4, Narrowed: o.Narrowed,
 		FirstMs: o.First.UnixMilli(), LastMs: o.Last.UnixMilli(), TookUs: o.Took.Microseconds(), DelayMs: o.Delay.Milliseconds(),
 	}
 	if o.Status != dhcpv6.StatusSuccess || o.End == querylog.Complete || o.End == querylog.Running {

@@ -2,6 +2,7 @@ package relays
 
 import (
 	"net/netip"
+	"slices"
 
 	"github.com/gaissmai/bart"
 
@@ -38,4 +39,21 @@ func (r *roster) stanzaName(a netip.Addr) string {
 		return stanza.Name
 	}
 	return ""
+}
+
+// firstEntry is the name under which `leasehold init` allows all relays.
+const firstEntry = "relays"
+
+// isGroup reports whether an entry of the policy only allows addresses, and is not known to be one device.
+func isGroup(r *config.Relay) bool {
+	return r.RelayID == "" && (r.Name == firstEntry || slices.ContainsFunc(r.Prefixes(), func(p netip.Prefix) bool { return !p.IsSingleIP() }))
+}
+
+// stanzaOf returns the stanza that gives a requestor its rights; nil if there is none.
+func (r *roster) stanzaOf(address, certificate string) *leasequery.Requestor {
+	stanza, known := r.requestors.LookupNames([]string{certificate})
+	if a, err := netip.ParseAddr(address); !known && err == nil {
+		stanza, _ = r.requestors.Lookup(a)
+	}
+	return stanza
 }

@@ -38,6 +38,7 @@ type Service struct {
 	adminv1.UnimplementedRelaysServer
 	config  Config
 	counter *counter
+	unsent  unsentCache
 
 	mu       sync.Mutex
 	contacts map[string]contact // by the member's name
@@ -61,7 +62,10 @@ func (s *Service) join(ctx context.Context, brief, anew bool, patience time.Dura
 	counting.Go(func() { counted = s.counter.get(ctx, anew, patience) })
 	m := s.recall(ctx, brief, patience)
 	counting.Wait()
-	return join(s.currentRoster(), m, counted, time.Now())
+	j, view := join(s.currentRoster(), m, counted, time.Now()), s.config.Node.StaleView()
+	defer view.Release()
+	j.findUnsent(view, &s.unsent)
+	return j
 }
 
 func (s *Service) currentRoster() *roster {

@@ -3,6 +3,8 @@ package relays
 import (
 	"cmp"
 	"context"
+	"iter"
+	"maps"
 	"net/netip"
 	"slices"
 
@@ -93,8 +95,13 @@ func (v visibility) has(id binding.LinkID, path int) bool { return v.links[id] |
 
 // visible returns what a requestor at an address sees under a restriction; nil is no restriction.
 func (c *census) visible(r *leasequery.Restriction, from netip.Addr) visibility {
+	return c.visibleOn(maps.Keys(c.links), r, from)
+}
+
+// visibleOn is visible for some of the links.
+func (c *census) visibleOn(links iter.Seq[binding.LinkID], r *leasequery.Restriction, from netip.Addr) visibility {
 	v := visibility{map[binding.LinkID]bool{}, map[int]bool{}}
-	for id := range c.links {
+	for id := range links {
 		if r == nil || r.HoldsLink(c.table.Prefixes(id)) {
 			v.links[id] = true
 		}

@@ -1,0 +1,72 @@
+package diagnose
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// addSize says how many customers a finding may affect, unless its rule has said so.
+func addSize(o *adminv1.Overview, f *Finding) {
+	if f.GetCustomers() == 0 {
+		f.Customers = customersOf(o, f)
+	}
+	who := "Up to " + grouped(f.GetCustomers()) + " customers"
+	if f.GetCustomers() == 1 {
+		who = "One customer"
+	}
+	switch {
+	case f.GetSize() != "":
+	case f.GetCustomers() > 0 && f.GetSeverity() == Critical && f.GetAbout() == Relay:
+		f.Size = who + " may be offline."
+	case f.GetCustomers() > 0:
+		f.Size = who + " may be affected."
+	case f.GetSeverity() != Critical && (f.GetAbout() == Node || f.GetId() == "clock" || f.GetAbout() == Cluster && f.GetSeverity() == Warning):
+		f.Size = "No customer is known to be affected."
+	default:
+		f.Size = "The number of customers is not known."
+	}
+}
+
+// MayConcernCustomers reports whether a finding, even a note, forbids to say that all is well.
+func MayConcernCustomers(f *Finding) bool {
+	return (f.GetCustomers() > 0 || f.GetAbout() == Relay) && f.GetSilenced() == ""
+}
+
+// customersOf counts the leases of what a finding is about.
+func customersOf(o *adminv1.Overview, f *Finding) (n uint64) {
+	counts := o.GetRelays().GetCounts()
+	switch {
+	case f.GetId() == "clock":
+	case f.GetId() == LeasesNoRelayData:
+		return counts.GetWithoutRelayData()
+	case f.GetId() == LeasesFalling:
+		for _, fall := range counts.GetFalls() {
+			if cmp.Or(fall.GetSource(), fall.GetRelay(), binding.FormatDUID(fall.GetRelayId())) == f.GetSubject() {
+				n += fall.GetBefore() - fall.GetNow()
+			}
+		}
+	case f.GetAbout() == Source:
+		for _, s := range o.GetSources().GetSources() {
+			if s.GetName() == f.GetSubject() {
+				return s.GetBindings()
+			}
+		}
+	case f.GetSeverity() == Critical && (f.GetAbout() == Cluster || f.GetAbout() == Node):
+		for _, node := range o.GetStatus().GetNodes() {
+			n = max(n, node.GetBindings())
+		}
+	}
+	return n
+}
+
+// grouped writes a number with commas: 5,212.
+func grouped(n uint64) string {
+	if n < 1000 {
+		return strconv.FormatUint(n, 10)
+	}
+	return fmt.Sprintf("%s,%03d", grouped(n/1000), n%1000)
+}

@@ -1,0 +1,242 @@
+package relays
+
+import (
+	"cmp"
+	"maps"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// roundGap is the longest pause between queries that belong together, as those of a relay that starts.
+const roundGap = 5 * time.Second
+
+// selector is what a query for a list of leases asks for.
+type selector struct {
+	ipv4      bool
+	by, value string
+}
+
+func selectorOf(q *adminv1.RelayQuery) selector {
+	return selector{q.GetIpv4(), q.GetType(), q.GetValue()}
+}
+
+// family is what is known of a relay in DHCPv6, or in DHCPv4. All queries are sorted, the newest first.
+type family struct {
+	queries    []*adminv1.RelayQuery
+	listings   []*adminv1.RelayQuery // the bulk queries for lists of leases, or without any the subscriptions to one
+	round      []*adminv1.RelayQuery // the newest of these that belong together
+	subscribed bool
+
+	paths   []int // of its leases
+	byLinks bool  // they are only known as the leases of its links, which other relays may share
+	certain bool  // the policy or the leases' relay data say that they are its own
+}
+
+// readQueries finds out what a relay asks for.
+func (j *joined) readQueries(x *relay) {
+	for i := range x.families {
+		f := &x.families[i]
+		f.queries = ofFamily(ownQueries(x.Queries), i == 1)
+		var subscriptions []*adminv1.RelayQuery
+		for _, q := range f.queries {
+			runs := q.GetEnd() == adminv1.RelayQuery_RUNNING
+			if f.subscribed = f.subscribed || runs; lists(q) && q.GetKind() == adminv1.RelayQuery_BULK {
+				f.listings = append(f.listings, q)
+			} else if lists(q) && q.GetKind() == adminv1.RelayQuery_SUBSCRIPTION {
+				subscriptions = append(subscriptions, q)
+			}
+		}
+		if len(f.listings) == 0 {
+			f.listings = subscriptions
+		}
+		for k, q := range f.listings {
+			if k > 0 && began(f.listings[k-1])-q.GetLastMs() > roundGap.Milliseconds() {
+				break
+			}
+			f.round = f.listings[:k+1]
+			if s := selectorOf(q); !q.GetTrial() && !slices.Contains(j.askers[s], x) {
+				j.askers[s] = append(j.askers[s], x)
+			}
+		}
+	}
+}
+
+// began returns when a query came, in Unix milliseconds.
+func began(q *adminv1.RelayQuery) int64 { return q.GetLastMs() - q.GetTookUs()/1000 }
+
+func relayIDOf(q *adminv1.RelayQuery) []byte {
+	if q.GetType() != byRelayID {
+		return nil
+	}
+	id, _ := binding.ParseHex(q.GetValue()) // a malformed query has none
+	return id
+}
+
+// others returns the first allowed relays but x that ask for the same as a query.
+func (j *joined) others(x *relay, q *adminv1.RelayQuery) []*relay {
+	return slices.DeleteFunc(slices.Clone(first(j.askers[selectorOf(q)], maxListed)), func(o *relay) bool { return o == x || o.Stranger })
+}
+
+// askedID returns the relay-id that a relay's queries show to be its own. A relay that changes to another id while leases have the former,
+// and nobody else asks for these, still has the former. A program that asks by many ids has the newest.
+func (j *joined) askedID(x *relay, f *family, c *census) (id []byte) {
+	var oldest *adminv1.RelayQuery
+	ids := map[string]bool{}
+	for _, q := range f.listings {
+		asked := relayIDOf(q)
+		if id == nil {
+			id = asked
+		}
+		if c == nil || q.GetTrial() || len(c.byRelayID[string(asked)]) == 0 {
+			continue
+		}
+		ids[string(asked)] = true
+		if len(j.others(x, q)) == 0 && j.roster.owners[string(asked)] == "" && (oldest == nil || q.GetFirstMs() < oldest.GetFirstMs()) {
+			oldest = q
+		}
+	}
+	if oldest != nil && len(ids) <= 2 {
+		return relayIDOf(oldest)
+	}
+	return id
+}
+
+// match finds the leases of a relay, in each family.
+func (j *joined) match(x *relay) {
+	configured := x.RelayId
+	for i := range x.families {
+		f, c := &x.families[i], j.census.of(i == 1)
+		asked := j.askedID(x, f, c)
+		if len(x.RelayId) == 0 {
+			x.RelayId = asked
+		}
+		if c != nil {
+			x.matchIn(c, i == 1, f, configured, asked)
+		}
+	}
+	slices.Sort(x.Sources)
+}
+
+// ownPaths returns the paths of a relay's leases: by its relay-id in the policy; else by the one that it asks by, unless its addresses are in
+// the relay data of other leases only; else by these addresses.
+func (x *relay) ownPaths(c *census, configured, asked []byte) (paths []int, by string, certain bool) {
+	if paths = c.byRelayID[string(configured)]; len(paths) > 0 {
+		return paths, byRelayID, true
+	}
+	paths, through := c.byRelayID[string(asked)], c.through(x.prefixes)
+	if len(through) == 0 || slices.ContainsFunc(paths, func(i int) bool { _, both := slices.BinarySearch(through, i); return both }) {
+		return paths, byRelayID, len(through) > 0
+	}
+	return through, byAddress, true
+}
+
+// matchIn adds the relay's leases of one family: see ownPaths, else by the links that it asks for. IPv4 leases do not have their relay's
+// address, but a relay that asks for them has an address on each of its links, as giaddr.
+func (x *relay) matchIn(c *census, ipv4 bool, f *family, configured, asked []byte) {
+	paths, by, certain := x.ownPaths(c, configured, asked)
+	links := map[binding.LinkID]bool{}
+	for _, i := range paths {
+		links[c.paths[i].link] = true
+	}
+	if f.paths, f.certain, f.byLinks = slices.Clone(paths), certain, len(paths) == 0; f.byLinks {
+		links, by = c.reach(f.listings).links, "link"
+		for _, p := range x.prefixes {
+			for id := range c.table.Containing(p.Addr()) {
+				if ipv4 && len(f.queries) > 0 && p.Addr().Is4() {
+					links[id] = true
+				}
+			}
+		}
+	}
+	var leases uint64
+	for _, id := range slices.Sorted(maps.Keys(links)) {
+		on := cmp.Or(c.links[id], &linkCount{})
+		if x.links = append(x.links, id); !ipv4 { // many DHCPv4 relays send no option 82
+			x.WithoutRelayData += on.withoutRelayData
+		}
+		if f.byLinks {
+			leases += on.withoutRelayData
+		}
+		for _, i := range c.index().onLink[id] {
+			if f.byLinks || by == byRelayID && !ipv4 && !c.index().hasRelayID[i] { // it has not always sent its relay-id
+				f.paths = append(f.paths, i)
+			}
+		}
+	}
+	for _, i := range f.paths {
+		if !slices.Contains(x.Sources, c.paths[i].source) {
+			x.Sources = append(x.Sources, c.paths[i].source)
+		}
+	}
+	if leases += c.on(f.paths); ipv4 {
+		x.LeasesIpv4 = leases
+	}
+	if x.Leases += leases; leases > 0 {
+		x.MatchedBy = cmp.Or(x.MatchedBy, by)
+	}
+}
+
+// pathIndex finds the paths of a census by other keys.
+type pathIndex struct {
+	once       sync.Once
+	onLink     map[binding.LinkID][]int
+	hasRelayID []bool
+}
+
+func (c *census) index() *pathIndex {
+	x := &c.pathIndex
+	x.once.Do(func() {
+		x.onLink, x.hasRelayID = map[binding.LinkID][]int{}, make([]bool, len(c.paths))
+		for i, p := range c.paths {
+			x.onLink[p.link] = append(x.onLink[p.link], i)
+		}
+		for _, paths := range c.byRelayID {
+			for _, i := range paths {
+				x.hasRelayID[i] = true
+			}
+		}
+	})
+	return x
+}
+
+// reach returns the leases that queries by link-address and by relay-id select.
+func (c *census) reach(queries []*adminv1.RelayQuery) visibility {
+	v := visibility{map[binding.LinkID]bool{}, map[int]bool{}}
+	for _, q := range queries {
+		if a, err := netip.ParseAddr(q.GetValue()); err == nil && q.GetType() == byLink {
+			for _, id := range c.selected(a) {
+				v.links[id] = true
+			}
+		}
+		for _, i := range c.byRelayID[string(relayIDOf(q))] {
+			v.paths[i] = true
+		}
+	}
+	return v
+}
+
+// unasked counts the IPv6 leases with a relay-id that are no relay's which has asked.
+func (j *joined) unasked() (leases uint64) {
+	if j.census == nil {
+		return 0
+	}
+	left := slices.Clone(j.census.index().hasRelayID)
+	for _, x := range j.seen {
+		if askedItself(x.families[0].queries) {
+			for _, i := range x.families[0].paths {
+				left[i] = false
+			}
+		}
+	}
+	for i, is := range left {
+		if is {
+			leases += j.census.paths[i].leases
+		}
+	}
+	return leases
+}

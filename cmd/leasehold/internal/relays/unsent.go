@@ -1,0 +1,89 @@
+package relays
+
+import (
+	"bytes"
+	"net/netip"
+	"sync"
+	"time"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// unsentBudget is how long one report may read leases for findUnsent. The next report goes on.
+const unsentBudget = 200 * time.Millisecond
+
+// unsentCache keeps the counts of findUnsent as long as the census lasts.
+type unsentCache struct {
+	mu     sync.Mutex
+	census *census
+	older  map[askedAt]uint64
+}
+
+type askedAt struct {
+	selector
+	ms int64
+}
+
+// findUnsent finds answers that had fewer leases than the query selects among those that are older than it. The cause does not matter: an
+// agent was late, or the stanza was wrong at that time. A relay learns newer leases from the messages that it relays.
+func (j *joined) findUnsent(view *store.View, cache *unsentCache) {
+	cache.mu.Lock()
+	defer cache.mu.Unlock()
+	if cache.census != j.census {
+		cache.census, cache.older = j.census, map[askedAt]uint64{}
+	}
+	until := time.Now().Add(unsentBudget)
+	for _, x := range j.seen {
+		for _, answer := range x.Answers {
+			f := x.familyOf(answer.GetQuery())
+			if j.census == nil || f.subscribed || answer.GetMissing() > 0 || answer.GetSent() >= j.census.of(answer.GetQuery().GetIpv4()).on(f.paths) {
+				continue
+			}
+			stanza, judged := j.roster.stanzaOf(answer.GetQuery().GetFrom(), x.certified.GetCertificate()), map[selector]bool{}
+			for _, q := range f.round {
+				key := askedAt{selectorOf(q), began(q)}
+				othersHidden := stanza != nil && stanza.Restricted != nil && q.GetLeases() > 0
+				if !answered(q) || judged[key.selector] {
+					continue
+				}
+				if judged[key.selector] = true; q.GetNarrowed() || othersHidden {
+					continue
+				}
+				older, known := cache.older[key]
+				if !known && time.Now().Before(until) {
+					older = countOlder(view, q, view.Clock().Add(time.UnixMilli(key.ms).Sub(j.now)-slack))
+					cache.older[key] = older
+				}
+				answer.Missing += older - min(older, q.GetLeases())
+			}
+			if q := answer.GetQuery(); answer.GetMissing() > 0 && j.counts(q) {
+				x.Problems = append(x.Problems, &adminv1.RelayProblem{Kind: adminv1.RelayProblem_UNSENT, SinceMs: q.GetLastMs(), Query: q, Leases: answer.GetMissing()})
+			}
+		}
+	}
+}
+
+// countOlder counts the leases in force that a query by relay-id or link-address selects, and whose last transaction was before a time.
+func countOlder(view *store.View, q *adminv1.RelayQuery, before binding.Time) (n uint64) {
+	query := binding.Query{By: binding.ByRelayID, Value: relayIDOf(q), Family: binding.IPv6}
+	if a, err := netip.ParseAddr(q.GetValue()); err == nil && q.GetType() == byLink {
+		query.By, query.Links = binding.ByLinkAddress, view.SelectLinks(nil, a)
+	} else if len(query.Value) == 0 {
+		return 0
+	} else if q.GetIpv4() {
+		query.Family = binding.IPv4
+	}
+	var c binding.Client
+	for cursor := view.Select(query); cursor.Next(&c); {
+		for i := range c.Entries {
+			e := &c.Entries[i]
+			selected := query.By == binding.ByLinkAddress || e.Chain.HasRelayID(query.Value) || q.GetIpv4() && bytes.Equal(binding.ReadID4(c.DUID, e.Options, query.By), query.Value)
+			if selected && e.State == binding.Active && e.LastTransaction < before && binding.Remaining(e.Valid, e.LastTransaction, view.Clock().Add(slack)) > 0 {
+				n++
+			}
+		}
+	}
+	return n
+}
