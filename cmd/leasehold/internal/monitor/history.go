@@ -1,12 +1,9 @@
 package monitor
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -14,13 +11,12 @@ const (
 	historySpan = 6 * time.Hour
 	fineSpan    = 10 * time.Minute // the newest samples are as close as sampleEvery; older ones are joined to one a minute
 	sampleEvery = 5 * time.Second
-	maxEvents   = 200
 )
 
 // history is what a monitor remembers of the last hours, for charts and a list of events. Its elements never change, so overviews share them.
 type history struct {
 	samples []*adminv1.Sample // the oldest first
-	events  []*adminv1.Event  // the newest first
+	events  events
 
 	last    *adminv1.Overview // of the gathering before
 	sampled *adminv1.Overview // from which the newest sample was made
@@ -31,8 +27,8 @@ func (h *history) follow(o *adminv1.Overview) *adminv1.History {
 	if h.last == nil { // of the first overview, only the findings are news
 		h.last = &adminv1.Overview{TimeMs: o.GetTimeMs(), Status: o.GetStatus(), Sources: o.GetSources()}
 	}
-	h.events = append(events(h.last, o), h.events...)
-	h.events, h.last = h.events[:min(len(h.events), maxEvents)], o
+	happened := h.events.follow(h.last, o)
+	h.last = o
 	i := slices.IndexFunc(o.GetStatus().GetNodes(), func(n *adminv1.NodeStatus) bool { return n.GetName() == o.GetNode() && n.GetReady() })
 	switch span := o.GetTimeMs() - h.sampled.GetTimeMs(); {
 	case i < 0: // what it replays is long past
@@ -54,7 +50,7 @@ func (h *history) follow(o *adminv1.Overview) *adminv1.History {
 		}
 		h.samples, h.sampled = thinned(append(slices.Clip(h.samples), s), o.GetTimeMs()), o
 	}
-	return &adminv1.History{Samples: h.samples, Events: h.events}
+	return &adminv1.History{Samples: h.samples, Events: happened}
 }
 
 // thinned drops the samples that are too old, and joins those of one minute that are no longer new.
@@ -69,41 +65,6 @@ func thinned(samples []*adminv1.Sample, now int64) (out []*adminv1.Sample) {
 				Changes: e.GetChanges() + s.GetChanges(), Answers: e.GetAnswers() + s.GetAnswers(), Failures: e.GetFailures() + s.GetFailures()}
 		default:
 			out = append(out, s)
-		}
-	}
-	return out
-}
-
-// events returns what has happened between two overviews.
-func events(before, now *adminv1.Overview) (out []*adminv1.Event) {
-	add := func(severity, about, subject, text string) {
-		out = append(out, &adminv1.Event{TimeMs: now.GetTimeMs(), Severity: severity, About: about, Subject: subject, Text: text})
-	}
-	newIn := func(a, b *adminv1.Overview) []*diagnose.Finding {
-		had := map[findingKey]bool{}
-		for _, f := range b.GetFindings() {
-			had[keyOf(f)] = f.GetSeverity() != diagnose.Note
-		}
-		return slices.DeleteFunc(exported(a.GetFindings()), func(f *diagnose.Finding) bool { return had[keyOf(f)] })
-	}
-	for _, f := range newIn(now, before) {
-		add(f.GetSeverity(), f.GetAbout(), f.GetSubject(), f.GetTitle())
-	}
-	for _, f := range newIn(before, now) {
-		add(diagnose.Note, f.GetAbout(), f.GetSubject(), "No longer reported: "+f.GetTitle()) // it may only be hidden, as after a change of leaders
-	}
-	if leader := now.GetStatus().GetLeader(); leader != "" && leader != before.GetStatus().GetLeader() {
-		add(diagnose.Note, diagnose.Node, leader, leader+" leads the cluster")
-	}
-	for _, n := range now.GetFacts() {
-		if int64(n.GetUptimeMs()) < now.GetTimeMs()-before.GetTimeMs() {
-			add(diagnose.Note, diagnose.Node, n.GetName(), n.GetName()+" has started")
-		}
-	}
-	for _, s := range now.GetSources().GetSources() {
-		i, known := slices.BinarySearchFunc(before.GetSources().GetSources(), s.GetName(), func(x *adminv1.Source, name string) int { return strings.Compare(x.GetName(), name) })
-		if s.GetLastResyncMs() != 0 && (!known || before.GetSources().GetSources()[i].GetLastResyncMs() == 0) { // later ones can come every minute
-			add(diagnose.Note, diagnose.Source, s.GetName(), fmt.Sprintf("%s has sent all its leases (%d)", s.GetName(), s.GetBindings()))
 		}
 	}
 	return out
