@@ -50,7 +50,7 @@ func Command() *cobra.Command {
 // Find asks the nodes in turn until one has the newest leases. If none can confirm that, it returns the answer from the youngest copy.
 func Find(ctx context.Context, call *cli.AdminCall, request *adminv1.FindRequest) (best *adminv1.FindResponse, err error) {
 	err = call.Ask(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) error {
-		r, err := adminv1.NewSearchClient(conn).Find(ctx, request)
+		r, err := adminv1.NewSearchClient(conn).Find(ctx, request, grpc.MaxCallRecvMsgSize(maxExport+1<<20))
 		if status.Code(err) == codes.Unimplemented {
 			return status.Error(codes.Unavailable, "its version cannot search: upgrade it")
 		} else if err != nil {

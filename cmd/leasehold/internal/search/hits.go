@@ -14,6 +14,9 @@ import (
 // maxClients is how many clients an answer has at most.
 const maxClients = 200
 
+// maxExported is the same for an export.
+const maxExported = 20_000
+
 // stretch is how many clients a scan reads before it lets other goroutines run: about 100 µs.
 const stretch = 256
 
@@ -52,23 +55,42 @@ func (h *hit) rank() (rank int) {
 
 // hits collects the best clients of one search: "cpe-1" must find cpe-1, however many clients are called cpe-1234.
 type hits struct {
-	view  binding.View
-	ranks [4][]hit // each has at most one more than maxClients, which shows that there are more
+	view   binding.View
+	export bool
+	ranks  [4][]hit // each has at most one more than an answer, which shows that there are more
+	seen   map[clientKey]bool
+}
+
+type clientKey struct {
+	link binding.LinkID
+	duid string
+}
+
+// limits returns how many clients and octets an answer may have.
+func limits(export bool) (clients, octets int) {
+	if export {
+		return maxExported, maxExport
+	}
+	return maxClients, maxAnswer
+}
+
+func (h *hits) rankFull(rank int) bool {
+	most, _ := limits(h.export)
+	return len(h.ranks[rank]) > most
 }
 
 // full reports whether no other client can get into the answer.
-func (h *hits) full() bool { return len(h.ranks[0]) > maxClients }
+func (h *hits) full() bool { return h.rankFull(0) }
 
 func (h *hits) add(c *binding.Client, m match) {
 	x := hit{link: c.Link, duid: c.DUID, family: familyOf(c), match: m, live: slices.ContainsFunc(c.Entries, func(e binding.Entry) bool { return e.State == binding.Active })}
-	if len(h.ranks[x.rank()]) > maxClients {
+	if h.rankFull(x.rank()) || h.seen[clientKey{c.Link, string(c.DUID)}] {
 		return
 	}
-	for _, list := range h.ranks {
-		if slices.ContainsFunc(list, x.is) {
-			return
-		}
+	if h.seen == nil {
+		h.seen = map[clientKey]bool{}
 	}
+	h.seen[clientKey{c.Link, string(c.DUID)}] = true
 	x.duid = bytes.Clone(c.DUID)
 	h.ranks[x.rank()] = append(h.ranks[x.rank()], x)
 }

@@ -30,8 +30,9 @@ const (
 	turnWait   = 3 * time.Second // for other scans to end
 	scanTime   = 5 * time.Second
 
-	maxLeases = 100     // of one client, with its ends; and its conflicts
-	maxAnswer = 3 << 20 // octets; gRPC accepts 4 MiB
+	maxLeases = 100      // of one client, with its ends; and its conflicts
+	maxAnswer = 3 << 20  // octets; gRPC accepts 4 MiB
+	maxExport = 24 << 20 // octets; Find accepts them
 )
 
 // Service is the gRPC service Search of a node.
@@ -68,7 +69,7 @@ func (s *Service) Find(ctx context.Context, r *adminv1.FindRequest) (*adminv1.Fi
 		return nil, err
 	}
 	defer view.Release()
-	found := &hits{view: view}
+	found := &hits{view: view, export: r.GetExport()}
 	if !found.lookUp(&text) {
 		if out.CutShort, err = s.scan(ctx, func(ctx context.Context) bool { return found.scan(ctx, &text) }); err != nil {
 			return nil, err
@@ -90,7 +91,10 @@ func (s *Service) Find(ctx context.Context, r *adminv1.FindRequest) (*adminv1.Fi
 			out.CutShort, customers = "the leases of the other address family could not be searched now", newCustomers(view, nil)
 		}
 	}
-	a := answer{view: view, now: s.node.Now().Add(downtime), names: names, conflicts: conflicts.GetConflicts()}
+	a := answer{view: view, now: s.node.Now().Add(downtime), names: names, export: r.GetExport()}
+	if len(list) <= maxClients || !a.export { // each client is compared with each conflict, and the file has none
+		a.conflicts = conflicts.GetConflicts()
+	}
 	list, relations := customers.join(list)
 	a.fill(out, list)
 	relate(out.Clients, relations)
@@ -180,15 +184,16 @@ type answer struct {
 	view      *store.View
 	now       binding.Time
 	names     *RelayNames
+	export    bool
 	conflicts []*adminv1.Conflict
 }
 
 func (a *answer) fill(out *adminv1.FindResponse, list []hit) {
 	out.NowMs = int64(a.now)
-	octets := 0
+	most, room := limits(a.export)
 	for i, h := range list {
 		c := a.client(h)
-		if octets += proto.Size(c); i == maxClients || octets > maxAnswer {
+		if room -= proto.Size(c); i == most || room < 0 {
 			out.CutShort = cmp.Or(out.CutShort, fmt.Sprintf("more than %s", binding.FormatCount(i, "client matches", "clients match")))
 			return
 		}
