@@ -21,7 +21,7 @@ func manCommand() *cobra.Command {
 			}
 			root := cmd.Root()
 			root.DisableAutoGenTag = true
-			root.Long += "\n\n" + cli.WhichNodes // which --help says below the commands
+			root.Long += "\n\n" + cli.WhichNodes // a help topic gets no page of its own
 			if err := doc.GenManTree(root, &doc.GenManHeader{Title: "LEASEHOLD", Section: "1", Source: "Leasehold"}, args[0]); err != nil {
 				return fmt.Errorf("write manual pages to %q: %w", args[0], err)
 			}

@@ -25,8 +25,8 @@ func newRoot(version string) *cobra.Command {
 		PersistentPreRunE: cli.FindNodes,
 	}
 	root.SetVersionTemplate("leasehold {{.Version}}\n")
-	root.SetHelpTemplate(root.HelpTemplate() + "{{if not .HasParent}}\n" + cli.WhichNodes + "\n{{end}}")
 	addGrouped(root, version)
+	root.AddCommand(&cobra.Command{Use: "connecting", Short: "How commands find their cluster, and their certificate", Long: cli.WhichNodes})
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		if args := c.Flags().Args(); c.HasSubCommands() && len(args) > 0 { // the flags are those of a command that is misspelt
 			err = fmt.Errorf("unknown command %q for %q", args[0], c.CommandPath())

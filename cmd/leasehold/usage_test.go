@@ -144,7 +144,7 @@ func TestHelpListsCommandsInGroups(t *testing.T) {
 	errtest.Must(t, err)
 	at := 0
 	for _, want := range []string{
-		"Look at a cluster:\n  status ", "Run nodes, and feed them:\n  server ", "\n  feed ", "Try it on this machine:\n  demo ", "Change a cluster, save it, rescue it:\n", "More:\n", "\n" + cli.WhichNodes, "\nBut query and watch ask as relays do: the node of this machine, or the servers that --server names.",
+		"Look at a cluster:\n  status ", "Run nodes, and feed them:\n  server ", "\n  feed ", "Try it on this machine:\n  demo ", "Change a cluster, save it, rescue it:\n", "More:\n", "leasehold connecting",
 	} {
 		next := strings.Index(help[at:], want)
 		if next < 0 {
@@ -155,7 +155,14 @@ func TestHelpListsCommandsInGroups(t *testing.T) {
 	if strings.Contains(help, "Additional Commands") {
 		t.Errorf("a command is in no group:\n%s", help)
 	}
-	if help, _, err = inProcess(t, "status", "--help"); err != nil || strings.Contains(help, cli.WhichNodes) || !strings.Contains(help, "leasehold --help") {
+	if help, _, err = inProcess(t, "help", "connecting"); err != nil || !strings.Contains(help, cli.WhichNodes) ||
+		!strings.Contains(help, "\nBut query and watch ask as relays do: the node of this machine, or the servers that --server names.") {
+		t.Errorf("%v: %s", err, help)
+	}
+	if _, _, err = inProcess(t, "backup"); err == nil || !strings.Contains(err.Error(), "snapshot") {
+		t.Errorf("backup does not lead to snapshot: %v", err)
+	}
+	if help, _, err = inProcess(t, "status", "--help"); err != nil || strings.Contains(help, cli.WhichNodes) || !strings.Contains(help, "leasehold help connecting") {
 		t.Errorf("%v: %s", err, help)
 	}
 }

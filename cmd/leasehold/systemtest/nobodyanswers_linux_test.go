@@ -66,7 +66,7 @@ func TestCommandsFindTheOtherNodesOfDev(t *testing.T) {
 	says("node1 ended")
 	for args, want := range map[string]string{
 		"status":                                "\nnode3 ",
-		"sources":                               "\ndev ",
+		"sources":                               "\nkea-a ",
 		"bindings":                              "2001:db8:1000::1001 ",
 		"feed push --source mine --give-up 20s": "everything is in the cluster",
 	} {

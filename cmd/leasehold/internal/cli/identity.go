@@ -44,7 +44,7 @@ func identityParts(i *config.Identity) []identityPart {
 // addIdentity adds the flags that name the certificate to show.
 func (f *NodesFlag) addIdentity(flags *pflag.FlagSet) {
 	for _, p := range identityParts(&f.Identity) {
-		flags.StringVar(p.path, p.flag, "", p.what+" (default: see leasehold --help)")
+		flags.StringVar(p.path, p.flag, "", p.what+" (default: see leasehold help connecting)")
 	}
 }
 

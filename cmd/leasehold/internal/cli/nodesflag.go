@@ -61,7 +61,7 @@ type NodesFlag struct {
 // AddNodesFlag adds --cluster to a command, whose nodes are known when it runs. more is added to what its help says.
 func AddNodesFlag(c *cobra.Command, nodes *[]string, more string) *NodesFlag {
 	f := &NodesFlag{Nodes: nodes}
-	c.Flags().Var(f, "cluster", "gRPC addresses of nodes, host or host:port, tried in turn"+more+" (default: see leasehold --help)")
+	c.Flags().Var(f, "cluster", "gRPC addresses of nodes, host or host:port, tried in turn"+more+" (default: see leasehold help connecting)")
 	f.addIdentity(c.Flags())
 	return f
 }

@@ -24,7 +24,7 @@ const isGRPC = "is it a node's grpc.listen, normally port " + config.GRPCPort + 
 
 // Advice for a failed connection to a node. gRPC keeps only the text of such an error, so code that needs the cause searches for these constants.
 const (
-	wantsTLS   = isGRPC + " If it requires TLS, show it a certificate: --cluster-cert, --cluster-key and --cluster-ca (see leasehold --help), or tls in an agent's file"
+	wantsTLS   = isGRPC + " If it requires TLS, show it a certificate: --cluster-cert, --cluster-key and --cluster-ca (see leasehold help connecting), or tls in an agent's file"
 	wantsOther = "it does not take the certificate, and its log says why"
 	wantsClear = "if it speaks clear text (cluster.tls.mode off), use no certificate: --cluster-cert ''"
 	isExpired  = "the node's certificate has ended; make a new one where the cluster's authority is: leasehold tls node NAME --renew"

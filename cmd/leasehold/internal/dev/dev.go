@@ -18,7 +18,6 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/sample"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/ui"
-	"github.com/leasehold/leasehold/feed/kea"
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
@@ -51,8 +50,7 @@ func Command() *cobra.Command {
 			"Last it prints the address of the page (see `leasehold ui`), for one browser.\n\n" +
 			"With --sample the cluster serves a small network. The agents kea-a and kea-b feed made-up clients that renew, come and go.\n" +
 			"Five relays, such as bng-7, ask for their leases and subscribe, from 127.0.0.1 to 127.0.0.5. Where loopback has only the first\n" +
-			"of these addresses, as on macOS, only bng-7 asks. The source dev has 520 leases that were recorded from a real Kea. The\n" +
-			"made-up clients also have IPv4 addresses, which kea-a-ipv4 and kea-b-ipv4 feed.\n\n" +
+			"of these addresses, as on macOS, only bng-7 asks. The clients also have IPv4 addresses, from kea-a-ipv4 and kea-b-ipv4.\n\n" +
 			"Without --data-dir everything is in a temporary folder, which is removed at the end.\n\n" +
 			"Any program on this machine may ask everything and subscribe, over TCP and UDP. If the ports are free, the first three\n" +
 			"nodes have the addresses that commands ask by default. --set changes the configuration of all nodes.",
@@ -69,7 +67,7 @@ func Command() *cobra.Command {
 	fl.StringVar(&f.dir, "data-dir", "", "folder for everything the cluster keeps (default: a temporary one)")
 	fl.IntVar(&f.nodes, "nodes", 3, "how many nodes")
 	fl.StringArrayVar(&f.kea, "kea-leases", nil, "a Kea lease file to feed once, as source dev (leasehold feed kea follows one)")
-	fl.BoolVar(&f.sample, "sample", false, "run a small network: relays that ask and subscribe, clients that come and go, and recorded leases of a real Kea")
+	fl.BoolVar(&f.sample, "sample", false, "run a small network: relays that ask and subscribe, and clients that come and go")
 	fl.BoolVar(&f.ipv4, "ipv4", false, "also answer DHCPv4 leasequery, as with --sample")
 	fl.BoolVar(&f.shift, "shift-times", false, "feed the files as if their newest transaction were now")
 	fl.StringArrayVar(&f.set, "set", nil, "configuration key=value for every node")
@@ -133,7 +131,7 @@ func (f *devFlags) settings() []string {
 
 // serve runs the sample and the page beside a cluster that is ready, and prints where all is. It returns when ctx ends or one of them fails.
 func (f *devFlags) serve(ctx context.Context, cluster *localcluster.Cluster, out io.Writer, started func()) error {
-	lease, err := anyLease(ctx, cluster) // before the sample's clients come, which may also go
+	lease, err := anyLease(ctx, cluster)
 	if err != nil {
 		return err
 	}
@@ -143,7 +141,7 @@ func (f *devFlags) serve(ctx context.Context, cluster *localcluster.Cluster, out
 	defer fail(nil)
 	var network *sample.Network
 	if f.sample {
-		network = sample.New(cluster, out)
+		network, lease = sample.New(cluster, out), sample.Lease
 		running.Go(func() { fail(network.Run(ctx)) })
 		select {
 		case <-network.Ready():
@@ -201,19 +199,8 @@ const staleRatio = 9
 // feed feeds the cluster of `leasehold dev` with the lease files, if there are any. Files in which hardly anything is in
 // force any more are old ones: unless that was forbidden they are replayed as if they were new, because on a laptop nobody
 // wants an empty cluster.
-func (f *devFlags) feed(ctx context.Context, cluster *localcluster.Cluster, out io.Writer) (err error) {
+func (f *devFlags) feed(ctx context.Context, cluster *localcluster.Cluster, out io.Writer) error {
 	job := agent.KeaImport{Files: f.kea, Once: true, Shift: f.shift, Source: "dev", Cluster: cluster.GRPC(), Out: out, Quiet: true}
-	if f.sample {
-		var own, leases string // not in f.dir: the user may have files with the same names there
-		if own, err = os.MkdirTemp("", "leasehold-sample-"); err != nil {
-			return fmt.Errorf("make a folder for the sample: %w", err)
-		}
-		defer func() { err = errors.Join(err, os.RemoveAll(own)) }()
-		if leases, job.KeaConfig, err = kea.WriteRecorded(own); err != nil {
-			return err
-		}
-		job.Files, job.Shift = []string{leases}, true
-	}
 	if len(job.Files) == 0 {
 		return nil
 	}

@@ -119,7 +119,7 @@ func MembersCommand() *cobra.Command {
 	var call cli.AdminCall
 	c := &cobra.Command{
 		Use:   "members",
-		Short: "List the cluster's members",
+		Short: "List which nodes belong to the cluster: ids, addresses, votes",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return call.Do(cmd.Context(), func(ctx context.Context, admin adminv1.AdminClient) error {

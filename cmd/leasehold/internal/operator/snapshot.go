@@ -23,8 +23,9 @@ const standardStream = "-"
 // SnapshotCommand returns the command `leasehold snapshot`.
 func SnapshotCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use:   "snapshot",
-		Short: "Save the whole state to a file, and create a new cluster from it",
+		Use:        "snapshot",
+		Short:      "Make a backup of the whole state, or restore a cluster from one",
+		SuggestFor: []string{"backup", "restore"},
 	}
 	c.AddCommand(snapshotSaveCommand(), snapshotBackupCommand(), snapshotInspectCommand(), snapshotRestoreCommand())
 	return c

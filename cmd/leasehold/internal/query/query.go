@@ -74,10 +74,10 @@ func QueryCommand() *cobra.Command {
 			"`leasehold dev --sample`.\n\n" +
 			"Exit status: 0 something found, 3 nothing found, 4 every server answered with an error status, 1 anything else.",
 		Example: "  leasehold query 2001:db8:1000::1001\n" +
-			"  leasehold query client-id 00:02:00:00:7e:d9:a8:64:f6:e0:ba:06:1e:ad:8e:d6:ad:fd --udp\n" +
-			"  leasehold query relay-id 000200007ed9626e672d612d3031 --relay-data --json\n" +
+			"  leasehold query client-id 00:03:00:01:02:1a:2b:07:25:01 --udp\n" +
+			"  leasehold query relay-id 0003000100005e005307 --relay-data --json\n" +
 			"  leasehold query link-address 2001:db8:1003::1\n" +
-			"  leasehold query remote-id 32473:6f6c74312f312f302f30\n" +
+			"  leasehold query remote-id 32473:6c696e652d3730303032\n" +
 			"  leasehold query address 2001:db8:1000::1001 --server 2001:db8::1,2001:db8::2\n" +
 			"  leasehold query 198.51.100.7 --server 192.0.2.67\n" +
 			"  leasehold query mac 02:00:5e:00:53:01 --server 192.0.2.67\n" +

@@ -54,7 +54,7 @@ func BindingsCommand() *cobra.Command {
 	var p bindingPrinter
 	c := &cobra.Command{
 		Use:   "bindings",
-		Short: "List the bindings that a node holds",
+		Short: "List or export all leases",
 		Long: "List the bindings that a node holds. A binding is a lease in force: an address or prefix with its client, link, remaining\n" +
 			"lifetime, when the client last spoke to its DHCP server, the source that sent it, and its relay and port. Up to 100,000\n" +
 			"are sorted by address; more come in the order in which the node keeps them. To search, use `leasehold find`.\n\n" +

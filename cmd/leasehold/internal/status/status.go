@@ -23,7 +23,7 @@ func Command() *cobra.Command {
 	var hash bool
 	c := &cobra.Command{
 		Use:   "status",
-		Short: "Show the state of every node",
+		Short: "Show whether the nodes are well: ready, leader, leases, warnings",
 		Long: "Show the state of every node. APPLIED is the newest log entry that it has applied, FRESH how long ago it last proved that it\n" +
 			"lacks no change. Below the table are the warnings and critical findings of `leasehold doctor`. The exit status only says\n" +
 			"whether a node has answered: for scripts, use doctor.",

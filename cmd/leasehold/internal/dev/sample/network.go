@@ -27,6 +27,9 @@ const MaxConnections = 3 * relayCount
 
 const relayCount = 5
 
+// Lease is an address that a client of the sample always has.
+const Lease = "2001:db8:1000::1001"
+
 // Network is the clients, DHCP servers and relays of the sample. Make one with New.
 type Network struct {
 	cluster *localcluster.Cluster
@@ -46,7 +49,7 @@ func New(cluster *localcluster.Cluster, out io.Writer) *Network {
 		clients int // a pool has 256 prefixes
 		servers []*server
 	}{{7, "harbour", 212, a}, {1, "old-town", 168, a}, {2, "hillside", 121, a}, {3, "riverside", 187, b}, {4, "airport", 54, b}} {
-		r := &relay{number: site.number, town: site.town, from: localcluster.RelayAddress(i)}
+		r := &relay{number: site.number, site: i, town: site.town, from: localcluster.RelayAddress(i)}
 		for _, s := range site.servers {
 			s.serve(r, site.clients)
 		}

@@ -16,11 +16,12 @@ import (
 )
 
 // auditEvery is the mean time between the bulk queries of a relay.
-const auditEvery = time.Minute
+const auditEvery = 40 * time.Second
 
 // relay is a BNG with one link.
 type relay struct {
 	number byte
+	site   int        // from 0; it is in the IPv6 addresses
 	town   string     // the label of its link
 	from   netip.Addr // where it asks from
 }
@@ -32,7 +33,7 @@ func (r *relay) id() []byte { return []byte{0, 3, 0, 1, 0, 0, 0x5e, 0, 0x53, r.n
 
 // onLink returns an address on its link. The relay itself is host 1.
 func (r *relay) onLink(host int) netip.Addr {
-	return netip.MustParseAddr(fmt.Sprintf("2001:db8:20%02d::%x", r.number, host))
+	return netip.MustParseAddr(fmt.Sprintf("2001:db8:10%02d::%x", r.site, host))
 }
 
 // The pool of an IPv4 subnet.
@@ -56,7 +57,7 @@ func (r *relay) link(ipv4 bool) *binding.Link {
 
 // delegated returns a prefix of its link's pool.
 func (r *relay) delegated(n int) netip.Prefix {
-	return netip.MustParsePrefix(fmt.Sprintf("2001:db8:c0%02d:%x00::/56", r.number, n))
+	return netip.MustParsePrefix(fmt.Sprintf("2001:db8:a1%02d:%x00::/56", r.site, n))
 }
 
 // hasAddress reports whether this machine has the address that the relay asks from.
@@ -86,13 +87,16 @@ func (r *relay) subscribe(ctx context.Context, nodes []string) error {
 
 // audit asks for all leases of the relay now and then, until ctx ends. nodes4 are the nodes' addresses for DHCPv4.
 func (r *relay) audit(ctx context.Context, nodes, nodes4 []string) {
-	for {
-		_ = requestor4.QueryTCP(ctx, nodes4, r.config(), requestor4.Query{RelayID: r.id()}, func(*dhcpv4.Message) error { return nil }) // as below
+	for ipv4 := true; ; ipv4 = !ipv4 { // the page shows how each query went
+		if ipv4 {
+			_ = requestor4.QueryTCP(ctx, nodes4, r.config(), requestor4.Query{RelayID: r.id()}, func(*dhcpv4.Message) error { return nil })
+		} else {
+			_ = requestor.QueryAny(ctx, nodes, r.config(), r.query(), func(*requestor.Client) error { return nil })
+		}
 		select {
 		case <-time.After(auditEvery/2 + rand.N(auditEvery)):
 		case <-ctx.Done():
 			return
 		}
-		_ = requestor.QueryAny(ctx, nodes, r.config(), r.query(), func(*requestor.Client) error { return nil }) // the page shows how it went
 	}
 }

@@ -11,6 +11,7 @@ import (
 const (
 	pace      = 700 * time.Millisecond // between two clients of a server
 	oneInAway = 16                     // so many clients renew for one that goes
+	staying   = 4                      // the first clients of a link never go: examples ask for them
 )
 
 // server is a DHCP server, as a feed.Source. It has no leases but those that it has flushed, so it needs no method Look.
@@ -50,7 +51,7 @@ func (s *server) Run(ctx context.Context, sink feed.Sink) error {
 		}
 		c := s.clients[s.next]
 		s.next = (s.next + 1) % len(s.clients)
-		if c.last.IsZero() || rand.N(oneInAway) > 0 {
+		if c.last.IsZero() || c.number < staying || rand.N(oneInAway) > 0 {
 			c.last = time.Now()
 		} else {
 			c.last = time.Time{}
