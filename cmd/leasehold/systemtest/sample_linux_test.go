@@ -45,7 +45,8 @@ func TestSampleLives(t *testing.T) {
 			return err == nil && strings.Contains(string(page), text) && o.GetRelays().GetSubscriptions() == 5
 		})
 	}
-	shows("5 follow changes") // not the verdict: on a busy machine a slow disk is a true finding
+	shows(`{"state":"ok","text":"5 relays"},"subscribed"`) // not the verdict: on a busy machine a slow disk is a true finding
+	shows("4 of 4 well")
 	seen := map[string]bool{}
 	clitest.Until(t, clitest.Deadline(t, time.Minute), "the leases change", func() bool {
 		if status, out, _ := m.run("bindings", "--json", "--cluster", strings.Join(cluster.GRPC(), ",")); status == 0 {
@@ -60,6 +61,7 @@ func TestSampleLives(t *testing.T) {
 	})
 	errtest.Must(t, syscall.Kill(cluster.Nodes[0].PID, syscall.SIGKILL)) // a process of dev's, which this test began
 	shows(`"node-down"`)
+	shows("All 5 relays are served")
 	if status := dev.interrupt(); status != 0 {
 		t.Errorf("status %d\n%s", status, dev.said.String())
 	}

@@ -171,7 +171,10 @@ func atADesk(t *testing.T, r *revoking, v *visitor) {
 		t.Errorf("a direction mark is exported:\n%s", csv)
 	}
 	r.run("alice", r.GRPC(), "version 1", "relays", "add", "a&b <7>", "2001:db8:7::1")
-	v.get("search?q="+url.QueryEscape("a&b <7>"), http.StatusOK, "a&amp;b &lt;7&gt; has never asked")
+	v.get("search?q="+url.QueryEscape("a&b <7>"), http.StatusOK, "a&amp;b &lt;7&gt; has not asked lately")
+	v.get("search?q="+url.QueryEscape("A&B"), http.StatusOK, "From the DHCP server to this relay")
+	v.get("search?q=2001:db8:7::1", http.StatusOK, "Relay a&amp;b")
+	v.get("rule?id=no-quorum", http.StatusOK, "LeaseholdNoQuorum")
 	v.get("sources?format=json", http.StatusOK, `"No source is well"`) // the page may have seen the agent that pushed
 	for _, path := range []string{"", "findings", "events", "relays", "links", "sources", "nodes", "relay?name=2001:db8:7::1&", "search?q=evil&"} {
 		if !strings.Contains(path, "?") {
@@ -185,7 +188,7 @@ func atADesk(t *testing.T, r *revoking, v *visitor) {
 			t.Errorf("%s: %+v", path, shown)
 		}
 	}
-	v.get("relays?format=csv", http.StatusOK, "relay,state,addresses,leases,last_query,result,subscription\na&b <7>,has never asked,2001:db8:7::1,1,never,,\n")
+	v.get("relays?format=csv", http.StatusOK, "relay,state,addresses,leases,last_query,result,subscription\na&b <7>,has not asked lately,2001:db8:7::1,1,never,,\n")
 	v.refused("a POST", http.MethodPost, v.base, http.StatusMethodNotAllowed)
 	v.header.Set("Host", "attacker.example:"+address.Port())
 	v.refused("under a foreign name", http.MethodGet, v.base, http.StatusMisdirectedRequest)
@@ -200,4 +203,24 @@ func atADesk(t *testing.T, r *revoking, v *visitor) {
 	if status, _ := v.do(http.MethodGet, v.base+"?"+token); status != http.StatusForbidden {
 		t.Errorf("the second token works twice: status %d", status)
 	}
+}
+
+// TestExportIsWholeOrRefused: a file has more clients than a search shows, and never lacks any.
+func TestExportIsWholeOrRefused(t *testing.T) {
+	t.Parallel()
+	node := startCluster(t, 1).Nodes[0].GRPC
+	var leases strings.Builder
+	for i := range 20_001 {
+		fmt.Fprintf(&leases, `{"address":"2001:db8::%x","duid":"000300010200%08[1]x","iaid":1,"valid":3600}`+"\n", 0x4000+i)
+	}
+	push := exec.CommandContext(clitest.Deadline(t, 2*time.Minute), clitest.Binary(t), "feed", "push", "--source", "kea", "--cluster", node)
+	push.Stdin = strings.NewReader(leases.String())
+	if out, err := push.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	v := startUI(t, "--cluster", node)
+	if n := strings.Count(v.get("search?q=2001:db8::4000/114&format=csv", http.StatusOK, "lease,"), "\n2001:"); n != 0x4000 {
+		t.Errorf("%d of %d leases are exported", n, 0x4000)
+	}
+	v.get("search?q=2001:db8::/64&format=csv", http.StatusUnprocessableEntity, "bindings --csv")
 }

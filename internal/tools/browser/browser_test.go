@@ -207,6 +207,9 @@ func (b *browser) inspect(name string) {
 		if dir := os.Getenv("SCREENSHOTS"); dir != "" {
 			b.photograph(filepath.Join(dir, name+"-"+l.name+".png"))
 		}
+		if err := b.is(`[document.documentElement, ...document.querySelectorAll(".scroll")].every(e => e.scrollWidth <= e.clientWidth)`); err != nil {
+			b.t.Errorf("%s, %s: something is off the screen: %v", name, l.name, err)
+		}
 		if found := b.violations(); found != "" && b.violations() != "" { // a banner may have come or gone during the first run
 			b.t.Errorf("%s, %s: axe-core finds:\n%s", name, l.name, found)
 		}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -32,6 +33,7 @@ const (
 	chartWidth  = 360
 	chartHeight = 60
 	chartBars   = 60
+	shortestBar = 5 * time.Second // samples are no closer
 )
 
 // axis is the time that charts show.
@@ -43,7 +45,7 @@ type axis struct {
 // axisFor chooses the shortest of some usual spans that has all samples, so that a node that has just started shows something.
 func axisFor(o *adminv1.Overview) axis {
 	a, samples := axis{end: o.GetTimeMs()}, o.GetHistory().GetSamples()
-	for _, a.span = range []time.Duration{10 * time.Minute, time.Hour, 6 * time.Hour} {
+	for _, a.span = range []time.Duration{2 * time.Minute, 10 * time.Minute, time.Hour, 6 * time.Hour} {
 		if len(samples) == 0 || a.end-samples[0].GetTimeMs() <= a.span.Milliseconds() {
 			break
 		}
@@ -57,7 +59,7 @@ func (a axis) place(ms int64) float64 {
 }
 
 func (a axis) chart(title, figure string, remark cell) chart {
-	c := chart{Title: title, Figure: figure, Remark: remark, Span: map[time.Duration]string{10 * time.Minute: "10 minutes", time.Hour: "1 hour", 6 * time.Hour: "6 hours"}[a.span]}
+	c := chart{Title: title, Figure: figure, Remark: remark, Span: map[time.Duration]string{2 * time.Minute: "2 minutes", 10 * time.Minute: "10 minutes", time.Hour: "1 hour", 6 * time.Hour: "6 hours"}[a.span]}
 	for i := range 2 {
 		c.Times = append(c.Times, time.UnixMilli(a.end).Add(-a.span*time.Duration(2-i)/2).UTC().Format("15:04"))
 	}
@@ -93,21 +95,22 @@ func (c *chart) drawLine(a axis, unit string) {
 }
 
 func (c *chart) drawBars(a axis) {
-	bars := make([]point, chartBars)
+	n := min(chartBars, int(a.span/shortestBar))
+	bars, width := make([]point, n), chartWidth/n-2
 	for _, p := range c.Points {
-		b := &bars[min(int(chartBars*a.place(p.TimeMS)), chartBars-1)]
+		b := &bars[min(int(float64(n)*a.place(p.TimeMS)), n-1)]
 		b.Value, b.Failed = b.Value+p.Value, b.Failed+p.Failed
 	}
 	most, label := top(bars)
-	c.Top = label + " in " + strings.Replace((a.span/chartBars).String(), "m0s", " min", 1)
+	c.Top = label + " in " + diagnose.Span(a.span/time.Duration(n))
 	for i, b := range bars {
-		const rectangle = "M%d %.1fh4v%.1fh-4Z"
-		x, fine, bad := i*chartWidth/chartBars+1, chartHeight*b.Value/most, chartHeight*b.Failed/most
+		const rectangle = "M%d %.1fv%.1fh%dv-%.1[3]fZ"
+		x, fine, bad := i*chartWidth/n+1, chartHeight*b.Value/most, chartHeight*b.Failed/most
 		if fine > 0 {
-			c.Bars += fmt.Sprintf(rectangle, x, chartHeight-fine, fine)
+			c.Bars += fmt.Sprintf(rectangle, x, chartHeight-fine, fine, width)
 		}
 		if bad > 0 { // even one is to be seen
-			c.BadBars += fmt.Sprintf(rectangle, x, chartHeight-fine-max(bad, 2), max(bad, 2))
+			c.BadBars += fmt.Sprintf(rectangle, x, chartHeight-fine-max(bad, 2), max(bad, 2), width)
 		}
 	}
 }
@@ -136,7 +139,7 @@ func charts(o *adminv1.Overview) []chart {
 	if len(points[2]) == 0 {
 		outcome = dim("not counted yet")
 	} else if failed > 0 {
-		outcome = state(critical, number(failed)+" refused or cut off")
+		outcome = state(critical, "whole, "+number(failed)+" refused or cut off")
 	}
 	all := []chart{a.chart("Leases", number(leases), dim("in force")), a.chart("Changes", rate, dim("a second")), a.chart("Answers to relays", number(answered), outcome)}
 	for i := range all {

@@ -25,6 +25,8 @@ type view struct {
 	overview *adminv1.Overview // nil: no node has answered
 	err      error             // then: why
 	since    time.Time         // and since when
+	relays   relayList         // empty if no node has listed them
+	tally    tally
 	at       time.Time
 	role     string // of the page's certificate; empty in clear text
 	replaced chan struct{}
@@ -90,7 +92,11 @@ func (c *cluster) ask(ctx context.Context) *view {
 	v := &view{since: time.Now(), replaced: make(chan struct{})}
 	call, err := c.call()
 	if err == nil {
+		var listing sync.WaitGroup
+		listing.Go(func() { v.relays, _ = c.relays.get(ctx, c, askRelays) }) // then no relay counts as served; the page of relays has the error
 		v.overview, err = monitor.AskWithHistory(ctx, call)
+		listing.Wait()
+		v.tally = newTally(v.overview, v.relays)
 	}
 	if call.As != nil {
 		if own, err := call.As.Own(); err == nil {

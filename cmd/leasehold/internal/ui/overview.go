@@ -3,7 +3,6 @@ package ui
 import (
 	"cmp"
 	"fmt"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -17,34 +16,27 @@ import (
 func (s *Server) overview(r *request) *page {
 	o, p := r.view.overview, &page{}
 	p.show(r, troubling())
-	p.Verdict = verdictOf(o)
+	p.Verdict = verdictOf(o, r.view.tally)
 	if notes := countFunc(o.GetFindings(), func(f *diagnose.Finding) bool { return f.GetSeverity() == note }); notes > 0 && len(p.Actions) == 0 {
 		p.Actions = append(p.Actions, link(some(notes, "note", "notes"), "findings"))
 	}
-	p.Cards = []card{sourcesCard(o), nodesCard(o), relaysCard(o)}
+	p.Cards = []card{sourcesCard(o), nodesCard(o, r.view.tally), relaysCard(o, r.view.tally)}
 	p.Charts = charts(o)
 	recent := eventsTable(o)
-	recent.Title, recent.Remark, recent.Plain, recent.Rows = "Recently", link("All events", "events"), true, recent.Rows[:min(len(recent.Rows), 5)]
-	pools := &table{Title: "Fullest prefix pools", Remark: link("All links", "links"), Head: []string{"Pool", "Used"}, Plain: true, Empty: "No source has named a pool that is in use."}
-	for i, pool := range o.GetRelays().GetCounts().GetPools() {
-		if i < 5 {
-			pools.add(ident(pool.GetPrefix()).to("links?filter="+url.QueryEscape(pool.GetPrefix())), percent(pool.GetUsed()))
-		}
-	}
-	p.Split = []*table{recent, pools}
+	recent.Title, recent.Remark, recent.Rows = "Recently", link("All events", "events"), recent.Rows[:min(len(recent.Rows), 5)]
+	p.Split = []*table{recent, fullestPools(o.GetRelays().GetCounts())}
 	return p
 }
 
 // verdictOf says the worst finding, or else what is not known yet. Only then is all well.
-func verdictOf(o *adminv1.Overview) verdict {
+func verdictOf(o *adminv1.Overview, t tally) verdict {
 	found, report := slices.DeleteFunc(slices.Clone(o.GetFindings()), func(f *diagnose.Finding) bool { return !troubling()(f) }), o.GetRelays()
 	nodes := o.GetStatus().GetNodes()
 	switch {
 	case len(found) > 0:
-		bad := countFunc(found, func(f *diagnose.Finding) bool { return f.GetSeverity() == critical })
-		lead := "No finding is critical. " + some(len(found), "warning needs", "warnings need") + " your attention."
-		if bad > 0 {
-			lead = "Customers are affected. " + some(bad, "finding is", "findings are") + " critical."
+		lead := sentences(found[0].GetSize(), t.servedSentence())
+		if lead = cmp.Or(lead, found[0].GetEffect()); len(found) > 1 {
+			lead += " " + some(len(found)-1, "more finding needs", "more findings need") + " your attention."
 		}
 		return newVerdict(found[0].GetSeverity(), found[0].GetTitle(), lead)
 	case o.GetNode() == "":
@@ -57,10 +49,14 @@ func verdictOf(o *adminv1.Overview) verdict {
 		return newVerdict(unknown, "Not everything is known yet", "The leases are being counted, or the leader has not said how the agents are.")
 	case report.GetCounts().GetLeases()+report.GetCounts().GetIpv4().GetLeases() == 0:
 		return newVerdict(unknown, "The cluster has no leases yet", "The nodes are ready. Start an agent beside your DHCP server: leasehold feed.")
-	case report.GetRelays() == report.GetNeverAsked():
-		return newVerdict(unknown, "No relay has asked yet", "Nodes and sources are well. Whether relays reach the nodes is not known.")
+	case report.GetRelays() == 0:
+		return newVerdict(unknown, "No relay has asked yet", "No check has found trouble. Whether relays reach the nodes is not known.")
+	case t.failing > 0:
+		return newVerdict(unknown, "Not every relay is seen to be served", sentences(t.servedSentence(), "The page Relays has what is known of each."))
+	case t.gaps(report) != "":
+		return newVerdict(unknown, "No trouble is known", sentences(t.servedSentence(), t.gaps(report)))
 	}
-	return newVerdict(good, "All is well", "The nodes give current answers to the relays. No check has found trouble.")
+	return newVerdict(good, "All is well", t.servedSentence()+" No check has found trouble.")
 }
 
 // cardRows is how many rows a card of the overview has at most.
@@ -103,7 +99,7 @@ func sourceState(o *adminv1.Overview, s *adminv1.Source) (string, string) {
 		return unknown, "no agent is known"
 	}
 	if s.GetLastBatchMs() == 0 {
-		return unknown, "no news yet"
+		return unknown, "nothing sent yet"
 	}
 	return good, ago(o.GetStatus().GetClockMs() - s.GetLastBatchMs())
 }
@@ -163,49 +159,51 @@ func spare(o *adminv1.Overview) string {
 	}
 }
 
-func nodesCard(o *adminv1.Overview) card {
+func nodesCard(o *adminv1.Overview, t tally) card {
 	var rows [][]cell
 	for _, n := range slices.Concat(o.GetStatus().GetNodes(), o.GetStatus().GetFounding().GetNodes()) {
 		is, how := nodeState(o, n)
+		if is == good && len(t.byNode) > 0 {
+			how = some(t.byNode[n.GetName()], "relay", "relays")
+		}
 		rows = append(rows, []cell{subjectOf(diagnose.Node, n.GetName()).is(is), dim(strings.TrimSuffix(n.GetState(), "unreachable")), state(is, how)})
 	}
 	return newCard("Nodes", "nodes", spare(o), rows)
 }
 
-// relaysCard lists the relays with a finding, even if that is only a note, and counts the others.
-func relaysCard(o *adminv1.Overview) card {
+// relaysCard lists the relays in trouble, and counts the others.
+func relaysCard(o *adminv1.Overview, t tally) card {
 	report, seen := o.GetRelays(), map[string]bool{}
 	var rows [][]cell
 	for _, f := range o.GetFindings() {
-		if f.GetAbout() == diagnose.Relay && !seen[f.GetSubject()] {
+		if troubling(diagnose.Relay)(f) && !seen[f.GetSubject()] {
 			seen[f.GetSubject()] = true
 			rows = append(rows, []cell{subjectOf(diagnose.Relay, f.GetSubject()).is(f.GetSeverity()), {}, state(f.GetSeverity(), inShort(f))})
 		}
 	}
-	others, is, how := int(report.GetRelays())-int(report.GetNeverAsked())-len(seen), good, "answered"
-	if slices.ContainsFunc(o.GetFindings(), diagnose.ConcernsRelays) {
-		is, how = unknown, "may be affected"
-	}
-	if others > 0 {
-		following := cell{}
-		if n := report.GetSubscriptions(); n > 0 {
-			following = dim(some(n, "follows changes", "follow changes"))
+	group := func(n int, is, href, what, how string) {
+		if n > 0 {
+			rows = append(rows, []cell{link(some(n, "relay", "relays"), href).is(is), dim(what), dim(how)})
 		}
-		rows = append(rows, []cell{link(some(others, "relay", "relays"), "relays").is(is), following, dim(how)})
 	}
-	if n := report.GetNeverAsked(); n > 0 {
-		rows = append(rows, []cell{link(some(n, "relay", "relays"), "relays?filter=never").is(unknown), dim("in the policy"), dim("never asked")})
+	unproven := "not seen to be served"
+	if slices.ContainsFunc(o.GetFindings(), diagnose.ConcernsRelays) {
+		unproven = "may be affected"
 	}
+	group(t.following, good, "relays", "subscribed", "served")
+	group(t.served-t.following, good, "relays", "asking when needed", "served")
+	group(t.unproven, unknown, "relays", "", unproven)
+	group(t.silent, unknown, "relays?filter=not+asked", "", "no query since "+clockTime(t.since))
 	if n := report.GetStrangers(); n > 0 {
 		rows = append(rows, []cell{link(some(n, "address", "addresses"), "relays?filter=not+in+the+policy").is(note), dim("not in the policy"), dim("refused")})
 	} else if report != nil && silentNodes(report) == "" {
-		rows = append(rows, []cell{text("No unknown relay has asked").is(good), {}, dim(diagnose.Span(time.Duration(report.GetNowMs()-report.GetSinceMs()) * time.Millisecond))})
+		rows = append(rows, []cell{text("No unknown relay has asked").is(good), {}, dim("in " + diagnose.Span(time.Duration(report.GetNowMs()-report.GetSinceMs())*time.Millisecond))})
 	}
 	return newCard("Relays", "relays", some(report.GetRelays(), "is known", "are known"), rows)
 }
 
 func eventsTable(o *adminv1.Overview) *table {
-	t := &table{Title: "Events", Head: []string{"Time", "Event"}, Empty: "Nothing has happened since " + cmp.Or(text(o.GetNode()).Text, "the node") + " started."}
+	t := &table{Title: "Events", Head: []string{"Time", "Event"}, Plain: true, Empty: "Nothing has happened since " + cmp.Or(text(o.GetNode()).Text, "the node") + " started."}
 	for _, e := range o.GetHistory().GetEvents() {
 		what := text(e.GetText()).to(subjectOf(e.GetAbout(), e.GetSubject()).Href)
 		if what.Class = "sentence"; e.GetSeverity() != note {
@@ -225,7 +223,7 @@ func (s *Server) events(r *request) *page {
 
 // findings lists all findings, also the notes.
 func (s *Server) findings(r *request) *page {
-	p := &page{Verdict: verdictOf(r.view.overview)}
+	p := &page{Verdict: verdictOf(r.view.overview, r.view.tally)}
 	for _, f := range r.view.overview.GetFindings() {
 		p.Findings = append(p.Findings, showFinding(f))
 	}

@@ -81,6 +81,7 @@ type finding struct {
 	State    string   `json:"severity"`
 	Subject  cell     `json:"subject"`
 	Title    string   `json:"title"`
+	Size     string   `json:"size,omitempty"`
 	Effect   string   `json:"effect"`
 	Evidence []string `json:"evidence"`
 	Cure     string   `json:"cure"`
@@ -97,7 +98,7 @@ func lines(text string) (out []string) {
 
 func showFinding(f *diagnose.Finding) finding {
 	out := finding{ID: f.GetId(), State: f.GetSeverity(), Subject: subjectOf(f.GetAbout(), f.GetSubject()), Title: cli.Text(f.GetTitle()), Effect: cli.Text(f.GetEffect()),
-		Evidence: lines(f.GetEvidence()), Cure: cli.Text(f.GetCure()), Commands: cli.Lines(strings.Join(f.GetCommands(), "\n"))}
+		Size: cli.Text(f.GetSize()), Evidence: lines(f.GetEvidence()), Cure: cli.Text(f.GetCure()), Commands: cli.Lines(strings.Join(f.GetCommands(), "\n"))}
 	if f.GetSinceMs() != 0 {
 		out.Remark = "seen since " + clockTime(time.UnixMilli(f.GetSinceMs()))
 	}
@@ -242,6 +243,11 @@ func soMany(n, all int, one, many string) string {
 		return "1 of " + number(all) + " " + many + " is"
 	}
 	return number(n) + " of " + number(all) + " " + many + " are"
+}
+
+// sentences joins those that are not empty.
+func sentences(all ...string) string {
+	return strings.Join(slices.DeleteFunc(all, func(s string) bool { return s == "" }), " ")
 }
 
 // clockTime writes a time in UTC, with its day unless that is today.

@@ -30,13 +30,20 @@ func stepState(o *adminv1.Overview, r *adminv1.Relay, s diagnose.Step) string {
 	case s.State == diagnose.Unknown:
 		return unknown
 	}
-	i := slices.IndexFunc(o.GetFindings(), func(f *diagnose.Finding) bool {
-		return f.GetId() == s.Finding && (f.GetAbout() != diagnose.Relay || f.GetSubject() == r.GetName())
-	})
-	if i >= 0 && o.GetFindings()[i].GetSeverity() == critical {
+	if findingOf(o, r, s).GetSeverity() == critical {
 		return critical
 	}
 	return warning
+}
+
+// findingOf returns the cluster's finding that explains a relay's failed step; nil if there is none.
+func findingOf(o *adminv1.Overview, r *adminv1.Relay, s diagnose.Step) *diagnose.Finding {
+	for _, f := range o.GetFindings() {
+		if f.GetId() == s.Finding && (f.GetAbout() != diagnose.Relay || f.GetSubject() == r.GetName()) {
+			return f
+		}
+	}
+	return nil
 }
 
 func firstFailed(steps []diagnose.Step) int {
@@ -50,7 +57,7 @@ func failure(s diagnose.Step) string {
 		diagnose.NoQuorum: "gets no answer", diagnose.RelayUnanswered: "gets no answer for some IPv4 addresses",
 	}
 	byStep := map[string]string{
-		diagnose.StepLeases: "may miss leases", diagnose.StepRelayData: "lacks relay data", diagnose.StepReaches: "has never asked",
+		diagnose.StepLeases: "may miss leases", diagnose.StepRelayData: "lacks relay data", diagnose.StepReaches: "may have a new address",
 		diagnose.StepAllowed: "is refused", diagnose.StepAnswer: "gets no whole answer",
 	}
 	return cmp.Or(byFinding[s.Finding], byStep[s.ID])
@@ -58,55 +65,86 @@ func failure(s diagnose.Step) string {
 
 // relayState returns the state of a relay according to its steps, and a description of a few words.
 func relayState(o *adminv1.Overview, r *adminv1.Relay, steps []diagnose.Step) (string, string) {
+	own := worstAbout(o, diagnose.Relay, r.GetName())
 	switch i := firstFailed(steps); {
 	case r.GetStranger():
 		return note, "is not in the policy"
-	case i >= 0 && steps[i].Finding == diagnose.RelayNeverAsked:
-		return unknown, failure(steps[i])
+	case r.GetTrial() && !r.GetConfigured():
+		return note, "has sent only trials"
 	case i >= 0:
 		return stepState(o, r, steps[i]), failure(steps[i])
-	case steps[0].State != diagnose.Passed, steps[len(steps)-1].State != diagnose.Passed:
-		return unknown, "may be served"
+	case own != nil:
+		return own.GetSeverity(), "has trouble: " + inShort(own)
+	case len(r.GetQueries()) == 0:
+		return unknown, "has not asked lately"
+	case steps[len(steps)-1].State != diagnose.Passed:
+		return unknown, "is not seen to be served"
 	}
 	return good, "is served"
 }
 
+func askRelays(ctx context.Context, call *cli.AdminCall) (l relayList, err error) {
+	if l.report, l.relays, err = relays.Ask(ctx, call, &adminv1.ListRelaysRequest{Brief: true, RecentCounts: true}); err != nil {
+		return relayList{}, err
+	}
+	l.relays = slices.DeleteFunc(l.relays, func(x *adminv1.Relay) bool { return x.GetTrial() && !x.GetConfigured() && !x.GetStranger() })
+	return l, nil
+}
+
 // relays lists all relays, those in trouble first.
 func (s *Server) relays(r *request) *page {
-	list, err := s.cluster.relays.get(r.ctx, s.cluster, func(ctx context.Context, call *cli.AdminCall) (l relayList, err error) {
-		l.report, l.relays, err = relays.Ask(ctx, call, &adminv1.ListRelaysRequest{Brief: true, RecentCounts: true})
-		return l, err
-	})
+	list, err := s.cluster.relays.get(r.ctx, s.cluster, askRelays)
 	if err != nil {
 		return unanswered(err)
 	}
-	o, p, states := r.view.overview, &page{}, map[string]int{}
+	p, t, n := &page{}, relaysTable(r.view.overview, list), newTally(r.view.overview, list)
+	p.Verdict = newVerdict(good, cmp.Or(strings.TrimSuffix(n.servedSentence(), "."), "No relay is seen to be served"), cmp.Or(n.silentSentence(), onlySent))
+	switch {
+	case n.known == 0:
+		p.Verdict = newVerdict(unknown, "No relay is known", "Relays appear here when they are in the policy, or have asked.")
+	case n.silent == n.known:
+		p.Verdict.Headline = "No relay has asked lately"
+	}
+	if n.served < n.known {
+		p.Verdict.State = t.Rows[0][0].State
+	}
+	p.addList(r, t)
+	return p
+}
+
+const onlySent = "Nodes know what a relay has received, not whether it made routes from it."
+
+// newestResults says how a relay's newest query has ended; for each family, if it asks in both.
+func newestResults(x *adminv1.Relay) cell {
+	if len(x.GetAnswers()) > 1 {
+		return stacked(strings.Split(diagnose.Results(x), "; ")...)
+	}
+	for _, q := range x.GetQueries() {
+		if q.GetEnd() != adminv1.RelayQuery_RUNNING {
+			return text(diagnose.Got(q))
+		}
+	}
+	return cell{}
+}
+
+func relaysTable(o *adminv1.Overview, list relayList) *table {
 	t := &table{Title: "Relays", Head: []string{"Relay", "State", "Addresses", "Leases", "Last query", "Result", "Subscription"}, Below: silentNodes(list.report),
 		Empty: "The policy names no relay, and none has asked. To add one: leasehold relays add NAME ADDRESS"}
 	for _, x := range list.relays {
 		is, how := relayState(o, x, diagnose.Steps(list.report, x, o.GetFindings()))
-		when, got, subscription := "never", "", ""
+		when, subscription := cell{Text: "not known", Class: "dim", value: "never"}, ""
 		for _, q := range slices.Backward(x.GetQueries()) {
 			if q.GetEnd() == adminv1.RelayQuery_RUNNING {
 				subscription = "at " + q.GetNode() + ", delay " + diagnose.Span(time.Duration(q.GetDelayMs())*time.Millisecond)
-			} else {
-				got = diagnose.Got(q)
 			}
-			when = ago(list.report.GetNowMs() - q.GetLastMs())
+			when = dim(ago(list.report.GetNowMs() - q.GetLastMs()))
 		}
-		states[is]++
-		t.add(subjectOf(diagnose.Relay, x.GetName()).is(is), state(is, strings.TrimPrefix(how, "is ")), ident(strings.Join(x.GetAddresses(), " ")), count(x.GetLeases()), dim(when), text(got), dim(subscription))
+		leases := count(x.GetLeases())
+		leases.Text, leases.Stacked = strings.ReplaceAll(diagnose.RelayLeases(x), ", ", partMark), true
+		t.add(subjectOf(diagnose.Relay, x.GetName()).is(is), state(is, strings.TrimPrefix(how, "is ")), ident(strings.Join(x.GetAddresses(), " ")), leases, when, newestResults(x), dim(subscription))
 	}
 	troubleFirst(t.Rows)
-	known := len(list.relays) - states[note]
-	p.Verdict = newVerdict(good, soMany(states[good], known, "relay", "relays")+" served", "Nodes know what they sent, not whether a relay made routes from it.")
-	if len(t.Rows) == 0 {
-		p.Verdict = newVerdict(unknown, "No relay is known", "Relays appear here when they are in the policy, or have asked.")
-	} else if worst := t.Rows[0][0].State; worst != note || known == 0 {
-		p.Verdict.State = worst
-	}
-	p.addList(r, t)
-	return p
+	return t
 }
 
 // silentNodes says whose records are missing.
@@ -131,7 +169,7 @@ func (s *Server) relay(r *request) *page {
 		return unanswered(err)
 	}
 	if len(found) == 0 {
-		return &page{Verdict: newVerdict(unknown, "No relay is called "+name, "The policy has none, and no node remembers a query of one. "+diagnose.NeverAsked),
+		return &page{Verdict: newVerdict(unknown, "No relay is called "+name, "The policy has none, and no node remembers a query of one."),
 			Actions: []cell{link("All relays", "relays")}, status: http.StatusNotFound}
 	}
 	return relayPage(r, report, found[0])
@@ -152,21 +190,30 @@ func relayPage(r *request, report *adminv1.RelayReport, x *adminv1.Relay) *page 
 	}
 	steps := diagnose.Steps(report, x, o.GetFindings())
 	is, how := relayState(o, x, steps)
-	lead := "Relay of " + some(x.GetLeases(), "lease", "leases") + "."
+	lead := onlySent
+	if len(x.GetQueries()) == 0 {
+		lead = "Some relays ask only when they start. If this one has asked since " + clockTime(time.UnixMilli(report.GetSinceMs())) + ", look for a firewall on port " + diagnose.Port(x) + "."
+	}
 	for _, s := range steps {
 		shown := step{stepState(o, x, s), s.Title, lines(cmp.Or(s.Short, s.Evidence))}
-		if s.State == diagnose.Failed { // its evidence stands below
+		if s.State == diagnose.Failed {
 			f := &diagnose.Finding{Severity: shown.State, About: diagnose.Cluster, Title: x.GetName() + " " + failure(s), Evidence: s.Evidence, Cure: s.Cure, Commands: s.Commands}
 			if s.Finding != "" {
 				f = diagnose.New(s.Finding, f)
 			}
-			p.Findings, shown.Evidence = append(p.Findings, showFinding(f)), []string{"This step is in doubt. The finding below says why."}
+			if len(p.Findings) == 0 {
+				lead = "The first step that fails is the cause."
+				if own := findingOf(o, x, s); own.GetAbout() == diagnose.Relay {
+					lead = sentences(own.GetSize(), lead)
+				}
+			}
+			p.Findings = append(p.Findings, showFinding(f))
 		}
 		p.Steps = append(p.Steps, shown)
 	}
-	if firstFailed(steps) < 0 {
-		lead += " Nodes know what they sent, not whether it made routes from it. If it has asked since its last query below, look for a firewall on port " + diagnose.Port(x) + "."
-	}
+	p.show(r, func(f *diagnose.Finding) bool {
+		return troubling(diagnose.Relay)(f) && f.GetSubject() == x.GetName() && !slices.ContainsFunc(steps, func(s diagnose.Step) bool { return s.Finding == f.GetId() })
+	})
 	p.Verdict = newVerdict(is, x.GetName()+" "+how, lead)
 	id := binding.FormatDUID(x.GetRelayId())
 	if x.GetLeases() > 0 {
@@ -176,6 +223,7 @@ func relayPage(r *request, report *adminv1.RelayReport, x *adminv1.Relay) *page 
 	p.Actions = append(p.Actions, link("Export CSV", r.href("format", "csv")))
 	links := linksTable(x.GetLinks())
 	links.Title, links.Empty = "Links behind it", "No lease is known to have come through it."
+	links.labels["Prefix pools"] = "" // there is no room for them
 	known := &table{Title: "Known as", Head: []string{"What", "Value"}, Plain: true}
 	known.add(dim("Addresses"), ident(strings.Join(x.GetAddresses(), " ")))
 	known.add(dim("Relay-id"), ident(cmp.Or(id, "not known")))

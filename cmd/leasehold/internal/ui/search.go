@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/search"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/typed"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -24,9 +25,15 @@ func (s *Server) search(r *request) *page {
 	if _, err := search.Read(words); err != nil {
 		return &page{Verdict: newVerdict(unknown, "Search for a client or a relay", "Type an address, a prefix, a MAC address, a DUID, the name of a relay, or part of a host name or of a line. Now "+err.Error()+"."), Still: true}
 	}
-	if name := strings.TrimSpace(words); !strings.Contains(name, ":") { // addresses and DUIDs need not wait for the records of all nodes
+	name := typed.Trim(words)
+	like := relaysLike(r.view.relays.relays, name)
+	if i := slices.IndexFunc(like, func(x *adminv1.Relay) bool { return strings.EqualFold(x.GetName(), name) }); i >= 0 &&
+		!slices.ContainsFunc(like, func(x *adminv1.Relay) bool { return x.GetName() == name }) {
+		name = like[i].GetName()
+	}
+	if !strings.Contains(name, ":") { // addresses and DUIDs need not wait for the records of all nodes
 		if report, found, _ := s.findRelay(r.ctx, name); len(found) > 0 && found[0].GetName() == name && found[0].GetConfigured() { // an error shows below
-			r.path, r.query = "relay", url.Values{"name": {name}, "format": r.query["format"]}
+			r.turnToRelay(name)
 			return relayPage(r, report, found[0])
 		}
 	}
@@ -44,14 +51,50 @@ func (s *Server) search(r *request) *page {
 	default:
 		p = results(r, answer)
 	}
+	noClient := err == nil && len(answer.GetClients()) == 0 && answer.GetCutShort() == "" || p.status == http.StatusForbidden
+	switch {
+	case noClient && len(like) == 1:
+		r.turnToRelay(like[0].GetName())
+		return s.relay(r)
+	case noClient && len(like) > 1:
+		p = &page{Verdict: newVerdict(note, number(len(like))+" relays match", p.Verdict.Headline+".")}
+		p.addList(r, relaysTable(r.view.overview, relayList{r.view.relays.report, like}))
+	default:
+		for _, x := range like[:min(len(like), cardRows)] {
+			p.Actions = append(p.Actions, link("Relay "+x.GetName(), subjectOf(diagnose.Relay, x.GetName()).Href))
+		}
+	}
 	p.Still = true
 	return p
+}
+
+// turnToRelay makes the request one for a relay's page, which is then what the browser keeps current.
+func (r *request) turnToRelay(name string) {
+	r.path, r.query = "relay", url.Values{"name": {name}, "format": r.query["format"]}
+}
+
+// relaysLike returns the relays that have the words as their address, or in their name.
+func relaysLike(all []*adminv1.Relay, words string) []*adminv1.Relay {
+	address, err := typed.Address(words)
+	return slices.DeleteFunc(slices.Clone(all), func(x *adminv1.Relay) bool {
+		if err != nil {
+			return !strings.Contains(strings.ToLower(x.GetName()), strings.ToLower(words))
+		}
+		return !slices.ContainsFunc(x.GetAddresses(), func(own string) bool {
+			a, _ := typed.Address(own)
+			p, _ := typed.Prefix(own) // it is one or the other
+			return a == address || p.Contains(address)
+		})
+	})
 }
 
 func results(r *request, answer *adminv1.FindResponse) *page {
 	p := &page{Clients: search.Present(answer)}
 	if duid, on := r.query.Get("duid"), r.query.Get("link"); on != "" { // a client has a page for each link
 		p.Clients = slices.DeleteFunc(p.Clients, func(c search.Client) bool { return c.ID() != duid || c.Link != on })
+	}
+	if refusal := refuseExport(p.Clients, answer.GetCutShort()); refusal != nil && r.format() == "csv" {
+		return refusal
 	}
 	lead := "Read as " + strings.Join(answer.GetReadAs(), "; or ") + "."
 	switch {
@@ -61,8 +104,8 @@ func results(r *request, answer *adminv1.FindResponse) *page {
 	case oneCustomer(p.Clients):
 		p.client(r, p.Clients[0])
 	default:
-		p.Verdict = newVerdict(note, some(len(p.Clients), "client matches", "clients match"), lead)
 		p.Tables = []*table{clientsTable(p.Clients)}
+		p.Verdict = newVerdict(note, some(len(p.Tables[0].Rows), "client matches", "clients match"), lead)
 	}
 	if len(p.Clients) > 0 {
 		p.Tables[0].export = leasesExport(p.Clients)
@@ -109,38 +152,6 @@ func relayOf(path search.Path) cell {
 	return subjectOf(diagnose.Relay, name)
 }
 
-func clientsTable(clients []search.Client) *table {
-	t := &table{Title: "Clients", Head: []string{"Client", "Leases", "Relay", "Port", "Remote-id", "Matched by"}}
-	for _, c := range clients {
-		leases := c.Leases()
-		held := ident(strings.Join(leases[:min(len(leases), 3)], " "))
-		if len(leases) == 0 {
-			held = dim("none in force")
-		} else if len(leases) > 3 {
-			held.Text += fmt.Sprintf(" +%d", len(leases)-3)
-		}
-		port, remoteID := c.Path.Line()
-		t.add(clientLink(nameOf(c), c.ID(), c.Link), held, relayOf(c.Path), ident(port), ident(remoteID), dim(c.Matched))
-	}
-	return t
-}
-
-// leasesExport has a row for each lease in force of the clients.
-func leasesExport(clients []search.Client) *table {
-	t := &table{Head: []string{"Lease", "Valid seconds", "DUID", "Host name", "Link", "Source", "Relay", "Interface-id", "Remote-id"}}
-	for _, c := range clients {
-		for _, l := range slices.Concat(c.Prefixes, c.Addresses) {
-			path := c.Path
-			if l.Path != nil {
-				path = l.Path
-			}
-			port, remoteID := path.Line()
-			t.add(text(l.Address+l.Prefix), count(uint64(l.Valid)), text(c.ID()), text(c.HostName), text(c.Link), text(l.Source), relayOf(path), text(port), text(remoteID))
-		}
-	}
-	return t
-}
-
 // client shows one client.
 func (p *page) client(r *request, c search.Client) {
 	leases := &table{Title: "Leases", Remark: link("on link "+cmp.Or(strings.Join(c.LinkLabels, ", "), c.Link), "links?filter="+url.QueryEscape(c.Link)),
@@ -160,7 +171,7 @@ func (p *page) client(r *request, c search.Client) {
 		sources = append(sources, l.Source)
 	}
 	p.Tables, p.Ticket, p.Path = []*table{leases}, c.String(), pathCards(c, sources)
-	p.Verdict = newVerdict(good, nameOf(c)+" has "+some(len(leases.Rows), "lease", "leases"), fmt.Sprintf("Matched by %s. Its last exchange with a DHCP server was %s.", c.Matched, ago(1000*c.LastTransaction)))
+	p.Verdict = newVerdict(good, nameOf(c)+" has "+held(c), fmt.Sprintf("Matched by %s. Its last exchange with a DHCP server was %s.", c.Matched, ago(1000*c.LastTransaction)))
 	relay, _ := c.Path.Relay()
 	if is := p.show(r, func(f *diagnose.Finding) bool {
 		return troubling(diagnose.Relay)(f) && f.GetSubject() == relay || troubling(diagnose.Source)(f) && slices.Contains(sources, f.GetSubject())
@@ -188,6 +199,21 @@ func (p *page) client(r *request, c search.Client) {
 	}
 }
 
+// held counts a client's leases, and those of the same customer in the other family.
+func held(c search.Client) string {
+	own, other, n := "IPv6", "IPv4", 0
+	if c.IPv4 != nil {
+		own, other = other, own
+	}
+	for _, x := range c.Related {
+		n += len(x.Leases)
+	}
+	if n == 0 {
+		return some(len(c.Leases()), "lease", "leases")
+	}
+	return some(len(c.Leases()), own+" lease", own+" leases") + " and " + some(n, other+" lease", other+" leases")
+}
+
 // lifetime is exact to the minute, where that matters.
 func lifetime(d time.Duration) string {
 	if d < time.Hour || d >= 48*time.Hour {
@@ -206,7 +232,9 @@ func pathCards(c search.Client, sources []string) []card {
 	client := card{Title: text(nameOf(c)), Remark: "client"}
 	for _, m := range c.MACs {
 		add(&client, "MAC", ident(m.Address))
-		add(&client, "MAC is from", text(strings.NewReplacer("duid", "DUID").Replace(strings.Join(m.Origins, ", "))))
+		if c.IPv4 == nil { // DHCPv6 has no field for it
+			add(&client, "Seen in", text(strings.NewReplacer("duid", "DUID", "relay", "relay data", "peer-address", "link-local address").Replace(strings.Join(m.Origins, ", "))))
+		}
 	}
 	add(&client, "DUID", ident(c.DUID))
 	if c.IPv4 != nil {
@@ -215,9 +243,9 @@ func pathCards(c search.Client, sources []string) []card {
 	}
 	cards := []card{client}
 	for _, h := range c.Path {
-		hop := card{Title: text("without a name"), Remark: map[bool]string{true: "relay", false: "access node"}[h.Link.IsValid() || c.IPv4 != nil]}
+		hop := card{Title: text(map[bool]string{true: "Relay", false: "Access node"}[h.Link.IsValid() || c.IPv4 != nil])}
 		if h.Name != "" {
-			hop.Title = subjectOf(diagnose.Relay, h.Name)
+			hop.Title, hop.Remark = subjectOf(diagnose.Relay, h.Name), strings.ToLower(hop.Title.Text)
 		}
 		add(&hop, "Interface-id", searchFor(h.InterfaceID))
 		add(&hop, "Circuit-id", searchFor(h.CircuitID))

@@ -109,7 +109,7 @@ func (r *request) format() string { return r.query.Get("format") }
 // href returns the address of this page with some of its parameters changed; an empty value removes one.
 func (r *request) href(pairs ...string) string {
 	query := url.Values{}
-	for _, key := range []string{"q", "name", "duid", "link", "filter"} {
+	for _, key := range []string{"q", "name", "duid", "link", "filter", "id"} {
 		if v := r.query.Get(key); v != "" {
 			query.Set(key, v)
 		}
@@ -149,13 +149,13 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (s *Server) build(r *request) *page {
 	build, known := map[string]func(*request) *page{
 		"": s.overview, "findings": s.findings, "events": s.events, "relays": s.relays, "relay": s.relay, "links": s.links, "sources": s.sources, "nodes": s.nodes,
-		"search": s.search, "client": s.search,
+		"search": s.search, "client": s.search, "rule": s.rule,
 	}[r.path]
 	var p *page
 	switch {
 	case !known:
 		p = &page{Verdict: newVerdict(unknown, "There is no such page", "Begin at the overview."), status: http.StatusNotFound}
-	case r.view.overview == nil:
+	case r.view.overview == nil && r.path != "rule":
 		p = unanswered(r.view.err)
 		p.Verdict.Lead = "No node has answered since " + clockTime(r.view.since) + ". Whether relays get answers is not known."
 	default:

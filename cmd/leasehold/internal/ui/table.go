@@ -14,18 +14,27 @@ import (
 
 // cell is a piece of text on a page, with how it is shown. Make one with the functions below, which make others' text safe to show.
 type cell struct {
-	Text  string
-	Href  string
-	Class string // id, number or dim
-	State string
-	Bar   string // how much of a bar is full, in percent; empty: no bar
-	value any    // for JSON and CSV, if that is not the text
+	Text    string
+	Href    string
+	Class   string // id, number or dim
+	State   string
+	Bar     string // how much of a bar is full, in percent; empty: no bar
+	Tone    string // the state whose colour the bar has
+	Stacked bool   // each part of the text has its own line
+	value   any    // for JSON and CSV, if that is not the text
 }
 
 func text(s string) cell       { return cell{Text: cli.Text(s)} }
 func dim(s string) cell        { return cell{Text: cli.Text(s), Class: "dim"} }
 func ident(s string) cell      { return cell{Text: cli.Text(s), Class: "id"} }
 func link(s, href string) cell { return text(s).to(href) }
+
+// partMark stands between the parts of a stacked text.
+const partMark = " · "
+
+func stacked(parts ...string) cell {
+	return cell{Text: cli.Text(strings.Join(parts, partMark)), Stacked: true}
+}
 
 func count(n uint64) cell { return cell{Text: number(n), Class: "number", value: n} }
 
@@ -44,6 +53,33 @@ func (c cell) to(href string) cell {
 func (c cell) is(state string) cell {
 	c.State = state
 	return c
+}
+
+// longWord is how many characters a word may have and still fit beside its label on a phone.
+const longWord = 28
+
+// Long reports whether the text has a word that would push other columns off the screen.
+func (c cell) Long() bool {
+	return slices.ContainsFunc(strings.Fields(c.Text), func(word string) bool { return len(word) > longWord })
+}
+
+// Lines returns the parts of the text that each begin a line.
+func (c cell) Lines() (out []cell) {
+	if !c.Stacked {
+		return []cell{c}
+	}
+	for part := range strings.SplitSeq(c.Text, partMark) {
+		out = append(out, cell{Text: part, Class: c.Class})
+	}
+	return out
+}
+
+// Pieces returns the text in the parts between which a line may also break: a long identifier breaks between its octets.
+func (c cell) Pieces() []string {
+	if c.Long() {
+		return strings.SplitAfter(c.Text, ":")
+	}
+	return []string{c.Text}
 }
 
 // MarshalJSON writes the cell's value; with its state, if it has one.
@@ -65,10 +101,22 @@ type table struct {
 	Pager  *pager // of the page's main list, which has a filter and can be exported
 	Plain  bool   // the head is only for screen readers
 
-	export *table // what CSV has instead, if anything
+	labels map[string]string // what people read instead of a head: JSON and CSV have their keys from the heads, so those never change
+	export *table            // what CSV has instead, if anything
 }
 
 func (t *table) add(row ...cell) { t.Rows = append(t.Rows, row) }
+
+// Label returns the head of a column for people. A column without any text has none, and is not shown.
+func (t *table) Label(column int) string {
+	if !slices.ContainsFunc(t.Rows, func(row []cell) bool { return row[column].Text != "" }) {
+		return ""
+	}
+	if label, ok := t.labels[t.Head[column]]; ok {
+		return label
+	}
+	return t.Head[column]
+}
 
 // Numeric reports whether a column is aligned to the right.
 func (t *table) Numeric(column int) bool {
@@ -113,6 +161,7 @@ const pageRows = 100
 // pager says which rows of a list are shown.
 type pager struct {
 	Filter, Shown, Previous, Next string
+	Query                         string // of the search that has made the list
 }
 
 // addList adds the page's main list: filtered and cut to one page as the request says.
@@ -131,7 +180,7 @@ func (p *page) addList(r *request, t *table) {
 	at, _ := strconv.Atoi(r.query.Get("page"))
 	at = min(max(at, 1), max(len(t.Rows)-1, 0)/pageRows+1)
 	from, to := (at-1)*pageRows, min(at*pageRows, len(t.Rows))
-	t.Pager = &pager{Filter: r.query.Get("filter"), Shown: fmt.Sprintf("%s to %s of %s", number(min(from+1, to)), number(to), number(len(t.Rows)))}
+	t.Pager = &pager{Query: r.query.Get("q"), Filter: r.query.Get("filter"), Shown: fmt.Sprintf("%s to %s of %s", number(min(from+1, to)), number(to), number(len(t.Rows)))}
 	if at > 1 {
 		t.Pager.Previous = r.href("page", strconv.Itoa(at-1))
 	}

@@ -45,12 +45,15 @@ func TestOnlyWhatIsKnownIsGreen(t *testing.T) {
 		`findings {severity: "warning"}`:      warning,
 		`status {nodes {name: "n2"}}`:         unknown,
 		`sources {agents_missing: "timeout"}`: unknown,
+		`relays {unasked_leases: 1}`:          unknown,
 		`relays {never_asked: 2}`:             unknown,
 	} {
 		var o, more adminv1.Overview
 		errtest.Must(t, errors.Join(prototext.Unmarshal([]byte(well), &o), prototext.Unmarshal([]byte(change), &more)))
-		if proto.Merge(&o, &more); verdictOf(&o).State != want {
-			t.Errorf("%s: %+v, want %s", change, verdictOf(&o), want)
+		proto.Merge(&o, &more)
+		silent := int(o.GetRelays().GetNeverAsked())
+		if got := verdictOf(&o, tally{known: 2, served: 2 - silent, silent: silent}); got.State != want {
+			t.Errorf("%s: %+v, want %s", change, got, want)
 		}
 	}
 }

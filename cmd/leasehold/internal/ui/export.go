@@ -1,0 +1,36 @@
+package ui
+
+import (
+	"net/http"
+	"slices"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/search"
+)
+
+// refuseExport returns the page that stands for a file which would lack leases; nil if the file has all.
+func refuseExport(clients []search.Client, cutShort string) *page {
+	if slices.ContainsFunc(clients, func(c search.Client) bool { return c.LeftOut > 0 && len(c.Ended) == 0 }) { // ends are left out first
+		cutShort = "a client has more leases than a search returns"
+	}
+	if cutShort == "" {
+		return nil
+	}
+	return &page{status: http.StatusUnprocessableEntity, Verdict: newVerdict(unknown, "The export would not be complete",
+		"The search was cut short: "+cutShort+". To export any number of leases, use leasehold bindings --csv, with --link or --relay-id.")}
+}
+
+// leasesExport has a row for each lease in force of the clients.
+func leasesExport(clients []search.Client) *table {
+	t := &table{Head: []string{"Lease", "Valid seconds", "DUID", "Host name", "Link", "Source", "Relay", "Interface-id", "Remote-id"}}
+	for _, c := range clients {
+		for _, l := range slices.Concat(c.Prefixes, c.Addresses) {
+			path := c.Path
+			if l.Path != nil {
+				path = l.Path
+			}
+			port, remoteID := path.Line()
+			t.add(text(l.Address+l.Prefix), count(uint64(l.Valid)), text(c.ID()), text(c.HostName), text(c.Link), text(l.Source), relayOf(path), text(port), text(remoteID))
+		}
+	}
+	return t
+}

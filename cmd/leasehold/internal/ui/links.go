@@ -1,0 +1,74 @@
+package ui
+
+import (
+	"cmp"
+	"net/url"
+	"strings"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/relays"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// poolBar shows the use of pools, in the colour of their finding.
+func poolBar(used float64) cell {
+	c := percent(used)
+	c.Tone = diagnose.PoolSeverity(used)
+	return c
+}
+
+// fullestPools is the overview's table of pools.
+func fullestPools(counts *adminv1.LeaseCounts) *table {
+	t := &table{Title: "Fullest pools", Remark: link("All links", "links"), Head: []string{"Link", "Pool", "Kind", "Used"}, labels: map[string]string{"Pool": ""}, Plain: true,
+		Empty: "No source has named a pool that is in use."}
+	pools := counts.GetLinkPools()
+	if len(pools) == 0 { // older nodes count only single pools of prefixes
+		pools = counts.GetPools()
+	}
+	for _, p := range pools[:min(len(pools), cardRows)] {
+		t.add(link(cmp.Or(p.GetName(), p.GetPrefix()), "links?filter="+url.QueryEscape(p.GetPrefix())), ident(cmp.Or(strings.Join(p.GetPools(), " "), p.GetPrefix())),
+			dim(diagnose.PoolKind(p)), poolBar(p.GetUsed()))
+	}
+	return t
+}
+
+func linksTable(links []*adminv1.LinkCount) *table {
+	t := &table{Title: "Links", Head: []string{"Link", "Name", "Leases", "Without relay data", "Prefix pools", "Fullest pool", "In use"},
+		labels: map[string]string{"Prefix pools": "Pools", "Fullest pool": "Fullest", "Without relay data": ""}}
+	for _, l := range links {
+		used, pools := cell{Class: "number"}, ident(strings.Join(l.GetPools(), " "))
+		if len(l.GetPools())+len(l.GetPoolUse()) > 0 {
+			used = poolBar(l.GetPoolUsed())
+		}
+		var all, use []string
+		for _, p := range l.GetPoolUse() {
+			all, use = append(all, strings.Join(p.GetPools(), " ")), append(use, diagnose.PoolUse(p))
+		}
+		if len(all) > 0 { // programs get no pools of IPv6 addresses under the key for those of prefixes
+			pools.Text, pools.value = stacked(all...).Text, pools.Text
+			pools.Stacked = true
+		}
+		if l.GetWithoutRelayData() > 0 {
+			delete(t.labels, "Without relay data")
+		}
+		t.add(ident(l.GetPrefix()).to("search?q="+url.QueryEscape(l.GetPrefix())), text(cmp.Or(l.GetName(), strings.Join(l.GetLabels(), ", "))), count(l.GetLeases()),
+			count(l.GetWithoutRelayData()), pools, used, stacked(use...))
+	}
+	return t
+}
+
+// links lists the links, those with the fullest pools first.
+func (s *Server) links(r *request) *page {
+	links, err := s.cluster.links.get(r.ctx, s.cluster, relays.AskLinks)
+	if err != nil {
+		return unanswered(err)
+	}
+	p, t := &page{}, linksTable(links)
+	t.Empty = "Links appear when an agent has sent its server's subnets or leases."
+	p.Verdict = newVerdict(p.show(r, troubling(diagnose.Pool)), some(len(links), "link", "links"), "Those with the fullest pools come first. Counts may be a minute old.")
+	if len(links) == 0 || p.Verdict.State == good && r.view.overview.GetStatus().GetLeader() == "" {
+		p.Verdict.State = unknown
+	}
+	p.addList(r, t)
+	return p
+}
