@@ -356,7 +356,7 @@ func TestRelaysWithTLS(t *testing.T) {
 		status, ok := errors.AsType[*requestor.StatusError](ask(starttls.ClientFiles{CA: r.path("ca.pem"), Certificate: r.path("bng-7.pem"), Key: r.path("bng-7.key")}))
 		return ok && status.Status == dhcpv6.StatusNotConfigured // the cluster has no links
 	})
-	r.run("alice", at, "ok       It may ask", "relays", "bng-7")
+	r.run("alice", at, "its last query was accepted", "relays", "bng-7")
 	r.run("desk", at[1:], `"value":"`+customer, "relays", "--json")
 	r.run("grafana", at[1:], `"type":"address","value":"","end":"refused","status":"NotConfigured","leases":0`, "relays", "--json") // nor in a reason
 }
