@@ -24,7 +24,7 @@ groups:
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"nodes-differ\"})"
         for: 1800s
         annotations:
-          summary: "{{ $labels.subject }}: Nodes run different versions, or their files make them answer relays differently."
+          summary: "{{ $labels.subject }}: Nodes run different versions, or their files make them answer relays differently. Different versions are a note for an hour after a node has started."
           description: "A relay that moves to another node may be refused there, or see other things. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#nodes-differ."
       - alert: LeaseholdOtherCluster
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"other-cluster\"})"

@@ -31,7 +31,7 @@ func clusterRules() []Rule {
 		Cure:   "Look for lost packets between the nodes, a busy machine or a slow disk. Between distant sites, raise raft.leader_lease, raft.heartbeat_timeout and raft.election_timeout.",
 	}, {
 		ID: "nodes-differ", About: Cluster, Severity: Warning, Alert: 30 * time.Minute, Find: nodesDiffer,
-		Means:  "Nodes run different versions, or their files make them answer relays differently.",
+		Means:  "Nodes run different versions, or their files make them answer relays differently. Different versions are a note for an hour after a node has started.",
 		Effect: "A relay that moves to another node may be refused there, or see other things.",
 		Cure:   "Finish the upgrade, or make the files alike. `leasehold policy import` moves stanzas from the files into the cluster.",
 	}, {
@@ -143,10 +143,17 @@ func PoliciesDiffer(status *adminv1.StatusResponse) bool {
 	return differing(status.GetNodes(), (*adminv1.NodeStatus).GetPolicy) != ""
 }
 
+// upgradeGrace is how long after the start of a node an upgrade counts as going on.
+const upgradeGrace = time.Hour
+
 func nodesDiffer(o *adminv1.Overview) []*Finding {
 	if versions := differing(o.GetStatus().GetNodes(), (*adminv1.NodeStatus).GetVersion); versions != "" { // all else may differ by that alone
-		return []*Finding{{Title: "The nodes run different versions", Evidence: versions, Effect: "None. What needs the newest format level is refused.",
-			Cure: "Upgrade the remaining nodes. See Upgrade the nodes in docs/operations.md."}}
+		f := &Finding{Title: "The nodes run different versions", Evidence: versions, Effect: "What needs the newest format level is refused.",
+			Cure: "Upgrade the remaining nodes. See Upgrade the nodes in docs/operations.md."}
+		if slices.ContainsFunc(o.GetFacts(), func(n *adminv1.NodeFacts) bool { return milliseconds(n.GetUptimeMs()) < upgradeGrace }) {
+			f.Severity = Note
+		}
+		return []*Finding{f}
 	}
 	var evidence []string
 	if PoliciesDiffer(o.GetStatus()) {
