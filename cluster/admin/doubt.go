@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/proof"
 	"github.com/leasehold/leasehold/internal/shell"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
@@ -85,6 +86,9 @@ func incomplete(x *fsm.SourceState, status *proof.Status, p *adminv1.Source, now
 	}
 	for _, a := range status.Agents {
 		since := cmp.Or(a.Complete, x.LastResync, x.LastBatch)
+		if status.Complete == 0 && x.Vouched <= now.Add(store.VouchFor) { // the format level was just raised, and the first proof is still to come
+			since = max(since, min(x.Vouched, now))
+		}
 		if !slices.Contains(status.Waits, a.Agent) || now.Sub(since) < lateAfter || a.Polls && reports(p, a.Agent) {
 			continue
 		}

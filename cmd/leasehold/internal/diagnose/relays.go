@@ -81,7 +81,7 @@ func relayRules() []Rule {
 	}, {
 		ID: RelayNeverAsked, About: Cluster, Severity: Note, Find: relayNeverAsked,
 		Means:  "No node remembers a query of a relay in the policy, or of one that leases came through. Many relays ask only when they start, and nodes forget at a restart.",
-		Effect: "None, unless the relay has tried to ask: then its customers may have no route.", Cure: NeverAsked, Commands: []string{"leasehold relays"},
+		Effect: "That is so only if the relay has tried to ask.", Cure: NeverAsked, Commands: []string{"leasehold relays"},
 	}, {
 		ID: RelayDataUnasked, About: Cluster, Severity: Note, Find: relayDataUnasked,
 		Means:  "A relay's bulk query did not ask for relay data (option 47), so its answer had none.",

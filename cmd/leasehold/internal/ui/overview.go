@@ -55,6 +55,8 @@ func verdictOf(o *adminv1.Overview, t tally) verdict {
 		return newVerdict(unknown, "Not every relay is seen to be served", sentences(t.servedSentence(), "The page Relays has what is known of each."))
 	case t.gaps(report) != "":
 		return newVerdict(unknown, "No trouble is known", sentences(t.servedSentence(), t.gaps(report)))
+	case slices.ContainsFunc(o.GetFindings(), diagnose.MayConcernCustomers):
+		return newVerdict(unknown, "No trouble is proven", sentences(t.servedSentence(), "The notes below may concern customers."))
 	}
 	return newVerdict(good, "All is well", t.servedSentence()+" No check has found trouble.")
 }
