@@ -82,8 +82,9 @@ type conn struct {
 	aborting   bool      // the sender has seen ending and writes the last messages
 	hurried    bool      // it must not linger: too many that made room do
 
-	retries retries      // what the kernel was told last; of whoever watches
-	silence atomic.Int64 // for how many nanoseconds the peer has acknowledged nothing; 0 when it does
+	delivery delivery
+	retries  retries      // what the kernel was told last; of whoever watches
+	silence  atomic.Int64 // for how many nanoseconds the peer has acknowledged nothing; 0 when it does
 
 	subscription *query // has the connection for itself; nil without one
 	news         news   // the subscription may have something to tell
@@ -134,6 +135,7 @@ func (c *conn) serve() {
 	if orderly {
 		if !c.isHurried() {
 			c.linger()
+			c.awaitDelivery()
 		}
 		c.close()
 	}
@@ -147,7 +149,13 @@ func (c *conn) isHurried() bool {
 
 // close closes the TCP socket of a requestor. Both ends of a connection may come first, so an error says only that it was
 // closed before.
-func (c *conn) close() { _ = c.socket.Close() }
+func (c *conn) close() {
+	c.mu.Lock()
+	wasReset := c.ending == endReset
+	c.mu.Unlock()
+	c.endDelivery(wasReset)
+	_ = c.socket.Close()
+}
 
 // linger closes the sending half of a TCP connection, with TLS by close_notify, and reads on, for a short while, until the
 // peer closes too: closing with unread input would reset the connection and could destroy the last messages on their way.

@@ -39,6 +39,7 @@ func (s *Server) watchPeers(ctx context.Context) {
 // watch notes for how long the peer of a TCP connection has been silent, and gives it up when that is too long. admission.mu
 // is held.
 func (c *conn) watch() {
+	c.checkDelivery(time.Now())
 	patience := c.patience()
 	if tc, ok := c.socket.(*net.TCPConn); ok {
 		c.silence.Store(int64(c.retries.silence(tc, patience)))

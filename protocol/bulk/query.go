@@ -51,6 +51,9 @@ type query struct {
 	outcome  querylog.Outcome
 	value    [24]byte           // memory for most values in outcome
 	progress *querylog.Progress // of a subscription that was accepted
+	// The positions of the answer in all that is written to the connection; other answers may lie between them. end is 0 until it is written.
+	start, end uint64
+	missed     bool // whether it was recorded as not arrived; guarded by delivery.mu
 }
 
 // close releases the resources of the query's answer, once.

@@ -51,13 +51,17 @@ func (c *conn) record(q *query, now time.Time, sent bool, why reason) {
 	case o.Status != dhcpv6.StatusSuccess:
 		o.End = querylog.Refused
 	case why == endStalled:
-		o.End, o.Reason = querylog.CutOff, errStalled.Error()
+		o.End, o.Reason = querylog.CutOff, c.delivery.withArrival(errStalled.Error(), q)
 	case !sent, o.Kind == querylog.Subscription:
-		o.End, o.Reason = querylog.CutOff, "the requestor closed the connection, or it broke"
+		o.End, o.Reason = querylog.CutOff, c.delivery.withArrival("the requestor closed the connection, or it broke", q)
 	default:
 		o.End = querylog.Complete
 	}
 	o.Last, o.Took = now, now.Sub(q.arrived)
+	if o.End == querylog.Complete {
+		c.recordOnArrival(q, now)
+		return
+	}
 	log.Add(q.from, o)
 }
 
@@ -90,10 +94,11 @@ func (s *Server) recordTurnedAway(a netip.Addr, names []string, why string) {
 	}
 }
 
-// recordProgress writes to the log of queries how far the subscription has come, after the kernel has taken its messages.
-func (f *following) recordProgress() {
+// recordProgress writes to the log of queries how far the subscription has come, after the kernel has taken its messages. While
+// they are stuck there, it is delayed.
+func (f *following) recordProgress(stuck bool) {
 	if a, ok := f.subscription.(reporter); ok && f.query.progress != nil {
 		r := a.Result()
-		f.query.progress.Sent(r.Bindings, r.DataMissing, f.subscription.Waiting())
+		f.query.progress.Sent(r.Bindings, r.DataMissing, f.subscription.Waiting() && !stuck)
 	}
 }

@@ -145,7 +145,7 @@ func (s *sender) markSent() {
 	if f == nil {
 		return
 	}
-	f.recordProgress()
+	f.recordProgress(s.conn.delivery.stuck.Load())
 	if f.told > 0 {
 		m := s.conn.server.metrics.active
 		m.Messages.Add(float64(f.told))
