@@ -22,7 +22,7 @@ func (a *Agent) runEpoch(ctx context.Context) error {
 		cancel(err) // of no effect when the source has ended
 		delivered <- err
 	}()
-	s := &sink{config: a.config, window: w, bodies: newBufferPool(a.config.BatchOctets), now: a.now, refused: a.refuse, stated: a.status.stated,
+	s := &sink{config: a.config, window: w, bodies: newBufferPool(a.config.BatchOctets), now: a.now, refused: a.refuse, stated: a.status.stated, news: a.status.news,
 		clock: a.clock, family: &a.family, failed: a.status.fellBehind, unlisted: a.status.makesNoResync, leftOut: &a.leftOut}
 	err := a.runSource(stating, s)
 	switch {

@@ -7,7 +7,7 @@ import (
 
 // DefineLink returns the change that defines the given link in the cluster. A Source passes this change to Sink.Change.
 func DefineLink(link *binding.Link) *ingestv1.Change {
-	l := &ingestv1.Link{Label: link.Label, Names: link.Names}
+	l := &ingestv1.Link{Label: link.Label, Names: link.Names, Title: link.Title, SharedNetwork: link.SharedNetwork, AddressPools: binding.FormatRanges(link.AddressPools)}
 	for _, p := range link.Prefixes {
 		l.Prefixes = append(l.Prefixes, p.String())
 	}

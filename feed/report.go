@@ -79,7 +79,7 @@ func (a *Agent) report() *ingestv1.Report {
 	now, s := a.now(), a.Status()
 	away := s.Condition.Away || a.family.ipv4() && a.status.isBehind()
 	out := &ingestv1.Report{Instance: a.config.Instance, ClockMs: now.UnixMilli(), LagMs: milliseconds(s.Lag),
-		ChangeAgeMs: ageOf(s.LastChange, now), ResyncAgeMs: ageOf(s.LastResync, now),
+		ChangeAgeMs: ageOf(s.LastChange, now), ResyncAgeMs: ageOf(s.LastResync, now), UnchangedMs: ageOf(a.status.unchangedSince(), now),
 		RefusedChanges: a.Totals().Refused, RefusedRecords: s.Condition.Refused, Trouble: clip(strings.Trim(s.Condition.Trouble+"; "+s.Condition.Notice, "; "), maxTrouble),
 		Away:      &away,
 		PairState: clip(s.Condition.PairState, maxTrouble)}

@@ -149,6 +149,9 @@ func (s *session) handshake() error {
 // recordAck adds what a node has acknowledged to the agent's totals, status and progress.
 func (s *session) recordAck(done tally, ack *ingestv1.Ack) {
 	s.agent.totals.acknowledge(done, ack)
+	if ack.GetCounts().GetChanged() > 0 {
+		s.agent.status.stored()
+	}
 	s.agent.status.acknowledged(done, s.now())
 	if done.leases > 0 {
 		s.config.Progress.Add(int64(done.leases))

@@ -72,6 +72,7 @@ type sink struct {
 	now      func() time.Time
 	refused  func(c *ingestv1.Change, err error)
 	stated   func(at time.Time) // called for each batch of changes
+	news     func()             // called for each batch with leases that is no part of a resync; nil: none, in tests
 	expected bool
 	clock    *clockCheck // nil: none, in tests
 	family   *sourceFamily
@@ -87,7 +88,8 @@ type sink struct {
 	statement Statement // the newest
 	oldest    *int64    // see DataSince; nil: not known
 	mixed     error     // why the current resync must not end: the source has sent a change of the other family
-	trusting  bool      // whether the current resync relies on the clock not having been set, to end the leases that it lacks
+	resyncing bool
+	trusting  bool // whether the current resync relies on the clock not having been set, to end the leases that it lacks
 }
 
 // Expect begins the progress stage that counts acknowledged leases, with their expected number.
@@ -115,7 +117,7 @@ func (s *sink) EndResync(ctx context.Context) error {
 		return errClockSet
 	}
 	now, oldest := s.now(), s.oldest
-	s.oldest = nil
+	s.oldest, s.resyncing = nil, false
 	return s.window.push(ctx, &batch{content: resyncEnd, body: mem.SliceBuffer(s.statement.encodeEnd(now, oldest)), taken: now, tally: tally{resyncs: 1}})
 }
 
@@ -194,6 +196,9 @@ func (s *sink) Flush(ctx context.Context) error {
 	b := &batch{content: changes, body: s.takeBody(), tally: s.tally, taken: s.taken}
 	s.tally = tally{}
 	s.stated(s.taken)
+	if s.news != nil && !s.resyncing && b.tally.leases+b.tally.ends > 0 {
+		s.news()
+	}
 	return s.window.push(ctx, b)
 }
 

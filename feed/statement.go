@@ -78,6 +78,7 @@ func (s *sink) BeginStatement(ctx context.Context, st Statement) error {
 		st.Memory = NewMemory()
 	}
 	s.trusting, s.statement = !doubtful && !st.All, st
+	s.resyncing = true
 	return s.window.push(ctx, &batch{content: resyncBegin, body: mem.SliceBuffer(st.encode()), taken: s.now()})
 }
 

@@ -17,18 +17,20 @@ type Status struct {
 
 // agentStatus holds the data of Status for several goroutines, and notifies watchers of changes.
 type agentStatus struct {
-	mu         sync.Mutex
-	window     *window // of the present epoch; nil before the first and after the last
-	node       string
-	asked      string // the address of the node that the agent has a session with, or tries to reach
-	lost       string // why there is no session
-	complete   bool   // whether a resync of the present epoch is acknowledged
-	unlisted   bool   // whether the source makes no resync
-	behind     bool   // whether the source has failed since a resync was acknowledged
-	lastChange time.Time
-	lastResync time.Time
-	condition  Condition // the source's condition at the last poll
-	changed    chan struct{}
+	mu          sync.Mutex
+	window      *window // of the present epoch; nil before the first and after the last
+	node        string
+	asked       string // the address of the node that the agent has a session with, or tries to reach
+	lost        string // why there is no session
+	complete    bool   // whether a resync of the present epoch is acknowledged
+	unlisted    bool   // whether the source makes no resync
+	behind      bool   // whether the source has failed since a resync was acknowledged
+	lastChange  time.Time
+	lastResync  time.Time
+	firstResync time.Time
+	alive       bool      // whether the source has sent anything but the leases of its first resync
+	condition   Condition // the source's condition at the last poll
+	changed     chan struct{}
 
 	due chan struct{} // capacity 1: signalled when a report is to be sent
 }
@@ -105,6 +107,30 @@ func (s *agentStatus) stated(at time.Time) {
 	s.lastChange = at
 }
 
+// news records that the source has sent a lease outside a resync.
+func (s *agentStatus) news() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.alive = true
+}
+
+// stored records that a batch has changed leases in the cluster. Some sources send their news only in resyncs.
+func (s *agentStatus) stored() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.alive = s.alive || !s.firstResync.IsZero()
+}
+
+// unchangedSince returns when the first resync ended, if the source has sent nothing new since; otherwise the zero time.
+func (s *agentStatus) unchangedSince() time.Time {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.alive {
+		return time.Time{}
+	}
+	return s.firstResync
+}
+
 // acknowledged records that the cluster has acknowledged a resync, if t has one.
 func (s *agentStatus) acknowledged(t tally, now time.Time) {
 	if t.resyncs == 0 {
@@ -113,6 +139,9 @@ func (s *agentStatus) acknowledged(t tally, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.lastResync, s.behind = now, false
+	if s.firstResync.IsZero() {
+		s.firstResync = now
+	}
 	signal(s.due)
 	if !s.complete {
 		s.complete = true

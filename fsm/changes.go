@@ -37,8 +37,12 @@ type Change struct {
 //	   prefixes   varint of how many, then each as above
 //	   relays     varint of how many, then 16 octets each; IPv4 is mapped
 //	of a definition with more to say (event 5, from provenLevel on), then:
-//	   complete   1
+//	   flags      1: 1 if it is complete; 2 if it has details (from proofLevel on)
 //	   pools      varint of how many, then each as above
+//	of a definition with details, then:
+//	   title      text
+//	   network    text
+//	   addresses  varint of how many pools, then the first and the last address of each, in 16 octets
 const (
 	sameDUID = 1 << iota
 	sameName
@@ -50,6 +54,12 @@ const (
 
 // eventExtent is the event code of a link definition that has pools or is complete.
 const eventExtent = binding.RemoveLink + 1
+
+// The flags of a link definition.
+const (
+	linkComplete = 1 << iota
+	linkDetails
+)
 
 // TakesPools reports whether the format level allows link definitions with Pools and Complete. Until it does, links must be proposed
 // without these fields.
@@ -140,8 +150,14 @@ func appendChange(dst []byte, c *Change, before *repeated) []byte {
 }
 
 func appendLink(dst []byte, l *binding.Link) []byte {
-	event := binding.DefineLink
-	if len(l.Pools) > 0 || l.Complete {
+	event, flags := binding.DefineLink, byte(0)
+	if l.Complete {
+		flags = linkComplete
+	}
+	if len(l.Title)+len(l.SharedNetwork)+len(l.AddressPools) > 0 {
+		flags |= linkDetails
+	}
+	if len(l.Pools) > 0 || flags != 0 {
 		event = eventExtent
 	}
 	dst = append(dst, byte(event))
@@ -161,13 +177,15 @@ func appendLink(dst []byte, l *binding.Link) []byte {
 	if event == binding.DefineLink {
 		return dst
 	}
-	complete := byte(0)
-	if l.Complete {
-		complete = 1
-	}
-	dst = binary.AppendUvarint(append(dst, complete), uint64(len(l.Pools)))
+	dst = binary.AppendUvarint(append(dst, flags), uint64(len(l.Pools)))
 	for _, p := range l.Pools {
 		dst = appendPrefix(dst, p)
+	}
+	if flags&linkDetails != 0 {
+		dst = binary.AppendUvarint(appendText(appendText(dst, l.Title), l.SharedNetwork), uint64(len(l.AddressPools)))
+		for _, r := range l.AddressPools {
+			dst = append(append(dst, r.First.AsSlice()...), r.Last.AsSlice()...)
+		}
 	}
 	return dst
 }
@@ -212,13 +230,7 @@ func (c *cursor) change(ch *binding.Change, clock binding.Time, before *repeated
 		return
 	case ch.Event == eventExtent:
 		ch.Event, ch.Link = binding.DefineLink, c.link()
-		complete := c.octet("complete")
-		if ch.Link.Complete = complete == 1; complete > 1 {
-			c.fail("complete")
-		}
-		for range c.count(binding.MaxLinkPools, "link pools") {
-			ch.Link.Pools = append(ch.Link.Pools, c.prefix("link pool"))
-		}
+		c.extent(ch.Link)
 		return
 	case ch.Event == binding.RemoveLink:
 		ch.Link = &binding.Link{Label: string(c.octets(binding.MaxLinkName, "link label"))}
@@ -281,4 +293,25 @@ func (c *cursor) link() *binding.Link {
 		}
 	}
 	return l
+}
+
+// extent reads what follows the relays in a definition with eventExtent.
+func (c *cursor) extent(l *binding.Link) {
+	flags := c.octet("complete")
+	if l.Complete = flags&linkComplete != 0; flags > linkComplete|linkDetails {
+		c.fail("complete")
+	}
+	for range c.count(binding.MaxLinkPools, "link pools") {
+		l.Pools = append(l.Pools, c.prefix("link pool"))
+	}
+	if flags&linkDetails == 0 {
+		return
+	}
+	l.Title = string(c.octets(binding.MaxLinkName, "link title"))
+	l.SharedNetwork = string(c.octets(binding.MaxLinkName, "shared network"))
+	for range c.count(binding.MaxLinkPools, "address pools") {
+		if b := c.take(32, "address pool"); b != nil {
+			l.AddressPools = append(l.AddressPools, binding.Range{First: netip.AddrFrom16([16]byte(b)), Last: netip.AddrFrom16([16]byte(b[16:]))})
+		}
+	}
 }

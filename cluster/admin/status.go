@@ -100,7 +100,7 @@ func (s *Service) describe(ctx context.Context, m cluster.Member, hash bool) *ad
 	n.State, n.AppliedIndex, n.Bindings, n.Ready = d.State, d.AppliedIndex, d.Bindings, d.Ready
 	n.Version, n.StateHash, n.Reasons = d.Version, d.StateHash, d.Reasons
 	n.FormatLevel, n.MaxFormatLevel = d.Level, d.MaxLevel
-	n.WallOffsetMs, n.TlsMode = d.WallOffset.Milliseconds(), string(d.TLSMode)
+	n.TlsMode = string(d.TLSMode)
 	n.Policy = d.Policy
 	if !d.TLSNotAfter.IsZero() {
 		n.TlsNotAfter = d.TLSNotAfter.Unix()
@@ -108,6 +108,8 @@ func (s *Service) describe(ctx context.Context, m cluster.Member, hash bool) *ad
 	n.Name = cmp.Or(n.Name, d.Name)
 	if d.Fresh >= 0 {
 		n.FreshMs = uint64(d.Fresh.Milliseconds())
+		// A node that starts has the cluster time of the old entries that it applies, until it has caught up.
+		n.WallOffsetMs = d.WallOffset.Milliseconds()
 	}
 	return n
 }

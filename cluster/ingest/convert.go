@@ -6,6 +6,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/typed"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -132,8 +133,10 @@ func parseReason(r ingestv1.Reason) (binding.State, *changeError) {
 }
 
 func defineLink(in *ingestv1.Link) (*binding.Link, *changeError) {
-	l := &binding.Link{Label: in.GetLabel(), Names: in.GetNames(), Complete: in.GetComplete()}
+	l := &binding.Link{Label: in.GetLabel(), Names: in.GetNames(), Complete: in.GetComplete(), Title: in.GetTitle(), SharedNetwork: in.GetSharedNetwork()}
 	switch {
+	case len(in.GetAddressPools()) > binding.MaxLinkPools:
+		return nil, newChangeError("define_link.address_pools", "%d, want at most %d", len(in.GetAddressPools()), binding.MaxLinkPools)
 	case len(in.GetPools()) > binding.MaxLinkPools:
 		return nil, newChangeError("define_link.pools", "%d, want at most %d", len(in.GetPools()), binding.MaxLinkPools)
 	case len(in.GetPrefixes()) > binding.MaxLinkPrefixes:
@@ -154,6 +157,13 @@ func defineLink(in *ingestv1.Link) (*binding.Link, *changeError) {
 			return nil, newChangeError(fmt.Sprintf("define_link.relays[%d]", i), "link %q: %w", l.Label, err)
 		}
 		l.Relays = append(l.Relays, a)
+	}
+	for i, s := range in.GetAddressPools() {
+		r, err := typed.Range6(s)
+		if err != nil {
+			return nil, newChangeError(fmt.Sprintf("define_link.address_pools[%d]", i), "link %q: %w", l.Label, err)
+		}
+		l.AddressPools = append(l.AddressPools, r)
 	}
 	for i, s := range in.GetPools() {
 		var err error

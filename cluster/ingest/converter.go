@@ -38,6 +38,7 @@ type converter struct {
 	scratch []byte // the entry while it is written
 	packed  []byte // the same, packed
 	pools   bool   // whether links are stored with their pools: see fsm.FSM.TakesPools
+	details bool   // whether links are stored with their titles, shared networks and address pools
 	packs   bool   // whether entries are packed: see fsm.PackedLevel
 
 	refused    uint64      // bindings of a virtual network in the batch, which may not be stored
@@ -122,6 +123,9 @@ func (c *converter) change(x *ingestv1.Change, held int64) (fsm.Change, *changeE
 		return c.end4(x.End4, held)
 	case *ingestv1.Change_DefineLink:
 		l, bad := defineLink(x.DefineLink)
+		if l != nil && !c.details {
+			l.Title, l.SharedNetwork, l.AddressPools = "", "", nil
+		}
 		if l != nil && !c.pools {
 			l.Pools, l.Complete = nil, false
 		}

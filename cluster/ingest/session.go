@@ -224,6 +224,7 @@ func (l *localSession) entry(batch *ingestv1.RawBatch, received time.Time) ([]by
 	case len(batch.GetChanges()) > 0:
 		held := int64(batch.GetHeldMs()) + time.Since(received).Milliseconds()
 		l.convert.pools, l.convert.packs = l.service.takesPools(), l.service.level() >= fsm.PackedLevel
+		l.convert.details = l.service.level() >= fsm.ProofLevel
 		var changes []byte
 		if changes, err = join(batch.GetChanges()); err == nil {
 			if entry, err = l.convert.entry(s, changes, held); err == nil {

@@ -33,7 +33,6 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/revocation"
-	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
@@ -119,11 +118,13 @@ func serveFilled(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	errtest.Must(t, err)
-	services := adminv1.File_admin_v1_admin_proto.Services()
 	s := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
 		name, _ := grpc.MethodFromServerStream(stream)
-		service, method, _ := strings.Cut(strings.TrimPrefix(name, "/leasehold.admin.v1."), "/")
-		m := services.ByName(protoreflect.Name(service)).Methods().ByName(protoreflect.Name(method))
+		found, err := protoregistry.GlobalFiles.FindDescriptorByName(protoreflect.FullName(strings.ReplaceAll(name[1:], "/", ".")))
+		if err != nil {
+			return err
+		}
+		m := found.(protoreflect.MethodDescriptor)
 		request, err := protoregistry.GlobalTypes.FindMessageByName(m.Input().FullName())
 		if err != nil {
 			return err

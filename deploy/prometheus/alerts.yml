@@ -132,7 +132,7 @@ groups:
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-silent\"})"
         for: 0s
         annotations:
-          summary: "{{ $labels.subject }}: A source has sent no change for ten times its usual pause, and for at least findings.source_silence."
+          summary: "{{ $labels.subject }}: A source has sent no change for ten times its usual pause, or none since its agent started, and for at least findings.source_silence."
           description: "If the DHCP server has stopped or hears no clients, they get no leases. If it works, relays miss them. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-silent."
       - alert: LeaseholdSourceLagging
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-lagging\"})"
@@ -171,11 +171,11 @@ groups:
           summary: "{{ $labels.subject }}: A source or a relay-id has lost a fifth of its leases, and at least 100, in ten minutes. It is critical if nothing feeds the source, or its server cannot be read."
           description: "These customers are offline, or relays no longer learn their routes. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#leases-falling."
       - alert: LeaseholdPoolFull
-        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"pool-full\"})"
+        expr: "max by (cluster, subject, severity) (max_over_time(leasehold_finding{id=\"pool-full\"}[5m]))"
         for: 1800s
         annotations:
-          summary: "{{ $labels.subject }}: 90 % of a pool of prefixes is delegated."
-          description: "When all pools of a link are full, new customers get no prefix. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#pool-full."
+          summary: "{{ $labels.subject }}: 90 % of a link's IPv4 addresses, IPv6 addresses or prefixes are leased, in all its pools together. It is critical when none is left."
+          description: "When none is left, new customers on this link get no lease. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#pool-full."
       - alert: LeaseholdNodeRevoked
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"node-revoked\"})"
         for: 120s

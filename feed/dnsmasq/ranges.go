@@ -154,6 +154,12 @@ func (r *configReader) dhcpRange(values []string) {
 	if !r.leaseTime(values[i:]) {
 		r.longest = max(r.longest, defaultLeaseTime)
 	}
+	name := ""
+	for _, v := range values[:i] {
+		if tag, sets := strings.CutPrefix(v, "set:"); sets || !strings.Contains(v, ":") { // "set:" may be left out
+			name = tag
+		}
+	}
 	values = append(values[i:], "", "")
 	first := netip.MustParseAddr(values[0])
 	if last, err := netip.ParseAddr(values[1]); err == nil && last.Is4() {
@@ -167,7 +173,7 @@ func (r *configReader) dhcpRange(values []string) {
 	if of != 32 {
 		bits, _ = impliedMask(first.AsSlice()).Size()
 	}
-	r.Prefixes = append(r.Prefixes, netip.PrefixFrom(first, bits).Masked())
+	r.Add(netip.PrefixFrom(first, bits).Masked(), name, "")
 }
 
 // dnsmasq's lease times for IPv4, in seconds.

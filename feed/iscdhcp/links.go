@@ -77,8 +77,9 @@ type configReader struct {
 	subnets int
 	labels  map[string]int // how often each has come
 	files   int
-	nested  int            // includes that are being read
-	pools   []netip.Prefix // of the link being read
+	nested  int             // includes that are being read
+	pools   []netip.Prefix  // of the link being read
+	ranges  []binding.Range // its pools of addresses
 	fixed   fixedHosts
 	cache   leaseCache
 	times   leaseTimes
@@ -167,7 +168,7 @@ func (c *configReader) block(network *binding.Link, depth int) error {
 	}
 }
 
-// statement looks in dhcpd's configuration for includes, for pools of delegated prefixes, and for what hosts always get.
+// statement looks in dhcpd's configuration for includes, for pools, and for what hosts always get.
 func (c *configReader) statement(words []token, network *binding.Link) error {
 	c.cache.statement(words)
 	c.statement4(words)
@@ -175,6 +176,10 @@ func (c *configReader) statement(words []token, network *binding.Link) error {
 	c.times.statement(words)
 	if len(words) > 1 && (words[0].named("fixed-address6") || words[0].named("fixed-prefix6")) {
 		c.fixed.here = true
+		return nil
+	}
+	if len(words) > 1 && words[0].named("range6") {
+		c.range6(words[1:])
 		return nil
 	}
 	if len(words) > 2 && words[0].named("prefix6") {
@@ -225,7 +230,7 @@ func (c *configReader) open(t token, words []token, network *binding.Link, depth
 	case len(words) == 3 && words[0].named("failover"):
 		c.failover.pairs++
 	case len(words) == 4 && words[0].named("subnet"):
-		c.subnet4(words)
+		c.subnet4(words, network)
 	case len(words) == 2 && words[0].named("shared-network"):
 		return c.network(words[1], depth)
 	case len(words) > 1 && words[0].named("subnet6"):
@@ -252,11 +257,11 @@ func (c *configReader) network(name token, depth int) error {
 		}
 	}
 	l := binding.Link{Label: "shared-network " + text.UTF8(octets)}
-	c.pools = nil
+	c.pools, c.ranges = nil, nil
 	if err := c.block(&l, depth); err != nil {
 		return err
 	}
-	if l.Pools = c.delegates(); len(l.Prefixes) > 0 { // else it is of IPv4
+	if l.Pools, l.AddressPools = c.delegates(), serverconf.AddressPools(c.ranges); len(l.Prefixes) > 0 { // else it is of IPv4
 		c.add(l, name)
 	}
 	return nil
@@ -272,7 +277,7 @@ func (c *configReader) subnet(t token, network *binding.Link, depth int) error {
 	c.subnets++
 	l := network
 	if l == nil {
-		l, c.pools = &binding.Link{Label: "subnet " + p.String()}, nil
+		l, c.pools, c.ranges = &binding.Link{Label: "subnet " + p.String()}, nil, nil
 	}
 	switch err := serverconf.CheckPrefix(p); {
 	case p.Addr().IsLinkLocalUnicast(): // such a subnet only makes dhcpd listen on an interface; no client gets an address from it
@@ -284,7 +289,7 @@ func (c *configReader) subnet(t token, network *binding.Link, depth int) error {
 	if err := c.block(network, depth); err != nil || network != nil {
 		return err
 	}
-	if l.Pools = c.delegates(); len(l.Prefixes) > 0 {
+	if l.Pools, l.AddressPools = c.delegates(), serverconf.AddressPools(c.ranges); len(l.Prefixes) > 0 {
 		c.add(*l, t)
 	}
 	return nil

@@ -5,8 +5,10 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/leasehold/leasehold/feed/internal/serverconf"
+	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/typed"
 )
 
@@ -19,8 +21,8 @@ type subnets4 struct {
 	unusable []error // Skipped, before the links were made
 }
 
-// subnet4 reads "subnet 192.0.2.0 netmask 255.255.255.0".
-func (c *configReader) subnet4(words []token) {
+// subnet4 reads "subnet 192.0.2.0 netmask 255.255.255.0". network is the shared network around it; nil: none.
+func (c *configReader) subnet4(words []token, network *binding.Link) {
 	a, _ := typed.Address(string(words[1].text)) // dhcpd also takes names
 	mask, _ := typed.Address(string(words[3].text))
 	bits, of := net.IPMask(mask.AsSlice()).Size()
@@ -28,7 +30,11 @@ func (c *configReader) subnet4(words []token) {
 		c.v4.Skipped = append(c.v4.Skipped, c.fail(words[1], ErrMeaning, "subnet"))
 		return
 	}
-	c.v4.Prefixes = append(c.v4.Prefixes, netip.PrefixFrom(a, bits).Masked())
+	name := ""
+	if network != nil {
+		name = strings.TrimPrefix(network.Label, "shared-network ")
+	}
+	c.v4.Add(netip.PrefixFrom(a, bits).Masked(), "", name)
 }
 
 // statement4 looks for ranges, fixed addresses, failover and the definitions of sub-options.

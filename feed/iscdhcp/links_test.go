@@ -27,9 +27,10 @@ shared-network "a b" { subnet6 2001:db8:1::/64 { prefix6 2001:db8:a000:: 2001:db
 shared-network v4 { subnet 192.0.2.0 netmask 255.255.255.0 { } }
 group { subnet6 2001:db8:2::/48 { prefix6 2001:db8:8000:100:: 2001:db8:8000:5ff::/56; pool6 { prefix6 2001:db8:9000:: 2001:db8:90ff:ff00:: / 56; } } host h { } }
 `)
-	const want = "[{Label:shared-network a b Names:[] Prefixes:[2001:db8:1::/64 2001:db8:3::/64] Relays:[] Pools:[2001:db8:a000::/48] Complete:false} " +
+	const want = "[{Label:shared-network a b Names:[] Prefixes:[2001:db8:1::/64 2001:db8:3::/64] Relays:[] Pools:[2001:db8:a000::/48] Complete:false " +
+		"Title: SharedNetwork: AddressPools:[{First:2001:db8:3::1 Last:2001:db8:3::2}]} " +
 		"{Label:subnet 2001:db8:2::/48 Names:[] Prefixes:[2001:db8:2::/48] Relays:[] " +
-		"Pools:[2001:db8:8000:100::/56 2001:db8:8000:200::/55 2001:db8:8000:400::/55 2001:db8:9000::/40] Complete:false}]"
+		"Pools:[2001:db8:8000:100::/56 2001:db8:8000:200::/55 2001:db8:8000:400::/55 2001:db8:9000::/40] Complete:false Title: SharedNetwork: AddressPools:[]}]"
 	links, err := ReadConfig(main)
 	if got := fmt.Sprintf("%+v", links); got != want || err != nil {
 		t.Errorf("%s, %v", got, err)

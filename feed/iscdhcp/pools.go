@@ -8,6 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/internal/serverconf"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/typed"
 )
 
 // pool takes what prefix6 delegates from: the lowest prefix, the highest, and behind it their length, with or without spaces around the slash.
@@ -55,4 +56,15 @@ func (c *configReader) delegates() []netip.Prefix {
 	slices.SortFunc(pools, netip.Prefix.Compare)
 	pools = slices.Compact(pools)
 	return pools[:min(len(pools), binding.MaxLinkPools)]
+}
+
+// range6 takes a pool of addresses: the lowest and the highest, or a prefix. A range of temporary addresses is neither, and is passed over.
+func (c *configReader) range6(words []token) {
+	text := string(join(words).text)
+	if len(words) == 2 && !strings.Contains(text, "/") {
+		text = string(words[0].text) + "-" + string(words[1].text)
+	}
+	if r, err := typed.Range6(text); err == nil {
+		c.ranges = append(c.ranges, r)
+	}
 }

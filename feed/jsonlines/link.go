@@ -7,6 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/typed"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -21,6 +22,9 @@ type linkObject struct {
 	Prefixes []string `json:"prefixes"`
 	Relays   []string `json:"relays"`
 	Pools    []string `json:"pools"`
+
+	AddressPools  []string `json:"address_pools"`
+	SharedNetwork string   `json:"shared_network"`
 }
 
 // removeLinkObject tells that the source's configuration no longer has a link.
@@ -37,7 +41,7 @@ func parseLink(octets []byte) (line, error) {
 	if o.Names == nil {
 		o.Names = []string{o.Link}
 	}
-	test := binding.Link{Label: o.Link, Names: o.Names}
+	test := binding.Link{Label: o.Link, Names: o.Names, SharedNetwork: o.SharedNetwork}
 	for i, s := range o.Prefixes {
 		p, err := parseNetwork(s)
 		if err != nil {
@@ -58,6 +62,13 @@ func parseLink(octets []byte) (line, error) {
 			return line{}, newFieldError(fmt.Sprintf("pools[%d]", i), "%w", err)
 		}
 		test.Pools = append(test.Pools, pools...)
+	}
+	for i, s := range o.AddressPools {
+		r, err := typed.Range6(s)
+		if err != nil {
+			return line{}, newFieldError(fmt.Sprintf("address_pools[%d]", i), "%w", err)
+		}
+		test.AddressPools = append(test.AddressPools, r)
 	}
 	if o.Link == "" {
 		return line{}, newFieldError("link", "missing")

@@ -74,6 +74,8 @@ type Link struct {
 	// Ask has the link-addresses to query, one query for each. If Ask is empty, the first address of each prefix is queried. Each prefix needs its
 	// own query, because some servers (Kea) answer for only one subnet of a shared network at a time.
 	Ask []netip.Addr
+
+	AddressPools []binding.Range // see binding.Link
 }
 
 // query is one of the queries.
@@ -176,5 +178,5 @@ func (c *Config) polling() time.Duration {
 
 // definition is a link of the upstream server as the cluster is told of it.
 func (l *Link) definition() *binding.Link {
-	return &binding.Link{Label: l.Name, Names: []string{l.Name}, Prefixes: l.Prefixes, Relays: l.Relays}
+	return &binding.Link{Label: l.Name, Names: []string{l.Name}, Prefixes: l.Prefixes, Relays: l.Relays, AddressPools: l.AddressPools}
 }

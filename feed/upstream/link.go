@@ -3,6 +3,7 @@ package upstream
 import (
 	"net/netip"
 
+	"github.com/leasehold/leasehold/fsm/binding"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -14,7 +15,7 @@ func (c *Config) defined() []*ingestv1.Change {
 		if len(l.Prefixes) == 0 {
 			continue
 		}
-		d := &ingestv1.Link{Label: l.Name, Names: []string{l.Name}}
+		d := &ingestv1.Link{Label: l.Name, Names: []string{l.Name}, AddressPools: binding.FormatRanges(l.AddressPools)}
 		for _, p := range l.Prefixes {
 			d.Prefixes = append(d.Prefixes, p.String())
 		}

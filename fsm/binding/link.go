@@ -27,6 +27,12 @@ type Link struct {
 	// the lease's relay. A lease may carry the name of this link without being covered. Then that name is treated as out of date, and the
 	// lease is put on another link.
 	Complete bool
+
+	// The other fields are only shown to operators: no answer depends on them. The cluster stores them from format level 10 on.
+
+	Title         string  // the link's name in the server's configuration, if Label is not that name
+	SharedNetwork string  // IPv4: the source's links with the same value serve the same clients, so their pools count together
+	AddressPools  []Range // pools of IPv6 addresses
 }
 
 // Validate checks that the link definition may be stored. The error wraps ErrInvalid and names the field.
@@ -42,8 +48,17 @@ func (l *Link) Validate() error {
 		return fmt.Errorf("%w: link %q has %d pools, want at most %d", ErrInvalid, l.Label, len(l.Pools), MaxLinkPools)
 	case len(l.Names) > MaxLinkNames:
 		return fmt.Errorf("%w: link %q has %d names, want at most %d", ErrInvalid, l.Label, len(l.Names), MaxLinkNames)
+	case len(l.AddressPools) > MaxLinkPools:
+		return fmt.Errorf("%w: link %q has %d pools of addresses, want at most %d", ErrInvalid, l.Label, len(l.AddressPools), MaxLinkPools)
+	case max(len(l.Title), len(l.SharedNetwork)) > MaxLinkName:
+		return fmt.Errorf("%w: link %q: its title or shared network has more than %d octets", ErrInvalid, l.Label, MaxLinkName)
 	}
 	family := l.Family()
+	for _, r := range l.AddressPools {
+		if family != IPv6 || !r.Is6() {
+			return fmt.Errorf("%w: link %q: address pool %v-%v: want a range of IPv6 addresses, on an IPv6 link", ErrInvalid, l.Label, r.First, r.Last)
+		}
+	}
 	for _, p := range l.Prefixes {
 		if err := validatePrefix(family, p); err != nil {
 			return fmt.Errorf("link %q: %w", l.Label, err)

@@ -31,8 +31,9 @@ var ErrCorrupt = errors.New("corrupt table of links")
 //	    stated    1 octet: 1 if the source has sent it since its last BeginSweep; version 4: 2 if it is retired; else 0
 //	    names     a list of texts, sorted
 //	    relays    a list of 16 octets, sorted
-//	    complete  version 2: 1 octet
+//	    complete  version 2: 1 octet: 1 if it is complete, plus 2 if it has details, which it can from format level 10 on
 //	    pools     version 2: as prefixes
+//	    details   title and shared network as texts, and a list of address pools: twice 16 octets
 //	  due         version 4: how many at the front of leaving are retired
 //	  leaving     version 2: a list of definitions, as they were replaced
 //	again         version 3: 1 octet: whether another review follows
@@ -119,9 +120,14 @@ func (d *definition) appendBinary(dst []byte, proven bool) []byte {
 		dst = append(dst, b[:]...)
 	}
 	if proven {
+		flags := len(dst)
 		dst = binary.AppendUvarint(appendBool(dst, d.complete), uint64(len(d.pools)))
 		for _, p := range d.pools {
 			dst = appendPrefix(dst, p)
+		}
+		if !d.details.equal(details{}) {
+			dst[flags] |= hasDetails
+			dst = d.appendTo(dst)
 		}
 	}
 	return dst
@@ -259,8 +265,11 @@ func (r *reader) definition(t *Table, source string) (*definition, standing) {
 		d.relays[i] = r.addr()
 	}
 	if t.proven {
-		d.complete = r.octet() == 1
-		d.pools = r.prefixes()
+		flags := r.octet()
+		d.complete, d.pools = flags&1 != 0, r.prefixes()
+		if flags&hasDetails != 0 {
+			d.details = r.details()
+		}
 	}
 	if r.err == nil && (d.label == "" || !t.links.record(d.link).used()) {
 		r.fail("source %q: definition %q of link %d", source, d.label, d.link)

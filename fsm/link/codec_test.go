@@ -71,3 +71,21 @@ func FuzzParseTable(f *testing.F) {
 		}
 	})
 }
+
+func TestDetailsAreStored(t *testing.T) {
+	table, ends := New(), addrs("2001:db8::1", "2001:db8::9")
+	table.PreferProof()
+	l := &binding.Link{Label: "subnet 1", Prefixes: prefixes("2001:db8::/64"), Complete: true}
+	table.Define("kea", l)
+	l.Title, l.SharedNetwork, l.AddressPools = "Harbour", "town", []binding.Range{{First: ends[0], Last: ends[1]}}
+	if table.Define("kea", l).None() {
+		t.Error("new details change nothing")
+	}
+	restored, err := ParseTable(table.AppendBinary(nil))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !restored.Define("kea", l).None() || restored.links.Name(1) != "Harbour" {
+		t.Error("the restored table has other details")
+	}
+}

@@ -29,6 +29,7 @@ type definition struct {
 	names  []string     // sorted
 	relays []netip.Addr // sorted
 	extent
+	details
 	cohort *cohort // nil in leaving
 }
 
@@ -63,10 +64,11 @@ func (t *Table) Define(name string, l *binding.Link) Effect {
 	}
 	if t.proven {
 		next.extent = extent{canonical(l.Pools, comparePrefixes), l.Complete}
+		next.details = details{l.Title, l.SharedNetwork, binding.MergeRanges(l.AddressPools)}
 	}
 	old := t.definition(name, l.Label)
 	if old != nil && slices.Equal(t.links.Prefixes(old.link), prefixes) &&
-		slices.Equal(old.names, next.names) && slices.Equal(old.relays, next.relays) && old.extent.equal(next.extent) {
+		slices.Equal(old.names, next.names) && slices.Equal(old.relays, next.relays) && old.extent.equal(next.extent) && old.details.equal(next.details) {
 		t.sources[name].enter(old, stated)
 		return Effect{Source: name}
 	}

@@ -65,6 +65,7 @@ func (t *Table) describe(e *Effect, id binding.LinkID) {
 			x.servers = append(x.servers, Server{Source: ref.source, Agent: agent, Pools: ref.definition.pools})
 		}
 	}
+	x.addDetails(t.defined[id])
 	x.relays = canonical(x.relays, netip.Addr.Compare)
 	x.labels = canonical(x.labels, cmp.Compare[string])
 	x.pools = canonical(x.pools, comparePrefixes)

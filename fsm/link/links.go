@@ -46,6 +46,8 @@ type set struct {
 	labels   []string
 	pools    []netip.Prefix
 	servers  []Server // of an IPv4 link
+	details
+	networkOf string // the source that defines the shared network
 }
 
 func (r *record) used() bool { return r.prefix.IsValid() }

@@ -66,7 +66,7 @@ func (s *source) demote(from, to standing, selected func(agent string) bool) {
 
 // size measures the work of handling a definition: it may have thousands of prefixes, relays, pools and names.
 func (t *Table) size(d *definition) int {
-	return t.links.record(d.link).count() + len(d.relays) + len(d.pools) + len(d.names)
+	return t.links.record(d.link).count() + len(d.relays) + len(d.pools) + len(d.addresses) + len(d.names)
 }
 
 // within returns how many of the definitions it takes to use up the limit, or all of them, and what is left of the limit.

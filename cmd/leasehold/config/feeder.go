@@ -96,6 +96,8 @@ type Link struct {
 	Name     string   `yaml:"name"`
 	Prefixes []string `yaml:"prefixes"`
 	Relays   []string `yaml:"relays"` // the link-addresses of the link's relays, if they are outside Prefixes
+	// AddressPools are the IPv6 addresses that the server leases, as ranges or prefixes. They serve only to show how full the link is.
+	AddressPools []string `yaml:"address_pools"`
 }
 
 // Upstream configures a source whose leases the agent gets from another server by leasequery.

@@ -82,6 +82,7 @@ sources:
         - name: lan
           prefixes: ["2001:db8:1::/64"]
           relays: []
+          address_pools: [] # such as "2001:db8:1::10-2001:db8:1::ff", to see how full the link is
       ipv4: false # true: feed its DHCPv4 leases instead. Leave out links then
       config: "" # with ipv4: dnsmasq's configuration file or folder; its ranges become links
       resync: 1h
@@ -100,6 +101,7 @@ sources:
         - name: bng-7
           prefixes: ["2001:db8:7::/64"]
           relays: []
+          address_pools: [] # such as "2001:db8:1::10-2001:db8:1::ff", to see how full the link is
       relay_ids: [] # hex
       remote_ids: [] # ENTERPRISE:HEX
       client_ids: [] # hex

@@ -19,7 +19,7 @@ func (u *Upstream) Source() (upstream.Config, error) {
 		if err != nil {
 			return out, err
 		}
-		out.Links = append(out.Links, upstream.Link{Name: l.Label, Prefixes: l.Prefixes, Relays: l.Relays})
+		out.Links = append(out.Links, upstream.Link{Name: l.Label, Prefixes: l.Prefixes, Relays: l.Relays, AddressPools: l.AddressPools})
 	}
 	for _, s := range u.RemoteIDs {
 		id, err := parseRemoteID(s)
@@ -52,6 +52,13 @@ func (l *Link) Definition() (*binding.Link, error) {
 			return nil, fmt.Errorf("link %q: %w", l.Name, err)
 		}
 		out.Relays = append(out.Relays, a)
+	}
+	for _, s := range l.AddressPools {
+		r, err := typed.Range6(s)
+		if err != nil {
+			return nil, fmt.Errorf("link %q: %w", l.Name, err)
+		}
+		out.AddressPools = append(out.AddressPools, r)
 	}
 	return out, out.Validate()
 }

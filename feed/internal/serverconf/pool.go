@@ -11,13 +11,13 @@ import (
 	"github.com/leasehold/leasehold/internal/typed"
 )
 
-// Range is the IPv4 addresses from First to Last.
-type Range struct{ First, Last netip.Addr }
+// Range is the addresses from First to Last.
+type Range = binding.Range
 
 // ParseRange reads "192.0.2.10 - 192.0.2.99", with or without the spaces, a prefix, or one address.
 func ParseRange(text string) (Range, error) {
 	if p, err := typed.Prefix(strings.ReplaceAll(text, " ", "")); err == nil && p.Addr().Is4() {
-		return rangeOf(p), nil
+		return binding.RangeOf(p), nil
 	}
 	from, to, two := strings.Cut(text, "-")
 	if !two {
@@ -28,27 +28,14 @@ func ParseRange(text string) (Range, error) {
 	if !first.Is4() || !last.Is4() || last.Less(first) || strings.Contains(text, ":") {
 		return Range{}, fmt.Errorf("%.60q is neither an IPv4 prefix nor a range such as 192.0.2.10-192.0.2.99", text)
 	}
-	return Range{first, last}, nil
-}
-
-func rangeOf(p netip.Prefix) Range {
-	last := p.Addr().As4()
-	for bit := p.Bits(); bit < 32; bit++ {
-		last[bit/8] |= 0x80 >> (bit % 8)
-	}
-	return Range{p.Masked().Addr(), netip.AddrFrom4(last)}
+	return Range{First: first, Last: last}, nil
 }
 
 // Pools returns the fewest prefixes that have the addresses of the ranges within a subnet, in order, for Link.Pools. If a link cannot have so
 // many, it leaves out the smallest, and says how many. That is safe: their free addresses are only reported as unknown.
 func Pools(subnet netip.Prefix, ranges []Range) (pools []netip.Prefix, leftOut int) {
-	all := rangeOf(subnet)
-	ranges = slices.SortedFunc(slices.Values(ranges), func(a, b Range) int { return a.First.Compare(b.First) })
-	for i := 0; i < len(ranges); {
-		r := ranges[i]
-		for i++; i < len(ranges) && (ranges[i].First.Compare(r.Last) <= 0 || ranges[i].First == r.Last.Next()); i++ {
-			r.Last = slices.MaxFunc([]netip.Addr{r.Last, ranges[i].Last}, netip.Addr.Compare)
-		}
+	all := binding.RangeOf(subnet)
+	for _, r := range binding.MergeRanges(ranges) {
 		if r.First.Less(all.First) {
 			r.First = all.First
 		}
@@ -63,4 +50,12 @@ func Pools(subnet netip.Prefix, ranges []Range) (pools []netip.Prefix, leftOut i
 		slices.SortFunc(pools, func(a, b netip.Prefix) int { return a.Addr().Compare(b.Addr()) })
 	}
 	return pools, leftOut
+}
+
+// AddressPools returns the ranges for Link.AddressPools; none if a link cannot have so many, because a part of them would seem full too early.
+func AddressPools(ranges []Range) []Range {
+	if ranges = binding.MergeRanges(ranges); len(ranges) > binding.MaxLinkPools {
+		return nil
+	}
+	return ranges
 }

@@ -29,7 +29,7 @@ func TestPools(t *testing.T) {
 
 func TestTooManyPoolsCostTheSmallest(t *testing.T) {
 	large := netip.MustParsePrefix("10.0.200.0/24")
-	ranges := []Range{rangeOf(large)}
+	ranges := []Range{binding.RangeOf(large)}
 	for a := netip.MustParseAddr("10.0.0.1"); len(ranges) < 2000; a = a.Next().Next() {
 		ranges = append(ranges, Range{a, a})
 	}

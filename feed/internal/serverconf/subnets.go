@@ -1,9 +1,11 @@
 package serverconf
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/leasehold/leasehold/fsm/binding"
 )
@@ -14,6 +16,23 @@ type Subnets struct {
 	Ranges   []Range
 	Fixed    []netip.Addr // that the server gives without a lease
 	Skipped  []error      // why parts of the configuration are not used
+
+	names map[netip.Prefix]names
+}
+
+type names struct{ title, network string }
+
+// Add adds a subnet with its name and that of its shared network; both may be empty. If a subnet comes twice, its first names count.
+func (s *Subnets) Add(p netip.Prefix, title, network string) {
+	if s.Prefixes = append(s.Prefixes, p); s.names == nil {
+		s.names = map[netip.Prefix]names{}
+	}
+	s.names[p] = cmp.Or(s.names[p], names{Name(title), Name(network)})
+}
+
+// Name cuts a name in a configuration to what a link can store, so that no link is lost for its name.
+func Name(name string) string {
+	return strings.ToValidUTF8(name[:min(len(name), binding.MaxLinkName)], "")
 }
 
 // Links returns a link for each subnet, labelled "subnet PREFIX". Its pools are the ranges that begin in it, without the fixed addresses.
@@ -38,7 +57,8 @@ func (s *Subnets) Links() (links []binding.Link) {
 		if leftOut > 0 {
 			s.Skipped = append(s.Skipped, fmt.Errorf("subnet %v has too many ranges: the free addresses of the %d smallest parts are reported as unknown", p, leftOut))
 		}
-		links = append(links, binding.Link{Label: "subnet " + p.String(), Prefixes: []netip.Prefix{p}, Pools: pools})
+		links = append(links, binding.Link{Label: "subnet " + p.String(), Prefixes: []netip.Prefix{p}, Pools: pools,
+			Title: s.names[p].title, SharedNetwork: s.names[p].network})
 	}
 	return links
 }
@@ -48,7 +68,7 @@ func (s *Subnets) appendUnfixed(dst []Range, r Range) []Range {
 	i, _ := slices.BinarySearchFunc(s.Fixed, r.First, netip.Addr.Compare)
 	for ; i < len(s.Fixed) && s.Fixed[i].Compare(r.Last) <= 0; i++ {
 		if r.First.Less(s.Fixed[i]) {
-			dst = append(dst, Range{r.First, s.Fixed[i].Prev()})
+			dst = append(dst, Range{First: r.First, Last: s.Fixed[i].Prev()})
 		}
 		if s.Fixed[i] == r.Last {
 			return dst

@@ -398,7 +398,7 @@ type NodeStatus struct {
 	Reasons        []string               `protobuf:"bytes,13,rep,name=reasons,proto3" json:"reasons,omitempty"`                                        // why the node is not ready
 	FormatLevel    uint32                 `protobuf:"varint,14,opt,name=format_level,json=formatLevel,proto3" json:"format_level,omitempty"`            // the active format level in the node's log
 	MaxFormatLevel uint32                 `protobuf:"varint,15,opt,name=max_format_level,json=maxFormatLevel,proto3" json:"max_format_level,omitempty"` // the highest format level that the node supports
-	// The node's wall clock minus cluster time. 0 if the node does not answer, or runs an older version without this field.
+	// The node's wall clock minus cluster time. 0 if the node does not answer, is starting, or runs an older version without this field.
 	WallOffsetMs int64 `protobuf:"zigzag64,16,opt,name=wall_offset_ms,json=wallOffsetMs,proto3" json:"wall_offset_ms,omitempty"`
 	// TLS mode of the cluster ports: "off", "accept", "prefer" or "required". Empty if the node does not answer, or runs an older
 	// version without this field.
@@ -2231,7 +2231,9 @@ type Agent struct {
 	Trouble        string                 `protobuf:"bytes,11,opt,name=trouble,proto3" json:"trouble,omitempty"`                                          // why the agent cannot read leases from its DHCP server, as text; empty if there is no problem
 	Problems       []*Problem             `protobuf:"bytes,12,rep,name=problems,proto3" json:"problems,omitempty"`                                        // the content of the field trouble, with one element for each problem
 	// When the agent's certificate expires. Absent if the agent has no certificate, or runs an older version without this field.
-	Certificate   *CertificateEnd `protobuf:"bytes,13,opt,name=certificate,proto3" json:"certificate,omitempty"`
+	Certificate *CertificateEnd `protobuf:"bytes,13,opt,name=certificate,proto3" json:"certificate,omitempty"`
+	// Time since the agent's first resync, if its source has sent nothing new since. Absent once it has.
+	UnchangedMs   *uint64 `protobuf:"varint,14,opt,name=unchanged_ms,json=unchangedMs,proto3,oneof" json:"unchanged_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2355,6 +2357,13 @@ func (x *Agent) GetCertificate() *CertificateEnd {
 		return x.Certificate
 	}
 	return nil
+}
+
+func (x *Agent) GetUnchangedMs() uint64 {
+	if x != nil && x.UnchangedMs != nil {
+		return *x.UnchangedMs
+	}
+	return 0
 }
 
 // Problem is one problem of an agent, with a code for programs and a text for operators.
@@ -3054,7 +3063,7 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\boverlaps\x18\x11 \x03(\v2\x1f.leasehold.admin.v1.PoolOverlapR\boverlaps\"9\n" +
 	"\vPoolOverlap\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x12\n" +
-	"\x04pool\x18\x02 \x01(\tR\x04pool\"\xbf\x04\n" +
+	"\x04pool\x18\x02 \x01(\tR\x04pool\"\xf8\x04\n" +
 	"\x05Agent\x12\x1a\n" +
 	"\binstance\x18\x01 \x01(\tR\binstance\x12\x1c\n" +
 	"\tconnected\x18\x02 \x01(\bR\tconnected\x12\"\n" +
@@ -3069,10 +3078,12 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	" \x01(\x12H\x02R\fserverSkewMs\x88\x01\x01\x12\x18\n" +
 	"\atrouble\x18\v \x01(\tR\atrouble\x127\n" +
 	"\bproblems\x18\f \x03(\v2\x1b.leasehold.admin.v1.ProblemR\bproblems\x12D\n" +
-	"\vcertificate\x18\r \x01(\v2\".leasehold.admin.v1.CertificateEndR\vcertificateB\x10\n" +
+	"\vcertificate\x18\r \x01(\v2\".leasehold.admin.v1.CertificateEndR\vcertificate\x12&\n" +
+	"\funchanged_ms\x18\x0e \x01(\x04H\x03R\vunchangedMs\x88\x01\x01B\x10\n" +
 	"\x0e_change_age_msB\x10\n" +
 	"\x0e_resync_age_msB\x11\n" +
-	"\x0f_server_skew_ms\"1\n" +
+	"\x0f_server_skew_msB\x0f\n" +
+	"\r_unchanged_ms\"1\n" +
 	"\aProblem\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\"[\n" +

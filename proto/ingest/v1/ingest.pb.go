@@ -1369,7 +1369,11 @@ type Link struct {
 	Pools []string `protobuf:"bytes,5,rep,name=pools,proto3" json:"pools,omitempty"`
 	// Whether the fields prefixes and relays are complete. Complete means that they cover every lease on the link, either by the
 	// lease's address or by its relay's link-address.
-	Complete      bool `protobuf:"varint,6,opt,name=complete,proto3" json:"complete,omitempty"`
+	Complete bool `protobuf:"varint,6,opt,name=complete,proto3" json:"complete,omitempty"`
+	// The other fields are only shown to operators. A cluster below format level 10 ignores them.
+	Title         string   `protobuf:"bytes,7,opt,name=title,proto3" json:"title,omitempty"`                                      // the link's name in the server's configuration, if label is not that name
+	SharedNetwork string   `protobuf:"bytes,8,opt,name=shared_network,json=sharedNetwork,proto3" json:"shared_network,omitempty"` // IPv4: the pools of the source's links with the same value count together
+	AddressPools  []string `protobuf:"bytes,9,rep,name=address_pools,json=addressPools,proto3" json:"address_pools,omitempty"`    // pools of IPv6 addresses, as prefixes or as ranges such as 2001:db8::10-2001:db8::ff
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1446,6 +1450,27 @@ func (x *Link) GetComplete() bool {
 	return false
 }
 
+func (x *Link) GetTitle() string {
+	if x != nil {
+		return x.Title
+	}
+	return ""
+}
+
+func (x *Link) GetSharedNetwork() string {
+	if x != nil {
+		return x.SharedNetwork
+	}
+	return ""
+}
+
+func (x *Link) GetAddressPools() []string {
+	if x != nil {
+		return x.AddressPools
+	}
+	return nil
+}
+
 // Report is the status of an agent and its DHCP server, mostly for operators. The leader keeps the newest report of each agent
 // (identified by source and instance) for a limited time. The leader does not replicate reports, and sends no response to them.
 // Times are given as ages where possible.
@@ -1469,8 +1494,10 @@ type Report struct {
 	Problems            []*Problem `protobuf:"bytes,12,rep,name=problems,proto3" json:"problems,omitempty"`                                                       // the content of the field trouble, with one element for each problem; at most 8
 	CertificateNotAfter int64      `protobuf:"zigzag64,13,opt,name=certificate_not_after,json=certificateNotAfter,proto3" json:"certificate_not_after,omitempty"` // when the agent's certificate or its CA expires, seconds since 1970; 0: no certificate
 	CertificateLifetime uint32     `protobuf:"varint,14,opt,name=certificate_lifetime,json=certificateLifetime,proto3" json:"certificate_lifetime,omitempty"`     // total validity period of the agent's certificate, in seconds
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// Time since the agent's first resync, if its source has sent nothing new since. Absent once it has.
+	UnchangedMs   *uint64 `protobuf:"varint,15,opt,name=unchanged_ms,json=unchangedMs,proto3,oneof" json:"unchanged_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Report) Reset() {
@@ -1597,6 +1624,13 @@ func (x *Report) GetCertificateNotAfter() int64 {
 func (x *Report) GetCertificateLifetime() uint32 {
 	if x != nil {
 		return x.CertificateLifetime
+	}
+	return 0
+}
+
+func (x *Report) GetUnchangedMs() uint64 {
+	if x != nil && x.UnchangedMs != nil {
+		return *x.UnchangedMs
 	}
 	return 0
 }
@@ -2109,14 +2143,17 @@ const file_ingest_v1_ingest_proto_rawDesc = "" +
 	"\x10hardware_address\x18\x03 \x01(\fR\x0fhardwareAddress\x12\x1b\n" +
 	"\tclient_id\x18\x04 \x01(\fR\bclientId\x123\n" +
 	"\x06reason\x18\x05 \x01(\x0e2\x1b.leasehold.ingest.v1.ReasonR\x06reason\x12\x15\n" +
-	"\x06age_ms\x18\x06 \x01(\x12R\x05ageMs\"\x98\x01\n" +
+	"\x06age_ms\x18\x06 \x01(\x12R\x05ageMs\"\xfa\x01\n" +
 	"\x04Link\x12\x14\n" +
 	"\x05label\x18\x01 \x01(\tR\x05label\x12\x14\n" +
 	"\x05names\x18\x02 \x03(\tR\x05names\x12\x1a\n" +
 	"\bprefixes\x18\x03 \x03(\tR\bprefixes\x12\x16\n" +
 	"\x06relays\x18\x04 \x03(\tR\x06relays\x12\x14\n" +
 	"\x05pools\x18\x05 \x03(\tR\x05pools\x12\x1a\n" +
-	"\bcomplete\x18\x06 \x01(\bR\bcomplete\"\xc4\x04\n" +
+	"\bcomplete\x18\x06 \x01(\bR\bcomplete\x12\x14\n" +
+	"\x05title\x18\a \x01(\tR\x05title\x12%\n" +
+	"\x0eshared_network\x18\b \x01(\tR\rsharedNetwork\x12#\n" +
+	"\raddress_pools\x18\t \x03(\tR\faddressPools\"\xfd\x04\n" +
 	"\x06Report\x12\x1a\n" +
 	"\binstance\x18\x01 \x01(\tR\binstance\x12\x19\n" +
 	"\bclock_ms\x18\x02 \x01(\x12R\aclockMs\x12\x1c\n" +
@@ -2133,12 +2170,14 @@ const file_ingest_v1_ingest_proto_rawDesc = "" +
 	" \x01(\tR\tpairState\x128\n" +
 	"\bproblems\x18\f \x03(\v2\x1c.leasehold.ingest.v1.ProblemR\bproblems\x122\n" +
 	"\x15certificate_not_after\x18\r \x01(\x12R\x13certificateNotAfter\x121\n" +
-	"\x14certificate_lifetime\x18\x0e \x01(\rR\x13certificateLifetimeB\n" +
+	"\x14certificate_lifetime\x18\x0e \x01(\rR\x13certificateLifetime\x12&\n" +
+	"\funchanged_ms\x18\x0f \x01(\x04H\x04R\vunchangedMs\x88\x01\x01B\n" +
 	"\n" +
 	"\b_skew_msB\x10\n" +
 	"\x0e_change_age_msB\x10\n" +
 	"\x0e_resync_age_msB\a\n" +
-	"\x05_away\"1\n" +
+	"\x05_awayB\x0f\n" +
+	"\r_unchanged_ms\"1\n" +
 	"\aProblem\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\"\xea\x01\n" +

@@ -31,8 +31,9 @@ func countRules() []Rule {
 		Cure:   "Look whether clients still reach the DHCP server, and whether its agent runs.", Commands: []string{"leasehold sources"},
 	}, {
 		ID: "pool-full", About: Pool, Severity: Warning, Alert: 30 * time.Minute, Find: poolFull,
-		Means: "90 % of a pool of prefixes is delegated.", Effect: "When all pools of a link are full, new customers get no prefix.",
-		Cure: "Give the link a larger pool, or another one, at the DHCP server.",
+		Means:  "90 % of a link's IPv4 addresses, IPv6 addresses or prefixes are leased, in all its pools together. It is critical when none is left.",
+		Effect: "When none is left, new customers on this link get no lease.",
+		Cure:   "Give the link a larger pool, or another one, at the DHCP server.", Commands: []string{"leasehold links"},
 	}}
 }
 
@@ -109,15 +110,6 @@ func leasesFalling(o *adminv1.Overview) (out []*Finding) {
 		}
 		f.Title = fmt.Sprintf("%s has lost %s", f.Subject, leases(fall.GetBefore()-fall.GetNow()))
 		out = append(out, f)
-	}
-	return out
-}
-
-func poolFull(o *adminv1.Overview) (out []*Finding) {
-	for _, p := range o.GetRelays().GetCounts().GetPools() {
-		if p.GetUsed() >= fullPool {
-			out = append(out, &Finding{Subject: p.GetPrefix(), Title: fmt.Sprintf("The pool %s is %d %% full", p.GetPrefix(), int(100*p.GetUsed())), Evidence: leases(p.GetLeases())})
-		}
 	}
 	return out
 }

@@ -45,3 +45,32 @@ func PoolUse(p *adminv1.PoolCount) string {
 	}
 	return fmt.Sprintf("%d of %.0f %s", p.GetLeases(), p.GetSize(), PoolKind(p))
 }
+
+// poolFull returns one finding for a link, about its fullest kind of pool.
+func poolFull(o *adminv1.Overview) (out []*Finding) {
+	byLink := map[string]*Finding{}
+	for _, p := range o.GetRelays().GetCounts().GetLinkPools() {
+		severity := PoolSeverity(p.GetUsed())
+		if severity == "" {
+			continue
+		}
+		link, evidence := p.GetPrefix(), PoolUse(p)+" are leased, in "+some(p.GetPools(), len(p.GetPools()))
+		if f := byLink[link]; f != nil {
+			f.Evidence += "; " + evidence
+			continue
+		}
+		f := &Finding{Subject: link, Severity: severity, Evidence: evidence}
+		if byLink[link] = f; p.GetName() != "" {
+			link = p.GetName() + " (" + link + ")"
+		}
+		if severity == Critical {
+			f.Title, f.Effect = fmt.Sprintf("The link %s has no %s left", link, PoolKind(p)), "The DHCP server turns new customers away."
+			f.Size = fmt.Sprintf("It affects every new customer on this link, but not the %s with a lease.", grouped(p.GetLeases()))
+		} else {
+			f.Title = fmt.Sprintf("The link %s has leased %d %% of its %s", link, int(100*p.GetUsed()), PoolKind(p))
+			f.Size = fmt.Sprintf("No customer is affected yet: there is room for %.0f more.", p.GetSize()-float64(p.GetLeases()))
+		}
+		out = append(out, f)
+	}
+	return out
+}

@@ -56,6 +56,9 @@ func AlertRules() string {
 			continue
 		}
 		expr := fmt.Sprintf("max by (cluster, subject, severity) (%s{id=%q})", Metric, r.ID)
+		if r.About == Pool { // a full pool changes its severity with each lease that ends, which would start the alert's wait again
+			expr = fmt.Sprintf("max by (cluster, subject, severity) (max_over_time(%s{id=%q}[5m]))", Metric, r.ID)
+		}
 		if r.Unless != "" {
 			expr += " unless on (cluster) (" + r.Unless + ")"
 		}

@@ -113,7 +113,7 @@ func sourceRules() []Rule {
 		Cure:   "See What an agent can prove in docs/ipv4.md.",
 	}, {
 		ID: SourceSilent, About: Source, Severity: Warning, Find: sourceSilent, HiddenBy: []string{NoQuorum, SourceUnfed, SourceUnreadable},
-		Means:  "A source has sent no change for ten times its usual pause, and for at least findings.source_silence.",
+		Means:  "A source has sent no change for ten times its usual pause, or none since its agent started, and for at least findings.source_silence.",
 		Effect: "If the DHCP server has stopped or hears no clients, they get no leases. If it works, relays miss them.",
 		Cure:   "Look whether the DHCP server runs and still gives leases, and whether the agent reads the right file.",
 	}, {
@@ -215,8 +215,11 @@ func sourceSilent(o *adminv1.Overview) []*Finding {
 		if a.GetPatienceMs() == 0 || a.GetQuietMs() <= a.GetPatienceMs() {
 			return nil
 		}
-		return &Finding{Title: fmt.Sprintf("%s has sent no change for %s", s.GetName(), Span(milliseconds(a.GetQuietMs()))),
-			Evidence: "its usual pause is at most " + Span(milliseconds(a.GetUsualPauseMs())+time.Second)}
+		evidence := "its usual pause is at most " + Span(milliseconds(a.GetUsualPauseMs())+time.Second)
+		if a.GetUsualPauseMs() == 0 {
+			evidence = "no lease has changed since its agent started: it may read an old copy of the lease file"
+		}
+		return &Finding{Title: fmt.Sprintf("%s has sent no change for %s", s.GetName(), Span(milliseconds(a.GetQuietMs()))), Evidence: evidence}
 	})
 }
 

@@ -94,10 +94,16 @@ func findingDesc() *prometheus.Desc {
 }
 
 // Describe implements prometheus.Collector.
-func (*Monitor) Describe(out chan<- *prometheus.Desc) { out <- findingDesc() }
+func (*Monitor) Describe(out chan<- *prometheus.Desc) {
+	out <- findingDesc()
+	for _, desc := range poolDescs() {
+		out <- desc
+	}
+}
 
 // Collect implements prometheus.Collector.
 func (m *Monitor) Collect(out chan<- prometheus.Metric) {
+	collectPools(out, m.newest.Load().overview.GetRelays().GetCounts().GetLinkPools())
 	desc := findingDesc()
 	for _, f := range exported(m.newest.Load().overview.GetFindings()) {
 		out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, 1, f.GetId(), keyOf(f).subject, f.GetSeverity())

@@ -20,6 +20,7 @@ type activity struct {
 	changed time.Time // the newest change
 	pauses  int
 	usual   time.Duration
+	alive   bool // whether the pauses were between real changes
 
 	refused   uint64
 	refusedAt time.Time
@@ -38,9 +39,18 @@ func (m *Monitor) followSources(r *adminv1.SourcesResponse, now time.Time) (out 
 			continue
 		}
 		x := &adminv1.SourceActivity{Source: s.GetName(), Refusing: now.Sub(a.refusedAt) < refusingFor}
-		if least := m.deps.Config().Findings.SourceSilence; a.pauses >= enoughPauses && least > 0 {
+		least := m.deps.Config().Findings.SourceSilence
+		if a.pauses >= enoughPauses && least > 0 {
 			x.QuietMs, x.UsualPauseMs = uint64(max(now.Sub(a.changed), 0).Milliseconds()), uint64(a.usual.Milliseconds())
 			x.PatienceMs = uint64(max(10*a.usual, least).Milliseconds())
+		}
+		// The resyncs of a dead lease file look like changes. A source that was seen to change keeps its usual pause when its agent restarts.
+		unchanged, never := neverChanged(s)
+		a.alive = a.alive || !never && a.pauses >= enoughPauses
+		if never && !a.alive && s.GetBindings() > 0 {
+			x.QuietMs, x.UsualPauseMs, x.PatienceMs = unchanged, 0, uint64(least.Milliseconds())
+		} else if never && x.PatienceMs > 0 {
+			x.QuietMs = max(x.QuietMs, unchanged)
 		}
 		out = append(out, x)
 	}
@@ -75,4 +85,18 @@ func (a *activity) follow(s *adminv1.Source, now time.Time) (fed bool) {
 		a.changed = changed
 	}
 	return true
+}
+
+// neverChanged reports whether no connected agent of a source has sent anything new since its first resync, and for how many milliseconds.
+func neverChanged(s *adminv1.Source) (ms uint64, never bool) {
+	for _, agent := range s.GetAgents() {
+		if !agent.GetConnected() {
+			continue
+		}
+		if agent.UnchangedMs == nil {
+			return 0, false
+		}
+		ms = max(ms, min(agent.GetUnchangedMs(), math.MaxUint32)+agent.GetReportAgeMs())
+	}
+	return ms, true
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/link"
 	"github.com/leasehold/leasehold/fsm/store"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
 // maxPaths bounds the memory of a census. Leases beyond it are in the totals, but count for no relay.
@@ -31,7 +32,7 @@ type seenAt struct {
 
 type linkCount struct {
 	leases, withoutRelayData uint64
-	pooled                   uint64 // IPv4 leases in its pools
+	pooled                   uint64 // leases in its pools of addresses
 }
 
 type poolCount struct {
@@ -58,7 +59,9 @@ type census struct {
 
 	pathIndex pathIndex
 
-	ipv4 *census // in the census of IPv6: that of the same view
+	ipv4    *census                              // in the census of IPv6: that of the same view
+	shared  map[sharedNetwork]*adminv1.PoolCount // in the census of IPv6: the use of IPv4 shared networks
+	fullest []*adminv1.PoolCount                 // in the census of IPv6: see LeaseCounts.LinkPools
 }
 
 // walker counts leases. It allocates only for what it meets for the first time.
@@ -80,7 +83,9 @@ func takeCensus(ctx context.Context, view *store.View) *census {
 	if c.ipv4 = countFamily(ctx, view, binding.IPv4); c.ipv4 == nil {
 		return nil
 	}
-	c.took += c.ipv4.took
+	c.countSharedNetworks()
+	c.findFullest()
+	c.took = time.Since(c.at)
 	return c
 }
 
@@ -143,6 +148,8 @@ func (w *walker) count(id binding.LinkID, e *binding.Entry) {
 	w.sources[e.Source]++
 	if e.Kind == binding.PD {
 		w.countInPool(id, e.Prefix)
+	} else if binding.InRanges(w.table.AddressPools(id), e.Prefix.Addr()) {
+		on.pooled++
 	}
 	var info []byte
 	if a := e.Prefix.Addr(); a.Is4() {

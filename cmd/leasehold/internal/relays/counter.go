@@ -170,7 +170,7 @@ func (c *census) summary(owners map[string]string, like []byte, now time.Time) *
 	}
 	out := &adminv1.LeaseCounts{
 		Leases: c.leases, WithoutRelayId: c.withoutRelayID, RelayIdCount: uint32(len(c.byRelayID)), CountedMs: c.at.UnixMilli(),
-		SourcesWithoutRelayData: first(slices.Sorted(maps.Keys(c.withoutRelayData)), maxListed),
+		SourcesWithoutRelayData: first(slices.Sorted(maps.Keys(c.withoutRelayData)), maxListed), LinkPools: c.fullest,
 	}
 	for id, on := range c.links {
 		out.WithoutRelayData += on.withoutRelayData

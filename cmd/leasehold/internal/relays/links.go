@@ -3,8 +3,6 @@ package relays
 import (
 	"cmp"
 	"context"
-	"math"
-	"net/netip"
 	"slices"
 
 	"google.golang.org/grpc"
@@ -23,19 +21,10 @@ func (c *census) linkCount(id binding.LinkID) *adminv1.LinkCount {
 		return nil
 	}
 	l := &adminv1.LinkCount{Prefix: prefixes[0].String(), Labels: first(c.table.Labels(id), maxListed)}
-	on, pools, addresses := cmp.Or(c.ofLink(id).links[id], &linkCount{}), c.table.Pools(id), 0.0
-	l.Leases, l.WithoutRelayData, l.Pools = on.leases, on.withoutRelayData, first(binding.FormatPools(pools), maxListed)
-	var counted netip.Prefix
-	for _, pool := range pools {
-		if p := c.pools[pool]; p != nil {
-			l.PoolUsed = max(l.PoolUsed, min(p.used, 1))
-		}
-		if pool.Addr().Is4() && !counted.Overlaps(pool) { // they are sorted, and those of two servers may overlap
-			counted, addresses = pool, addresses+math.Ldexp(1, 32-pool.Bits())
-		}
-	}
-	if on.pooled > 0 {
-		l.PoolUsed = min(float64(on.pooled)/addresses, 1)
+	on := cmp.Or(c.ofLink(id).links[id], &linkCount{})
+	l.Leases, l.WithoutRelayData, l.Pools = on.leases, on.withoutRelayData, first(binding.FormatPools(c.table.Pools(id)), maxListed)
+	if l.Name, l.PoolUse = c.table.Name(id), c.poolUse(id); len(l.PoolUse) > 0 {
+		l.PoolUsed = l.PoolUse[0].GetUsed()
 	}
 	return l
 }

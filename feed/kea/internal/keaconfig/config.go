@@ -81,8 +81,9 @@ type subnet struct {
 	id     uint32 // 0: none given
 	relays []netip.Addr
 	pools  []netip.Prefix
-	ranges []serverconf.Range // of IPv4
-	known  bool               // by interface-id: relays may have any link-address
+	ranges []serverconf.Range // of addresses
+	title  string
+	known  bool // by interface-id: relays may have any link-address
 }
 
 func (c *configReader) failAt(offset int, format string, args ...any) error {
@@ -156,12 +157,12 @@ func (c *configReader) subnetLink() error {
 	if c.family == scan.IPv4 {
 		c.finish4(at, &s)
 	}
-	return c.define(at, label, s.relays, []subnet{s})
+	return c.define(at, label, s.title, s.relays, []subnet{s})
 }
 
 func (c *configReader) sharedNetwork() error {
 	if c.family == scan.IPv4 {
-		return c.json.Object(c.server) // all that counts of it is its subnets
+		return c.sharedNetwork4()
 	}
 	c.json.Next()
 	at := c.json.Pos
@@ -203,7 +204,7 @@ func (c *configReader) sharedNetwork() error {
 		relays = append(relays, subnets[i].relays...)
 		subnets[i].known = subnets[i].known || known
 	}
-	return c.define(at, "shared-network "+name, relays, subnets)
+	return c.define(at, "shared-network "+name, "", relays, subnets)
 }
 
 // subnet takes one element of subnet6 in Kea's configuration.
@@ -224,10 +225,9 @@ func (c *configReader) subnet() (subnet, error) {
 		case "pd-pools":
 			s.pools, err = c.pools()
 		case "pools":
-			if c.family != scan.IPv4 {
-				return c.json.Skip()
-			}
 			s.ranges, err = c.ranges()
+		case "user-context":
+			s.title, err = c.subnetName()
 		default:
 			err = c.json.Skip()
 		}
@@ -322,14 +322,17 @@ func (c *configReader) relay() (relays []netip.Addr, err error) {
 }
 
 // define adds a link that Kea's configuration describes.
-func (c *configReader) define(at int, label string, relays []netip.Addr, subnets []subnet) error {
+func (c *configReader) define(at int, label, title string, relays []netip.Addr, subnets []subnet) error {
 	if other, used := c.labels[label]; used {
 		return c.failAt(at, "%s is also at %v", label, c.flat.place(other))
 	}
 	c.labels[label] = at
-	l := binding.Link{Label: label, Complete: true}
+	l := binding.Link{Label: label, Title: title, Complete: true}
 	for _, s := range subnets {
 		l.Pools = append(l.Pools, s.pools...)
+		if c.family != scan.IPv4 {
+			l.AddressPools = append(l.AddressPools, s.ranges...)
+		}
 		l.Complete = l.Complete && !s.known
 		if err := serverconf.CheckPrefix(s.prefix); err != nil && len(subnets) > 1 {
 			c.warn(at, "subnet %v of %s is skipped: %v", s.prefix, label, err)
@@ -340,6 +343,7 @@ func (c *configReader) define(at int, label string, relays []netip.Addr, subnets
 			l.Names = append(l.Names, strconv.FormatUint(uint64(s.id), 10))
 		}
 	}
+	l.AddressPools = serverconf.AddressPools(l.AddressPools)
 	slices.SortFunc(l.Prefixes, netip.Prefix.Compare)
 	l.Prefixes = slices.Compact(l.Prefixes)
 	l.Relays = slices.Clone(relays)

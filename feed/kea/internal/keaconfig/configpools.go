@@ -5,6 +5,8 @@ import (
 
 	"github.com/leasehold/leasehold/feed/internal/serverconf"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
+	"github.com/leasehold/leasehold/feed/text"
+	"github.com/leasehold/leasehold/internal/typed"
 )
 
 // given takes a text of Kea's configuration, and tells whether there is one.
@@ -46,4 +48,48 @@ func (c *configReader) pools() (pools []netip.Prefix, err error) {
 		return nil
 	})
 	return pools, err
+}
+
+// ranges takes the value of pools in a subnet: [{"pool": "192.0.2.10 - 192.0.2.99"}, {"pool": "192.0.2.128/26"}].
+func (c *configReader) ranges() (ranges []serverconf.Range, err error) {
+	parse := typed.Range6
+	if c.family == scan.IPv4 {
+		parse = serverconf.ParseRange
+	}
+	err = c.json.Array(func() error {
+		return c.json.Object(func(key []byte) error {
+			if string(key) != "pool" {
+				return c.json.Skip()
+			}
+			c.json.Next()
+			at := c.json.Pos
+			text, err := c.json.String()
+			if err != nil {
+				return err
+			}
+			if r, err := parse(plainPrefix(text)); err != nil {
+				c.warn(at, "a pool is skipped: %v", err)
+			} else {
+				ranges = append(ranges, r)
+			}
+			return nil
+		})
+	})
+	return ranges, err
+}
+
+// subnetName takes a subnet's user-context, which may hold anything, and returns its subnet-name, the name that Stork shows.
+func (c *configReader) subnetName() (name string, err error) {
+	if c.json.Next() != '{' {
+		return "", c.json.Skip()
+	}
+	err = c.json.Object(func(key []byte) error {
+		if string(key) != "subnet-name" || c.json.Next() != '"' {
+			return c.json.Skip()
+		}
+		octets, err := c.json.String()
+		name = serverconf.Name(text.UTF8(octets))
+		return err
+	})
+	return name, err
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/internal/serverconf"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
+	"github.com/leasehold/leasehold/feed/text"
 )
 
 // Server returns which of Kea's servers is read from the configuration: that of Want; without it the DHCPv4 server if the text is only for
@@ -28,28 +29,21 @@ func (f *FlatConfig) Server() scan.Family {
 	return f.Want
 }
 
-// ranges takes the value of pools in a DHCPv4 subnet: [{"pool": "192.0.2.10 - 192.0.2.99"}, {"pool": "192.0.2.128/26"}].
-func (c *configReader) ranges() (ranges []serverconf.Range, err error) {
-	err = c.json.Array(func() error {
-		return c.json.Object(func(key []byte) error {
-			if string(key) != "pool" {
-				return c.json.Skip()
-			}
-			c.json.Next()
-			at := c.json.Pos
-			text, err := c.json.String()
-			if err != nil {
-				return err
-			}
-			if r, err := serverconf.ParseRange(plainPrefix(text)); err != nil {
-				c.warn(at, "a pool is skipped: %v", err)
-			} else {
-				ranges = append(ranges, r)
-			}
-			return nil
-		})
+// sharedNetwork4 takes a shared network of DHCPv4. Each of its subnets is a link.
+func (c *configReader) sharedNetwork4() error {
+	from, name := len(c.links), ""
+	err := c.json.Object(func(key []byte) error {
+		if string(key) != "name" {
+			return c.server(key)
+		}
+		octets, err := c.json.String()
+		name = serverconf.Name(text.UTF8(octets))
+		return err
 	})
-	return ranges, err
+	for i := from; i < len(c.links); i++ {
+		c.links[i].SharedNetwork = name
+	}
+	return err
 }
 
 // finish4 makes the pools of a DHCPv4 subnet. Its link has no relays, because Kea does not keep a lease's giaddr.
