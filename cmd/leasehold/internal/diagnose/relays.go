@@ -37,7 +37,7 @@ func relayRules() []Rule {
 		Cure: "Raise the limit in each node's file, and reload: bulk.max_connections, active.max_subscriptions, udp.rate, or that of the relay's stanza.",
 	}, {
 		ID: RelayCutOff, About: Relay, Severity: Critical, Alert: 2 * time.Minute, HiddenBy: []string{NoQuorum},
-		Find:  byRelay(adminv1.RelayProblem_CUT_OFF, retryGrace, "%s got only a part of its answer"),
+		Find:  byRelay(adminv1.RelayProblem_CUT_OFF, retryGrace, "%s did not get its whole answer"),
 		Means: "An answer by relay-id or link-address ended early, and no node has completed one for 10 s.", Effect: "The relay has no route for the customers that were not sent.",
 		Cure: "Make the relay ask again. If it reads slowly, raise bulk.data_timeout and bulk.max_view_age.",
 	}, {
