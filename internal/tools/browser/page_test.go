@@ -44,6 +44,11 @@ func leases() string {
 	return lines
 }
 
+// fullLink is a link whose only prefix is delegated.
+const fullLink = `{"change":"link","link":"vlan8","prefixes":["2001:db8:8::/64"],"pools":["2001:db8:b000::/56"]}
+{"prefix":"2001:db8:b000::/56","duid":"00030001020000000800","iaid":1,"valid":7200,"link":"vlan8"}
+`
+
 // scene is a cluster with its agent and its page, and a browser that shows the page.
 type scene struct {
 	*browser
@@ -143,6 +148,9 @@ func (s *scene) isReadableWithoutScripts() {
 func (s *scene) showsTroubleWithoutReload() {
 	s.open("")
 	errtest.Must(s.t, s.is(`window.notReloaded = true`))
+	_, err := fmt.Fprint(start(s.t, "feed", "push", "--source", "small", "--cluster", strings.Join(s.cluster.GRPC(), ",")).in, fullLink)
+	errtest.Must(s.t, err)
+	s.await("a full pool", "td:has(.bar.critical)", "100 %")
 	s.refuseRelay()
 	s.agent.stop()
 	s.await("a stopped agent", ".finding", "No agent feeds kea-a")

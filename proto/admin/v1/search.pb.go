@@ -198,7 +198,8 @@ type FoundClient struct {
 	Leases        []*FoundLease `protobuf:"bytes,5,rep,name=leases,proto3" json:"leases,omitempty"`                   // active leases, then ended ones; the newest first
 	LeftOut       uint32        `protobuf:"varint,6,opt,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"` // number of leases, active or ended, that are omitted because the list for one client is limited
 	Conflicts     []*Conflict   `protobuf:"bytes,7,rep,name=conflicts,proto3" json:"conflicts,omitempty"`
-	Related       []*Relation   `protobuf:"bytes,8,rep,name=related,proto3" json:"related,omitempty"` // clients of the other address family that seem to belong to the same customer
+	Related       []*Relation   `protobuf:"bytes,8,rep,name=related,proto3" json:"related,omitempty"`                   // clients of the other address family that seem to belong to the same customer
+	LinkName      string        `protobuf:"bytes,9,opt,name=link_name,json=linkName,proto3" json:"link_name,omitempty"` // see LinkCount.name
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -287,6 +288,13 @@ func (x *FoundClient) GetRelated() []*Relation {
 		return x.Related
 	}
 	return nil
+}
+
+func (x *FoundClient) GetLinkName() string {
+	if x != nil {
+		return x.LinkName
+	}
+	return ""
 }
 
 // Relation says why a DHCPv4 client and a DHCPv6 client belong together.
@@ -428,7 +436,7 @@ const file_admin_v1_search_proto_rawDesc = "" +
 	"\x04node\x18\x05 \x01(\tR\x04node\x12\x14\n" +
 	"\x05stale\x18\x06 \x01(\bR\x05stale\x12\x15\n" +
 	"\x06age_ms\x18\a \x01(\x12R\x05ageMs\x12\x15\n" +
-	"\x06now_ms\x18\b \x01(\x12R\x05nowMs\"\xb7\x02\n" +
+	"\x06now_ms\x18\b \x01(\x12R\x05nowMs\"\xd4\x02\n" +
 	"\vFoundClient\x12\x12\n" +
 	"\x04duid\x18\x01 \x01(\fR\x04duid\x12\x12\n" +
 	"\x04link\x18\x02 \x01(\tR\x04link\x12\x1f\n" +
@@ -438,7 +446,8 @@ const file_admin_v1_search_proto_rawDesc = "" +
 	"\x06leases\x18\x05 \x03(\v2\x1e.leasehold.admin.v1.FoundLeaseR\x06leases\x12\x19\n" +
 	"\bleft_out\x18\x06 \x01(\rR\aleftOut\x12:\n" +
 	"\tconflicts\x18\a \x03(\v2\x1c.leasehold.admin.v1.ConflictR\tconflicts\x126\n" +
-	"\arelated\x18\b \x03(\v2\x1c.leasehold.admin.v1.RelationR\arelated\"<\n" +
+	"\arelated\x18\b \x03(\v2\x1c.leasehold.admin.v1.RelationR\arelated\x12\x1b\n" +
+	"\tlink_name\x18\t \x01(\tR\blinkName\"<\n" +
 	"\bRelation\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\rR\x06client\x12\x18\n" +
 	"\areasons\x18\x02 \x03(\tR\areasons\"\x99\x01\n" +

@@ -21,6 +21,7 @@ type Client struct {
 	HostName        string   `json:"host_name,omitempty"`
 	MACs            []MAC    `json:"macs"` // the most reliable first
 	Link            string   `json:"link"`
+	LinkName        string   `json:"link_name,omitempty"`
 	LinkLabels      []string `json:"link_labels"`
 	LastTransaction int64    `json:"last_transaction_seconds"` // ago
 
@@ -173,7 +174,7 @@ func Present(r *adminv1.FindResponse) []Client {
 
 func present(found *adminv1.FoundClient, now binding.Time) Client {
 	c := Client{
-		DUID: binding.FormatDUID(found.GetDuid()), Matched: found.GetMatched(), Link: found.GetLink(), LeftOut: found.GetLeftOut(),
+		DUID: binding.FormatDUID(found.GetDuid()), Matched: found.GetMatched(), Link: found.GetLink(), LinkName: cli.Text(found.GetLinkName()), LeftOut: found.GetLeftOut(),
 		MACs: []MAC{}, LinkLabels: []string{}, Addresses: []Lease{}, Prefixes: []Lease{}, Ended: []End{}, Conflicts: []Conflict{}, Path: Path{},
 	}
 	var options []byte

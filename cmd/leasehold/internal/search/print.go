@@ -71,7 +71,11 @@ func (c Client) String() string {
 	if c.IPv4 != nil && c.IPv4.ClientID != "" {
 		line("client-id", "%s", c.IPv4.ClientID)
 	}
-	line("link", "%s", strings.Join(append([]string{c.Link}, c.LinkLabels...), "  "))
+	link := append([]string{c.Link}, c.LinkLabels...)
+	if c.LinkName != "" && !strings.HasSuffix(link[len(link)-1], "/"+c.LinkName) {
+		link = append(link, c.LinkName)
+	}
+	line("link", "%s", strings.Join(link, "  "))
 	for _, l := range slices.Concat(c.Prefixes, c.Addresses) {
 		iaid := ""
 		if c.IPv4 == nil {

@@ -203,7 +203,8 @@ func (a *answer) fill(out *adminv1.FindResponse, list []hit) {
 
 func (a *answer) client(h hit) *adminv1.FoundClient {
 	c := h.read(a.view)
-	out := &adminv1.FoundClient{Duid: h.duid, Link: a.view.Representative(h.link).String(), LinkLabels: a.view.Links().Labels(h.link), Matched: h.field}
+	out := &adminv1.FoundClient{Duid: h.duid, Link: a.view.Representative(h.link).String(), LinkLabels: a.view.Links().Labels(h.link), Matched: h.field,
+		LinkName: a.view.Links().Name(h.link)}
 	is := func(x *adminv1.Claim) bool { return bytes.Equal(x.GetDuid(), h.duid) }
 	if h.family == binding.IPv4 {
 		mac := binding.ReadLease4(netip.Addr{}, h.duid, nil).HardwareAddress

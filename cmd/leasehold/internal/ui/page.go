@@ -152,7 +152,7 @@ func subjectOf(about, name string) cell {
 	case diagnose.Node:
 		return link(name, "nodes")
 	case diagnose.Pool:
-		return link(name, "links")
+		return link(name, "links?filter="+url.QueryEscape(name))
 	}
 	return text(name)
 }

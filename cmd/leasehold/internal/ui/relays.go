@@ -54,7 +54,7 @@ func firstFailed(steps []diagnose.Step) int {
 func failure(s diagnose.Step) string {
 	byFinding := map[string]string{
 		diagnose.RelayEmpty: "gets no leases", diagnose.RelayGone: "is no longer subscribed", diagnose.RelayLimit: "is refused at a limit",
-		diagnose.NoQuorum: "gets no answer", diagnose.RelayUnanswered: "gets no answer for some IPv4 addresses",
+		"pool-full": "has a link whose pools are full", diagnose.NoQuorum: "gets no answer", diagnose.RelayUnanswered: "gets no answer for some IPv4 addresses",
 	}
 	byStep := map[string]string{
 		diagnose.StepLeases: "may miss leases", diagnose.StepRelayData: "lacks relay data", diagnose.StepReaches: "may have a new address",
@@ -212,7 +212,9 @@ func relayPage(r *request, report *adminv1.RelayReport, x *adminv1.Relay) *page 
 		p.Steps = append(p.Steps, shown)
 	}
 	p.show(r, func(f *diagnose.Finding) bool {
-		return troubling(diagnose.Relay)(f) && f.GetSubject() == x.GetName() && !slices.ContainsFunc(steps, func(s diagnose.Step) bool { return s.Finding == f.GetId() })
+		own := troubling(diagnose.Relay)(f) && f.GetSubject() == x.GetName() ||
+			troubling(diagnose.Pool)(f) && slices.ContainsFunc(x.GetLinks(), func(l *adminv1.LinkCount) bool { return l.GetPrefix() == f.GetSubject() })
+		return own && !slices.ContainsFunc(steps, func(s diagnose.Step) bool { return s.Finding == f.GetId() })
 	})
 	p.Verdict = newVerdict(is, x.GetName()+" "+how, lead)
 	id := binding.FormatDUID(x.GetRelayId())

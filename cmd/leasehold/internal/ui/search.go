@@ -154,7 +154,7 @@ func relayOf(path search.Path) cell {
 
 // client shows one client.
 func (p *page) client(r *request, c search.Client) {
-	leases := &table{Title: "Leases", Remark: link("on link "+cmp.Or(strings.Join(c.LinkLabels, ", "), c.Link), "links?filter="+url.QueryEscape(c.Link)),
+	leases := &table{Title: "Leases", Remark: link("on link "+cmp.Or(c.LinkName, strings.Join(c.LinkLabels, ", "), c.Link), "links?filter="+url.QueryEscape(c.Link)),
 		Head: []string{"Address or prefix", "Kind", "Valid for", "Renewed", "IAID", "Source"}, Empty: "None is in force."}
 	var sources []string
 	for _, l := range slices.Concat(c.Prefixes, c.Addresses) {

@@ -47,9 +47,10 @@ func (r *relay) inSubnet(host int) netip.Addr {
 // link returns what a DHCP server's configuration says of its link.
 func (r *relay) link(ipv4 bool) *binding.Link {
 	l := &binding.Link{Label: r.town, Names: []string{r.town}, Prefixes: []netip.Prefix{netip.PrefixFrom(r.onLink(0), 64)},
-		Relays: []netip.Addr{r.onLink(1)}, Pools: []netip.Prefix{netip.PrefixFrom(r.delegated(0).Addr(), 48)}}
+		Relays: []netip.Addr{r.onLink(1)}, Pools: []netip.Prefix{netip.PrefixFrom(r.delegated(0).Addr(), 48)},
+		Title: r.town, AddressPools: []binding.Range{{First: r.onLink(0x1000), Last: r.onLink(0x13ff)}}}
 	if ipv4 {
-		l.Prefixes, l.Relays = []netip.Prefix{netip.PrefixFrom(r.inSubnet(0), 24)}, nil
+		l.Prefixes, l.Relays, l.AddressPools = []netip.Prefix{netip.PrefixFrom(r.inSubnet(0), 24)}, nil, nil
 		l.Pools = binding.AppendRange(nil, r.inSubnet(firstPooled), r.inSubnet(lastPooled))
 	}
 	return l
