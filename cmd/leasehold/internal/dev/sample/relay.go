@@ -81,19 +81,23 @@ func (r *relay) query() requestor.Query {
 	return requestor.Query{Type: dhcpv6.QueryByRelayID, RelayID: r.id(), RelayData: true}
 }
 
-// subscribe fetches the relay's leases and follows their changes, at another node when its own fails.
+// subscribe follows the changes of the relay's leases, at another node when its own fails.
 func (r *relay) subscribe(ctx context.Context, nodes []string) error {
-	return requestor.Watch(ctx, nodes, r.config(), requestor.ActiveQuery{Query: r.query(), Full: true}, func(*requestor.Event) error { return nil })
+	return requestor.Watch(ctx, nodes, r.config(), requestor.ActiveQuery{Query: r.query()}, func(*requestor.Event) error { return nil })
 }
 
 // audit asks for all leases of the relay now and then, until ctx ends. nodes4 are the nodes' addresses for DHCPv4.
 func (r *relay) audit(ctx context.Context, nodes, nodes4 []string) {
-	for ipv4 := true; ; ipv4 = !ipv4 { // the page shows how each query went
+	ask := func(ipv4 bool) { // the page shows how each query went
 		if ipv4 {
 			_ = requestor4.QueryTCP(ctx, nodes4, r.config(), requestor4.Query{RelayID: r.id()}, func(*dhcpv4.Message) error { return nil })
 		} else {
 			_ = requestor.QueryAny(ctx, nodes, r.config(), r.query(), func(*requestor.Client) error { return nil })
 		}
+	}
+	ask(false)
+	for ipv4 := true; ; ipv4 = !ipv4 {
+		ask(ipv4)
 		select {
 		case <-time.After(auditEvery/2 + rand.N(auditEvery)):
 		case <-ctx.Done():
