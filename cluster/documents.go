@@ -136,6 +136,9 @@ func (n *Node) storeDocument(ctx context.Context, kind fsm.DocumentKind, author 
 	if _, err := n.proposeAndWait(ctx, fsm.AppendTick(nil, 0)); err != nil {
 		return fsm.Document{}, err
 	}
+	if err := n.awaitDocuments(ctx); err != nil { // the change before may have revoked this caller
+		return fsm.Document{}, err
+	}
 	old := n.Document(kind)
 	data, err := change(old)
 	if err != nil || data == nil {

@@ -16,7 +16,7 @@ import (
 // role=operator&name=alice&from=192.0.2.7:50312.
 const onBehalfKey = "leasehold-for"
 
-// certificatesKey is the gRPC metadata key for the certificates, in DER, of all who have made or forwarded a call before its sender.
+// certificatesKey is the gRPC metadata key for the certificate chains, in DER, of all who have made or forwarded a call before its sender.
 const certificatesKey = "leasehold-for-certificate-bin"
 
 // DialOptions returns the gRPC options for connections to other nodes. They add the original caller's identity to forwarded
@@ -58,7 +58,11 @@ func (g *Guard) onBehalf(ctx context.Context, method string, leader *grpc.Client
 			return nil, err
 		}
 		conn := mtls.FromContext(ctx)
-		for _, der := range append(forwardedCertificates(ctx, conn), string(conn.PeerCertificate().Raw)) {
+		var chain []byte
+		for _, c := range conn.PeerChain() {
+			chain = append(chain, c.Raw...)
+		}
+		for _, der := range append(forwardedCertificates(ctx, conn), string(chain)) {
 			pairs = append(pairs, certificatesKey, der)
 		}
 	}

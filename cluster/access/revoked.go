@@ -38,9 +38,9 @@ func CheckRevoked(ctx context.Context) error {
 	if conn == nil {
 		return nil
 	}
-	var callers []*x509.Certificate
+	var callers [][]*x509.Certificate
 	for _, der := range forwardedCertificates(ctx, conn) {
-		c, err := x509.ParseCertificate([]byte(der))
+		c, err := x509.ParseCertificates([]byte(der))
 		if err != nil {
 			return &refusal{codes.InvalidArgument, "read the certificate of a forwarded call: " + err.Error()}
 		}

@@ -41,12 +41,15 @@ func (c *Credentials) EndRevoked() {
 // RevocationChanges counts the calls of EndRevoked. A certificate that was not revoked need not be checked again until this number changes.
 func (c *Credentials) RevocationChanges() uint64 { return c.revocations.Load() }
 
-// CheckRevoked returns an error if the peer's certificate is revoked now, or one of the others, on whose behalf the peer calls.
-func (c *Conn) CheckRevoked(others ...*x509.Certificate) error {
+// CheckRevoked returns an error if the peer's certificate is revoked now, or one in the chains of others, on whose behalf the peer calls.
+func (c *Conn) CheckRevoked(others ...[]*x509.Certificate) error {
 	for _, other := range others {
-		if err := c.credentials.checkRevoked([]*x509.Certificate{other}); err != nil {
+		if err := c.credentials.checkRevoked(other); err != nil {
 			return err
 		}
 	}
 	return c.credentials.checkRevoked(c.peer)
 }
+
+// PeerChain returns the peer's certificate and those that it has sent with it. The caller must not change the slice.
+func (c *Conn) PeerChain() []*x509.Certificate { return c.peer }

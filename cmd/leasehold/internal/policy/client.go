@@ -64,6 +64,10 @@ func replace(cmd *cobra.Command, call *cli.AdminCall, p config.Policy, request *
 		return 0, errors.New(why)
 	}
 	if !dryRun && !call.JSON && !request.GetRollback() && len(r.GetChanges()) > 0 {
+		if _, _, err := get(cmd.Context(), call, &adminv1.GetPolicyRequest{Version: new(r.GetVersion() - 1)}); err != nil {
+			cli.Fprintf(cmd.OutOrStdout(), "note: a rollback may not be possible: %v\n", err)
+			return r.GetVersion(), nil
+		}
 		cli.Fprintf(cmd.OutOrStdout(), "to take this back: %s\n", shell.Command("leasehold policy rollback %s", fmt.Sprint(r.GetVersion()-1)))
 	}
 	return r.GetVersion(), nil

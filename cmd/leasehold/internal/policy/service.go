@@ -84,6 +84,9 @@ func (s *Service) Change(ctx context.Context, r *adminv1.ChangePolicyRequest) (*
 	return forward.Call(ctx, s.Node, s.Dialer, r.GetForwarded(), leaderHold, func() (out *adminv1.ChangePolicyResponse, err error) {
 		files := s.files(ctx)
 		d, err := s.Node.ChangeDocument(ctx, fsm.DocumentPolicy, access.Caller(ctx).String(), func(old fsm.Document) ([]byte, error) {
+			if err := access.CheckRevoked(ctx); err != nil { // the call may have waited behind its own revocation
+				return nil, err
+			}
 			var next config.Policy
 			if out, next, err = s.plan(ctx, old, r, files); err != nil || len(out.GetChanges()) == 0 {
 				return nil, err

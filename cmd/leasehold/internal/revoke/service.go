@@ -114,6 +114,9 @@ func author(ctx context.Context) string {
 // change replaces the list by what edit makes of it, on the leader.
 func (s *Service) change(ctx context.Context, edit func(revocation.List) (revocation.List, error)) error {
 	_, err := s.node.ChangeDocument(ctx, fsm.DocumentRevocations, author(ctx), func(d fsm.Document) ([]byte, error) {
+		if err := access.CheckRevoked(ctx); err != nil { // the call may have waited behind its own revocation
+			return nil, err
+		}
 		old, err := revocation.Decode(d.Data)
 		if err != nil {
 			return nil, err
