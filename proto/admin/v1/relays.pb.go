@@ -727,7 +727,7 @@ type RelayReport struct {
 	Troubled         []*Relay `protobuf:"bytes,11,rep,name=troubled,proto3" json:"troubled,omitempty"`                                              // relays that have problems, at most 20 for each kind of problem; their field queries is empty
 	AskedByRelayData bool     `protobuf:"varint,12,opt,name=asked_by_relay_data,json=askedByRelayData,proto3" json:"asked_by_relay_data,omitempty"` // whether any relay queries IPv6 leases by relay-id or by remote-id
 	Answers          []*Relay `protobuf:"bytes,13,rep,name=answers,proto3" json:"answers,omitempty"`                                                // the 20 newest whole answers and subscriptions; each has only name, and one entry in queries
-	UnaskedLeases    uint64   `protobuf:"varint,14,opt,name=unasked_leases,json=unaskedLeases,proto3" json:"unasked_leases,omitempty"`              // leases with a relay-id that belong to no relay of which a query is remembered
+	UnaskedLeases    uint64   `protobuf:"varint,14,opt,name=unasked_leases,json=unaskedLeases,proto3" json:"unasked_leases,omitempty"`              // relayed leases that belong to no relay of which a query is remembered, in the families that some relay asks for
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }

@@ -16,7 +16,7 @@ import (
 func explain(report *adminv1.RelayReport, r *adminv1.Relay, p *adminv1.RelayProblem) *Finding {
 	q := p.GetQuery()
 	f := &Finding{Subject: r.GetName(), Evidence: Evidence(report, r, p), Customers: cmp.Or(p.GetLeases(), leasesIn(r, q.GetIpv4()))}
-	if f.GetCustomers() == 0 && !q.GetIpv4() { // it may be the relay of any lease that nobody asks for
+	if f.GetCustomers() == 0 { // it may be the relay of any lease that nobody asks for
 		f.Customers = report.GetUnaskedLeases()
 	}
 	f.Cure, f.Commands = cureOf(r, p)

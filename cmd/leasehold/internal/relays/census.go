@@ -1,6 +1,7 @@
 package relays
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"math"
@@ -22,6 +23,7 @@ type path struct {
 	link   binding.LinkID
 	source string
 	leases uint64
+	oldest binding.Time // the earliest of their last transactions
 }
 
 // seenAt says that an address is a relay's on a path: the sender of its messages, or a link-address.
@@ -205,7 +207,8 @@ func (w *walker) countOnPath(id binding.LinkID, e *binding.Entry, relayID4 []byt
 			w.byRelayID[string(relayID4)] = append(w.byRelayID[string(relayID4)], i)
 		}
 	}
-	w.paths[i].leases++
+	p := &w.paths[i]
+	p.leases, p.oldest = p.leases+1, min(cmp.Or(p.oldest, e.LastTransaction), e.LastTransaction)
 }
 
 func (w *walker) addPath(id binding.LinkID, e *binding.Entry) int {

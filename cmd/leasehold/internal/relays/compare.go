@@ -93,6 +93,9 @@ func (j *joined) compareLeases(x *relay, f *family, c *census, stanza *leasequer
 	}
 	if queries := j.current(x, f); len(queries) > 0 {
 		unasked = c.outside(f.paths, c.reach(queries))
+		if q := queries[0]; q.GetType() == byLink { // a link may be newer than its queries
+			unasked = slices.DeleteFunc(unasked, func(i int) bool { return int64(c.paths[i].oldest) > q.GetLastMs() })
+		}
 	}
 	kind, missing := adminv1.RelayProblem_HIDDEN, hidden
 	if len(hidden) == 0 {

@@ -68,6 +68,7 @@ func TestGreenNeedsEvidence(t *testing.T) {
 		"restricted to other links":   {queries: []query{link(me, 1, 0, 60)}, restricted: true, want: "relay-incomplete relay-incomplete:10"},
 		"renumbered":                  {queries: []query{link(me, 1, 10, 90), link(me, 9, 0, 60)}, want: "relay-empty relay-empty:10"},
 		"a link without DHCPv6":       {queries: []query{link(me, 1, 10, 61), link(me, 9, 0, 60)}, want: "ok"},
+		"one link is cut off":         {queries: []query{with(link(me, 1, 3, 61), &adminv1.RelayQuery{End: adminv1.RelayQuery_CUT_OFF}), link(me, 2, 10, 60)}, want: "relay-cut-off relay-cut-off:20"},
 		"a further link comes up":     {queries: []query{link(me, 1, 10, 90), link(me, 2, 10, 60)}, want: "ok"},
 		"its neighbour's link":        {queries: []query{link(me, 1, 10, 90), link(other, 2, 10, 90), link(me, 2, 10, 60)}, want: "relay-incomplete relay-incomplete:10"},
 		"changed to another relay-id": {queries: []query{id(me, 1, 10, 90), id(me, 2, 10, 60)}, want: "relay-incomplete relay-incomplete:10"},

@@ -220,22 +220,26 @@ func (c *census) reach(queries []*adminv1.RelayQuery) visibility {
 	return v
 }
 
-// unasked counts the IPv6 leases with a relay-id that are no relay's which has asked.
+// unasked counts the relayed leases that belong to no relay which has asked. A family in which nobody asks needs no leasequery.
 func (j *joined) unasked() (leases uint64) {
-	if j.census == nil {
-		return 0
-	}
-	left := slices.Clone(j.census.index().hasRelayID)
-	for _, x := range j.seen {
-		if askedItself(x.families[0].queries) {
-			for _, i := range x.families[0].paths {
-				left[i] = false
+	for n, ipv4 := range []bool{false, true} {
+		c := j.census.of(ipv4)
+		if c == nil {
+			return 0
+		}
+		claimed, used := make([]bool, len(c.paths)), false
+		for _, x := range j.seen {
+			if f := &x.families[n]; askedItself(f.queries) {
+				used = true
+				for _, i := range f.paths {
+					claimed[i] = true
+				}
 			}
 		}
-	}
-	for i, is := range left {
-		if is {
-			leases += j.census.paths[i].leases
+		for i, is := range claimed {
+			if used && !is {
+				leases += c.paths[i].leases
+			}
 		}
 	}
 	return leases

@@ -81,7 +81,10 @@ func (j *joined) problem(x *relay, q *adminv1.RelayQuery, all []*adminv1.RelayQu
 	if kind != adminv1.RelayProblem_REFUSED && q.GetLastMs() < j.memory.since {
 		return 0, 0
 	}
-	if kind == 0 || slices.ContainsFunc(all, func(o *adminv1.RelayQuery) bool { return makesGood(o, q, kind) }) {
+	if kind == 0 || slices.ContainsFunc(all, func(o *adminv1.RelayQuery) bool {
+		otherLink := kind == adminv1.RelayProblem_CUT_OFF && !x.forgotten && q.GetType() == byLink && o.GetType() == byLink && o.GetValue() != q.GetValue()
+		return !otherLink && makesGood(o, q, kind)
+	}) {
 		return 0, 0
 	}
 	// Earlier ones that are folded into it may have been made good. At a rate, some datagrams always pass.

@@ -14,11 +14,16 @@ import (
 // unsentBudget is how long one report may read leases for findUnsent. The next report goes on.
 const unsentBudget = 200 * time.Millisecond
 
-// unsentCache keeps the counts of findUnsent as long as the census lasts.
+// unsentCache keeps the counts of findUnsent, which counts again for a new census as far as its time lasts.
 type unsentCache struct {
-	mu     sync.Mutex
-	census *census
-	older  map[askedAt]uint64
+	mu    sync.Mutex
+	older map[askedAt]olderCount
+	next  int // the relay at which the time was over
+}
+
+type olderCount struct {
+	leases uint64
+	census time.Time
 }
 
 type askedAt struct {
@@ -31,11 +36,11 @@ type askedAt struct {
 func (j *joined) findUnsent(view *store.View, cache *unsentCache) {
 	cache.mu.Lock()
 	defer cache.mu.Unlock()
-	if cache.census != j.census {
-		cache.census, cache.older = j.census, map[askedAt]uint64{}
-	}
-	until := time.Now().Add(unsentBudget)
-	for _, x := range j.seen {
+	until, before, from := time.Now().Add(unsentBudget), cache.older, cache.next
+	cache.older = map[askedAt]olderCount{}
+	for i := range j.seen {
+		at := (from + i) % len(j.seen)
+		x := j.seen[at]
 		for _, answer := range x.Answers {
 			f := x.familyOf(answer.GetQuery())
 			if j.census == nil || f.subscribed || answer.GetMissing() > 0 || answer.GetSent() >= j.census.of(answer.GetQuery().GetIpv4()).on(f.paths) {
@@ -51,12 +56,12 @@ func (j *joined) findUnsent(view *store.View, cache *unsentCache) {
 				if judged[key.selector] = true; q.GetNarrowed() || othersHidden {
 					continue
 				}
-				older, known := cache.older[key]
-				if !known && time.Now().Before(until) {
-					older = countOlder(view, q, view.Clock().Add(time.UnixMilli(key.ms).Sub(j.now)-slack))
-					cache.older[key] = older
+				older := before[key]
+				if !older.census.Equal(j.census.at) && time.Now().Before(until) {
+					older, cache.next = olderCount{countOlder(view, q, view.Clock().Add(time.UnixMilli(key.ms).Sub(j.now)-slack)), j.census.at}, at+1
 				}
-				answer.Missing += older - min(older, q.GetLeases())
+				cache.older[key] = older
+				answer.Missing += older.leases - min(older.leases, q.GetLeases())
 			}
 			if q := answer.GetQuery(); answer.GetMissing() > 0 && j.counts(q) {
 				x.Problems = append(x.Problems, &adminv1.RelayProblem{Kind: adminv1.RelayProblem_UNSENT, SinceMs: q.GetLastMs(), Query: q, Leases: answer.GetMissing()})
