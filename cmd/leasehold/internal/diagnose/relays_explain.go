@@ -53,6 +53,9 @@ func cureOf(r *adminv1.Relay, p *adminv1.RelayProblem) (string, []string) {
 		}
 		return "Raise " + general + " in each node's file. Then, on each node:", []string{"systemctl reload leasehold"}
 	case adminv1.RelayProblem_CUT_OFF:
+		if q.GetStatus() != "" {
+			return "The node has ended the answer, for the reason above. When that is over, make the relay ask again.", look
+		}
 		return "If nothing has arrived, check the MTU and the filters on the way to the relay. If it reads slowly, raise bulk.data_timeout and bulk.max_view_age. Then make it ask again.", look
 	case adminv1.RelayProblem_EMPTY:
 		if q.GetType() == "link-address" {

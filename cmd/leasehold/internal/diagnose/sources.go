@@ -40,6 +40,10 @@ func leasesOverdue(o *adminv1.Overview) (out []*Finding) {
 		if s.GetOverdue() == 0 || s.GetIncomplete() == "" { // the next list of an agent that polls ends them
 			continue
 		}
+		oldest := s.GetOverdueUntilMs() - int64(o.GetSources().GetGraceMs())
+		if age := o.GetStatus().GetClockMs() - oldest; 0 <= age && age < doubtGrace.Milliseconds() { // as while the agent restarts
+			continue
+		}
 		until := time.UnixMilli(s.GetOverdueUntilMs()).UTC().Format(time.RFC3339)
 		out = append(out, &Finding{Subject: s.GetName(), Effect: effectOf(s), Evidence: s.GetIncomplete(), Customers: s.GetOverdue(),
 			Title: fmt.Sprintf("%s has %s, kept at least until %s", s.GetName(), binding.FormatCount(s.GetOverdue(), "overdue lease", "overdue leases"), until)})
@@ -196,7 +200,7 @@ func sourceUnfed(o *adminv1.Overview) (out []*Finding) {
 		if i >= 0 && !slices.ContainsFunc(s.GetAgents(), (*adminv1.Agent).GetConnected) {
 			a := s.GetAgents()[i]
 			out = append(out, &Finding{Subject: s.GetName(), Title: "No agent feeds " + s.GetName(), Effect: effectOf(s),
-				Evidence: fmt.Sprintf("agent %s has not been heard for %s; the source has %d leases", a.GetInstance(), Span(milliseconds(a.GetReportAgeMs())), s.GetBindings())})
+				Evidence: fmt.Sprintf("agent %s has not been heard for %s; the source has %s", a.GetInstance(), Span(milliseconds(a.GetReportAgeMs())), leases(s.GetBindings()))})
 		}
 	}
 	return out
