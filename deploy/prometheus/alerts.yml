@@ -80,6 +80,12 @@ groups:
         annotations:
           summary: "{{ $labels.subject }}: The certificate of a relay's last handshake ends within two days, or within 30 days and in the last quarter of its lifetime."
           description: "When it has ended, the relay is refused. After a restart the relay does not learn its leases, so its customers have no route until they renew. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#relay-certificate."
+      - alert: LeaseholdRelayNoRoute
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"relay-no-route\"})"
+        for: 300s
+        annotations:
+          summary: "{{ $labels.subject }}: A node has lost its route to a relay that has asked it, and that has leases."
+          description: "After a restart the relay does not learn its leases, so its customers have no route until they renew. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#relay-no-route."
       - alert: LeaseholdRelayGone
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"relay-gone\"})"
         for: 300s

@@ -162,6 +162,7 @@ const (
 	RelayProblem_SHARED             RelayProblem_Kind = 14 // another relay asks by the same relay-id
 	RelayProblem_MOVED              RelayProblem_Kind = 15 // an address outside the policy has asked for its leases since its own last query
 	RelayProblem_CERTIFICATE        RelayProblem_Kind = 16 // its certificate ends soon; since_ms is the end
+	RelayProblem_NO_ROUTE           RelayProblem_Kind = 17 // the nodes in names have lost their route to it
 )
 
 // Enum value maps for RelayProblem_Kind.
@@ -184,6 +185,7 @@ var (
 		14: "SHARED",
 		15: "MOVED",
 		16: "CERTIFICATE",
+		17: "NO_ROUTE",
 	}
 	RelayProblem_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED":   0,
@@ -203,6 +205,7 @@ var (
 		"SHARED":             14,
 		"MOVED":              15,
 		"CERTIFICATE":        16,
+		"NO_ROUTE":           17,
 	}
 )
 
@@ -627,6 +630,7 @@ type Requestor struct {
 	Whole                bool                   `protobuf:"varint,5,opt,name=whole,proto3" json:"whole,omitempty"`                                                          // whether queries has every link and relay-id that it has asked for since the node started
 	CertificateNotAfter  int64                  `protobuf:"varint,6,opt,name=certificate_not_after,json=certificateNotAfter,proto3" json:"certificate_not_after,omitempty"` // when the certificate of its newest handshake ends, in seconds since 1970; 0: none
 	CertificateNotBefore int64                  `protobuf:"varint,7,opt,name=certificate_not_before,json=certificateNotBefore,proto3" json:"certificate_not_before,omitempty"`
+	NoRoute              bool                   `protobuf:"varint,8,opt,name=no_route,json=noRoute,proto3" json:"no_route,omitempty"` // whether the node had a route to this address, and has none now
 	unknownFields        protoimpl.UnknownFields
 	sizeCache            protoimpl.SizeCache
 }
@@ -710,6 +714,13 @@ func (x *Requestor) GetCertificateNotBefore() int64 {
 	return 0
 }
 
+func (x *Requestor) GetNoRoute() bool {
+	if x != nil {
+		return x.NoRoute
+	}
+	return false
+}
+
 // RelayReport is a summary of all relays.
 type RelayReport struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -728,6 +739,7 @@ type RelayReport struct {
 	AskedByRelayData bool     `protobuf:"varint,12,opt,name=asked_by_relay_data,json=askedByRelayData,proto3" json:"asked_by_relay_data,omitempty"` // whether any relay queries IPv6 leases by relay-id or by remote-id
 	Answers          []*Relay `protobuf:"bytes,13,rep,name=answers,proto3" json:"answers,omitempty"`                                                // the 20 newest whole answers and subscriptions; each has only name, and one entry in queries
 	UnaskedLeases    uint64   `protobuf:"varint,14,opt,name=unasked_leases,json=unaskedLeases,proto3" json:"unasked_leases,omitempty"`              // relayed leases that belong to no relay of which a query is remembered, in the families that some relay asks for
+	Quiet            uint32   `protobuf:"varint,15,opt,name=quiet,proto3" json:"quiet,omitempty"`                                                   // relays that have asked, but not in the last minute, and that have no subscription
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -860,6 +872,13 @@ func (x *RelayReport) GetUnaskedLeases() uint64 {
 	return 0
 }
 
+func (x *RelayReport) GetQuiet() uint32 {
+	if x != nil {
+		return x.Quiet
+	}
+	return 0
+}
+
 // RelayWitness is a node that was asked for its query log.
 type RelayWitness struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -949,6 +968,8 @@ type Relay struct {
 	LeasesIpv4       uint64          `protobuf:"varint,14,opt,name=leases_ipv4,json=leasesIpv4,proto3" json:"leases_ipv4,omitempty"` // the part of leases that is IPv4
 	Entry            string          `protobuf:"bytes,15,opt,name=entry,proto3" json:"entry,omitempty"`                              // the entry of the policy that gives it its rights: a stanza, or else a relay
 	Answers          []*RelayAnswer  `protobuf:"bytes,16,rep,name=answers,proto3" json:"answers,omitempty"`                          // for each family in which it has asked
+	Quiet            bool            `protobuf:"varint,17,opt,name=quiet,proto3" json:"quiet,omitempty"`                             // see RelayReport.quiet
+	Unrenewed        uint64          `protobuf:"varint,18,opt,name=unrenewed,proto3" json:"unrenewed,omitempty"`                     // its leases that have less than a quarter of their lifetime left
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -1095,6 +1116,20 @@ func (x *Relay) GetAnswers() []*RelayAnswer {
 	return nil
 }
 
+func (x *Relay) GetQuiet() bool {
+	if x != nil {
+		return x.Quiet
+	}
+	return false
+}
+
+func (x *Relay) GetUnrenewed() uint64 {
+	if x != nil {
+		return x.Unrenewed
+	}
+	return 0
+}
+
 // RelayAnswer compares what a relay was last sent in one family with what the cluster has for it.
 type RelayAnswer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1102,6 +1137,7 @@ type RelayAnswer struct {
 	Sent          uint64                 `protobuf:"varint,2,opt,name=sent,proto3" json:"sent,omitempty"`                                               // leases in the answers to that query, and to those that came with it
 	Missing       uint64                 `protobuf:"varint,3,opt,name=missing,proto3" json:"missing,omitempty"`                                         // its leases that it does not get
 	HiddenOptions []uint32               `protobuf:"varint,4,rep,packed,name=hidden_options,json=hiddenOptions,proto3" json:"hidden_options,omitempty"` // options that locate a customer, and that the policy hides from it
+	Attempts      uint32                 `protobuf:"varint,5,opt,name=attempts,proto3" json:"attempts,omitempty"`                                       // at how many nodes it has sent that query within seconds
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1162,6 +1198,13 @@ func (x *RelayAnswer) GetHiddenOptions() []uint32 {
 		return x.HiddenOptions
 	}
 	return nil
+}
+
+func (x *RelayAnswer) GetAttempts() uint32 {
+	if x != nil {
+		return x.Attempts
+	}
+	return 0
 }
 
 // RelayQuery is a query and its result. Repetitions of a query are merged into one RelayQuery. Then all fields except first_ms and
@@ -1373,6 +1416,7 @@ type RelayProblem struct {
 	// HIDDEN, UNASKED: the first links of these leases. SHARED: the other relays. STRANGER: the relays whose leases it asks for.
 	Names         []string `protobuf:"bytes,5,rep,name=names,proto3" json:"names,omitempty"`
 	OwnLimit      bool     `protobuf:"varint,6,opt,name=own_limit,json=ownLimit,proto3" json:"own_limit,omitempty"` // LIMIT: whether its stanza sets this kind of limit
+	Uncertain     bool     `protobuf:"varint,7,opt,name=uncertain,proto3" json:"uncertain,omitempty"`               // UNASKED: it asked for these links earlier, and lacks their leases only if it has restarted since
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1445,6 +1489,13 @@ func (x *RelayProblem) GetNames() []string {
 func (x *RelayProblem) GetOwnLimit() bool {
 	if x != nil {
 		return x.OwnLimit
+	}
+	return false
+}
+
+func (x *RelayProblem) GetUncertain() bool {
+	if x != nil {
+		return x.Uncertain
 	}
 	return false
 }
@@ -1945,7 +1996,7 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\bsince_ms\x18\x01 \x01(\x03R\asinceMs\x12=\n" +
 	"\n" +
 	"requestors\x18\x02 \x03(\v2\x1d.leasehold.admin.v1.RequestorR\n" +
-	"requestors\"\x9b\x02\n" +
+	"requestors\"\xb6\x02\n" +
 	"\tRequestor\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x18\n" +
 	"\aallowed\x18\x02 \x01(\bR\aallowed\x12 \n" +
@@ -1953,7 +2004,8 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\aqueries\x18\x04 \x03(\v2\x1e.leasehold.admin.v1.RelayQueryR\aqueries\x12\x14\n" +
 	"\x05whole\x18\x05 \x01(\bR\x05whole\x122\n" +
 	"\x15certificate_not_after\x18\x06 \x01(\x03R\x13certificateNotAfter\x124\n" +
-	"\x16certificate_not_before\x18\a \x01(\x03R\x14certificateNotBefore\"\xc2\x04\n" +
+	"\x16certificate_not_before\x18\a \x01(\x03R\x14certificateNotBefore\x12\x19\n" +
+	"\bno_route\x18\b \x01(\bR\anoRoute\"\xd8\x04\n" +
 	"\vRelayReport\x12\x15\n" +
 	"\x06now_ms\x18\x01 \x01(\x03R\x05nowMs\x12\x19\n" +
 	"\bsince_ms\x18\x02 \x01(\x03R\asinceMs\x126\n" +
@@ -1970,12 +2022,13 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\btroubled\x18\v \x03(\v2\x19.leasehold.admin.v1.RelayR\btroubled\x12-\n" +
 	"\x13asked_by_relay_data\x18\f \x01(\bR\x10askedByRelayData\x123\n" +
 	"\aanswers\x18\r \x03(\v2\x19.leasehold.admin.v1.RelayR\aanswers\x12%\n" +
-	"\x0eunasked_leases\x18\x0e \x01(\x04R\runaskedLeases\"g\n" +
+	"\x0eunasked_leases\x18\x0e \x01(\x04R\runaskedLeases\x12\x14\n" +
+	"\x05quiet\x18\x0f \x01(\rR\x05quiet\"g\n" +
 	"\fRelayWitness\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\bsince_ms\x18\x02 \x01(\x03R\asinceMs\x12\x14\n" +
 	"\x05error\x18\x03 \x01(\tR\x05error\x12\x12\n" +
-	"\x04runs\x18\x04 \x01(\bR\x04runs\"\xc4\x04\n" +
+	"\x04runs\x18\x04 \x01(\bR\x04runs\"\xf8\x04\n" +
 	"\x05Relay\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\x12\x19\n" +
@@ -1997,12 +2050,15 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\vleases_ipv4\x18\x0e \x01(\x04R\n" +
 	"leasesIpv4\x12\x14\n" +
 	"\x05entry\x18\x0f \x01(\tR\x05entry\x129\n" +
-	"\aanswers\x18\x10 \x03(\v2\x1f.leasehold.admin.v1.RelayAnswerR\aanswers\"\x98\x01\n" +
+	"\aanswers\x18\x10 \x03(\v2\x1f.leasehold.admin.v1.RelayAnswerR\aanswers\x12\x14\n" +
+	"\x05quiet\x18\x11 \x01(\bR\x05quiet\x12\x1c\n" +
+	"\tunrenewed\x18\x12 \x01(\x04R\tunrenewed\"\xb4\x01\n" +
 	"\vRelayAnswer\x124\n" +
 	"\x05query\x18\x01 \x01(\v2\x1e.leasehold.admin.v1.RelayQueryR\x05query\x12\x12\n" +
 	"\x04sent\x18\x02 \x01(\x04R\x04sent\x12\x18\n" +
 	"\amissing\x18\x03 \x01(\x04R\amissing\x12%\n" +
-	"\x0ehidden_options\x18\x04 \x03(\rR\rhiddenOptions\"\x8c\x06\n" +
+	"\x0ehidden_options\x18\x04 \x03(\rR\rhiddenOptions\x12\x1a\n" +
+	"\battempts\x18\x05 \x01(\rR\battempts\"\x8c\x06\n" +
 	"\n" +
 	"RelayQuery\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
@@ -2043,14 +2099,15 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\tHANDSHAKE\x10\x05\x12\v\n" +
 	"\aRUNNING\x10\x06\x12\x0e\n" +
 	"\n" +
-	"UNANSWERED\x10\a\"\xdf\x03\n" +
+	"UNANSWERED\x10\a\"\x8b\x04\n" +
 	"\fRelayProblem\x129\n" +
 	"\x04kind\x18\x01 \x01(\x0e2%.leasehold.admin.v1.RelayProblem.KindR\x04kind\x12\x19\n" +
 	"\bsince_ms\x18\x02 \x01(\x03R\asinceMs\x124\n" +
 	"\x05query\x18\x03 \x01(\v2\x1e.leasehold.admin.v1.RelayQueryR\x05query\x12\x16\n" +
 	"\x06leases\x18\x04 \x01(\x04R\x06leases\x12\x14\n" +
 	"\x05names\x18\x05 \x03(\tR\x05names\x12\x1b\n" +
-	"\town_limit\x18\x06 \x01(\bR\bownLimit\"\xf7\x01\n" +
+	"\town_limit\x18\x06 \x01(\bR\bownLimit\x12\x1c\n" +
+	"\tuncertain\x18\a \x01(\bR\tuncertain\"\x85\x02\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\v\n" +
 	"\aREFUSED\x10\x01\x12\t\n" +
@@ -2074,7 +2131,8 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\n" +
 	"\x06SHARED\x10\x0e\x12\t\n" +
 	"\x05MOVED\x10\x0f\x12\x0f\n" +
-	"\vCERTIFICATE\x10\x10\"\xd8\x04\n" +
+	"\vCERTIFICATE\x10\x10\x12\f\n" +
+	"\bNO_ROUTE\x10\x11\"\xd8\x04\n" +
 	"\vLeaseCounts\x12\x16\n" +
 	"\x06leases\x18\x01 \x01(\x04R\x06leases\x12,\n" +
 	"\x12without_relay_data\x18\x02 \x01(\x04R\x10withoutRelayData\x12;\n" +

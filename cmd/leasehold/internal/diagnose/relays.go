@@ -66,6 +66,14 @@ func relayRules() []Rule {
 		Effect: "When it has ended, the relay is refused. " + noRoutes,
 		Cure:   "Give the relay a new certificate (docs/tls.md). The finding ends when it connects with that.",
 	}, {
+		ID: RelayNoRoute, About: Relay, Severity: Warning, Alert: 5 * time.Minute, Find: byRelay(adminv1.RelayProblem_NO_ROUTE, 0, "Nodes have no route to %s"),
+		Means: "A node has lost its route to a relay that has asked it, and that has leases.", Effect: noRoutes,
+		Cure: "Look whether the relay is up, and repair the routes of the nodes' machines.",
+	}, {
+		ID: RelayQuiet, About: Cluster, Severity: Note, Find: relayQuiet,
+		Means:  "Relays have no subscription, and have not asked for a minute. That is normal for those that ask only when they start.",
+		Effect: "Nodes cannot see a restart after which no query arrives.", Cure: quietCure, Commands: []string{"leasehold relays"},
+	}, {
 		ID: RelayGone, About: Relay, Severity: Warning, Alert: 5 * time.Minute, HiddenBy: []string{NoQuorum, RelayLimit, RelayRefused},
 		Find:  byRelay(adminv1.RelayProblem_GONE, resubscribeGrace, "%s is no longer subscribed"),
 		Means: "A relay's subscription ended 30 s ago or more, and it has none at any node.", Effect: "The relay does not learn of changes.",
@@ -93,6 +101,17 @@ func relayRules() []Rule {
 // NeverAsked says what to do about a relay of which no query has arrived.
 const NeverAsked = "If the relay has tried, a firewall is the usual cause: open port 547 (for DHCPv4: 67), TCP and UDP, from the relay to every node. Also check which servers it asks."
 
+const quietCure = "If a relay has restarted since its last query: look for a firewall on port 547 (for DHCPv4: 67), and whether it is still set to ask all nodes. " +
+	"If that query came after its restart: look whether each of its DHCP servers has an agent."
+
+func relayQuiet(o *adminv1.Overview) []*Finding {
+	if n := o.GetRelays().GetQuiet(); n > 0 {
+		return []*Finding{{Title: "Nothing new is known of " + binding.FormatCount(uint64(n), "relay", "relays"), Size: noCustomer,
+			Evidence: "no subscription, and no query in the last minute"}}
+	}
+	return nil
+}
+
 // byRelay finds the relays that have had a problem of one kind for at least grace. title has a verb for the relay's name.
 func byRelay(kind adminv1.RelayProblem_Kind, grace time.Duration, title string) func(*adminv1.Overview) []*Finding {
 	return func(o *adminv1.Overview) (out []*Finding) {
@@ -117,8 +136,10 @@ func unproven(report *adminv1.RelayReport, r *adminv1.Relay, p *adminv1.RelayPro
 	switch q := p.GetQuery(); {
 	case movesOn && slices.ContainsFunc(report.GetNodes(), (*adminv1.RelayWitness).GetRuns): // that node may have answered it, as during an upgrade
 		return true
-	case p.GetKind() == adminv1.RelayProblem_HIDDEN, p.GetKind() == adminv1.RelayProblem_CERTIFICATE:
+	case p.GetKind() == adminv1.RelayProblem_HIDDEN, p.GetKind() == adminv1.RelayProblem_CERTIFICATE, p.GetKind() == adminv1.RelayProblem_NO_ROUTE:
 		return false
+	case p.GetUncertain():
+		return true
 	case p.GetKind() == adminv1.RelayProblem_SHARED:
 		return report.GetUnaskedLeases() == 0
 	case q.GetStranger() && r.GetLeases() == 0: // anybody can show a certificate with the relay's name

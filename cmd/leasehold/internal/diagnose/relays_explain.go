@@ -101,6 +101,10 @@ func Evidence(report *adminv1.RelayReport, r *adminv1.Relay, p *adminv1.RelayPro
 	switch kind := p.GetKind(); {
 	case kind == adminv1.RelayProblem_CERTIFICATE:
 		return "The certificate that it last showed is valid until " + time.UnixMilli(p.GetSinceMs()).UTC().Format("2006-01-02 15:04 MST") + "."
+	case kind == adminv1.RelayProblem_NO_ROUTE:
+		return "The route to " + q.GetFrom() + " is gone on " + names + "."
+	case p.GetUncertain():
+		text += fmt.Sprintf("\nThis time it did not ask for %s. If it has restarted, it lacks %d of its leases.", names, p.GetLeases())
 	case kind == adminv1.RelayProblem_DATA_MISSING:
 		text += fmt.Sprintf("\nIt got DataMissing %s ago, and has sent no bulk query since.", Span(milliseconds(report.GetNowMs()-p.GetSinceMs())))
 	case kind == adminv1.RelayProblem_EMPTY && q.GetIpv4():

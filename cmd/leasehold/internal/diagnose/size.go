@@ -9,6 +9,8 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
+const noCustomer = "No customer is known to be affected."
+
 // addSize says how many customers a finding may affect, unless its rule has said so.
 func addSize(o *adminv1.Overview, f *Finding) {
 	if f.GetCustomers() == 0 {
@@ -25,7 +27,7 @@ func addSize(o *adminv1.Overview, f *Finding) {
 	case f.GetCustomers() > 0:
 		f.Size = who + " may be affected."
 	case f.GetSeverity() != Critical && (f.GetAbout() == Node || f.GetId() == "clock" || f.GetAbout() == Cluster && f.GetSeverity() == Warning):
-		f.Size = "No customer is known to be affected."
+		f.Size = noCustomer
 	default:
 		f.Size = "The number of customers is not known."
 	}

@@ -51,6 +51,15 @@ func leasesOverdue(o *adminv1.Overview) (out []*Finding) {
 	return out
 }
 
+func sourceUnproven(o *adminv1.Overview) (out []*Finding) {
+	for _, s := range o.GetSources().GetSources() {
+		if s.GetIncomplete() != "" {
+			out = append(out, &Finding{Subject: s.GetName(), Title: "The newest leases of " + s.GetName() + " may be missing", Evidence: s.GetIncomplete()})
+		}
+	}
+	return out
+}
+
 func poolsOverlap(o *adminv1.Overview) (out []*Finding) {
 	for _, s := range o.GetSources().GetSources() {
 		// Both sources list the overlap, and one finding is enough.
@@ -99,6 +108,10 @@ func sourceRules() []Rule {
 		Means:  "Leases have run out, and the cluster keeps them because no agent has shown that they were not renewed.",
 		Effect: "Routers keep their routes until the grace time ends, and then remove them. A prefix that another customer has got meanwhile keeps its old route.",
 		Cure:   "If the source's agent is away, start it. If that takes longer, lengthen the time with `leasehold sources grace`. On the agent's machine:", Commands: atAgent,
+	}, {
+		ID: SourceUnproven, About: Source, Severity: Note, Find: sourceUnproven, HiddenBy: []string{NoQuorum, SourceUnfed, SourceUnreadable, SourceInDoubt, LeasesOverdue},
+		Means: "Nothing proves at the moment that the cluster has all leases of a source, as in the first seconds without its agent.", Effect: "Relays that ask now may miss its newest leases.",
+		Cure: "If this lasts, look at the agent, and at its way to the nodes.", Commands: []string{"leasehold sources"},
 	}, {
 		ID: "pools-overlap", About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: poolsOverlap,
 		Means:    "Two sources have the same IPv4 addresses in their pools. A cluster has one address space.",

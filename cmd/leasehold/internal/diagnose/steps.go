@@ -45,13 +45,13 @@ func Steps(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Finding) [
 	broken := false
 	for i, name := range [][3]string{
 		{StepLeases, "Its leases are here", "It may lack leases"}, {StepRelayData, "Relay data is stored", "Relay data is missing"},
-		{StepReaches, "It reaches a node", "It may have a new address"}, {StepAllowed, "It may ask", "It may not ask"},
+		{StepReaches, "It reaches a node", "It may reach no node"}, {StepAllowed, "It may ask", "It may not ask"},
 		{StepAnswer, "It gets a whole answer", "It gets no whole answer"},
 	} {
 		s := &steps[i]
 		if s.ID, s.Title = name[0], name[1]; s.State == Failed {
 			s.Title, broken = name[2], true
-		} else if broken {
+		} else if broken = broken || s.Cure != ""; broken { // an unknown step with a cure has a reason for doubt
 			s.State = Unknown
 		}
 	}
@@ -96,6 +96,9 @@ func ConcernsRelays(f *Finding) bool {
 	return f.GetAbout() != Relay && (f.GetSeverity() == Critical || f.GetSeverity() == Warning && (f.GetAbout() == Source || f.GetId() == LeasesNoRelayData))
 }
 
+// manyUnrenewed is how many leases near their end are more than clients that were switched off, if they are most of a relay's.
+const manyUnrenewed = 10
+
 func leasesStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Finding) Step {
 	if step, ok := failedBy(r, findings, SourceUnfed, SourceUnreadable, SourceInDoubt, SourceSilent, SourceLagging, LeasesFalling, LeasesOverdue, SourceLostLeases, SourcesDisagree); ok {
 		return step
@@ -104,6 +107,14 @@ func leasesStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Findi
 		if l.GetPoolUsed() >= 1 {
 			return failed("pool-full", "the pools of its link "+l.GetPrefix()+" are full, so new customers get no lease")
 		}
+	}
+	if step, ok := failedBy(r, findings, SourceUnproven); ok {
+		step.State = Unknown
+		return step
+	}
+	if n := r.GetUnrenewed(); n >= manyUnrenewed && 2*n > r.GetLeases() {
+		return Step{State: Unknown, Evidence: fmt.Sprintf("%d of its %s should have been renewed by now", n, leases(r.GetLeases())),
+			Cure: "Its clients reach no DHCP server, or one that has no agent.", Commands: []string{"leasehold sources"}}
 	}
 	counts, none := report.GetCounts(), "the cluster has no leases"
 	all := counts.GetIpv4().GetLeases()
@@ -158,6 +169,11 @@ func relayDataStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Fi
 }
 
 func reachesStep(report *adminv1.RelayReport, r *adminv1.Relay) Step {
+	if p := ProblemOf(r, adminv1.RelayProblem_NO_ROUTE); p != nil {
+		step := failedAt(report, r, p)
+		step.Short = ""
+		return step
+	}
 	moved := ProblemOf(r, adminv1.RelayProblem_MOVED)
 	for _, other := range report.GetTroubled() {
 		if p := ProblemOf(other, adminv1.RelayProblem_STRANGER); len(r.GetQueries()) == 0 && slices.Contains(p.GetNames(), r.GetName()) {
@@ -174,7 +190,11 @@ func reachesStep(report *adminv1.RelayReport, r *adminv1.Relay) Step {
 			Evidence: "no query has arrived from it since the nodes started, at " + time.UnixMilli(report.GetSinceMs()).UTC().Format("2006-01-02 15:04 MST")}
 	}
 	q := r.GetQueries()[0]
-	return Step{State: Passed, Evidence: fmt.Sprintf("%s, %s ago", q.GetNode(), Span(max(milliseconds(report.GetNowMs()-q.GetLastMs()), 0)))}
+	last := fmt.Sprintf("%s, %s ago", q.GetNode(), Span(max(milliseconds(report.GetNowMs()-q.GetLastMs()), 0)))
+	if r.GetQuiet() {
+		return Step{State: Unknown, Evidence: last + "; no query since", Finding: RelayQuiet, Cure: quietCure}
+	}
+	return Step{State: Passed, Evidence: last}
 }
 
 // RuleOf returns the id of the rule about a kind of problem.
@@ -194,6 +214,8 @@ func RuleOf(kind adminv1.RelayProblem_Kind) string {
 		return RelayGone
 	case adminv1.RelayProblem_HIDDEN, adminv1.RelayProblem_UNASKED, adminv1.RelayProblem_UNSENT:
 		return RelayIncomplete
+	case adminv1.RelayProblem_NO_ROUTE:
+		return RelayNoRoute
 	case adminv1.RelayProblem_SHARED:
 		return RelayIDShared
 	case adminv1.RelayProblem_CERTIFICATE:

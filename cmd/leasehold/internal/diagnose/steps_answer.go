@@ -64,6 +64,8 @@ func doubtAbout(r *adminv1.Relay, a *adminv1.RelayAnswer) string {
 	case q.GetKind() == adminv1.RelayQuery_UDP:
 		return "over UDP, nodes cannot see whether an answer arrives"
 	case subscribed && (has > 0 || q.GetType() == ""):
+	case a.GetAttempts() > 2:
+		return fmt.Sprintf("it asked %d nodes for the same: unless it always does, it drops the answers, as at a timeout or a full table", a.GetAttempts())
 	case q.GetNarrowed() && sent < has:
 		return "it asked only for a span of time, or only for one link"
 	case sent == 0:

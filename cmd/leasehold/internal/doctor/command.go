@@ -152,6 +152,8 @@ func (e *examination) print(w io.Writer, asJSON bool) error {
 		verdict = fmt.Sprintf("%d critical, %s.", count[diagnose.Critical], binding.FormatCount(count[diagnose.Warning], "warning", "warnings"))
 	} else if slices.ContainsFunc(e.findings, diagnose.MayConcernCustomers) {
 		verdict = "No fault is proven, but read the notes: they may concern customers."
+	} else if slices.ContainsFunc(e.findings, func(f *diagnose.Finding) bool { return f.GetId() == diagnose.RelayQuiet }) {
+		verdict = "No fault is seen."
 	}
 	if len(e.checked) > 0 {
 		verdict += " Checked: " + strings.Join(e.checked, ", ") + "."

@@ -24,6 +24,8 @@ type path struct {
 	source string
 	leases uint64
 	oldest binding.Time // the earliest of their last transactions
+
+	unrenewed uint64 // leases with less than a quarter of their lifetime left
 }
 
 // seenAt says that an address is a relay's on a path: the sender of its messages, or a link-address.
@@ -209,6 +211,9 @@ func (w *walker) countOnPath(id binding.LinkID, e *binding.Entry, relayID4 []byt
 	}
 	p := &w.paths[i]
 	p.leases, p.oldest = p.leases+1, min(cmp.Or(p.oldest, e.LastTransaction), e.LastTransaction)
+	if binding.Remaining(e.Valid, e.LastTransaction, w.view.Clock()) < e.Valid/4 {
+		p.unrenewed++
+	}
 }
 
 func (w *walker) addPath(id binding.LinkID, e *binding.Entry) int {

@@ -17,6 +17,9 @@ import (
 // endsSoon is how long before its end any certificate of a relay is a problem, however short its lifetime.
 const endsSoon = 48 * time.Hour
 
+// quietAfter is how long a query shows that a relay reaches the nodes: in more time it may have restarted.
+const quietAfter = time.Minute
+
 // compare compares what a relay gets with what the cluster has for it. It compares sets of leases and not their numbers, which change all
 // the time.
 func (j *joined) compare(x *relay) {
@@ -29,6 +32,9 @@ func (j *joined) compare(x *relay) {
 		x.Answers = append(x.Answers, answer)
 		counted := map[selector]bool{}
 		for _, q := range f.round {
+			if answered(q) && selectorOf(q) == selectorOf(f.round[0]) {
+				answer.Attempts++
+			}
 			if s := selectorOf(q); answered(q) && !counted[s] {
 				answer.Sent, counted[s] = answer.GetSent()+q.GetLeases(), true
 			}
@@ -41,6 +47,14 @@ func (j *joined) compare(x *relay) {
 		if c := j.census.of(i == 1); c != nil && succeeded(answer.GetQuery()) {
 			j.compareLeases(x, f, c, stanza, answer)
 		}
+	}
+	x.Quiet = len(x.Answers) > 0 && !x.families[0].subscribed && j.now.Sub(time.UnixMilli(ownQueries(x.Queries)[0].GetLastMs())) > quietAfter
+	if len(x.noRoute) > 0 && x.Leases > 0 {
+		p := &adminv1.RelayProblem{Kind: adminv1.RelayProblem_NO_ROUTE, Query: public(x.noRoute[0])}
+		for _, q := range x.noRoute {
+			p.Names = append(p.Names, q.GetNode())
+		}
+		p.Names, x.Problems = slices.Compact(p.GetNames()), append(x.Problems, p)
 	}
 	if c := x.certified; c != nil && !x.Stranger && len(c.GetQueries()) > 0 {
 		end := time.Unix(c.GetCertificateNotAfter(), 0)
@@ -83,6 +97,7 @@ func hiddenOptions(stanza *leasequery.Requestor, ipv4 bool) (codes []uint32) {
 // compareLeases finds the relay's leases that its stanza hides, and those that its queries do not select.
 func (j *joined) compareLeases(x *relay, f *family, c *census, stanza *leasequery.Requestor, answer *adminv1.RelayAnswer) {
 	var hidden, unasked []int
+	uncertain := false
 	if stanza.Restricted != nil {
 		from, _ := netip.ParseAddr(answer.GetQuery().GetFrom()) // a node wrote it
 		v := c.visibleOn(slices.Values(x.links), stanza.Restricted, from)
@@ -93,6 +108,9 @@ func (j *joined) compareLeases(x *relay, f *family, c *census, stanza *leasequer
 	}
 	if queries := j.current(x, f); len(queries) > 0 {
 		unasked = c.outside(f.paths, c.reach(queries))
+		if len(unasked)+len(hidden) == 0 && f.asksAgain() {
+			unasked, uncertain = c.outside(f.paths, c.reach(f.round)), true
+		}
 		if q := queries[0]; q.GetType() == byLink { // a link may be newer than its queries
 			unasked = slices.DeleteFunc(unasked, func(i int) bool { return int64(c.paths[i].oldest) > q.GetLastMs() })
 		}
@@ -105,9 +123,9 @@ func (j *joined) compareLeases(x *relay, f *family, c *census, stanza *leasequer
 		(!j.counts(answer.GetQuery()) || diagnose.ProblemOf(x.Relay, adminv1.RelayProblem_EMPTY) != nil) {
 		return
 	}
-	p := &adminv1.RelayProblem{Kind: kind, SinceMs: answer.GetQuery().GetLastMs(), Query: answer.GetQuery(), Leases: answer.GetMissing()}
+	p := &adminv1.RelayProblem{Kind: kind, SinceMs: answer.GetQuery().GetLastMs(), Query: answer.GetQuery(), Leases: answer.GetMissing(), Uncertain: uncertain}
 	if p.GetQuery().GetType() == byLink { // it may still be asking for its other links
-		p.SinceMs = p.GetQuery().GetFirstMs() + roundGap.Milliseconds()
+		p.SinceMs = p.GetQuery().GetLastMs() + roundGap.Milliseconds()
 	}
 	for _, i := range first(missing, maxListed) {
 		if prefixes := c.table.Prefixes(c.paths[i].link); len(prefixes) > 0 && !slices.Contains(p.GetNames(), prefixes[0].String()) {
@@ -117,6 +135,12 @@ func (j *joined) compareLeases(x *relay, f *family, c *census, stanza *leasequer
 	if kind == adminv1.RelayProblem_HIDDEN || p.GetQuery().GetType() != byLink || p.GetSinceMs() <= j.now.UnixMilli() {
 		x.Problems = append(x.Problems, p)
 	}
+}
+
+// asksAgain reports whether the newest query repeats an earlier one: the relay has restarted, or one of its links was down.
+func (f *family) asksAgain() bool {
+	q := f.round[0]
+	return q.GetCount() > 1 || slices.ContainsFunc(f.listings[len(f.round):], func(o *adminv1.RelayQuery) bool { return selectorOf(o) == selectorOf(q) })
 }
 
 // counts reports whether the relay cannot have sent a better query since q that the nodes have forgotten.

@@ -24,10 +24,11 @@ type relay struct {
 	prefixes []netip.Prefix
 	links    []binding.LinkID // of its leases
 
-	group     *config.Relay      // the entry of the policy that allows its address among others; may be nil
-	certified *adminv1.Requestor // the record with its newest certificate; may be nil
-	forgotten bool               // whether nodes have dropped some of its queries
-	families  [2]family          // DHCPv6, DHCPv4
+	group     *config.Relay         // the entry of the policy that allows its address among others; may be nil
+	certified *adminv1.Requestor    // the record with its newest certificate; may be nil
+	noRoute   []*adminv1.RelayQuery // its last query at each node that has lost the route to it
+	forgotten bool                  // whether nodes have dropped some of its queries
+	families  [2]family             // DHCPv6, DHCPv4
 }
 
 // joined is the policy, the nodes' memory and the counts together.
@@ -67,6 +68,9 @@ func join(r *roster, m memory, c *census, now time.Time) *joined {
 			x.Name, x.Stranger = cmp.Or(requestor.GetCertificate(), x.Name), x.Stranger && !requestor.GetAllowed()
 		}
 		x.Queries = append(x.Queries, requestor.GetQueries()...)
+		if requestor.GetNoRoute() {
+			x.noRoute = append(x.noRoute, first(requestor.GetQueries(), 1)...)
+		}
 		x.forgotten = x.forgotten || !requestor.GetWhole()
 		if requestor.GetCertificateNotAfter() != 0 && requestor.GetCertificateNotBefore() >= x.certified.GetCertificateNotBefore() {
 			x.certified = requestor
@@ -176,6 +180,9 @@ func (j *joined) report() *adminv1.RelayReport {
 			return !q.GetTrial() && (lists(q) && q.GetEnd() == adminv1.RelayQuery_COMPLETE || q.GetEnd() == adminv1.RelayQuery_RUNNING)
 		}); i >= 0 {
 			out.Answers = append(out.Answers, &adminv1.Relay{Name: x.Name, Queries: []*adminv1.RelayQuery{public(x.Queries[i])}})
+		}
+		if x.Quiet {
+			out.Quiet++
 		}
 		var problems []*adminv1.RelayProblem
 		for _, p := range x.Problems {

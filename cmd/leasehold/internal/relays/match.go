@@ -169,7 +169,7 @@ func (x *relay) matchIn(c *census, ipv4 bool, f *family, configured, asked []byt
 		}
 	}
 	for _, i := range f.paths {
-		if !slices.Contains(x.Sources, c.paths[i].source) {
+		if x.Unrenewed += c.paths[i].unrenewed; !slices.Contains(x.Sources, c.paths[i].source) {
 			x.Sources = append(x.Sources, c.paths[i].source)
 		}
 	}

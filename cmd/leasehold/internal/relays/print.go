@@ -30,7 +30,7 @@ func printAll(w io.Writer, report *adminv1.RelayReport, relays []*adminv1.Relay)
 		if queries := ownQueries(r.GetQueries()); len(queries) > 0 {
 			when, asked, got = ago(report, queries[0].GetLastMs())+" ago", diagnose.Asked(queries[0]), diagnose.Got(queries[0])
 		}
-		if len(r.GetAnswers()) > 1 {
+		if a := r.GetAnswers(); len(a) > 1 || len(a) == 1 && a[0].GetSent() > a[0].GetQuery().GetLeases() {
 			got = diagnose.Results(r)
 		}
 		for _, q := range r.GetQueries() {
@@ -132,7 +132,7 @@ func printOne(w io.Writer, report *adminv1.RelayReport, r *adminv1.Relay, steps 
 	if cause >= 0 {
 		cli.Fprintf(w, "%s: step %d fails [%s]\n", r.GetName(), cause+1, cmp.Or(steps[cause].Finding, steps[cause].ID))
 	} else if steps[len(steps)-1].State != diagnose.Passed {
-		cli.Fprintf(w, "%s: unknown. Nothing shows that it has got its leases.\n", r.GetName())
+		cli.Fprintf(w, "%s: unknown. Nothing shows that it has its leases now.\n", r.GetName())
 		cause = slices.IndexFunc(steps, func(s diagnose.Step) bool { return s.Cure != "" })
 	} else {
 		unknown := "whether the relay made routes from it"
@@ -140,10 +140,7 @@ func printOne(w io.Writer, report *adminv1.RelayReport, r *adminv1.Relay, steps 
 			unknown = "what the relay did with it"
 		}
 		cli.Fprintf(w, "%s: no step fails. The nodes know what they sent, not %s.\n", r.GetName(), unknown)
-		if len(r.GetQueries()) > 0 {
-			fmt.Fprintf(w, "Its last query came %s ago. If it has asked since, as after a restart, that query has not arrived: look for a firewall on port %s.\n",
-				ago(report, r.GetQueries()[0].GetLastMs()), diagnose.Port(r))
-		}
+		fmt.Fprintf(w, "They see neither a query that a firewall on port %s stops, nor a DHCP server without an agent.\n", diagnose.Port(r))
 	}
 	cli.Fprintf(w, "address %s, relay-id %s\n\n", strings.Join(r.GetAddresses(), ", "), cmp.Or(binding.FormatDUID(r.GetRelayId()), "not known"))
 	for i, s := range steps {

@@ -55,6 +55,7 @@ func (s *Service) ownRequestors(brief bool) (out []*adminv1.Requestor) {
 		}
 		out = append(out, x)
 	}
+	s.checkRoutes(out)
 	return out
 }
 

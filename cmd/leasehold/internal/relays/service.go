@@ -43,6 +43,7 @@ type Service struct {
 	mu       sync.Mutex
 	contacts map[string]contact // by the member's name
 	roster   *roster
+	routed   map[string]bool // by address: whether the node has ever had a route to it; replaced, never changed
 }
 
 // NewService makes the service. It starts nothing.

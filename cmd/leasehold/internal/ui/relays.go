@@ -75,7 +75,7 @@ func relayState(o *adminv1.Overview, r *adminv1.Relay, steps []diagnose.Step) (s
 		return stepState(o, r, steps[i]), failure(steps[i])
 	case own != nil:
 		return own.GetSeverity(), "has trouble: " + inShort(own)
-	case len(r.GetQueries()) == 0:
+	case len(r.GetQueries()) == 0, r.GetQuiet():
 		return unknown, "has not asked lately"
 	case steps[len(steps)-1].State != diagnose.Passed:
 		return unknown, "is not seen to be served"

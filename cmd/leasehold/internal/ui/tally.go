@@ -72,7 +72,7 @@ func (t tally) gaps(report *adminv1.RelayReport) string {
 	case t.known == 0:
 		return "The nodes have not listed the relays."
 	case t.unproven > 0:
-		return sentences("For "+some(t.unproven, "relay", "relays")+" the nodes have seen no whole answer arrive.", t.silentSentence())
+		return sentences("For "+some(t.unproven, "relay", "relays")+" the nodes have seen no whole answer arrive lately.", t.silentSentence())
 	case t.silent == 0 && report.GetUnaskedLeases() > 0:
 		return some(report.GetUnaskedLeases(), "lease", "leases") + " came through other relays, which have not asked since " + clockTime(t.since) + "."
 	}

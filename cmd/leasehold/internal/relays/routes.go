@@ -1,0 +1,40 @@
+package relays
+
+import (
+	"errors"
+	"net"
+	"net/netip"
+	"slices"
+	"syscall"
+
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// checkRoutes marks the relays to which this node has lost its route. Their next connection will leave no trace. An address that never
+// had a route in the main table, as with policy routing, is not marked.
+func (s *Service) checkRoutes(requestors []*adminv1.Requestor) {
+	s.mu.Lock()
+	before := s.routed
+	s.mu.Unlock()
+	routed := map[string]bool{}
+	for _, r := range requestors {
+		if a, err := netip.ParseAddr(r.GetAddress()); err == nil && r.GetAllowed() && askedItself(r.GetQueries()) {
+			has, had := hasRoute(a), before[r.GetAddress()]
+			routed[r.GetAddress()], r.NoRoute = has || had, had && !has
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.routed = routed
+}
+
+// hasRoute asks the kernel, by connecting a UDP socket. That sends nothing.
+func hasRoute(a netip.Addr) bool {
+	const discard = 9
+	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(a, discard)))
+	if err == nil {
+		_ = conn.Close() // nothing was sent
+	}
+	// The last two are for routes of the types prohibit and blackhole.
+	return !slices.ContainsFunc([]error{syscall.ENETUNREACH, syscall.EHOSTUNREACH, syscall.EACCES, syscall.EINVAL}, func(e error) bool { return errors.Is(err, e) })
+}
