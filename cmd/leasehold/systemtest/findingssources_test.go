@@ -58,7 +58,7 @@ func TestFindingsAboutAKeaFile(t *testing.T) {
 		return !strings.Contains(strings.Join(clitest.JSONLines(t, c.Nodes[0], "sources"), ""), `"last_resync_ms":0`)
 	})
 	stop()
-	desk.await(true, "warning source-unfed kea", "the source has 1 leases")
+	desk.await(true, "warning source-unfed kea", "the source has 1 lease")
 
 	stop = run(fmt.Sprintf(", control: {url: %q}", "unix:"+filepath.Join(dir, "no.sock")))
 	desk.await(true, "warning source-unreadable kea", "no.sock")

@@ -56,7 +56,7 @@ func cureOf(r *adminv1.Relay, p *adminv1.RelayProblem) (string, []string) {
 		if q.GetStatus() != "" {
 			return "The node has ended the answer, for the reason above. When that is over, make the relay ask again.", look
 		}
-		return "If nothing has arrived, check the MTU and the filters on the way to the relay. If it reads slowly, raise bulk.data_timeout and bulk.max_view_age. Then make it ask again.", look
+		return "If nothing has arrived, check the MTU and the filters on the way to the relay. If it closes early, raise its own timeout or limit. If it reads slowly, raise bulk.data_timeout and bulk.max_view_age. Then make it ask again.", look
 	case adminv1.RelayProblem_EMPTY:
 		if q.GetType() == "link-address" {
 			return "Make the relay ask by the link-address that it puts into its clients' messages. The known links:", []string{"leasehold links"}
@@ -65,7 +65,7 @@ func cureOf(r *adminv1.Relay, p *adminv1.RelayProblem) (string, []string) {
 	case adminv1.RelayProblem_HIDDEN:
 		return "Add these links to restricted in " + stanza + ", and make the relay ask again:", edit
 	case adminv1.RelayProblem_UNASKED:
-		return "Make the relay ask for all of its links, or by the relay-id that all of its leases have. If these leases are another relay's, give this one's relay-id:",
+		return "Make the relay ask for all of its links, or by the relay-id that it puts into every client's messages. If these leases are another relay's, give this one's relay-id:",
 			[]string{"leasehold relays add NAME ADDRESS --relay-id HEX"}
 	case adminv1.RelayProblem_UNSENT:
 		return "Make the relay ask again: it would get them now.", look

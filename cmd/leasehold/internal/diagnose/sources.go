@@ -93,7 +93,7 @@ func sourceRules() []Rule {
 	return []Rule{{
 		ID: SourceUnfed, About: Source, Severity: Warning, Alert: 2 * time.Minute, Find: sourceUnfed, HiddenBy: []string{NoQuorum},
 		Means: "A source has leases, and none of its agents is connected.", Effect: missed,
-		Cure: "Start its agent. If the DHCP server is gone for good, its leases end after the grace time. For IPv4, run `leasehold sources forget SOURCE --all` when they have run out. On the agent's machine:", Commands: atAgent,
+		Cure: "Start its agent, or open its way to port 5470 of the nodes. If the DHCP server is gone for good, its leases end after the grace time. For IPv4, run `leasehold sources forget SOURCE --all` when they have run out. On the agent's machine:", Commands: atAgent,
 	}, {
 		ID: SourceUnreadable, About: Source, Severity: Warning, Alert: 2 * time.Minute, Find: problem("The agent cannot read the DHCP server of %s", ingestv1.ProblemUnreadable),
 		Means: "An agent cannot read its DHCP server: the server has stopped, or its socket or lease file is not where the agent looks.", Effect: missed,

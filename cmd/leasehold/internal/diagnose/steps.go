@@ -132,7 +132,7 @@ func leasesStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Findi
 	case all == 0:
 		return Step{State: Failed, Evidence: none, Cure: "Start an agent beside the DHCP server.", Commands: []string{"leasehold sources"}}
 	case r.GetLeases() == 0:
-		return Step{State: Unknown, Evidence: "the cluster has " + leases(all) + ", but none with this relay's relay-id or address"}
+		return Step{State: Unknown, Evidence: "the cluster has " + leases(all) + ", but nothing shows which are this relay's"}
 	}
 	text := fmt.Sprintf("%s, by its %s", leases(r.GetLeases()), r.GetMatchedBy())
 	if r.GetLeasesIpv4() > 0 {
@@ -187,7 +187,7 @@ func reachesStep(report *adminv1.RelayReport, r *adminv1.Relay) Step {
 	}
 	if len(r.GetQueries()) == 0 {
 		return Step{State: Unknown, Finding: RelayNeverAsked, Cure: NeverAsked,
-			Evidence: "no query has arrived from it since the nodes started, at " + time.UnixMilli(report.GetSinceMs()).UTC().Format("2006-01-02 15:04 MST")}
+			Evidence: "no query has arrived from it since a node last started or stopped, at " + time.UnixMilli(report.GetSinceMs()).UTC().Format("2006-01-02 15:04 MST")}
 	}
 	q := r.GetQueries()[0]
 	last := fmt.Sprintf("%s, %s ago", q.GetNode(), Span(max(milliseconds(report.GetNowMs()-q.GetLastMs()), 0)))

@@ -40,7 +40,7 @@ type joined struct {
 	seen   []*relay                 // that have asked, by name
 	known  map[*config.Relay]*relay // of these, those in the policy
 	owners map[string]string        // names by relay-id
-	groups map[*config.Relay]bool   // groups from which a relay has asked
+	groups map[*config.Relay]bool   // groups from which a relay has asked, even one with a name of its own
 	askers map[selector][]*relay    // who asks for what, by the newest queries
 }
 
@@ -83,7 +83,11 @@ func join(r *roster, m memory, c *census, now time.Time) *joined {
 		slices.SortStableFunc(x.Queries, func(a, b *adminv1.RelayQuery) int { return cmp.Compare(b.GetLastMs(), a.GetLastMs()) })
 		markTrials(x.Queries)
 		x.Trial = !x.Configured && !askedItself(x.Queries)
-		j.groups[x.group] = j.groups[x.group] || !x.Trial
+		for _, p := range x.prefixes {
+			for _, entry := range r.byAddress.Supernets(p) {
+				j.groups[entry] = j.groups[entry] || !x.Trial && isGroup(entry)
+			}
+		}
 		j.readQueries(x)
 	}
 	for _, x := range j.seen {

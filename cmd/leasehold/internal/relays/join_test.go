@@ -93,3 +93,11 @@ func BenchmarkCensus(b *testing.B) {
 		}
 	})
 }
+
+func TestPrefixOfNamedRelaysIsNoSilentRelay(t *testing.T) {
+	p := config.Policy{Relays: []config.Relay{{Name: firstEntry, Addresses: []string{"3fff::/48"}}, {Name: "bng", Addresses: []string{"3fff::1"}}}}
+	m := memory{requestors: []*adminv1.Requestor{{Address: "3fff::1", Allowed: true, Queries: []*adminv1.RelayQuery{{}}}}}
+	if j := join(newRoster(p, &leasequery.Policy{}), m, nil, time.Now()); len(j.list("")) != 1 || j.report().GetNeverAsked() != 0 {
+		t.Errorf("want only the relay that has a name: %v", j.list(""))
+	}
+}
