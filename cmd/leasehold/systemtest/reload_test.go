@@ -116,10 +116,12 @@ func TestReload(t *testing.T) {
 	clitest.Until(t, ctx, "log.level counts", func() bool { return strings.Contains(nodeLog(t, n), "level=DEBUG") })
 	w := startWatch(t, nil, []string{n.LeasequeryTCP}, "link-address", watchedLink, "--full")
 	w.until("catch-up-complete", func() bool { return len(w.events(kind("catch-up-complete"))) == 1 })
-	stop := askAlways(t, n)
+	awaitAnswers, stop := askAlways(t, n)
 	for range 10 {
 		reconfigure(t, n, "", "bulk.rate=100000", "udp.rate=0", "bulk.max_queries_per_requestor=7")
+		awaitAnswers()
 		reconfigure(t, n, "", "bulk.rate=0", "udp.rate=100000", "bulk.max_queries_per_requestor=70")
+		awaitAnswers()
 	}
 	if ended := w.events(kind("terminated")); len(ended) > 0 {
 		t.Errorf("a change of limits ended a subscription: %+v", ended)
@@ -145,20 +147,23 @@ func TestReload(t *testing.T) {
 	}
 }
 
-// askAlways asks over TCP, on one connection and on new ones, and over UDP, until the function that it returns is called. All must be answered.
-func askAlways(t *testing.T, n *localcluster.Node) (stop func()) {
+// askAlways asks over TCP, on one connection and on new ones, and over UDP, until stop is called. All must be answered.
+// awaitAnswers returns when each of the three has had an answer to a query that began after the call.
+func askAlways(t *testing.T, n *localcluster.Node) (awaitAnswers, stop func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(clitest.Deadline(t, 2*time.Minute))
 	var asking sync.WaitGroup
-	var asked atomic.Int64
+	answered := map[string]*atomic.Int64{}
 	loop := func(how string, ask func() error) {
+		count := &atomic.Int64{}
+		answered[how] = count
 		asking.Go(func() {
 			for ctx.Err() == nil {
 				if err := ask(); err != nil && ctx.Err() == nil {
 					t.Errorf("%s, while the configuration changed: %v", how, err)
 					return
 				}
-				asked.Add(1)
+				count.Add(1)
 			}
 		})
 	}
@@ -171,12 +176,16 @@ func askAlways(t *testing.T, n *localcluster.Node) (stop func()) {
 	loop("over UDP", func() error {
 		return requestor.QueryUDP(ctx, []string{n.LeasequeryUDP}, requestor.Config{ClientID: cli.NewDUID()}, byAddress, func(*requestor.Client) error { return nil })
 	})
-	return func() {
+	stop = sync.OnceFunc(func() {
 		cancel()
 		asking.Wait()
 		open.Close()
-		if asked.Load() < 100 {
-			t.Errorf("only %d queries were answered meanwhile", asked.Load())
+	})
+	t.Cleanup(stop)
+	return func() {
+		for how, count := range answered {
+			want := count.Load() + 2
+			clitest.Until(t, ctx, "queries are answered "+how, func() bool { return count.Load() >= want })
 		}
-	}
+	}, stop
 }
