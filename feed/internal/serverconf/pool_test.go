@@ -31,7 +31,7 @@ func TestTooManyPoolsCostTheSmallest(t *testing.T) {
 	large := netip.MustParsePrefix("10.0.200.0/24")
 	ranges := []Range{binding.RangeOf(large)}
 	for a := netip.MustParseAddr("10.0.0.1"); len(ranges) < 2000; a = a.Next().Next() {
-		ranges = append(ranges, Range{a, a})
+		ranges = append(ranges, Range{First: a, Last: a})
 	}
 	got, leftOut := Pools(netip.MustParsePrefix("10.0.0.0/16"), ranges)
 	if len(got) != binding.MaxLinkPools || leftOut != 2000-len(got) || !slices.Contains(got, large) {
