@@ -3,8 +3,11 @@ package iscdhcp
 import (
 	"errors"
 	"fmt"
+	"net/netip"
+	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/proof"
 )
 
 // ErrFixedHosts means that dhcpd's configuration has hosts with fixed addresses. dhcpd does not write their leases into its lease file.
@@ -15,6 +18,21 @@ type fixedHosts struct {
 	hosts int
 	ipv4  bool
 	here  bool // the host being read is one
+
+	given6 []netip.Prefix // their IPv6 addresses and prefixes; when the configuration is read, only those in pools
+}
+
+// inPools returns those of the fixed prefixes that lie in a pool, and so would seem free.
+func inPools(fixed []netip.Prefix, links []binding.Link) []netip.Prefix {
+	var pools []binding.Range
+	for _, l := range links {
+		pools = append(pools, l.AddressPools...)
+		for _, p := range l.Pools {
+			pools = append(pools, binding.RangeOf(p))
+		}
+	}
+	pools = binding.MergeRanges(pools)
+	return proof.Summarize(slices.DeleteFunc(fixed, func(p netip.Prefix) bool { return !binding.InRanges(pools, p.Addr()) }), false)
 }
 
 // count counts the host whose block in dhcpd's configuration is read, if it always gets the same address.

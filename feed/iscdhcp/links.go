@@ -58,6 +58,7 @@ func readConfigOf(path string, family ingestv1.Family, watched *filewatch.Files)
 	lacks := "no subnet6: this is not the configuration of ISC's DHCPv6 server (usually dhcpd6.conf)"
 	switch {
 	case c.subnets > 0 && family != ipv4:
+		c.fixed.given6 = inPools(c.fixed.given6, c.links)
 		return c, nil
 	case len(c.v4.Prefixes) > 0 && family != ipv6:
 		c.v4.unusable = c.v4.Skipped
@@ -176,6 +177,11 @@ func (c *configReader) statement(words []token, network *binding.Link) error {
 	c.times.statement(words)
 	if len(words) > 1 && (words[0].named("fixed-address6") || words[0].named("fixed-prefix6")) {
 		c.fixed.here = true
+		for text := range strings.SplitSeq(string(join(words[1:]).text), ",") {
+			if p, err := typed.AddressOrPrefix(text); err == nil {
+				c.fixed.given6 = append(c.fixed.given6, p.Masked())
+			}
+		}
 		return nil
 	}
 	if len(words) > 1 && words[0].named("range6") {

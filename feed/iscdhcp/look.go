@@ -29,6 +29,9 @@ func (f *follower) prove(ctx context.Context, began time.Time, err error) feed.P
 		}
 	}
 	f.source.note(unsentLeases, problem.Unsent(p.LeftOut, f.refusal))
+	if read := f.config.read; read != nil {
+		p.LeftOut = slices.Concat(p.LeftOut, read.fixed.given6)
+	}
 	return p
 }
 

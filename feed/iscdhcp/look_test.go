@@ -287,3 +287,11 @@ func BenchmarkIdleLook(b *testing.B) {
 	}
 	errtest.Must(b, f.close())
 }
+
+func TestFixedHostsInPoolsAreLeftOut(t *testing.T) {
+	config := writeConfig(t, `host a { fixed-address6 2001:db8::7, 2001:db8::150; fixed-prefix6 2001:db8:1:200:: /56; }
+		subnet6 2001:db8::/64 { range6 2001:db8::100 2001:db8::200; prefix6 2001:db8:1:: 2001:db8:1:f00:: /56; }`)
+	if got := fmt.Sprint(follow4(t, head+na('a', "a", "active", 1), config, followNow).prove("").LeftOut); got != "[2001:db8::150/128 2001:db8:1:200::/56]" {
+		t.Errorf("left out: %s", got)
+	}
+}
