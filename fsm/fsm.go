@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/fsm/watch"
+	"github.com/leasehold/leasehold/internal/leaseevent"
 )
 
 // Config holds the logger, the callbacks and the feed size of a state machine. No field affects the result of applying an entry.
@@ -30,6 +31,8 @@ type Config struct {
 	// FeedSize is the number of recent changes that FSM.Feed keeps in memory; 0 means watch.DefaultSize. The size affects only readers on
 	// this node. A reader that needs older changes gets them from the store.
 	FeedSize int
+	// Events gets what happens to leases, for readers on this node. It may be nil.
+	Events *leaseevent.Log
 }
 
 // FSM is the state machine. Raft calls Apply, ApplyBatch, Snapshot and Restore from one goroutine. All other methods may be called from any
@@ -75,6 +78,7 @@ func New(config Config) *FSM {
 	s := store.New()
 	s.SetHistory(DefaultCatchUp)
 	s.CollectMarks(f.feed.Size())
+	s.ReportEvents(config.Events)
 	f.store.Store(s)
 	return f
 }

@@ -79,6 +79,15 @@ func (t *Table) Len() int { return t.links.n }
 // Configured reports whether a source defines the link.
 func (t *Table) Configured(id binding.LinkID) bool { return t.links.Configured(id) }
 
+// FirstPrefix returns the first of the link's prefixes, without allocating. It is invalid for an unknown link.
+func (t *Table) FirstPrefix(id binding.LinkID) netip.Prefix {
+	r := t.links.record(id)
+	if r.set != nil {
+		return r.set.prefixes[0]
+	}
+	return r.prefix
+}
+
 // Acquire increments the link's reference count. Call it when a client record is added to the link.
 func (t *Table) Acquire(id binding.LinkID) { *t.records.at(id)++ }
 

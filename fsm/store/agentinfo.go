@@ -70,6 +70,7 @@ func (s *Store) supplyInfo(k *known, e *entry) outcome {
 	next := old
 	l.RelayAgentInfo = info
 	next.options, next.preferred, next.mark = l.AppendOptions(nil), e.infoTime(), s.nextMark(k.place)
+	s.reportChange(k.place, k.duid, &old, &next)
 	s.restate(k.place, k.duid, old, &next, true)
 	return changed
 }

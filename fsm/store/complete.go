@@ -176,6 +176,7 @@ func (s *Store) Complete(index uint64, clock binding.Time, records []proof.Recor
 		}
 	}
 	s.contests.prune(s.clock)
+	s.reportProofs()
 }
 
 func (s *Store) record(src *source, r proof.Record) {

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/leaseevent"
 )
 
 // disputes is the table of reports that lost against other sources. It affects no decision, is not part of a snapshot, and starts empty.
@@ -81,6 +82,9 @@ func (s *Store) dispute(lostDUID []byte, lost *entry, wonDUID []byte, won *entry
 	x, y := claimOf(lostDUID, lost), claimOf(wonDUID, won)
 	kind, ok := x.disagrees(&y)
 	x.agent, y.agent = s.agentOf(lost), s.agentOf(won)
+	if !lost.ended() && x.expiry() > s.clock && (x.source != y.source || x.agent != y.agent) && !bytes.Equal(lostDUID, wonDUID) {
+		s.report(leaseevent.Doubt, leaseevent.Conflict, 0, lostDUID, lost)
+	}
 	if !ok || x.expiry() <= s.clock || x.source == y.source && (x.agent == y.agent || kind != binding.ClientKind) {
 		s.settled(lost)
 		return

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/leaseevent"
 	"github.com/leasehold/leasehold/internal/proof"
 )
 
@@ -102,6 +103,9 @@ func (s *Store) expire(m move) bool {
 		if lost := src.keepsLostUntil(old.gen, old.valid); lost > s.clock {
 			e.until = min(e.until, lost)
 		}
+		unknown := e
+		unknown.lt, unknown.valid = e.overdueTime(s.clock)
+		s.report(leaseevent.Doubt, leaseevent.Overdue, 0, m.duid, &unknown)
 	}
 	if half := max(binding.Time(e.valid)*500, 1000); !e.ipv4() { // subscribers get a whole lifetime, and again after half of it
 		if !old.overdue || markTime(old.mark)+half <= s.clock {

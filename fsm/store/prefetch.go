@@ -267,10 +267,13 @@ func (s *Store) nextMark(lh uint64) uint64 {
 }
 
 // Continue prepares a freshly restored store to replace the store in the argument. The new store takes over the LinksChanged counter, the
-// limit of CollectMarks, and the conflict counters. The list of conflicts starts empty. Only the writer goroutine may call Continue.
+// limit of CollectMarks, and the conflict counters. Conflicts and events start empty. Only the writer goroutine may call Continue.
 func (s *Store) Continue(old *Store) {
 	s.linksBefore = old.linksChanged() + 1
 	s.CollectMarks(old.marks.limit)
+	if s.events = old.events; s.events != nil {
+		s.events.Restart(s.clock, s.index)
+	}
 	s.disputes.follow(&old.disputes, s.clock)
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/leaseevent"
 )
 
 // renew applies a report of a binding that the client already has on the same link. The active entry is at offset off of the record at p.
@@ -39,6 +40,7 @@ func (s *Store) renew(src *source, p *path, off int, duid []byte, e *entry) outc
 		s.finish(lh, duid, &old, binding.Reassigned)
 		e.mark = s.nextMark(lh)
 		s.insert(lh, duid, e)
+		s.report(leaseevent.Begin, "", placeLink(lh), duid, e)
 		s.follow(duid, &old)
 		s.follow(duid, e)
 		return changed
@@ -58,6 +60,7 @@ func (s *Store) renew(src *source, p *path, off int, duid []byte, e *entry) outc
 		return unchanged
 	}
 	e.mark = s.nextMark(lh)
+	s.reportChange(lh, duid, &old, e)
 	if !sameTexts || old.source != e.source || old.overdue {
 		e.second.name = bytes.Clone(e.second.name)
 		s.restate(lh, duid, old.clone(), e, sameChain)

@@ -142,6 +142,7 @@ func (s *Store) pass(src *source, m move) bool {
 		e.preferred = min(e.preferred, e.valid)
 	}
 	e.mark = s.nextMark(m.place)
+	s.reportChange(m.place, m.duid, &old, &e)
 	s.restate(m.place, m.duid, old, &e, true)
 	s.move(m) // the other source may have another link for it
 	s.follow(m.duid, &e)

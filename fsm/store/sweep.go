@@ -23,6 +23,7 @@ func (s *Store) sweep(src *source, limit int, c *Counts) int {
 				replaced = append(replaced, move{lh, bytes.Clone(r.duid()), e.order()})
 			default:
 				s.noteKept(src, e)
+				s.reportMissing(src, r, e)
 				for _, c := range src.compared {
 					c.add(e)
 				}

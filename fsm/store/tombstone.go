@@ -95,6 +95,7 @@ func (s *Store) finishBy(source uint16, lh uint64, duid []byte, live *entry, rea
 
 // finishAs puts the end e in the place of the binding in force.
 func (s *Store) finishAs(lh uint64, duid []byte, live, e *entry, reason binding.State) {
+	s.reportEnd(lh, duid, live, reason)
 	e.state, e.mark, e.overdue, e.until = reason, s.nextMark(lh), false, 0
 	expiry, ends := binding.Expiry(live.valid, live.lt)
 	if !ends {

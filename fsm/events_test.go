@@ -1,0 +1,76 @@
+package fsm
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"reflect"
+	"slices"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/leaseevent"
+	"github.com/leasehold/leasehold/internal/rapidtest"
+	"github.com/leasehold/leasehold/internal/slowtest"
+)
+
+func eventsAfter(l *leaseevent.Log, p leaseevent.Position) (all []leaseevent.Event) {
+	for next, _ := l.All.After(p); len(next) > 0; next, _ = l.All.After(next[len(next)-1].Position) {
+		all = append(all, next...)
+	}
+	return all
+}
+
+func holderOf(e leaseevent.Event) string {
+	return fmt.Sprint(e.DUID, e.Source, leaseevent.LineOf(false, e.Chain, e.Options))
+}
+
+// TestEventsLeadToTheState follows random logs by their events alone. A node that starts from a snapshot has the same events after it.
+func TestEventsLeadToTheState(t *testing.T) {
+	slowtest.Skip(t)
+	seen := map[leaseevent.Kind]bool{}
+	rapidtest.CheckUntil(t, func() bool { return len(seen) >= int(leaseevent.Doubt) }, func(t *rapid.T) {
+		b := drawMoves(t)
+		logs := slices.Clone(b.logs)
+		logs = slices.Insert(logs, 1, b.add(AppendLevel(nil, rapid.Uint32Range(hashedLevel, MaxLevel).Draw(t, "level")), nil))
+		one, late := leaseevent.New(1<<20), leaseevent.New(1<<20)
+		f, g, held := New(Config{Events: one}), New(Config{Events: late}), map[netip.Prefix]string{}
+		cut := rapid.IntRange(0, len(logs)-1).Draw(t, "snapshot behind")
+		var atCut leaseevent.Position
+		for i, l := range logs {
+			before := one.All.Newest()
+			l.Index = uint64(i + 1)
+			f.Apply(l)
+			for _, e := range eventsAfter(one, before) {
+				old := held[e.Prefix]
+				switch seen[e.Kind] = true; {
+				case e.Kind == leaseevent.Begin && old == "", e.Kind == leaseevent.Move && old != "" && old != holderOf(e):
+					held[e.Prefix] = holderOf(e)
+				case e.Kind == leaseevent.End && old == holderOf(e):
+					delete(held, e.Prefix)
+				case e.Kind == leaseevent.Renew && old == holderOf(e), e.Kind == leaseevent.Doubt:
+				default:
+					t.Fatalf("the holder was %q, and then came %+v", old, e)
+				}
+			}
+			v, want := f.View(), map[netip.Prefix]string{}
+			for e := range v.AsEvents {
+				want[e.Prefix] = holderOf(e)
+			}
+			if !maps.Equal(held, want) || uint64(len(want)) != v.Len() {
+				t.Fatalf("after entry %d the events say %v, and the state %v", l.Index, held, want)
+			}
+			if v.Release(); i == cut {
+				atCut = one.All.Newest()
+				errtest.Must(t, g.Restore(closer{snapshotReader(t, f)}))
+			}
+		}
+		restored := late.All.Newest()
+		applyCut(t, g, logs[cut+1:])
+		if got, want := eventsAfter(late, restored), eventsAfter(one, atCut); !reflect.DeepEqual(got, want) {
+			t.Fatalf("after the snapshot: %+v, want %+v", got, want)
+		}
+	})
+}

@@ -1,0 +1,75 @@
+package store
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/leaseevent"
+	"github.com/leasehold/leasehold/internal/proof"
+)
+
+// A client releases its lease while the agent is away, and the server's file no longer shows that.
+func TestAMissingLeaseIsInDoubtAlone(t *testing.T) {
+	s, log := newProving(), leaseevent.New(0)
+	t0 := s.now
+	s.state6("x", run("a", 1), grant6(1, t0), grant6(2, t0))
+	s.looked("x", "a", proof.None)
+	s.ReportEvents(log)
+	s.now += 5000
+	s.state6("x", run("a", 2), grant6(2, t0))
+	s.looked("x", "a", proof.None)
+	inDoubt := func(e leaseevent.Event) bool { return e.Reason == leaseevent.Missing && e.Prefix == delegated(1) }
+	if got, _ := log.All.After(leaseevent.Position{}); len(got) != 2 || !inDoubt(got[0]) || got[1].Kind != leaseevent.Proof || got[1].Time != s.now {
+		t.Errorf("got %+v, want a doubt and a proof", got)
+	}
+	v := s.View()
+	defer v.Release()
+	if got := slices.Collect(v.AsEvents); len(got) != 3 || !slices.ContainsFunc(got, inDoubt) {
+		t.Errorf("the state is %+v, want two leases and a doubt", got)
+	}
+
+	before := log.All.Newest()
+	s.apply("x", run("a", 2).Epoch, grant6(1, s.now))
+	if got, _ := log.All.After(before); len(got) != 2 || got[0].Reason != leaseevent.Settled {
+		t.Errorf("got %+v, want the end of the doubt, and a renewal", got)
+	}
+
+	s.now += 5000
+	s.state6("x", run("a", 3))
+	before = log.All.Newest()
+	s.looked("x", "a", proof.None)
+	if got, _ := log.All.After(before); len(got) != 1 || got[0].Time != 0 {
+		t.Errorf("got %+v, want no proof of a server that has lost everything", got)
+	}
+}
+
+func TestLeaseThatLosesAgainstAPartnersEndIsInDoubt(t *testing.T) {
+	s, log := newProving(), leaseevent.New(0)
+	a, b, first, second := run("a", 1), run("b", 2), grant6(1, s.now), grant6(1, s.now+2000)
+	second.Binding.DUID = []byte("another")
+	s.state6("x", a)
+	s.now += 2000
+	s.state6("x", b, second)
+	s.now += 2000
+	second.Event, second.Reason, second.Binding.LastTransaction = binding.End, binding.Released, s.now
+	s.apply("x", b.Epoch, second)
+	s.ReportEvents(log)
+	s.apply("x", a.Epoch, first)
+	if got, _ := log.All.After(leaseevent.Position{}); len(got) != 1 || got[0].Reason != leaseevent.Conflict {
+		t.Errorf("got %+v, want a doubt", got)
+	}
+}
+
+func TestLeaseThatStaysOverdueIsInDoubt(t *testing.T) {
+	s, log := newProving(), leaseevent.New(0)
+	s.state6("x", run("a", 1), grant6(1, s.now))
+	s.now += 25_000
+	s.looked("x", "a", proof.None, delegated(1))
+	s.ReportEvents(log)
+	s.settle()
+	s.looked("x", "a", proof.None, delegated(1))
+	if got, _ := log.All.After(leaseevent.Position{}); len(got) != 2 || got[0].Reason != leaseevent.Overdue || got[0].Time != s.now-5000 || got[1].Time != s.now {
+		t.Errorf("got %+v, want a doubt from its expiry on, and a proof", got)
+	}
+}
