@@ -40,7 +40,7 @@ func (g *Guard) Stream(server any, from grpc.ServerStream, info *grpc.StreamServ
 		return err
 	}
 	err := next(server, s)
-	if s.action != "" && s.action != audit.Feed && s.begun {
+	if s.action != "" && !s.endless && s.begun {
 		g.write(&s.call, audit.Record{Who: s.by(from.Context()), On: s.on, Err: err})
 	}
 	return err
@@ -84,11 +84,11 @@ func (s *stream) RecvMsg(request any) error {
 	return nil
 }
 
-// SendMsg sends an answer. On a feed stream, the first answer starts a source's session, and is recorded in the audit log.
+// SendMsg sends an answer. The first answer of an endless stream is recorded in the audit log.
 func (s *stream) SendMsg(answer any) error {
 	if !s.answered {
 		s.answered = true
-		if s.action == audit.Feed {
+		if s.endless {
 			s.guard.write(&s.call, audit.Record{Who: s.by(s.Context()), On: s.on})
 		}
 	}

@@ -23,6 +23,7 @@ type rule struct {
 	action   audit.Action // the action in the audit log; empty: only refused calls are logged
 	repeated bool         // programs repeat the call automatically, so its audit lines are rate-limited
 
+	endless    bool // the stream is in the audit log when it begins, and not when it ends
 	diagnostic bool // a node whose own certificate is revoked still answers, so that operators can find that out
 }
 
@@ -36,6 +37,7 @@ func methodRules() map[string]rule {
 	// A node may make these calls itself, because it could also claim to forward them. docs/security.md describes what a node's key
 	// allows.
 	manages := []mtls.Role{mtls.Operator, mtls.Node}
+	seesCustomers := []mtls.Role{mtls.Operator, mtls.Support}
 	everyRole := []mtls.Role{mtls.Node, mtls.Feeder, mtls.Operator, mtls.Reader, mtls.Support}
 	return map[string]rule{
 		peerv1.Peer_ReadIndex_FullMethodName: {does: "ask the leader how far its log is", roles: node},
@@ -43,7 +45,7 @@ func methodRules() map[string]rule {
 		peerv1.Peer_Describe_FullMethodName:  {does: "ask a node about itself", roles: node},
 
 		ingestv1.Proofs_Prove_FullMethodName: {does: "ask the agents for a look", roles: node},
-		ingestv1.Ingest_Feed_FullMethodName:  {does: "send leases", roles: feeder, passedOn: true, action: audit.Feed, repeated: true},
+		ingestv1.Ingest_Feed_FullMethodName:  {does: "send leases", roles: feeder, passedOn: true, action: audit.Feed, repeated: true, endless: true},
 
 		adminv1.Admin_Join_FullMethodName:               {does: "add a member to the cluster", roles: manages, passedOn: true, action: audit.Join, repeated: true},
 		adminv1.Admin_Leave_FullMethodName:              {does: "have a node leave the cluster", roles: operator, action: audit.Leave},
@@ -74,7 +76,9 @@ func methodRules() map[string]rule {
 		adminv1.Admin_ListConflicts_FullMethodName: {does: "list conflicts between sources", roles: operator, action: audit.ListConflicts},
 		adminv1.Admin_SaveSnapshot_FullMethodName:  {does: "save a snapshot", roles: manages, action: audit.SaveSnapshot}, // for the timer of backups; a node has all of it on its disk
 
-		adminv1.Search_Find_FullMethodName: {does: "search for clients", roles: []mtls.Role{mtls.Operator, mtls.Support}, action: audit.Search},
+		adminv1.Search_Find_FullMethodName:          {does: "search for clients", roles: seesCustomers, action: audit.Search},
+		adminv1.Events_Follow_FullMethodName:        {does: "follow the events of leases", roles: seesCustomers, action: audit.FollowEvents, repeated: true, endless: true},
+		adminv1.Events_ReportArchive_FullMethodName: {does: "report on an archive", roles: seesCustomers},
 
 		adminv1.Revocations_Revoke_FullMethodName:          {does: "revoke a certificate", roles: operator, passedOn: true, action: audit.Revoke},
 		adminv1.Revocations_PlanRevocation_FullMethodName:  {does: "revoke a certificate", roles: operator, passedOn: true},

@@ -25,7 +25,8 @@ const (
 	ListBindings       Action = "list bindings"
 	ListConflicts      Action = "list conflicts"
 	Search             Action = "search"
-	Export             Action = "export" // a search whose result is saved as a file
+	Export             Action = "export"        // a search whose result is saved as a file
+	FollowEvents       Action = "follow events" // logged when the stream begins
 	Reload             Action = "reload configuration"
 	Connect            Action = "connect" // a connection attempt; logged only if it is refused
 )

@@ -94,6 +94,7 @@ type Overview struct {
 	History           *History     `protobuf:"bytes,10,opt,name=history,proto3" json:"history,omitempty"`  // set only if the request asks for it
 	ClusterName       string       `protobuf:"bytes,11,opt,name=cluster_name,json=clusterName,proto3" json:"cluster_name,omitempty"`
 	Relays            *RelayReport `protobuf:"bytes,15,opt,name=relays,proto3" json:"relays,omitempty"`
+	Archives          []*Archive   `protobuf:"bytes,16,rep,name=archives,proto3" json:"archives,omitempty"` // the newest reports that any node knows
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -208,6 +209,13 @@ func (x *Overview) GetClusterName() string {
 func (x *Overview) GetRelays() *RelayReport {
 	if x != nil {
 		return x.Relays
+	}
+	return nil
+}
+
+func (x *Overview) GetArchives() []*Archive {
+	if x != nil {
+		return x.Archives
 	}
 	return nil
 }
@@ -629,6 +637,7 @@ type NodeFacts struct {
 	Failures      uint64       `protobuf:"varint,15,opt,name=failures,proto3" json:"failures,omitempty"` // number of queries that were refused or whose answer was aborted, since the node started
 	Changes       uint64       `protobuf:"varint,16,opt,name=changes,proto3" json:"changes,omitempty"`   // lease changes since the node started
 	Revoked       bool         `protobuf:"varint,17,opt,name=revoked,proto3" json:"revoked,omitempty"`   // whether the node's own list revokes its certificate; a node that is alone still works
+	Archives      []*Archive   `protobuf:"bytes,21,rep,name=archives,proto3" json:"archives,omitempty"`  // the newest reports of archives that the node knows
 	Backup        *BackupFacts `protobuf:"bytes,20,opt,name=backup,proto3" json:"backup,omitempty"`      // status of the backups; absent if backups are not set up on the node's machine
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -781,6 +790,13 @@ func (x *NodeFacts) GetRevoked() bool {
 		return x.Revoked
 	}
 	return false
+}
+
+func (x *NodeFacts) GetArchives() []*Archive {
+	if x != nil {
+		return x.Archives
+	}
+	return nil
 }
 
 func (x *NodeFacts) GetBackup() *BackupFacts {
@@ -940,11 +956,11 @@ var File_admin_v1_monitor_proto protoreflect.FileDescriptor
 
 const file_admin_v1_monitor_proto_rawDesc = "" +
 	"\n" +
-	"\x16admin/v1/monitor.proto\x12\x12leasehold.admin.v1\x1a\x14admin/v1/admin.proto\x1a\x15admin/v1/relays.proto\"L\n" +
+	"\x16admin/v1/monitor.proto\x12\x12leasehold.admin.v1\x1a\x14admin/v1/admin.proto\x1a\x15admin/v1/events.proto\x1a\x15admin/v1/relays.proto\"L\n" +
 	"\x12GetOverviewRequest\x12\x1c\n" +
 	"\n" +
 	"max_age_ms\x18\x01 \x01(\x04R\bmaxAgeMs\x12\x18\n" +
-	"\ahistory\x18\x02 \x01(\bR\ahistory\"\xbe\x04\n" +
+	"\ahistory\x18\x02 \x01(\bR\ahistory\"\xf7\x04\n" +
 	"\bOverview\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x12R\x06timeMs\x12:\n" +
@@ -958,7 +974,8 @@ const file_admin_v1_monitor_proto_rawDesc = "" +
 	"\ahistory\x18\n" +
 	" \x01(\v2\x1b.leasehold.admin.v1.HistoryR\ahistory\x12!\n" +
 	"\fcluster_name\x18\v \x01(\tR\vclusterName\x127\n" +
-	"\x06relays\x18\x0f \x01(\v2\x1f.leasehold.admin.v1.RelayReportR\x06relays\"r\n" +
+	"\x06relays\x18\x0f \x01(\v2\x1f.leasehold.admin.v1.RelayReportR\x06relays\x127\n" +
+	"\barchives\x18\x10 \x03(\v2\x1b.leasehold.admin.v1.ArchiveR\barchives\"r\n" +
 	"\aHistory\x124\n" +
 	"\asamples\x18\x01 \x03(\v2\x1a.leasehold.admin.v1.SampleR\asamples\x121\n" +
 	"\x06events\x18\x02 \x03(\v2\x19.leasehold.admin.v1.EventR\x06events\"\xa2\x01\n" +
@@ -990,7 +1007,7 @@ const file_admin_v1_monitor_proto_rawDesc = "" +
 	"\bsilenced\x18\v \x01(\tR\bsilenced\x12\x1c\n" +
 	"\tcustomers\x18\f \x01(\x04R\tcustomers\x12\x12\n" +
 	"\x04size\x18\r \x01(\tR\x04size\"\x11\n" +
-	"\x0fGetFactsRequest\"\xfc\x04\n" +
+	"\x0fGetFactsRequest\"\xb5\x05\n" +
 	"\tNodeFacts\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tuptime_ms\x18\x02 \x01(\x04R\buptimeMs\x12 \n" +
@@ -1011,6 +1028,7 @@ const file_admin_v1_monitor_proto_rawDesc = "" +
 	"\bfailures\x18\x0f \x01(\x04R\bfailures\x12\x18\n" +
 	"\achanges\x18\x10 \x01(\x04R\achanges\x12\x18\n" +
 	"\arevoked\x18\x11 \x01(\bR\arevoked\x127\n" +
+	"\barchives\x18\x15 \x03(\v2\x1b.leasehold.admin.v1.ArchiveR\barchives\x127\n" +
 	"\x06backup\x18\x14 \x01(\v2\x1f.leasehold.admin.v1.BackupFactsR\x06backupB\f\n" +
 	"\n" +
 	"_disk_free\"}\n" +
@@ -1058,7 +1076,8 @@ var file_admin_v1_monitor_proto_goTypes = []any{
 	(*StatusResponse)(nil),     // 10: leasehold.admin.v1.StatusResponse
 	(*SourcesResponse)(nil),    // 11: leasehold.admin.v1.SourcesResponse
 	(*RelayReport)(nil),        // 12: leasehold.admin.v1.RelayReport
-	(*CertificateEnd)(nil),     // 13: leasehold.admin.v1.CertificateEnd
+	(*Archive)(nil),            // 13: leasehold.admin.v1.Archive
+	(*CertificateEnd)(nil),     // 14: leasehold.admin.v1.CertificateEnd
 }
 var file_admin_v1_monitor_proto_depIdxs = []int32{
 	10, // 0: leasehold.admin.v1.Overview.status:type_name -> leasehold.admin.v1.StatusResponse
@@ -1068,19 +1087,21 @@ var file_admin_v1_monitor_proto_depIdxs = []int32{
 	5,  // 4: leasehold.admin.v1.Overview.findings:type_name -> leasehold.admin.v1.Finding
 	2,  // 5: leasehold.admin.v1.Overview.history:type_name -> leasehold.admin.v1.History
 	12, // 6: leasehold.admin.v1.Overview.relays:type_name -> leasehold.admin.v1.RelayReport
-	3,  // 7: leasehold.admin.v1.History.samples:type_name -> leasehold.admin.v1.Sample
-	4,  // 8: leasehold.admin.v1.History.events:type_name -> leasehold.admin.v1.Event
-	13, // 9: leasehold.admin.v1.NodeFacts.certificates:type_name -> leasehold.admin.v1.CertificateEnd
-	8,  // 10: leasehold.admin.v1.NodeFacts.backup:type_name -> leasehold.admin.v1.BackupFacts
-	0,  // 11: leasehold.admin.v1.Monitor.GetOverview:input_type -> leasehold.admin.v1.GetOverviewRequest
-	6,  // 12: leasehold.admin.v1.Monitor.GetFacts:input_type -> leasehold.admin.v1.GetFactsRequest
-	1,  // 13: leasehold.admin.v1.Monitor.GetOverview:output_type -> leasehold.admin.v1.Overview
-	7,  // 14: leasehold.admin.v1.Monitor.GetFacts:output_type -> leasehold.admin.v1.NodeFacts
-	13, // [13:15] is the sub-list for method output_type
-	11, // [11:13] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	13, // 7: leasehold.admin.v1.Overview.archives:type_name -> leasehold.admin.v1.Archive
+	3,  // 8: leasehold.admin.v1.History.samples:type_name -> leasehold.admin.v1.Sample
+	4,  // 9: leasehold.admin.v1.History.events:type_name -> leasehold.admin.v1.Event
+	14, // 10: leasehold.admin.v1.NodeFacts.certificates:type_name -> leasehold.admin.v1.CertificateEnd
+	13, // 11: leasehold.admin.v1.NodeFacts.archives:type_name -> leasehold.admin.v1.Archive
+	8,  // 12: leasehold.admin.v1.NodeFacts.backup:type_name -> leasehold.admin.v1.BackupFacts
+	0,  // 13: leasehold.admin.v1.Monitor.GetOverview:input_type -> leasehold.admin.v1.GetOverviewRequest
+	6,  // 14: leasehold.admin.v1.Monitor.GetFacts:input_type -> leasehold.admin.v1.GetFactsRequest
+	1,  // 15: leasehold.admin.v1.Monitor.GetOverview:output_type -> leasehold.admin.v1.Overview
+	7,  // 16: leasehold.admin.v1.Monitor.GetFacts:output_type -> leasehold.admin.v1.NodeFacts
+	15, // [15:17] is the sub-list for method output_type
+	13, // [13:15] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_admin_v1_monitor_proto_init() }
@@ -1089,6 +1110,7 @@ func file_admin_v1_monitor_proto_init() {
 		return
 	}
 	file_admin_v1_admin_proto_init()
+	file_admin_v1_events_proto_init()
 	file_admin_v1_relays_proto_init()
 	file_admin_v1_monitor_proto_msgTypes[7].OneofWrappers = []any{}
 	file_admin_v1_monitor_proto_msgTypes[8].OneofWrappers = []any{}

@@ -38,6 +38,9 @@ func (m *Monitor) gather(ctx context.Context) *adminv1.Overview {
 	}
 	all.Wait()
 	o.Facts = slices.DeleteFunc(o.Facts, func(f *adminv1.NodeFacts) bool { return f == nil })
+	for _, f := range o.GetFacts() {
+		o.Archives = m.deps.Archives(f.GetArchives()...)
+	}
 	if diagnose.PoliciesDiffer(o.GetStatus()) {
 		files, _ := m.deps.Policy.Files(ctx, &adminv1.PolicyFilesRequest{}) // the same
 		o.PolicyDifferences = policy.Differences(files.GetFiles())

@@ -28,6 +28,8 @@ type Deps struct {
 	Config func() *config.Config     // what the node goes by now
 	Own    func() *adminv1.NodeFacts // what the process knows of itself; counts are totals since its start
 	Log    *slog.Logger
+
+	Archives func(...*adminv1.Archive) []*adminv1.Archive // takes reports of archives, and returns the newest of each
 }
 
 // Monitor is the gRPC service Monitor of a node. Make one with New.

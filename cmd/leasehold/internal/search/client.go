@@ -207,7 +207,7 @@ func present(found *adminv1.FoundClient, now binding.Time) Client {
 
 func (c *Client) describe4(l *adminv1.Lease4) {
 	c.HostName = cli.Text(string(l.GetHostName()))
-	c.IPv4 = &Client4{Name: NameOf(l), HardwareType: l.GetHardwareType(), ClientID: binding.FormatDUID(l.GetClientId()), VendorClass: printable(l.GetVendorClass()),
+	c.IPv4 = &Client4{Name: NameOf(l), HardwareType: l.GetHardwareType(), ClientID: binding.FormatDUID(l.GetClientId()), VendorClass: Printable(l.GetVendorClass()),
 		RelayAgentInfo: hex.EncodeToString(l.GetRelayAgentInfo())}
 	if a := l.GetHardwareAddress(); len(a) > 0 {
 		c.MACs = []MAC{{binding.FormatDUID(a), []string{"lease"}}}

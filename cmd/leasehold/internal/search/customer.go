@@ -38,9 +38,9 @@ func reasonOf(trait string) string {
 	case traitDUID:
 		return "the same DUID, which is in the DHCPv4 client-id (RFC 4361)"
 	case traitRemoteID:
-		return "the same remote-id " + printable(value)
+		return "the same remote-id " + Printable(value)
 	}
-	return "the same port " + printable(value[1+int(value[0]):]) + " of the same relay"
+	return "the same port " + Printable(value[1+int(value[0]):]) + " of the same relay"
 }
 
 // traits reads the traits of clients, without allocating.

@@ -79,8 +79,8 @@ func appendHostName(dst, value []byte) []byte {
 // withoutEnterprise is the identifier in OPTION_REMOTE_ID (RFC 4649 3).
 func withoutEnterprise(value []byte) []byte { return value[min(4, len(value)):] }
 
-// printable returns an identifier as text where it is text, and otherwise in hex. Some relays end a text with a zero octet.
-func printable(id []byte) string {
+// Printable returns an identifier as text where it is text, and otherwise in hex. Some relays end a text with a zero octet.
+func Printable(id []byte) string {
 	if text := string(bytes.TrimSuffix(id, []byte{0})); len(id) == 0 || text != "" && cli.Text(text) == text {
 		return text
 	}
@@ -95,4 +95,23 @@ func option(options []byte, code dhcpv6.OptionCode) []byte {
 		}
 	}
 	return nil
+}
+
+// Identify returns the likeliest MAC address of a DHCPv6 client, and its host name. Either may be nil.
+func Identify(duid []byte, chain binding.Chain, options []byte) (macAddress, hostName []byte) {
+	prefer := func(m mac, ok bool) {
+		if ok {
+			macAddress = m[:]
+		}
+	}
+	var nearest binding.Level
+	for nearest = range chain.Levels {
+	}
+	prefer(macOfDUID(duid))
+	prefer(macOfAddress(nearest.Peer))
+	prefer(macOfOption(option(options, dhcpv6.OptionClientLinkLayer)))
+	for level := range chain.Levels {
+		prefer(macOfOption(option(level.Options, dhcpv6.OptionClientLinkLayer)))
+	}
+	return macAddress, appendHostName(nil, option(options, dhcpv6.OptionClientFQDN))
 }

@@ -42,8 +42,8 @@ func PathOf(b *adminv1.Binding, names []string) Path {
 		remote := option(l.Options, dhcpv6.OptionRemoteID)
 		h := Hop{
 			Address: specified(from), Link: specified(l.Link), RelayID: binding.FormatDUID(option(l.Options, dhcpv6.OptionRelayID)),
-			InterfaceID: printable(option(l.Options, dhcpv6.OptionInterfaceID)), RemoteID: printable(withoutEnterprise(remote)),
-			SubscriberID: printable(option(l.Options, dhcpv6.OptionSubscriberID)),
+			InterfaceID: Printable(option(l.Options, dhcpv6.OptionInterfaceID)), RemoteID: Printable(withoutEnterprise(remote)),
+			SubscriberID: Printable(option(l.Options, dhcpv6.OptionSubscriberID)),
 		}
 		if h.RemoteID != "" {
 			h.Enterprise = binary.BigEndian.Uint32(remote)
@@ -60,8 +60,8 @@ func PathOf(b *adminv1.Binding, names []string) Path {
 // hopOf reads option 82. DHCP servers do not keep the address of the relay.
 func hopOf(info []byte, name string) Hop {
 	return Hop{
-		Name: name, RelayID: binding.FormatDUID(binding.SubOption(info, binding.SubOptionRelayID)), CircuitID: printable(binding.SubOption(info, binding.SubOptionCircuitID)),
-		RemoteID: printable(binding.SubOption(info, binding.SubOptionRemoteID)), SubscriberID: printable(binding.SubOption(info, subOptionSubscriberID)),
+		Name: name, RelayID: binding.FormatDUID(binding.SubOption(info, binding.SubOptionRelayID)), CircuitID: Printable(binding.SubOption(info, binding.SubOptionCircuitID)),
+		RemoteID: Printable(binding.SubOption(info, binding.SubOptionRemoteID)), SubscriberID: Printable(binding.SubOption(info, subOptionSubscriberID)),
 	}
 }
 

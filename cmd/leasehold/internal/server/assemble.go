@@ -21,6 +21,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/rpc"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/daemon"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/events"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/monitor"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/relays"
@@ -28,6 +29,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/connlimit"
+	"github.com/leasehold/leasehold/internal/leaseevent"
 	"github.com/leasehold/leasehold/internal/proof"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
@@ -53,6 +55,7 @@ type Process struct {
 	machine   *fsm.FSM
 	rpc       *rpc.Server
 	ingest    *ingest.Service
+	events    *events.Service
 
 	administration *admin.Service
 	monitor        *monitor.Monitor
@@ -129,9 +132,9 @@ func assemble(ctx context.Context, cfg config.Config, version string, log *slog.
 
 // assembleNode builds the state machine and the node around it.
 func (n *Process) assembleNode(version string, gossipLimit *connlimit.Limiter) (*fsm.FSM, error) {
-	clock := cluster.NewClock()
+	clock, happened := cluster.NewClock(), leaseevent.New(leaseevent.DefaultSize)
 	machine := fsm.New(fsm.Config{
-		Logger: n.log.With("part", "fsm"), Applied: clock.Applied, Halt: n.halt,
+		Logger: n.log.With("part", "fsm"), Applied: clock.Applied, Halt: n.halt, Events: happened,
 		Diverged: n.diverged, // Raft runs only after everything is assembled
 	})
 	c := nodeConfig(n.cfg, version)
@@ -160,6 +163,7 @@ func (n *Process) assembleNode(version string, gossipLimit *connlimit.Limiter) (
 		return nil, err
 	}
 	n.node, n.machine = node, machine
+	n.events = &events.Service{Node: node, Machine: machine, Log: happened, Archives: events.OpenArchives(n.cfg.DataDir, n.log.With("part", "events"))}
 	return machine, nil
 }
 
@@ -191,6 +195,7 @@ func (n *Process) assembleServices(machine *fsm.FSM, registry *prometheus.Regist
 	adminv1.RegisterSourcesServer(n.rpc, n.administration)
 	adminv1.RegisterGraceServer(n.rpc, n.administration)
 	adminv1.RegisterSearchServer(n.rpc, search.NewService(n.node, n.administration, n.rules.store))
+	adminv1.RegisterEventsServer(n.rpc, n.events)
 	n.serveRevocations()
 	peerv1.RegisterPeerServer(n.rpc, rpc.NewPeerService(n.node))
 	engine := leasequery.New(EngineConfig(n.cfg, leasequery.NewMetrics(registry), n.log.With("part", "leasequery")), provingNode{n.node, n.ingest})

@@ -23,6 +23,7 @@ import (
 func (n *Process) assembleMonitor(policy adminv1.PolicyServer, registry prometheus.Registerer) {
 	n.monitor = monitor.New(monitor.Deps{
 		Node: n.node, Admin: n.administration, Policy: policy, Relays: n.relays.Report, Dialer: n.pool, Config: n.now.Load, Own: n.facts, Log: n.log.With("part", "findings"),
+		Archives: n.events.Archives.Merge,
 		Peers: func() []membership.Peer {
 			if n.gossip == nil {
 				return nil
@@ -41,7 +42,7 @@ func (n *Process) facts() *adminv1.NodeFacts {
 		Writes: n.raftMetrics.writes.Load(), SlowWrites: n.raftMetrics.slowWrites.Load(), LeaderLosses: n.raftMetrics.losses.Load() + n.node.LostLeaders(),
 		Conflicts: n.machine.ConflictTotals()[binding.ClientKind], Limits: limits(&n.cfg, cfg),
 	}
-	f.Changes = n.machine.Changed()
+	f.Changes, f.Archives = n.machine.Changed(), n.events.Archives.Merge()
 	f.Answers, f.Failures = n.queries.Totals()
 	if why := n.reloadError.Load(); why != nil {
 		f.ReloadError = *why

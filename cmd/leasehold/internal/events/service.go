@@ -1,0 +1,249 @@
+package events
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/leaseevent"
+	"github.com/leasehold/leasehold/internal/notready"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+const (
+	maxReaders  = 32                     // of one node
+	readEvery   = 100 * time.Millisecond // readers poll, so that the writer need not wake them
+	maxStall    = 30 * time.Second       // for a reader to take a message: the present state keeps a view, and with it memory
+	messageSize = 256 << 10              // octets from which a message is sent
+)
+
+// FromState is the position from which a reader gets the present state first.
+const FromState = "0"
+
+// Service is the gRPC service Events of a node.
+type Service struct {
+	adminv1.UnimplementedEventsServer
+	Node     *cluster.Node
+	Machine  *fsm.FSM
+	Log      *leaseevent.Log
+	Archives *Archives
+
+	readers atomic.Int32
+}
+
+// Follow sends events until the caller leaves or stalls, or the node is no longer ready.
+func (s *Service) Follow(r *adminv1.FollowRequest, stream grpc.ServerStreamingServer[adminv1.FollowResponse]) error {
+	defer s.readers.Add(-1)
+	if s.readers.Add(1) > maxReaders {
+		return status.Errorf(codes.Unavailable, "this node already has %d readers of events, the most that it accepts", maxReaders)
+	}
+	f := &follower{Service: s, request: r, stream: stream, ring: &s.Log.Changes, stall: time.NewTimer(maxStall), batch: &adminv1.FollowResponse{}}
+	if r.GetRenewals() {
+		f.ring = &s.Log.All
+	}
+	ended := make(chan error, 1)
+	go func() { ended <- f.run(stream.Context()) }() // only the end of the call interrupts a Send
+	select {
+	case err := <-ended:
+		return err
+	case <-f.stall.C:
+		return status.Errorf(codes.Unavailable, "the reader has taken nothing for %v", maxStall)
+	}
+}
+
+// follower serves one reader.
+type follower struct {
+	*Service
+	request *adminv1.FollowRequest
+	stream  grpc.ServerStreamingServer[adminv1.FollowResponse]
+	ring    *leaseevent.Ring
+	stall   *time.Timer
+
+	at     leaseevent.Position
+	batch  *adminv1.FollowResponse
+	octets int // of batch
+	sent   time.Time
+
+	pools        []binding.Range
+	poolsRead    time.Time
+	linksChanged uint64
+}
+
+func (f *follower) run(ctx context.Context) error {
+	if err := f.begin(ctx); err != nil {
+		return err
+	}
+	tick := time.NewTicker(readEvery)
+	defer tick.Stop()
+	for {
+		complete, more := f.Machine.Clock(), true // read first: all events before it are in the ring
+		for more && f.octets < messageSize {
+			events, ok := f.ring.After(f.at)
+			if !ok {
+				return status.Error(codes.Unavailable, "the reader is too far behind")
+			}
+			for i := range events {
+				f.add(&events[i])
+			}
+			more = len(events) > 0
+		}
+		if more {
+			complete = f.at.Clock
+		}
+		if f.addPools(); f.octets > 0 || time.Since(f.sent) >= time.Second {
+			if err := f.send(f.at.String(), max(complete, f.at.Clock)); err != nil {
+				return err
+			}
+		}
+		if more {
+			continue
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+func (f *follower) requireReady() error {
+	if reasons := f.Node.Reasons(); len(reasons) > 0 {
+		return status.Error(codes.Unavailable, notready.Line(reasons))
+	}
+	return nil
+}
+
+// begin finds the reader's position, or sends the present state.
+func (f *follower) begin(ctx context.Context) error {
+	if err := f.requireReady(); err != nil {
+		return err
+	}
+	read, err := f.Node.ReadIndex(ctx) // the reader may come from a node that is further
+	if err == nil {
+		err = f.Machine.Wait(ctx, read.Index)
+	}
+	if err != nil {
+		return status.Error(codes.Unavailable, "catch up with the leader: "+err.Error())
+	}
+	switch from := f.request.GetFrom(); from {
+	case "":
+		f.at = f.ring.Newest()
+		return nil
+	case FromState:
+	default:
+		if f.at, err = leaseevent.ParsePosition(from); err != nil {
+			return status.Error(codes.InvalidArgument, err.Error())
+		}
+		if _, ok := f.ring.After(f.at); ok {
+			return nil
+		} else if f.request.GetResumeOnly() {
+			return status.Error(codes.OutOfRange, "this node does not have the position")
+		}
+	}
+	return f.sendState()
+}
+
+// sendState sends all leases of one view, and moves to the last event that this view has.
+func (f *follower) sendState() error {
+	f.at = f.ring.Newest()
+	view := f.Node.StaleView()
+	defer view.Release()
+	for more := true; more; {
+		events, _ := f.ring.After(f.at) // run notices a lost position
+		more = false
+		for _, e := range events {
+			if e.Index <= view.Index() {
+				f.at, more = e.Position, true
+			}
+		}
+	}
+	now := int64(view.Clock())
+	f.push(&adminv1.LeaseEvent{Kind: adminv1.LeaseEvent_GAP, Position: FromState, TimeMs: now})
+	for e := range view.AsEvents {
+		if err := f.addPresent(&e, now); err != nil {
+			return err
+		}
+	}
+	for _, c := range f.Machine.Conflicts().Rows { // the state has only those of IPv4
+		if c.Key.Prefix.Addr().Is4() || bytes.Equal(c.Lost.DUID, c.Won.DUID) {
+			continue
+		}
+		if err := f.addPresent(&leaseevent.Event{Kind: leaseevent.Doubt, Reason: leaseevent.Conflict, Source: c.Lost.Source, Prefix: c.Key.Prefix,
+			Delegated: c.Key.Delegated, DUID: c.Lost.DUID, Time: c.Lost.LastTransaction, Valid: c.Lost.Valid}, now); err != nil {
+			return err
+		}
+	}
+	f.push(&adminv1.LeaseEvent{Kind: adminv1.LeaseEvent_GAP_END, Position: f.at.String(), TimeMs: now})
+	return f.send(f.at.String(), view.Clock())
+}
+
+// addPresent adds a part of the present state, and sends the batch when it is full.
+func (f *follower) addPresent(e *leaseevent.Event, now int64) error {
+	out := toWire(e)
+	if out.Position, out.TimeMs = FromState, now; e.Kind == leaseevent.Begin {
+		out.Kind = adminv1.LeaseEvent_PRESENT
+	} else if !f.request.GetProofs() {
+		return nil
+	}
+	if f.push(out); f.octets < messageSize {
+		return nil
+	}
+	return f.send(FromState, 0)
+}
+
+func (f *follower) add(e *leaseevent.Event) {
+	if f.at = e.Position; f.request.GetProofs() || e.Kind != leaseevent.Proof && e.Kind != leaseevent.Doubt {
+		f.push(toWire(e))
+	}
+}
+
+func (f *follower) push(e *adminv1.LeaseEvent) {
+	f.batch.Events, f.octets = append(f.batch.Events, e), f.octets+proto.Size(e)
+}
+
+func (f *follower) send(position string, complete binding.Time) error {
+	if err := f.requireReady(); err != nil {
+		return err
+	}
+	f.stall.Reset(maxStall)
+	batch := f.batch
+	batch.Position, batch.TimeMs = position, int64(complete)
+	f.batch, f.octets, f.sent = &adminv1.FollowResponse{}, 0, time.Now()
+	return f.stream.Send(batch)
+}
+
+// addPools adds the pools to the batch if they have changed. It looks once a second.
+func (f *follower) addPools() {
+	if !f.request.GetProofs() || time.Since(f.poolsRead) < time.Second {
+		return
+	}
+	view, known := f.Node.StaleView(), !f.poolsRead.IsZero()
+	defer view.Release()
+	if f.poolsRead = time.Now(); known && f.linksChanged == view.LinksChanged() {
+		return
+	}
+	var pools []binding.Range
+	for id := range view.Links().All() {
+		pools = append(pools, view.Links().AddressPools(id)...)
+		for _, p := range view.Links().Pools(id) {
+			pools = append(pools, binding.RangeOf(p))
+		}
+	}
+	if pools, f.linksChanged = binding.MergeRanges(pools), view.LinksChanged(); known && slices.Equal(pools, f.pools) {
+		return
+	}
+	f.pools, f.batch.Pools = pools, &adminv1.Pools{TimeMs: int64(view.Clock())}
+	for _, r := range pools {
+		f.batch.Pools.Bounds = append(f.batch.Pools.Bounds, r.First.AsSlice(), r.Last.AsSlice())
+	}
+}
