@@ -1,0 +1,99 @@
+package archive
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/events"
+	"github.com/leasehold/leasehold/fsm/binding"
+)
+
+// The verdicts of an Answer.
+const (
+	Held        = "held"
+	Nobody      = "nobody"
+	NotRecorded = "not-recorded" // for a span: not all of it is
+)
+
+// Answer says who had an address, or what a client had. Times are in seconds since 1970.
+type Answer struct {
+	Verdict      string   `json:"verdict"`
+	Holders      []Holder `json:"holders"`        // the oldest first; near a change of hands, both
+	Near         []Holder `json:"near,omitempty"` // with Nobody: who had it within Exactness
+	Gaps         []Gap    `json:"gaps,omitempty"`
+	Uncertain    bool     `json:"uncertain"`      // a lease began or ended within Exactness of the time
+	More         bool     `json:"more,omitempty"` // there are more than MaxHolders
+	ExactSeconds int      `json:"exact_seconds"`
+
+	OfClient bool `json:"-"` // the question was about a client or a line
+}
+
+// Holder is one client that holds one address or prefix on one line.
+type Holder struct {
+	events.Lease
+	From   int64  `json:"from"`
+	Until  int64  `json:"until"` // if it is open: the end of the file
+	Open   bool   `json:"open"`  // it had not ended by then
+	Reason string `json:"reason,omitempty"`
+}
+
+// Gap is a time that is not recorded.
+type Gap struct {
+	From   int64  `json:"from"`
+	Until  int64  `json:"until"`
+	Reason string `json:"reason"`
+}
+
+// FormatTime writes seconds since 1970 for people.
+func FormatTime(seconds int64) string { return time.Unix(seconds, 0).UTC().Format(time.RFC3339) }
+
+// Summary is the verdict in a few words.
+func (a Answer) Summary() string {
+	var clients []string
+	for _, h := range a.Holders {
+		clients = append(clients, cmp.Or(h.DUID, h.MAC, h.ClientID))
+	}
+	slices.Sort(clients)
+	leases := binding.FormatCount(uint64(len(a.Holders)), "lease", "leases")
+	switch clients = slices.Compact(clients); {
+	case a.Verdict == NotRecorded && len(clients) > 0:
+		return leases + "; not all of the time is recorded"
+	case a.Verdict == NotRecorded:
+		return "not recorded"
+	case a.OfClient:
+		return leases
+	case a.Verdict == Nobody:
+		return "nobody had it"
+	case len(clients) > 2:
+		return fmt.Sprintf("held by %d clients", len(clients))
+	case a.Uncertain:
+		return "held by " + strings.Join(clients, " or ")
+	}
+	return "held by " + strings.Join(clients, " and ")
+}
+
+// maxRemarks is how many gaps Remarks names.
+const maxRemarks = 10
+
+// Remarks says in sentences how far the answer can be trusted.
+func (a Answer) Remarks() (out []string) {
+	if a.Uncertain {
+		out = append(out, "UNCERTAIN: a lease began or ended so near to this time that the record cannot decide.")
+	}
+	if slices.ContainsFunc(a.Holders, func(h Holder) bool { return h.Reason == newLine }) {
+		out = append(out, "The client may have moved earlier than shown: servers often store a new line only at the next renewal.")
+	}
+	for _, g := range a.Gaps[:min(len(a.Gaps), maxRemarks)] {
+		out = append(out, fmt.Sprintf("Not recorded from %s to %s: %s.", FormatTime(g.From), FormatTime(g.Until), g.Reason))
+	}
+	if len(a.Gaps) > maxRemarks {
+		out = append(out, fmt.Sprintf("There are %d more gaps.", len(a.Gaps)-maxRemarks))
+	}
+	if a.More {
+		out = append(out, fmt.Sprintf("Only %d leases are listed: ask for a shorter time.", MaxHolders))
+	}
+	return append(out, fmt.Sprintf("Times are in UTC by the cluster's clock, and outside of gaps exact to %d s.", a.ExactSeconds))
+}

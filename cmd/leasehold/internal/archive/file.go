@@ -1,0 +1,145 @@
+package archive
+
+import (
+	"cmp"
+	"database/sql"
+	_ "embed"
+	"errors"
+	"fmt"
+	"net/url"
+	"time"
+
+	"modernc.org/sqlite"
+	codes "modernc.org/sqlite/lib"
+)
+
+// Exactness is how far a recorded time may be from the true one. It is the longest time between two proofs that is no gap.
+const Exactness = 3 * time.Second
+
+// DefaultFile is the file of the package's unit.
+const DefaultFile = "/var/lib/leasehold-archive/history.db"
+
+const (
+	exactMS       = int64(Exactness / time.Millisecond)
+	never         = int64(1) << 60 // a time in milliseconds
+	applicationID = 0x4c484152     // "LHAR"
+	version       = 1
+)
+
+//go:embed schema.sql
+var schema string
+
+// errDamaged is wrapped if the file is not what an archive wrote.
+var errDamaged = errors.New("the file is damaged, or no archive (see docs/history.md)")
+
+// explain adds the file's name and the cause to an error.
+func explain(path string, err error) error {
+	if err == nil {
+		return nil
+	}
+	if e, ok := errors.AsType[*sqlite.Error](err); ok {
+		switch e.Code() & 0xff {
+		case codes.SQLITE_CORRUPT, codes.SQLITE_NOTADB, codes.SQLITE_ERROR: // the last: a table or column is missing
+			return fmt.Errorf("%s: %w: %w", path, errDamaged, err)
+		case codes.SQLITE_FULL, codes.SQLITE_IOERR:
+			return fmt.Errorf("%s: the disk is full, or fails: %w", path, err)
+		}
+	}
+	return fmt.Errorf("%s: %w", path, err)
+}
+
+// database is one connection to a file. After an error it does nothing, until the transaction ends with that error.
+type database struct {
+	path       string
+	db         *sql.DB
+	statements map[string]*sql.Stmt
+	err        error
+}
+
+func openDatabase(path, parameters string) (*database, error) {
+	db, err := sql.Open("sqlite", "file:"+url.PathEscape(path)+"?_pragma=busy_timeout(5000)&_pragma=cell_size_check(on)&"+parameters)
+	if err != nil {
+		return nil, explain(path, err)
+	}
+	db.SetMaxOpenConns(1)
+	return &database{path: path, db: db, statements: map[string]*sql.Stmt{}}, nil
+}
+
+func (d *database) prepare(query string) (*sql.Stmt, bool) {
+	if d.err == nil && d.statements[query] == nil {
+		d.statements[query], d.err = d.db.Prepare(query)
+	}
+	return d.statements[query], d.err == nil
+}
+
+// exec runs a statement, and returns the id of the last inserted row and the number of changed rows.
+func (d *database) exec(query string, args ...any) (id, changed int64) {
+	if s, ok := d.prepare(query); ok {
+		var r sql.Result
+		if r, d.err = s.Exec(args...); d.err == nil {
+			id, _ = r.LastInsertId() // neither can fail with SQLite
+			changed, _ = r.RowsAffected()
+		}
+	}
+	return id, changed
+}
+
+// each scans one row after the other into the targets. The loop must not use the database.
+func (d *database) each(targets []any, query string, args ...any) func(yield func() bool) {
+	return func(yield func() bool) {
+		s, ok := d.prepare(query)
+		if !ok {
+			return
+		}
+		var rows *sql.Rows
+		if rows, d.err = s.Query(args...); d.err != nil {
+			return
+		}
+		for rows.Next() {
+			if err := rows.Scan(targets...); err != nil {
+				d.err = fmt.Errorf("%w: %w", errDamaged, err)
+			}
+			if d.err != nil || !yield() {
+				break
+			}
+		}
+		d.err = cmp.Or(d.err, rows.Err(), rows.Close())
+	}
+}
+
+// one scans the first row, and reports whether there is one.
+func (d *database) one(targets []any, query string, args ...any) bool {
+	for range d.each(targets, query, args...) {
+		return true
+	}
+	return false
+}
+
+// transaction runs work, all or nothing.
+func (d *database) transaction(work func()) error {
+	d.exec("BEGIN")
+	work()
+	if d.exec("COMMIT"); d.err != nil {
+		_, _ = d.db.Exec("ROLLBACK") // SQLite has often done so already
+	}
+	return d.takeError()
+}
+
+func (d *database) takeError() (err error) {
+	err, d.err = d.err, nil
+	return explain(d.path, err)
+}
+
+// check fails for the file of another program or of a later version, and if gaps may be lost.
+func (d *database) check() {
+	var application, have int
+	switch d.one([]any{&application, &have}, "SELECT * FROM pragma_application_id, pragma_user_version"); {
+	case d.err != nil:
+	case application != applicationID:
+		d.err = errDamaged
+	case have != version:
+		d.err = fmt.Errorf("its tables have version %d, and this program knows version %d: use a newer one", have, version)
+	case !d.one([]any{new(int)}, "SELECT 1 FROM pragma_integrity_check('gaps') WHERE integrity_check = 'ok'"):
+		d.err = cmp.Or(d.err, errDamaged)
+	}
+}

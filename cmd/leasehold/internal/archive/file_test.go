@@ -1,0 +1,100 @@
+package archive
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/internal/errtest"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// crowd returns events of n clients, each with an address of its own.
+func (r *recorder) crowd(kind adminv1.LeaseEvent_Kind, name string, n int) (all []*adminv1.LeaseEvent) {
+	for i := range n {
+		all = append(all, r.event(kind, fmt.Sprintf("2001:db8:%x::%s", i+1, name), fmt.Sprint("client-", name, i)))
+	}
+	return all
+}
+
+func TestFullFileLosesOnlyTheNewTime(t *testing.T) {
+	r := newRecorder(t)
+	r.at(10, begins, one, "ann")
+	r.runTo(20)
+	position := r.position
+	r.exec("PRAGMA max_page_count = 1")
+	if err := r.write(&adminv1.FollowResponse{Events: r.crowd(begins, "a", 500), Position: "later", TimeMs: never}); err == nil || !strings.Contains(err.Error(), "the disk is full") {
+		t.Errorf("got %v", err)
+	}
+	if r.restart(); r.position != position {
+		t.Errorf("the position is %s, want %s", r.position, position)
+	}
+	r.now += 20_000
+	r.sendState(r.event(begins, one, "bob"))
+	r.runTo(50)
+	r.want(one, answers{15: "held ann", 30: NotRecorded, 45: "held bob"})
+}
+
+// Whichever sector is lost, the answer is the right one, or says that the file is damaged.
+func TestDamagedFile(t *testing.T) {
+	r := newRecorder(t)
+	r.at(10, begins, one, "ann")
+	r.send(r.crowd(begins, "a", 500)...)
+	inDoubt := r.at(10, begins, two, "bob")
+	inDoubt.Kind = adminv1.LeaseEvent_DOUBT
+	r.send(inDoubt)
+	r.runTo(20)
+	r.restart()
+	whole, err := os.ReadFile(r.path)
+	errtest.Must(t, err)
+	const sector = 512
+	right, at := 0, time.UnixMilli(t0+15_000)
+	for i := 0; i < len(whole); i += sector {
+		for _, damaged := range [][]byte{whole[:i], slices.Concat(whole[:i], make([]byte, sector), whole[i+sector:]), slices.Concat(whole[:i], bytes.Repeat([]byte("x"), sector), whole[i+sector:])} {
+			path := filepath.Join(t.TempDir(), "damaged")
+			errtest.Must(t, os.WriteFile(path, damaged, 0o600))
+			var a Answer
+			f, err := Open(path)
+			if err == nil {
+				if a, err := f.Address(t.Context(), prefixOf(two), at, at); err == nil && a.Verdict != NotRecorded {
+					t.Errorf("without sector %d, in a gap: %s", i/sector, brief(a, err))
+				}
+				a, err = f.Address(t.Context(), prefixOf(one), at, at)
+				errtest.Must(t, f.Close())
+			}
+			if brief(a, err) == "held ann" {
+				right++
+			} else if !errors.Is(err, errDamaged) {
+				t.Errorf("without sector %d: %s", i/sector, brief(a, err))
+			}
+		}
+	}
+	if right == 0 {
+		t.Error("no damaged file was readable")
+	}
+}
+
+func TestOtherFilesAreRefused(t *testing.T) {
+	for pragma, want := range map[string]string{"user_version = 2": "use a newer one", "application_id = 0": "no archive"} {
+		r := newRecorder(t)
+		r.exec("PRAGMA " + pragma)
+		if _, err := openWriter(r.path); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", pragma, err, want)
+		}
+	}
+}
+
+func TestRenamedFileIsWhole(t *testing.T) {
+	r := newRecorder(t)
+	r.at(10, begins, one, "ann")
+	r.runTo(20)
+	errtest.Must(t, errors.Join(os.Rename(r.path, r.path+".old"), r.close()))
+	r.path += ".old"
+	r.want(one, answers{15: "held ann"})
+}

@@ -1,0 +1,95 @@
+package archive
+
+import (
+	"bytes"
+	"encoding/binary"
+	"iter"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+	"google.golang.org/protobuf/proto"
+
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// The reasons of a row whose lease goes on in the next row: "new" and the reason of the move.
+const newLine, newSource = "new line", "new source"
+
+// row is a row of the table leases, with its place.
+type row struct {
+	id, from, until int64 // until is never while it is open
+	reason          string
+	lease           *adminv1.EventLease
+}
+
+// rows reads the rows that the end of a query selects. The loop must not use the database.
+func (d *database) rows(rest string, args ...any) iter.Seq[row] {
+	return func(yield func(row) bool) {
+		r, l, sum := row{}, &adminv1.EventLease{}, int32(0)
+		for range d.each([]any{&r.id, &r.from, &r.until, &r.reason, &l.Address, &l.Client, &l.Mac, &l.HostName, &l.Port, &l.Uplink, &l.RemoteId, &l.SubscriberId,
+			&l.Source, &l.Link, &l.Relay, &l.RelayId, &sum}, `SELECT l.id, from_ms, ifnull(until_ms, 1<<60), ifnull(reason, ''), address, client, mac, host_name, port, uplink,
+			remote_id, subscriber_id, source, link, relay, relay_id, checksum FROM leases l LEFT JOIN places p ON p.id = place `+rest, args...) {
+			if sum != checksumOf(l, r.from) {
+				d.err = errDamaged
+			}
+			if r.lease = proto.CloneOf(l); d.err != nil || !yield(r) {
+				return
+			}
+		}
+	}
+}
+
+// checksumOf covers what never changes in a row. SQLite notices a lost page, but not wrong octets within one.
+func checksumOf(l *adminv1.EventLease, from int64) int32 {
+	b := binary.AppendVarint(make([]byte, 0, 512), from)
+	for _, text := range [...]string{l.GetAddress(), l.GetSource(), l.GetLink(), l.GetRelay()} {
+		b = append(append(b, text...), 0)
+	}
+	for _, id := range [...][]byte{l.GetClient(), l.GetMac(), l.GetHostName(), l.GetPort(), l.GetUplink(), l.GetRemoteId(), l.GetSubscriberId(), l.GetRelayId()} {
+		b = append(append(b, id...), 0)
+	}
+	return int32(xxhash.Sum64(b))
+}
+
+// before selects the rows of an address that began before a time, the newest first.
+const before = "WHERE address = ? AND from_ms < ? ORDER BY from_ms DESC, l.id DESC"
+
+// sameHolding reports whether two leases of one address belong in one row.
+func sameHolding(a, b *adminv1.EventLease) bool {
+	a = proto.CloneOf(a)
+	if a.HostName, a.Link = b.GetHostName(), b.GetLink(); len(a.GetClient()) > 0 {
+		a.Mac = b.GetMac()
+	}
+	return proto.Equal(a, b)
+}
+
+// termsOf returns the ids by which a lease is found. Some relays end a text with a zero octet.
+func termsOf(l *adminv1.EventLease) [5][]byte {
+	text := func(id []byte) []byte { return bytes.TrimSuffix(id, []byte{0}) }
+	return [...][]byte{text(l.GetClient()), text(l.GetMac()), text(l.GetPort()), text(l.GetRemoteId()), text(l.GetSubscriberId())}
+}
+
+// keyOf returns the entry of the table keys that leads from a term to a row: the row's id without its low 16 bits, 24 bits of the term's
+// hash, and these 16 bits. So new rows touch only the last pages of the table, and a search needs one step for each 65,536 rows. Five
+// ordinary indexes would double the file, and write five pages for each row.
+func keyOf(term []byte, id int64) int64 {
+	return id>>16<<40 | int64(xxhash.Sum64(term)>>40)<<16 | id&0xffff
+}
+
+// keysOf returns six keys of a row. That of its address is repeated for the terms that it lacks.
+func keysOf(l *adminv1.EventLease, id int64) []any {
+	keys := slices.Repeat([]any{keyOf([]byte(l.GetAddress()), id)}, 6)
+	for i, term := range termsOf(l) {
+		if len(term) > 0 {
+			keys[i] = keyOf(term, id)
+		}
+	}
+	return keys
+}
+
+// byTerm selects the rows that may have a term, the newest first. Its argument is keyOf(term, 0).
+const byTerm = `WHERE l.id IN (
+	WITH RECURSIVE part(n) AS (SELECT (SELECT min(key) FROM keys) >> 40 UNION ALL
+		SELECT (SELECT min(key) FROM keys WHERE key >= (n+1) << 40) >> 40 FROM part WHERE n IS NOT NULL)
+	SELECT (n << 16) | (key & 65535) FROM part CROSS JOIN keys WHERE key BETWEEN (n << 40) + ?1 AND (n << 40) + ?1 + 65535
+) AND from_ms < ?2 AND ifnull(until_ms, 1<<60) > ?3 ORDER BY l.id DESC`

@@ -1,0 +1,296 @@
+package archive
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gaissmai/bart"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/events"
+	"github.com/leasehold/leasehold/internal/typed"
+)
+
+// search is one question to a file.
+type search struct {
+	*database
+	Answer
+	from, until    int64 // what was asked for
+	early, late    int64 // the same, widened by Exactness
+	since, written int64 // what the file has
+	known          []source
+	found          []row
+}
+
+// ask answers from one state of the file. A zero time is the beginning or the end of the file.
+func (f *File) ask(ctx context.Context, from, until time.Time, work func(*search)) (Answer, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	s := &search{database: f.d, from: from.UnixMilli(), until: until.UnixMilli(), Answer: Answer{Holders: []Holder{}, ExactSeconds: int(Exactness.Seconds())}}
+	if err := s.transaction(func() {
+		s.one([]any{&s.since, &s.written}, "SELECT since_ms, until_ms FROM archive")
+		s.early, s.late = s.from-exactMS, s.until+exactMS
+		if from.IsZero() {
+			if s.from, s.early = 0, s.since; !until.IsZero() {
+				s.early = min(s.since, s.until)
+			}
+		}
+		if until.IsZero() { // the last proofs are always a moment old
+			s.until, s.late = never, max(s.written-exactMS, s.early)
+		}
+		s.addGap(0, s.since, "the archive had not begun, or this is past its retention")
+		s.addGap(s.written, never, "the archive has nothing of this time yet")
+		s.addGaps("", "")
+		s.known = s.sources()
+		work(s)
+	}); err != nil {
+		return Answer{}, err
+	}
+	slices.SortStableFunc(s.Gaps, func(a, b Gap) int { return cmp.Compare(a.From, b.From) })
+	return s.Answer, ctx.Err()
+}
+
+// addGap adds a gap, as far as it concerns the question.
+func (s *search) addGap(from, until int64, reason string) {
+	if from <= until && from < s.late && until > s.early && len(s.Gaps) < MaxHolders {
+		if from == 0 {
+			from = s.early
+		}
+		if until == never {
+			until = s.late
+		}
+		s.Gaps = append(s.Gaps, Gap{from / 1000, (until + 999) / 1000, reason})
+	}
+}
+
+// addGaps adds the rows of the table gaps for a source and some prefixes.
+func (s *search) addGaps(source string, prefixes ...string) {
+	var from, until int64
+	var reason string
+	for range s.each([]any{&from, &until, &reason}, "SELECT from_ms, until_ms, reason FROM gaps WHERE prefix IN (SELECT value FROM json_each(?)) AND source = ? AND until_ms > ? AND from_ms < ?",
+		jsonList(prefixes), source, s.early, s.late) {
+		s.addGap(from, until, reason)
+	}
+}
+
+// jsonList returns addresses as an argument for json_each.
+func jsonList(addresses []string) string { return `["` + strings.Join(addresses, `","`) + `"]` }
+
+// require adds the times for which a source has no proof. Unless always is set, only the time counts in which it was a source.
+func (s *search) require(name string, always bool) {
+	s.addGaps(name, "")
+	unwatched, since := "source "+name+": no agent looked at its server", s.since
+	for _, x := range s.known {
+		if x.name != name {
+			continue
+		}
+		if always {
+			s.addGap(since, x.from, unwatched)
+		}
+		if since = x.until; x.until == never && x.reason == "" && x.proven > s.written-exactMS {
+			s.addGap(x.proven, s.written, "the proof for this time is still to come")
+		} else {
+			s.addGap(x.proven, min(x.until, s.written), x.whyUnproven())
+		}
+	}
+	if always {
+		s.addGap(since, s.written, unwatched)
+	}
+}
+
+// Address says who had an address or a prefix, or a prefix that contains it, at one time or in a span.
+func (f *File) Address(ctx context.Context, asked netip.Prefix, from, until time.Time) (Answer, error) {
+	a := asked.Addr()
+	names := []string{a.String()}
+	for bits := a.BitLen(); bits >= 0; bits-- {
+		p, _ := a.Prefix(bits) // the length is valid
+		names = append(names, p.String())
+	}
+	return f.ask(ctx, from, until, func(s *search) {
+		s.addGaps("", names...)
+		// The sources that must be proved: true for those of the holders, false for others that may have given the address.
+		sources, around := map[string]bool{}, s.findRows(names)
+		s.confirmRows(a)
+		for _, r := range around {
+			sources[r.lease.GetSource()] = false
+		}
+		smaller := func(r row) bool { return prefixOf(r.lease.GetAddress()).Bits() > asked.Bits() }
+		if all := slices.Concat(s.found, around); !asked.IsSingleIP() && (len(all) == 0 || slices.ContainsFunc(all, smaller)) {
+			s.addGap(0, never, "this prefix was not leased as a whole, so ask for an address in it")
+			s.found = slices.DeleteFunc(s.found, smaller)
+		}
+		if i := slices.IndexFunc(s.found, func(r row) bool { return r.from <= s.from && s.until < r.until }); i < 0 {
+			s.requireVacancy(a, around, sources)
+		} else {
+			var name string
+			for range s.each([]any{&name}, "SELECT source FROM places WHERE link = ?", s.found[i].lease.GetLink()) {
+				sources[name] = false
+			}
+		}
+		s.judge(sources)
+	})
+}
+
+// prefixOf reads an address or a prefix of the file.
+func prefixOf(name string) netip.Prefix {
+	p, _ := typed.AddressOrPrefix(name) // a node wrote it
+	return p
+}
+
+// requireVacancy adds the sources and the gaps that matter for the claim that nobody had an address.
+func (s *search) requireVacancy(a netip.Addr, around []row, sources map[string]bool) {
+	watched := false
+	for _, x := range s.known {
+		if x.ipVersion == events.IPVersion(a) {
+			sources[x.name], watched = false, watched || x.from <= s.late && x.until > s.early
+		}
+	}
+	if !s.requirePool(a, len(around)+len(s.found) > 0) {
+		for _, r := range around {
+			sources[r.lease.GetSource()] = true
+		}
+	} else if !watched {
+		s.addGap(s.since, s.written, "no agent looked at a DHCP server")
+	}
+}
+
+// findRows finds the rows of some addresses and prefixes in the time of the question, and returns the ones before and after these.
+func (s *search) findRows(names []string) (around []row) {
+	var name string
+	var leased []string
+	for range s.each([]any{&name}, "SELECT value FROM json_each(?) WHERE EXISTS (SELECT 1 FROM leases WHERE address = value)", jsonList(names)) {
+		leased = append(leased, name)
+	}
+	for _, name := range leased {
+		for r := range s.rows(before, name, s.until+exactMS) {
+			if r.until <= s.early || !s.keep(r) {
+				around = append(around, r)
+				break
+			}
+		}
+		around = slices.AppendSeq(around, s.rows("WHERE address = ? AND from_ms >= ? ORDER BY from_ms LIMIT 1", name, s.until+exactMS))
+	}
+	return around
+}
+
+// confirmRows looks for the rows of an address again, by the table keys: a damaged index can hide a row without an error.
+func (s *search) confirmRows(a netip.Addr) {
+	names, bits, count := []string{a.String()}, 0, 0
+	for range s.each([]any{&bits}, "SELECT bits FROM lengths WHERE bits <= ?", a.BitLen()) {
+		names = append(names, netip.PrefixFrom(a, bits).Masked().String())
+	}
+	for _, name := range names {
+		for r := range s.rows(byTerm, keyOf([]byte(name), 0), s.until+exactMS, s.early) {
+			if r.lease.GetAddress() == name {
+				count++
+			}
+		}
+	}
+	if count > len(s.found) && !s.More {
+		s.err = cmp.Or(s.err, errDamaged)
+	}
+}
+
+func (s *search) keep(r row) bool {
+	if s.More = len(s.found) == MaxHolders; !s.More {
+		s.found = append(s.found, r)
+	}
+	return !s.More
+}
+
+// requirePool adds the times in which an address was in no pool, and reports whether it ever was in one. Outside of pools, a server without
+// an agent may have given it, or a host may have it without DHCP. If it was leased and never in a pool, its server's pools are not known.
+func (s *search) requirePool(a netip.Addr, leased bool) (pooled bool) {
+	const reason = "the address was in no known pool"
+	var from, until int64
+	since := s.since
+	for range s.each([]any{&from, &until}, "SELECT from_ms, ifnull(until_ms, 1<<60) FROM pools WHERE length(first) = length(?1) AND ?1 BETWEEN first AND last ORDER BY from_ms", a.AsSlice()) {
+		s.addGap(since, from, reason)
+		since, pooled = max(since, until), true
+	}
+	if pooled || !leased {
+		s.addGap(since, s.written, reason)
+	}
+	return pooled
+}
+
+// Client returns what a MAC address, a DUID, or the port, remote-id or subscriber-id of a line has had. The text is tried as it is, and as hex.
+func (f *File) Client(ctx context.Context, text string, from, until time.Time) (Answer, error) {
+	text, onlyText := strings.CutPrefix(typed.Trim(text), typed.TextMark)
+	terms := [][]byte{[]byte(text)}
+	if !onlyText {
+		terms = append(terms, bytes.TrimSuffix(typed.MaybeHex(text), []byte{0}))
+	}
+	return f.ask(ctx, from, until, func(s *search) {
+		seen, sources := map[int64]bool{}, map[string]bool{}
+		for _, term := range terms {
+			for r := range s.rows(byTerm, keyOf(term, 0), s.until+exactMS, s.early) {
+				if has := termsOf(r.lease); len(term) == 0 || seen[r.id] || !slices.ContainsFunc(has[:], func(t []byte) bool { return bytes.Equal(t, term) }) {
+					continue
+				}
+				if seen[r.id] = true; !s.keep(r) {
+					break
+				}
+			}
+		}
+		s.addGapsOfClient()
+		if len(s.known) == 0 {
+			s.addGap(s.since, s.written, "no agent looked at a DHCP server")
+		}
+		for _, x := range s.known {
+			sources[x.name] = false
+		}
+		s.OfClient = true
+		s.judge(sources)
+	})
+}
+
+// addGapsOfClient adds the gaps at the addresses that were found. If there are none, any address that is not recorded may have been the client's.
+func (s *search) addGapsOfClient() {
+	var from, until int64
+	var name, reason string
+	var found bart.Lite
+	for _, r := range s.found {
+		found.Insert(prefixOf(r.lease.GetAddress()))
+	}
+	for range s.each([]any{&name, &from, &until, &reason}, "SELECT prefix, from_ms, until_ms, reason FROM gaps WHERE prefix != '' AND until_ms > ? AND from_ms < ?", s.early, s.late) {
+		if len(s.found) == 0 || found.OverlapsPrefix(prefixOf(name)) {
+			s.addGap(from, until, name+": "+reason)
+		}
+	}
+}
+
+// judge gives the verdict. The sources of the rows that were found must be proved, and the given ones: see require.
+func (s *search) judge(sources map[string]bool) {
+	slices.SortFunc(s.found, func(a, b row) int { return cmp.Or(cmp.Compare(a.from, b.from), cmp.Compare(a.id, b.id)) })
+	instant, inside := s.from == s.until, false
+	var holders []Holder
+	goesOn := map[string]bool{} // by address: whether the next row is of the same lease
+	for _, r := range s.found {
+		sources[r.lease.GetSource()] = true
+		holders = append(holders, Holder{events.LeaseOf(r.lease), r.from / 1000, max(min(r.until, s.written), r.from) / 1000, r.until == never, r.reason})
+		inside = inside || r.from <= s.until && s.from < r.until
+		address := r.lease.GetAddress()
+		began := !goesOn[address] && r.from > s.until-exactMS
+		goesOn[address] = r.reason == newLine || r.reason == newSource
+		s.Uncertain = s.Uncertain || began || !goesOn[address] && r.until < s.from+exactMS
+	}
+	for _, name := range slices.Sorted(maps.Keys(sources)) {
+		s.require(name, sources[name])
+	}
+	switch {
+	case len(s.Gaps) > 0 && (instant || !inside):
+		s.Verdict, s.Uncertain = NotRecorded, false
+	case len(s.Gaps) > 0:
+		s.Verdict, s.Holders = NotRecorded, holders
+	case inside || len(holders) > 1 && !s.OfClient && s.found[0].from <= s.from && s.until < s.found[len(holders)-1].from: // it changes hands
+		s.Verdict, s.Holders = Held, holders
+	default:
+		s.Verdict, s.Near = Nobody, holders
+	}
+}
