@@ -4,9 +4,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/agent"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/archive"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/bench"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/doctor"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/events"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/history"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/operator"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/policy"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/query"
@@ -36,6 +39,7 @@ func addGrouped(root *cobra.Command, version string) {
 		{"run", "Run nodes, and feed them:", []*cobra.Command{
 			server.ServerCommand(version), agent.Command(), setup.InitCommand(), setup.ConfigCommand(), setup.TLSCommand(), setup.DeployCommand(),
 		}},
+		{"history", "Who had an address:", []*cobra.Command{history.Command(), archive.Command(), events.Command()}},
 		{"router", "On a Linux router with a relay:", []*cobra.Command{routes.Command()}},
 		{"try", "Try it on this machine:", []*cobra.Command{dev.DemoCommand(), dev.Command(), bench.Command()}},
 		{"change", "Change a cluster, save it, rescue it:", []*cobra.Command{

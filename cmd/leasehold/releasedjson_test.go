@@ -23,6 +23,8 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/bench"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/certfolder"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/events"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/history"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/operator"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/policy"
@@ -63,6 +65,8 @@ func jsonLines(t *testing.T, root *cobra.Command) []string {
 		fieldsOf(t, "leasehold policy apply", filled[policy.ChangeObject]()),
 		fieldsOf(t, "leasehold policy history", filled[policy.VersionObject]()),
 		fieldsOf(t, "leasehold policy rollback", filled[policy.ChangeObject]()),
+		fieldsOf(t, "leasehold events", filled[events.Object]()),
+		fieldsOf(t, "leasehold history", filled[history.Object]()),
 		fieldsOf(t, "leasehold policy import", filled[policy.ChangeObject]()),
 		fieldsOf(t, "leasehold relays", filled[relays.Object]()),
 		fieldsOf(t, "leasehold relays add", filled[policy.ChangeObject]()),

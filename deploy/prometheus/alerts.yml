@@ -230,6 +230,18 @@ groups:
         annotations:
           summary: "{{ $labels.subject }}: Backups are set up on a node, and its newest verified one is two periods old, or none has worked yet."
           description: "None now. If all nodes are lost, the leases, the policy and the revocations can only be restored as they were then. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#backup-old."
+      - alert: LeaseholdArchiveBehind
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"archive-behind\"})"
+        for: 300s
+        annotations:
+          summary: "{{ $labels.subject }}: An archive that has run cannot write, or is more than a minute behind or away."
+          description: "For this time, `leasehold history` may not be able to say who had an address. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#archive-behind."
+      - alert: LeaseholdArchiveWithoutProof
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"archive-without-proof\"})"
+        for: 900s
+        annotations:
+          summary: "{{ $labels.subject }}: An archive runs, but a source has not been proved complete for a minute."
+          description: "For this time, `leasehold history` answers \"not recorded\" for the source's addresses, and for all free ones. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#archive-without-proof."
       - alert: LeaseholdNodeUnscraped
         expr: "up{job=\"leasehold\"} == 0"
         for: 120s

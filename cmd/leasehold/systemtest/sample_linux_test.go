@@ -2,6 +2,7 @@ package systemtest
 
 import (
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/cookiejar"
@@ -47,6 +48,11 @@ func TestSampleLives(t *testing.T) {
 	}
 	shows(`{"state":"ok","text":"5 relays"},"subscribed"`) // not the verdict: on a busy machine a slow disk is a true finding
 	shows("4 of 4 well")
+	v := &visitor{t: t, base: address, client: browser, header: http.Header{}}
+	clitest.Until(t, clitest.Deadline(t, time.Minute), "the archive knows who had an address", func() bool {
+		_, page := v.do(http.MethodGet, fmt.Sprint(address, "search?format=json&q=2001:db8:1000::1001&at=", time.Now().Unix()-5))
+		return strings.Contains(page, `"verdict":"held"`)
+	})
 	seen := map[string]bool{}
 	clitest.Until(t, clitest.Deadline(t, time.Minute), "the leases change", func() bool {
 		if status, out, _ := m.run("bindings", "--json", "--cluster", strings.Join(cluster.GRPC(), ",")); status == 0 {

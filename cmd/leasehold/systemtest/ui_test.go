@@ -114,8 +114,8 @@ func TestWhoSeesThePage(t *testing.T) {
 	r, as := newUICluster(t)
 	t.Run("at a desk", func(t *testing.T) { atADesk(t, r, startUI(t, as("alice")...)) })
 	t.Run("a reader", func(t *testing.T) {
-		v := startUI(t, as("wall")...)
-		for _, path := range []string{"search?q=evil", "search?q=evil&format=csv", "search?q=evil&format=json", "client?duid=0003000102005e005307"} {
+		v := startUI(t, append(as("wall"), "--history", r.path("history.db"))...)
+		for _, path := range []string{"search?q=evil", "search?q=evil&at=1700000000", "search?q=evil&format=csv", "search?q=evil&format=json", "client?duid=0003000102005e005307"} {
 			if body := v.get(path, http.StatusForbidden, "may not show customers"); strings.Contains(body, uiLease) {
 				t.Errorf("%s shows the lease", path)
 			}
@@ -129,7 +129,7 @@ func TestWhoSeesThePage(t *testing.T) {
 		if status, _, said := clitest.Run(t, append([]string{"ui", "--socket", dir + "/s"}, as("alice")...)...); status != 1 || !strings.Contains(said, "must not hold") {
 			t.Errorf("with an operator's key: status %d, %s", status, said)
 		}
-		v := startUI(t, append(as("desk"), "--socket", dir+"/s", "--host", "leasehold.example")...)
+		v := startUI(t, append(as("desk"), "--socket", dir+"/s", "--host", "leasehold.example", "--history", r.path("history.db"))...)
 		v.base, v.client.Transport = "http://leasehold.example/", &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, "unix", dir+"/s")
 		}}
@@ -138,6 +138,11 @@ func TestWhoSeesThePage(t *testing.T) {
 		v.get("search?q=evil&format=csv", http.StatusOK, uiLease)
 		if log, _ := os.ReadFile(r.path("audit.log")); !strings.Contains(string(log), `"action":"export","on":"part of a name or an identifier","role":"support","name":"desk","for":"carol"`) {
 			t.Errorf("the audit log:\n%s", log)
+		}
+		v.header.Set("X-Forwarded-User", "erin")
+		v.get("search?q=evil&at=1700000000", http.StatusServiceUnavailable, "The archive cannot be read")
+		if log, _ := os.ReadFile(r.path("audit.log")); !strings.Contains(string(log), `"for":"erin"`) {
+			t.Errorf("the audit log lacks a search at a time:\n%s", log)
 		}
 	})
 	t.Run("with a token", func(t *testing.T) {
@@ -163,6 +168,7 @@ func atADesk(t *testing.T, r *revoking, v *visitor) {
 	address, err := url.Parse(v.base)
 	errtest.Must(t, err)
 	v.refused("without the token", http.MethodGet, "http://"+address.Host+"/", http.StatusForbidden)
+	v.get("search?q=evil&at=1700000000", http.StatusNotFound, "has no archive")
 	page := v.get("search?q=evil", http.StatusOK, uiLease)
 	if strings.Contains(page, "<img src=x") || !strings.Contains(page, "evil&lt;img") || strings.Contains(page, "\u202e") {
 		t.Errorf("the client's names are not text:\n%s", page)

@@ -54,6 +54,7 @@ type scene struct {
 	*browser
 	cluster       *localcluster.Cluster
 	agent, server *process
+	leaseFile     string
 }
 
 // TestPage takes one cluster and one browser through a bad night: each step needs those before it.
@@ -71,7 +72,9 @@ func TestPage(t *testing.T) {
 		_ = c.Close()
 	})
 	errtest.Must(t, c.Start(clitest.Deadline(t, patience)))
-	s := &scene{cluster: c, server: start(t, "ui", "--no-open", "--cluster", strings.Join(c.GRPC(), ","))}
+	history := filepath.Join(t.TempDir(), "history.db")
+	start(t, "archive", "--file", history, "--keep", "1d", "--cluster", strings.Join(c.GRPC(), ","))
+	s := &scene{cluster: c, server: start(t, "ui", "--no-open", "--history", history, "--cluster", strings.Join(c.GRPC(), ","))}
 	s.browser = newBrowser(t, chromium, s.server.address(t))
 	s.axe = fetchAxe(t)
 
@@ -80,6 +83,7 @@ func TestPage(t *testing.T) {
 	s.findsByEachKindOfText()
 	s.showsOthersTextAsText()
 	s.isReadableWithoutScripts()
+	s.showsWhoHadAnAddress()
 	s.tour("healthy", lists)
 	s.tour("healthy", parts)
 	s.showsTroubleWithoutReload()
@@ -99,6 +103,7 @@ func (s *scene) becomesHealthy() {
 	nodes := strings.Join(s.cluster.GRPC(), ",")
 	file := filepath.Join(s.t.TempDir(), "kea-leases6.csv")
 	errtest.Must(s.t, os.WriteFile(file, fmt.Appendf(nil, keaFile, time.Now().Unix()+7200), 0o644))
+	s.leaseFile = file
 	s.agent = start(s.t, "feed", "kea", "--leases", file, "--source", "kea-a", "--cluster", nodes)
 	_, err := fmt.Fprint(start(s.t, "feed", "push", "--source", "ipam", "--cluster", nodes).in, leases())
 	errtest.Must(s.t, err)
@@ -143,6 +148,30 @@ func (s *scene) isReadableWithoutScripts() {
 			return errors.Join(s.has("main", texts...), s.is(`!document.body.classList.contains("scripted")`))
 		})
 	}
+}
+
+// showsWhoHadAnAddress gives smith's address to jones.
+func (s *scene) showsWhoHadAnAddress() {
+	const address = "search?q=2001:db8:2000::1"
+	var then string
+	until(s.t, "the archive has the first holder", func() error {
+		then = fmt.Sprint(address, "&at=", time.Now().Unix()-6)
+		s.open(then)
+		return s.has(".verdict[data-state=ok]", "held by")
+	})
+	_, line, _ := strings.Cut(strings.NewReplacer("smith", "jones", "01:00,", "02:00,").Replace(keaFile), "\n")
+	file, err := os.OpenFile(s.leaseFile, os.O_APPEND|os.O_WRONLY, 0)
+	errtest.Must(s.t, err)
+	_, err = fmt.Fprintf(file, line, time.Now().Unix()+7200)
+	errtest.Must(s.t, errors.Join(err, file.Close()))
+	s.open("")
+	s.search("2001:db8:2000::1", "jones", "Who has had", "smith", "reassigned")
+	s.inspect("holders")
+	for page, want := range map[string]string{then: "smith", address + "&at=1700000000": "not recorded", address + "&at=2026-11-25T14:03:07": "The time cannot be read"} {
+		s.open(page)
+		errtest.Must(s.t, errors.Join(s.has("main", want), s.is(`!document.body.innerText.includes("jones")`)))
+	}
+	s.tour("history", map[string]string{"held": then})
 }
 
 func (s *scene) showsTroubleWithoutReload() {

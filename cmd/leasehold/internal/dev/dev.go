@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"time"
@@ -50,7 +51,8 @@ func Command() *cobra.Command {
 			"Last it prints the address of the page (see `leasehold ui`), for one browser.\n\n" +
 			"With --sample the cluster serves a small network. The agents kea-a and kea-b feed made-up clients that renew, come and go.\n" +
 			"Five relays, such as bng-7, ask for their leases and subscribe, from 127.0.0.1 to 127.0.0.5. Where loopback has only the first\n" +
-			"of these addresses, as on macOS, only bng-7 asks. The clients also have IPv4 addresses, from kea-a-ipv4 and kea-b-ipv4.\n\n" +
+			"of these addresses, as on macOS, only bng-7 asks. The clients also have IPv4 addresses, from kea-a-ipv4 and kea-b-ipv4.\n" +
+			"An archive records them in history.db in the cluster's folder, for the page and for `leasehold history --file`.\n\n" +
 			"Without --data-dir everything is in a temporary folder, which is removed at the end.\n\n" +
 			"Any program on this machine may ask everything and subscribe, over TCP and UDP. If the ports are free, the first three\n" +
 			"nodes have the addresses that commands ask by default. --set changes the configuration of all nodes.",
@@ -140,6 +142,7 @@ func (f *devFlags) serve(ctx context.Context, cluster *localcluster.Cluster, out
 	defer running.Wait()
 	defer fail(nil)
 	var network *sample.Network
+	var history string
 	if f.sample {
 		network, lease = sample.New(cluster, out), sample.Lease
 		running.Go(func() { fail(network.Run(ctx)) })
@@ -148,12 +151,14 @@ func (f *devFlags) serve(ctx context.Context, cluster *localcluster.Cluster, out
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
+		history = filepath.Join(f.dir, "history.db")
+		running.Go(func() { fail(runArchive(ctx, cluster.GRPC(), history)) })
 	}
 	listener, err := ui.ListenLoopback("127.0.0.1:0")
 	if err != nil {
 		return fmt.Errorf("listen for the page: %w", err)
 	}
-	page := ui.New(ui.Config{Nodes: cluster.GRPC(), Listener: listener, Out: out, Log: slog.New(slog.DiscardHandler)})
+	page := ui.New(ui.Config{Nodes: cluster.GRPC(), Listener: listener, History: history, Out: out, Log: slog.New(slog.DiscardHandler)})
 	running.Go(func() { fail(page.Run(ctx)) })
 	if err := cluster.WriteFile(); err != nil {
 		return err

@@ -25,6 +25,7 @@ import (
 type flags struct {
 	call                                         cli.AdminCall
 	listen, socket, certificate, key, token, who string
+	history                                      string
 	hosts                                        []string
 	noOpen                                       bool
 }
@@ -53,6 +54,7 @@ func Command() *cobra.Command {
 	fl.StringVar(&f.key, "tls-key", "", "its key, PEM")
 	fl.StringVar(&f.token, "token-file", "", "file with the password of the page; people sign in with any name")
 	fl.StringSliceVar(&f.hosts, "host", nil, "names by which browsers reach the page, besides those of loopback and of --tls-cert")
+	fl.StringVar(&f.history, "history", "", "the file of leasehold archive: searches also show earlier leases, and take a time")
 	c.MarkFlagsRequiredTogether("tls-cert", "tls-key", "token-file")
 	c.MarkFlagsMutuallyExclusive("socket", "listen")
 	c.MarkFlagsMutuallyExclusive("socket", "token-file")
@@ -64,7 +66,7 @@ const minToken = 20
 
 func (f *flags) run(cmd *cobra.Command) (err error) {
 	cfg := Config{Nodes: f.call.Cluster, Credentials: func() (*mtls.Credentials, error) { return f.call.Flag.Credentials(nil) }, Hosts: f.hosts,
-		Out: cmd.OutOrStdout(), Log: slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil))}
+		History: f.history, Out: cmd.OutOrStdout(), Log: slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil))}
 	team := f.socket != "" || f.token != ""
 	if err := checkRole(cfg, team); err != nil {
 		return err
@@ -80,6 +82,9 @@ func (f *flags) run(cmd *cobra.Command) (err error) {
 	}
 	if err != nil {
 		return err
+	}
+	if _, err := os.Stat(f.history); f.history != "" && err != nil { // the archive may start later
+		cfg.Log.Warn("cannot read the archive now", "error", err)
 	}
 	s := New(cfg)
 	fmt.Fprintln(cmd.OutOrStdout(), s.URL())

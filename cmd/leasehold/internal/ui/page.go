@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/history"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/search"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
@@ -42,6 +43,7 @@ type page struct {
 	Split    []*table  `json:"more_tables,omitempty"` // a wide one and a narrow one, side by side
 
 	Clients []search.Client `json:"clients,omitempty"` // as `leasehold find --json` prints them
+	History *history.Object `json:"history,omitempty"` // as `leasehold history --at TIME --json` prints it
 
 	Actions []cell `json:"-"`
 	Ticket  string `json:"-"` // text to copy
@@ -167,6 +169,8 @@ func unanswered(err error) *page {
 type frame struct {
 	Cluster, Query, Clock, Footer, JSON string
 	Self                                string // the address at which the page is fetched again
+	At                                  string // the time beside the search
+	Archive                             bool   // whether the search takes one
 	Tabs                                []tab
 }
 
@@ -179,7 +183,7 @@ func (s *Server) frame(r *request, p *page) {
 	o := r.view.overview
 	p.Time = r.view.at.UTC().Truncate(time.Second)
 	p.Frame = frame{Cluster: cli.Text(o.GetClusterName()), Query: r.query.Get("q"), Clock: p.Time.Format("15:04:05 MST"), JSON: r.href("format", "json"),
-		Self: r.href("page", r.query.Get("page"))}
+		Self: r.href("page", r.query.Get("page")), At: r.at(), Archive: s.cfg.History != ""}
 	for _, t := range [][]string{{"Overview", ""}, {"Relays", "relays", diagnose.Relay}, {"Links", "links", diagnose.Pool}, {"Sources", "sources", diagnose.Source},
 		{"Nodes", "nodes", diagnose.Node, diagnose.Cluster}} {
 		shown := tab{Title: t[0], Href: "./" + t[1], Current: r.path == t[1] || r.path+"s" == t[1]}

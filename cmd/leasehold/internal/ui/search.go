@@ -48,10 +48,14 @@ func (s *Server) search(r *request) *page {
 		p = &page{Verdict: newVerdict(unknown, "This page may not show customers", "To search, leasehold ui needs a certificate with the role support."), status: http.StatusForbidden}
 	case err != nil:
 		p = unanswered(err)
+	case r.at() != "":
+		p = s.searchAt(r, words)
 	default:
 		p = results(r, answer)
+		s.addHistory(r, p, words)
 	}
-	noClient := err == nil && len(answer.GetClients()) == 0 && answer.GetCutShort() == "" || p.status == http.StatusForbidden
+	archived := r.at() != "" || slices.ContainsFunc(p.Tables, func(t *table) bool { return len(t.Rows) > 0 })
+	noClient := err == nil && len(answer.GetClients()) == 0 && !archived && answer.GetCutShort() == "" || p.status == http.StatusForbidden
 	switch {
 	case noClient && len(like) == 1:
 		r.turnToRelay(like[0].GetName())

@@ -21,6 +21,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/internal/safejson"
+	"github.com/leasehold/leasehold/internal/typed"
 )
 
 //go:embed assets
@@ -31,6 +32,7 @@ type Config struct {
 	Nodes       []string                          // gRPC addresses; the other members are learned from them
 	Credentials func() (*mtls.Credentials, error) // called for each call, so that a renewed certificate counts; nil: clear text
 	Listener    net.Listener                      // closed by Run
+	History     string                            // the file of an archive; empty: none
 
 	UserHeader  string            // a reverse proxy signs people in, and names them in this header
 	Token       string            // people sign in with this password
@@ -106,10 +108,13 @@ type request struct {
 
 func (r *request) format() string { return r.query.Get("format") }
 
+// at is the time that is typed beside the search; empty: now.
+func (r *request) at() string { return typed.Trim(r.query.Get("at")) }
+
 // href returns the address of this page with some of its parameters changed; an empty value removes one.
 func (r *request) href(pairs ...string) string {
 	query := url.Values{}
-	for _, key := range []string{"q", "name", "duid", "link", "filter", "id"} {
+	for _, key := range []string{"q", "at", "name", "duid", "link", "filter", "id"} {
 		if v := r.query.Get(key); v != "" {
 			query.Set(key, v)
 		}

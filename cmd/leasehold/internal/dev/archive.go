@@ -1,0 +1,22 @@
+package dev
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/archive"
+)
+
+// runArchive records the sample's leases in a file, until ctx ends. Without its parent the command looks for no certificate of the user's.
+func runArchive(ctx context.Context, nodes []string, file string) error {
+	c := archive.Command()
+	c.SetArgs([]string{"--file", file, "--keep", "7d", "--name", "sample", "--cluster", strings.Join(nodes, ",")})
+	c.SetOut(io.Discard)
+	c.SetErr(io.Discard)
+	if err := c.ExecuteContext(ctx); err != nil {
+		return fmt.Errorf("the sample's archive: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,89 @@
+package history
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/archive"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+)
+
+// The exit statuses for the verdicts other than held.
+const (
+	exitNobody      = 3
+	exitNotRecorded = 5
+)
+
+// Command returns the command `leasehold history`.
+func Command() *cobra.Command {
+	var path, at, from, until, pairs string
+	var p printer
+	c := &cobra.Command{
+		Use:   "history ADDRESS|MAC|DUID|LINE [--at TIME]",
+		Short: "Show who had an address at an earlier time",
+		Long: "Show who had an address, also one inside a prefix, or what a client or a line has had. LINE is a whole interface-id, circuit-id,\n" +
+			"remote-id or subscriber-id. This reads the file of `leasehold archive`, and needs no cluster.\n\n" +
+			"A time needs a zone: RFC 3339, the Date of a mail, the form of Apache's log, or seconds since 1970.\n" +
+			"Exit status: 0 held, 3 nobody, 5 not recorded. For a span it is 0 if a lease is listed; with --pairs, if every line was answered.",
+		Example: "  leasehold history 198.51.100.23 --at '25/Nov/2026:14:03:07 +0100'\n  leasehold history 02:00:5e:00:53:01\n  leasehold history --pairs report.csv --csv",
+		Args:    cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if (len(args) == 1) == (pairs != "") {
+				return cli.WithUsage(cmd, errors.New("give either what to look for, or --pairs"))
+			}
+			var first, last time.Time
+			read := func(flag, text string, into *time.Time) {
+				if cmd.Flags().Changed(flag) && err == nil {
+					*into, err = ParseTime(text)
+				}
+			}
+			read("at", at, &first)
+			read("at", at, &last)
+			read("from", from, &first)
+			if read("until", until, &last); err != nil {
+				return err
+			} else if !last.IsZero() && last.Before(first) {
+				return errors.New("--until is before --from")
+			}
+			file, err := archive.Open(path)
+			if err != nil {
+				return err
+			}
+			p.begin(cmd.OutOrStdout())
+			defer func() { err = cmp.Or(p.flush(), err, file.Close()) }()
+			if pairs != "" {
+				return answerPairs(cmd, file, pairs, &p)
+			}
+			return answerOne(cmd.Context(), file, args[0], first, last, &p)
+		},
+	}
+	c.Flags().StringVar(&path, "file", archive.DefaultFile, "the file of the archive")
+	c.Flags().StringVar(&at, "at", "", "the time")
+	c.Flags().StringVar(&from, "from", "", "the beginning of a span (default: that of the file)")
+	c.Flags().StringVar(&until, "until", "", "the end of a span (default: that of the file)")
+	c.Flags().StringVar(&pairs, "pairs", "", "a file with an address and a time on each line; - is standard input")
+	c.Flags().BoolVar(&p.json, "json", false, "print JSON, one object for each question")
+	c.Flags().BoolVar(&p.csv, "csv", false, "print CSV, one row for each holder")
+	c.MarkFlagsMutuallyExclusive("at", "from", "pairs")
+	c.MarkFlagsMutuallyExclusive("at", "until", "pairs")
+	c.MarkFlagsMutuallyExclusive("json", "csv")
+	return c
+}
+
+func answerOne(ctx context.Context, file *archive.File, text string, from, until time.Time, p *printer) error {
+	o, err := Ask(ctx, file, text, from, until)
+	if err != nil {
+		return err
+	}
+	switch err := p.print(&o); {
+	case err != nil || len(o.Holders) > 0:
+		return err
+	case o.Verdict == archive.Nobody:
+		return cli.ExitStatus{Code: exitNobody}
+	}
+	return cli.ExitStatus{Code: exitNotRecorded}
+}

@@ -1,0 +1,116 @@
+package ui
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/archive"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/history"
+)
+
+// askArchive asks about one time, or with the zero time about all. Call it only after a node has answered the same search: the node checks
+// the role, and writes the audit log.
+func (s *Server) askArchive(ctx context.Context, words string, at time.Time) (out history.Object, err error) {
+	file, err := archive.Open(s.cfg.History) // each time: the archive may start after the page, or begin a new file
+	if err != nil {
+		return out, err
+	}
+	defer func() { err = cmp.Or(err, file.Close()) }()
+	return history.Ask(ctx, file, words, at, at)
+}
+
+// searchAt answers: who had this address then? It shows nothing of the present holder, who could be taken for the answer.
+func (s *Server) searchAt(r *request, words string) *page {
+	if s.cfg.History == "" {
+		return &page{Verdict: newVerdict(unknown, "This page has no archive", "To search at a time, start leasehold ui with --history."), status: http.StatusNotFound}
+	}
+	at, err := history.ParseTime(r.at())
+	if err != nil {
+		return &page{Verdict: newVerdict(unknown, "The time cannot be read",
+			"It needs seconds, and Z for UTC or an offset, as in 2026-11-25T14:03:07+01:00. The Date of a mail and the form of Apache's log will do, too."), status: http.StatusBadRequest}
+	}
+	found, err := s.askArchive(r.ctx, words, at)
+	if errors.Is(err, history.ErrNoAddress) {
+		return &page{Verdict: newVerdict(unknown, "The address cannot be read", err.Error()), status: http.StatusBadRequest}
+	} else if err != nil {
+		return &page{Verdict: newVerdict(unknown, "The archive cannot be read", err.Error()), status: http.StatusServiceUnavailable}
+	}
+	is, summary, remarks := good, found.Summary(), found.Remarks()
+	switch {
+	case found.Verdict == archive.NotRecorded:
+		is = unknown
+	case found.Uncertain:
+		is = warning
+	case found.Verdict == archive.Nobody:
+		is = note
+	}
+	if found.OfClient && len(found.Holders)+len(found.Near) == 0 { // it may be a host name, or a mistyped address
+		is, summary = unknown, "nothing was found"
+		remarks = slices.Insert(remarks, 0, "This is no address, so it was read as a whole MAC address, DUID or id of a line.")
+	}
+	p := &page{Verdict: newVerdict(is, found.Asked+": "+summary, "At "+archive.FormatTime(found.At)+". "+sentences(remarks...)), History: &found,
+		Actions: []cell{link("Now and all times", r.href("at", ""))}}
+	p.Tables = slices.DeleteFunc([]*table{holdersTable("At that time", found.Holders), holdersTable("Just before or after", found.Near)},
+		func(t *table) bool { return len(t.Rows) == 0 })
+	return p
+}
+
+// addHistory adds all that the archive has about the words, and about the client if the page shows one.
+func (s *Server) addHistory(r *request, p *page, words string) {
+	if s.cfg.History == "" || r.format() == "csv" {
+		return
+	}
+	questions := []string{words}
+	if len(p.Clients) > 0 && oneCustomer(p.Clients) {
+		questions = append(questions, p.Clients[0].ID())
+	}
+	var shown []archive.Holder
+	for _, question := range questions {
+		found, err := s.askArchive(r.ctx, question, time.Time{})
+		if errors.Is(err, history.ErrNoAddress) {
+			continue
+		} else if err != nil {
+			p.Tables = append(p.Tables, &table{Title: "History", Empty: text("The archive cannot be read: " + err.Error()).Text})
+			return
+		}
+		news := slices.ContainsFunc(found.Holders, func(h archive.Holder) bool {
+			return !slices.ContainsFunc(shown, func(x archive.Holder) bool { return x.From == h.From && x.Lease == h.Lease })
+		})
+		if !news && found.OfClient {
+			continue
+		}
+		t := holdersTable(map[bool]string{true: "Who has had ", false: "All leases of "}[!found.OfClient]+found.Asked, found.Holders)
+		t.Below = sentences(t.Below, text(sentences(found.Remarks()...)).Text)
+		p.Tables, shown = append(p.Tables, t), found.Holders[len(found.Holders)-len(t.Rows):]
+	}
+	if len(p.Clients) == 0 && len(shown) > 0 {
+		p.Verdict.Headline = "Only the archive has a match"
+	}
+}
+
+// holdersTable lists the newest holders first.
+func holdersTable(title string, holders []archive.Holder) *table {
+	t := &table{Title: text(title).Text, Remark: dim("from the archive"), Empty: "No lease is recorded.",
+		Head: []string{"Address or prefix", "Client", "From", "Until", "Line", "Relay and source"}}
+	parts := func(all ...string) cell {
+		return stacked(slices.DeleteFunc(all, func(s string) bool { return s == "" })...)
+	}
+	when := func(seconds int64) string { return time.Unix(seconds, 0).UTC().Format(time.DateTime) }
+	for _, h := range slices.Backward(holders[max(len(holders)-pageRows, 0):]) {
+		id, until := cmp.Or(h.DUID, h.MAC, h.ClientID), parts(when(h.Until), h.Reason)
+		if h.Open {
+			until = parts(when(h.Until), "not ended by then")
+		}
+		until.Class = "dim"
+		t.add(searchFor(h.Address+h.Prefix), parts(id, h.HostName).to(searchFor(id).Href), dim(when(h.From)), until,
+			parts(h.Port, h.RemoteID, h.SubscriberID), parts(cmp.Or(h.Relay, h.RelayID), h.Uplink, h.Source))
+	}
+	if len(holders) > pageRows {
+		t.Below = "These are the newest " + number(pageRows) + " leases: leasehold history lists more."
+	}
+	return t
+}
