@@ -25,6 +25,7 @@ contents:
   - { src: deploy/systemd/leasehold-backup.service, dst: /usr/lib/systemd/system/leasehold-backup.service, file_info: *file }
   - { src: deploy/systemd/leasehold-backup.timer, dst: /usr/lib/systemd/system/leasehold-backup.timer, file_info: *file }
   - { src: deploy/systemd/leasehold-ui.service, dst: /usr/lib/systemd/system/leasehold-ui.service, file_info: *file }
+  - { src: deploy/systemd/leasehold-archive.service, dst: /usr/lib/systemd/system/leasehold-archive.service, file_info: *file }
   - { src: deploy/systemd/leasehold-routes.service, dst: /usr/lib/systemd/system/leasehold-routes.service, file_info: *file }
   - { src: deploy/package/feed-group.conf, dst: /usr/lib/systemd/system/leasehold-feed.service.d/group.conf, file_info: *file }
   - { src: deploy/package/feed-kea.conf, dst: /usr/lib/systemd/system/leasehold-feed.service.d/kea.conf, file_info: *file, packager: rpm }

@@ -112,7 +112,7 @@ func (p *packaged) onBareMachine() {
 	p.require(m, "leasehold query 2001:db8::1", "2001:db8::1")
 	p.tooLate()
 	p.require(m, `readlink /proc/$(systemctl show --property MainPID --value leasehold)/exe`, `^/usr/bin/leasehold\n$`)
-	for _, unit := range []string{"leasehold", "leasehold-feed", "leasehold-ui", "leasehold-routes"} {
+	for _, unit := range []string{"leasehold", "leasehold-feed", "leasehold-ui", "leasehold-archive", "leasehold-routes"} {
 		out := p.run(m, "systemd-analyze security --no-pager "+unit+" | tail -n 1")
 		score := regexp.MustCompile(`: ([0-9.]+) `).FindStringSubmatch(out)
 		if score == nil {
@@ -130,6 +130,7 @@ systemctl restart leasehold`)
 	p.require(m, "stat -L -c '%F %a' /var/log/leasehold/audit.log", "^regular (empty )?file 600\n$")
 	p.require(m, ourFiles, `(?m)^drwxr-x--- root:leasehold /etc/leasehold\n-rw-r----- root:leasehold /etc/leasehold/gossip.keys\n-rw-r----- root:leasehold /etc/leasehold/leasehold.yaml$`)
 	p.agent()
+	p.archive()
 	p.require(m, "dpkg --status leasehold", `Maintainer: .+ <.+@.+>\n(.*\n)*Depends: .*procps`)
 	p.require(m, "dpkg --listfiles leasehold", `doc/leasehold/changelog.gz\n(.*\n)*/usr/share/man/man1/leasehold.1.gz\n`)
 	p.run(m, "dpkg --remove leasehold")
@@ -179,6 +180,20 @@ for i in {1..300}; do leasehold ready --http 127.0.0.1:5474 2>/dev/null && break
 leasehold ready --http 127.0.0.1:5474`)
 	p.require(p.fresh, "leasehold links", "kea-a/subnet 1")
 	p.run(p.fresh, "rm /etc/leasehold/feed.yaml; systemctl stop kea-dhcp6-server")
+}
+
+// archive starts the archive, which is off until then. Its group reads the file but not its key, and an upgrade restarts it.
+func (p *packaged) archive() {
+	const reader = "setpriv --reuid leasehold-ui --regid leasehold-ui --groups leasehold-archive "
+	m := p.fresh
+	p.require(m, "systemctl is-enabled leasehold-archive || :", "^disabled")
+	p.run(m, `mkdir /etc/leasehold-archive; touch /etc/leasehold-archive/key; echo KEEP=180d >/etc/default/leasehold-archive
+systemctl enable --now leasehold-archive
+for i in {1..300}; do `+reader+`leasehold history 2001:db8::1 && exit; sleep 0.1; done; exit 1`)
+	p.run(m, "! "+reader+"cat /etc/leasehold-archive/key")
+	p.install(m, "new")
+	p.require(m, "journalctl --sync; journalctl --unit leasehold-archive", `(?s)Stopped .*Started `)
+	p.run(m, "systemctl stop leasehold-archive; rm -r /{etc,etc/default,var/lib}/leasehold-archive")
 }
 
 // overHand installs the package over a node of the last release that was set up by hand. It goes on with its data, and answers relays by
