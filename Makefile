@@ -119,9 +119,9 @@ FAULT_PARTS := faults-kea-files faults-kea-pair faults-path-60s faults-path-15s 
 faults: DEBIAN += buildah
 faults: export LEASEHOLD_WHOLE = 1
 faults: packages ## make test at its whole size; then what lasts too long for it: interrupted paths, two Keas cut apart, a million leases, what takes long to compile, an hour of faults with real servers
-	$(call parts,$(TEST_PARTS) $(FAULT_PARTS),faults-long faults-elections faults-history)
+	$(call parts,$(TEST_PARTS) $(FAULT_PARTS),faults-long faults-elections faults-archive faults-history)
 
-.PHONY: faults-kea-files faults-kea-pair faults-long faults-elections faults-history
+.PHONY: faults-kea-files faults-kea-pair faults-long faults-elections faults-archive faults-history
 faults-path-%: test-tools
 	LEASEHOLD_OUTAGE=$* CGO_ENABLED=0 $(PART) -timeout 10m -run '^TestInterruptedPath$$' ./protocol/bulk
 	$(PASSED)
@@ -141,6 +141,10 @@ faults-long: test-tools
 
 faults-elections: test-tools
 	LEASEHOLD_LONG=1 CGO_ENABLED=0 $(PART) -timeout 40m -run '^(TestUDPWhileTheLeaderIsKilled|TestLeaderLinkDown|TestLeaderOfMixedClusterIsReplaced|TestNoElectionUnderLoad|TestNoElectionByARejectedFollower|TestNoElectionByARejectedPort|TestNoElectionWithDelay|TestKeepalivedMovesOnlyWhenItMust)$$' ./cmd/leasehold/systemtest
+	$(PASSED)
+
+faults-archive: test-tools
+	LEASEHOLD_LONG=1 CGO_ENABLED=0 $(PART) -timeout 10m -run '^TestWhoHadItWithRealServers$$' ./cmd/leasehold/systemtest
 	$(PASSED)
 
 faults-history: test-tools

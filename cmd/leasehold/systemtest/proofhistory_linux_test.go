@@ -45,9 +45,10 @@ func TestRandomHistoryWithRealServers(t *testing.T) {
 	t.Parallel()
 	h := &proofHistory{proofLab: newProofLab(t), random: randtest.New(t), faults: map[string]int{}, lost: map[*proofSite]time.Time{},
 		disturbed: map[*proofSite]bool{}, subscribed: map[netip.Addr]uint32{}}
-	for _, kind := range []string{"kea", "keapair", "dhcpd", "dnsmasq", "kea6"} {
+	for _, kind := range []string{"kea", "keapair", "dhcpd", "dnsmasq"} {
 		h.site(kind, 2*historyClients, historyLifetime)
 	}
+	h.site("kea6", 256, historyLifetime)
 	h.heal()
 
 	var clients, watchers sync.WaitGroup

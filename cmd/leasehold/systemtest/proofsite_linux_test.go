@@ -2,6 +2,7 @@ package systemtest
 
 import (
 	"fmt"
+	"math/bits"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -34,6 +35,7 @@ type proofSite struct {
 	servers  []*proofServer
 	relay    dhcpRelay
 	lifetime time.Duration
+	prefixes int          // how many a DHCPv6 server delegates
 	pool     []netip.Addr // empty for DHCPv6
 	free     netip.Addr   // in the pool of a second subnet, which has no clients; invalid for DHCPv6
 }
@@ -70,7 +72,7 @@ func (l *proofLab) site(kind string, addresses int, lifetime time.Duration) *pro
 	}
 	l.sites = append(l.sites, s)
 	if kind == "kea6" {
-		s.relay = newRelay6(l.t, l.relay)
+		s.relay, s.prefixes = newRelay6(l.t, l.relay), addresses
 	} else {
 		second := byte(64 + len(l.sites))
 		giaddr := netip.AddrFrom4([4]byte{100, second, 0, 1})
@@ -135,8 +137,8 @@ func (v *proofServer) configureKea(t testing.TB, s *proofSite) {
 	kea, family := leasetest.FindKea(t), 6
 	own := fmt.Sprintf(`"interfaces-config": {"interfaces": ["eth0/%v"], "service-sockets-max-retries": 1000, "service-sockets-retry-wait-time": 100},
 		"server-id": {"type": "LL", "persist": false}, "preferred-lifetime": %.0f,
-		"subnet6": [{"id": 1, "subnet": "%v/64", "pd-pools": [{"prefix": "2001:db8:4000::", "prefix-len": 48, "delegated-len": 56}]}]`,
-		v.host.Addr, s.lifetime.Seconds(), relay6Link)
+		"subnet6": [{"id": 1, "subnet": "%v/64", "pd-pools": [{"prefix": "2001:db8:4000::", "prefix-len": %d, "delegated-len": 56}]}]`,
+		v.host.Addr, s.lifetime.Seconds(), relay6Link, 56-bits.Len(uint(s.prefixes-1)))
 	if s.free.IsValid() {
 		used, free := s.subnets()
 		family, own = 4, fmt.Sprintf(`"interfaces-config": {"interfaces": ["eth0/%v"], "dhcp-socket-type": "udp",

@@ -1,0 +1,152 @@
+package systemtest
+
+import (
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
+)
+
+const whoHadPairs = 10_000
+
+type whoHadPair struct {
+	site    int
+	address netip.Addr
+	at      time.Time
+}
+
+// whoHadAnswer is a line of `leasehold history --json`.
+type whoHadAnswer struct {
+	Verdict       string
+	Holders, Near []namedClient
+	Uncertain     bool
+	Gaps          []struct {
+		From, Until int64
+		Reason      string
+	}
+}
+
+type namedClient struct{ DUID, MAC string }
+
+func (c namedClient) is(h *holding) bool {
+	if h.address.Is4() {
+		return c.MAC == proofMAC(h.client).String()
+	}
+	return strings.ReplaceAll(c.DUID, ":", "") == hex.EncodeToString(proofDUID(h.client).ToBytes())
+}
+
+// askPairs draws pairs of address and time, and returns the line of the answer for each.
+func (w *whoHad) askPairs(t *testing.T, begin, end time.Time) (pairs []whoHadPair, lines []string) {
+	var text []byte
+	for site, record := range w.records {
+		addresses, changes := slices.SortedFunc(maps.Keys(record), netip.Addr.Compare), 0
+		for _, all := range record {
+			changes += len(slices.CompactFunc(slices.Clone(all), func(a, b *holding) bool { return a.client == b.client })) - 1
+		}
+		if t.Logf("%s: %d addresses changed hands %d times", w.sites[site].name, len(addresses), changes); changes == 0 {
+			t.FailNow()
+		}
+		for range whoHadPairs / len(w.records) {
+			p := whoHadPair{site, addresses[w.random.IntN(len(addresses))], begin.Add(time.Duration(w.random.Int64N(int64(end.Sub(begin)))))}
+			asked := p.address.As16()
+			if p.address.Is6() { // a host inside the prefix
+				asked[7], asked[15] = byte(w.random.Uint32()), 1
+			}
+			pairs, text = append(pairs, p), fmt.Appendf(text, "%v %s\n", netip.AddrFrom16(asked).Unmap(), p.at.Format(time.RFC3339Nano))
+		}
+	}
+	file := filepath.Join(t.TempDir(), "pairs")
+	errtest.Must(t, os.WriteFile(file, text, 0o600))
+	status, stdout, stderr := clitest.Run(t, "history", "--file", w.file, "--pairs", file, "--json")
+	if lines = slices.Collect(strings.Lines(stdout)); len(lines) != len(pairs) {
+		t.Fatalf("%d answers for %d pairs, status %d: %s", len(lines), len(pairs), status, stderr)
+	}
+	return pairs, lines
+}
+
+// compare judges the answers for random pairs, and logs how many there are of each class.
+func (w *whoHad) compare(t *testing.T, begin, end time.Time, faults bool) {
+	pairs, lines := w.askPairs(t, begin, end)
+	classes, ofSite, gaps := map[string]int{}, map[[2]string]int{}, map[string]int{}
+	var farthest time.Duration
+	for i, p := range pairs {
+		var a whoHadAnswer
+		errtest.Must(t, json.Unmarshal([]byte(lines[i]), &a))
+		record, site := w.records[p.site], w.sites[p.site].name
+		class, ok := a.judge(record, p)
+		if a.Verdict == "not-recorded" && p.at.Sub(begin) < 3*whoHadExact {
+			class += ", in the first seconds"
+		} else if a.Verdict == "not-recorded" {
+			ok = ok && faults
+			for _, g := range a.Gaps {
+				gaps[fmt.Sprintf("%s for %d s: %s", time.Unix(g.From, 0).Format(time.TimeOnly), g.Until-g.From, g.Reason)]++
+			}
+		}
+		if _, edge := record.at(p.address, p.at); strings.HasPrefix(class, uncertainDisagrees) {
+			farthest = max(farthest, edge)
+		}
+		classes[class]++
+		key := [2]string{site, class}
+		if ofSite[key]++; !ok && ofSite[key] <= 2 {
+			t.Errorf("%s: %v at %s: %s\n%sthe clients recorded %v", site, p.address, p.at.Format(eventTime), class, lines[i], record[p.address])
+		}
+	}
+	for _, counts := range []map[string]int{gaps, classes} {
+		for _, what := range slices.Sorted(maps.Keys(counts)) {
+			t.Logf("%5d %s", counts[what], what)
+		}
+	}
+	t.Logf("uncertain answers disagree at most %v from a begin or an end", farthest.Round(time.Millisecond))
+	for _, s := range w.sites {
+		if ofSite[[2]string{s.name, "held"}] == 0 || ofSite[[2]string{s.name, "nobody"}] == 0 {
+			t.Errorf("%s has no certain holder, or no certain nobody", s.name)
+		}
+	}
+}
+
+const uncertainDisagrees = "uncertain, disagrees"
+
+// judge returns the class of an answer, and whether that is allowed.
+func (a *whoHadAnswer) judge(record clientRecord, p whoHadPair) (class string, ok bool) {
+	truth, edge := record.at(p.address, p.at)
+	isTrue := func(c namedClient) bool { return truth != nil && c.is(truth) }
+	// An answer names the rows within the exactness, whose own times may be off by as much again.
+	isStranger := func(c namedClient) bool {
+		return !slices.ContainsFunc(record[p.address], func(h *holding) bool {
+			return c.is(h) && max(h.from.Sub(p.at), p.at.Sub(h.until)) <= 2*whoHadExact
+		})
+	}
+	named := slices.Concat(a.Holders, a.Near)
+	agrees := a.Verdict == "held" && slices.ContainsFunc(a.Holders, isTrue) || a.Verdict == "nobody" && truth == nil && len(a.Holders) == 0
+	switch {
+	case a.Verdict == "not-recorded" && len(named) == 0 && len(a.Gaps) > 0:
+		return "not recorded", true
+	case a.Verdict != "held" && a.Verdict != "nobody":
+		return "WRONG form", false
+	case slices.ContainsFunc(named, isStranger):
+		return "WRONG: names a stranger", false
+	case !a.Uncertain && agrees && !slices.ContainsFunc(a.Holders, func(c namedClient) bool { return !isTrue(c) }) && len(a.Near) == 0:
+		return a.Verdict, true
+	case !a.Uncertain || !agrees && edge > whoHadExact:
+		return "WRONG " + a.Verdict, false
+	case truth != nil && !slices.ContainsFunc(named, isTrue):
+		return "WRONG: uncertain, without the true holder", false
+	case edge > 2*whoHadExact:
+		return "WRONG: uncertain, far from a begin or an end", false
+	case agrees:
+		return "uncertain, agrees", true
+	case truth == nil && len(a.Holders) > 1:
+		return "uncertain, between two holders", true
+	}
+	return uncertainDisagrees + ": " + a.Verdict, true
+}
