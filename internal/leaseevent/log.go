@@ -49,6 +49,15 @@ func (l *Log) Restart(clock binding.Time, index uint64) {
 	}
 }
 
+// Resume returns where a reader of one of the log's rings goes on after the event at p. That may be a renewal, which Changes lacks. ok is
+// false if events would be missing.
+func (l *Log) Resume(r *Ring, p Position) (at Position, ok bool) {
+	if at, _, ok = r.seek(p); ok && at != p {
+		_, ok = l.All.After(p)
+	}
+	return at, ok
+}
+
 // Ring is a bounded list of events. Any goroutine may read it.
 type Ring struct {
 	limit int // chunks
@@ -87,20 +96,28 @@ func (r *Ring) Newest() Position {
 // After returns the next few events after a position. ok is false unless the ring has exactly this position: it is too old, or of a
 // history that a restore has undone.
 func (r *Ring) After(p Position) (events []Event, ok bool) {
+	if at, events, ok := r.seek(p); ok && at == p {
+		return events, true
+	}
+	return nil, false
+}
+
+// seek returns the ring's last position that is not after p, and the next few events. ok is false if p is too old.
+func (r *Ring) seek(p Position) (at Position, events []Event, ok bool) {
 	r.mu.Lock()
 	i := sort.Search(len(r.chunks), func(i int) bool { return r.chunks[i].after.Compare(p) > 0 }) - 1
-	if ok = p == r.newest; ok || i < 0 {
+	if at, ok = r.newest, r.newest.Compare(p) <= 0; ok || i < 0 {
 		r.mu.Unlock()
-		return nil, ok
+		return at, nil, ok
 	}
-	d, ok := decoder(slices.Clone(r.chunks[i].octets)), r.chunks[i].after == p
+	d, at := decoder(slices.Clone(r.chunks[i].octets)), r.chunks[i].after
 	r.mu.Unlock()
 	for len(d) > 0 {
-		if e := d.event(); ok {
+		if e := d.event(); e.Compare(p) > 0 {
 			events = append(events, e)
 		} else {
-			ok = e.Position == p
+			at = e.Position
 		}
 	}
-	return events, ok
+	return at, events, true
 }

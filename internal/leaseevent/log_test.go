@@ -53,6 +53,18 @@ func TestReaderGoesOnFromAnyPosition(t *testing.T) {
 	}
 }
 
+func TestResumeAfterRenewal(t *testing.T) {
+	l := New(DefaultSize)
+	for i, kind := range []Kind{Begin, Renew, End, Renew} {
+		l.Add(new(sample(uint64(1+i), kind)))
+	}
+	for from, want := range map[uint64]uint64{1: 1, 2: 1, 3: 3, 4: 3, 5: 0} {
+		if at, ok := l.Resume(&l.Changes, sample(from, 0).Position); ok != (want > 0) || ok && at.Index != want {
+			t.Errorf("from entry %d: %v, %v; want entry %d", from, at, ok, want)
+		}
+	}
+}
+
 func TestAddDoesNotAllocate(t *testing.T) {
 	l, e := New(0), sample(1, Begin)
 	if n := testing.AllocsPerRun(10_000, func() { l.Add(&e) }); n > 0 {

@@ -144,7 +144,8 @@ func (f *follower) begin(ctx context.Context) error {
 		if f.at, err = leaseevent.ParsePosition(from); err != nil {
 			return status.Error(codes.InvalidArgument, err.Error())
 		}
-		if _, ok := f.ring.After(f.at); ok {
+		if at, ok := f.Log.Resume(f.ring, f.at); ok {
+			f.at = at
 			return nil
 		} else if f.request.GetResumeOnly() {
 			return status.Error(codes.OutOfRange, "this node does not have the position")
