@@ -53,7 +53,7 @@ func FormatTime(seconds int64) string { return time.Unix(seconds, 0).UTC().Forma
 // Summary is the verdict in a few words.
 func (a Answer) Summary() string {
 	var clients []string
-	for _, h := range a.Holders {
+	for _, h := range slices.Concat(a.Holders, a.Near) {
 		clients = append(clients, cmp.Or(h.DUID, h.MAC, h.ClientID))
 	}
 	slices.Sort(clients)
@@ -65,6 +65,8 @@ func (a Answer) Summary() string {
 		return "not recorded"
 	case a.OfClient:
 		return leases
+	case a.Verdict == Nobody && len(clients) > 0:
+		return "nobody had it, or " + strings.Join(clients, " or ")
 	case a.Verdict == Nobody:
 		return "nobody had it"
 	case len(clients) > 2:

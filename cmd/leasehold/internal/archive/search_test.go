@@ -30,6 +30,10 @@ func TestAddressChangesHands(t *testing.T) {
 	r.want("2001:db8:0:100::/56", answers{6: Nobody, 15: "held ann"})
 	r.want("2001:db8::/48", answers{15: NotRecorded})
 	r.want("192.0.2.200", answers{15: NotRecorded}) // in no pool
+	ended := time.UnixMilli(t0 + 41_000)
+	if a, err := r.open().Address(t.Context(), prefixOf(one), ended, ended); !strings.HasPrefix(a.Summary(), "nobody had it, or ") {
+		t.Errorf("a second after the end: %q, %v; want the last holder in it", a.Summary(), err)
+	}
 	from := time.UnixMilli(t0 + 6000)
 	for text, want := range map[string]string{"ann": "held ann ann", "62:6f:62": "held bob", "an": Nobody} {
 		if got := brief(r.open().Client(t.Context(), text, from, time.Time{})); got != want {
