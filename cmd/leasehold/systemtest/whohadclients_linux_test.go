@@ -28,7 +28,9 @@ func (r clientRecord) play(ctx context.Context, random *rand.Rand, s *proofSite,
 	// A message without an answer may still have had its effect, so it is repeated until the client knows.
 	insist := func(step dhcpStep, client uint32, address netip.Addr) (g dhcpGrant) {
 		for answered := false; !answered && ctx.Err() == nil; {
+			sent := time.Now()
 			g, answered = s.relay.send(s.servers[0].host, step, client, address)
+			g.lifetime -= time.Since(sent) // it counts from the request (RFC 2131 4.4.1)
 		}
 		return g
 	}

@@ -114,6 +114,9 @@ func (w *whoHad) compare(t *testing.T, begin, end time.Time, faults bool) {
 	}
 }
 
+// clockTick is how far time(2), which the servers use, may be behind the clients' clock.
+const clockTick = 10 * time.Millisecond
+
 const uncertainDisagrees = "uncertain, disagrees"
 
 // judge returns the class of an answer, and whether that is allowed.
@@ -124,6 +127,11 @@ func (a *whoHadAnswer) judge(record clientRecord, p whoHadPair) (class string, o
 	isStranger := func(c namedClient) bool {
 		return !slices.ContainsFunc(record[p.address], func(h *holding) bool {
 			return c.is(h) && max(h.from.Sub(p.at), p.at.Sub(h.until)) <= 2*whoHadExact
+		})
+	}
+	inThatSecond := func(c namedClient) bool {
+		return slices.ContainsFunc(record[p.address], func(h *holding) bool {
+			return c.is(h) && h.from.Unix() <= p.at.Unix() && p.at.Unix() <= h.until.Unix()
 		})
 	}
 	named := slices.Concat(a.Holders, a.Near)
@@ -139,12 +147,16 @@ func (a *whoHadAnswer) judge(record clientRecord, p whoHadPair) (class string, o
 		return a.Verdict, true
 	case !a.Uncertain || !agrees && edge > whoHadExact:
 		return "WRONG " + a.Verdict, false
+	case truth != nil && a.Verdict == "nobody" && edge > clockTick:
+		return "WRONG: nobody, for a lease in use", false
 	case truth != nil && !slices.ContainsFunc(named, isTrue):
 		return "WRONG: uncertain, without the true holder", false
 	case edge > 2*whoHadExact:
 		return "WRONG: uncertain, far from a begin or an end", false
 	case agrees:
 		return "uncertain, agrees", true
+	case truth == nil && slices.ContainsFunc(a.Holders, inThatSecond):
+		return "uncertain, held in another part of that second", true
 	case truth == nil && len(a.Holders) > 1:
 		return "uncertain, between two holders", true
 	}

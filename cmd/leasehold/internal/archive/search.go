@@ -274,7 +274,8 @@ func (s *search) judge(sources map[string]bool) {
 	for _, r := range s.found {
 		sources[r.lease.GetSource()] = true
 		holders = append(holders, Holder{events.LeaseOf(r.lease), r.from / 1000, max(min(r.until, s.written), r.from) / 1000, r.until == never, r.reason})
-		inside = inside || r.from <= s.until && s.from < r.until
+		// Reports and servers have whole seconds, so a lease counts in all of its first and its last second.
+		inside = inside || r.from/1000 <= s.until/1000 && s.from/1000 <= r.until/1000
 		address := r.lease.GetAddress()
 		began := !goesOn[address] && r.from > s.until-exactMS
 		goesOn[address] = r.reason == newLine || r.reason == newSource

@@ -42,6 +42,23 @@ func TestAddressChangesHands(t *testing.T) {
 	}
 }
 
+// The server writes 10 for a lease that it grants at 10.9, and the client uses it until 110.9.
+func TestFirstAndLastSecondAreHeld(t *testing.T) {
+	for _, skew := range []int64{-20, 0, 20} {
+		r := newRecorder(t)
+		r.runTo(10)
+		e := r.event(begins, one, "ann")
+		e.LastTransactionMs, e.ExpiresMs = e.GetLastTransactionMs()+skew, e.GetExpiresMs()+skew
+		r.runTo(11)
+		r.send(e)
+		r.runTo(112)
+		e.Kind = ends
+		r.send(e)
+		r.runTo(120)
+		r.want(one, answers{9: "nobody ?", 10: "held ann ?", 110: "held ann ?", 111: "nobody ?"})
+	}
+}
+
 func TestNoAnswerWithoutProof(t *testing.T) {
 	for silent, holder := range map[string]string{"kea": NotRecorded, "other": "held ann"} {
 		r := newRecorder(t)

@@ -16,6 +16,10 @@ import (
 // quiet one.
 const checkpointEvery = 2 * time.Second
 
+// halfSecond is added to a time from a server, in milliseconds. Servers round down to whole seconds, and the middle of that second stays in
+// it if the clocks differ a little.
+const halfSecond = 500
+
 // maxPlaces is how many places a writer keeps in memory.
 const maxPlaces = 1 << 16
 
@@ -97,7 +101,7 @@ func (w *writer) apply(e *adminv1.LeaseEvent) {
 		w.exec("INSERT OR IGNORE INTO present VALUES (?)", w.begin(e))
 	case adminv1.LeaseEvent_END:
 		w.exec("UPDATE leases SET until_ms = max(from_ms, ?), reason = ? WHERE until_ms IS NULL AND id = (SELECT id FROM leases l "+before+")",
-			min(now, max(w.settled, cmp.Or(e.GetExpiresMs(), never))), e.GetReason(), e.GetLease().GetAddress(), never)
+			min(now, max(w.settled, cmp.Or(e.GetExpiresMs(), never)+halfSecond)), e.GetReason(), e.GetLease().GetAddress(), never)
 		if e.GetExpiresMs() == 0 {
 			w.exec("UPDATE gaps SET until_ms = ? WHERE prefix = ? AND source = '' AND until_ms = ?", now, e.GetLease().GetAddress(), never)
 		}
@@ -131,8 +135,7 @@ func (w *writer) end(id, at int64, reason string) {
 
 // begin returns the open row for the lease of an event. It adds one unless the client has it already, on this line.
 //
-// The time is the one at which the cluster learned of it, so that the clocks of servers do not matter. If that was late, it is the client's
-// last transaction.
+// The time is the one at which the cluster learned of it, or the second of the client's last transaction if that is earlier.
 func (w *writer) begin(e *adminv1.LeaseEvent) int64 {
 	l, from, present := e.GetLease(), e.GetTimeMs(), e.GetKind() == adminv1.LeaseEvent_PRESENT
 	id, lastFrom, until := w.last(l.GetAddress())
@@ -145,6 +148,8 @@ func (w *writer) begin(e *adminv1.LeaseEvent) int64 {
 			w.addGap("", l.GetAddress(), at, from, "a lease of this address was reported late")
 		}
 		from = at
+	} else if e.GetKind() == adminv1.LeaseEvent_BEGIN {
+		from = min(from, at+halfSecond)
 	}
 	if until == never {
 		for r := range w.rows("WHERE l.id = ?", id) {
