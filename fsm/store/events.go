@@ -117,15 +117,29 @@ func (s *Store) reportProofs() {
 		return
 	}
 	for _, src := range s.sources {
-		e := leaseevent.Event{Position: leaseevent.Position{Clock: s.clock, Index: s.index}, Kind: leaseevent.Proof, Source: src.name}
-		if src.proof.resynced || len(src.proof.agents) > 0 || s.links.Defines(src.name) {
-			if e.Prefix = netip.PrefixFrom(netip.IPv6Unspecified(), 0); src.family == binding.IPv4 {
-				e.Prefix = netip.PrefixFrom(netip.IPv4Unspecified(), 0)
-			}
-			e.Time, e.LeftOut, e.Reason = src.witnessed(s.clock)
-		}
+		e := s.proofOf(src)
 		s.events.Add(&e)
 	}
+}
+
+// reportInterruption reports the resync st, unless the same agent has read the same data until now. A list lacks the leases that have ended.
+func (s *Store) reportInterruption(src *source, st *Statement) {
+	if last := src.newest(st.Epoch); s.events != nil && src.proof.complete > 0 && (last == nil || last.Memory != st.Memory) {
+		e := s.proofOf(src)
+		e.Time, e.LeftOut, e.Reason = 0, nil, leaseevent.Interrupted
+		s.events.Add(&e)
+	}
+}
+
+func (s *Store) proofOf(src *source) leaseevent.Event {
+	e := leaseevent.Event{Position: leaseevent.Position{Clock: s.clock, Index: s.index}, Kind: leaseevent.Proof, Source: src.name}
+	if src.proof.resynced || len(src.proof.agents) > 0 || s.links.Defines(src.name) {
+		if e.Prefix = netip.PrefixFrom(netip.IPv6Unspecified(), 0); src.family == binding.IPv4 {
+			e.Prefix = netip.PrefixFrom(netip.IPv4Unspecified(), 0)
+		}
+		e.Time, e.LeftOut, e.Reason = src.witnessed(s.clock)
+	}
+	return e
 }
 
 // witnessed returns the time at which the store had the leases of the source's servers, and why it is 0 or old. This is stricter than the

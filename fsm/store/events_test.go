@@ -20,8 +20,8 @@ func TestAMissingLeaseIsInDoubtAlone(t *testing.T) {
 	s.state6("x", run("a", 2), grant6(2, t0))
 	s.looked("x", "a", proof.None)
 	inDoubt := func(e leaseevent.Event) bool { return e.Reason == leaseevent.Missing && e.Prefix == delegated(1) }
-	if got, _ := log.All.After(leaseevent.Position{}); len(got) != 2 || !inDoubt(got[0]) || got[1].Kind != leaseevent.Proof || got[1].Time != s.now {
-		t.Errorf("got %+v, want a doubt and a proof", got)
+	if got, _ := log.All.After(leaseevent.Position{}); len(got) != 3 || !inDoubt(got[1]) || got[2].Kind != leaseevent.Proof || got[2].Time != s.now {
+		t.Errorf("got %+v, want an interruption, a doubt and a proof", got)
 	}
 	v := s.View()
 	defer v.Release()
@@ -41,6 +41,19 @@ func TestAMissingLeaseIsInDoubtAlone(t *testing.T) {
 	s.looked("x", "a", proof.None)
 	if got, _ := log.All.After(before); len(got) != 1 || got[0].Time != 0 {
 		t.Errorf("got %+v, want no proof of a server that has lost everything", got)
+	}
+}
+
+func TestOnlyANewAgentOrNewDataInterrupts(t *testing.T) {
+	for st, want := range map[Statement]bool{run("a", 1): false, run("a", 2): true, {Agent: "a", Epoch: run("a", 1).Epoch, Memory: 99}: true} {
+		s, log := newProving(), leaseevent.New(0)
+		s.state6("x", run("a", 1))
+		s.looked("x", "a", proof.None)
+		s.ReportEvents(log)
+		s.state6("x", st)
+		if got, _ := log.All.After(leaseevent.Position{}); (len(got) == 1 && got[0].Reason == leaseevent.Interrupted && got[0].Time == 0) != want {
+			t.Errorf("resync %+v: got %+v; want an interruption: %v", st, got, want)
+		}
 	}
 }
 

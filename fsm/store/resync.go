@@ -232,6 +232,7 @@ func (s *Store) BeginStatement(index uint64, clock binding.Time, name string, st
 		src.trust.vouched = s.clock // an agent takes over from a command
 	}
 	if s.proves {
+		s.reportInterruption(src, &st)
 		src.proof.expect(&st)
 		for _, old := range src.proof.agents {
 			if !slices.ContainsFunc(src.statements, func(x statement) bool { return x.Agent == old.Agent && src.stated[x.gen] > 0 }) {

@@ -30,6 +30,9 @@ const (
 	Overdue  = "overdue"  // the lease has run out, but may have been renewed; the event has the time until that is checked again
 )
 
+// Interrupted is the reason of a Proof if leases may have come and gone unseen since the last one, however short ago that was.
+const Interrupted = "an agent began to read its server anew"
+
 // Position orders events. The time comes first, because a recovered cluster uses the indexes of lost entries again.
 type Position struct {
 	Clock  binding.Time

@@ -157,8 +157,6 @@ func (a *whoHadAnswer) judge(record clientRecord, p whoHadPair) (class string, o
 		return "uncertain, agrees", true
 	case truth == nil && slices.ContainsFunc(a.Holders, inThatSecond):
 		return "uncertain, held in another part of that second", true
-	case truth == nil && len(a.Holders) > 1:
-		return "uncertain, between two holders", true
 	}
 	return uncertainDisagrees + ": " + a.Verdict, true
 }

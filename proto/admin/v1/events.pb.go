@@ -516,7 +516,8 @@ func (x *EventLease) GetSubscriberId() []byte {
 	return nil
 }
 
-// SourceProof says that the events so far show exactly the leases that a source's servers had at a time.
+// SourceProof says that the events so far show exactly the leases that a source's servers had at a time. The event's reason
+// "an agent began to read its server anew" means that leases may have come and gone unseen since the last proof.
 type SourceProof struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Source        string                 `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`

@@ -56,6 +56,8 @@ func (w *writer) prove(e *adminv1.LeaseEvent) {
 			w.addGap("", prefix, s.proven, p.GetCompleteMs(), "source "+s.name+": its agent could not send a lease")
 		}
 		s.proven, s.reason = p.GetCompleteMs(), ""
+	} else if e.GetReason() == leaseevent.Interrupted {
+		w.addGap(s.name, "", s.proven, e.GetTimeMs(), s.whyUnproven())
 	}
 	w.exec("UPDATE sources SET proven_ms = ?, reason = ? WHERE rowid = ?", s.proven, s.reason, s.id)
 }

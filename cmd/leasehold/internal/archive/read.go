@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"sync"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -14,8 +15,9 @@ const MaxHolders = 10_000
 
 // File is an archive that is open for reading. It is safe for concurrent use.
 type File struct {
-	mu sync.Mutex
-	d  *database
+	mu  sync.Mutex
+	d   *database
+	now func() time.Time
 }
 
 // Open opens an archive for reading, also while it is written.
@@ -39,7 +41,7 @@ func open(path, parameters string) (*File, error) {
 	if err := d.transaction(d.check); err != nil {
 		return nil, errors.Join(err, d.db.Close())
 	}
-	return &File{d: d}, nil
+	return &File{d: d, now: time.Now}, nil
 }
 
 // Close closes the file.

@@ -89,6 +89,7 @@ func (r *recorder) open() *File {
 	f, err := Open(r.path)
 	errtest.Must(r.t, err)
 	r.t.Cleanup(func() { errtest.Must(r.t, f.Close()) })
+	f.now = func() time.Time { return time.UnixMilli(r.now) }
 	return f
 }
 

@@ -27,7 +27,7 @@ type search struct {
 	found          []row
 }
 
-// ask answers from one state of the file. A zero time is the beginning or the end of the file.
+// ask answers from one state of the file. A zero from is the beginning of the file, and a zero until is now.
 func (f *File) ask(ctx context.Context, from, until time.Time, work func(*search)) (Answer, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -42,6 +42,9 @@ func (f *File) ask(ctx context.Context, from, until time.Time, work func(*search
 		}
 		if until.IsZero() { // the last proofs are always a moment old
 			s.until, s.late = never, max(s.written-exactMS, s.early)
+			if now := f.now().UnixMilli(); now > s.written+exactMS { // the archive is behind or has stopped
+				s.late = max(s.late, now)
+			}
 		}
 		s.addGap(0, s.since, "the archive had not begun, or this is past its retention")
 		s.addGap(s.written, never, "the archive has nothing of this time yet")
@@ -52,6 +55,7 @@ func (f *File) ask(ctx context.Context, from, until time.Time, work func(*search
 		return Answer{}, err
 	}
 	slices.SortStableFunc(s.Gaps, func(a, b Gap) int { return cmp.Compare(a.From, b.From) })
+	s.Gaps = slices.Compact(s.Gaps)
 	return s.Answer, ctx.Err()
 }
 
@@ -289,7 +293,7 @@ func (s *search) judge(sources map[string]bool) {
 		s.Verdict, s.Uncertain = NotRecorded, false
 	case len(s.Gaps) > 0:
 		s.Verdict, s.Holders = NotRecorded, holders
-	case inside || len(holders) > 1 && !s.OfClient && s.found[0].from <= s.from && s.until < s.found[len(holders)-1].from: // it changes hands
+	case inside:
 		s.Verdict, s.Holders = Held, holders
 	default:
 		s.Verdict, s.Near = Nobody, holders

@@ -59,6 +59,45 @@ func TestFirstAndLastSecondAreHeld(t *testing.T) {
 	}
 }
 
+func TestNobodyBetweenTwoClients(t *testing.T) {
+	r := newRecorder(t)
+	r.at(10, begins, one, "ann")
+	r.at(20, ends, one, "ann")
+	r.at(24, begins, one, "bob")
+	r.runTo(30)
+	at := time.UnixMilli(t0 + 22_000)
+	if a, err := r.open().Address(t.Context(), prefixOf(one), at, at); brief(a, err) != "nobody ?" || len(a.Near) != 2 {
+		t.Errorf("%+v, %v; want an uncertain nobody that names both", a, err)
+	}
+}
+
+func TestOpenSpanEndsNow(t *testing.T) {
+	r := newRecorder(t)
+	want := func(archive string, from time.Time, want string) {
+		t.Helper()
+		address, client := brief(r.open().Address(t.Context(), prefixOf(free), from, time.Time{})), brief(r.open().Client(t.Context(), "eve", from, time.Time{}))
+		if address != want || client != want {
+			t.Errorf("an archive that %s: %s and %s, want %s", archive, address, client, want)
+		}
+	}
+	r.runTo(30)
+	want("runs", time.UnixMilli(t0+10_000), Nobody)
+	r.now += 60_000
+	want("has stopped", time.UnixMilli(t0+10_000), NotRecorded)
+	r.path += ".new"
+	r.restart()
+	want("has never reached a node", time.Time{}, NotRecorded)
+}
+
+func TestQuickRestartOfAnAgentIsAGap(t *testing.T) {
+	r := newRecorder(t)
+	r.runTo(20)
+	r.now += 1000
+	r.send(&adminv1.LeaseEvent{Kind: adminv1.LeaseEvent_PROOF, Reason: leaseevent.Interrupted, Proof: &adminv1.SourceProof{Source: "kea", IpVersion: 4}})
+	r.runTo(40)
+	r.want(free, answers{15: Nobody, 20: NotRecorded, 30: Nobody})
+}
+
 func TestNoAnswerWithoutProof(t *testing.T) {
 	for silent, holder := range map[string]string{"kea": NotRecorded, "other": "held ann"} {
 		r := newRecorder(t)
