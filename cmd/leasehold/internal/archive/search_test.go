@@ -89,6 +89,16 @@ func TestOpenSpanEndsNow(t *testing.T) {
 	want("has never reached a node", time.Time{}, NotRecorded)
 }
 
+func TestGapOfTwoSourcesIsListedOnce(t *testing.T) {
+	r := newRecorder(t)
+	r.proving["other"] = 4
+	r.runTo(30)
+	at := time.UnixMilli(r.now)
+	if a, err := r.open().Address(t.Context(), prefixOf(free), at, at); len(a.Gaps) != 2 {
+		t.Errorf("%v, %v; want the end of the file, and one gap for the proofs that are still to come", a.Gaps, err)
+	}
+}
+
 func TestQuickRestartOfAnAgentIsAGap(t *testing.T) {
 	r := newRecorder(t)
 	r.runTo(20)

@@ -63,8 +63,8 @@ func Command() *cobra.Command {
 	}
 	c.Flags().StringVar(&path, "file", archive.DefaultFile, "the file of the archive")
 	c.Flags().StringVar(&at, "at", "", "the time")
-	c.Flags().StringVar(&from, "from", "", "the beginning of a span (default: now)")
-	c.Flags().StringVar(&until, "until", "", "the end of a span (default: that of the file)")
+	c.Flags().StringVar(&from, "from", "", "the beginning of a span (default: that of the file)")
+	c.Flags().StringVar(&until, "until", "", "the end of a span (default: now)")
 	c.Flags().StringVar(&pairs, "pairs", "", "a file with an address and a time on each line; - is standard input")
 	c.Flags().BoolVar(&p.json, "json", false, "print JSON, one object for each question")
 	c.Flags().BoolVar(&p.csv, "csv", false, "print CSV, one row for each holder")
