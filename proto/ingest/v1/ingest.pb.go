@@ -300,7 +300,13 @@ type Hello struct {
 	Family Family `protobuf:"varint,5,opt,name=family,proto3,enum=leasehold.ingest.v1.Family" json:"family,omitempty"`
 	// Whether the feeder answers each Look with a Looked. Otherwise the leader sends no Look, and estimates from the feeder's batches and
 	// reports whether it is up to date.
-	Looks         bool `protobuf:"varint,6,opt,name=looks,proto3" json:"looks,omitempty"`
+	Looks bool `protobuf:"varint,6,opt,name=looks,proto3" json:"looks,omitempty"`
+	// The DHCP server's own name in its pair; at most 255 octets. From format level 11 on, the cluster calls the agent by this name,
+	// and at the begin of a resync takes over what it knew under instance. Empty if the server has no partner that serves, if the
+	// operator has chosen instance, or if the feeder makes no resyncs. If the name changes, the feeder begins a new epoch.
+	Server string `protobuf:"bytes,7,opt,name=server,proto3" json:"server,omitempty"`
+	// With server: how many servers serve in its pairs, itself included. That is 2, or for a hub 1 more than it has branches.
+	Servers       uint32 `protobuf:"varint,8,opt,name=servers,proto3" json:"servers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -375,6 +381,20 @@ func (x *Hello) GetLooks() bool {
 		return x.Looks
 	}
 	return false
+}
+
+func (x *Hello) GetServer() string {
+	if x != nil {
+		return x.Server
+	}
+	return ""
+}
+
+func (x *Hello) GetServers() uint32 {
+	if x != nil {
+		return x.Servers
+	}
+	return 0
 }
 
 type Batch struct {
@@ -2056,14 +2076,16 @@ const file_ingest_v1_ingest_proto_rawDesc = "" +
 	"\x05batch\x18\x02 \x01(\v2\x1a.leasehold.ingest.v1.BatchH\x00R\x05batch\x125\n" +
 	"\x06report\x18\x03 \x01(\v2\x1b.leasehold.ingest.v1.ReportH\x00R\x06report\x125\n" +
 	"\x06looked\x18\x04 \x01(\v2\x1b.leasehold.ingest.v1.LookedH\x00R\x06lookedB\t\n" +
-	"\arequest\"\xba\x01\n" +
+	"\arequest\"\xec\x01\n" +
 	"\x05Hello\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x06R\x05epoch\x12\x1c\n" +
 	"\tforwarded\x18\x03 \x01(\bR\tforwarded\x12\x1a\n" +
 	"\binstance\x18\x04 \x01(\tR\binstance\x123\n" +
 	"\x06family\x18\x05 \x01(\x0e2\x1b.leasehold.ingest.v1.FamilyR\x06family\x12\x14\n" +
-	"\x05looks\x18\x06 \x01(\bR\x05looks\"\x89\x02\n" +
+	"\x05looks\x18\x06 \x01(\bR\x05looks\x12\x16\n" +
+	"\x06server\x18\a \x01(\tR\x06server\x12\x18\n" +
+	"\aservers\x18\b \x01(\rR\aservers\"\x89\x02\n" +
 	"\x05Batch\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x17\n" +
 	"\aheld_ms\x18\x02 \x01(\rR\x06heldMs\x128\n" +

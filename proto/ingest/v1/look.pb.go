@@ -202,7 +202,13 @@ type Looked struct {
 	Partner Partner `protobuf:"varint,3,opt,name=partner,proto3,enum=leasehold.ingest.v1.Partner" json:"partner,omitempty"`
 	// Prefixes, such as 192.0.2.7/32, in which the server has leases that the feeder could not read or the cluster refused. The proof
 	// does not cover them. At most 256.
-	LeftOut       []string `protobuf:"bytes,4,rep,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
+	LeftOut []string `protobuf:"bytes,4,rep,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
+	// With PARTNER_SHARED: the server has its partner's leases only by the updates of a working pair, which may come late. In DHCPv4
+	// such a look never counts for the partner's feeder. In DHCPv6 it counts only for the expiry of leases that this server has, too.
+	ByUpdates bool `protobuf:"varint,5,opt,name=by_updates,json=byUpdates,proto3" json:"by_updates,omitempty"`
+	// With PARTNER_SHARED and without by_updates: identifies the database that was read; 0 if there is none, or it is not known. A look
+	// counts for another feeder only if both have the same number.
+	Database      uint64 `protobuf:"fixed64,6,opt,name=database,proto3" json:"database,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -263,6 +269,20 @@ func (x *Looked) GetLeftOut() []string {
 		return x.LeftOut
 	}
 	return nil
+}
+
+func (x *Looked) GetByUpdates() bool {
+	if x != nil {
+		return x.ByUpdates
+	}
+	return false
+}
+
+func (x *Looked) GetDatabase() uint64 {
+	if x != nil {
+		return x.Database
+	}
+	return 0
 }
 
 type ProveRequest struct {
@@ -442,12 +462,15 @@ const file_ingest_v1_look_proto_rawDesc = "" +
 	"\taddresses\x18\x01 \x03(\fR\taddresses\x12-\n" +
 	"\x12hardware_addresses\x18\x02 \x03(\fR\x11hardwareAddresses\x12\x1d\n" +
 	"\n" +
-	"client_ids\x18\x03 \x03(\fR\tclientIds\"\xb7\x01\n" +
+	"client_ids\x18\x03 \x03(\fR\tclientIds\"\xf2\x01\n" +
 	"\x06Looked\x12\x1a\n" +
 	"\x06age_ms\x18\x01 \x01(\x04H\x00R\x05ageMs\x88\x01\x01\x123\n" +
 	"\achecked\x18\x02 \x01(\v2\x19.leasehold.ingest.v1.KeysR\achecked\x126\n" +
 	"\apartner\x18\x03 \x01(\x0e2\x1c.leasehold.ingest.v1.PartnerR\apartner\x12\x19\n" +
-	"\bleft_out\x18\x04 \x03(\tR\aleftOutB\t\n" +
+	"\bleft_out\x18\x04 \x03(\tR\aleftOut\x12\x1d\n" +
+	"\n" +
+	"by_updates\x18\x05 \x01(\bR\tbyUpdates\x12\x1a\n" +
+	"\bdatabase\x18\x06 \x01(\x06R\bdatabaseB\t\n" +
 	"\a_age_ms\"V\n" +
 	"\fProveRequest\x12-\n" +
 	"\x04look\x18\x01 \x01(\v2\x19.leasehold.ingest.v1.LookR\x04look\x12\x17\n" +
