@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -49,6 +48,7 @@ func TestReleasedLogIsReplayed(t *testing.T) {
 		if err != nil || len(snapshots) != 2 {
 			t.Fatalf("snapshots %q, %v: want 2", snapshots, err)
 		}
+		slices.SortStableFunc(snapshots, func(a, b string) int { return len(a) - len(b) }) // entry 85 is before entry 145
 		older, err := os.Open(snapshots[0])
 		errtest.Must(t, err)
 		f := fsm.New(fsm.Config{Halt: func(err error) { t.Fatal(err) }, Diverged: func(err error) { t.Fatal(err) }})
@@ -133,15 +133,47 @@ func requireMembers(t *testing.T, file string, now ...json.RawMessage) {
 	for line := range strings.Lines(string(want)) {
 		var object map[string]any
 		errtest.Must(t, json.Unmarshal([]byte(line), &object))
-		if !slices.ContainsFunc(objects, func(o map[string]any) bool {
-			for key, value := range object {
-				if !reflect.DeepEqual(o[key], value) {
-					return false
-				}
-			}
-			return true
-		}) {
+		if !slices.ContainsFunc(objects, func(o map[string]any) bool { return hasMembers(o, object) }) {
 			t.Errorf("gone: %s", line)
+		}
+	}
+}
+
+// hasMembers reports whether two JSON values are equal, but for members that the objects of now have gained.
+func hasMembers(now, released any) bool {
+	switch released := released.(type) {
+	case map[string]any:
+		object, ok := now.(map[string]any)
+		for key, value := range released {
+			ok = ok && hasMembers(object[key], value)
+		}
+		return ok
+	case []any:
+		list, ok := now.([]any)
+		return ok && slices.EqualFunc(list, released, hasMembers)
+	}
+	return now == released
+}
+
+// TestReleasedArchiveAnswers: the archive of a release gives the answers that the release gave. history.txt has a line of arguments before each.
+func TestReleasedArchiveAnswers(t *testing.T) {
+	t.Parallel()
+	files, err := filepath.Glob("testdata/stored/*/history.txt")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no archives of releases: %v", err)
+	}
+	for _, file := range files {
+		dir := t.TempDir() // a reader makes files beside the archive
+		errtest.Must(t, os.CopyFS(dir, os.DirFS(filepath.Dir(file))))
+		text, err := os.ReadFile(file)
+		errtest.Must(t, err)
+		for lines := range slices.Chunk(slices.Collect(strings.Lines(string(text))), 2) {
+			_, out, errs := clitest.Run(t, append([]string{"history", "--json", "--file", filepath.Join(dir, "history.db")}, strings.Fields(lines[0])...)...)
+			var now, released any
+			errtest.Must(t, json.Unmarshal([]byte(lines[1]), &released))
+			if json.Unmarshal([]byte(out), &now) != nil || !hasMembers(now, released) {
+				t.Errorf("%s: history %sgot  %s%swant %s", file, lines[0], out, errs, lines[1])
+			}
 		}
 	}
 }

@@ -210,6 +210,7 @@ var (
 	_                       = func(v *cluster.Member) *bool { return &v.Voter }
 	_                       = func(v *cluster.Member) *bool { return &v.Leader }
 	_                       = func(v *cluster.Member) *string { return &v.Gossip }
+	_                       = func(v *cluster.Member) *bool { return &v.Revoked }
 	_ func() *cluster.Clock = cluster.NewClock
 	_ *cluster.Node
 	_ func(*cluster.Node) bool                                                                                                 = (*cluster.Node).AwaitsAgents
@@ -289,6 +290,7 @@ var (
 	_ = func(v *cluster.Recovered) *uint64 { return &v.LastIndex }
 	_ = func(v *cluster.Recovered) *binding.Time { return &v.HistorySince }
 	_ = func(v *cluster.Recovered) *[]cluster.Member { return &v.Members }
+	_ = func(v *cluster.Recovered) *[2]fsm.Document { return &v.Documents }
 	_ *cluster.Recovery
 	_ = func(v *cluster.Recovery) *string { return &v.DataDir }
 	_ = func(v *cluster.Recovery) *string { return &v.Name }
@@ -312,6 +314,7 @@ var (
 	_ = func(v *cluster.Restored) *binding.Time { return &v.HistorySince }
 	_ = func(v *cluster.Restored) *uint64 { return &v.Bindings }
 	_ = func(v *cluster.Restored) *[]cluster.Member { return &v.Members }
+	_ = func(v *cluster.Restored) *[2]fsm.Document { return &v.Documents }
 	_ *cluster.StateMachine
 	_                      = cluster.StateMachine.Applied
 	_                      = cluster.StateMachine.Apply
@@ -360,6 +363,7 @@ var (
 // cluster/access
 var (
 	_ func(ctx context.Context) audit.Who = access.Caller
+	_ func(ctx context.Context) error     = access.CheckRevoked
 	_ *access.Config
 	_ = func(v *access.Config) **mtls.Credentials { return &v.Credentials }
 	_ = func(v *access.Config) **audit.Log { return &v.Audit }
@@ -371,7 +375,19 @@ var (
 	_ func(*access.Guard, mtls.Port, net.Addr, error)                                                  = (*access.Guard).RefusedConnection
 	_ func(*access.Guard, any, grpc.ServerStream, *grpc.StreamServerInfo, grpc.StreamHandler) error    = (*access.Guard).Stream
 	_ func(*access.Guard, context.Context, any, *grpc.UnaryServerInfo, grpc.UnaryHandler) (any, error) = (*access.Guard).Unary
+	_ func(*access.Guard, access.Revocations)                                                          = (*access.Guard).UseRevocations
 	_ func(cfg access.Config) *access.Guard                                                            = access.New
+	_ *access.Revocations
+	_                    = access.Revocations.BeforeForward
+	_                    = access.Revocations.InForceAt
+	_                    = access.Revocations.Lists
+	_                    = access.Revocations.ShutOut
+	_ access.Revocations = (interface {
+		BeforeForward(ctx context.Context, leader grpc.ClientConnInterface) error
+		InForceAt(ctx context.Context, member string) bool
+		Lists(role string, name string) bool
+		ShutOut() bool
+	})(nil)
 )
 
 // cluster/admin
@@ -423,6 +439,7 @@ var (
 	_ *admin.Service
 	_                                                                                                                        = func(v *admin.Service) *adminv1.UnimplementedAdminServer { return &v.UnimplementedAdminServer }
 	_                                                                                                                        = func(v *admin.Service) *adminv1.UnimplementedSourcesServer { return &v.UnimplementedSourcesServer }
+	_                                                                                                                        = func(v *admin.Service) *adminv1.UnimplementedGraceServer { return &v.UnimplementedGraceServer }
 	_ func(*admin.Service, context.Context)                                                                                  = (*admin.Service).FollowLeadership
 	_ func(*admin.Service, context.Context, *adminv1.ForgetRequest) (*adminv1.ForgetResponse, error)                         = (*admin.Service).Forget
 	_ func(*admin.Service, context.Context, *adminv1.JoinRequest) (*adminv1.JoinResponse, error)                             = (*admin.Service).Join
@@ -434,6 +451,7 @@ var (
 	_ func(*admin.Service, context.Context, *adminv1.MembersRequest) (*adminv1.MembersResponse, error)                       = (*admin.Service).Members
 	_ func(*admin.Service, context.Context, *adminv1.RemoveRequest) (*adminv1.RemoveResponse, error)                         = (*admin.Service).Remove
 	_ func(*admin.Service, *adminv1.SaveSnapshotRequest, grpc.ServerStreamingServer[adminv1.SaveSnapshotResponse]) error     = (*admin.Service).SaveSnapshot
+	_ func(*admin.Service, context.Context, *adminv1.SetGraceRequest) (*adminv1.SetGraceResponse, error)                     = (*admin.Service).SetGrace
 	_ func(*admin.Service, context.Context, *adminv1.SourcesRequest) (*adminv1.SourcesResponse, error)                       = (*admin.Service).Sources
 	_ func(*admin.Service, context.Context, *adminv1.StatusRequest) (*adminv1.StatusResponse, error)                         = (*admin.Service).Status
 	_ func(*admin.Service, context.Context, *adminv1.TransferLeadershipRequest) (*adminv1.TransferLeadershipResponse, error) = (*admin.Service).TransferLeadership
@@ -454,6 +472,7 @@ var (
 	_ audit.Action = audit.Connect
 	_ audit.Action = audit.Export
 	_ audit.Action = audit.Feed
+	_ audit.Action = audit.FollowEvents
 	_ audit.Action = audit.ForgetSource
 	_ audit.Action = audit.Join
 	_ audit.Action = audit.Leave
@@ -478,6 +497,7 @@ var (
 	_ audit.Action = audit.Revoke
 	_ audit.Action = audit.SaveSnapshot
 	_ audit.Action = audit.Search
+	_ audit.Action = audit.SetGrace
 	_ audit.Action = audit.TransferLeadership
 	_ audit.Action = audit.Unrevoke
 	_ *audit.Who
@@ -517,6 +537,7 @@ var (
 	_ time.Duration                                                                                                               = health.Heartbeat
 	_ func(reasons func() []string, changed func() <-chan struct{}, metrics prometheus.Gatherer, log *slog.Logger) *health.Server = health.New
 	_ *health.Server
+	_ func(*health.Server, http.Header)                                        = (*health.Server).Describe
 	_ func(*health.Server) <-chan struct{}                                     = (*health.Server).Ready
 	_ func(*health.Server, context.Context, net.Listener) error                = (*health.Server).Run
 	_ func(*health.Server, *mtls.Credentials, func(http.Handler) http.Handler) = (*health.Server).Secure
@@ -562,14 +583,17 @@ var (
 	_ = func(v *ingest.Report) *bool { return &v.Connected }
 	_ = ingest.SameAgent
 	_ *ingest.Service
-	_                                                         = func(v *ingest.Service) *ingestv1.UnimplementedIngestServer { return &v.UnimplementedIngestServer }
-	_ func(*ingest.Service, ingestv1.Ingest_FeedServer) error = (*ingest.Service).Feed
-	_ func(*ingest.Service, string) (bool, bool)              = (*ingest.Service).Feeds
-	_ func(*ingest.Service, context.Context)                  = (*ingest.Service).FollowAgents
-	_ func(*ingest.Service, string, string)                   = (*ingest.Service).Forgot
-	_ func(*ingest.Service) []ingest.Report                   = (*ingest.Service).Reports
-	_ func(*ingest.Service)                                   = (*ingest.Service).StartAgain
-	_ func(*ingest.Service)                                   = (*ingest.Service).Stop
+	_                                                                                                 = func(v *ingest.Service) *ingestv1.UnimplementedIngestServer { return &v.UnimplementedIngestServer }
+	_                                                                                                 = func(v *ingest.Service) *ingestv1.UnimplementedProofsServer { return &v.UnimplementedProofsServer }
+	_                                                                                                 = (*ingest.Service).AwaitProof
+	_ func(*ingest.Service, ingestv1.Ingest_FeedServer) error                                         = (*ingest.Service).Feed
+	_ func(*ingest.Service, string) (bool, bool)                                                      = (*ingest.Service).Feeds
+	_ func(*ingest.Service, context.Context)                                                          = (*ingest.Service).FollowAgents
+	_ func(*ingest.Service, string, string)                                                           = (*ingest.Service).Forgot
+	_ func(*ingest.Service, context.Context, *ingestv1.ProveRequest) (*ingestv1.ProveResponse, error) = (*ingest.Service).Prove
+	_ func(*ingest.Service) []ingest.Report                                                           = (*ingest.Service).Reports
+	_ func(*ingest.Service)                                                                           = (*ingest.Service).StartAgain
+	_ func(*ingest.Service)                                                                           = (*ingest.Service).Stop
 	_ *ingest.Sessions
 	_                 = ingest.Sessions.Session
 	_                 = ingest.Sessions.Sources
@@ -578,6 +602,7 @@ var (
 		Sources() []fsm.SourceState
 	})(nil)
 	_ = ingest.SharedName
+	_ = ingest.SlowLooks
 )
 
 // cluster/membership
@@ -660,6 +685,7 @@ var (
 	_ = func(v *mtls.Config) *func(port mtls.Port, peer net.Addr, why error) { return &v.Refused }
 	_ *mtls.Conn
 	_                                                       = func(v *mtls.Conn) *net.Conn { return &v.Conn }
+	_ func(*mtls.Conn, ...[]*x509.Certificate) error        = (*mtls.Conn).CheckRevoked
 	_ func(*mtls.Conn) bool                                 = (*mtls.Conn).Clear
 	_ func(*mtls.Conn) error                                = (*mtls.Conn).Close
 	_ func(*mtls.Conn, context.Context) error               = (*mtls.Conn).Handshake
@@ -667,6 +693,7 @@ var (
 	_ func(mtls.Conn) net.Addr                              = (mtls.Conn).LocalAddr
 	_ func(*mtls.Conn) net.Conn                             = (*mtls.Conn).NetConn
 	_ func(*mtls.Conn) *x509.Certificate                    = (*mtls.Conn).PeerCertificate
+	_ func(*mtls.Conn) []*x509.Certificate                  = (*mtls.Conn).PeerChain
 	_ func(*mtls.Conn, []byte) (int, error)                 = (*mtls.Conn).Read
 	_ func(mtls.Conn) net.Addr                              = (mtls.Conn).RemoteAddr
 	_ func(mtls.Conn, time.Time) error                      = (mtls.Conn).SetDeadline
@@ -682,11 +709,14 @@ var (
 	_ func(*mtls.Credentials)                                         = (*mtls.Credentials).EndRevoked
 	_ func(*mtls.Credentials, net.Listener, mtls.Port) net.Listener   = (*mtls.Credentials).Listener
 	_ func(*mtls.Credentials) mtls.Mode                               = (*mtls.Credentials).Mode
+	_ func(*mtls.Credentials, string) (time.Time, bool)               = (*mtls.Credentials).NodeRevoked
 	_ func(*mtls.Credentials) time.Time                               = (*mtls.Credentials).NotAfter
 	_ func(*mtls.Credentials) (mtls.Identity, error)                  = (*mtls.Credentials).Own
+	_ func(*mtls.Credentials) bool                                    = (*mtls.Credentials).OwnRevoked
 	_ func(*mtls.Credentials, mtls.Mode, []mtls.Grant)                = (*mtls.Credentials).Reconfigure
 	_ func(*mtls.Credentials, mtls.Port, net.Addr, error)             = (*mtls.Credentials).Refused
 	_ func(*mtls.Credentials) error                                   = (*mtls.Credentials).Reload
+	_ func(*mtls.Credentials) uint64                                  = (*mtls.Credentials).RevocationChanges
 	_ func(*mtls.Credentials, context.Context) error                  = (*mtls.Credentials).Run
 	_ func(*mtls.Credentials, net.Conn, mtls.Port) *mtls.Conn         = (*mtls.Credentials).Server
 	_ func(*mtls.Credentials) *mtls.Credentials                       = (*mtls.Credentials).Strict
@@ -920,6 +950,7 @@ var (
 	_ func(*transport.Transport, raft.ServerID, raft.ServerAddress, *raft.RequestPreVoteRequest, *raft.RequestPreVoteResponse) error              = (*transport.Transport).RequestPreVote
 	_ func(*transport.Transport, raft.ServerID, raft.ServerAddress, *raft.RequestVoteRequest, *raft.RequestVoteResponse) error                    = (*transport.Transport).RequestVote
 	_ func(*transport.Transport, time.Duration)                                                                                                   = (*transport.Transport).RestFor
+	_ func(*transport.Transport) <-chan struct{}                                                                                                  = (*transport.Transport).SenderGone
 	_ func(*transport.Transport, func(raft.RPC))                                                                                                  = (*transport.Transport).SetHeartbeatHandler
 	_ func(*transport.Transport, context.Context) error                                                                                           = (*transport.Transport).StandForElection
 	_ func(*transport.Transport, uint64)                                                                                                          = (*transport.Transport).Stored
@@ -946,6 +977,8 @@ var (
 	_ = func(v *feed.Condition) *string { return &v.Notice }
 	_ = func(v *feed.Condition) *bool { return &v.NoRelayData }
 	_ = func(v *feed.Condition) *bool { return &v.Stopped }
+	_ = func(v *feed.Condition) *string { return &v.RelayNotice }
+	_ = func(v *feed.Condition) *string { return &v.OtherNotice }
 	_ = func(v *feed.Condition) *string { return &v.PairState }
 	_ *feed.Config
 	_ = func(v *feed.Config) *string { return &v.Source }
@@ -968,35 +1001,43 @@ var (
 	_ = func(v *feed.Config) *func() uint64 { return &v.Epoch }
 	_ = func(v *feed.Config) *func() (end time.Time, lifetime time.Duration) { return &v.Certificate }
 	_ *feed.Counts
-	_                                           = func(v *feed.Counts) *uint64 { return &v.Changed }
-	_                                           = func(v *feed.Counts) *uint64 { return &v.Unchanged }
-	_                                           = func(v *feed.Counts) *uint64 { return &v.Ignored }
-	_                                           = func(v *feed.Counts) *uint64 { return &v.Swept }
-	_ func(sink feed.Sink, oldest int64)        = feed.DataSince
-	_ func() feed.Config                        = feed.DefaultConfig
-	_ func(link *binding.Link) *ingestv1.Change = feed.DefineLink
-	_ *error                                    = &feed.ErrConfig
-	_ *error                                    = &feed.ErrGaveUp
-	_ *error                                    = &feed.ErrNeedsUpgrade
-	_ *error                                    = &feed.ErrOtherFamily
-	_ *error                                    = &feed.ErrRefused
-	_ func(c *ingestv1.Change) ingestv1.Family  = feed.FamilyOf
-	_ func(a netip.Addr) ingestv1.Family        = feed.FamilyOfAddress
-	_                                           = feed.MaxBatchChanges
-	_                                           = feed.MaxBatchOctets
-	_                                           = feed.MetricBatches
-	_                                           = feed.MetricChanges
-	_                                           = feed.MetricConnected
-	_                                           = feed.MetricEpochs
-	_                                           = feed.MetricLag
-	_                                           = feed.MetricLastChange
-	_                                           = feed.MetricLastResync
-	_                                           = feed.MetricReady
-	_                                           = feed.MetricRefused
-	_                                           = feed.MetricResyncs
-	_                                           = feed.MetricSessions
-	_                                           = feed.MetricSkew
-	_                                           = feed.MetricTrouble
+	_                                                                                  = func(v *feed.Counts) *uint64 { return &v.Changed }
+	_                                                                                  = func(v *feed.Counts) *uint64 { return &v.Unchanged }
+	_                                                                                  = func(v *feed.Counts) *uint64 { return &v.Ignored }
+	_                                                                                  = func(v *feed.Counts) *uint64 { return &v.Swept }
+	_ func(sink feed.Sink, oldest int64)                                               = feed.DataSince
+	_ func() feed.Config                                                               = feed.DefaultConfig
+	_ func(link *binding.Link) *ingestv1.Change                                        = feed.DefineLink
+	_ *error                                                                           = &feed.ErrConfig
+	_ *error                                                                           = &feed.ErrGaveUp
+	_ *error                                                                           = &feed.ErrNeedsUpgrade
+	_ *error                                                                           = &feed.ErrOtherFamily
+	_ *error                                                                           = &feed.ErrRefused
+	_ func(c *ingestv1.Change) ingestv1.Family                                         = feed.FamilyOf
+	_ func(a netip.Addr) ingestv1.Family                                               = feed.FamilyOfAddress
+	_ func(ctx context.Context, source feed.Source, request *ingestv1.Look) feed.Proof = feed.Look
+	_ *feed.Looker
+	_             = feed.Looker.Look
+	_             = feed.Looker.Run
+	_ feed.Looker = (interface {
+		Look(ctx context.Context, request *ingestv1.Look) feed.Proof
+		feed.Source
+	})(nil)
+	_ = feed.MaxBatchChanges
+	_ = feed.MaxBatchOctets
+	_ = feed.MetricBatches
+	_ = feed.MetricChanges
+	_ = feed.MetricConnected
+	_ = feed.MetricEpochs
+	_ = feed.MetricLag
+	_ = feed.MetricLastChange
+	_ = feed.MetricLastResync
+	_ = feed.MetricReady
+	_ = feed.MetricRefused
+	_ = feed.MetricResyncs
+	_ = feed.MetricSessions
+	_ = feed.MetricSkew
+	_ = feed.MetricTrouble
 	_ *feed.Metrics
 	_ func(*feed.Metrics, chan<- prometheus.Metric)                     = (*feed.Metrics).Collect
 	_ func(*feed.Metrics, chan<- *prometheus.Desc)                      = (*feed.Metrics).Describe
@@ -1007,9 +1048,10 @@ var (
 	_ func(s feed.Reporter) feed.Reporter                               = feed.Once
 	_ func(source feed.Source, log *slog.Logger) *feed.PersistentSource = feed.Persistent
 	_ *feed.PersistentSource
-	_ func(*feed.PersistentSource)                                   = (*feed.PersistentSource).Again
-	_ func(*feed.PersistentSource) feed.Condition                    = (*feed.PersistentSource).Condition
-	_ func(*feed.PersistentSource, context.Context, feed.Sink) error = (*feed.PersistentSource).Run
+	_ func(*feed.PersistentSource)                                             = (*feed.PersistentSource).Again
+	_ func(*feed.PersistentSource) feed.Condition                              = (*feed.PersistentSource).Condition
+	_ func(*feed.PersistentSource, context.Context, *ingestv1.Look) feed.Proof = (*feed.PersistentSource).Look
+	_ func(*feed.PersistentSource, context.Context, feed.Sink) error           = (*feed.PersistentSource).Run
 	_ *feed.Progress
 	_               = feed.Progress.Add
 	_               = feed.Progress.Stage
@@ -1017,6 +1059,11 @@ var (
 		Add(n int64)
 		Stage(name string, unit string, total int64)
 	})(nil)
+	_ *feed.Proof
+	_ = func(v *feed.Proof) *time.Time { return &v.Began }
+	_ = func(v *feed.Proof) **ingestv1.Keys { return &v.Checked }
+	_ = func(v *feed.Proof) *ingestv1.Partner { return &v.Partner }
+	_ = func(v *feed.Proof) *[]netip.Prefix { return &v.LeftOut }
 	_ *feed.Reporter
 	_               = feed.Reporter.Condition
 	_               = feed.Reporter.Run
@@ -1051,8 +1098,11 @@ var (
 	_ = func(v *feed.Statement) *ingestv1.Family { return &v.Family }
 	_ = func(v *feed.Statement) *uint64 { return &v.Memory }
 	_ = func(v *feed.Statement) *bool { return &v.All }
+	_ = func(v *feed.Statement) *bool { return &v.Copy }
 	_ = func(v *feed.Statement) *bool { return &v.Clock }
 	_ = func(v *feed.Statement) *time.Duration { return &v.Skew }
+	_ = func(v *feed.Statement) *uint32 { return &v.LongestLease }
+	_ = func(v *feed.Statement) *bool { return &v.Lost }
 	_ *feed.Status
 	_ = func(v *feed.Status) *string { return &v.Node }
 	_ = func(v *feed.Status) *time.Duration { return &v.Lag }
@@ -1078,10 +1128,12 @@ var (
 	_ func(*feed.Troubles, string) bool   = (*feed.Troubles).Has
 	_ func(*feed.Troubles, string, error) = (*feed.Troubles).Set
 	_ func(*feed.Troubles) string         = (*feed.Troubles).String
+	_ func(sink feed.Sink)                = feed.WithoutResync
 )
 
 // feed/dnsmasq
 var (
+	_ func(leases string, config string) error = dnsmasq.CheckLeases
 	_ *dnsmasq.Config
 	_               = func(v *dnsmasq.Config) *string { return &v.Leases }
 	_               = func(v *dnsmasq.Config) *string { return &v.Socket }
@@ -1102,6 +1154,7 @@ var (
 	_ *error        = &dnsmasq.ErrLength
 	_ *error        = &dnsmasq.ErrNoDUID
 	_ *error        = &dnsmasq.ErrNumber
+	_ *error        = &dnsmasq.ErrOrphan
 	_ *error        = &dnsmasq.ErrTorn
 	_ *dnsmasq.LineError
 	_                                                                                     = func(v *dnsmasq.LineError) *string { return &v.File }
@@ -1114,10 +1167,11 @@ var (
 	_ func(ctx context.Context, socket string, args []string, environment []string) error = dnsmasq.SendEvent
 	_ func(ctx context.Context, socket string, args []string, environment []string) error = dnsmasq.SendEvent4
 	_ *dnsmasq.Source
-	_ func(*dnsmasq.Source) feed.Condition                    = (*dnsmasq.Source).Condition
-	_ func(*dnsmasq.Source, string) error                     = (*dnsmasq.Source).Recall
-	_ func(*dnsmasq.Source, context.Context, feed.Sink) error = (*dnsmasq.Source).Run
-	_ func(*dnsmasq.Source) dnsmasq.Totals                    = (*dnsmasq.Source).Totals
+	_ func(*dnsmasq.Source) feed.Condition                              = (*dnsmasq.Source).Condition
+	_ func(*dnsmasq.Source, context.Context, *ingestv1.Look) feed.Proof = (*dnsmasq.Source).Look
+	_ func(*dnsmasq.Source, string) error                               = (*dnsmasq.Source).Recall
+	_ func(*dnsmasq.Source, context.Context, feed.Sink) error           = (*dnsmasq.Source).Run
+	_ func(*dnsmasq.Source) dnsmasq.Totals                              = (*dnsmasq.Source).Totals
 	_ *dnsmasq.Totals
 	_ = func(v *dnsmasq.Totals) *uint64 { return &v.Files }
 	_ = func(v *dnsmasq.Totals) *uint64 { return &v.Unstable }
@@ -1142,7 +1196,8 @@ var (
 
 // feed/iscdhcp
 var (
-	_ func(path string) error = iscdhcp.CheckHosts
+	_ func(path string) error                  = iscdhcp.CheckHosts
+	_ func(leases string, config string) error = iscdhcp.CheckLeases
 	_ *iscdhcp.Config
 	_                           = func(v *iscdhcp.Config) *string { return &v.Leases }
 	_                           = func(v *iscdhcp.Config) *string { return &v.Config }
@@ -1166,6 +1221,7 @@ var (
 	_ *error                    = &iscdhcp.ErrMeaning
 	_ *error                    = &iscdhcp.ErrMissing
 	_ *error                    = &iscdhcp.ErrNumber
+	_ *error                    = &iscdhcp.ErrOrphan
 	_ *error                    = &iscdhcp.ErrRelays
 	_ *error                    = &iscdhcp.ErrString
 	_ *error                    = &iscdhcp.ErrSyntax
@@ -1191,11 +1247,12 @@ var (
 	_ iscdhcp.Holds                     = iscdhcp.RelayID
 	_ iscdhcp.Holds                     = iscdhcp.RemoteID
 	_ *iscdhcp.Source
-	_ func(*iscdhcp.Source) feed.Condition                    = (*iscdhcp.Source).Condition
-	_ func(*iscdhcp.Source) bool                              = (*iscdhcp.Source).IPv4
-	_ func(*iscdhcp.Source, context.Context, feed.Sink) error = (*iscdhcp.Source).Run
-	_ func(*iscdhcp.Source) iscdhcp.Totals                    = (*iscdhcp.Source).Totals
-	_ iscdhcp.Holds                                           = iscdhcp.SubscriberID
+	_ func(*iscdhcp.Source) feed.Condition                              = (*iscdhcp.Source).Condition
+	_ func(*iscdhcp.Source) bool                                        = (*iscdhcp.Source).IPv4
+	_ func(*iscdhcp.Source, context.Context, *ingestv1.Look) feed.Proof = (*iscdhcp.Source).Look
+	_ func(*iscdhcp.Source, context.Context, feed.Sink) error           = (*iscdhcp.Source).Run
+	_ func(*iscdhcp.Source) iscdhcp.Totals                              = (*iscdhcp.Source).Totals
+	_ iscdhcp.Holds                                                     = iscdhcp.SubscriberID
 	_ *iscdhcp.Totals
 	_ = func(v *iscdhcp.Totals) *uint64 { return &v.Records }
 	_ = func(v *iscdhcp.Totals) *uint64 { return &v.Refused }
@@ -1284,6 +1341,7 @@ var (
 	_ func(*kea.Control, context.Context) error                  = (*kea.Control).Identify
 	_ func(*kea.Control) bool                                    = (*kea.Control).Informed
 	_                                                            = (*kea.Control).Lease
+	_                                                            = (*kea.Control).LeasesOf
 	_ func(*kea.Control, context.Context, []binding.Link) uint64 = (*kea.Control).LoadMemory
 	_ func(*kea.Control) bool                                    = (*kea.Control).MayMiss
 	_                                                            = (*kea.Control).NextLease
@@ -1342,18 +1400,20 @@ var (
 	_ func(*kea.LineError) string = (*kea.LineError).Outcome
 	_ func(*kea.LineError) error  = (*kea.LineError).Unwrap
 	_ *kea.Memfile
-	_ func(*kea.Memfile) feed.Condition                    = (*kea.Memfile).Condition
-	_ func(*kea.Memfile, context.Context, feed.Sink) error = (*kea.Memfile).Run
-	_ func(*kea.Memfile) kea.Totals                        = (*kea.Memfile).Totals
-	_                                                      = kea.MetricAskedLeases
-	_                                                      = kea.MetricDegradedLeases
-	_                                                      = kea.MetricLeftOut
-	_                                                      = kea.MetricPossibleGaps
-	_                                                      = kea.MetricPushLate
-	_                                                      = kea.MetricPushRequests
-	_                                                      = kea.MetricPushTurned
-	_                                                      = kea.MetricPushUnread
-	_                                                      = kea.MetricPushedLeases
+	_ func(*kea.Memfile) feed.Condition                              = (*kea.Memfile).Condition
+	_ func(*kea.Memfile) bool                                        = (*kea.Memfile).IPv4
+	_ func(*kea.Memfile, context.Context, *ingestv1.Look) feed.Proof = (*kea.Memfile).Look
+	_ func(*kea.Memfile, context.Context, feed.Sink) error           = (*kea.Memfile).Run
+	_ func(*kea.Memfile) kea.Totals                                  = (*kea.Memfile).Totals
+	_                                                                = kea.MetricAskedLeases
+	_                                                                = kea.MetricDegradedLeases
+	_                                                                = kea.MetricLeftOut
+	_                                                                = kea.MetricPossibleGaps
+	_                                                                = kea.MetricPushLate
+	_                                                                = kea.MetricPushRequests
+	_                                                                = kea.MetricPushTurned
+	_                                                                = kea.MetricPushUnread
+	_                                                                = kea.MetricPushedLeases
 	_ *kea.Metrics
 	_ func(*kea.Metrics, chan<- prometheus.Metric)         = (*kea.Metrics).Collect
 	_ func(*kea.Metrics, chan<- *prometheus.Desc)          = (*kea.Metrics).Describe
@@ -1381,11 +1441,12 @@ var (
 	_ func(*kea.RecordError) string = (*kea.RecordError).Error
 	_ func(*kea.RecordError) error  = (*kea.RecordError).Unwrap
 	_ *kea.Server
-	_ func(*kea.Server) feed.Condition                    = (*kea.Server).Condition
-	_ func(*kea.Server) bool                              = (*kea.Server).IPv4
-	_ func(*kea.Server, context.Context, feed.Sink) error = (*kea.Server).Run
-	_ func(*kea.Server, context.Context) error            = (*kea.Server).Serve
-	_ func(*kea.Server) kea.ServerTotals                  = (*kea.Server).Totals
+	_ func(*kea.Server) feed.Condition                              = (*kea.Server).Condition
+	_ func(*kea.Server) bool                                        = (*kea.Server).IPv4
+	_ func(*kea.Server, context.Context, *ingestv1.Look) feed.Proof = (*kea.Server).Look
+	_ func(*kea.Server, context.Context, feed.Sink) error           = (*kea.Server).Run
+	_ func(*kea.Server, context.Context) error                      = (*kea.Server).Serve
+	_ func(*kea.Server) kea.ServerTotals                            = (*kea.Server).Totals
 	_ *kea.ServerConfig
 	_ = func(v *kea.ServerConfig) *string { return &v.Leases }
 	_ = func(v *kea.ServerConfig) *string { return &v.KeaConfig }
@@ -1538,18 +1599,22 @@ var (
 	_                                                        = func(v *upstream.Link) *[]netip.Prefix { return &v.Prefixes }
 	_                                                        = func(v *upstream.Link) *[]netip.Addr { return &v.Relays }
 	_                                                        = func(v *upstream.Link) *[]netip.Addr { return &v.Ask }
+	_                                                        = func(v *upstream.Link) *[]binding.Range { return &v.AddressPools }
 	_ func(config upstream.Config) (*upstream.Source, error) = upstream.New
 	_ *upstream.Source
-	_ func(*upstream.Source) feed.Condition                    = (*upstream.Source).Condition
-	_ func(*upstream.Source, context.Context, feed.Sink) error = (*upstream.Source).Run
+	_ func(*upstream.Source) feed.Condition                              = (*upstream.Source).Condition
+	_ func(*upstream.Source, context.Context, *ingestv1.Look) feed.Proof = (*upstream.Source).Look
+	_ func(*upstream.Source, context.Context, feed.Sink) error           = (*upstream.Source).Run
 )
 
 // fsm
 var (
 	_ func(dst []byte, s fsm.Session, changes []fsm.Change) ([]byte, error)   = fsm.AppendChanges
 	_ func(dst []byte, agreed fsm.Checkpoint) []byte                          = fsm.AppendCheckpoint
+	_                                                                         = fsm.AppendComplete
 	_ func(dst []byte, kind fsm.DocumentKind, d fsm.Document) ([]byte, error) = fsm.AppendDocument
 	_ func(dst []byte, source string, what store.Forget) ([]byte, error)      = fsm.AppendForget
+	_ func(dst []byte, grace time.Duration) ([]byte, error)                   = fsm.AppendGrace
 	_ func(dst []byte, level uint32) []byte                                   = fsm.AppendLevel
 	_ func(dst []byte, entry []byte) []byte                                   = fsm.AppendPacked
 	_ func(dst []byte, s fsm.Session, links bool) ([]byte, error)             = fsm.AppendResyncBegin
@@ -1576,6 +1641,7 @@ var (
 	_               = func(v *fsm.Config) *func(error) { return &v.Halt }
 	_               = func(v *fsm.Config) *func(error) { return &v.Diverged }
 	_               = func(v *fsm.Config) *int { return &v.FeedSize }
+	_               = func(v *fsm.Config) any { return &v.Events }
 	_ time.Duration = fsm.DefaultCatchUp
 	_ *fsm.DivergedError
 	_                                 = func(v *fsm.DivergedError) *fsm.Checkpoint { return &v.Own }
@@ -1651,6 +1717,7 @@ var (
 	_ func(config fsm.Config) *fsm.FSM                             = fsm.New
 	_ uint32                                                       = fsm.PackedLevel
 	_ uint32                                                       = fsm.PassLevel
+	_ uint32                                                       = fsm.ProofLevel
 	_ *fsm.Result
 	_                                        = func(v *fsm.Result) *uint64 { return &v.Index }
 	_                                        = func(v *fsm.Result) *binding.Time { return &v.Clock }
@@ -1701,8 +1768,10 @@ var (
 	_ func(fsm.Type) string                       = (fsm.Type).String
 	_ fsm.Type                                    = fsm.TypeChanges
 	_ fsm.Type                                    = fsm.TypeCheckpoint
+	_ fsm.Type                                    = fsm.TypeComplete
 	_ fsm.Type                                    = fsm.TypeDocument
 	_ fsm.Type                                    = fsm.TypeForget
+	_ fsm.Type                                    = fsm.TypeGrace
 	_ fsm.Type                                    = fsm.TypeLevel
 	_ fsm.Type                                    = fsm.TypeResyncBegin
 	_ fsm.Type                                    = fsm.TypeResyncEnd
@@ -1800,20 +1869,23 @@ var (
 	_ binding.Event        = binding.End
 	_ binding.ConflictKind = binding.EndedKind
 	_ *binding.Entry
-	_             = func(v *binding.Entry) *binding.Kind { return &v.Kind }
-	_             = func(v *binding.Entry) *binding.State { return &v.State }
-	_             = func(v *binding.Entry) *netip.Prefix { return &v.Prefix }
-	_             = func(v *binding.Entry) *uint32 { return &v.IAID }
-	_             = func(v *binding.Entry) *uint32 { return &v.Preferred }
-	_             = func(v *binding.Entry) *uint32 { return &v.Valid }
-	_             = func(v *binding.Entry) *binding.Time { return &v.LastTransaction }
-	_             = func(v *binding.Entry) *binding.Time { return &v.Changed }
-	_             = func(v *binding.Entry) *uint64 { return &v.Change }
-	_             = func(v *binding.Entry) *uint16 { return &v.Source }
-	_             = func(v *binding.Entry) *binding.Chain { return &v.Chain }
-	_             = func(v *binding.Entry) *[]byte { return &v.Options }
-	_ binding.Age = binding.Equal
-	_ *error      = &binding.ErrInvalid
+	_                                                     = func(v *binding.Entry) *binding.Kind { return &v.Kind }
+	_                                                     = func(v *binding.Entry) *binding.State { return &v.State }
+	_                                                     = func(v *binding.Entry) *netip.Prefix { return &v.Prefix }
+	_                                                     = func(v *binding.Entry) *uint32 { return &v.IAID }
+	_                                                     = func(v *binding.Entry) *uint32 { return &v.Preferred }
+	_                                                     = func(v *binding.Entry) *uint32 { return &v.Valid }
+	_                                                     = func(v *binding.Entry) *binding.Time { return &v.LastTransaction }
+	_                                                     = func(v *binding.Entry) *binding.Time { return &v.Changed }
+	_                                                     = func(v *binding.Entry) *uint64 { return &v.Change }
+	_                                                     = func(v *binding.Entry) *uint16 { return &v.Source }
+	_                                                     = func(v *binding.Entry) *binding.Chain { return &v.Chain }
+	_                                                     = func(v *binding.Entry) *[]byte { return &v.Options }
+	_                                                     = func(v *binding.Entry) *binding.Time { return &v.GraceUntil }
+	_ func(*binding.Entry, binding.Time) (uint32, uint32) = (*binding.Entry).Lifetimes
+	_ func(*binding.Entry, binding.Time) bool             = (*binding.Entry).Overdue
+	_ binding.Age                                         = binding.Equal
+	_ *error                                              = &binding.ErrInvalid
 	_ *binding.Event
 	_                                                                   = func(v binding.Event) uint8 { return (uint8)(v) }
 	_ func(binding.Event) string                                        = (binding.Event).String
@@ -1835,6 +1907,7 @@ var (
 	_ func(n uint64, one string, many string) string = binding.FormatCount[uint64]
 	_ func(duid []byte) string                       = binding.FormatDUID
 	_ func(pools []netip.Prefix) (list []string)     = binding.FormatPools
+	_ func(ranges []binding.Range) (out []string)    = binding.FormatRanges
 	_ binding.Vacancy                                = binding.Free
 	_ func(w time.Time) binding.Time                 = binding.FromWall
 	_ *binding.History
@@ -1863,10 +1936,11 @@ var (
 		Oldest(after uint64, dst []binding.Mark) []binding.Mark
 		binding.View
 	})(nil)
-	_ binding.Family  = binding.IPv4
-	_ binding.Family  = binding.IPv6
-	_ binding.Vacancy = binding.InDoubt
-	_ uint32          = binding.Infinity
+	_ binding.Family                                  = binding.IPv4
+	_ binding.Family                                  = binding.IPv6
+	_ binding.Vacancy                                 = binding.InDoubt
+	_ func(merged []binding.Range, a netip.Addr) bool = binding.InRanges
+	_ uint32                                          = binding.Infinity
 	_ *binding.Key
 	_                          = func(v *binding.Key) *netip.Prefix { return &v.Prefix }
 	_                          = func(v *binding.Key) *bool { return &v.Delegated }
@@ -1899,28 +1973,32 @@ var (
 	_                                    = func(v *binding.Link) *[]netip.Addr { return &v.Relays }
 	_                                    = func(v *binding.Link) *[]netip.Prefix { return &v.Pools }
 	_                                    = func(v *binding.Link) *bool { return &v.Complete }
+	_                                    = func(v *binding.Link) *string { return &v.Title }
+	_                                    = func(v *binding.Link) *string { return &v.SharedNetwork }
+	_                                    = func(v *binding.Link) *[]binding.Range { return &v.AddressPools }
 	_ func(*binding.Link) binding.Family = (*binding.Link).Family
 	_ func(*binding.Link) error          = (*binding.Link).Validate
 	_ *binding.LinkID
 	_ = func(v binding.LinkID) uint32 { return (uint32)(v) }
 	_ *binding.Mark
-	_               = func(v *binding.Mark) *uint64 { return &v.Change }
-	_               = func(v *binding.Mark) *uint64 { return &v.Place }
-	_               = binding.MaxChain
-	_               = binding.MaxDUID
-	_               = binding.MaxHardwareAddress
-	_               = binding.MaxHops
-	_               = binding.MaxLinkName
-	_               = binding.MaxLinkNames
-	_               = binding.MaxLinkPools
-	_               = binding.MaxLinkPrefixes
-	_               = binding.MaxLinkRelays
-	_               = binding.MaxOption4
-	_               = binding.MaxOptions
-	_               = binding.MaxRelayAgentInfo
-	_ binding.State = binding.Moved
-	_ binding.Kind  = binding.NA
-	_ binding.Age   = binding.Newer
+	_                                                    = func(v *binding.Mark) *uint64 { return &v.Change }
+	_                                                    = func(v *binding.Mark) *uint64 { return &v.Place }
+	_                                                    = binding.MaxChain
+	_                                                    = binding.MaxDUID
+	_                                                    = binding.MaxHardwareAddress
+	_                                                    = binding.MaxHops
+	_                                                    = binding.MaxLinkName
+	_                                                    = binding.MaxLinkNames
+	_                                                    = binding.MaxLinkPools
+	_                                                    = binding.MaxLinkPrefixes
+	_                                                    = binding.MaxLinkRelays
+	_                                                    = binding.MaxOption4
+	_                                                    = binding.MaxOptions
+	_                                                    = binding.MaxRelayAgentInfo
+	_ func(ranges []binding.Range) (out []binding.Range) = binding.MergeRanges
+	_ binding.State                                      = binding.Moved
+	_ binding.Kind                                       = binding.NA
+	_ binding.Age                                        = binding.Newer
 	_ *binding.News
 	_                                          = func(v *binding.News) *binding.Event { return &v.Event }
 	_                                          = func(v *binding.News) *bool { return &v.SameSource }
@@ -1938,19 +2016,25 @@ var (
 	_ = func(v *binding.Pool) *binding.LinkID { return &v.Link }
 	_ = func(v *binding.Pool) *netip.Prefix { return &v.Prefix }
 	_ *binding.Query
-	_                                                                      = func(v *binding.Query) *binding.By { return &v.By }
-	_                                                                      = func(v *binding.Query) *binding.Key { return &v.Key }
-	_                                                                      = func(v *binding.Query) *[]byte { return &v.Value }
-	_                                                                      = func(v *binding.Query) *[]binding.LinkID { return &v.Links }
-	_                                                                      = func(v *binding.Query) *bool { return &v.Ended }
-	_                                                                      = func(v *binding.Query) *bool { return &v.Only }
-	_                                                                      = func(v *binding.Query) *binding.Family { return &v.Family }
+	_ = func(v *binding.Query) *binding.By { return &v.By }
+	_ = func(v *binding.Query) *binding.Key { return &v.Key }
+	_ = func(v *binding.Query) *[]byte { return &v.Value }
+	_ = func(v *binding.Query) *[]binding.LinkID { return &v.Links }
+	_ = func(v *binding.Query) *bool { return &v.Ended }
+	_ = func(v *binding.Query) *bool { return &v.Only }
+	_ = func(v *binding.Query) *binding.Family { return &v.Family }
+	_ *binding.Range
+	_                                                                      = func(v *binding.Range) *netip.Addr { return &v.First }
+	_                                                                      = func(v *binding.Range) *netip.Addr { return &v.Last }
+	_ func(binding.Range) bool                                             = (binding.Range).Is6
+	_ func(p netip.Prefix) binding.Range                                   = binding.RangeOf
 	_ func(duid []byte, options []byte, by binding.By) []byte              = binding.ReadID4
 	_ func(address netip.Addr, duid []byte, options []byte) binding.Lease4 = binding.ReadLease4
 	_ binding.State                                                        = binding.Reassigned
 	_ binding.State                                                        = binding.Released
 	_ func(lifetime uint32, lt binding.Time, now binding.Time) uint32      = binding.Remaining
 	_ binding.Event                                                        = binding.RemoveLink
+	_ func(merged []binding.Range) (n float64)                             = binding.SizeOfRanges
 	_ *binding.State
 	_                                            = func(v binding.State) uint8 { return (uint8)(v) }
 	_ func(binding.State) string                 = (binding.State).String
@@ -2059,6 +2143,8 @@ var (
 	_ = func(v *link.Facts) *bool { return &v.Delegated }
 	_ = func(v *link.Facts) *binding.LinkID { return &v.Anchor }
 	_ *link.Links
+	_ func(*link.Links, binding.LinkID) []binding.Range                = (*link.Links).AddressPools
+	_ func(*link.Links, string, string, string) bool                   = (*link.Links).AgentWithin
 	_ func(*link.Links) iter.Seq[binding.LinkID]                       = (*link.Links).All
 	_ func(*link.Links, binding.LinkID) bool                           = (*link.Links).Configured
 	_ func(*link.Links, netip.Addr) iter.Seq[binding.LinkID]           = (*link.Links).Containing
@@ -2067,38 +2153,50 @@ var (
 	_ func(*link.Links, binding.LinkID) []string                       = (*link.Links).Labels
 	_ func(*link.Links) int                                            = (*link.Links).Len
 	_ func(*link.Links) bool                                           = (*link.Links).Moving
+	_ func(*link.Links, binding.LinkID) string                         = (*link.Links).Name
 	_ func(*link.Links, binding.LinkID) []netip.Prefix                 = (*link.Links).Pools
 	_ func(*link.Links, binding.LinkID) []netip.Prefix                 = (*link.Links).Prefixes
 	_ func(*link.Links, binding.LinkID) []netip.Addr                   = (*link.Links).Relays
 	_ func(*link.Links, binding.LinkID) netip.Addr                     = (*link.Links).Representative
 	_ func(*link.Links, []binding.LinkID, netip.Addr) []binding.LinkID = (*link.Links).Select
 	_ func(*link.Links, binding.LinkID) []link.Server                  = (*link.Links).Servers
+	_ func(*link.Links, binding.LinkID) (string, string)               = (*link.Links).SharedNetwork
 	_ func() *link.Table                                               = link.New
 	_ func(b []byte) (*link.Table, error)                              = link.ParseTable
 	_ *link.Server
 	_ = func(v *link.Server) *string { return &v.Source }
+	_ = func(v *link.Server) *string { return &v.Agent }
 	_ = func(v *link.Server) *[]netip.Prefix { return &v.Pools }
 	_ *link.Table
-	_ func(*link.Table, binding.LinkID)                    = (*link.Table).Acquire
-	_ func(*link.Table, []byte) []byte                     = (*link.Table).AppendBinary
-	_ func(*link.Table, string)                            = (*link.Table).BeginSweep
-	_ func(*link.Table) uint64                             = (*link.Table).Changes
-	_ func(*link.Table, binding.LinkID) bool               = (*link.Table).Configured
-	_ func(*link.Table)                                    = (*link.Table).DeferMoves
-	_ func(*link.Table, string, *binding.Link) link.Effect = (*link.Table).Define
-	_ func(*link.Table, string) bool                       = (*link.Table).Defines
-	_ func(*link.Table, string) link.Effect                = (*link.Table).EndSweep
-	_ func(*link.Table, netip.Prefix) []binding.LinkID     = (*link.Table).Having
-	_ func(*link.Table, link.Facts) binding.LinkID         = (*link.Table).Home
-	_ func(*link.Table, link.Facts) binding.LinkID         = (*link.Table).Known
-	_ func(*link.Table) int                                = (*link.Table).Len
-	_ func(*link.Table)                                    = (*link.Table).PreferProof
-	_ func(*link.Table, binding.LinkID)                    = (*link.Table).Release
-	_ func(*link.Table, string, string) link.Effect        = (*link.Table).Remove
-	_ func(*link.Table) (uint64, bool)                     = (*link.Table).Review
-	_ func(*link.Table)                                    = (*link.Table).ReviewAgain
-	_ func(*link.Table, uint64, bool)                      = (*link.Table).Reviewed
-	_ func(*link.Table) *link.Links                        = (*link.Table).Snapshot
+	_ func(*link.Table, binding.LinkID)                            = (*link.Table).Acquire
+	_ func(*link.Table, string, string, string, int) bool          = (*link.Table).AgentsApart
+	_ func(*link.Table, []byte) []byte                             = (*link.Table).AppendBinary
+	_ func(*link.Table, string)                                    = (*link.Table).BeginSweep
+	_ func(*link.Table, string, func(agent string) bool)           = (*link.Table).BeginSweepOf
+	_ func(*link.Table) uint64                                     = (*link.Table).Changes
+	_ func(*link.Table, binding.LinkID) bool                       = (*link.Table).Configured
+	_ func(*link.Table)                                            = (*link.Table).DeferMoves
+	_ func(*link.Table, string, *binding.Link) link.Effect         = (*link.Table).Define
+	_ func(*link.Table, string, string, *binding.Link) link.Effect = (*link.Table).DefineFor
+	_ func(*link.Table, string) bool                               = (*link.Table).Defines
+	_ func(*link.Table, string) link.Effect                        = (*link.Table).EndSweep
+	_ func(*link.Table, binding.LinkID) netip.Prefix               = (*link.Table).FirstPrefix
+	_ func(*link.Table, netip.Prefix) []binding.LinkID             = (*link.Table).Having
+	_ func(*link.Table, link.Facts) binding.LinkID                 = (*link.Table).Home
+	_ func(*link.Table, link.Facts) binding.LinkID                 = (*link.Table).Known
+	_ func(*link.Table) int                                        = (*link.Table).Len
+	_ func(*link.Table)                                            = (*link.Table).PreferProof
+	_ func(*link.Table, binding.LinkID)                            = (*link.Table).Release
+	_ func(*link.Table, string, string) link.Effect                = (*link.Table).Remove
+	_ func(*link.Table, string, string, string) link.Effect        = (*link.Table).RemoveFor
+	_ func(*link.Table, string, int) (link.Effect, int)            = (*link.Table).RemoveRetired
+	_ func(*link.Table, string, func(agent string) bool)           = (*link.Table).Retire
+	_ func(*link.Table, string) bool                               = (*link.Table).Retiring
+	_ func(*link.Table) (uint64, bool)                             = (*link.Table).Review
+	_ func(*link.Table)                                            = (*link.Table).ReviewAgain
+	_ func(*link.Table, uint64, bool)                              = (*link.Table).Reviewed
+	_ func(*link.Table) *link.Links                                = (*link.Table).Snapshot
+	_ func(*link.Table) bool                                       = (*link.Table).TakeReselection
 )
 
 // fsm/store
@@ -2134,18 +2232,24 @@ var (
 	_ *store.Cursor
 	_ func(*store.Cursor, []byte, int, []byte, binding.Time) ([]byte, int, int) = (*store.Cursor).AppendPlain
 	_ func(*store.Cursor, *binding.Client) bool                                 = (*store.Cursor).Next
+	_ time.Duration                                                             = store.DefaultGrace
 	_ *error                                                                    = &store.ErrSnapshot
 	_ *error                                                                    = &store.ErrStale
 	_ *store.Forget
 	_                     = func(v *store.Forget) *bool { return &v.Missing }
 	_                     = func(v *store.Forget) *string { return &v.Agent }
+	_                     = func(v *store.Forget) *bool { return &v.Keep }
+	_ time.Duration       = store.MaxGrace
 	_ func() *store.Store = store.New
 	_ *store.Others
 	_ = func(v *store.Others) *string { return &v.Agent }
 	_ = func(v *store.Others) *uint64 { return &v.Bindings }
 	_ *store.Passed
-	_                                         = func(v *store.Passed) *uint64 { return &v.Sources }
-	_                                         = func(v *store.Passed) *uint64 { return &v.Agents }
+	_ = func(v *store.Passed) *uint64 { return &v.Sources }
+	_ = func(v *store.Passed) *uint64 { return &v.Agents }
+	_ *store.PoolOverlap
+	_                                         = func(v *store.PoolOverlap) *string { return &v.Source }
+	_                                         = func(v *store.PoolOverlap) *netip.Prefix { return &v.Pool }
 	_ func(r io.Reader) (*store.Store, error) = store.Restore
 	_ *store.Source
 	_ = func(v *store.Source) *string { return &v.Name }
@@ -2165,10 +2269,13 @@ var (
 	_ = func(v *store.Statement) *bool { return &v.All }
 	_ = func(v *store.Statement) *bool { return &v.Once }
 	_ = func(v *store.Statement) *bool { return &v.IPv4 }
+	_ = func(v *store.Statement) *bool { return &v.Copy }
 	_ *store.StatementEnd
 	_ = func(v *store.StatementEnd) *uint32 { return &v.Now }
 	_ = func(v *store.StatementEnd) *bool { return &v.Dated }
 	_ = func(v *store.StatementEnd) *uint32 { return &v.DataAge }
+	_ = func(v *store.StatementEnd) *uint32 { return &v.LongestLease }
+	_ = func(v *store.StatementEnd) *bool { return &v.Lost }
 	_ *store.Store
 	_ func(*store.Store, uint64, binding.Time)                                          = (*store.Store).Advance
 	_ func(*store.Store, store.Batch) store.Counts                                      = (*store.Store).Apply
@@ -2178,6 +2285,7 @@ var (
 	_ func(*store.Store) uint64                                                         = (*store.Store).Change
 	_ func(*store.Store, int)                                                           = (*store.Store).CollectMarks
 	_ func(*store.Store, string) []store.Comparison                                     = (*store.Store).Comparisons
+	_                                                                                   = (*store.Store).Complete
 	_ func(*store.Store) map[binding.ConflictKind]uint64                                = (*store.Store).ConflictTotals
 	_ func(*store.Store) store.Conflicts                                                = (*store.Store).Conflicts
 	_ func(*store.Store, *store.Store)                                                  = (*store.Store).Continue
@@ -2192,7 +2300,9 @@ var (
 	_ func(*store.Store, uint64, binding.Time, int) (store.Counts, bool)                = (*store.Store).Maintain
 	_ func(*store.Store, string) store.Passed                                           = (*store.Store).Passed
 	_ func(*store.Store)                                                                = (*store.Store).PreferProof
+	_                                                                                   = (*store.Store).ReportEvents
 	_ func(*store.Store)                                                                = (*store.Store).ReviveSwept
+	_ func(*store.Store, uint64, binding.Time, time.Duration)                           = (*store.Store).SetGrace
 	_ func(*store.Store, time.Duration)                                                 = (*store.Store).SetHistory
 	_ func(*store.Store, uint32)                                                        = (*store.Store).SetLevel
 	_ func(*store.Store) *store.View                                                    = (*store.Store).Snapshot
@@ -2204,32 +2314,43 @@ var (
 	_ func(*store.Store, uint64, binding.Time, []uint16)                                = (*store.Store).Vouch
 	_ *store.View
 	_ func(*store.View, string) []string                                                                = (*store.View).Agents
+	_ func(*store.View, []binding.Pool) []binding.Pool                                                  = (*store.View).AppendAllPools
 	_ func(*store.View, []binding.Pool, binding.Time) []binding.Pool                                    = (*store.View).AppendPools
+	_                                                                                                   = (*store.View).AsEvents
 	_ func(*store.View, binding.Mark, *binding.Client) bool                                             = (*store.View).At
 	_ func(*store.View) uint64                                                                          = (*store.View).Change
 	_ func(*store.View, uint64) *store.Changes                                                          = (*store.View).Changes
 	_ func(*store.View) binding.Time                                                                    = (*store.View).Clock
+	_                                                                                                   = (*store.View).Completeness
 	_ func(*store.View, []netip.Addr)                                                                   = (*store.View).FetchAddresses
 	_ func(*store.View, netip.Addr) (binding.Key, binding.LinkID, bool)                                 = (*store.View).FindAddress
 	_ func(*store.View, netip.Addr) (binding.Key, binding.LinkID, bool)                                 = (*store.View).FindDelegated
+	_ func(*store.View) time.Duration                                                                   = (*store.View).Grace
 	_ func(*store.View, string, uint64) bool                                                            = (*store.View).HasBegun
+	_ func(*store.View, netip.Addr) bool                                                                = (*store.View).HasSeveralSources
 	_ func(*store.View) [32]byte                                                                        = (*store.View).Hash
 	_ func(*store.View) uint64                                                                          = (*store.View).HistoryAfter
 	_ func(*store.View) binding.Time                                                                    = (*store.View).HistorySince
 	_ func(*store.View) uint64                                                                          = (*store.View).Index
+	_                                                                                                   = (*store.View).JudgeAddress
+	_                                                                                                   = (*store.View).JudgeClients
 	_ func(*store.View, uint64, *binding.Client, *binding.Entry) bool                                   = (*store.View).Keeps
 	_ func(*store.View) int64                                                                           = (*store.View).Kept
 	_ func(*store.View) uint64                                                                          = (*store.View).Len
 	_ func(*store.View, netip.Addr) (binding.LinkID, bool)                                              = (*store.View).LinkHolding
+	_ func(*store.View, binding.Mark) binding.LinkID                                                    = (*store.View).LinkOf
 	_ func(*store.View, binding.LinkID) []netip.Prefix                                                  = (*store.View).LinkPrefixes
 	_ func(*store.View) *link.Links                                                                     = (*store.View).Links
 	_ func(*store.View) uint64                                                                          = (*store.View).LinksChanged
+	_ func(*store.View, string, netip.Addr) bool                                                        = (*store.View).MayLease
 	_ func(*store.View, uint64, []binding.Mark) []binding.Mark                                          = (*store.View).Oldest
 	_ func(*store.View, binding.Time, binding.Time, func(source string) binding.Time) map[string]uint64 = (*store.View).Overdue
 	_ func(*store.View) int64                                                                           = (*store.View).Pinned
+	_ func(*store.View) map[string][]store.PoolOverlap                                                  = (*store.View).PoolOverlaps
 	_ func(*store.View)                                                                                 = (*store.View).Release
 	_ func(*store.View, binding.LinkID) netip.Addr                                                      = (*store.View).Representative
 	_ func(*store.View, binding.Cursor, binding.Query) binding.Cursor                                   = (*store.View).Reselect
+	_ func(*store.View) binding.Time                                                                    = (*store.View).Reselected
 	_ func(*store.View, binding.Query) binding.Cursor                                                   = (*store.View).Select
 	_ func(*store.View, []binding.LinkID, netip.Addr) []binding.LinkID                                  = (*store.View).SelectEnded
 	_ func(*store.View, []binding.LinkID, netip.Addr) []binding.LinkID                                  = (*store.View).SelectLinks
@@ -2238,6 +2359,7 @@ var (
 	_ func(*store.View) []store.Source                                                                  = (*store.View).Sources
 	_ func(*store.View) bool                                                                            = (*store.View).Stated4
 	_ func(*store.View, string, uint64, time.Duration) bool                                             = (*store.View).Stating
+	_ func(*store.View) bool                                                                            = (*store.View).TakesProofs
 	_ func(*store.View, netip.Addr, binding.Time) binding.Vacancy                                       = (*store.View).Vacancy
 	_ func(*store.View, binding.Query) *store.Cursor                                                    = (*store.View).Walk
 	_ func(*store.View, io.Writer) (int64, error)                                                       = (*store.View).WriteTo
@@ -2392,6 +2514,7 @@ var (
 	_                                              = func(v *adminv1.Agent) *string { return &v.Trouble }
 	_                                              = func(v *adminv1.Agent) *[]*adminv1.Problem { return &v.Problems }
 	_                                              = func(v *adminv1.Agent) **adminv1.CertificateEnd { return &v.Certificate }
+	_                                              = func(v *adminv1.Agent) **uint64 { return &v.UnchangedMs }
 	_ func(*adminv1.Agent) ([]byte, []int)         = (*adminv1.Agent).Descriptor
 	_ func(*adminv1.Agent) int64                   = (*adminv1.Agent).GetAgentSkewMs
 	_ func(*adminv1.Agent) *adminv1.CertificateEnd = (*adminv1.Agent).GetCertificate
@@ -2406,10 +2529,51 @@ var (
 	_ func(*adminv1.Agent) uint64                  = (*adminv1.Agent).GetResyncAgeMs
 	_ func(*adminv1.Agent) int64                   = (*adminv1.Agent).GetServerSkewMs
 	_ func(*adminv1.Agent) string                  = (*adminv1.Agent).GetTrouble
+	_ func(*adminv1.Agent) uint64                  = (*adminv1.Agent).GetUnchangedMs
 	_ func(*adminv1.Agent)                         = (*adminv1.Agent).ProtoMessage
 	_ func(*adminv1.Agent) protoreflect.Message    = (*adminv1.Agent).ProtoReflect
 	_ func(*adminv1.Agent)                         = (*adminv1.Agent).Reset
 	_ func(*adminv1.Agent) string                  = (*adminv1.Agent).String
+	_ *adminv1.AnsweredRequestor
+	_                                                       = func(v *adminv1.AnsweredRequestor) *string { return &v.Address }
+	_                                                       = func(v *adminv1.AnsweredRequestor) *[]string { return &v.Names }
+	_                                                       = func(v *adminv1.AnsweredRequestor) *bool { return &v.Subscribed }
+	_                                                       = func(v *adminv1.AnsweredRequestor) *[]uint32 { return &v.QueryTypes }
+	_                                                       = func(v *adminv1.AnsweredRequestor) *bool { return &v.Ipv4 }
+	_                                                       = func(v *adminv1.AnsweredRequestor) *[][]byte { return &v.Links }
+	_                                                       = func(v *adminv1.AnsweredRequestor) *[]byte { return &v.RelayId }
+	_                                                       = func(v *adminv1.AnsweredRequestor) *uint32 { return &v.LastDay }
+	_ func(*adminv1.AnsweredRequestor) ([]byte, []int)      = (*adminv1.AnsweredRequestor).Descriptor
+	_ func(*adminv1.AnsweredRequestor) string               = (*adminv1.AnsweredRequestor).GetAddress
+	_ func(*adminv1.AnsweredRequestor) bool                 = (*adminv1.AnsweredRequestor).GetIpv4
+	_ func(*adminv1.AnsweredRequestor) uint32               = (*adminv1.AnsweredRequestor).GetLastDay
+	_ func(*adminv1.AnsweredRequestor) [][]byte             = (*adminv1.AnsweredRequestor).GetLinks
+	_ func(*adminv1.AnsweredRequestor) []string             = (*adminv1.AnsweredRequestor).GetNames
+	_ func(*adminv1.AnsweredRequestor) []uint32             = (*adminv1.AnsweredRequestor).GetQueryTypes
+	_ func(*adminv1.AnsweredRequestor) []byte               = (*adminv1.AnsweredRequestor).GetRelayId
+	_ func(*adminv1.AnsweredRequestor) bool                 = (*adminv1.AnsweredRequestor).GetSubscribed
+	_ func(*adminv1.AnsweredRequestor)                      = (*adminv1.AnsweredRequestor).ProtoMessage
+	_ func(*adminv1.AnsweredRequestor) protoreflect.Message = (*adminv1.AnsweredRequestor).ProtoReflect
+	_ func(*adminv1.AnsweredRequestor)                      = (*adminv1.AnsweredRequestor).Reset
+	_ func(*adminv1.AnsweredRequestor) string               = (*adminv1.AnsweredRequestor).String
+	_ *adminv1.Archive
+	_                                             = func(v *adminv1.Archive) *string { return &v.Name }
+	_                                             = func(v *adminv1.Archive) *int64 { return &v.WrittenMs }
+	_                                             = func(v *adminv1.Archive) *string { return &v.Error }
+	_                                             = func(v *adminv1.Archive) *string { return &v.Unproven }
+	_                                             = func(v *adminv1.Archive) *bool { return &v.Forgotten }
+	_                                             = func(v *adminv1.Archive) *int64 { return &v.ReportedMs }
+	_ func(*adminv1.Archive) ([]byte, []int)      = (*adminv1.Archive).Descriptor
+	_ func(*adminv1.Archive) string               = (*adminv1.Archive).GetError
+	_ func(*adminv1.Archive) bool                 = (*adminv1.Archive).GetForgotten
+	_ func(*adminv1.Archive) string               = (*adminv1.Archive).GetName
+	_ func(*adminv1.Archive) int64                = (*adminv1.Archive).GetReportedMs
+	_ func(*adminv1.Archive) string               = (*adminv1.Archive).GetUnproven
+	_ func(*adminv1.Archive) int64                = (*adminv1.Archive).GetWrittenMs
+	_ func(*adminv1.Archive)                      = (*adminv1.Archive).ProtoMessage
+	_ func(*adminv1.Archive) protoreflect.Message = (*adminv1.Archive).ProtoReflect
+	_ func(*adminv1.Archive)                      = (*adminv1.Archive).Reset
+	_ func(*adminv1.Archive) string               = (*adminv1.Archive).String
 	_ *adminv1.BackupFacts
 	_                                                 = func(v *adminv1.BackupFacts) **uint64 { return &v.AgeMs }
 	_                                                 = func(v *adminv1.BackupFacts) *uint64 { return &v.EveryMs }
@@ -2440,6 +2604,7 @@ var (
 	_                                             = func(v *adminv1.Binding) *uint32 { return &v.RemainingValid }
 	_                                             = func(v *adminv1.Binding) *[]byte { return &v.RelayChain }
 	_                                             = func(v *adminv1.Binding) **adminv1.Lease4 { return &v.Ipv4 }
+	_                                             = func(v *adminv1.Binding) *bool { return &v.Overdue }
 	_ func(*adminv1.Binding) ([]byte, []int)      = (*adminv1.Binding).Descriptor
 	_ func(*adminv1.Binding) string               = (*adminv1.Binding).GetAddress
 	_ func(*adminv1.Binding) []byte               = (*adminv1.Binding).GetDuid
@@ -2447,6 +2612,7 @@ var (
 	_ func(*adminv1.Binding) *adminv1.Lease4      = (*adminv1.Binding).GetIpv4
 	_ func(*adminv1.Binding) int64                = (*adminv1.Binding).GetLastTransactionMs
 	_ func(*adminv1.Binding) string               = (*adminv1.Binding).GetLink
+	_ func(*adminv1.Binding) bool                 = (*adminv1.Binding).GetOverdue
 	_ func(*adminv1.Binding) uint32               = (*adminv1.Binding).GetPreferred
 	_ func(*adminv1.Binding) string               = (*adminv1.Binding).GetPrefix
 	_ func(*adminv1.Binding) []byte               = (*adminv1.Binding).GetRelayChain
@@ -2477,11 +2643,13 @@ var (
 	_                                                         = func(v *adminv1.ChangePolicyRequest) *bool { return &v.AnyVersion }
 	_                                                         = func(v *adminv1.ChangePolicyRequest) *bool { return &v.Force }
 	_                                                         = func(v *adminv1.ChangePolicyRequest) *bool { return &v.Forwarded }
+	_                                                         = func(v *adminv1.ChangePolicyRequest) *bool { return &v.Rollback }
 	_ func(*adminv1.ChangePolicyRequest) ([]byte, []int)      = (*adminv1.ChangePolicyRequest).Descriptor
 	_ func(*adminv1.ChangePolicyRequest) bool                 = (*adminv1.ChangePolicyRequest).GetAnyVersion
 	_ func(*adminv1.ChangePolicyRequest) bool                 = (*adminv1.ChangePolicyRequest).GetForce
 	_ func(*adminv1.ChangePolicyRequest) bool                 = (*adminv1.ChangePolicyRequest).GetForwarded
 	_ func(*adminv1.ChangePolicyRequest) []byte               = (*adminv1.ChangePolicyRequest).GetPolicy
+	_ func(*adminv1.ChangePolicyRequest) bool                 = (*adminv1.ChangePolicyRequest).GetRollback
 	_ func(*adminv1.ChangePolicyRequest)                      = (*adminv1.ChangePolicyRequest).ProtoMessage
 	_ func(*adminv1.ChangePolicyRequest) protoreflect.Message = (*adminv1.ChangePolicyRequest).ProtoReflect
 	_ func(*adminv1.ChangePolicyRequest)                      = (*adminv1.ChangePolicyRequest).Reset
@@ -2493,8 +2661,10 @@ var (
 	_                                                          = func(v *adminv1.ChangePolicyResponse) *[]string { return &v.ShutOut }
 	_                                                          = func(v *adminv1.ChangePolicyResponse) *[]string { return &v.Notes }
 	_                                                          = func(v *adminv1.ChangePolicyResponse) *[]string { return &v.Unrestricted }
+	_                                                          = func(v *adminv1.ChangePolicyResponse) *bool { return &v.NobodyLeft }
 	_ func(*adminv1.ChangePolicyResponse) ([]byte, []int)      = (*adminv1.ChangePolicyResponse).Descriptor
 	_ func(*adminv1.ChangePolicyResponse) []string             = (*adminv1.ChangePolicyResponse).GetChanges
+	_ func(*adminv1.ChangePolicyResponse) bool                 = (*adminv1.ChangePolicyResponse).GetNobodyLeft
 	_ func(*adminv1.ChangePolicyResponse) []string             = (*adminv1.ChangePolicyResponse).GetNotes
 	_ func(*adminv1.ChangePolicyResponse) []string             = (*adminv1.ChangePolicyResponse).GetShutOut
 	_ func(*adminv1.ChangePolicyResponse) string               = (*adminv1.ChangePolicyResponse).GetSummary
@@ -2606,12 +2776,80 @@ var (
 	_ func(*adminv1.Event) protoreflect.Message = (*adminv1.Event).ProtoReflect
 	_ func(*adminv1.Event)                      = (*adminv1.Event).Reset
 	_ func(*adminv1.Event) string               = (*adminv1.Event).String
-	_ *protoreflect.FileDescriptor              = &adminv1.File_admin_v1_admin_proto
-	_ *protoreflect.FileDescriptor              = &adminv1.File_admin_v1_monitor_proto
-	_ *protoreflect.FileDescriptor              = &adminv1.File_admin_v1_policy_proto
-	_ *protoreflect.FileDescriptor              = &adminv1.File_admin_v1_relays_proto
-	_ *protoreflect.FileDescriptor              = &adminv1.File_admin_v1_revocations_proto
-	_ *protoreflect.FileDescriptor              = &adminv1.File_admin_v1_search_proto
+	_ *adminv1.EventLease
+	_                                                = func(v *adminv1.EventLease) *string { return &v.Address }
+	_                                                = func(v *adminv1.EventLease) *string { return &v.Source }
+	_                                                = func(v *adminv1.EventLease) *string { return &v.Link }
+	_                                                = func(v *adminv1.EventLease) *[]byte { return &v.Client }
+	_                                                = func(v *adminv1.EventLease) *[]byte { return &v.Mac }
+	_                                                = func(v *adminv1.EventLease) *[]byte { return &v.HostName }
+	_                                                = func(v *adminv1.EventLease) *string { return &v.Relay }
+	_                                                = func(v *adminv1.EventLease) *[]byte { return &v.RelayId }
+	_                                                = func(v *adminv1.EventLease) *[]byte { return &v.Port }
+	_                                                = func(v *adminv1.EventLease) *[]byte { return &v.Uplink }
+	_                                                = func(v *adminv1.EventLease) *[]byte { return &v.RemoteId }
+	_                                                = func(v *adminv1.EventLease) *[]byte { return &v.SubscriberId }
+	_ func(*adminv1.EventLease) ([]byte, []int)      = (*adminv1.EventLease).Descriptor
+	_ func(*adminv1.EventLease) string               = (*adminv1.EventLease).GetAddress
+	_ func(*adminv1.EventLease) []byte               = (*adminv1.EventLease).GetClient
+	_ func(*adminv1.EventLease) []byte               = (*adminv1.EventLease).GetHostName
+	_ func(*adminv1.EventLease) string               = (*adminv1.EventLease).GetLink
+	_ func(*adminv1.EventLease) []byte               = (*adminv1.EventLease).GetMac
+	_ func(*adminv1.EventLease) []byte               = (*adminv1.EventLease).GetPort
+	_ func(*adminv1.EventLease) string               = (*adminv1.EventLease).GetRelay
+	_ func(*adminv1.EventLease) []byte               = (*adminv1.EventLease).GetRelayId
+	_ func(*adminv1.EventLease) []byte               = (*adminv1.EventLease).GetRemoteId
+	_ func(*adminv1.EventLease) string               = (*adminv1.EventLease).GetSource
+	_ func(*adminv1.EventLease) []byte               = (*adminv1.EventLease).GetSubscriberId
+	_ func(*adminv1.EventLease) []byte               = (*adminv1.EventLease).GetUplink
+	_ func(*adminv1.EventLease)                      = (*adminv1.EventLease).ProtoMessage
+	_ func(*adminv1.EventLease) protoreflect.Message = (*adminv1.EventLease).ProtoReflect
+	_ func(*adminv1.EventLease)                      = (*adminv1.EventLease).Reset
+	_ func(*adminv1.EventLease) string               = (*adminv1.EventLease).String
+	_ *adminv1.EventsClient
+	_                      = adminv1.EventsClient.Follow
+	_                      = adminv1.EventsClient.ReportArchive
+	_ adminv1.EventsClient = (interface {
+		Follow(ctx context.Context, in *adminv1.FollowRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[adminv1.FollowResponse], error)
+		ReportArchive(ctx context.Context, in *adminv1.Archive, opts ...grpc.CallOption) (*adminv1.ReportArchiveResponse, error)
+	})(nil)
+	_ *adminv1.EventsServer
+	_ = adminv1.EventsServer.Follow
+	_ = adminv1.EventsServer.ReportArchive
+	_ *adminv1.Events_FollowClient
+	_                             = adminv1.Events_FollowClient.CloseSend
+	_                             = adminv1.Events_FollowClient.Context
+	_                             = adminv1.Events_FollowClient.Header
+	_                             = adminv1.Events_FollowClient.Recv
+	_                             = adminv1.Events_FollowClient.RecvMsg
+	_                             = adminv1.Events_FollowClient.SendMsg
+	_                             = adminv1.Events_FollowClient.Trailer
+	_ adminv1.Events_FollowClient = (interface {
+		Recv() (*adminv1.FollowResponse, error)
+		grpc.ClientStream
+	})(nil)
+	_ *adminv1.Events_FollowServer
+	_                             = adminv1.Events_FollowServer.Context
+	_                             = adminv1.Events_FollowServer.RecvMsg
+	_                             = adminv1.Events_FollowServer.Send
+	_                             = adminv1.Events_FollowServer.SendHeader
+	_                             = adminv1.Events_FollowServer.SendMsg
+	_                             = adminv1.Events_FollowServer.SetHeader
+	_                             = adminv1.Events_FollowServer.SetTrailer
+	_ adminv1.Events_FollowServer = (interface {
+		Send(*adminv1.FollowResponse) error
+		grpc.ServerStream
+	})(nil)
+	_                              = adminv1.Events_Follow_FullMethodName
+	_                              = adminv1.Events_ReportArchive_FullMethodName
+	_ *grpc.ServiceDesc            = &adminv1.Events_ServiceDesc
+	_ *protoreflect.FileDescriptor = &adminv1.File_admin_v1_admin_proto
+	_ *protoreflect.FileDescriptor = &adminv1.File_admin_v1_events_proto
+	_ *protoreflect.FileDescriptor = &adminv1.File_admin_v1_monitor_proto
+	_ *protoreflect.FileDescriptor = &adminv1.File_admin_v1_policy_proto
+	_ *protoreflect.FileDescriptor = &adminv1.File_admin_v1_relays_proto
+	_ *protoreflect.FileDescriptor = &adminv1.File_admin_v1_revocations_proto
+	_ *protoreflect.FileDescriptor = &adminv1.File_admin_v1_search_proto
 	_ *adminv1.FindRequest
 	_                                                 = func(v *adminv1.FindRequest) *string { return &v.Text }
 	_                                                 = func(v *adminv1.FindRequest) *string { return &v.Person }
@@ -2658,30 +2896,64 @@ var (
 	_                                             = func(v *adminv1.Finding) *[]string { return &v.Commands }
 	_                                             = func(v *adminv1.Finding) *int64 { return &v.SinceMs }
 	_                                             = func(v *adminv1.Finding) *string { return &v.Silenced }
+	_                                             = func(v *adminv1.Finding) *uint64 { return &v.Customers }
+	_                                             = func(v *adminv1.Finding) *string { return &v.Size }
 	_ func(*adminv1.Finding) ([]byte, []int)      = (*adminv1.Finding).Descriptor
 	_ func(*adminv1.Finding) string               = (*adminv1.Finding).GetAbout
 	_ func(*adminv1.Finding) []string             = (*adminv1.Finding).GetCommands
 	_ func(*adminv1.Finding) string               = (*adminv1.Finding).GetCure
+	_ func(*adminv1.Finding) uint64               = (*adminv1.Finding).GetCustomers
 	_ func(*adminv1.Finding) string               = (*adminv1.Finding).GetEffect
 	_ func(*adminv1.Finding) string               = (*adminv1.Finding).GetEvidence
 	_ func(*adminv1.Finding) string               = (*adminv1.Finding).GetId
 	_ func(*adminv1.Finding) string               = (*adminv1.Finding).GetSeverity
 	_ func(*adminv1.Finding) string               = (*adminv1.Finding).GetSilenced
 	_ func(*adminv1.Finding) int64                = (*adminv1.Finding).GetSinceMs
+	_ func(*adminv1.Finding) string               = (*adminv1.Finding).GetSize
 	_ func(*adminv1.Finding) string               = (*adminv1.Finding).GetSubject
 	_ func(*adminv1.Finding) string               = (*adminv1.Finding).GetTitle
 	_ func(*adminv1.Finding)                      = (*adminv1.Finding).ProtoMessage
 	_ func(*adminv1.Finding) protoreflect.Message = (*adminv1.Finding).ProtoReflect
 	_ func(*adminv1.Finding)                      = (*adminv1.Finding).Reset
 	_ func(*adminv1.Finding) string               = (*adminv1.Finding).String
+	_ *adminv1.FollowRequest
+	_                                                   = func(v *adminv1.FollowRequest) *string { return &v.From }
+	_                                                   = func(v *adminv1.FollowRequest) *bool { return &v.Renewals }
+	_                                                   = func(v *adminv1.FollowRequest) *bool { return &v.Proofs }
+	_                                                   = func(v *adminv1.FollowRequest) *bool { return &v.ResumeOnly }
+	_ func(*adminv1.FollowRequest) ([]byte, []int)      = (*adminv1.FollowRequest).Descriptor
+	_ func(*adminv1.FollowRequest) string               = (*adminv1.FollowRequest).GetFrom
+	_ func(*adminv1.FollowRequest) bool                 = (*adminv1.FollowRequest).GetProofs
+	_ func(*adminv1.FollowRequest) bool                 = (*adminv1.FollowRequest).GetRenewals
+	_ func(*adminv1.FollowRequest) bool                 = (*adminv1.FollowRequest).GetResumeOnly
+	_ func(*adminv1.FollowRequest)                      = (*adminv1.FollowRequest).ProtoMessage
+	_ func(*adminv1.FollowRequest) protoreflect.Message = (*adminv1.FollowRequest).ProtoReflect
+	_ func(*adminv1.FollowRequest)                      = (*adminv1.FollowRequest).Reset
+	_ func(*adminv1.FollowRequest) string               = (*adminv1.FollowRequest).String
+	_ *adminv1.FollowResponse
+	_                                                     = func(v *adminv1.FollowResponse) *[]*adminv1.LeaseEvent { return &v.Events }
+	_                                                     = func(v *adminv1.FollowResponse) *string { return &v.Position }
+	_                                                     = func(v *adminv1.FollowResponse) *int64 { return &v.TimeMs }
+	_                                                     = func(v *adminv1.FollowResponse) **adminv1.Pools { return &v.Pools }
+	_ func(*adminv1.FollowResponse) ([]byte, []int)       = (*adminv1.FollowResponse).Descriptor
+	_ func(*adminv1.FollowResponse) []*adminv1.LeaseEvent = (*adminv1.FollowResponse).GetEvents
+	_ func(*adminv1.FollowResponse) *adminv1.Pools        = (*adminv1.FollowResponse).GetPools
+	_ func(*adminv1.FollowResponse) string                = (*adminv1.FollowResponse).GetPosition
+	_ func(*adminv1.FollowResponse) int64                 = (*adminv1.FollowResponse).GetTimeMs
+	_ func(*adminv1.FollowResponse)                       = (*adminv1.FollowResponse).ProtoMessage
+	_ func(*adminv1.FollowResponse) protoreflect.Message  = (*adminv1.FollowResponse).ProtoReflect
+	_ func(*adminv1.FollowResponse)                       = (*adminv1.FollowResponse).Reset
+	_ func(*adminv1.FollowResponse) string                = (*adminv1.FollowResponse).String
 	_ *adminv1.ForgetRequest
 	_                                                   = func(v *adminv1.ForgetRequest) *string { return &v.Source }
 	_                                                   = func(v *adminv1.ForgetRequest) *bool { return &v.Missing }
 	_                                                   = func(v *adminv1.ForgetRequest) *string { return &v.Instance }
 	_                                                   = func(v *adminv1.ForgetRequest) *bool { return &v.Forwarded }
+	_                                                   = func(v *adminv1.ForgetRequest) *bool { return &v.KeepLeases }
 	_ func(*adminv1.ForgetRequest) ([]byte, []int)      = (*adminv1.ForgetRequest).Descriptor
 	_ func(*adminv1.ForgetRequest) bool                 = (*adminv1.ForgetRequest).GetForwarded
 	_ func(*adminv1.ForgetRequest) string               = (*adminv1.ForgetRequest).GetInstance
+	_ func(*adminv1.ForgetRequest) bool                 = (*adminv1.ForgetRequest).GetKeepLeases
 	_ func(*adminv1.ForgetRequest) bool                 = (*adminv1.ForgetRequest).GetMissing
 	_ func(*adminv1.ForgetRequest) string               = (*adminv1.ForgetRequest).GetSource
 	_ func(*adminv1.ForgetRequest)                      = (*adminv1.ForgetRequest).ProtoMessage
@@ -2707,6 +2979,7 @@ var (
 	_                                                  = func(v *adminv1.FoundClient) *uint32 { return &v.LeftOut }
 	_                                                  = func(v *adminv1.FoundClient) *[]*adminv1.Conflict { return &v.Conflicts }
 	_                                                  = func(v *adminv1.FoundClient) *[]*adminv1.Relation { return &v.Related }
+	_                                                  = func(v *adminv1.FoundClient) *string { return &v.LinkName }
 	_ func(*adminv1.FoundClient) ([]byte, []int)       = (*adminv1.FoundClient).Descriptor
 	_ func(*adminv1.FoundClient) []*adminv1.Conflict   = (*adminv1.FoundClient).GetConflicts
 	_ func(*adminv1.FoundClient) []byte                = (*adminv1.FoundClient).GetDuid
@@ -2714,6 +2987,7 @@ var (
 	_ func(*adminv1.FoundClient) uint32                = (*adminv1.FoundClient).GetLeftOut
 	_ func(*adminv1.FoundClient) string                = (*adminv1.FoundClient).GetLink
 	_ func(*adminv1.FoundClient) []string              = (*adminv1.FoundClient).GetLinkLabels
+	_ func(*adminv1.FoundClient) string                = (*adminv1.FoundClient).GetLinkName
 	_ func(*adminv1.FoundClient) string                = (*adminv1.FoundClient).GetMatched
 	_ func(*adminv1.FoundClient) []*adminv1.Relation   = (*adminv1.FoundClient).GetRelated
 	_ func(*adminv1.FoundClient)                       = (*adminv1.FoundClient).ProtoMessage
@@ -2762,24 +3036,39 @@ var (
 	_ func(*adminv1.GetOverviewRequest) string               = (*adminv1.GetOverviewRequest).String
 	_ *adminv1.GetPolicyRequest
 	_                                                      = func(v *adminv1.GetPolicyRequest) *bool { return &v.Forwarded }
+	_                                                      = func(v *adminv1.GetPolicyRequest) **uint64 { return &v.Version }
+	_                                                      = func(v *adminv1.GetPolicyRequest) *bool { return &v.History }
 	_ func(*adminv1.GetPolicyRequest) ([]byte, []int)      = (*adminv1.GetPolicyRequest).Descriptor
 	_ func(*adminv1.GetPolicyRequest) bool                 = (*adminv1.GetPolicyRequest).GetForwarded
+	_ func(*adminv1.GetPolicyRequest) bool                 = (*adminv1.GetPolicyRequest).GetHistory
+	_ func(*adminv1.GetPolicyRequest) uint64               = (*adminv1.GetPolicyRequest).GetVersion
 	_ func(*adminv1.GetPolicyRequest)                      = (*adminv1.GetPolicyRequest).ProtoMessage
 	_ func(*adminv1.GetPolicyRequest) protoreflect.Message = (*adminv1.GetPolicyRequest).ProtoReflect
 	_ func(*adminv1.GetPolicyRequest)                      = (*adminv1.GetPolicyRequest).Reset
 	_ func(*adminv1.GetPolicyRequest) string               = (*adminv1.GetPolicyRequest).String
 	_ *adminv1.GetPolicyResponse
-	_                                                       = func(v *adminv1.GetPolicyResponse) *[]byte { return &v.Policy }
-	_                                                       = func(v *adminv1.GetPolicyResponse) *string { return &v.Author }
-	_                                                       = func(v *adminv1.GetPolicyResponse) *int64 { return &v.ChangedMs }
-	_ func(*adminv1.GetPolicyResponse) ([]byte, []int)      = (*adminv1.GetPolicyResponse).Descriptor
-	_ func(*adminv1.GetPolicyResponse) string               = (*adminv1.GetPolicyResponse).GetAuthor
-	_ func(*adminv1.GetPolicyResponse) int64                = (*adminv1.GetPolicyResponse).GetChangedMs
-	_ func(*adminv1.GetPolicyResponse) []byte               = (*adminv1.GetPolicyResponse).GetPolicy
-	_ func(*adminv1.GetPolicyResponse)                      = (*adminv1.GetPolicyResponse).ProtoMessage
-	_ func(*adminv1.GetPolicyResponse) protoreflect.Message = (*adminv1.GetPolicyResponse).ProtoReflect
-	_ func(*adminv1.GetPolicyResponse)                      = (*adminv1.GetPolicyResponse).Reset
-	_ func(*adminv1.GetPolicyResponse) string               = (*adminv1.GetPolicyResponse).String
+	_                                                           = func(v *adminv1.GetPolicyResponse) *[]byte { return &v.Policy }
+	_                                                           = func(v *adminv1.GetPolicyResponse) *string { return &v.Author }
+	_                                                           = func(v *adminv1.GetPolicyResponse) *int64 { return &v.ChangedMs }
+	_                                                           = func(v *adminv1.GetPolicyResponse) *[]*adminv1.PolicyVersion { return &v.History }
+	_ func(*adminv1.GetPolicyResponse) ([]byte, []int)          = (*adminv1.GetPolicyResponse).Descriptor
+	_ func(*adminv1.GetPolicyResponse) string                   = (*adminv1.GetPolicyResponse).GetAuthor
+	_ func(*adminv1.GetPolicyResponse) int64                    = (*adminv1.GetPolicyResponse).GetChangedMs
+	_ func(*adminv1.GetPolicyResponse) []*adminv1.PolicyVersion = (*adminv1.GetPolicyResponse).GetHistory
+	_ func(*adminv1.GetPolicyResponse) []byte                   = (*adminv1.GetPolicyResponse).GetPolicy
+	_ func(*adminv1.GetPolicyResponse)                          = (*adminv1.GetPolicyResponse).ProtoMessage
+	_ func(*adminv1.GetPolicyResponse) protoreflect.Message     = (*adminv1.GetPolicyResponse).ProtoReflect
+	_ func(*adminv1.GetPolicyResponse)                          = (*adminv1.GetPolicyResponse).Reset
+	_ func(*adminv1.GetPolicyResponse) string                   = (*adminv1.GetPolicyResponse).String
+	_ *adminv1.GraceClient
+	_                     = adminv1.GraceClient.SetGrace
+	_ adminv1.GraceClient = (interface {
+		SetGrace(ctx context.Context, in *adminv1.SetGraceRequest, opts ...grpc.CallOption) (*adminv1.SetGraceResponse, error)
+	})(nil)
+	_ *adminv1.GraceServer
+	_                   = adminv1.GraceServer.SetGrace
+	_ *grpc.ServiceDesc = &adminv1.Grace_ServiceDesc
+	_                   = adminv1.Grace_SetGrace_FullMethodName
 	_ *adminv1.History
 	_                                             = func(v *adminv1.History) *[]*adminv1.Sample { return &v.Samples }
 	_                                             = func(v *adminv1.History) *[]*adminv1.Event { return &v.Events }
@@ -2850,11 +3139,13 @@ var (
 	_                                                    = func(v *adminv1.LeaseCounts) *[]*adminv1.LeaseFall { return &v.Falls }
 	_                                                    = func(v *adminv1.LeaseCounts) *int64 { return &v.CountedMs }
 	_                                                    = func(v *adminv1.LeaseCounts) **adminv1.LeaseCounts { return &v.Ipv4 }
+	_                                                    = func(v *adminv1.LeaseCounts) *[]*adminv1.PoolCount { return &v.LinkPools }
 	_ func(*adminv1.LeaseCounts) ([]byte, []int)         = (*adminv1.LeaseCounts).Descriptor
 	_ func(*adminv1.LeaseCounts) int64                   = (*adminv1.LeaseCounts).GetCountedMs
 	_ func(*adminv1.LeaseCounts) []*adminv1.LeaseFall    = (*adminv1.LeaseCounts).GetFalls
 	_ func(*adminv1.LeaseCounts) *adminv1.LeaseCounts    = (*adminv1.LeaseCounts).GetIpv4
 	_ func(*adminv1.LeaseCounts) uint64                  = (*adminv1.LeaseCounts).GetLeases
+	_ func(*adminv1.LeaseCounts) []*adminv1.PoolCount    = (*adminv1.LeaseCounts).GetLinkPools
 	_ func(*adminv1.LeaseCounts) []*adminv1.PoolCount    = (*adminv1.LeaseCounts).GetPools
 	_ func(*adminv1.LeaseCounts) uint32                  = (*adminv1.LeaseCounts).GetRelayIdCount
 	_ func(*adminv1.LeaseCounts) []*adminv1.RelayIDCount = (*adminv1.LeaseCounts).GetRelayIds
@@ -2866,6 +3157,48 @@ var (
 	_ func(*adminv1.LeaseCounts) protoreflect.Message    = (*adminv1.LeaseCounts).ProtoReflect
 	_ func(*adminv1.LeaseCounts)                         = (*adminv1.LeaseCounts).Reset
 	_ func(*adminv1.LeaseCounts) string                  = (*adminv1.LeaseCounts).String
+	_ *adminv1.LeaseEvent
+	_                                                   = func(v *adminv1.LeaseEvent) *adminv1.LeaseEvent_Kind { return &v.Kind }
+	_                                                   = func(v *adminv1.LeaseEvent) *string { return &v.Position }
+	_                                                   = func(v *adminv1.LeaseEvent) *int64 { return &v.TimeMs }
+	_                                                   = func(v *adminv1.LeaseEvent) *string { return &v.Reason }
+	_                                                   = func(v *adminv1.LeaseEvent) **adminv1.EventLease { return &v.Lease }
+	_                                                   = func(v *adminv1.LeaseEvent) *int64 { return &v.LastTransactionMs }
+	_                                                   = func(v *adminv1.LeaseEvent) *int64 { return &v.ExpiresMs }
+	_                                                   = func(v *adminv1.LeaseEvent) **adminv1.SourceProof { return &v.Proof }
+	_ func(*adminv1.LeaseEvent) ([]byte, []int)         = (*adminv1.LeaseEvent).Descriptor
+	_ func(*adminv1.LeaseEvent) int64                   = (*adminv1.LeaseEvent).GetExpiresMs
+	_ func(*adminv1.LeaseEvent) adminv1.LeaseEvent_Kind = (*adminv1.LeaseEvent).GetKind
+	_ func(*adminv1.LeaseEvent) int64                   = (*adminv1.LeaseEvent).GetLastTransactionMs
+	_ func(*adminv1.LeaseEvent) *adminv1.EventLease     = (*adminv1.LeaseEvent).GetLease
+	_ func(*adminv1.LeaseEvent) string                  = (*adminv1.LeaseEvent).GetPosition
+	_ func(*adminv1.LeaseEvent) *adminv1.SourceProof    = (*adminv1.LeaseEvent).GetProof
+	_ func(*adminv1.LeaseEvent) string                  = (*adminv1.LeaseEvent).GetReason
+	_ func(*adminv1.LeaseEvent) int64                   = (*adminv1.LeaseEvent).GetTimeMs
+	_ func(*adminv1.LeaseEvent)                         = (*adminv1.LeaseEvent).ProtoMessage
+	_ func(*adminv1.LeaseEvent) protoreflect.Message    = (*adminv1.LeaseEvent).ProtoReflect
+	_ func(*adminv1.LeaseEvent)                         = (*adminv1.LeaseEvent).Reset
+	_ func(*adminv1.LeaseEvent) string                  = (*adminv1.LeaseEvent).String
+	_ adminv1.LeaseEvent_Kind                           = adminv1.LeaseEvent_BEGIN
+	_ adminv1.LeaseEvent_Kind                           = adminv1.LeaseEvent_DOUBT
+	_ adminv1.LeaseEvent_Kind                           = adminv1.LeaseEvent_END
+	_ adminv1.LeaseEvent_Kind                           = adminv1.LeaseEvent_GAP
+	_ adminv1.LeaseEvent_Kind                           = adminv1.LeaseEvent_GAP_END
+	_ adminv1.LeaseEvent_Kind                           = adminv1.LeaseEvent_KIND_UNSPECIFIED
+	_ *adminv1.LeaseEvent_Kind
+	_                                                           = func(v adminv1.LeaseEvent_Kind) int32 { return (int32)(v) }
+	_ func(adminv1.LeaseEvent_Kind) protoreflect.EnumDescriptor = (adminv1.LeaseEvent_Kind).Descriptor
+	_ func(adminv1.LeaseEvent_Kind) *adminv1.LeaseEvent_Kind    = (adminv1.LeaseEvent_Kind).Enum
+	_ func(adminv1.LeaseEvent_Kind) ([]byte, []int)             = (adminv1.LeaseEvent_Kind).EnumDescriptor
+	_ func(adminv1.LeaseEvent_Kind) protoreflect.EnumNumber     = (adminv1.LeaseEvent_Kind).Number
+	_ func(adminv1.LeaseEvent_Kind) string                      = (adminv1.LeaseEvent_Kind).String
+	_ func(adminv1.LeaseEvent_Kind) protoreflect.EnumType       = (adminv1.LeaseEvent_Kind).Type
+	_ *map[int32]string                                         = &adminv1.LeaseEvent_Kind_name
+	_ *map[string]int32                                         = &adminv1.LeaseEvent_Kind_value
+	_ adminv1.LeaseEvent_Kind                                   = adminv1.LeaseEvent_MOVE
+	_ adminv1.LeaseEvent_Kind                                   = adminv1.LeaseEvent_PRESENT
+	_ adminv1.LeaseEvent_Kind                                   = adminv1.LeaseEvent_PROOF
+	_ adminv1.LeaseEvent_Kind                                   = adminv1.LeaseEvent_RENEW
 	_ *adminv1.LeaseFall
 	_                                               = func(v *adminv1.LeaseFall) *string { return &v.Source }
 	_                                               = func(v *adminv1.LeaseFall) *[]byte { return &v.RelayId }
@@ -2919,9 +3252,13 @@ var (
 	_                                               = func(v *adminv1.LinkCount) *uint64 { return &v.WithoutRelayData }
 	_                                               = func(v *adminv1.LinkCount) *float64 { return &v.PoolUsed }
 	_                                               = func(v *adminv1.LinkCount) *[]string { return &v.Pools }
+	_                                               = func(v *adminv1.LinkCount) *string { return &v.Name }
+	_                                               = func(v *adminv1.LinkCount) *[]*adminv1.PoolCount { return &v.PoolUse }
 	_ func(*adminv1.LinkCount) ([]byte, []int)      = (*adminv1.LinkCount).Descriptor
 	_ func(*adminv1.LinkCount) []string             = (*adminv1.LinkCount).GetLabels
 	_ func(*adminv1.LinkCount) uint64               = (*adminv1.LinkCount).GetLeases
+	_ func(*adminv1.LinkCount) string               = (*adminv1.LinkCount).GetName
+	_ func(*adminv1.LinkCount) []*adminv1.PoolCount = (*adminv1.LinkCount).GetPoolUse
 	_ func(*adminv1.LinkCount) float64              = (*adminv1.LinkCount).GetPoolUsed
 	_ func(*adminv1.LinkCount) []string             = (*adminv1.LinkCount).GetPools
 	_ func(*adminv1.LinkCount) string               = (*adminv1.LinkCount).GetPrefix
@@ -3051,9 +3388,15 @@ var (
 	_                                                              = func(v *adminv1.ListRevocationsResponse) *uint64 { return &v.Version }
 	_                                                              = func(v *adminv1.ListRevocationsResponse) *int64 { return &v.ChangedMs }
 	_                                                              = func(v *adminv1.ListRevocationsResponse) *[]*adminv1.Revocation { return &v.Revocations }
+	_                                                              = func(v *adminv1.ListRevocationsResponse) *string { return &v.Node }
+	_                                                              = func(v *adminv1.ListRevocationsResponse) *bool { return &v.Behind }
+	_                                                              = func(v *adminv1.ListRevocationsResponse) **uint64 { return &v.AgeMs }
 	_ func(*adminv1.ListRevocationsResponse) ([]byte, []int)       = (*adminv1.ListRevocationsResponse).Descriptor
+	_ func(*adminv1.ListRevocationsResponse) uint64                = (*adminv1.ListRevocationsResponse).GetAgeMs
+	_ func(*adminv1.ListRevocationsResponse) bool                  = (*adminv1.ListRevocationsResponse).GetBehind
 	_ func(*adminv1.ListRevocationsResponse) int64                 = (*adminv1.ListRevocationsResponse).GetChangedMs
 	_ func(*adminv1.ListRevocationsResponse) string                = (*adminv1.ListRevocationsResponse).GetClusterId
+	_ func(*adminv1.ListRevocationsResponse) string                = (*adminv1.ListRevocationsResponse).GetNode
 	_ func(*adminv1.ListRevocationsResponse) []*adminv1.Revocation = (*adminv1.ListRevocationsResponse).GetRevocations
 	_ func(*adminv1.ListRevocationsResponse) uint64                = (*adminv1.ListRevocationsResponse).GetVersion
 	_ func(*adminv1.ListRevocationsResponse)                       = (*adminv1.ListRevocationsResponse).ProtoMessage
@@ -3108,6 +3451,8 @@ var (
 	_                                                             = adminv1.Monitor_GetOverview_FullMethodName
 	_ *grpc.ServiceDesc                                           = &adminv1.Monitor_ServiceDesc
 	_ func(cc grpc.ClientConnInterface) adminv1.AdminClient       = adminv1.NewAdminClient
+	_ func(cc grpc.ClientConnInterface) adminv1.EventsClient      = adminv1.NewEventsClient
+	_ func(cc grpc.ClientConnInterface) adminv1.GraceClient       = adminv1.NewGraceClient
 	_ func(cc grpc.ClientConnInterface) adminv1.MonitorClient     = adminv1.NewMonitorClient
 	_ func(cc grpc.ClientConnInterface) adminv1.PolicyClient      = adminv1.NewPolicyClient
 	_ func(cc grpc.ClientConnInterface) adminv1.RelaysClient      = adminv1.NewRelaysClient
@@ -3147,9 +3492,12 @@ var (
 	_                                                    = func(v *adminv1.NodeFacts) *uint64 { return &v.Answers }
 	_                                                    = func(v *adminv1.NodeFacts) *uint64 { return &v.Failures }
 	_                                                    = func(v *adminv1.NodeFacts) *uint64 { return &v.Changes }
+	_                                                    = func(v *adminv1.NodeFacts) *bool { return &v.Revoked }
+	_                                                    = func(v *adminv1.NodeFacts) *[]*adminv1.Archive { return &v.Archives }
 	_                                                    = func(v *adminv1.NodeFacts) **adminv1.BackupFacts { return &v.Backup }
 	_ func(*adminv1.NodeFacts) ([]byte, []int)           = (*adminv1.NodeFacts).Descriptor
 	_ func(*adminv1.NodeFacts) uint64                    = (*adminv1.NodeFacts).GetAnswers
+	_ func(*adminv1.NodeFacts) []*adminv1.Archive        = (*adminv1.NodeFacts).GetArchives
 	_ func(*adminv1.NodeFacts) *adminv1.BackupFacts      = (*adminv1.NodeFacts).GetBackup
 	_ func(*adminv1.NodeFacts) []*adminv1.CertificateEnd = (*adminv1.NodeFacts).GetCertificates
 	_ func(*adminv1.NodeFacts) uint64                    = (*adminv1.NodeFacts).GetChanges
@@ -3161,6 +3509,7 @@ var (
 	_ func(*adminv1.NodeFacts) string                    = (*adminv1.NodeFacts).GetLoweredLimits
 	_ func(*adminv1.NodeFacts) string                    = (*adminv1.NodeFacts).GetName
 	_ func(*adminv1.NodeFacts) string                    = (*adminv1.NodeFacts).GetReloadError
+	_ func(*adminv1.NodeFacts) bool                      = (*adminv1.NodeFacts).GetRevoked
 	_ func(*adminv1.NodeFacts) uint64                    = (*adminv1.NodeFacts).GetSlowWrites
 	_ func(*adminv1.NodeFacts) uint64                    = (*adminv1.NodeFacts).GetSnapshotSize
 	_ func(*adminv1.NodeFacts) []string                  = (*adminv1.NodeFacts).GetUnreachable
@@ -3237,8 +3586,10 @@ var (
 	_                                                   = func(v *adminv1.Overview) **adminv1.History { return &v.History }
 	_                                                   = func(v *adminv1.Overview) *string { return &v.ClusterName }
 	_                                                   = func(v *adminv1.Overview) **adminv1.RelayReport { return &v.Relays }
+	_                                                   = func(v *adminv1.Overview) *[]*adminv1.Archive { return &v.Archives }
 	_ func(*adminv1.Overview) ([]byte, []int)           = (*adminv1.Overview).Descriptor
 	_ func(*adminv1.Overview) []*adminv1.SourceActivity = (*adminv1.Overview).GetActivity
+	_ func(*adminv1.Overview) []*adminv1.Archive        = (*adminv1.Overview).GetArchives
 	_ func(*adminv1.Overview) string                    = (*adminv1.Overview).GetClusterName
 	_ func(*adminv1.Overview) []*adminv1.NodeFacts      = (*adminv1.Overview).GetFacts
 	_ func(*adminv1.Overview) []*adminv1.Finding        = (*adminv1.Overview).GetFindings
@@ -3290,7 +3641,11 @@ var (
 	_                                                         = func(v *adminv1.PolicyFile) *string { return &v.Error }
 	_                                                         = func(v *adminv1.PolicyFile) *[]byte { return &v.Policy }
 	_                                                         = func(v *adminv1.PolicyFile) *[]*adminv1.ConnectedRequestor { return &v.Connected }
+	_                                                         = func(v *adminv1.PolicyFile) *[]*adminv1.AnsweredRequestor { return &v.Answered }
+	_                                                         = func(v *adminv1.PolicyFile) *int64 { return &v.AnsweredSinceMs }
 	_ func(*adminv1.PolicyFile) ([]byte, []int)               = (*adminv1.PolicyFile).Descriptor
+	_ func(*adminv1.PolicyFile) []*adminv1.AnsweredRequestor  = (*adminv1.PolicyFile).GetAnswered
+	_ func(*adminv1.PolicyFile) int64                         = (*adminv1.PolicyFile).GetAnsweredSinceMs
 	_ func(*adminv1.PolicyFile) []*adminv1.ConnectedRequestor = (*adminv1.PolicyFile).GetConnected
 	_ func(*adminv1.PolicyFile) string                        = (*adminv1.PolicyFile).GetError
 	_ func(*adminv1.PolicyFile) string                        = (*adminv1.PolicyFile).GetNode
@@ -3316,27 +3671,69 @@ var (
 	_ func(*adminv1.PolicyFilesResponse)                       = (*adminv1.PolicyFilesResponse).Reset
 	_ func(*adminv1.PolicyFilesResponse) string                = (*adminv1.PolicyFilesResponse).String
 	_ *adminv1.PolicyServer
-	_                   = adminv1.PolicyServer.Change
-	_                   = adminv1.PolicyServer.Files
-	_                   = adminv1.PolicyServer.Get
-	_                   = adminv1.PolicyServer.Preview
-	_                   = adminv1.Policy_Change_FullMethodName
-	_                   = adminv1.Policy_Files_FullMethodName
-	_                   = adminv1.Policy_Get_FullMethodName
-	_                   = adminv1.Policy_Preview_FullMethodName
-	_ *grpc.ServiceDesc = &adminv1.Policy_ServiceDesc
+	_ = adminv1.PolicyServer.Change
+	_ = adminv1.PolicyServer.Files
+	_ = adminv1.PolicyServer.Get
+	_ = adminv1.PolicyServer.Preview
+	_ *adminv1.PolicyVersion
+	_                                                   = func(v *adminv1.PolicyVersion) *uint64 { return &v.Version }
+	_                                                   = func(v *adminv1.PolicyVersion) *string { return &v.Author }
+	_                                                   = func(v *adminv1.PolicyVersion) *int64 { return &v.ChangedMs }
+	_                                                   = func(v *adminv1.PolicyVersion) *string { return &v.Summary }
+	_ func(*adminv1.PolicyVersion) ([]byte, []int)      = (*adminv1.PolicyVersion).Descriptor
+	_ func(*adminv1.PolicyVersion) string               = (*adminv1.PolicyVersion).GetAuthor
+	_ func(*adminv1.PolicyVersion) int64                = (*adminv1.PolicyVersion).GetChangedMs
+	_ func(*adminv1.PolicyVersion) string               = (*adminv1.PolicyVersion).GetSummary
+	_ func(*adminv1.PolicyVersion) uint64               = (*adminv1.PolicyVersion).GetVersion
+	_ func(*adminv1.PolicyVersion)                      = (*adminv1.PolicyVersion).ProtoMessage
+	_ func(*adminv1.PolicyVersion) protoreflect.Message = (*adminv1.PolicyVersion).ProtoReflect
+	_ func(*adminv1.PolicyVersion)                      = (*adminv1.PolicyVersion).Reset
+	_ func(*adminv1.PolicyVersion) string               = (*adminv1.PolicyVersion).String
+	_                                                   = adminv1.Policy_Change_FullMethodName
+	_                                                   = adminv1.Policy_Files_FullMethodName
+	_                                                   = adminv1.Policy_Get_FullMethodName
+	_                                                   = adminv1.Policy_Preview_FullMethodName
+	_ *grpc.ServiceDesc                                 = &adminv1.Policy_ServiceDesc
 	_ *adminv1.PoolCount
 	_                                               = func(v *adminv1.PoolCount) *string { return &v.Prefix }
 	_                                               = func(v *adminv1.PoolCount) *uint64 { return &v.Leases }
 	_                                               = func(v *adminv1.PoolCount) *float64 { return &v.Used }
+	_                                               = func(v *adminv1.PoolCount) *string { return &v.Kind }
+	_                                               = func(v *adminv1.PoolCount) *string { return &v.Name }
+	_                                               = func(v *adminv1.PoolCount) *float64 { return &v.Size }
+	_                                               = func(v *adminv1.PoolCount) *[]string { return &v.Pools }
 	_ func(*adminv1.PoolCount) ([]byte, []int)      = (*adminv1.PoolCount).Descriptor
+	_ func(*adminv1.PoolCount) string               = (*adminv1.PoolCount).GetKind
 	_ func(*adminv1.PoolCount) uint64               = (*adminv1.PoolCount).GetLeases
+	_ func(*adminv1.PoolCount) string               = (*adminv1.PoolCount).GetName
+	_ func(*adminv1.PoolCount) []string             = (*adminv1.PoolCount).GetPools
 	_ func(*adminv1.PoolCount) string               = (*adminv1.PoolCount).GetPrefix
+	_ func(*adminv1.PoolCount) float64              = (*adminv1.PoolCount).GetSize
 	_ func(*adminv1.PoolCount) float64              = (*adminv1.PoolCount).GetUsed
 	_ func(*adminv1.PoolCount)                      = (*adminv1.PoolCount).ProtoMessage
 	_ func(*adminv1.PoolCount) protoreflect.Message = (*adminv1.PoolCount).ProtoReflect
 	_ func(*adminv1.PoolCount)                      = (*adminv1.PoolCount).Reset
 	_ func(*adminv1.PoolCount) string               = (*adminv1.PoolCount).String
+	_ *adminv1.PoolOverlap
+	_                                                 = func(v *adminv1.PoolOverlap) *string { return &v.Source }
+	_                                                 = func(v *adminv1.PoolOverlap) *string { return &v.Pool }
+	_ func(*adminv1.PoolOverlap) ([]byte, []int)      = (*adminv1.PoolOverlap).Descriptor
+	_ func(*adminv1.PoolOverlap) string               = (*adminv1.PoolOverlap).GetPool
+	_ func(*adminv1.PoolOverlap) string               = (*adminv1.PoolOverlap).GetSource
+	_ func(*adminv1.PoolOverlap)                      = (*adminv1.PoolOverlap).ProtoMessage
+	_ func(*adminv1.PoolOverlap) protoreflect.Message = (*adminv1.PoolOverlap).ProtoReflect
+	_ func(*adminv1.PoolOverlap)                      = (*adminv1.PoolOverlap).Reset
+	_ func(*adminv1.PoolOverlap) string               = (*adminv1.PoolOverlap).String
+	_ *adminv1.Pools
+	_                                           = func(v *adminv1.Pools) *[][]byte { return &v.Bounds }
+	_                                           = func(v *adminv1.Pools) *int64 { return &v.TimeMs }
+	_ func(*adminv1.Pools) ([]byte, []int)      = (*adminv1.Pools).Descriptor
+	_ func(*adminv1.Pools) [][]byte             = (*adminv1.Pools).GetBounds
+	_ func(*adminv1.Pools) int64                = (*adminv1.Pools).GetTimeMs
+	_ func(*adminv1.Pools)                      = (*adminv1.Pools).ProtoMessage
+	_ func(*adminv1.Pools) protoreflect.Message = (*adminv1.Pools).ProtoReflect
+	_ func(*adminv1.Pools)                      = (*adminv1.Pools).Reset
+	_ func(*adminv1.Pools) string               = (*adminv1.Pools).String
 	_ *adminv1.Problem
 	_                                                              = func(v *adminv1.Problem) *string { return &v.Code }
 	_                                                              = func(v *adminv1.Problem) *string { return &v.Text }
@@ -3348,6 +3745,8 @@ var (
 	_ func(*adminv1.Problem)                                       = (*adminv1.Problem).Reset
 	_ func(*adminv1.Problem) string                                = (*adminv1.Problem).String
 	_ func(s grpc.ServiceRegistrar, srv adminv1.AdminServer)       = adminv1.RegisterAdminServer
+	_ func(s grpc.ServiceRegistrar, srv adminv1.EventsServer)      = adminv1.RegisterEventsServer
+	_ func(s grpc.ServiceRegistrar, srv adminv1.GraceServer)       = adminv1.RegisterGraceServer
 	_ func(s grpc.ServiceRegistrar, srv adminv1.MonitorServer)     = adminv1.RegisterMonitorServer
 	_ func(s grpc.ServiceRegistrar, srv adminv1.PolicyServer)      = adminv1.RegisterPolicyServer
 	_ func(s grpc.ServiceRegistrar, srv adminv1.RelaysServer)      = adminv1.RegisterRelaysServer
@@ -3377,23 +3776,51 @@ var (
 	_                                              = func(v *adminv1.Relay) *uint64 { return &v.WithoutRelayData }
 	_                                              = func(v *adminv1.Relay) *[]*adminv1.RelayQuery { return &v.Queries }
 	_                                              = func(v *adminv1.Relay) *[]*adminv1.RelayProblem { return &v.Problems }
+	_                                              = func(v *adminv1.Relay) *bool { return &v.Trial }
+	_                                              = func(v *adminv1.Relay) *uint64 { return &v.LeasesIpv4 }
+	_                                              = func(v *adminv1.Relay) *string { return &v.Entry }
+	_                                              = func(v *adminv1.Relay) *[]*adminv1.RelayAnswer { return &v.Answers }
+	_                                              = func(v *adminv1.Relay) *bool { return &v.Quiet }
+	_                                              = func(v *adminv1.Relay) *uint64 { return &v.Unrenewed }
 	_ func(*adminv1.Relay) ([]byte, []int)         = (*adminv1.Relay).Descriptor
 	_ func(*adminv1.Relay) []string                = (*adminv1.Relay).GetAddresses
+	_ func(*adminv1.Relay) []*adminv1.RelayAnswer  = (*adminv1.Relay).GetAnswers
 	_ func(*adminv1.Relay) bool                    = (*adminv1.Relay).GetConfigured
+	_ func(*adminv1.Relay) string                  = (*adminv1.Relay).GetEntry
 	_ func(*adminv1.Relay) uint64                  = (*adminv1.Relay).GetLeases
+	_ func(*adminv1.Relay) uint64                  = (*adminv1.Relay).GetLeasesIpv4
 	_ func(*adminv1.Relay) []*adminv1.LinkCount    = (*adminv1.Relay).GetLinks
 	_ func(*adminv1.Relay) string                  = (*adminv1.Relay).GetMatchedBy
 	_ func(*adminv1.Relay) string                  = (*adminv1.Relay).GetName
 	_ func(*adminv1.Relay) []*adminv1.RelayProblem = (*adminv1.Relay).GetProblems
 	_ func(*adminv1.Relay) []*adminv1.RelayQuery   = (*adminv1.Relay).GetQueries
+	_ func(*adminv1.Relay) bool                    = (*adminv1.Relay).GetQuiet
 	_ func(*adminv1.Relay) []byte                  = (*adminv1.Relay).GetRelayId
 	_ func(*adminv1.Relay) []string                = (*adminv1.Relay).GetSources
 	_ func(*adminv1.Relay) bool                    = (*adminv1.Relay).GetStranger
+	_ func(*adminv1.Relay) bool                    = (*adminv1.Relay).GetTrial
+	_ func(*adminv1.Relay) uint64                  = (*adminv1.Relay).GetUnrenewed
 	_ func(*adminv1.Relay) uint64                  = (*adminv1.Relay).GetWithoutRelayData
 	_ func(*adminv1.Relay)                         = (*adminv1.Relay).ProtoMessage
 	_ func(*adminv1.Relay) protoreflect.Message    = (*adminv1.Relay).ProtoReflect
 	_ func(*adminv1.Relay)                         = (*adminv1.Relay).Reset
 	_ func(*adminv1.Relay) string                  = (*adminv1.Relay).String
+	_ *adminv1.RelayAnswer
+	_                                                 = func(v *adminv1.RelayAnswer) **adminv1.RelayQuery { return &v.Query }
+	_                                                 = func(v *adminv1.RelayAnswer) *uint64 { return &v.Sent }
+	_                                                 = func(v *adminv1.RelayAnswer) *uint64 { return &v.Missing }
+	_                                                 = func(v *adminv1.RelayAnswer) *[]uint32 { return &v.HiddenOptions }
+	_                                                 = func(v *adminv1.RelayAnswer) *uint32 { return &v.Attempts }
+	_ func(*adminv1.RelayAnswer) ([]byte, []int)      = (*adminv1.RelayAnswer).Descriptor
+	_ func(*adminv1.RelayAnswer) uint32               = (*adminv1.RelayAnswer).GetAttempts
+	_ func(*adminv1.RelayAnswer) []uint32             = (*adminv1.RelayAnswer).GetHiddenOptions
+	_ func(*adminv1.RelayAnswer) uint64               = (*adminv1.RelayAnswer).GetMissing
+	_ func(*adminv1.RelayAnswer) *adminv1.RelayQuery  = (*adminv1.RelayAnswer).GetQuery
+	_ func(*adminv1.RelayAnswer) uint64               = (*adminv1.RelayAnswer).GetSent
+	_ func(*adminv1.RelayAnswer)                      = (*adminv1.RelayAnswer).ProtoMessage
+	_ func(*adminv1.RelayAnswer) protoreflect.Message = (*adminv1.RelayAnswer).ProtoReflect
+	_ func(*adminv1.RelayAnswer)                      = (*adminv1.RelayAnswer).Reset
+	_ func(*adminv1.RelayAnswer) string               = (*adminv1.RelayAnswer).String
 	_ *adminv1.RelayIDCount
 	_                                                  = func(v *adminv1.RelayIDCount) *[]byte { return &v.RelayId }
 	_                                                  = func(v *adminv1.RelayIDCount) *uint64 { return &v.Leases }
@@ -3410,19 +3837,29 @@ var (
 	_                                                       = func(v *adminv1.RelayProblem) *adminv1.RelayProblem_Kind { return &v.Kind }
 	_                                                       = func(v *adminv1.RelayProblem) *int64 { return &v.SinceMs }
 	_                                                       = func(v *adminv1.RelayProblem) **adminv1.RelayQuery { return &v.Query }
+	_                                                       = func(v *adminv1.RelayProblem) *uint64 { return &v.Leases }
+	_                                                       = func(v *adminv1.RelayProblem) *[]string { return &v.Names }
+	_                                                       = func(v *adminv1.RelayProblem) *bool { return &v.OwnLimit }
+	_                                                       = func(v *adminv1.RelayProblem) *bool { return &v.Uncertain }
 	_ func(*adminv1.RelayProblem) ([]byte, []int)           = (*adminv1.RelayProblem).Descriptor
 	_ func(*adminv1.RelayProblem) adminv1.RelayProblem_Kind = (*adminv1.RelayProblem).GetKind
+	_ func(*adminv1.RelayProblem) uint64                    = (*adminv1.RelayProblem).GetLeases
+	_ func(*adminv1.RelayProblem) []string                  = (*adminv1.RelayProblem).GetNames
+	_ func(*adminv1.RelayProblem) bool                      = (*adminv1.RelayProblem).GetOwnLimit
 	_ func(*adminv1.RelayProblem) *adminv1.RelayQuery       = (*adminv1.RelayProblem).GetQuery
 	_ func(*adminv1.RelayProblem) int64                     = (*adminv1.RelayProblem).GetSinceMs
+	_ func(*adminv1.RelayProblem) bool                      = (*adminv1.RelayProblem).GetUncertain
 	_ func(*adminv1.RelayProblem)                           = (*adminv1.RelayProblem).ProtoMessage
 	_ func(*adminv1.RelayProblem) protoreflect.Message      = (*adminv1.RelayProblem).ProtoReflect
 	_ func(*adminv1.RelayProblem)                           = (*adminv1.RelayProblem).Reset
 	_ func(*adminv1.RelayProblem) string                    = (*adminv1.RelayProblem).String
 	_ adminv1.RelayProblem_Kind                             = adminv1.RelayProblem_BEHIND
+	_ adminv1.RelayProblem_Kind                             = adminv1.RelayProblem_CERTIFICATE
 	_ adminv1.RelayProblem_Kind                             = adminv1.RelayProblem_CUT_OFF
 	_ adminv1.RelayProblem_Kind                             = adminv1.RelayProblem_DATA_MISSING
 	_ adminv1.RelayProblem_Kind                             = adminv1.RelayProblem_EMPTY
 	_ adminv1.RelayProblem_Kind                             = adminv1.RelayProblem_GONE
+	_ adminv1.RelayProblem_Kind                             = adminv1.RelayProblem_HIDDEN
 	_ adminv1.RelayProblem_Kind                             = adminv1.RelayProblem_KIND_UNSPECIFIED
 	_ *adminv1.RelayProblem_Kind
 	_                                                             = func(v adminv1.RelayProblem_Kind) int32 { return (int32)(v) }
@@ -3435,10 +3872,15 @@ var (
 	_ *map[int32]string                                           = &adminv1.RelayProblem_Kind_name
 	_ *map[string]int32                                           = &adminv1.RelayProblem_Kind_value
 	_ adminv1.RelayProblem_Kind                                   = adminv1.RelayProblem_LIMIT
+	_ adminv1.RelayProblem_Kind                                   = adminv1.RelayProblem_MOVED
+	_ adminv1.RelayProblem_Kind                                   = adminv1.RelayProblem_NO_ROUTE
 	_ adminv1.RelayProblem_Kind                                   = adminv1.RelayProblem_REFUSED
 	_ adminv1.RelayProblem_Kind                                   = adminv1.RelayProblem_RELAY_DATA_UNASKED
+	_ adminv1.RelayProblem_Kind                                   = adminv1.RelayProblem_SHARED
 	_ adminv1.RelayProblem_Kind                                   = adminv1.RelayProblem_STRANGER
 	_ adminv1.RelayProblem_Kind                                   = adminv1.RelayProblem_UNANSWERED
+	_ adminv1.RelayProblem_Kind                                   = adminv1.RelayProblem_UNASKED
+	_ adminv1.RelayProblem_Kind                                   = adminv1.RelayProblem_UNSENT
 	_ *adminv1.RelayQuery
 	_                                                   = func(v *adminv1.RelayQuery) *string { return &v.Node }
 	_                                                   = func(v *adminv1.RelayQuery) *string { return &v.From }
@@ -3459,6 +3901,7 @@ var (
 	_                                                   = func(v *adminv1.RelayQuery) *int64 { return &v.DelayMs }
 	_                                                   = func(v *adminv1.RelayQuery) *int64 { return &v.DataMissingMs }
 	_                                                   = func(v *adminv1.RelayQuery) *bool { return &v.Ipv4 }
+	_                                                   = func(v *adminv1.RelayQuery) *bool { return &v.Narrowed }
 	_ func(*adminv1.RelayQuery) ([]byte, []int)         = (*adminv1.RelayQuery).Descriptor
 	_ func(*adminv1.RelayQuery) uint64                  = (*adminv1.RelayQuery).GetCount
 	_ func(*adminv1.RelayQuery) int64                   = (*adminv1.RelayQuery).GetDataMissingMs
@@ -3470,6 +3913,7 @@ var (
 	_ func(*adminv1.RelayQuery) adminv1.RelayQuery_Kind = (*adminv1.RelayQuery).GetKind
 	_ func(*adminv1.RelayQuery) int64                   = (*adminv1.RelayQuery).GetLastMs
 	_ func(*adminv1.RelayQuery) uint64                  = (*adminv1.RelayQuery).GetLeases
+	_ func(*adminv1.RelayQuery) bool                    = (*adminv1.RelayQuery).GetNarrowed
 	_ func(*adminv1.RelayQuery) string                  = (*adminv1.RelayQuery).GetNode
 	_ func(*adminv1.RelayQuery) string                  = (*adminv1.RelayQuery).GetReason
 	_ func(*adminv1.RelayQuery) bool                    = (*adminv1.RelayQuery).GetRelayData
@@ -3529,7 +3973,11 @@ var (
 	_                                                    = func(v *adminv1.RelayReport) *[]string { return &v.NeverAskedNames }
 	_                                                    = func(v *adminv1.RelayReport) *[]*adminv1.Relay { return &v.Troubled }
 	_                                                    = func(v *adminv1.RelayReport) *bool { return &v.AskedByRelayData }
+	_                                                    = func(v *adminv1.RelayReport) *[]*adminv1.Relay { return &v.Answers }
+	_                                                    = func(v *adminv1.RelayReport) *uint64 { return &v.UnaskedLeases }
+	_                                                    = func(v *adminv1.RelayReport) *uint32 { return &v.Quiet }
 	_ func(*adminv1.RelayReport) ([]byte, []int)         = (*adminv1.RelayReport).Descriptor
+	_ func(*adminv1.RelayReport) []*adminv1.Relay        = (*adminv1.RelayReport).GetAnswers
 	_ func(*adminv1.RelayReport) bool                    = (*adminv1.RelayReport).GetAskedByRelayData
 	_ func(*adminv1.RelayReport) *adminv1.LeaseCounts    = (*adminv1.RelayReport).GetCounts
 	_ func(*adminv1.RelayReport) uint32                  = (*adminv1.RelayReport).GetNeverAsked
@@ -3537,11 +3985,13 @@ var (
 	_ func(*adminv1.RelayReport) bool                    = (*adminv1.RelayReport).GetNobodyAllowed
 	_ func(*adminv1.RelayReport) []*adminv1.RelayWitness = (*adminv1.RelayReport).GetNodes
 	_ func(*adminv1.RelayReport) int64                   = (*adminv1.RelayReport).GetNowMs
+	_ func(*adminv1.RelayReport) uint32                  = (*adminv1.RelayReport).GetQuiet
 	_ func(*adminv1.RelayReport) uint32                  = (*adminv1.RelayReport).GetRelays
 	_ func(*adminv1.RelayReport) int64                   = (*adminv1.RelayReport).GetSinceMs
 	_ func(*adminv1.RelayReport) uint32                  = (*adminv1.RelayReport).GetStrangers
 	_ func(*adminv1.RelayReport) uint32                  = (*adminv1.RelayReport).GetSubscriptions
 	_ func(*adminv1.RelayReport) []*adminv1.Relay        = (*adminv1.RelayReport).GetTroubled
+	_ func(*adminv1.RelayReport) uint64                  = (*adminv1.RelayReport).GetUnaskedLeases
 	_ func(*adminv1.RelayReport)                         = (*adminv1.RelayReport).ProtoMessage
 	_ func(*adminv1.RelayReport) protoreflect.Message    = (*adminv1.RelayReport).ProtoReflect
 	_ func(*adminv1.RelayReport)                         = (*adminv1.RelayReport).Reset
@@ -3645,16 +4095,30 @@ var (
 	_ func(*adminv1.RemoveResponse) protoreflect.Message = (*adminv1.RemoveResponse).ProtoReflect
 	_ func(*adminv1.RemoveResponse)                      = (*adminv1.RemoveResponse).Reset
 	_ func(*adminv1.RemoveResponse) string               = (*adminv1.RemoveResponse).String
+	_ *adminv1.ReportArchiveResponse
+	_ func(*adminv1.ReportArchiveResponse) ([]byte, []int)      = (*adminv1.ReportArchiveResponse).Descriptor
+	_ func(*adminv1.ReportArchiveResponse)                      = (*adminv1.ReportArchiveResponse).ProtoMessage
+	_ func(*adminv1.ReportArchiveResponse) protoreflect.Message = (*adminv1.ReportArchiveResponse).ProtoReflect
+	_ func(*adminv1.ReportArchiveResponse)                      = (*adminv1.ReportArchiveResponse).Reset
+	_ func(*adminv1.ReportArchiveResponse) string               = (*adminv1.ReportArchiveResponse).String
 	_ *adminv1.Requestor
 	_                                                = func(v *adminv1.Requestor) *string { return &v.Address }
 	_                                                = func(v *adminv1.Requestor) *bool { return &v.Allowed }
 	_                                                = func(v *adminv1.Requestor) *string { return &v.Certificate }
 	_                                                = func(v *adminv1.Requestor) *[]*adminv1.RelayQuery { return &v.Queries }
+	_                                                = func(v *adminv1.Requestor) *bool { return &v.Whole }
+	_                                                = func(v *adminv1.Requestor) *int64 { return &v.CertificateNotAfter }
+	_                                                = func(v *adminv1.Requestor) *int64 { return &v.CertificateNotBefore }
+	_                                                = func(v *adminv1.Requestor) *bool { return &v.NoRoute }
 	_ func(*adminv1.Requestor) ([]byte, []int)       = (*adminv1.Requestor).Descriptor
 	_ func(*adminv1.Requestor) string                = (*adminv1.Requestor).GetAddress
 	_ func(*adminv1.Requestor) bool                  = (*adminv1.Requestor).GetAllowed
 	_ func(*adminv1.Requestor) string                = (*adminv1.Requestor).GetCertificate
+	_ func(*adminv1.Requestor) int64                 = (*adminv1.Requestor).GetCertificateNotAfter
+	_ func(*adminv1.Requestor) int64                 = (*adminv1.Requestor).GetCertificateNotBefore
+	_ func(*adminv1.Requestor) bool                  = (*adminv1.Requestor).GetNoRoute
 	_ func(*adminv1.Requestor) []*adminv1.RelayQuery = (*adminv1.Requestor).GetQueries
+	_ func(*adminv1.Requestor) bool                  = (*adminv1.Requestor).GetWhole
 	_ func(*adminv1.Requestor)                       = (*adminv1.Requestor).ProtoMessage
 	_ func(*adminv1.Requestor) protoreflect.Message  = (*adminv1.Requestor).ProtoReflect
 	_ func(*adminv1.Requestor)                       = (*adminv1.Requestor).Reset
@@ -3783,34 +4247,62 @@ var (
 	_                   = adminv1.SearchServer.Find
 	_                   = adminv1.Search_Find_FullMethodName
 	_ *grpc.ServiceDesc = &adminv1.Search_ServiceDesc
+	_ *adminv1.SetGraceRequest
+	_                                                     = func(v *adminv1.SetGraceRequest) *uint64 { return &v.GraceMs }
+	_                                                     = func(v *adminv1.SetGraceRequest) *bool { return &v.Forwarded }
+	_ func(*adminv1.SetGraceRequest) ([]byte, []int)      = (*adminv1.SetGraceRequest).Descriptor
+	_ func(*adminv1.SetGraceRequest) bool                 = (*adminv1.SetGraceRequest).GetForwarded
+	_ func(*adminv1.SetGraceRequest) uint64               = (*adminv1.SetGraceRequest).GetGraceMs
+	_ func(*adminv1.SetGraceRequest)                      = (*adminv1.SetGraceRequest).ProtoMessage
+	_ func(*adminv1.SetGraceRequest) protoreflect.Message = (*adminv1.SetGraceRequest).ProtoReflect
+	_ func(*adminv1.SetGraceRequest)                      = (*adminv1.SetGraceRequest).Reset
+	_ func(*adminv1.SetGraceRequest) string               = (*adminv1.SetGraceRequest).String
+	_ *adminv1.SetGraceResponse
+	_ func(*adminv1.SetGraceResponse) ([]byte, []int)      = (*adminv1.SetGraceResponse).Descriptor
+	_ func(*adminv1.SetGraceResponse)                      = (*adminv1.SetGraceResponse).ProtoMessage
+	_ func(*adminv1.SetGraceResponse) protoreflect.Message = (*adminv1.SetGraceResponse).ProtoReflect
+	_ func(*adminv1.SetGraceResponse)                      = (*adminv1.SetGraceResponse).Reset
+	_ func(*adminv1.SetGraceResponse) string               = (*adminv1.SetGraceResponse).String
 	_ *adminv1.Source
-	_                                            = func(v *adminv1.Source) *string { return &v.Name }
-	_                                            = func(v *adminv1.Source) *uint64 { return &v.Bindings }
-	_                                            = func(v *adminv1.Source) *uint64 { return &v.Epoch }
-	_                                            = func(v *adminv1.Source) *uint64 { return &v.Sequence }
-	_                                            = func(v *adminv1.Source) *int64 { return &v.LastBatchMs }
-	_                                            = func(v *adminv1.Source) *int64 { return &v.LastResyncMs }
-	_                                            = func(v *adminv1.Source) *bool { return &v.Resyncing }
-	_                                            = func(v *adminv1.Source) *[]*adminv1.Agent { return &v.Agents }
-	_                                            = func(v *adminv1.Source) *bool { return &v.Ipv4 }
-	_                                            = func(v *adminv1.Source) *string { return &v.Doubt }
-	_                                            = func(v *adminv1.Source) *int64 { return &v.DoubtSinceMs }
-	_ func(*adminv1.Source) ([]byte, []int)      = (*adminv1.Source).Descriptor
-	_ func(*adminv1.Source) []*adminv1.Agent     = (*adminv1.Source).GetAgents
-	_ func(*adminv1.Source) uint64               = (*adminv1.Source).GetBindings
-	_ func(*adminv1.Source) string               = (*adminv1.Source).GetDoubt
-	_ func(*adminv1.Source) int64                = (*adminv1.Source).GetDoubtSinceMs
-	_ func(*adminv1.Source) uint64               = (*adminv1.Source).GetEpoch
-	_ func(*adminv1.Source) bool                 = (*adminv1.Source).GetIpv4
-	_ func(*adminv1.Source) int64                = (*adminv1.Source).GetLastBatchMs
-	_ func(*adminv1.Source) int64                = (*adminv1.Source).GetLastResyncMs
-	_ func(*adminv1.Source) string               = (*adminv1.Source).GetName
-	_ func(*adminv1.Source) bool                 = (*adminv1.Source).GetResyncing
-	_ func(*adminv1.Source) uint64               = (*adminv1.Source).GetSequence
-	_ func(*adminv1.Source)                      = (*adminv1.Source).ProtoMessage
-	_ func(*adminv1.Source) protoreflect.Message = (*adminv1.Source).ProtoReflect
-	_ func(*adminv1.Source)                      = (*adminv1.Source).Reset
-	_ func(*adminv1.Source) string               = (*adminv1.Source).String
+	_                                              = func(v *adminv1.Source) *string { return &v.Name }
+	_                                              = func(v *adminv1.Source) *uint64 { return &v.Bindings }
+	_                                              = func(v *adminv1.Source) *uint64 { return &v.Epoch }
+	_                                              = func(v *adminv1.Source) *uint64 { return &v.Sequence }
+	_                                              = func(v *adminv1.Source) *int64 { return &v.LastBatchMs }
+	_                                              = func(v *adminv1.Source) *int64 { return &v.LastResyncMs }
+	_                                              = func(v *adminv1.Source) *bool { return &v.Resyncing }
+	_                                              = func(v *adminv1.Source) *[]*adminv1.Agent { return &v.Agents }
+	_                                              = func(v *adminv1.Source) *bool { return &v.Ipv4 }
+	_                                              = func(v *adminv1.Source) *string { return &v.Doubt }
+	_                                              = func(v *adminv1.Source) *int64 { return &v.DoubtSinceMs }
+	_                                              = func(v *adminv1.Source) *int64 { return &v.CompleteMs }
+	_                                              = func(v *adminv1.Source) *string { return &v.Incomplete }
+	_                                              = func(v *adminv1.Source) *uint64 { return &v.Overdue }
+	_                                              = func(v *adminv1.Source) *int64 { return &v.OverdueUntilMs }
+	_                                              = func(v *adminv1.Source) *string { return &v.ProofLimit }
+	_                                              = func(v *adminv1.Source) *[]*adminv1.PoolOverlap { return &v.Overlaps }
+	_ func(*adminv1.Source) ([]byte, []int)        = (*adminv1.Source).Descriptor
+	_ func(*adminv1.Source) []*adminv1.Agent       = (*adminv1.Source).GetAgents
+	_ func(*adminv1.Source) uint64                 = (*adminv1.Source).GetBindings
+	_ func(*adminv1.Source) int64                  = (*adminv1.Source).GetCompleteMs
+	_ func(*adminv1.Source) string                 = (*adminv1.Source).GetDoubt
+	_ func(*adminv1.Source) int64                  = (*adminv1.Source).GetDoubtSinceMs
+	_ func(*adminv1.Source) uint64                 = (*adminv1.Source).GetEpoch
+	_ func(*adminv1.Source) string                 = (*adminv1.Source).GetIncomplete
+	_ func(*adminv1.Source) bool                   = (*adminv1.Source).GetIpv4
+	_ func(*adminv1.Source) int64                  = (*adminv1.Source).GetLastBatchMs
+	_ func(*adminv1.Source) int64                  = (*adminv1.Source).GetLastResyncMs
+	_ func(*adminv1.Source) string                 = (*adminv1.Source).GetName
+	_ func(*adminv1.Source) uint64                 = (*adminv1.Source).GetOverdue
+	_ func(*adminv1.Source) int64                  = (*adminv1.Source).GetOverdueUntilMs
+	_ func(*adminv1.Source) []*adminv1.PoolOverlap = (*adminv1.Source).GetOverlaps
+	_ func(*adminv1.Source) string                 = (*adminv1.Source).GetProofLimit
+	_ func(*adminv1.Source) bool                   = (*adminv1.Source).GetResyncing
+	_ func(*adminv1.Source) uint64                 = (*adminv1.Source).GetSequence
+	_ func(*adminv1.Source)                        = (*adminv1.Source).ProtoMessage
+	_ func(*adminv1.Source) protoreflect.Message   = (*adminv1.Source).ProtoReflect
+	_ func(*adminv1.Source)                        = (*adminv1.Source).Reset
+	_ func(*adminv1.Source) string                 = (*adminv1.Source).String
 	_ *adminv1.SourceActivity
 	_                                                    = func(v *adminv1.SourceActivity) *string { return &v.Source }
 	_                                                    = func(v *adminv1.SourceActivity) *uint64 { return &v.QuietMs }
@@ -3827,6 +4319,20 @@ var (
 	_ func(*adminv1.SourceActivity) protoreflect.Message = (*adminv1.SourceActivity).ProtoReflect
 	_ func(*adminv1.SourceActivity)                      = (*adminv1.SourceActivity).Reset
 	_ func(*adminv1.SourceActivity) string               = (*adminv1.SourceActivity).String
+	_ *adminv1.SourceProof
+	_                                                 = func(v *adminv1.SourceProof) *string { return &v.Source }
+	_                                                 = func(v *adminv1.SourceProof) *uint32 { return &v.IpVersion }
+	_                                                 = func(v *adminv1.SourceProof) *int64 { return &v.CompleteMs }
+	_                                                 = func(v *adminv1.SourceProof) *[]string { return &v.LeftOut }
+	_ func(*adminv1.SourceProof) ([]byte, []int)      = (*adminv1.SourceProof).Descriptor
+	_ func(*adminv1.SourceProof) int64                = (*adminv1.SourceProof).GetCompleteMs
+	_ func(*adminv1.SourceProof) uint32               = (*adminv1.SourceProof).GetIpVersion
+	_ func(*adminv1.SourceProof) []string             = (*adminv1.SourceProof).GetLeftOut
+	_ func(*adminv1.SourceProof) string               = (*adminv1.SourceProof).GetSource
+	_ func(*adminv1.SourceProof)                      = (*adminv1.SourceProof).ProtoMessage
+	_ func(*adminv1.SourceProof) protoreflect.Message = (*adminv1.SourceProof).ProtoReflect
+	_ func(*adminv1.SourceProof)                      = (*adminv1.SourceProof).Reset
+	_ func(*adminv1.SourceProof) string               = (*adminv1.SourceProof).String
 	_ *adminv1.SourcesClient
 	_                       = adminv1.SourcesClient.Forget
 	_ adminv1.SourcesClient = (interface {
@@ -3844,8 +4350,10 @@ var (
 	_                                                     = func(v *adminv1.SourcesResponse) *[]*adminv1.Source { return &v.Sources }
 	_                                                     = func(v *adminv1.SourcesResponse) *string { return &v.AgentsMissing }
 	_                                                     = func(v *adminv1.SourcesResponse) *uint64 { return &v.LeadingMs }
+	_                                                     = func(v *adminv1.SourcesResponse) **uint64 { return &v.GraceMs }
 	_ func(*adminv1.SourcesResponse) ([]byte, []int)      = (*adminv1.SourcesResponse).Descriptor
 	_ func(*adminv1.SourcesResponse) string               = (*adminv1.SourcesResponse).GetAgentsMissing
+	_ func(*adminv1.SourcesResponse) uint64               = (*adminv1.SourcesResponse).GetGraceMs
 	_ func(*adminv1.SourcesResponse) uint64               = (*adminv1.SourcesResponse).GetLeadingMs
 	_ func(*adminv1.SourcesResponse) []*adminv1.Source    = (*adminv1.SourcesResponse).GetSources
 	_ func(*adminv1.SourcesResponse)                      = (*adminv1.SourcesResponse).ProtoMessage
@@ -3920,6 +4428,11 @@ var (
 	_ func(adminv1.UnimplementedAdminServer, context.Context, *adminv1.SourcesRequest) (*adminv1.SourcesResponse, error)                       = (adminv1.UnimplementedAdminServer).Sources
 	_ func(adminv1.UnimplementedAdminServer, context.Context, *adminv1.StatusRequest) (*adminv1.StatusResponse, error)                         = (adminv1.UnimplementedAdminServer).Status
 	_ func(adminv1.UnimplementedAdminServer, context.Context, *adminv1.TransferLeadershipRequest) (*adminv1.TransferLeadershipResponse, error) = (adminv1.UnimplementedAdminServer).TransferLeadership
+	_ *adminv1.UnimplementedEventsServer
+	_ func(adminv1.UnimplementedEventsServer, *adminv1.FollowRequest, grpc.ServerStreamingServer[adminv1.FollowResponse]) error = (adminv1.UnimplementedEventsServer).Follow
+	_ func(adminv1.UnimplementedEventsServer, context.Context, *adminv1.Archive) (*adminv1.ReportArchiveResponse, error)        = (adminv1.UnimplementedEventsServer).ReportArchive
+	_ *adminv1.UnimplementedGraceServer
+	_ func(adminv1.UnimplementedGraceServer, context.Context, *adminv1.SetGraceRequest) (*adminv1.SetGraceResponse, error) = (adminv1.UnimplementedGraceServer).SetGrace
 	_ *adminv1.UnimplementedMonitorServer
 	_ func(adminv1.UnimplementedMonitorServer, context.Context, *adminv1.GetFactsRequest) (*adminv1.NodeFacts, error)   = (adminv1.UnimplementedMonitorServer).GetFacts
 	_ func(adminv1.UnimplementedMonitorServer, context.Context, *adminv1.GetOverviewRequest) (*adminv1.Overview, error) = (adminv1.UnimplementedMonitorServer).GetOverview
@@ -3964,6 +4477,8 @@ var (
 	_ func(*adminv1.UnrevokeResponse)                       = (*adminv1.UnrevokeResponse).Reset
 	_ func(*adminv1.UnrevokeResponse) string                = (*adminv1.UnrevokeResponse).String
 	_ *adminv1.UnsafeAdminServer
+	_ *adminv1.UnsafeEventsServer
+	_ *adminv1.UnsafeGraceServer
 	_ *adminv1.UnsafeMonitorServer
 	_ *adminv1.UnsafePolicyServer
 	_ *adminv1.UnsafeRelaysServer
@@ -3975,20 +4490,32 @@ var (
 // proto/ingest/v1
 var (
 	_ *ingestv1.Ack
-	_                                             = func(v *ingestv1.Ack) *uint64 { return &v.Sequence }
-	_                                             = func(v *ingestv1.Ack) *uint64 { return &v.Index }
-	_                                             = func(v *ingestv1.Ack) **ingestv1.Counts { return &v.Counts }
-	_ func(*ingestv1.Ack) ([]byte, []int)         = (*ingestv1.Ack).Descriptor
-	_ func(*ingestv1.Ack) *ingestv1.Counts        = (*ingestv1.Ack).GetCounts
-	_ func(*ingestv1.Ack) uint64                  = (*ingestv1.Ack).GetIndex
-	_ func(*ingestv1.Ack) uint64                  = (*ingestv1.Ack).GetSequence
-	_ func(*ingestv1.Ack)                         = (*ingestv1.Ack).ProtoMessage
-	_ func(*ingestv1.Ack) protoreflect.Message    = (*ingestv1.Ack).ProtoReflect
-	_ func(*ingestv1.Ack)                         = (*ingestv1.Ack).Reset
-	_ func(*ingestv1.Ack) string                  = (*ingestv1.Ack).String
-	_ func(random uint64) uint64                  = ingestv1.AgentEpoch
-	_ func(dst []byte, l *ingestv1.Lease) []byte  = ingestv1.AppendUpsert
-	_ func(dst []byte, l *ingestv1.Lease4) []byte = ingestv1.AppendUpsert4
+	_                                          = func(v *ingestv1.Ack) *uint64 { return &v.Sequence }
+	_                                          = func(v *ingestv1.Ack) *uint64 { return &v.Index }
+	_                                          = func(v *ingestv1.Ack) **ingestv1.Counts { return &v.Counts }
+	_ func(*ingestv1.Ack) ([]byte, []int)      = (*ingestv1.Ack).Descriptor
+	_ func(*ingestv1.Ack) *ingestv1.Counts     = (*ingestv1.Ack).GetCounts
+	_ func(*ingestv1.Ack) uint64               = (*ingestv1.Ack).GetIndex
+	_ func(*ingestv1.Ack) uint64               = (*ingestv1.Ack).GetSequence
+	_ func(*ingestv1.Ack)                      = (*ingestv1.Ack).ProtoMessage
+	_ func(*ingestv1.Ack) protoreflect.Message = (*ingestv1.Ack).ProtoReflect
+	_ func(*ingestv1.Ack)                      = (*ingestv1.Ack).Reset
+	_ func(*ingestv1.Ack) string               = (*ingestv1.Ack).String
+	_ func(random uint64) uint64               = ingestv1.AgentEpoch
+	_ *ingestv1.AgentProof
+	_                                                 = func(v *ingestv1.AgentProof) *string { return &v.Source }
+	_                                                 = func(v *ingestv1.AgentProof) *string { return &v.Agent }
+	_                                                 = func(v *ingestv1.AgentProof) **ingestv1.Looked { return &v.Looked }
+	_ func(*ingestv1.AgentProof) ([]byte, []int)      = (*ingestv1.AgentProof).Descriptor
+	_ func(*ingestv1.AgentProof) string               = (*ingestv1.AgentProof).GetAgent
+	_ func(*ingestv1.AgentProof) *ingestv1.Looked     = (*ingestv1.AgentProof).GetLooked
+	_ func(*ingestv1.AgentProof) string               = (*ingestv1.AgentProof).GetSource
+	_ func(*ingestv1.AgentProof)                      = (*ingestv1.AgentProof).ProtoMessage
+	_ func(*ingestv1.AgentProof) protoreflect.Message = (*ingestv1.AgentProof).ProtoReflect
+	_ func(*ingestv1.AgentProof)                      = (*ingestv1.AgentProof).Reset
+	_ func(*ingestv1.AgentProof) string               = (*ingestv1.AgentProof).String
+	_ func(dst []byte, l *ingestv1.Lease) []byte      = ingestv1.AppendUpsert
+	_ func(dst []byte, l *ingestv1.Lease4) []byte     = ingestv1.AppendUpsert4
 	_ *ingestv1.Batch
 	_                                             = func(v *ingestv1.Batch) *uint64 { return &v.Sequence }
 	_                                             = func(v *ingestv1.Batch) *uint32 { return &v.HeldMs }
@@ -4115,6 +4642,7 @@ var (
 	_ func(*ingestv1.FeedRequest) ([]byte, []int)      = (*ingestv1.FeedRequest).Descriptor
 	_ func(*ingestv1.FeedRequest) *ingestv1.Batch      = (*ingestv1.FeedRequest).GetBatch
 	_ func(*ingestv1.FeedRequest) *ingestv1.Hello      = (*ingestv1.FeedRequest).GetHello
+	_ func(*ingestv1.FeedRequest) *ingestv1.Looked     = (*ingestv1.FeedRequest).GetLooked
 	_ func(*ingestv1.FeedRequest) *ingestv1.Report     = (*ingestv1.FeedRequest).GetReport
 	_                                                  = (*ingestv1.FeedRequest).GetRequest
 	_ func(*ingestv1.FeedRequest)                      = (*ingestv1.FeedRequest).ProtoMessage
@@ -4125,12 +4653,15 @@ var (
 	_ = func(v *ingestv1.FeedRequest_Batch) **ingestv1.Batch { return &v.Batch }
 	_ *ingestv1.FeedRequest_Hello
 	_ = func(v *ingestv1.FeedRequest_Hello) **ingestv1.Hello { return &v.Hello }
+	_ *ingestv1.FeedRequest_Looked
+	_ = func(v *ingestv1.FeedRequest_Looked) **ingestv1.Looked { return &v.Looked }
 	_ *ingestv1.FeedRequest_Report
 	_ = func(v *ingestv1.FeedRequest_Report) **ingestv1.Report { return &v.Report }
 	_ *ingestv1.FeedResponse
 	_                                                   = func(v *ingestv1.FeedResponse) any { return &v.Response }
 	_ func(*ingestv1.FeedResponse) ([]byte, []int)      = (*ingestv1.FeedResponse).Descriptor
 	_ func(*ingestv1.FeedResponse) *ingestv1.Ack        = (*ingestv1.FeedResponse).GetAck
+	_ func(*ingestv1.FeedResponse) *ingestv1.Look       = (*ingestv1.FeedResponse).GetLook
 	_                                                   = (*ingestv1.FeedResponse).GetResponse
 	_ func(*ingestv1.FeedResponse) *ingestv1.Rewind     = (*ingestv1.FeedResponse).GetRewind
 	_ func(*ingestv1.FeedResponse) *ingestv1.Welcome    = (*ingestv1.FeedResponse).GetWelcome
@@ -4140,11 +4671,14 @@ var (
 	_ func(*ingestv1.FeedResponse) string               = (*ingestv1.FeedResponse).String
 	_ *ingestv1.FeedResponse_Ack
 	_ = func(v *ingestv1.FeedResponse_Ack) **ingestv1.Ack { return &v.Ack }
+	_ *ingestv1.FeedResponse_Look
+	_ = func(v *ingestv1.FeedResponse_Look) **ingestv1.Look { return &v.Look }
 	_ *ingestv1.FeedResponse_Rewind
 	_ = func(v *ingestv1.FeedResponse_Rewind) **ingestv1.Rewind { return &v.Rewind }
 	_ *ingestv1.FeedResponse_Welcome
 	_                              = func(v *ingestv1.FeedResponse_Welcome) **ingestv1.Welcome { return &v.Welcome }
 	_ *protoreflect.FileDescriptor = &ingestv1.File_ingest_v1_ingest_proto
+	_ *protoreflect.FileDescriptor = &ingestv1.File_ingest_v1_look_proto
 	_ *protoreflect.FileDescriptor = &ingestv1.File_ingest_v1_raw_proto
 	_ *ingestv1.Hello
 	_                                            = func(v *ingestv1.Hello) *string { return &v.Source }
@@ -4152,11 +4686,13 @@ var (
 	_                                            = func(v *ingestv1.Hello) *bool { return &v.Forwarded }
 	_                                            = func(v *ingestv1.Hello) *string { return &v.Instance }
 	_                                            = func(v *ingestv1.Hello) *ingestv1.Family { return &v.Family }
+	_                                            = func(v *ingestv1.Hello) *bool { return &v.Looks }
 	_ func(*ingestv1.Hello) ([]byte, []int)      = (*ingestv1.Hello).Descriptor
 	_ func(*ingestv1.Hello) uint64               = (*ingestv1.Hello).GetEpoch
 	_ func(*ingestv1.Hello) ingestv1.Family      = (*ingestv1.Hello).GetFamily
 	_ func(*ingestv1.Hello) bool                 = (*ingestv1.Hello).GetForwarded
 	_ func(*ingestv1.Hello) string               = (*ingestv1.Hello).GetInstance
+	_ func(*ingestv1.Hello) bool                 = (*ingestv1.Hello).GetLooks
 	_ func(*ingestv1.Hello) string               = (*ingestv1.Hello).GetSource
 	_ func(*ingestv1.Hello)                      = (*ingestv1.Hello).ProtoMessage
 	_ func(*ingestv1.Hello) protoreflect.Message = (*ingestv1.Hello).ProtoReflect
@@ -4199,6 +4735,18 @@ var (
 	})(nil)
 	_                   = ingestv1.Ingest_Feed_FullMethodName
 	_ *grpc.ServiceDesc = &ingestv1.Ingest_ServiceDesc
+	_ *ingestv1.Keys
+	_                                           = func(v *ingestv1.Keys) *[][]byte { return &v.Addresses }
+	_                                           = func(v *ingestv1.Keys) *[][]byte { return &v.HardwareAddresses }
+	_                                           = func(v *ingestv1.Keys) *[][]byte { return &v.ClientIds }
+	_ func(*ingestv1.Keys) ([]byte, []int)      = (*ingestv1.Keys).Descriptor
+	_ func(*ingestv1.Keys) [][]byte             = (*ingestv1.Keys).GetAddresses
+	_ func(*ingestv1.Keys) [][]byte             = (*ingestv1.Keys).GetClientIds
+	_ func(*ingestv1.Keys) [][]byte             = (*ingestv1.Keys).GetHardwareAddresses
+	_ func(*ingestv1.Keys)                      = (*ingestv1.Keys).ProtoMessage
+	_ func(*ingestv1.Keys) protoreflect.Message = (*ingestv1.Keys).ProtoReflect
+	_ func(*ingestv1.Keys)                      = (*ingestv1.Keys).Reset
+	_ func(*ingestv1.Keys) string               = (*ingestv1.Keys).String
 	_ *ingestv1.Kind
 	_                                                 = func(v ingestv1.Kind) int32 { return (int32)(v) }
 	_ func(ingestv1.Kind) protoreflect.EnumDescriptor = (ingestv1.Kind).Descriptor
@@ -4276,27 +4824,71 @@ var (
 	_ func(*ingestv1.LeaseReader, []byte) *ingestv1.Lease  = (*ingestv1.LeaseReader).Read
 	_ func(*ingestv1.LeaseReader, []byte) *ingestv1.Lease4 = (*ingestv1.LeaseReader).Read4
 	_ *ingestv1.Link
-	_                                                         = func(v *ingestv1.Link) *string { return &v.Label }
-	_                                                         = func(v *ingestv1.Link) *[]string { return &v.Names }
-	_                                                         = func(v *ingestv1.Link) *[]string { return &v.Prefixes }
-	_                                                         = func(v *ingestv1.Link) *[]string { return &v.Relays }
-	_                                                         = func(v *ingestv1.Link) *[]string { return &v.Pools }
-	_                                                         = func(v *ingestv1.Link) *bool { return &v.Complete }
-	_ func(*ingestv1.Link) ([]byte, []int)                    = (*ingestv1.Link).Descriptor
-	_ func(*ingestv1.Link) bool                               = (*ingestv1.Link).GetComplete
-	_ func(*ingestv1.Link) string                             = (*ingestv1.Link).GetLabel
-	_ func(*ingestv1.Link) []string                           = (*ingestv1.Link).GetNames
-	_ func(*ingestv1.Link) []string                           = (*ingestv1.Link).GetPools
-	_ func(*ingestv1.Link) []string                           = (*ingestv1.Link).GetPrefixes
-	_ func(*ingestv1.Link) []string                           = (*ingestv1.Link).GetRelays
-	_ func(*ingestv1.Link)                                    = (*ingestv1.Link).ProtoMessage
-	_ func(*ingestv1.Link) protoreflect.Message               = (*ingestv1.Link).ProtoReflect
-	_ func(*ingestv1.Link)                                    = (*ingestv1.Link).Reset
-	_ func(*ingestv1.Link) string                             = (*ingestv1.Link).String
+	_                                           = func(v *ingestv1.Link) *string { return &v.Label }
+	_                                           = func(v *ingestv1.Link) *[]string { return &v.Names }
+	_                                           = func(v *ingestv1.Link) *[]string { return &v.Prefixes }
+	_                                           = func(v *ingestv1.Link) *[]string { return &v.Relays }
+	_                                           = func(v *ingestv1.Link) *[]string { return &v.Pools }
+	_                                           = func(v *ingestv1.Link) *bool { return &v.Complete }
+	_                                           = func(v *ingestv1.Link) *string { return &v.Title }
+	_                                           = func(v *ingestv1.Link) *string { return &v.SharedNetwork }
+	_                                           = func(v *ingestv1.Link) *[]string { return &v.AddressPools }
+	_ func(*ingestv1.Link) ([]byte, []int)      = (*ingestv1.Link).Descriptor
+	_ func(*ingestv1.Link) []string             = (*ingestv1.Link).GetAddressPools
+	_ func(*ingestv1.Link) bool                 = (*ingestv1.Link).GetComplete
+	_ func(*ingestv1.Link) string               = (*ingestv1.Link).GetLabel
+	_ func(*ingestv1.Link) []string             = (*ingestv1.Link).GetNames
+	_ func(*ingestv1.Link) []string             = (*ingestv1.Link).GetPools
+	_ func(*ingestv1.Link) []string             = (*ingestv1.Link).GetPrefixes
+	_ func(*ingestv1.Link) []string             = (*ingestv1.Link).GetRelays
+	_ func(*ingestv1.Link) string               = (*ingestv1.Link).GetSharedNetwork
+	_ func(*ingestv1.Link) string               = (*ingestv1.Link).GetTitle
+	_ func(*ingestv1.Link)                      = (*ingestv1.Link).ProtoMessage
+	_ func(*ingestv1.Link) protoreflect.Message = (*ingestv1.Link).ProtoReflect
+	_ func(*ingestv1.Link)                      = (*ingestv1.Link).Reset
+	_ func(*ingestv1.Link) string               = (*ingestv1.Link).String
+	_ *ingestv1.Look
+	_                                           = func(v *ingestv1.Look) **ingestv1.Keys { return &v.Keys }
+	_                                           = func(v *ingestv1.Look) *bool { return &v.All }
+	_ func(*ingestv1.Look) ([]byte, []int)      = (*ingestv1.Look).Descriptor
+	_ func(*ingestv1.Look) bool                 = (*ingestv1.Look).GetAll
+	_ func(*ingestv1.Look) *ingestv1.Keys       = (*ingestv1.Look).GetKeys
+	_ func(*ingestv1.Look)                      = (*ingestv1.Look).ProtoMessage
+	_ func(*ingestv1.Look) protoreflect.Message = (*ingestv1.Look).ProtoReflect
+	_ func(*ingestv1.Look)                      = (*ingestv1.Look).Reset
+	_ func(*ingestv1.Look) string               = (*ingestv1.Look).String
+	_ *ingestv1.Looked
+	_                                                         = func(v *ingestv1.Looked) **uint64 { return &v.AgeMs }
+	_                                                         = func(v *ingestv1.Looked) **ingestv1.Keys { return &v.Checked }
+	_                                                         = func(v *ingestv1.Looked) *ingestv1.Partner { return &v.Partner }
+	_                                                         = func(v *ingestv1.Looked) *[]string { return &v.LeftOut }
+	_ func(*ingestv1.Looked) ([]byte, []int)                  = (*ingestv1.Looked).Descriptor
+	_ func(*ingestv1.Looked) uint64                           = (*ingestv1.Looked).GetAgeMs
+	_ func(*ingestv1.Looked) *ingestv1.Keys                   = (*ingestv1.Looked).GetChecked
+	_ func(*ingestv1.Looked) []string                         = (*ingestv1.Looked).GetLeftOut
+	_ func(*ingestv1.Looked) ingestv1.Partner                 = (*ingestv1.Looked).GetPartner
+	_ func(*ingestv1.Looked)                                  = (*ingestv1.Looked).ProtoMessage
+	_ func(*ingestv1.Looked) protoreflect.Message             = (*ingestv1.Looked).ProtoReflect
+	_ func(*ingestv1.Looked)                                  = (*ingestv1.Looked).Reset
+	_ func(*ingestv1.Looked) string                           = (*ingestv1.Looked).String
 	_                                                         = ingestv1.NeedsUpgrade
 	_ func(cc grpc.ClientConnInterface) ingestv1.IngestClient = ingestv1.NewIngestClient
+	_ func(cc grpc.ClientConnInterface) ingestv1.ProofsClient = ingestv1.NewProofsClient
 	_ func(epoch uint64) bool                                 = ingestv1.OfAgent
 	_ func(epoch uint64) bool                                 = ingestv1.OfCommand
+	_ *ingestv1.Partner
+	_                                                    = func(v ingestv1.Partner) int32 { return (int32)(v) }
+	_ func(ingestv1.Partner) protoreflect.EnumDescriptor = (ingestv1.Partner).Descriptor
+	_ func(ingestv1.Partner) *ingestv1.Partner           = (ingestv1.Partner).Enum
+	_ func(ingestv1.Partner) ([]byte, []int)             = (ingestv1.Partner).EnumDescriptor
+	_ func(ingestv1.Partner) protoreflect.EnumNumber     = (ingestv1.Partner).Number
+	_ func(ingestv1.Partner) string                      = (ingestv1.Partner).String
+	_ func(ingestv1.Partner) protoreflect.EnumType       = (ingestv1.Partner).Type
+	_ ingestv1.Partner                                   = ingestv1.Partner_PARTNER_APART
+	_ ingestv1.Partner                                   = ingestv1.Partner_PARTNER_NONE
+	_ ingestv1.Partner                                   = ingestv1.Partner_PARTNER_SHARED
+	_ *map[int32]string                                  = &ingestv1.Partner_name
+	_ *map[string]int32                                  = &ingestv1.Partner_value
 	_ *ingestv1.Problem
 	_                                              = func(v *ingestv1.Problem) *string { return &v.Code }
 	_                                              = func(v *ingestv1.Problem) *string { return &v.Text }
@@ -4310,6 +4902,35 @@ var (
 	_                                              = ingestv1.ProblemNoRelayData
 	_                                              = ingestv1.ProblemNotice
 	_                                              = ingestv1.ProblemUnreadable
+	_ *ingestv1.ProofsClient
+	_                       = ingestv1.ProofsClient.Prove
+	_ ingestv1.ProofsClient = (interface {
+		Prove(ctx context.Context, in *ingestv1.ProveRequest, opts ...grpc.CallOption) (*ingestv1.ProveResponse, error)
+	})(nil)
+	_ *ingestv1.ProofsServer
+	_                   = ingestv1.ProofsServer.Prove
+	_                   = ingestv1.Proofs_Prove_FullMethodName
+	_ *grpc.ServiceDesc = &ingestv1.Proofs_ServiceDesc
+	_ *ingestv1.ProveRequest
+	_                                                   = func(v *ingestv1.ProveRequest) **ingestv1.Look { return &v.Look }
+	_                                                   = func(v *ingestv1.ProveRequest) *uint32 { return &v.WaitMs }
+	_ func(*ingestv1.ProveRequest) ([]byte, []int)      = (*ingestv1.ProveRequest).Descriptor
+	_ func(*ingestv1.ProveRequest) *ingestv1.Look       = (*ingestv1.ProveRequest).GetLook
+	_ func(*ingestv1.ProveRequest) uint32               = (*ingestv1.ProveRequest).GetWaitMs
+	_ func(*ingestv1.ProveRequest)                      = (*ingestv1.ProveRequest).ProtoMessage
+	_ func(*ingestv1.ProveRequest) protoreflect.Message = (*ingestv1.ProveRequest).ProtoReflect
+	_ func(*ingestv1.ProveRequest)                      = (*ingestv1.ProveRequest).Reset
+	_ func(*ingestv1.ProveRequest) string               = (*ingestv1.ProveRequest).String
+	_ *ingestv1.ProveResponse
+	_                                                      = func(v *ingestv1.ProveResponse) *uint64 { return &v.Index }
+	_                                                      = func(v *ingestv1.ProveResponse) *[]*ingestv1.AgentProof { return &v.Proofs }
+	_ func(*ingestv1.ProveResponse) ([]byte, []int)        = (*ingestv1.ProveResponse).Descriptor
+	_ func(*ingestv1.ProveResponse) uint64                 = (*ingestv1.ProveResponse).GetIndex
+	_ func(*ingestv1.ProveResponse) []*ingestv1.AgentProof = (*ingestv1.ProveResponse).GetProofs
+	_ func(*ingestv1.ProveResponse)                        = (*ingestv1.ProveResponse).ProtoMessage
+	_ func(*ingestv1.ProveResponse) protoreflect.Message   = (*ingestv1.ProveResponse).ProtoReflect
+	_ func(*ingestv1.ProveResponse)                        = (*ingestv1.ProveResponse).Reset
+	_ func(*ingestv1.ProveResponse) string                 = (*ingestv1.ProveResponse).String
 	_ *ingestv1.RawBatch
 	_                                                = func(v *ingestv1.RawBatch) *uint64 { return &v.Sequence }
 	_                                                = func(v *ingestv1.RawBatch) *uint32 { return &v.HeldMs }
@@ -4335,6 +4956,7 @@ var (
 	_ func(*ingestv1.RawRequest) ([]byte, []int)      = (*ingestv1.RawRequest).Descriptor
 	_ func(*ingestv1.RawRequest) *ingestv1.RawBatch   = (*ingestv1.RawRequest).GetBatch
 	_ func(*ingestv1.RawRequest) *ingestv1.Hello      = (*ingestv1.RawRequest).GetHello
+	_ func(*ingestv1.RawRequest) *ingestv1.Looked     = (*ingestv1.RawRequest).GetLooked
 	_ func(*ingestv1.RawRequest) *ingestv1.Report     = (*ingestv1.RawRequest).GetReport
 	_                                                 = (*ingestv1.RawRequest).GetRequest
 	_ func(*ingestv1.RawRequest)                      = (*ingestv1.RawRequest).ProtoMessage
@@ -4345,6 +4967,8 @@ var (
 	_ = func(v *ingestv1.RawRequest_Batch) **ingestv1.RawBatch { return &v.Batch }
 	_ *ingestv1.RawRequest_Hello
 	_ = func(v *ingestv1.RawRequest_Hello) **ingestv1.Hello { return &v.Hello }
+	_ *ingestv1.RawRequest_Looked
+	_ = func(v *ingestv1.RawRequest_Looked) **ingestv1.Looked { return &v.Looked }
 	_ *ingestv1.RawRequest_Report
 	_ = func(v *ingestv1.RawRequest_Report) **ingestv1.Report { return &v.Report }
 	_ *ingestv1.Reason
@@ -4364,6 +4988,7 @@ var (
 	_                                                          = ingestv1.RefusalNeedsUpgrade
 	_                                                          = ingestv1.RefusalOtherFamily
 	_ func(s grpc.ServiceRegistrar, srv ingestv1.IngestServer) = ingestv1.RegisterIngestServer
+	_ func(s grpc.ServiceRegistrar, srv ingestv1.ProofsServer) = ingestv1.RegisterProofsServer
 	_ *ingestv1.RelayLevel
 	_                                                 = func(v *ingestv1.RelayLevel) *uint32 { return &v.HopCount }
 	_                                                 = func(v *ingestv1.RelayLevel) *[]byte { return &v.LinkAddress }
@@ -4393,6 +5018,7 @@ var (
 	_                                             = func(v *ingestv1.Report) *[]*ingestv1.Problem { return &v.Problems }
 	_                                             = func(v *ingestv1.Report) *int64 { return &v.CertificateNotAfter }
 	_                                             = func(v *ingestv1.Report) *uint32 { return &v.CertificateLifetime }
+	_                                             = func(v *ingestv1.Report) **uint64 { return &v.UnchangedMs }
 	_ func(*ingestv1.Report) ([]byte, []int)      = (*ingestv1.Report).Descriptor
 	_ func(*ingestv1.Report) bool                 = (*ingestv1.Report).GetAway
 	_ func(*ingestv1.Report) uint32               = (*ingestv1.Report).GetCertificateLifetime
@@ -4408,6 +5034,7 @@ var (
 	_ func(*ingestv1.Report) uint64               = (*ingestv1.Report).GetResyncAgeMs
 	_ func(*ingestv1.Report) int64                = (*ingestv1.Report).GetSkewMs
 	_ func(*ingestv1.Report) string               = (*ingestv1.Report).GetTrouble
+	_ func(*ingestv1.Report) uint64               = (*ingestv1.Report).GetUnchangedMs
 	_ func(*ingestv1.Report)                      = (*ingestv1.Report).ProtoMessage
 	_ func(*ingestv1.Report) protoreflect.Message = (*ingestv1.Report).ProtoReflect
 	_ func(*ingestv1.Report)                      = (*ingestv1.Report).Reset
@@ -4416,8 +5043,10 @@ var (
 	_                                                  = func(v *ingestv1.ResyncBegin) *bool { return &v.Links }
 	_                                                  = func(v *ingestv1.ResyncBegin) *uint64 { return &v.Memory }
 	_                                                  = func(v *ingestv1.ResyncBegin) *bool { return &v.All }
+	_                                                  = func(v *ingestv1.ResyncBegin) *bool { return &v.Copy }
 	_ func(*ingestv1.ResyncBegin) ([]byte, []int)      = (*ingestv1.ResyncBegin).Descriptor
 	_ func(*ingestv1.ResyncBegin) bool                 = (*ingestv1.ResyncBegin).GetAll
+	_ func(*ingestv1.ResyncBegin) bool                 = (*ingestv1.ResyncBegin).GetCopy
 	_ func(*ingestv1.ResyncBegin) bool                 = (*ingestv1.ResyncBegin).GetLinks
 	_ func(*ingestv1.ResyncBegin) uint64               = (*ingestv1.ResyncBegin).GetMemory
 	_ func(*ingestv1.ResyncBegin)                      = (*ingestv1.ResyncBegin).ProtoMessage
@@ -4427,8 +5056,12 @@ var (
 	_ *ingestv1.ResyncEnd
 	_                                                = func(v *ingestv1.ResyncEnd) *uint32 { return &v.Now }
 	_                                                = func(v *ingestv1.ResyncEnd) **uint32 { return &v.DataAge }
+	_                                                = func(v *ingestv1.ResyncEnd) *uint32 { return &v.LongestLease }
+	_                                                = func(v *ingestv1.ResyncEnd) *bool { return &v.Lost }
 	_ func(*ingestv1.ResyncEnd) ([]byte, []int)      = (*ingestv1.ResyncEnd).Descriptor
 	_ func(*ingestv1.ResyncEnd) uint32               = (*ingestv1.ResyncEnd).GetDataAge
+	_ func(*ingestv1.ResyncEnd) uint32               = (*ingestv1.ResyncEnd).GetLongestLease
+	_ func(*ingestv1.ResyncEnd) bool                 = (*ingestv1.ResyncEnd).GetLost
 	_ func(*ingestv1.ResyncEnd) uint32               = (*ingestv1.ResyncEnd).GetNow
 	_ func(*ingestv1.ResyncEnd)                      = (*ingestv1.ResyncEnd).ProtoMessage
 	_ func(*ingestv1.ResyncEnd) protoreflect.Message = (*ingestv1.ResyncEnd).ProtoReflect
@@ -4444,7 +5077,10 @@ var (
 	_ func(*ingestv1.Rewind) string               = (*ingestv1.Rewind).String
 	_ *ingestv1.UnimplementedIngestServer
 	_ func(ingestv1.UnimplementedIngestServer, grpc.BidiStreamingServer[ingestv1.FeedRequest, ingestv1.FeedResponse]) error = (ingestv1.UnimplementedIngestServer).Feed
+	_ *ingestv1.UnimplementedProofsServer
+	_ func(ingestv1.UnimplementedProofsServer, context.Context, *ingestv1.ProveRequest) (*ingestv1.ProveResponse, error) = (ingestv1.UnimplementedProofsServer).Prove
 	_ *ingestv1.UnsafeIngestServer
+	_ *ingestv1.UnsafeProofsServer
 	_ func(l *ingestv1.Lease4) int = ingestv1.Upsert4Size
 	_ func(l *ingestv1.Lease) int  = ingestv1.UpsertSize
 	_ *ingestv1.Welcome
@@ -4620,6 +5256,7 @@ var (
 	_ *active.Hub
 	_ func(*active.Hub, context.Context) bool                     = (*active.Hub).Begin
 	_ func(*active.Hub, active.Config)                            = (*active.Hub).Configure
+	_ func(*active.Hub, func() (woken int))                       = (*active.Hub).Dispatch
 	_ func(*active.Hub)                                           = (*active.Hub).End
 	_ func(*active.Hub, active.Member, *active.Share, int) string = (*active.Hub).Join
 	_ func(*active.Hub, active.Member, *active.Share)             = (*active.Hub).Leave
@@ -5027,6 +5664,7 @@ var (
 	_ func(*leasequery.Engine, []byte, dhcpv6.Message) []byte                                         = (*leasequery.Engine).AcceptStartTLS
 	_ func(*leasequery.Engine, context.Context, leasequery.Request) (*leasequery.Answer, error)       = (*leasequery.Engine).Begin
 	_ func(*leasequery.Engine) <-chan struct{}                                                        = (*leasequery.Engine).Changed
+	_ func(*leasequery.Engine) int                                                                    = (*leasequery.Engine).Dispatch
 	_ func(*leasequery.Engine) *leasequery.Batch                                                      = (*leasequery.Engine).NewBatch
 	_ func(*leasequery.Engine) (binding.View, bool)                                                   = (*leasequery.Engine).Newest
 	_ func(*leasequery.Engine, []byte, dhcpv6.Message, dhcpv6.Status, string) ([]byte, error)         = (*leasequery.Engine).Refuse
@@ -5065,6 +5703,8 @@ var (
 	_ *leasequery.Policy
 	_ func(*leasequery.Policy, netip.Addr) (*leasequery.Requestor, bool) = (*leasequery.Policy).Lookup
 	_ func(*leasequery.Policy, []string) (*leasequery.Requestor, bool)   = (*leasequery.Policy).LookupNames
+	_ func(*leasequery.Policy, netip.Addr, netip.Addr) bool              = (*leasequery.Policy).SameRelay
+	_ func(*leasequery.Policy, [][]netip.Prefix) *leasequery.Policy      = (*leasequery.Policy).WithRelays
 	_ dhcpv6.QueryType                                                   = leasequery.QueryByMAC
 	_ dhcpv6.QueryType                                                   = leasequery.QueryForAll
 	_ leasequery.RelayDataMode                                           = leasequery.RelayDataAlways
@@ -5144,6 +5784,7 @@ var (
 	_ func(*leasequery.Subscription) int64                                          = (*leasequery.Subscription).Pinned
 	_ func(*leasequery.Subscription) leasequery.Result                              = (*leasequery.Subscription).Result
 	_ func(*leasequery.Subscription) bool                                           = (*leasequery.Subscription).Waiting
+	_ func(*leasequery.Subscription, func())                                        = (*leasequery.Subscription).WakeWith
 	_ leasequery.Transport                                                          = leasequery.TCP
 	_ *leasequery.Transport
 	_                      = func(v leasequery.Transport) uint8 { return (uint8)(v) }
@@ -5162,6 +5803,8 @@ var (
 	_                             = func(v *querylog.From) *netip.Addr { return &v.Address }
 	_                             = func(v *querylog.From) *[]string { return &v.Names }
 	_                             = func(v *querylog.From) *bool { return &v.Stranger }
+	_                             = func(v *querylog.From) *int64 { return &v.NotBefore }
+	_                             = func(v *querylog.From) *int64 { return &v.NotAfter }
 	_ querylog.End                = querylog.Handshake
 	_ func(m dhcpv6.Message) bool = querylog.IsTrial
 	_ *querylog.Kind
@@ -5201,6 +5844,7 @@ var (
 	_                                       = func(v *querylog.Query) *[]byte { return &v.Value }
 	_                                       = func(v *querylog.Query) *bool { return &v.Trial }
 	_                                       = func(v *querylog.Query) *bool { return &v.IPv4 }
+	_                                       = func(v *querylog.Query) *bool { return &v.Narrowed }
 	_ func(m dhcpv6.Message) querylog.Query = querylog.Read
 	_ *querylog.Record
 	_               = func(v *querylog.Record) *querylog.From { return &v.From }
@@ -5268,6 +5912,7 @@ var (
 	_ = func(v *requestor.Config) *time.Duration { return &v.MaxBackoff }
 	_ = func(v *requestor.Config) *int { return &v.SpoolMemory }
 	_ = func(v *requestor.Config) *string { return &v.SpoolDir }
+	_ = func(v *requestor.Config) *int64 { return &v.MaxAnswer }
 	_ = func(v *requestor.Config) *bool { return &v.Stream }
 	_ = func(v *requestor.Config) *bool { return &v.Tolerant }
 	_ = func(v *requestor.Config) *func(duid []byte) error { return &v.Server }
@@ -5306,6 +5951,7 @@ var (
 	_ *error                                                                                     = &requestor.ErrTLS
 	_ *error                                                                                     = &requestor.ErrTLSRefused
 	_ *error                                                                                     = &requestor.ErrTableFull
+	_ *error                                                                                     = &requestor.ErrTooLarge
 	_ *error                                                                                     = &requestor.ErrTurnedAway
 	_ *error                                                                                     = &requestor.ErrUnanswered
 	_ *requestor.Event

@@ -98,3 +98,26 @@ func TestRenamedFileIsWhole(t *testing.T) {
 	r.path += ".old"
 	r.want(one, answers{15: "held ann"})
 }
+
+// An archive goes on in the file of a release, and every row is there with its checksum and its keys.
+func TestReleasedFileOpensWhole(t *testing.T) {
+	for release, want := range map[string]int{"847b5894": 220} {
+		dir := t.TempDir()
+		errtest.Must(t, os.CopyFS(dir, os.DirFS("../../testdata/stored/"+release)))
+		w, err := openWriter(filepath.Join(dir, "history.db"))
+		errtest.Must(t, err)
+		errtest.Must(t, w.write(&adminv1.FollowResponse{Position: w.position, TimeMs: w.until + 1000}))
+		rows := slices.Collect(w.rows(""))
+		if len(rows) != want {
+			t.Errorf("%s: %d rows, want %d", release, len(rows), want)
+		}
+		for _, r := range rows {
+			for _, key := range keysOf(r.lease, r.id) {
+				if !w.one([]any{new(int)}, "SELECT 1 FROM keys WHERE key = ?", key) {
+					t.Errorf("%s: a search does not find %v", release, r.lease)
+				}
+			}
+		}
+		errtest.Must(t, w.close())
+	}
+}

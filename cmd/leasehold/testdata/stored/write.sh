@@ -4,7 +4,7 @@
 set -euo pipefail
 binary=$1 to=$2
 dir=$(mktemp -d)
-trap 'kill %1 && wait %1 || true; rm -rf "$dir"' EXIT
+trap 'kill $(jobs -p) && wait || true; rm -rf "$dir"' EXIT
 "$binary" dev --nodes 1 --data-dir "$dir" &
 until [ -e "$dir/cluster.json" ]; do sleep 0.1; done
 address() { sed -nE "s/.*\"$1\": \"(.*)\".*/\1/p" "$dir/cluster.json"; }
@@ -17,6 +17,42 @@ checkpoint() {
 	for i in {10..99}; do echo "{\"address\":\"2001:db8:1000::c:$i\",\"duid\":\"000300010200000000$i\",\"iaid\":$1,\"valid\":7200}"; done | push many
 	while [ "$(curl -s "$http/metrics" | grep '^leasehold_checkpoint_index')" = "$before" ]; do sleep 0.1; done
 }
+
+# The two servers of a pair, in each family, are lease files of Kea with an agent at each.
+# row SERVERS HOST VALID [CLIENT] writes a lease, or with VALID 0 its deletion.
+row() {
+	local server client=${4:-$2} expire=$(($(date +%s) + $3))
+	for server in $1; do
+		echo "203.0.113.$2,02:00:5e:00:53:$client,,$3,$expire,1,0,0,cpe-$client,0," >>"$dir/${server}4.csv"
+		echo "2001:db8:90$2::,00:03:00:01:02:00:5e:00:53:$client,$3,$expire,1,$3,2,1,56,0,0,,,0,,," >>"$dir/${server}6.csv"
+	done
+}
+declare -A agents
+start_agents() {
+	for family in 4 6; do
+		"$binary" feed kea --leases "$dir/$1$family.csv" --source "pair$family" --instance "$1" --log warn --cluster "$grpc" &
+		agents[$1]+=" $!"
+	done
+}
+stop_agents() { kill ${agents[$1]} && wait ${agents[$1]} && agents[$1]=; }
+for server in a b; do
+	echo address,hwaddr,client_id,valid_lifetime,expire,subnet_id,fqdn_fwd,fqdn_rev,hostname,state,user_context >"$dir/${server}4.csv"
+	echo address,duid,valid_lifetime,expire,subnet_id,pref_lifetime,lease_type,iaid,prefix_len,fqdn_fwd,fqdn_rev,hostname,hwaddr,state,user_context,hwtype,hwaddr_source >"$dir/${server}6.csv"
+	row $server 21 4294967295
+	start_agents $server
+done
+mkdir -p "$to"
+"$binary" archive --file "$to/history.db" --keep 36500d --name stored --cluster "$grpc" &
+archive=$! begin=$(date +%s)
+
+# The archive gives verdicts only while every source has agents, so this comes before all pushes. It counts in real seconds.
+sleep 5
+for host in 22 23 24 25; do row "a b" $host 7200; done
+sleep 8
+row "a b" 22 0
+sleep 8
+row "a b" 22 7200 32
+sleep 5
 
 push kea <<'END'
 {"change":"link","link":"lan","prefixes":["2001:db8:1000::/64","2001:db8:8000::/40"],"relays":["2001:db8:1000::ff"],"names":["7"]}
@@ -83,8 +119,31 @@ END
 push kea4 <<<'{"address":"198.51.100.10","mac":"02:00:5e:00:53:01","valid":4294967295,"circuit_id":"text:ge-0/0/8"}'
 "$binary" relays add bng-7 2001:db8:ffff::7 --relay-id 00:03:00:01:02:00:5e:00:53:07 --cluster "$grpc"
 "$binary" tls revoke operator/lost --cluster "$grpc"
+
+# One server deletes a lease, the two give one address to different clients, a resync lacks a lease, leases become overdue, and one
+# server is declared dead.
+row b 23 0
+row a 26 7200
+row b 26 7200 36
+sleep 1
+stop_agents b
+sed -i /:53:24,/d "$dir"/b[46].csv
+start_agents b
+row "a b" 27 4
+sleep 2
+stop_agents a
+stop_agents b
+until "$binary" sources --cluster "$grpc" | grep overdue; do sleep 0.1; done
+"$binary" sources forget pair4 --agent b --keep-leases --cluster "$grpc"
 checkpoint 2
-mkdir -p "$to"
+kill $archive && wait $archive
+end=$(date +%s)
+ask() { echo "$*" && { TZ=UTC "$binary" history --json --file "$to/history.db" "$@" || [ $? -ge 3 ]; }; }
+{
+	for key in 203.0.113.22 2001:db8:9022::1; do for after in -9 9 17 21; do ask $key --at $((begin + after)); done; done
+	for key in 203.0.113.{23,26,27} 198.51.100.10 2001:db8:1000::8 02:00:5e:00:53:22 00:03:00:01:02:00:00:00:00:a1 ge-0/0/7; do ask $key --until "$end"; done
+} >"$to/history.txt"
+rm -f "$to"/history.db{-wal,-shm,.lock}
 "$binary" snapshot save "$to/snapshot" --cluster "$grpc"
 "$binary" bindings --json --cluster "$grpc" | grep '"valid":4294967295' | sort >"$to/bindings.json"
 "$binary" sources --json --cluster "$grpc" | grep -oE '"name":"[^"]*"|"epoch":"[^"]*","sequence":[0-9]+' | paste -d, - - | sed 's/.*/{&}/' >"$to/sources.json"
