@@ -49,6 +49,9 @@ type Agent struct {
 	clock  *clockCheck
 	family sourceFamily
 
+	hasInstance bool       // whether the operator has named the agent
+	server      ServerName // of the present epoch
+
 	leftOut look.LeftOut // the leases that the cluster has refused
 
 	complaints *rate.Limiter // limits the log lines about refused changes
@@ -61,12 +64,13 @@ type Agent struct {
 
 // New returns an agent that sends the changes of source to the cluster. It starts nothing. The error wraps ErrConfig.
 func New(config Config, source Source) (*Agent, error) {
+	hasInstance := config.Instance != ""
 	config, err := config.complete()
 	if err != nil {
 		return nil, err
 	}
 	return &Agent{config: config, source: source, now: time.Now, clock: newClockCheck(), status: agentStatus{due: make(chan struct{}, 1)},
-		outage: outageLog{advice: config.Advice}, complaints: loglimit.New()}, nil
+		outage: outageLog{advice: config.Advice}, complaints: loglimit.New(), hasInstance: hasInstance}, nil
 }
 
 // log returns the logger, with the source's name as an attribute.
@@ -94,6 +98,9 @@ func (a *Agent) Run(ctx context.Context) error {
 	for {
 		err := a.runEpoch(ctx)
 		switch {
+		case errors.Is(err, errRenamed):
+			a.log().Info("starting the source again", "reason", err)
+			continue
 		case errors.Is(err, errClockSet):
 			a.log().Warn("starting the source again", "error", err)
 			continue

@@ -28,7 +28,7 @@ type Config struct {
 	Source      string            // name of the DHCP server, or of a pair that shares its leases; 1 to 255 octets
 	Cluster     []string          // gRPC addresses of nodes, host:port; tried in this order
 	DialOptions []grpc.DialOption // must hold transport credentials
-	Instance    string            // name of this agent among the agents of one source; default: the host's name
+	Instance    string            // name of this agent among the agents of one source; default: see Namer, else the host's name
 	Logger      *slog.Logger      // nil: nothing is logged
 	Progress    Progress          // is notified of acknowledged leases; may be nil
 	Metrics     *Metrics          // exports the agent's metrics; may be nil

@@ -7,6 +7,7 @@ import (
 
 // runEpoch runs the source once, with a session number of its own.
 func (a *Agent) runEpoch(ctx context.Context) error {
+	a.server = a.nameServer(ctx)
 	w := newWindow(a.config.MaxPending)
 	a.totals.add(func(t *Totals) { t.Epochs++; t.Leases, t.Ends, t.Links = 0, 0, 0 })
 	a.leftOut.Clear()
@@ -24,6 +25,14 @@ func (a *Agent) runEpoch(ctx context.Context) error {
 	}()
 	s := &sink{config: a.config, window: w, bodies: newBufferPool(a.config.BatchOctets), now: a.now, refused: a.refuse, stated: a.status.stated, news: a.status.news,
 		clock: a.clock, family: &a.family, failed: a.status.fellBehind, unlisted: a.status.makesNoResync, leftOut: &a.leftOut}
+	s.checkName = func() error {
+		if a.nameServer(stating) == a.server {
+			return nil
+		}
+		stop(errRenamed)
+		cancel(errRenamed) // else a PersistentSource would take the error for a failure of its source
+		return errRenamed
+	}
 	err := a.runSource(stating, s)
 	switch {
 	case ctx.Err() != nil:

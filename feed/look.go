@@ -33,6 +33,10 @@ type Proof struct {
 	Checked *ingestv1.Keys
 	// Partner says whether the server has the leases of the other servers of its source.
 	Partner ingestv1.Partner
+	// ByUpdates means, with PARTNER_SHARED, that the server has its partner's leases only by the updates of a working pair, which may come late.
+	ByUpdates bool
+	// Database identifies, with PARTNER_SHARED, the database that was read; 0: none. A proof counts for another agent only if both have the same.
+	Database uint64
 	// LeftOut has the addresses and prefixes of the server's leases that could not be read. The zero prefix stands for a lease whose address
 	// is unknown.
 	LeftOut []netip.Prefix
@@ -94,7 +98,7 @@ func (s *session) look(ctx context.Context, request *ingestv1.Look) *ingestv1.Lo
 	if !a.status.hasResynced() { // the source has failed meanwhile
 		return &ingestv1.Looked{}
 	}
-	out := &ingestv1.Looked{Checked: p.Checked, Partner: p.Partner}
+	out := &ingestv1.Looked{Checked: p.Checked, Partner: p.Partner, ByUpdates: p.ByUpdates, Database: p.Database}
 	if !p.Began.IsZero() {
 		out.AgeMs = new(milliseconds(asked.Sub(p.Began) + time.Millisecond - 1)) // rounded up: 0 means that the look began after the request
 	}

@@ -78,3 +78,6 @@ func (s *onceSink) EndResync(ctx context.Context) error {
 	}
 	return errStated
 }
+
+// NameServer returns the name that the wrapped source has for its server: see Namer.
+func (o onceSource) NameServer(ctx context.Context) ServerName { return NameServer(ctx, o.Reporter) }

@@ -146,3 +146,8 @@ func (p *PersistentSource) Look(ctx context.Context, request *ingestv1.Look) Pro
 	}
 	return Look(ctx, p.source, request)
 }
+
+// NameServer returns the name that the wrapped source has for its server: see Namer.
+func (p *PersistentSource) NameServer(ctx context.Context) ServerName {
+	return NameServer(ctx, p.source)
+}

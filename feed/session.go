@@ -114,7 +114,8 @@ func (s *session) feed(ctx context.Context, cancel context.CancelCauseFunc, conn
 func (s *session) handshake() error {
 	family := s.agent.family.get()
 	hello := &ingestv1.FeedRequest{Request: &ingestv1.FeedRequest_Hello{
-		Hello: &ingestv1.Hello{Source: s.config.Source, Epoch: s.epoch, Instance: s.config.Instance, Family: family, Looks: true},
+		Hello: &ingestv1.Hello{Source: s.config.Source, Epoch: s.epoch, Instance: s.config.Instance, Family: family, Looks: true,
+			Server: s.agent.server.Name, Servers: uint32(s.agent.server.Servers)},
 	}}
 	if err := s.stream.SendMsg(hello); err != nil && !errors.Is(err, io.EOF) {
 		return err

@@ -80,6 +80,8 @@ type sink struct {
 	unlisted func()        // called when the source says that it makes no resync
 	leftOut  *look.LeftOut // nil: none, in tests
 
+	checkName func() error // ends the epoch if the server has another name by now; nil: none, in tests
+
 	body  *[]byte // the batch being filled; nil before its first change
 	taken time.Time
 	tally tally

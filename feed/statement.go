@@ -67,6 +67,11 @@ func (s *sink) BeginStatement(ctx context.Context, st Statement) error {
 	if err := s.Flush(ctx); err != nil {
 		return err
 	}
+	if s.checkName != nil {
+		if err := s.checkName(); err != nil {
+			return err
+		}
+	}
 	if s.mixed = s.family.claim(st.Family); s.mixed != nil {
 		return s.mixed
 	}

@@ -89,7 +89,7 @@ type configuration struct {
 	sent []binding.Link // the links that the cluster has
 }
 
-// checkConfig reads dhcpd's configuration if it may have changed. Other links, other sub-options or a longer lease time make a resync due.
+// checkConfig reads dhcpd's configuration if it may have changed. Another name, other links or sub-options, or a longer lease time make a resync due.
 func (f *follower) checkConfig(ctx context.Context) {
 	s, c := f.source, &f.config
 	if s.config.Config == "" || c.files != nil && c.family == s.familyNow() && !c.files.Changed() && (c.again.IsZero() || time.Now().Before(c.again)) {
@@ -103,6 +103,10 @@ func (f *follower) checkConfig(ctx context.Context) {
 	if err != nil {
 		c.again = time.Now().Add(configRetry)
 		return
+	}
+	name := c.read.nameServer()
+	if before := s.name.Swap(&name); before == nil || *before != name {
+		f.due = true
 	}
 	s.note(hostNames, s.names.resolve(ctx, c.read.v4.names))
 	if len(c.read.v4.names) > 0 {

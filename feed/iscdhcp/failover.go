@@ -1,12 +1,15 @@
 package iscdhcp
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"os"
 	"slices"
+	"strings"
 
+	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/internal/filewatch"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -34,13 +37,63 @@ func (p *recordParser) failover(name token) {
 
 // failoverConfig is what dhcpd's configuration says of failover.
 type failoverConfig struct {
-	pairs   int
+	pairs   []failoverPeer
 	guesses bool // auto-partner-down: dhcpd enters the state partner-down without an operator
 }
+
+// failoverPeer is a declaration "failover peer".
+type failoverPeer struct{ name, role, partner string }
 
 // statement notes a statement of the configuration.
 func (c *failoverConfig) statement(words []token) {
 	c.guesses = c.guesses || len(words) == 2 && words[0].named("auto-partner-down") && string(words[1].text) != "0"
+	if len(c.pairs) == 0 {
+		return
+	}
+	switch last := &c.pairs[len(c.pairs)-1]; {
+	case len(words) == 1 && (words[0].named("primary") || words[0].named("secondary")): // in a zone, an address follows
+		last.role = strings.ToLower(string(words[0].text))
+	case len(words) > 2 && words[0].named("peer") && words[1].named("address"):
+		last.partner = string(join(words[2:]).text)
+	}
+}
+
+// nameServer names dhcpd by its first pair, so that it keeps its name when a pair is added.
+func (c *configReader) nameServer() feed.ServerName {
+	pairs := c.failover.pairs
+	if c.family != ipv4 || len(pairs) == 0 || pairs[0].role == "" {
+		return feed.ServerName{}
+	}
+	partners := map[string]bool{}
+	for _, p := range pairs {
+		partners[p.partner] = true
+	}
+	return feed.ServerName{Name: pairs[0].name + "-" + pairs[0].role, Servers: 1 + len(partners)}
+}
+
+var _ feed.Namer = (*Source)(nil)
+
+// NameServer returns the name of dhcpd's failover pair and its role, such as "office-primary": see feed.Namer. It needs Config.Config.
+func (s *Source) NameServer(context.Context) feed.ServerName {
+	if name := s.name.Load(); name != nil {
+		return *name
+	}
+	c, err := readConfig(s.config.Config)
+	if err != nil { // Run reports it
+		return feed.ServerName{}
+	}
+	s.name.CompareAndSwap(nil, new(c.nameServer()))
+	return *s.name.Load()
+}
+
+// getsUpdates reports whether dhcpd has a pair in the state normal. Its partner then answers a client first, and sends the update later.
+func (s failoverStates) getsUpdates() bool {
+	for _, state := range s {
+		if state.my == "normal" {
+			return true
+		}
+	}
+	return false
 }
 
 var errCutOff = errors.New("its partner may give leases that this server does not get, so this agent alone cannot tell which addresses are free")
@@ -52,7 +105,7 @@ func (f *follower) partner() (ingestv1.Partner, error) {
 	switch {
 	case !f.source.IPv4():
 		return ingestv1.Partner_PARTNER_NONE, nil
-	case conf != nil && conf.failover.pairs > len(pairs): // dhcpd has yet to write the state of a pair
+	case conf != nil && len(conf.failover.pairs) > len(pairs): // dhcpd has yet to write the state of a pair
 		result = apart
 	case len(pairs) == 0:
 		return ingestv1.Partner_PARTNER_NONE, nil

@@ -234,7 +234,7 @@ func (c *configReader) open(t token, words []token, network *binding.Link, depth
 	case len(words) > 0 && words[0].named("host"):
 		return c.fixed.count(func() error { return c.v4.fixed.count(func() error { return c.block(network, depth) }) })
 	case len(words) == 3 && words[0].named("failover"):
-		c.failover.pairs++
+		c.failover.pairs = append(c.failover.pairs, failoverPeer{name: string(words[2].text)})
 	case len(words) == 4 && words[0].named("subnet"):
 		c.subnet4(words, network)
 	case len(words) == 2 && words[0].named("shared-network"):

@@ -21,7 +21,7 @@ func (f *follower) prove(ctx context.Context, began time.Time, err error) feed.P
 	if err != nil || !f.stated || f.due {
 		return feed.Proof{}
 	}
-	p := feed.Proof{Began: began, Partner: f.shares}
+	p := feed.Proof{Began: began, Partner: f.shares, ByUpdates: f.shares == ingestv1.Partner_PARTNER_SHARED && f.parser.pairs.getsUpdates()}
 	if f.leftOut.Any() {
 		p.LeftOut = f.leftOut.Prefixes(f.sink.Now())
 		if f.keepSinkError(f.sink.Flush(ctx)) != nil { // Now has begun a batch

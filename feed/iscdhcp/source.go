@@ -69,7 +69,8 @@ type Source struct {
 
 	looks look.Requests[feed.Proof]
 
-	family atomic.Int32 // an ingestv1.Family
+	family atomic.Int32                    // an ingestv1.Family
+	name   atomic.Pointer[feed.ServerName] // nil: the configuration was never read
 
 	problems   problem.Set
 	complaints *rate.Limiter // limits the log lines about bad input
@@ -224,7 +225,8 @@ func (f *follower) run(ctx context.Context, b bell) error {
 			return err
 		}
 		if f.stated && !time.Now().Before(f.next) {
-			f.due = true
+			// A resync would end the maintenance of a stopped server. dhcpd writes a new file when it starts, which causes one.
+			f.due, f.next = f.due || len(f.parser.pairs) == 0 || !f.stopped(), time.Now().Add(f.source.config.Resync)
 		}
 	}
 }

@@ -30,6 +30,7 @@ const (
 type arbiter struct {
 	followed bool // the lease file is followed: it settles what pushes leave open
 	asking   bool // Kea can be asked for a lease: it settles that too
+	updated  bool // Kea has an HA partner, whose late update it may store over a newer lease
 	heard    bool // whether a line of the file was once read just after Kea had written it
 
 	now       time.Time // as of which it forgets
@@ -125,7 +126,7 @@ func (c *arbiter) decideKnown(s *addressState, r *record.Row, arrived time.Time,
 func (c *arbiter) event(r *record.Row) decision {
 	c.heard = true
 	s := c.known[r.Prefix.Addr()]
-	if s != nil && s.ahead && r.Transaction() < s.cltt {
+	if s != nil && s.ahead && r.Transaction() < s.cltt && (!c.updated || len(s.seen) == 0) {
 		return decision{}
 	}
 	s = c.enter(r, c.now, 0, true)
@@ -144,7 +145,7 @@ func (c *arbiter) look(r *record.Row, asked time.Time, file bool) decision {
 	cltt := r.Transaction()
 	switch {
 	case file && s.told:
-	case cltt > s.cltt:
+	case cltt > s.cltt, c.updated && asked.After(s.arrived):
 	case cltt == s.cltt && (record.ContentOf(r) == s.content || asked.After(s.arrived)):
 	default:
 		return decision{again: c.restated(s)}
@@ -159,7 +160,7 @@ func (c *arbiter) look(r *record.Row, asked time.Time, file bool) decision {
 // found reports whether to send a lease that Kea has returned for a key of a look. It remembers the lease, so that no older page replaces it.
 func (c *arbiter) found(r *record.Row, asked time.Time) bool {
 	if s := c.known[r.Prefix.Addr()]; s != nil {
-		if cltt := r.Transaction(); cltt < s.cltt || cltt == s.cltt && !asked.After(s.arrived) {
+		if cltt := r.Transaction(); cltt < s.cltt && !c.updated || cltt <= s.cltt && !asked.After(s.arrived) {
 			return false
 		}
 		asked = later(asked, s.arrived)

@@ -47,7 +47,7 @@ func newPair(t *testing.T, held int) (keas [2]*keaProcess, urls [2]string) {
 	return keas, urls
 }
 
-// TestWalkOfAPair goes through what an agent beside a standby sees: it begins, fetches its primary's leases, has them all, loses the primary.
+// TestWalkOfAPair goes through what an agent beside a standby sees: it begins, fetches its primary's leases, and has them all.
 func TestWalkOfAPair(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
@@ -63,24 +63,16 @@ func TestWalkOfAPair(t *testing.T) {
 	w, _ := follow(t, pages.PageReaderConfig{Control: newTestControl(t, control.ControlConfig{URL: urls[1]}), Page: 100, Lag: time.Millisecond}, b)
 	waittest.Until(t, "trouble: the standby is not there", func() bool { return w.Problems().Trouble() != "" })
 	standby.start()
-	waittest.Until(t, "a statement begins", func() bool { return get(b, func() int { return b.begins }) > 0 })
-	if !get(b, func() bool { return b.partial || b.begins > 1 }) {
-		t.Error("the first statement of a standby that is waiting for its primary's leases claims to be whole")
+	if got := b.complete(t, 1); len(got) > 0 {
+		t.Errorf("a standby that is waiting has %d leases", len(got))
 	}
 	standby.must("ha-continue", nil, nil)
+	waittest.Until(t, "a list after the synchronization", func() bool { return get(b, func() int { return len(b.whole) }) >= 300 })
 	if want, got := primary.all(), b.complete(t, 1); len(want) != 300 || !maps.Equal(want, got) {
 		t.Errorf("(-primary +walk of the standby):\n%.3000s", cmp.Diff(want, got))
 	}
-	if b.partial || !b.linked {
-		t.Errorf("partial %v, links known %v", b.partial, b.linked)
-	}
-	ends := get(b, func() int { return b.ends })
-	primary.stop()
-	// While its partner does not answer and is not yet taken as down, it may lack something; then it has all that is to be had.
-	waittest.Until(t, "a whole statement of the one that is left", func() bool { return get(b, func() int { return b.ends }) > ends })
-	var heartbeat struct{ State string }
-	if standby.must("ha-heartbeat", nil, &heartbeat); heartbeat.State != "partner-down" {
-		t.Errorf("a statement of state %s", heartbeat.State)
+	if !get(b, func() bool { return b.linked }) {
+		t.Error("the links are not known")
 	}
 }
 
@@ -99,10 +91,6 @@ func TestWalkOfAServerThatNeverSynchronised(t *testing.T) {
 		return keas[0].command("ha-heartbeat", nil, &heartbeat) == nil && heartbeat.State == "partner-down"
 	})
 	keas[0].addMany(0, 10)
-	begins := get(b, func() int { return b.begins })
 	ring <- struct{}{}
-	waittest.Until(t, "the leases are stated", func() bool { return get(b, func() bool { return b.begins > begins && len(b.leases) == 10 }) })
-	if get(b, func() bool { return !b.partial || b.ends > 0 }) {
-		t.Error("its statement claims to be whole")
-	}
+	waittest.Until(t, "a list of its leases ends", func() bool { return get(b, func() int { return len(b.whole) }) == 10 })
 }

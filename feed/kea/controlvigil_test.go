@@ -14,40 +14,9 @@ import (
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/waittest"
 )
-
-func TestWhatHAStatesLack(t *testing.T) {
-	for _, tc := range []struct {
-		states string // one after the other; ! behind one: its partner does not answer
-		lacks  bool
-	}{
-		{"", false}, {"hot-standby", false}, {"load-balancing", false}, {"hot-standby!", true}, {"load-balancing!", true}, {"passive-backup", false},
-		{"passive-backup!", false}, {"partner-down!", false}, {"partner-in-maintenance", false}, {"in-maintenance", true}, {"waiting", true},
-		{"syncing", true}, {"ready", true}, {"communication-recovery", true}, {"terminated", true}, {"backup", true}, {"unavailable", true},
-		{"a state of tomorrow", true}, {"-", true},
-		{"waiting partner-down", true}, {"waiting syncing partner-down!", true}, {"waiting syncing ready partner-down", false},
-		{"waiting hot-standby partner-down", false}, {"waiting partner-down terminated", true},
-		{"waiting syncing ready load-balancing", false},
-	} {
-		v := control.NewHAMonitor(nil)
-		lacking := ""
-		for _, s := range strings.Fields(strings.ReplaceAll(tc.states, "a state of tomorrow", "tomorrow")) {
-			state, interrupted := strings.CutSuffix(s, "!")
-			switch state {
-			case "-":
-				state = ""
-			}
-			lacking = v.MissingLeases(control.Health{Pairs: []control.HARelationship{{State: state, Interrupted: interrupted}}})
-		}
-		if (lacking != "") != tc.lacks {
-			t.Errorf("%q: lacks %q, want %v", tc.states, lacking, tc.lacks)
-		}
-	}
-	if control.NewHAMonitor(nil).MissingLeases(control.Health{Pairs: []control.HARelationship{{State: "hot-standby"}, {State: "syncing"}}}) == "" {
-		t.Error("one of two relationships lacks leases")
-	}
-}
 
 // statusKea answers status-get and ha-heartbeat with texts that a test sets; an empty one is forbidden, "-" is not known.
 type statusKea struct {
@@ -87,38 +56,38 @@ func TestVigil(t *testing.T) {
 	kea := &statusKea{began: time.Now()}
 	server := httptest.NewServer(kea)
 	defer server.Close()
-	v := control.NewHAMonitor(newTestControl(t, control.ControlConfig{URL: server.URL}))
+	v := control.NewMonitor(newTestControl(t, control.ControlConfig{URL: server.URL}))
 	status := func(pid, up, reload int, state string) string {
 		return fmt.Sprintf(`{"pid":%d,"uptime":%d,"reload":%d,"high-availability":[{"ha-mode":"hot-standby","ha-servers":{"local":{"state":%q},"remote":{}}}]}`, pid, up, reload, state)
 	}
 	for i, step := range []struct {
 		status, heartbeat string
-		news, lacking     string
+		news              string
 		fails             bool
 	}{
-		{status(1, 1000, 500, "hot-standby"), "", "", "", false},
-		{status(1, 1000, 500, "hot-standby"), "", "", "", false},
-		{status(2, 1000, 500, "hot-standby"), "", "restarted", "", false},
-		{status(2, 3, 3, "waiting"), "", "restarted", "waiting", false}, // the same pid, in a container
-		{status(2, 3, 3, "syncing"), "", "", "syncing", false},
-		{status(2, 3, 3, "hot-standby"), "", "all leases again", "", false},
-		{strings.Replace(status(2, 3, 3, "hot-standby"), `"remote":{}`, `"remote":{"last-state":"unavailable"}`, 1), "", "", "does not answer", false},
-		{strings.Replace(status(2, 3, 3, "hot-standby"), `"remote":{}`, `"remote":{"communication-interrupted":true}`, 1), "", "", "does not answer", false},
-		{status(2, 3, 3, "partner-down"), "", "all leases again", "", false},
-		{status(3, 3, 3, "partner-down"), "", "restarted", "without its partner's leases", false},
-		{status(3, 3, 3, "hot-standby"), "", "all leases again", "", false},
-		{status(3, 3, 3, "partner-down"), "", "", "", false},
-		{status(2, 3, 3, "passive-backup"), "", "restarted", "", false},
-		{status(2, 3, 0, "hot-standby"), "", "reloaded its configuration", "", false},
-		{`[]`, "", "", "", true},
-		{status(2, 3, 0, "hot-standby"), "", "", "", false},
-		{`{"pid":2,"uptime":-5,"reload":99999999999999}`, "", "restarted", "", false},
-		{"", `{"state":"backup"}`, "", "backup", false},
-		{"-", `{"state":"load-balancing"}`, "all leases again", "", false},
-		{"", "-", "", "", false},                // no HA hook
-		{"", "", "", "does not report", false},  // nothing may be asked
-		{"", `{"state":7}`, "", "report", true}, // lacking stays
-		{"-", `{"state":"ready"}`, "", "ready", false},
+		{status(1, 1000, 500, "hot-standby"), "", "", false},
+		{status(1, 1000, 500, "hot-standby"), "", "", false},
+		{status(2, 1000, 500, "hot-standby"), "", "restarted", false},
+		{status(2, 3, 3, "waiting"), "", "restarted", false}, // the same pid, in a container
+		{status(2, 3, 3, "syncing"), "", "", false},
+		{status(2, 3, 3, "hot-standby"), "", "from its HA partner", false},
+		{strings.Replace(status(2, 3, 3, "hot-standby"), `"remote":{}`, `"remote":{"last-state":"unavailable"}`, 1), "", "", false},
+		{strings.Replace(status(2, 3, 3, "hot-standby"), `"remote":{}`, `"remote":{"communication-interrupted":true}`, 1), "", "", false},
+		{status(2, 3, 3, "partner-down"), "", "", false},
+		{status(3, 3, 3, "partner-down"), "", "restarted", false},
+		{status(3, 3, 3, "hot-standby"), "", "from its HA partner", false},
+		{status(3, 3, 3, "partner-down"), "", "", false},
+		{status(2, 3, 3, "passive-backup"), "", "restarted", false},
+		{status(2, 3, 0, "hot-standby"), "", "reloaded its configuration", false},
+		{`[]`, "", "", true},
+		{status(2, 3, 0, "hot-standby"), "", "", false},
+		{`{"pid":2,"uptime":-5,"reload":99999999999999}`, "", "restarted", false},
+		{"", `{"state":"backup"}`, "", false},
+		{"-", `{"state":"load-balancing"}`, "from its HA partner", false},
+		{"", "-", "", false}, // no HA hook
+		{"", "", "", false},  // nothing may be asked
+		{"", `{"state":7}`, "", true},
+		{"-", `{"state":"ready"}`, "", false},
 	} {
 		kea.status.Store(step.status)
 		kea.heartbeat.Store(step.heartbeat)
@@ -130,33 +99,50 @@ func TestVigil(t *testing.T) {
 		if !strings.Contains(news, step.news) || (step.news == "") != (news == "") {
 			t.Errorf("step %d: news %q, want %q", i, news, step.news)
 		}
-		if !strings.Contains(v.Lacking, step.lacking) || (step.lacking == "") != (v.Lacking == "") {
-			t.Errorf("step %d: lacking %q, want %q", i, v.Lacking, step.lacking)
-		}
 	}
 }
 
 // TestVigilOfAServerThatIsBehind: it has begun again and waits for what its partner gave meanwhile.
 func TestVigilOfAServerThatIsBehind(t *testing.T) {
+	const synced = "Kea may have got leases from its HA partner"
 	kea := &statusKea{}
 	server := httptest.NewServer(kea)
 	defer server.Close()
-	v := control.NewHAMonitor(newTestControl(t, control.ControlConfig{URL: server.URL}))
+	v := control.NewMonitor(newTestControl(t, control.ControlConfig{URL: server.URL}))
 	for i, step := range []struct {
 		state  string
 		behind bool
 		news   string
 	}{
-		{"waiting", true, ""}, {"syncing", true, ""}, {"ready", false, "Kea answers clients again"}, {"hot-standby", false, "Kea has all leases again"},
-		{"waiting", true, ""}, {"partner-down", false, "Kea answers clients again"}, {"partner-down", false, ""},
-		{"syncing", true, ""}, {"load-balancing", false, "Kea has all leases again"}, {"terminated", false, ""},
+		{"waiting", true, ""}, {"syncing", true, ""}, {"ready", false, synced}, {"hot-standby", false, synced},
+		{"waiting", true, ""}, {"partner-down", false, synced}, {"partner-down", false, ""},
+		{"syncing", true, ""}, {"load-balancing", false, synced}, {"terminated", false, ""},
 	} {
 		kea.status.Store("-")
 		kea.heartbeat.Store(fmt.Sprintf(`{"state":%q}`, step.state))
 		news, err := v.Check(t.Context())
-		if err != nil || v.Behind != step.behind || news != step.news {
-			t.Errorf("step %d, %s: behind %v, news %q, error %v", i, step.state, v.Behind, news, err)
+		if err != nil || v.Last.Behind() != step.behind || news != step.news {
+			t.Errorf("step %d, %s: behind %v, news %q, error %v", i, step.state, v.Last.Behind(), news, err)
 		}
+	}
+}
+
+func TestMonitorLearnsOfAStateThatAnotherHasSeen(t *testing.T) {
+	kea := &statusKea{}
+	server := httptest.NewServer(kea)
+	defer server.Close()
+	c := newTestControl(t, control.ControlConfig{URL: server.URL})
+	check := func(m *control.Monitor, state string) string {
+		kea.heartbeat.Store(fmt.Sprintf(`{"state":%q}`, state))
+		news, err := m.Check(t.Context())
+		errtest.Must(t, err)
+		return news
+	}
+	file, list := control.NewMonitor(c), control.NewMonitor(c)
+	check(file, "hot-standby")
+	check(list, "syncing")
+	if check(file, "hot-standby") == "" {
+		t.Error("no resync follows the list of a Kea that was syncing")
 	}
 }
 

@@ -39,7 +39,7 @@ func (s *Server) Look(ctx context.Context, request *ingestv1.Look) feed.Proof {
 	defer cancel()
 	l := &oneLook{pump: p, request: request, began: began, queried: request.GetAll() || countKeys(request.GetKeys()) > 0}
 	proof := l.run(ctx)
-	proof.Partner = l.partner()
+	l.describePartner(&proof)
 	proof.LeftOut, _ = s.unread.list(s.config.now())
 	return proof
 }
@@ -60,6 +60,8 @@ type oneLook struct {
 	status   *control.Health // Kea's newest; nil: none
 	fresh    bool            // whether status is new enough for this look
 	progress progress        // as of the last flush
+
+	listedApart bool // the proof is that of a list from before Kea got the leases of its HA partner
 }
 
 // run returns the fields Began and Checked of the proof.
@@ -136,24 +138,25 @@ func (l *oneLook) flush(ctx context.Context, found []record.Chunk) bool {
 	return false
 }
 
-// partner says whether Kea has the leases of the other servers of its source.
-func (l *oneLook) partner() ingestv1.Partner {
+// describePartner adds to a proof whether Kea has the leases of the other servers of its source, and how it gets them.
+func (l *oneLook) describePartner(p *feed.Proof) {
 	switch setup := l.progress.setup; {
-	case setup.Database && (!l.paired() || setup.NoUpdates): // the servers of a pair with lease updates have a database each
-		return ingestv1.Partner_PARTNER_SHARED
+	case setup.Database != 0 && (!l.paired() || setup.NoUpdates): // the servers of a pair with lease updates have a database each
+		p.Partner, p.Database = ingestv1.Partner_PARTNER_SHARED, setup.Database
 	case !l.paired():
-		return ingestv1.Partner_PARTNER_NONE
-	case l.sharedByHA():
-		return ingestv1.Partner_PARTNER_SHARED
+		p.Partner = ingestv1.Partner_PARTNER_NONE
+	case l.sharedByHA() && !l.listedApart:
+		p.Partner, p.ByUpdates = ingestv1.Partner_PARTNER_SHARED, true
+	default:
+		p.Partner = ingestv1.Partner_PARTNER_APART
 	}
-	return ingestv1.Partner_PARTNER_APART
 }
 
 func (l *oneLook) paired() bool {
 	return l.progress.setup.Partner || l.status != nil && l.status.Paired()
 }
 
-// sharedByHA reports whether Kea's HA partner sends each lease to Kea before the client gets it.
+// sharedByHA reports whether Kea believes that its HA partner sends it each lease. The partner may have stopped that already.
 func (l *oneLook) sharedByHA() bool {
 	h, setup := l.status, l.progress.setup
 	return l.fresh && h.Process && h.Paired() && h.Informed() && setup.Known && !setup.NoUpdates && l.pump.answersStatus()

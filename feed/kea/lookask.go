@@ -54,7 +54,7 @@ func countKeys(k *ingestv1.Keys) int {
 
 // askKea proves what Kea's command API can prove.
 func (l *oneLook) askKea(ctx context.Context) (proof feed.Proof) {
-	if l.queried && l.pump.IPv4() && l.fresh && !l.status.Behind() { // a Kea that is behind has old versions of its partner's leases
+	if l.queried && l.pump.IPv4() && l.fresh {
 		checked, found := l.askKeys(ctx)
 		if len(found) == 0 || l.flush(ctx, found) {
 			proof.Checked = checked
@@ -63,8 +63,9 @@ func (l *oneLook) askKea(ctx context.Context) (proof feed.Proof) {
 			l.hurry(ctx)
 		}
 	}
-	if list := l.progress.list; list.informed || !l.sharedByHA() { // else the proof would claim the partner's leases for that list
-		proof.Began = list.began
+	proof.Began = l.progress.list.began
+	if l.listedApart = l.sharedByHA() && !l.progress.list.informed; l.listedApart {
+		l.pump.pollSoon() // the readers find that Kea has caught up, and make a list
 	}
 	return proof
 }

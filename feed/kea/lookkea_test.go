@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 	"github.com/leasehold/leasehold/internal/waittest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
@@ -110,12 +111,47 @@ func TestLookAtARealPair(t *testing.T) {
 	s := follow4(t, ServerConfig{Leases: filepath.Join(keas[0].dir, "leases.csv"), Control: keas[0].asks()}, leasetest.NewSink(time.Time{}))
 	waittest.Until(t, "the pair works", func() bool { return proved(t, s).Partner == ingestv1.Partner_PARTNER_SHARED })
 	keas[1].stop()
-	waittest.Until(t, "the notice names the cure", func() bool {
+	waittest.Until(t, "Kea serves alone", func() bool {
 		s.Look(t.Context(), lookAll)
-		return strings.Contains(s.Condition().Notice, "sources forget SOURCE --agent NAME")
+		return s.Condition().PairState == "partner-down"
 	})
 	if p := proved(t, s); p.Partner != ingestv1.Partner_PARTNER_APART {
 		t.Errorf("partner-down: %+v", p)
+	}
+}
+
+func TestWaitingKeaIsProvedAndNamed(t *testing.T) {
+	slowtest.Skip(t)
+	for _, way := range []string{"file and control", "control"} {
+		t.Run(way, func(t *testing.T) {
+			t.Parallel()
+			keas, _ := newPair(t, 1)
+			k, want := keas[1], feed.ServerName{Name: "b", Servers: 2}
+			c, sink := ServerConfig{Control: k.asks()}, leasetest.NewSink(time.Time{})
+			if way != "control" {
+				c.Leases = filepath.Join(k.dir, "leases.csv")
+			}
+			expectName := func(when, config string, want feed.ServerName) {
+				s, err := NewServer(ServerConfig{Leases: c.Leases, Control: k.asks(), KeaConfig: config})
+				errtest.Must(t, err)
+				if got := s.NameServer(t.Context()); got != want {
+					t.Errorf("%s: %+v, want %+v", when, got, want)
+				}
+			}
+			k.start()
+			k.addMany(0, 10)
+			expectName("before Run", "", want)
+			s := follow4(t, c, sink)
+			waittest.Until(t, "a proof", func() bool { return !s.Look(t.Context(), lookAll).Began.IsZero() })
+			if seen, state := sink.Seen(), s.Condition().PairState; seen.Resyncs == 0 || len(seen.Leases) != 10 || state != "waiting" {
+				t.Errorf("%d resyncs and %d leases in the state %s", seen.Resyncs, len(seen.Leases), state)
+			}
+			k.stop()
+			if got := s.NameServer(t.Context()); got != want {
+				t.Errorf("after Kea has stopped: %+v", got)
+			}
+			expectName("by the file of a stopped Kea", filepath.Join(k.dir, "kea-dhcp6.conf"), want)
+		})
 	}
 }
 
@@ -130,14 +166,14 @@ func TestPartnerOfALook(t *testing.T) {
 	}{
 		"alone":                     {setup: known, want: none},
 		"only a backup peer":        {setup: known, state: "passive-backup", want: none},
-		"database":                  {setup: record.Setup{Known: true, Database: true}, want: shared},
+		"database":                  {setup: record.Setup{Known: true, Database: 7}, want: shared},
 		"pair":                      {setup: known, state: "load-balancing", want: shared},
 		"interrupted":               {setup: known, state: "hot-standby", cut: true, want: apart},
 		"no fresh status":           {setup: known, state: "hot-standby", stale: true, want: apart},
 		"unknown configuration":     {state: "hot-standby", want: apart},
 		"no updates":                {setup: record.Setup{Known: true, NoUpdates: true}, state: "hot-standby", want: apart},
-		"pair with one database":    {setup: record.Setup{Known: true, NoUpdates: true, Database: true}, state: "partner-down", want: shared},
-		"pair with a database each": {setup: record.Setup{Known: true, Database: true}, state: "partner-down", want: apart},
+		"pair with one database":    {setup: record.Setup{Known: true, NoUpdates: true, Database: 7}, state: "partner-down", want: shared},
+		"pair with a database each": {setup: record.Setup{Known: true, Database: 7}, state: "partner-down", want: apart},
 		"the HA hook has stopped":   {setup: record.Setup{Known: true, Partner: true}, want: apart},
 	} {
 		kea, status := newTestControl(t, ControlConfig{URL: "/none"}), &control.Health{Process: true}
@@ -145,8 +181,11 @@ func TestPartnerOfALook(t *testing.T) {
 			status.Pairs = []control.HARelationship{{State: tc.state, Interrupted: tc.cut}}
 		}
 		l := oneLook{pump: &pump{Server: &Server{config: ServerConfig{Control: kea}}}, status: status, fresh: !tc.stale, progress: progress{setup: tc.setup}}
-		if got := l.partner(); got != tc.want {
-			t.Errorf("%s: %v, want %v", name, got, tc.want)
+		var got feed.Proof
+		l.describePartner(&got)
+		byDatabase := tc.want == shared && tc.setup.Database != 0
+		if got.Partner != tc.want || (got.Database == 7) != byDatabase || got.ByUpdates != (tc.want == shared && !byDatabase) {
+			t.Errorf("%s: %+v, want %v", name, got, tc.want)
 		}
 	}
 }

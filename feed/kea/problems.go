@@ -20,10 +20,7 @@ var (
 		Text: "Kea's configuration names another place for its leases, so the lease file does not prove that a lease is missing: change leases when Kea restarts"}
 
 	// The problems of a Server.
-	leftOut     = problem.Problem{About: "Kea's unreadable leases", Code: problem.Notice}
-	partnerDown = problem.Problem{About: "Kea's HA pair", Code: problem.Notice,
-		Text: "Kea is in the state partner-down, but its partner may still give leases, so both agents must answer: " +
-			"if the partner is really dead, run `leasehold sources forget SOURCE --agent NAME --keep-leases` with the name of its agent"}
+	leftOut       = problem.Problem{About: "Kea's unreadable leases", Code: problem.Notice}
 	pushesOff     = problem.Problem{About: control.AboutPushes, Code: problem.Fault, Text: control.ErrNoUpdates.Error()}
 	pushesLost    = problem.Problem{About: control.AboutPushes, Code: problem.Lagging, MissesLeases: true, Text: "a push was lost since the last resync"}
 	foreignPushes = problem.Problem{About: "pushes of Kea's other server", Code: problem.Fault}
@@ -49,11 +46,6 @@ func (s *Server) problems() (l problem.List) {
 	}
 	if s.config.Control != nil && s.config.Control.MayMiss() {
 		l = l.Add(partnerCutOff)
-	}
-	if s.config.Control != nil {
-		if state := s.config.Control.PairState.Load(); state != nil && *state == "partner-down" {
-			l = l.Add(partnerDown)
-		}
 	}
 	foreign := foreignPushes.With(s.foreigners.trouble(s.family.Get()))
 	if s.counter.read().Pushed > 0 {

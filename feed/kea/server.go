@@ -89,10 +89,11 @@ type Server struct {
 	unpushed                 atomic.Bool     // with pushes alone: Kea's configuration file turns them off
 	lostPushes, mendedPushes atomic.Uint64   // number of lost pushes, and its value when the last complete resync began
 	unread                   unreadLeases
-	heard                    pushSpan                  // only Run uses it
-	lastLook                 atomic.Pointer[time.Time] // when the cluster last asked for a look; nil: never
-	budget                   lookBudget                // only Look uses it
-	pending                  []*pendingPush            // pushes that were sent and are not acknowledged, in order; only Run uses it
+	heard                    pushSpan                        // only Run uses it
+	lastLook                 atomic.Pointer[time.Time]       // when the cluster last asked for a look; nil: never
+	name                     atomic.Pointer[feed.ServerName] // nil: not read yet
+	budget                   lookBudget                      // only Look uses it
+	pending                  []*pendingPush                  // pushes that were sent and are not acknowledged, in order; only Run uses it
 
 	mu      sync.Mutex
 	readers []*readerRun // of the present run

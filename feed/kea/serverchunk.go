@@ -23,9 +23,6 @@ func (p *pump) chunk(ctx context.Context, w *readerRun, c record.Chunk) error {
 	case c.End:
 		p.noteEnd(w, c.Listed)
 		return p.end(ctx, w)
-	case !c.Listed.IsZero():
-		p.noteEnd(w, c.Listed)
-		return nil
 	case c.Doubt != "":
 		p.leaveOut(c.Unread, c.Doubt)
 		p.requestResync(c.Doubt)
@@ -71,6 +68,7 @@ func (p *pump) begin(ctx context.Context, w *readerRun, b *record.ResyncStart) e
 		b.Memory, b.Since = feed.NewMemory(), p.arbiter.now
 	}
 	p.checkClock()
+	p.arbiter.updated = p.progress.setup.Partner && !b.SQL && p.senders.notice() == ""
 	p.sql, p.overwritten = b.SQL, p.overwritten || b.Overwritten
 	if anew := b.Memory != p.memory && (b.Memory != 0 || !b.SQL); (anew || !b.Partial) && (!w.file || p.pages() == nil) {
 		if anew {
@@ -182,6 +180,7 @@ func (p *pump) requestResync(why string) {
 
 // events states lines of Kea's lease file.
 func (p *pump) events(ctx context.Context, c record.Chunk) error {
+	p.grown = true
 	for i := range c.Rows {
 		r := &c.Rows[i]
 		if r.Leased() {

@@ -14,8 +14,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 )
 
-// fileReader follows Kea's lease file, and adds what the command API and the configuration show. It supplies the links, and does not send the
-// file's leases while Kea's HA partner has newer ones.
+// fileReader follows Kea's lease file, and adds what the command API and the configuration show. It supplies the links.
 type fileReader struct {
 	follower record.LeaseReader
 	links    control.LinkReader
@@ -25,13 +24,13 @@ type fileReader struct {
 	compare  func()          // asks Kea for its leases
 	note     func(error)     // called when Kea does not answer, and when it answers again; may be nil
 
-	asking     sync.Mutex         // held while Kea is asked, which may take long
-	vigil      *control.HAMonitor // nil: Kea cannot be asked
-	orphaned   string             // the last reported reason why Kea does not write the file
-	asked      time.Time          // when all leases were last requested for that reason
-	followed   bool               // whether it has ever been the file that Kea writes
-	left       time.Time          // when reconfigured last reported that Kea writes another file
-	configured [sha256.Size]byte  // hash of Kea's configuration file, with what it includes, or of why it cannot be read
+	asking     sync.Mutex        // held while Kea is asked, which may take long
+	vigil      *control.Monitor  // nil: Kea cannot be asked
+	orphaned   string            // the last reported reason why Kea does not write the file
+	asked      time.Time         // when all leases were last requested for that reason
+	followed   bool              // whether it has ever been the file that Kea writes
+	left       time.Time         // when reconfigured last reported that Kea writes another file
+	configured [sha256.Size]byte // hash of Kea's configuration file, with what it includes, or of why it cannot be read
 
 	found   problem.Set               // the problems of the command API and of Kea's configuration
 	guessed atomic.Bool               // Kea does not say in which folder its lease file is
@@ -44,7 +43,7 @@ func newFileReader(f record.LeaseReader, kea *control.Control, links control.Lin
 	w := &fileReader{follower: f, links: links, glances: glances}
 	w.found.Declare(noAnswer, control.NoLinks, pushesOffNotice, control.NoRelayData)
 	if kea != nil {
-		w.vigil = control.NewHAMonitor(kea)
+		w.vigil = control.NewMonitor(kea)
 	}
 	return w
 }
@@ -72,7 +71,6 @@ func (w *fileReader) Read(ctx context.Context, ring <-chan struct{}, out func(co
 	group.Go(func() { w.watch(ctx, ring, inner) })
 	defer group.Wait()
 	defer cancel()
-	behind := false
 	if keaconfig.Absent(w.links.Leases) { // the follower would wait for a file that Kea perhaps never writes
 		w.introduce(ctx, &record.ResyncStart{})
 		if err := w.orphan(ctx, out); err != nil {
@@ -83,27 +81,20 @@ func (w *fileReader) Read(ctx context.Context, ring <-chan struct{}, out func(co
 		if w.evidence != nil {
 			defer w.evidence.reading(c)()
 		}
-		switch {
-		case c.Begin != nil:
+		if c.Begin != nil {
 			w.introduce(ctx, c.Begin)
 			if err := w.orphan(ctx, out); err != nil {
 				return err
 			}
-			behind = c.Begin.Behind
-		case behind && len(c.Rows) > 0 && !c.Events:
-			return nil
 		}
 		return out(ctx, c)
 	})
 }
 
-// introduce adds Kea's HA state and its links to the begin of a resync.
+// introduce adds Kea's links and its setup to the begin of a resync.
 func (w *fileReader) introduce(ctx context.Context, b *record.ResyncStart) {
 	if w.vigil != nil {
 		w.look(ctx)
-		w.asking.Lock()
-		b.Behind = !w.vigil.Away && w.vigil.Behind
-		w.asking.Unlock()
 	}
 	w.stamp.Store(new(stampOf(w.links.File)))
 	links, known, err := w.links.Read(ctx)
@@ -150,7 +141,7 @@ func (w *fileReader) look(ctx context.Context) (again, soon bool) {
 		w.evidence.loaded()
 	}
 	silent := !w.vigil.Last.Process // it may not be asked when it read its configuration
-	return news != "" || was || silent && w.reconfigured(), w.vigil.Behind
+	return news != "" || was || silent && w.reconfigured(), w.vigil.Last.Behind()
 }
 
 // examine checks for changes that Kea's status does not show: a dead lease file, and a new configuration. again means that a resync is due.

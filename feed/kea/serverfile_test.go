@@ -30,15 +30,14 @@ func (s script) Read(ctx context.Context, _ <-chan struct{}, out func(context.Co
 
 func (s script) Problems() problem.List { return nil }
 
-// TestFileOfAServerThatIsBehind: what the file of a Kea that was away has is older than what its partner stated meanwhile; what is
-// written into it from now on is not.
+// TestFileOfAServerThatIsBehind: a proof needs all leases of Kea's file, also those of which its partner may have newer versions.
 func TestFileOfAServerThatIsBehind(t *testing.T) {
 	listed := record.Row{Prefix: netip.MustParsePrefix("2001:db8::1/128")}
 	happened := record.Row{Prefix: netip.MustParsePrefix("2001:db8::2/128")}
 	said := script{{Begin: &record.ResyncStart{}}, {Rows: []record.Row{listed}}, {Events: true, Rows: []record.Row{happened}}, {End: true}}
 	for _, tc := range []struct{ state, want string }{
-		{"waiting", "begin ::2/128 end"},
-		{"syncing", "begin ::2/128 end"},
+		{"waiting", "begin ::1/128 ::2/128 end"},
+		{"syncing", "begin ::1/128 ::2/128 end"},
 		{"ready", "begin ::1/128 ::2/128 end"},
 		{"hot-standby", "begin ::1/128 ::2/128 end"},
 	} {

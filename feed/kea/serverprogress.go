@@ -42,6 +42,7 @@ type flushRequest struct {
 func (p *pump) noteBegin(w *readerRun, b *record.ResyncStart) {
 	if p.stated = true; b.Setup.Known {
 		p.progress.setup = b.Setup
+		p.name.Store(new(b.Setup.Name))
 	}
 	if w.file {
 		p.progress.fileBegan = time.Now()
@@ -56,7 +57,7 @@ func (p *pump) noteEnd(w *readerRun, listed time.Time) {
 		p.unread.end()
 	}
 	if b := p.beginning; !w.file && b != nil {
-		p.progress.list = wholeList{began: listed, took: time.Since(listed), loads: b.Loads, informed: b.Informed && !b.Partial}
+		p.progress.list = wholeList{began: listed, took: time.Since(listed), loads: b.Loads, informed: b.Informed}
 		close(p.progress.changed)
 		p.progress.changed = make(chan struct{})
 	}

@@ -44,6 +44,7 @@ type pump struct {
 	beginning *record.ResyncStart // of the newest list
 	announce  *time.Timer         // until the subnets are sent without leases; see announceSubnets
 	stated    bool                // whether this run has sent links
+	grown     bool                // whether the lease file has grown since the last scheduled resync
 	announced bool                // whether announceSubnets has sent the family
 }
 
@@ -120,7 +121,11 @@ func (p *pump) step(ctx context.Context, resync <-chan time.Time) error {
 		return p.soon(ctx)
 	case <-resync:
 		if len(p.readers) > 0 && p.readers[0].file { // pages alone have their own schedule
-			p.readers[len(p.readers)-1].want()
+			// An idle file may be that of a stopped server, whose maintenance a resync would end.
+			if p.grown || p.pages() != nil || !p.progress.setup.Partner {
+				p.readers[len(p.readers)-1].want()
+			}
+			p.grown = false
 		} else if len(p.readers) == 0 { // the configuration file may have changed
 			return p.readLinks(ctx)
 		}

@@ -55,10 +55,6 @@ func (b *book) take(ctx context.Context, c record.Chunk) error {
 		b.open, b.whole = false, maps.Clone(b.leases)
 	case c.Receipt != nil:
 		acknowledge(c)
-	case !c.Listed.IsZero():
-		if !b.partial || c.Listed.After(b.latest) && b.pages > 0 {
-			b.disorder = "a list is complete without an end, or began after its page"
-		}
 	default:
 		if c.Asked.Before(b.latest) || c.Asked.After(time.Now()) || c.Events || len(c.Rows) == 0 {
 			b.disorder = "a page asked at the wrong time, of events, or empty"

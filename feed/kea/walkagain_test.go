@@ -137,7 +137,7 @@ func TestPairedKeaIsReadAgain(t *testing.T) {
 			first + " end" + again + " 3+0 declined 5 acknowledged"},
 		"nobody can read which database it has": {"hot-standby", false, "", false, false,
 			first + " end" + again + " 3+0 declined 5 acknowledged"},
-		"it may lack leases":  {"terminated", false, "memfile", false, false, first + again + " 3+0 declined 5 acknowledged"},
+		"it may lack leases":  {"terminated", false, "memfile", false, false, first + " end" + again + each},
 		"nobody waits for it": {"passive-backup", false, "memfile", false, false, first + " end"},
 	} {
 		t.Run(name, func(t *testing.T) {

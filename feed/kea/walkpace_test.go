@@ -75,7 +75,7 @@ func TestPausesBetweenPages(t *testing.T) {
 		expect("an HA partner waits", busy)
 	}
 	for state, want := range map[string]bool{"passive-backup": false, "hot-standby": true, "partner-down": true, "": true} {
-		v := control.NewHAMonitor(nil)
+		v := control.NewMonitor(nil)
 		if v.Last.Pairs = []control.HARelationship{{State: state}}; v.Paired() != want {
 			t.Errorf("paired in state %q: not %v", state, want)
 		}

@@ -10,7 +10,7 @@ import (
 type Feeder struct {
 	Cluster  []string `yaml:"cluster"`  // gRPC addresses of nodes, as host:port; they are tried in order
 	TLS      Identity `yaml:"tls"`      // the agent's client certificate; without it, the agent connects without TLS
-	Instance string   `yaml:"instance"` // distinguishes agents that share a source; the default is the host name
+	Instance string   `yaml:"instance"` // distinguishes agents that share a source; the default is the server's name in its pair, else the host's
 	HTTP     HTTP     `yaml:"http"`     // serves /livez, /readyz and /metrics; an empty address turns the listener off
 	Log      Log      `yaml:"log"`
 	Sources  []Source `yaml:"sources"`

@@ -11,7 +11,8 @@ tls:
   key: ""
   ca: "" # the authorities of the cluster
 
-# The agent's name among those that share a source, as `leasehold sources` shows it. Empty: the host's name.
+# The agent's name among those that share a source, as `leasehold sources` shows it. Empty: the DHCP server's name in its
+# pair (Kea's this-server-name; dhcpd's failover peer and role), or else the host's name.
 instance: ""
 
 # /livez, /readyz and /metrics. An empty address: none.

@@ -90,7 +90,7 @@ func (f *feederFlags) add(c *cobra.Command, often string) {
 	fl := c.Flags()
 	fl.StringVar(&f.source, "source", "", "a name of your choice for the DHCP server, or for the pair that shares its leases")
 	f.flag = cli.AddNodesFlag(c, &f.cluster, "")
-	fl.StringVar(&f.instance, "instance", "", "the agent's name among those that share a source (default: the host's name)")
+	fl.StringVar(&f.instance, "instance", "", "the agent's name among those that share a source (default: the server's name in its pair, else the host's name)")
 	fl.StringVar(&f.http, "http", "", "address for /readyz and /metrics, host:port")
 	fl.StringVar(&f.level, "log", "info", "what is logged: debug, info, warn or error")
 	if often != "" {

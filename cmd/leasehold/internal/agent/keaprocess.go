@@ -122,3 +122,8 @@ func keaRuns(program string) bool {
 		return err == nil && string(b) == program+"\n"
 	})
 }
+
+// NameServer returns the name that the wrapped source has for its server: see feed.Namer.
+func (k *keaProcess) NameServer(ctx context.Context) feed.ServerName {
+	return feed.NameServer(ctx, k.Reporter)
+}

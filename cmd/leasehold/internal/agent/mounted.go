@@ -92,3 +92,8 @@ func isIPv4(s feed.Source) bool {
 	x, ok := s.(familyReporter)
 	return ok && x.IPv4()
 }
+
+// NameServer returns the name that the wrapped source has for its server: see feed.Namer.
+func (m *mountWatch) NameServer(ctx context.Context) feed.ServerName {
+	return feed.NameServer(ctx, m.Reporter)
+}

@@ -17,6 +17,7 @@ type Health struct {
 	Started  timeRange        // when the process began
 	Reloaded timeRange        // when its configuration was read
 	reloads  uint64           // how often the Control has seen it read its configuration
+	syncs    uint64           // how often the Control has seen it catch up with its HA partner
 	Pairs    []HARelationship // of the HA hook; none without it
 	Leases   string           // the lease file that it writes; empty: it does not say (before 3.0), or has none
 }
@@ -79,10 +80,28 @@ func (c *Control) Health(ctx context.Context) (Health, error) {
 		state := h.PairState()
 		c.PairState.Store(&state)
 	}
-	if last := c.Last.Load(); err == nil && (last == nil || !h.Process || !h.Asked.Before(last.Asked)) { // several goroutines ask
-		c.Last.Store(&h)
+	if err == nil {
+		h = c.noteHealth(h)
 	}
 	return h, err
+}
+
+// noteHealth stores h in Last, unless another goroutine has got a newer answer. It returns h with its field syncs.
+func (c *Control) noteHealth(h Health) Health {
+	for {
+		last := c.Last.Load()
+		if last != nil {
+			if h.syncs = last.syncs; h.Process && h.Asked.Before(last.Asked) {
+				return h
+			}
+			if last.Behind() && !h.Behind() || !last.Informed() && h.Informed() {
+				h.syncs++
+			}
+		}
+		if c.Last.CompareAndSwap(last, &h) {
+			return h
+		}
+	}
 }
 
 // Forgot tells whether Kea may have forgotten what it does not have, because it has loaded its leases since it was as before; nil: that is

@@ -31,8 +31,7 @@ type LinkReader struct {
 
 	Reserved  keaconfig.Reservations // as of the last read
 	NoUpdates bool                   // as of the last read: see ErrNoUpdates
-	partner   bool                   // as of the last read: see record.Setup
-	longest   uint32                 // as of the last read: see record.Setup
+	setup     record.Setup           // as of the last read
 
 	Refusal string // why the last read could not get the links; empty: it got them, or has no input for them
 	Notice  string // the text of NoRelayData, as of the last read; empty: Kea stores relay data
@@ -153,9 +152,7 @@ var sendsNoUpdates = regexp.MustCompile(`"send-lease-updates"\s*:\s*false`)
 var hasPartner = regexp.MustCompile(`"mode"\s*:\s*"(hot-standby|load-balancing)"`)
 
 // Setup returns what the last read has found about Kea's partners and lease times.
-func (s *LinkReader) Setup() record.Setup {
-	return record.Setup{Known: s.Database.Known, Partner: s.partner, NoUpdates: s.NoUpdates, Database: s.Database.SQL(), LongestLease: s.longest}
-}
+func (s *LinkReader) Setup() record.Setup { return s.setup }
 
 // Take reads the links from Kea's configuration, and logs the parts that are skipped.
 func (s *LinkReader) Take(text *keaconfig.FlatConfig) ([]binding.Link, error) {
@@ -181,8 +178,10 @@ func (s *LinkReader) Take(text *keaconfig.FlatConfig) ([]binding.Link, error) {
 	} else if s.Notice == "" {
 		s.Logger.Warn(notice)
 	}
-	s.Notice, s.partner, s.longest = notice, hasPartner.Match(text.Text), keaconfig.LongestLease(text)
+	s.Notice = notice
 	s.Database, s.Reserved, s.NoUpdates = keaconfig.ReadDatabase(text), keaconfig.ReadReservations(text), sendsNoUpdates.Match(text.Text)
+	s.setup = record.Setup{Known: s.Database.Known, Partner: hasPartner.Match(text.Text), NoUpdates: s.NoUpdates, Name: keaconfig.ReadServerName(text),
+		Database: s.Database.Identify(s.Control.nameMachine()), LongestLease: keaconfig.LongestLease(text)}
 	return links, nil
 }
 

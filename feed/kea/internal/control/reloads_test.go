@@ -102,7 +102,7 @@ func TestStatementAfterAReload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		kea := &slowKea{started: time.Now(), loaded: time.Now(), configuration: 1}
 		c := &Control{Config: ControlConfig{Timeout: DefaultTimeout}, carrier: kea}
-		monitor, links, memory := NewHAMonitor(c), LinkReader{Control: c, Logger: slog.New(slog.DiscardHandler)}, Memory{}
+		monitor, links, memory := NewMonitor(c), LinkReader{Control: c, Logger: slog.New(slog.DiscardHandler)}, Memory{}
 		look := func(delay time.Duration) string {
 			kea.delay = delay
 			news, err := monitor.Check(t.Context())

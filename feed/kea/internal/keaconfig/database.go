@@ -4,8 +4,13 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
+	"net/netip"
 	"path/filepath"
 	"slices"
+	"strings"
+
+	"github.com/cespare/xxhash/v2"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
@@ -25,7 +30,9 @@ type Database struct {
 	Known    bool   // whether there is a configuration
 	Kind     string // of lease-database: memfile, mysql, postgresql
 	volatile bool   // a memfile that is in memory alone
-	Name     string // of the memfile; empty: Kea's default
+	Name     string // of the memfile or the SQL database; empty: Kea's default
+	host     string
+	port     uint64
 	folder   string // in which it is unless its name says it; empty: Kea's default
 
 	family scan.Family
@@ -35,7 +42,7 @@ type Database struct {
 
 // ReadDatabase reads where Kea keeps its leases from a configuration whose links could be read.
 func ReadDatabase(flat *FlatConfig) (d Database) {
-	r := scan.Reader{Src: flat.Text, Trailing: true}
+	r := scan.Reader{Src: flat.Text, Trailing: true, Octets: true}
 	text := func(to *string) error {
 		value, err := r.String()
 		*to = string(value)
@@ -47,6 +54,10 @@ func ReadDatabase(flat *FlatConfig) (d Database) {
 			err = text(&d.Kind)
 		case "name":
 			err = text(&d.Name)
+		case "host":
+			err = text(&d.host)
+		case "port":
+			d.port, err = r.Unsigned(math.MaxUint16)
 		case "persist":
 			var persists bool
 			persists, err = r.Boolean()
@@ -104,6 +115,27 @@ func (d Database) Follows(leases string) error {
 
 // SQL reports whether Kea keeps its leases in an SQL database.
 func (d Database) SQL() bool { return d.Kind != "" && d.Kind != "memfile" }
+
+// Identify returns the number of an SQL database for feed.Proof.Database, and 0 for a lease file. machine identifies Kea's own machine.
+func (d Database) Identify(machine string) uint64 {
+	if !d.SQL() {
+		return 0
+	}
+	host := strings.ToLower(cmp.Or(d.host, "localhost"))
+	if IsLocal(host) {
+		host += " at " + machine
+	}
+	port := cmp.Or(d.port, map[string]uint64{"mysql": 3306, "postgresql": 5432}[d.Kind])
+	return max(1, xxhash.Sum64String(fmt.Sprintf("%q %q %d %q", d.Kind, host, port, d.Name)))
+}
+
+// IsLocal reports whether a host means the machine of whoever connects to it: by loopback, or by a unix socket.
+func IsLocal(host string) bool {
+	if a, err := netip.ParseAddr(host); err == nil {
+		return a.IsLoopback() || a.IsUnspecified()
+	}
+	return host == "" || host[0] == '/' || host[0] == '@' || strings.Contains(host, "localhost") // also ip6-localhost, localhost.localdomain
+}
 
 // Other is the file that Kea writes instead of the one that is to be followed; empty: it writes that one, or none, or it is not known.
 func (d Database) Other(leases string) string {

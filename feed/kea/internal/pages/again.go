@@ -25,10 +25,9 @@ const rereadings = 5
 // everything is as it was stated.
 type secondRead struct {
 	*PageReader
-	stated  sentLeases // of which it is not known yet whether it came too late
-	partial bool       // Kea may lack leases: what it does not have is not gone
-	sql     bool       // Kea's database may lack leases: see record.ResyncStart
-	out     func(context.Context, record.Chunk) error
+	stated sentLeases // of which it is not known yet whether it came too late
+	sql    bool       // Kea's database may lack leases: see record.ResyncStart
+	out    func(context.Context, record.Chunk) error
 }
 
 func (r *secondRead) run(ctx context.Context) error {
@@ -74,7 +73,7 @@ func (r *secondRead) settle(ctx context.Context) error {
 	if err := retry.PauseFor(ctx, r.Config.Lag); err != nil {
 		return err
 	}
-	return r.unchanged(ctx, r.partial)
+	return r.unchanged(ctx)
 }
 
 // all reads all pages again, and states those that are not as they were stated. These are left in stated, with those that
@@ -133,7 +132,7 @@ func (r *secondRead) one(ctx context.Context, end record.Row) (c record.Chunk, e
 		return err
 	})
 	if (failed || c.Gone) && err == nil {
-		err = r.unchanged(ctx, r.partial) // one that has begun without its leases does not know either
+		err = r.unchanged(ctx) // one that has begun without its leases does not know either
 	}
 	return c, err
 }
@@ -141,7 +140,7 @@ func (r *secondRead) one(ctx context.Context, end record.Row) (c record.Chunk, e
 // compare states what Kea's pages tell otherwise than was stated before, and notes it.
 func (r *secondRead) compare(ctx context.Context, before sentLeases, c record.Chunk) error {
 	c.Rows = slices.DeleteFunc(c.Rows, func(lease record.Row) bool { return before.has(&lease) })
-	if len(c.Rows) == 0 || c.Gone && (r.partial || r.sql) {
+	if len(c.Rows) == 0 || c.Gone && r.sql {
 		return nil
 	}
 	r.stated.add(c.Rows)

@@ -79,7 +79,6 @@ func (w *PageReader) attempt(ctx context.Context, out func(context.Context, reco
 		return err
 	}
 	w.vigil.Away = false
-	begin.Partial, begin.Behind = w.vigil.Lacking != "", w.vigil.Behind
 	load := func() uint64 { return w.Config.Control.LoadMemory(ctx, begin.Links) }
 	known := w.Config.Memory.Begin(begin, w.vigil.Last, load)
 	kind := w.Subnets.Database.Kind
@@ -98,12 +97,8 @@ func (w *PageReader) attempt(ctx context.Context, out func(context.Context, reco
 		return err
 	}
 	w.putIf(false, recovering)
-	switch {
-	case begin.Behind:
-		w.Config.Logger.Info("Kea does not have the newer leases of its HA partner yet; reading its leases later", "reason", w.vigil.Lacking)
-		return nil
-	case begin.Partial:
-		w.Config.Logger.Info("Kea may lack leases; keeping those that it does not list", "reason", w.vigil.Lacking)
+	if !begin.Informed {
+		w.Config.Logger.Log(ctx, w.level, "Kea may lack leases of its HA partner; reading those that it has", "state", w.vigil.Last.PairState())
 	}
 	stated, newest, pushed := sentLeases{}, newestLease{reader: w}, w.pushes.count()
 	t, err := proof.list(ctx, func(ctx context.Context, c record.Chunk) error {
@@ -122,17 +117,13 @@ func (w *PageReader) attempt(ctx context.Context, out func(context.Context, reco
 	}
 	w.Cost = t.busy
 	w.pushes.note(pushed, proof.granted)
-	if !begin.Partial {
-		if err := w.finish(ctx, proof, t, &newest, known, out); err != nil {
-			return err
-		}
-		w.ended = remembered
-		w.putIf(w.blind(), oldList)
-	} else if err := out(ctx, record.Chunk{Listed: proof.began}); err != nil {
+	if err := w.finish(ctx, proof, t, &newest, known, out); err != nil {
 		return err
 	}
+	w.ended = remembered
+	w.putIf(w.blind(), oldList)
 	if w.vigil.Paired() {
-		if err := (&secondRead{PageReader: w, stated: stated, partial: begin.Partial, sql: begin.SQL, out: out}).run(ctx); err != nil {
+		if err := (&secondRead{PageReader: w, stated: stated, sql: begin.SQL, out: out}).run(ctx); err != nil {
 			return err
 		}
 	}
@@ -149,7 +140,7 @@ func (w *PageReader) finish(ctx context.Context, proof *proof, t pageTally, newe
 		return err
 	}
 	// A Kea that has been restarted, or that has lost its partner, may have listed less than there is.
-	if err := w.unchanged(ctx, false); err != nil {
+	if err := w.unchanged(ctx); err != nil {
 		return err
 	}
 	if w.Config.Memory.Reloaded(proof.load) {
@@ -209,7 +200,7 @@ func (w *PageReader) Pages(ctx context.Context, out func(context.Context, record
 			return t, err
 		}
 		if failed {
-			if err := w.unchanged(ctx, w.vigil.Lacking != ""); err != nil {
+			if err := w.unchanged(ctx); err != nil {
 				return t, err
 			}
 		}
@@ -255,8 +246,8 @@ func (w *PageReader) pacer() func(context.Context, time.Duration) time.Duration 
 }
 
 // unchanged checks that Kea's state is the same as when the resync began. The error wraps errRestart, or comes from ctx.
-func (w *PageReader) unchanged(ctx context.Context, partial bool) error {
-	news := ""
+func (w *PageReader) unchanged(ctx context.Context) error {
+	news, before := "", w.vigil.Last
 	_, err := w.retry(ctx, func() (err error) {
 		news, err = w.vigil.Check(ctx)
 		return err
@@ -266,8 +257,8 @@ func (w *PageReader) unchanged(ctx context.Context, partial bool) error {
 		return err
 	case news != "":
 		return fmt.Errorf("%w: %s", errRestart, news)
-	case w.vigil.Behind, !partial && w.vigil.Lacking != "":
-		return fmt.Errorf("%w: it may lack leases: %s", errRestart, w.vigil.Lacking)
+	case before.Informed() && !w.vigil.Last.Informed(), !before.Behind() && w.vigil.Last.Behind(): // without status-get, the only sign of a restart
+		return fmt.Errorf("%w: Kea has lost contact with its HA partner", errRestart)
 	}
 	return nil
 }

@@ -54,7 +54,7 @@ type PageReaderConfig struct {
 // missed. The pushes of Kea's HA hook report these changes; without pushes, the next resync does.
 type PageReader struct {
 	Config  PageReaderConfig
-	vigil   *control.HAMonitor
+	vigil   *control.Monitor
 	Subnets control.LinkReader
 	level   slog.Level    // log level of the messages about a resync
 	Cost    time.Duration // how long Kea was busy with the pages of the last resync
@@ -99,7 +99,7 @@ func NewPageReader(config PageReaderConfig) *PageReader {
 	}
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
 	w := &PageReader{
-		Config: config, vigil: control.NewHAMonitor(config.Control), pushes: pushWatch{pushes: config.Pushes},
+		Config: config, vigil: control.NewMonitor(config.Control), pushes: pushWatch{pushes: config.Pushes},
 		Subnets: control.LinkReader{Control: config.Control, File: config.KeaConfig, Family: &config.Control.Family, Logger: config.Logger},
 	}
 	w.problems.Declare(unreachable, badList, control.NoLinks, pushesOff, noGrants, control.NoRelayData)
@@ -189,7 +189,7 @@ func (w *PageReader) await(ctx context.Context, ring <-chan struct{}, began time
 			pace.Soon()
 		case <-pace.Timer.C:
 			news, err := w.vigil.Check(ctx)
-			pace.Looked(err != nil || w.vigil.Behind)
+			pace.Looked(err != nil || w.vigil.Last.Behind())
 			if ctx.Err() != nil {
 				return "", context.Cause(ctx)
 			}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/cespare/xxhash/v2"
+	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/internal/problem"
 	"github.com/leasehold/leasehold/fsm/binding"
 )
@@ -39,7 +40,7 @@ type Chunk struct {
 	Rewritten bool
 	Doubt     string // why a resync from the command API is needed, for the log: for example, an unreadable line
 	Unread    Unread // with Doubt: the leases of the unreadable lines
-	// Listed is when a list of Kea began of which all pages were sent. It comes with End, or alone after a partial resync.
+	// Listed is when a list of Kea began of which all pages were sent. It comes with End.
 	Listed time.Time
 }
 
@@ -52,14 +53,13 @@ type ResyncStart struct {
 	// Since, with a new Memory, is when Kea may have started without its leases. Later leases do not prove that Kea still has the earlier ones.
 	Since   time.Time
 	Loaded  time.Time // when Kea had surely loaded its leases; zero: not known
-	Partial bool      // Kea's HA partner has more leases: missing leases have not ended, and no End follows
+	Partial bool      // one of the lease files is gone: missing leases have not ended, and no End follows
 	// SQL means that Kea's leases are in an SQL database, which may lose the newest ones while Kea keeps running, or that Kea has lost some in
 	// this way. So a lease that Kea does not find may be lost, and need not have ended.
 	SQL  bool
 	Lost bool // see feed.Statement
 	// Overwritten means that the lease file has a running IPv4 lease, and after it an older lease of the same address. Kea has only the older.
 	Overwritten bool
-	Behind      bool // Kea's leases are older than its HA partner's: of a partial resync, only events are sent
 
 	Setup    Setup
 	Loads    uint64 // control.Health.Loads from before the links were read; 0: Kea does not report it
@@ -71,8 +71,9 @@ type Setup struct {
 	Known     bool // the configuration could be read
 	Partner   bool // Kea's HA hook has a partner that serves clients too
 	NoUpdates bool // Kea's HA hook sends no lease updates
-	Database  bool // the leases are in an SQL database
 
+	Name         feed.ServerName
+	Database     uint64 // see feed.Proof; 0: the leases are in no SQL database
 	LongestLease uint32 // see feed.Statement
 }
 

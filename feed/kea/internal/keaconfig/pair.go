@@ -1,0 +1,69 @@
+package keaconfig
+
+import (
+	"cmp"
+
+	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/kea/internal/scan"
+)
+
+// members says how the values of an object's keys are read.
+type members map[string]func() error
+
+// readMembers reads an object, and skips the keys that m lacks.
+func readMembers(r *scan.Reader, m members) error {
+	if r.Next() != '{' { // the parameters of a hook may be anything
+		return r.Skip()
+	}
+	return r.Object(func(key []byte) error {
+		if read := m[string(key)]; read != nil {
+			return read()
+		}
+		return r.Skip()
+	})
+}
+
+// textInto returns a function that reads a string.
+func textInto(r *scan.Reader, to *string) func() error {
+	return func() error {
+		value, err := r.String()
+		*to = string(value)
+		return err
+	}
+}
+
+// ReadServerName returns Kea's "this-server-name", if Kea serves clients with a partner. A hub has a name in each of its pairs. The first
+// counts, so that the hub keeps its name when a branch is added.
+func ReadServerName(text *FlatConfig) (n feed.ServerName) {
+	r := &scan.Reader{Src: text.Text, Trailing: true, Octets: true}
+	pair := func() error {
+		name, err := readPair(r)
+		if name != "" {
+			n = feed.ServerName{Name: cmp.Or(n.Name, name), Servers: max(n.Servers, 1) + 1}
+		}
+		return err
+	}
+	parameters := func() error {
+		return readMembers(r, members{"high-availability": func() error { return r.Array(pair) }})
+	}
+	hook := func() error { return readMembers(r, members{"parameters": parameters}) }
+	server := func() error { return readMembers(r, members{"hooks-libraries": func() error { return r.Array(hook) }}) }
+	_ = readMembers(r, members{text.Server().Spell("Dhcp6"): server}) // Kea does not start with such an error
+	return n
+}
+
+// readPair reads one relationship of the HA hook. It returns no name if Kea has no partner in it, or is only a backup.
+func readPair(r *scan.Reader) (own string, err error) {
+	mode, roles := "", map[string]string{}
+	peer := func() error {
+		var name, role string
+		err := readMembers(r, members{"name": textInto(r, &name), "role": textInto(r, &role)})
+		roles[name] = role
+		return err
+	}
+	err = readMembers(r, members{"this-server-name": textInto(r, &own), "mode": textInto(r, &mode), "peers": func() error { return r.Array(peer) }})
+	if mode == "passive-backup" || roles[own] == "backup" {
+		return "", err
+	}
+	return own, err
+}

@@ -1,0 +1,42 @@
+package feed
+
+import (
+	"context"
+	"errors"
+)
+
+// ServerName identifies a DHCP server among those of its pair. The zero value stands for a server without a partner, or one that is not known.
+type ServerName struct {
+	Name    string // the server's own name in its pair
+	Servers int    // how many servers serve in its pairs, itself included
+}
+
+// Namer is a Source whose server may have a name. The cluster calls the agent by that name unless Config.Instance is set, so an agent on a new
+// host takes the place of the old one.
+type Namer interface {
+	Source
+	// NameServer returns the name that was read last, also while the server is down. It is called before Run, where it may wait a moment for the
+	// server, and from within the Sink at the begin of each resync. If the name has changed then, the agent starts Run again.
+	NameServer(ctx context.Context) ServerName
+}
+
+// NameServer calls the method NameServer of the source, if it is a Namer. A wrapper around a Source uses it for its own method.
+func NameServer(ctx context.Context, source Source) ServerName {
+	if n, ok := source.(Namer); ok {
+		return n.NameServer(ctx)
+	}
+	return ServerName{}
+}
+
+// errRenamed ends an epoch, because the cluster knows all resyncs of an epoch under one name.
+var errRenamed = errors.New("the DHCP server's name or its partners have changed, or have become known")
+
+// nameServer returns the name for the Hello.
+func (a *Agent) nameServer(ctx context.Context) ServerName {
+	if a.hasInstance {
+		return ServerName{}
+	}
+	n := NameServer(ctx, a.source)
+	n.Name = clip(n.Name, maxSourceName)
+	return n
+}
