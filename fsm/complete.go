@@ -15,18 +15,25 @@ import (
 // be used.
 const ProofLevel = proofLevel
 
+// PairLevel is the lowest format level at which a report concerns only the server that it comes from, and at which a server can be in
+// maintenance.
+const PairLevel = pairLevel
+
 // The payload of a complete entry is the limit of a tick, as a varint, and then the records up to its end. A record is:
 //
 //	source    varint
 //	agent     its length as a varint, then the name
 //	complete  varint: cluster time
-//	flags     1 octet: the partner in the lowest two bits, 4 polls, 8 sole, 16 runs
+//	flags     1 octet: the partner in the lowest two bits, 4 polls, 8 sole, 16 runs; from level 11 on: 32 the partner is Updated, 64 more
 //	left out  how many as a varint, then the prefixes
+//	more      only with that flag: the database in 8 octets, and the replaced agent like the agent
 const (
 	recordPartner = 3
 	recordPolls   = 4
 	recordSole    = 8
 	recordRuns    = 16
+	recordUpdated = 32
+	recordMore    = 64
 )
 
 // AppendComplete appends a log entry with the newest looks of agents: see store.Store.Complete. The entry then does the work of a tick with the
@@ -38,6 +45,12 @@ func AppendComplete(dst []byte, limit uint32, records []proof.Record) (entry []b
 	for ; len(records) > 0 && len(dst)-from < MaxEntry/2; records = records[1:] {
 		r := &records[0]
 		flags := byte(r.Partner)
+		if r.Partner == proof.Updated {
+			flags = recordUpdated
+		}
+		if r.Database != 0 || r.Replaces != "" {
+			flags |= recordMore
+		}
 		if r.Polls {
 			flags |= recordPolls
 		}
@@ -52,6 +65,9 @@ func AppendComplete(dst []byte, limit uint32, records []proof.Record) (entry []b
 		for _, p := range r.LeftOut {
 			dst = appendPrefix(dst, p)
 		}
+		if flags&recordMore != 0 {
+			dst = appendText(binary.BigEndian.AppendUint64(dst, r.Database), r.Replaces)
+		}
 	}
 	return dst, records
 }
@@ -64,7 +80,7 @@ func (f *FSM) applyComplete(e opened, r *Result) error {
 	}
 	var records []proof.Record
 	for len(c.rest) > 0 {
-		records = append(records, c.record())
+		records = append(records, c.record(f.level.Load()))
 	}
 	if err := c.err(); err != nil {
 		return err
@@ -74,15 +90,21 @@ func (f *FSM) applyComplete(e opened, r *Result) error {
 	return nil
 }
 
-func (c *cursor) record() proof.Record {
+func (c *cursor) record(level uint32) proof.Record {
 	source, agent, complete, flags := c.uvarint("source"), c.octets(MaxSource, "agent"), c.uvarint("time"), c.octet("flags")
-	if source > math.MaxUint16 || complete > uint64(maxClock) || flags&^(recordPartner|recordPolls|recordSole|recordRuns) != 0 {
+	if source > math.MaxUint16 || complete > uint64(maxClock) || flags >= recordMore<<1 || flags >= recordUpdated && level < pairLevel {
 		c.fail("record")
 	}
 	r := proof.Record{Source: uint16(source), Agent: string(agent), Complete: binding.Time(complete), Partner: proof.Partner(flags & recordPartner),
 		Polls: flags&recordPolls != 0, Sole: flags&recordSole != 0, Runs: flags&recordRuns != 0}
 	for range c.count(proof.MaxLeftOut, "prefixes") {
 		r.LeftOut = append(r.LeftOut, c.prefix("prefix"))
+	}
+	if flags&recordUpdated != 0 {
+		r.Partner = proof.Updated
+	}
+	if flags&recordMore != 0 {
+		r.Database, r.Replaces = c.uint64("database"), string(c.octets(MaxSource, "replaced agent"))
 	}
 	return r
 }

@@ -1,7 +1,9 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
@@ -16,22 +18,26 @@ const StatementLevel = provenLevel
 const PassLevel = boundedLevel
 
 // The payload of a forget entry is the source's name and the agent's name, each after its length, and one octet of flags. The flag
-// forgetMissing limits the entry to missing leases, and forgetKeep ends none.
+// forgetMissing limits the entry to missing leases, and the others end none. At most one is set.
 const (
-	forgetMissing = 1
-	forgetKeep    = 2
+	forgetMissing     = 1
+	forgetKeep        = 2
+	forgetMaintenance = 4
 )
 
 // AppendForget appends a log entry that ends bindings of a source at an operator's request: see store.Forget. The entry needs format level
-// StatementLevel or higher, and ProofLevel with Keep. The error wraps binding.ErrInvalid.
+// StatementLevel or higher, ProofLevel with Keep, and PairLevel with Maintenance or with Keep for all agents.
+// The error wraps binding.ErrInvalid.
 func AppendForget(dst []byte, source string, what store.Forget) ([]byte, error) {
 	if source == "" || len(source) > MaxSource || len(what.Agent) > MaxSource {
 		return dst, fmt.Errorf("%w: names of %d and %d octets, want 1 to %d", binding.ErrInvalid, len(source), len(what.Agent), MaxSource)
 	}
 	flags := byte(0)
 	switch {
-	case what.Keep && (what.Missing || what.Agent == ""):
+	case what.Missing && (what.Keep || what.Maintenance):
 		return dst, fmt.Errorf("%w: to keep the leases, name an agent and nothing else", binding.ErrInvalid)
+	case what.Maintenance:
+		flags = forgetMaintenance
 	case what.Keep:
 		flags = forgetKeep
 	case what.Missing:
@@ -44,8 +50,10 @@ func (f *FSM) applyForget(e opened, r *Result) error {
 	c := newCursor(e.payload)
 	name := string(c.octets(MaxSource, "source name"))
 	what := store.Forget{Agent: string(c.octets(MaxSource, "agent"))}
-	flags := c.octet("flags")
-	if what.Keep = flags == forgetKeep && what.Agent != "" && f.level.Load() >= proofLevel; flags&^forgetMissing != 0 && !what.Keep {
+	flags, level := c.octet("flags"), f.level.Load()
+	what.Keep = flags == forgetKeep && (what.Agent != "" && level >= proofLevel || level >= pairLevel)
+	what.Maintenance = flags == forgetMaintenance && level >= pairLevel
+	if flags&^forgetMissing != 0 && !what.Keep && !what.Maintenance {
 		c.fail("flags")
 	}
 	if err := c.err(); err != nil {
@@ -54,11 +62,16 @@ func (f *FSM) applyForget(e opened, r *Result) error {
 	what.Missing = flags == forgetMissing
 	s := f.store.Load()
 	s.Forget(r.Index, r.Clock, name, what)
+	v := s.View()
+	defer v.Release()
 	f.mu.Lock()
 	switch src := f.sources[name]; { // an agent that still runs gets UnknownEpoch, and starts a new session
 	case what == (store.Forget{}):
 		delete(f.sources, name)
-	case src != nil && what.Agent != "" && f.level.Load() >= proofLevel: // without a resync, its looks would prove that its leases are gone
+	case src == nil || level < proofLevel || what.Maintenance:
+	case what.Agent != "" && level >= pairLevel: // without a resync, its looks would prove that its leases are gone
+		src.epochs = slices.DeleteFunc(src.epochs, func(e epoch) bool { return cmp.Or(v.AgentOfSession(name, e.epoch), what.Agent) == what.Agent })
+	case what.Agent != "" || what.Keep:
 		src.epochs = nil
 	}
 	f.mu.Unlock()

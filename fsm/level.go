@@ -24,11 +24,12 @@ const (
 	documentLevel uint32 = 8  // the cluster keeps documents: its policy, and revoked certificates
 	ipv4Level     uint32 = 9  // IPv4 leases and links; the leader vouches for their sources
 	proofLevel    uint32 = 10 // agents prove that their sources are complete; leases are overdue until then
-	MaxLevel      uint32 = proofLevel
+	pairLevel     uint32 = 11 // no server speaks for another; maintenance; agents have the names of their servers
+	MaxLevel      uint32 = pairLevel
 )
 
 // snapshotVersions is the version of the snapshots that are written at each level.
-var snapshotVersions = [MaxLevel + 1]uint16{FirstLevel: 1, hashedLevel: 2, lastLevel: 3, sweptLevel: 3, silentLevel: 3, provenLevel: 4, boundedLevel: 5, documentLevel: 6, ipv4Level: 7, proofLevel: 8}
+var snapshotVersions = [MaxLevel + 1]uint16{FirstLevel: 1, hashedLevel: 2, lastLevel: 3, sweptLevel: 3, silentLevel: 3, provenLevel: 4, boundedLevel: 5, documentLevel: 6, ipv4Level: 7, proofLevel: 8, pairLevel: 9}
 
 // Level returns the active format level: the highest level that a log entry has set.
 func (f *FSM) Level() uint32 { return f.level.Load() }

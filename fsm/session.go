@@ -78,6 +78,7 @@ func AppendResyncBegin(dst []byte, s Session, links bool) ([]byte, error) {
 //   - 8: Statement.Once (since level 9)
 //   - 16: Statement.IPv4 (since level 9)
 //   - 32: Statement.Copy (since level 10)
+//   - 64: Statement.Host follows at the end, after its length (since level 11)
 const (
 	beginLinks = 1 << iota
 	beginAll
@@ -85,14 +86,15 @@ const (
 	beginOnce
 	beginIPv4
 	beginCopy
+	beginHost
 )
 
 // AppendStatementBegin is like AppendResyncBegin, but the entry also describes the agent and its DHCP server. The epoch is taken from
 // s.Epoch; st.Epoch is ignored. The entry needs format level StatementLevel; IPv4Level if st.Once or st.IPv4 is set; ProofLevel if
-// st.Copy is. The error wraps binding.ErrInvalid.
+// st.Copy is; PairLevel if st.Host is. The error wraps binding.ErrInvalid.
 func AppendStatementBegin(dst []byte, s Session, st store.Statement) ([]byte, error) {
-	if len(st.Agent) > MaxSource {
-		return dst, fmt.Errorf("%w: agent name of %d octets, want at most %d", binding.ErrInvalid, len(st.Agent), MaxSource)
+	if n := max(len(st.Agent), len(st.Host)); n > MaxSource {
+		return dst, fmt.Errorf("%w: agent name of %d octets, want at most %d", binding.ErrInvalid, n, MaxSource)
 	}
 	dst, err := appendSessionEntry(dst, TypeResyncBegin, s)
 	if err != nil {
@@ -114,19 +116,29 @@ func AppendStatementBegin(dst []byte, s Session, st store.Statement) ([]byte, er
 	if st.Copy {
 		flags |= beginCopy
 	}
-	return binary.BigEndian.AppendUint64(appendText(append(dst, flags), st.Agent), st.Memory), nil
+	if st.Host != "" {
+		flags |= beginHost
+	}
+	if dst = binary.BigEndian.AppendUint64(appendText(append(dst, flags), st.Agent), st.Memory); st.Host != "" {
+		dst = appendText(dst, st.Host)
+	}
+	return dst, nil
 }
 
 // statement reads what follows the session in a log entry that begins a resync.
 func (c *cursor) statement(epoch uint64, level uint32) store.Statement {
 	flags := c.octet("flags of a resync")
-	if flags >= beginCopy<<1 || flags >= beginCopy && level < proofLevel || flags >= beginOnce && level < ipv4Level || flags > beginLinks && level < provenLevel {
+	if flags >= beginHost<<1 || flags >= beginHost && level < pairLevel || flags >= beginCopy && level < proofLevel ||
+		flags >= beginOnce && level < ipv4Level || flags > beginLinks && level < provenLevel {
 		c.fail("flags of a resync")
 	}
 	st := store.Statement{Epoch: epoch, Links: flags&beginLinks != 0, All: flags&beginAll != 0, Once: flags&beginOnce != 0, IPv4: flags&beginIPv4 != 0,
 		Copy: flags&beginCopy != 0}
 	if flags&beginAgent != 0 {
 		st.Agent, st.Memory = string(c.octets(MaxSource, "agent")), c.uint64("memory")
+	}
+	if flags&beginHost != 0 {
+		st.Host = string(c.octets(MaxSource, "host"))
 	}
 	return st
 }

@@ -21,6 +21,8 @@ type Entry struct {
 	// GraceUntil is set if the source's agents have not proved that the cluster has all renewals up to the end of the valid lifetime. After
 	// that end the lease is overdue, until this time: see Lifetimes. Otherwise it is 0.
 	GraceUntil Time
+	// Extended is set if the lease is overdue or about to be, and subscribers were given a new lifetime for it: see Lifetimes.
+	Extended bool
 }
 
 // Client holds the bindings of one client on one link. A leasequery answer groups bindings in the same way (RFC 5460 5.2.1). A cursor

@@ -38,11 +38,31 @@ type agent struct {
 	proof.Record
 	linked  bool // whether it has defined IPv4 links under its name. Otherwise any address of the source may be its server's
 	renamed bool // whether another agent may have taken its place: see replaceAgents
+
+	// From format level 11 on:
+	host        string       // see Statement.Host
+	maintenance binding.Time // since when its server is in maintenance; 0 if it is not
+	returned    binding.Time // when its last maintenance ended
+	untracked   untracked
+	needsResync bool
+}
+
+// informed reports whether the agent's server got the leases of its partners at the last look.
+func (a *agent) informed() bool { return a.Partner.Covers() || a.Partner == proof.Updated }
+
+// readsDataOf reports whether b is the same agent, or reads the same database. b may be nil.
+func (a *agent) readsDataOf(b *agent) bool {
+	return a == b || b != nil && a.Database != 0 && a.Database == b.Database
+}
+
+// coveredBy reports whether the look of another agent, with these values, also counts for this agent's server.
+func (a *agent) coveredBy(p proof.Partner, database uint64) bool {
+	return a.coverable() && p.Covers() && (database == 0 || database == a.Database)
 }
 
 // coverable reports whether a partner's proof may count for this agent's server. It does not if that server works alone. Nor if it was apart
 // at the agent's last look: when the line is back, late updates can overwrite the leases of that time, and only its own file shows that.
-func (a *agent) coverable() bool { return a.Partner.Covers() || a.Complete == 0 }
+func (a *agent) coverable() bool { return a.informed() || a.Complete == 0 }
 
 func (c *completeness) agent(name string) *agent {
 	if i := slices.IndexFunc(c.agents, func(a agent) bool { return a.Agent == name }); i >= 0 {
@@ -71,14 +91,14 @@ func (c *completeness) remove(name string) {
 
 // expected reports whether the source has an agent that leases wait for.
 func (c *completeness) expected() bool {
-	return slices.ContainsFunc(c.agents, func(a agent) bool { return a.Runs })
+	return slices.ContainsFunc(c.agents, func(a agent) bool { return a.Runs && !a.inMaintenance() })
 }
 
 // lacksPartner reports whether a proof with this value is incomplete because nobody looks at the server's partner.
 func (c *completeness) lacksPartner(p proof.Partner) bool {
 	n := 0
 	for i := range c.agents {
-		if c.awaited(&c.agents[i]) {
+		if c.awaited(&c.agents[i]) || c.agents[i].inMaintenance() {
 			n++
 		}
 	}
@@ -91,11 +111,8 @@ func (c *completeness) provenFor(a *agent) binding.Time {
 		return 0
 	}
 	t := a.Complete
-	if !a.coverable() {
-		return t
-	}
 	for i := range c.agents {
-		if other := &c.agents[i]; other.Partner.Covers() {
+		if other := &c.agents[i]; a.coveredBy(other.Partner, other.Database) {
 			t = max(t, other.Complete)
 		}
 	}
@@ -112,7 +129,7 @@ func (src *source) overtaken(old *entry, at binding.Time, expiry bool) bool {
 }
 
 // awaited reports whether the source's time waits for an agent. A program that is no agent counts only if the source has no agent.
-func (c *completeness) awaited(a *agent) bool { return a.Runs || !c.expected() }
+func (c *completeness) awaited(a *agent) bool { return !a.inMaintenance() && (a.Runs || !c.expected()) }
 
 // advance moves the time up to which the source is complete to that of its slowest agent.
 func (src *source) advance() {
@@ -182,39 +199,22 @@ func (s *Store) Complete(index uint64, clock binding.Time, records []proof.Recor
 func (s *Store) record(src *source, r proof.Record) {
 	c := &src.proof
 	s.replaceAgents(src, &r)
+	partnerIsBack := r.Partner == proof.Shared
+	if s.pairs {
+		partnerIsBack = s.noteContact(src, &r)
+	}
 	a := c.edit(r.Agent)
+	r.Replaces = ""
 	r.Source, r.Sole, r.Runs, r.Complete = 0, false, r.Runs || a.Runs, max(a.Complete, min(r.Complete, s.clock))
 	a.Record, a.renamed = r, a.renamed && r.Complete == a.Complete
-	c.pushed, c.partnerGone = false, c.partnerGone && r.Partner != proof.Shared
-}
-
-// mayReplace notes that the agent of the current resync may be the agent old under a new name, as in a new container.
-func (c *completeness) mayReplace(agent, old string) {
-	if a, b := c.agent(agent), c.agent(old); a != nil && a.Complete == 0 && b != nil && a != b && !b.renamed {
-		c.edit(old).renamed = true
-	}
-}
-
-// replaceAgents stops waiting for the old names of an agent whose server works alone. A name counts as old if a new agent has repeated its
-// leases, or it had none, and it has given no proof since. That is not so if the two have different subnets or pools.
-func (s *Store) replaceAgents(src *source, r *proof.Record) {
-	alone := func(p proof.Partner) bool { return p == proof.None || p == proof.Assumed }
-	for _, old := range src.proof.agents {
-		switch {
-		case !old.renamed || old.Agent == r.Agent || !r.Sole || !alone(r.Partner) || !alone(old.Partner):
-		case s.links.AgentsApart(src.name, old.Agent, r.Agent, retireLimit):
-			src.proof.edit(old.Agent).renamed = false
-		default:
-			s.forgetAgent(src, old.Agent, false)
-		}
-	}
+	c.pushed, c.partnerGone = false, c.partnerGone && !partnerIsBack
 }
 
 // forgetAgent stops waiting for an agent, and retires its IPv4 links. keep means that its server's leases are still in use.
 func (s *Store) forgetAgent(src *source, name string, keep bool) {
 	src.proof.remove(name)
 	if name != "" {
-		s.contests.removeIf(func(x contest) bool { return !keep && x.source == src.number && x.agent == name })
+		s.contests.removeIf(func(x contest) bool { return (!keep || x.stale) && x.source == src.number && x.agent == name })
 		its := func(agent string) bool { return agent == name }
 		s.links.BeginSweepOf(src.name, its)
 		s.retireLinks(src, its)
@@ -230,12 +230,16 @@ func (s *Store) forgetProofs(src *source, what Forget, hadLost bool) {
 		*c = completeness{overdue: c.overdue}
 	case what.Missing:
 		c.partnerGone, c.suspicion = c.partnerGone || !hadLost && len(c.agents) > 0 && c.lacksPartner(c.agents[0].Partner), suspicion{}
+	case what.Keep && s.pairs && (what.Agent == "" || len(c.agents) == 1 && c.agent(what.Agent) != nil):
+		s.retireSource(src)
 	case c.agent(what.Agent) != nil:
 		c.partnerGone = c.partnerGone || !c.agent(what.Agent).renamed
 		s.forgetAgent(src, what.Agent, what.Keep)
 	}
 	if what.Agent == "" {
-		s.contests.removeBefore(src.number, never)
+		s.contests.removeIf(func(x contest) bool {
+			return x.source == src.number && !(s.pairs && (what.Keep || c.agent(x.agent) != nil))
+		})
 	}
 	src.advance()
 }
@@ -282,14 +286,15 @@ func (v *View) Completeness(name string) (status proof.Status, ok bool) {
 	}
 	c := &src.proof
 	status = proof.Status{Expected: c.expected(), Pushed: c.pushed, Listed: src.counts(), Complete: c.complete, Overdue: c.overdue.count, LostAt: c.lostAt,
-		Contested: v.contests.count(src.number, v.clock)}
+		OverdueElsewhere: src.overdueElsewhere, Contested: v.contests.count(src.number, v.clock)}
 	for i := range c.agents {
 		a := &c.agents[i]
-		status.Agents = append(status.Agents, a.Record)
+		status.Agents = append(status.Agents, proof.Agent{Record: a.Record, Host: a.host, Maintenance: a.maintenance, Stale: v.countStale(src, a),
+			Untracked: src.family == binding.IPv4 && a.untracked.until > v.clock, NeedsResync: a.needsResync && a.Complete > a.untracked.since})
 		if c.awaited(a) && !v.covered(src, a) {
 			status.Waits = append(status.Waits, a.Agent)
 		}
-		status.Alone = c.lacksPartner(a.Partner)
+		status.Alone = c.lacksPartner(a.Partner) && !a.inMaintenance()
 	}
 	if status.Overdue > 0 {
 		status.OverdueUntil = max(v.clock, cmp.Or(c.overdue.oldest, v.clock-v.grace)+v.grace)
@@ -299,8 +304,8 @@ func (v *View) Completeness(name string) (status proof.Status, ok bool) {
 
 // covered reports whether another agent of the source has a newer proof that also counts for all pools of a.
 func (v *View) covered(src *source, a *agent) bool {
-	return a.coverable() && slices.ContainsFunc(src.proof.agents, func(other agent) bool {
-		return other.Partner.Covers() && other.Complete > a.Complete && v.hasPoolsOf(src, &other, a)
+	return slices.ContainsFunc(src.proof.agents, func(other agent) bool {
+		return a.coveredBy(other.Partner, other.Database) && other.Complete > a.Complete && v.hasPoolsOf(src, &other, a)
 	})
 }
 

@@ -27,6 +27,12 @@ import (
 //	    complete  8
 //	    left out  2   how many; then each as a text: the address and 1 octet of length
 //	contests      2   how many; then each: address 4, source 2, until 8, noted 8, agent, DUID and options as texts
+//
+// From format level 11 on there follow:
+//
+//	patrol            next 8, then its position as that of a sweep
+//	agents            each of each source: host as text, database 8, maintenance 8, returned 8, untracked 16, flags 1: 1 needs a resync
+//	contests          each: flags 1: 1 stale
 
 func appendText(b, text []byte) []byte {
 	return append(binary.LittleEndian.AppendUint16(b, uint16(len(text))), text...)
@@ -58,7 +64,46 @@ func (st *state) appendCompleteness(b []byte) []byte {
 		b = appendText(appendTime(b, x.noted), []byte(x.agent))
 		b = appendText(appendText(b, x.duid), x.options)
 	}
+	if st.pairs {
+		b = st.appendPairs(b)
+	}
 	return b
+}
+
+func (st *state) appendPairs(b []byte) []byte {
+	b = appendPosition(appendTime(b, st.patrol.next), &st.patrol.at)
+	for i := range st.resyncs {
+		for _, a := range st.resyncs[i].proof.agents {
+			b = binary.LittleEndian.AppendUint64(appendText(b, []byte(a.host)), a.Database)
+			b = appendTime(appendTime(b, a.maintenance), a.returned)
+			b = append(appendTime(appendTime(b, a.untracked.since), a.untracked.until), flagsOf(a.needsResync))
+		}
+	}
+	for _, x := range st.contests.list {
+		b = append(b, flagsOf(x.stale))
+	}
+	return b
+}
+
+func (s *Store) parsePairs(r *statementReader) {
+	s.pairs, s.patrol.next, s.patrol.at = true, r.time(), r.position()
+	for _, src := range s.sources {
+		for i := range src.proof.agents {
+			a := &src.proof.agents[i]
+			a.host, a.Database = string(r.text()), binary.LittleEndian.Uint64(r.take(8))
+			a.maintenance, a.returned, a.untracked = r.time(), r.time(), untracked{r.time(), r.time()}
+			r.flags(&a.needsResync)
+		}
+	}
+	for i := range s.contests.list {
+		r.flags(&s.contests.list[i].stale)
+	}
+}
+
+func (r *statementReader) position() position {
+	at := readPosition(r.take(34))
+	at.duid = slices.Clone(r.take(int(r.take(1)[0])))
+	return at
 }
 
 func (r *statementReader) u16() uint16 { return binary.LittleEndian.Uint16(r.take(2)) }
@@ -83,8 +128,7 @@ func (s *Store) parseCompleteness(b []byte) error {
 		r.flags(&c.resynced, &c.pushed, &c.partnerGone, &c.overdue.walking, &c.suspicion.kept.any, &c.suspicion.older, &c.wentBack)
 		c.complete, c.lostAt, c.suspicion.until, c.suspicion.after, c.suspicion.began = r.time(), r.time(), r.time(), r.time(), r.time()
 		c.suspicion.kept.stamp = binary.LittleEndian.Uint32(r.take(4))
-		c.overdue.oldest, c.overdue.at = r.time(), readPosition(r.take(34))
-		c.overdue.at.duid = slices.Clone(r.take(int(r.take(1)[0])))
+		c.overdue.oldest, c.overdue.at = r.time(), r.position()
 		for n := r.take(1)[0]; n > 0 && !r.failed; n-- {
 			c.agents = append(c.agents, r.agent())
 		}
@@ -94,6 +138,9 @@ func (s *Store) parseCompleteness(b []byte) error {
 		x := contest{address: [4]byte(r.take(4)), source: r.u16(), until: r.time(), noted: r.time(), agent: string(r.text()), duid: r.text(), options: r.text()}
 		r.failed = r.failed || x.source == 0 || int(x.source) > len(s.sources)
 		s.contests.list = append(s.contests.list, x)
+	}
+	if len(r.b) > 0 {
+		s.parsePairs(r)
 	}
 	if r.failed || len(r.b) > 0 || s.grace < 0 || s.grace > binding.Time(MaxGrace.Milliseconds()) {
 		return fmt.Errorf("%w: completeness of the sources", ErrSnapshot)

@@ -13,7 +13,7 @@ import (
 // the winner has ended. So the store remembers it as a contest, and neither its address nor its client gets a negative answer. Unlike the
 // table of disputes, contests are replicated, because answers depend on them. From format level 10 on.
 
-// maxContests bounds the list. For a further lease, its whole source is in doubt until the lease has run out.
+// maxContests bounds the list. For a further lease, its whole source or server is in doubt: see dropClaims.
 const maxContests = 4096
 
 // contest is a lease that a source has in force, and that has lost against another source's lease for another client.
@@ -25,9 +25,10 @@ type contest struct {
 	noted   binding.Time // when the source last sent it
 	duid    []byte
 	options []byte
+	stale   bool // the lease has ended, and only this server still has it: see keepClaims
 }
 
-// contests is a list of contests, sorted by address and source.
+// contests is a list of contests, sorted by address, source and, from format level 11 on, agent.
 type contests struct {
 	list   []contest
 	shared bool // whether a view has the list
@@ -39,6 +40,20 @@ func (c *contests) find(address [4]byte, source uint16) (int, bool) {
 	})
 }
 
+// findContest is find for the contest of one agent. Below format level 11 the agents of a source share a contest.
+func (s *Store) findContest(address [4]byte, source uint16, agent string) (int, bool) {
+	if !s.pairs {
+		return s.contests.find(address, source)
+	}
+	return slices.BinarySearchFunc(s.contests.list, agent, func(x contest, agent string) int {
+		return x.compare(contest{address: address, source: source, agent: agent})
+	})
+}
+
+func (x contest) compare(y contest) int {
+	return cmp.Or(bytes.Compare(x.address[:], y.address[:]), cmp.Compare(x.source, y.source), cmp.Compare(x.agent, y.agent))
+}
+
 func (c *contests) own() {
 	if c.shared {
 		c.list, c.shared = slices.Clone(c.list), false
@@ -48,22 +63,32 @@ func (c *contests) own() {
 // noteContest records that the IPv4 lease lost, of the client duid, is not in the store although its source has it.
 // withinSource says that it has lost against another server of the same source.
 func (s *Store) noteContest(duid []byte, lost *entry, withinSource bool) {
-	c := &s.contests
-	x := contest{[4]byte(lost.octets[:4]), lost.source, "", lost.expiry(), s.clock, bytes.Clone(duid), bytes.Clone(lost.options)}
-	if withinSource {
+	x := s.newContest(duid, lost)
+	if withinSource || s.runningAgent(lost.source, lost.gen) != nil {
 		if x.agent = s.agentOf(lost); s.sourceAt(lost.source).proof.agent(x.agent) == nil { // nobody would settle it
 			return
 		}
 	}
-	switch i, found := c.find(x.address, x.source); {
+	s.addContest(x)
+}
+
+func (s *Store) newContest(duid []byte, e *entry) contest {
+	return contest{address: [4]byte(e.octets[:4]), source: e.source, until: e.expiry(), noted: s.clock, duid: bytes.Clone(duid), options: bytes.Clone(e.options)}
+}
+
+func (s *Store) addContest(x contest) {
+	c := &s.contests
+	switch i, found := s.findContest(x.address, x.source, x.agent); {
 	case found:
 		c.own()
 		c.list[i] = x
 	case len(c.list) < maxContests:
 		c.own()
 		c.list = slices.Insert(c.list, i, x)
+	case s.pairs && x.agent != "":
+		s.dropClaims(x)
 	default:
-		t := &s.sourceAt(lost.source).trust
+		t := &s.sourceAt(x.source).trust
 		t.lostUntil = max(t.lostUntil, min(x.until, s.clock+maxEarly))
 	}
 }
@@ -74,9 +99,11 @@ func (s *Store) settleContest(e *entry) {
 	if len(c.list) == 0 || !e.ipv4() {
 		return
 	}
-	if i, found := c.find([4]byte(e.octets[:4]), e.source); found && (c.list[i].agent == "" || c.list[i].agent == s.agentOf(e)) {
-		c.own()
-		c.list = slices.Delete(c.list, i, i+1)
+	for _, agent := range [...]string{"", s.agentOf(e)} {
+		if i, found := s.findContest([4]byte(e.octets[:4]), e.source, agent); found && c.list[i].agent == agent {
+			c.own()
+			c.list = slices.Delete(c.list, i, i+1)
+		}
 	}
 }
 
@@ -98,7 +125,20 @@ func (c *contests) removeIf(gone func(contest) bool) {
 
 func (c *contests) count(source uint16, now binding.Time) (n int) {
 	for i := range c.list {
-		if c.list[i].source == source && c.list[i].until > now {
+		if c.list[i].source == source && c.list[i].until > now && !c.list[i].stale {
+			n++
+		}
+	}
+	return n
+}
+
+// countStale returns how many ended leases the server of an agent still has, although its partner's updates have had time to arrive.
+func (v *View) countStale(src *source, a *agent) (n int) {
+	for _, x := range v.contests.list {
+		if !x.stale || x.source != src.number || x.agent != a.Agent || x.until <= v.clock || x.noted+onTheWay > a.Complete {
+			continue
+		}
+		if _, leased := v.findLive(binding.Key{Prefix: netip.PrefixFrom(netip.AddrFrom4(x.address), ipv4Bits)}); !leased {
 			n++
 		}
 	}

@@ -23,7 +23,7 @@ type entry struct {
 	mark      uint64       // number of the entry's last change
 	own       bool         // for an end: the store ended the binding itself, and lt is the client's last transaction
 	overdue   bool         // for an active lease: it has run out, and is kept because its source may have renewed it; see overdue.go
-	replaced  bool         // for an active lease: its client has got another lease since this one was last sent; see replaceMissing
+	replaced  bool         // for an active lease: since it was last sent, its client has got another lease or a server has deleted it; see stateAfterSweep
 	kept      bool         // for an end: it is kept for at least keepRelaysFor, because of its relay chain
 	until     binding.Time // for an end: it is kept at least until this time, even if the history is shorter; for an overdue lease: it is due again then
 	second    second       // for an active lease: its second reporter
@@ -46,7 +46,7 @@ type entry struct {
 //	24 time        6   last transaction; for an end that a session reported (not own): when it ended
 //	30 mark        8
 //	38 address     as many octets as the length has significant ones
-//	   second      8   only of a lease in force that has a second reporter: see source_second.go
+//	   second      8+  only of a lease in force that has a second reporter: see source_second.go
 //	   until       6   only of an end, or of an overdue lease
 const (
 	entryHead  = 38
@@ -85,6 +85,9 @@ func (e *entry) ender() uint32 { return e.preferred }
 func (e *entry) moved() bool { return e.state == binding.Moved }
 
 func (e *entry) hasSecond() bool { return e.second.source != 0 && !e.ended() }
+
+// extended reports whether the lease was marked as overdue ahead of its expiry, and is due then: see patrol.go.
+func (e *entry) extended() bool { return e.overdue && e.until == e.expiry() }
 
 func (e *entry) delegated() bool { return e.kind == binding.PD }
 
@@ -206,7 +209,10 @@ func (p packed) size() int {
 	if p.state() != binding.Active {
 		return n + entryUntil
 	}
-	return n + int(p[0]/packedSecond)*secondOctets + int(p[0]/packedOverdue&1)*entryUntil
+	if p.hasSecond() {
+		n += furtherSize(p[n:]) + secondOctets
+	}
+	return n + int(p[0]/packedOverdue&1)*entryUntil
 }
 
 func (p packed) due(history binding.Time) binding.Time {

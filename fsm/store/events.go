@@ -79,17 +79,18 @@ func (v *View) AsEvents(yield func(leaseevent.Event) bool) {
 			if !yield(e) {
 				return
 			}
-			if e.Kind, e.Reason = leaseevent.Doubt, leaseevent.Missing; lease.overdue {
+			overdue := lease.overdue && !lease.extended()
+			if e.Kind, e.Reason = leaseevent.Doubt, leaseevent.Missing; overdue {
 				e.Reason = leaseevent.Overdue
 				e.Time, e.Valid = lease.overdueTime(v.clock)
 			}
-			if (lease.overdue || src.lacks(lease.gen) && !src.hasLost(v.clock)) && !yield(e) {
+			if (overdue || src.lacks(lease.gen) && !src.hasLost(v.clock)) && !yield(e) {
 				return
 			}
 		}
 	}
 	for _, x := range v.contests.list {
-		if x.until > v.clock && !yield(leaseevent.Event{Kind: leaseevent.Doubt, Reason: leaseevent.Conflict, Source: v.SourceName(x.source), DUID: x.duid,
+		if x.until > v.clock && !x.stale && !yield(leaseevent.Event{Kind: leaseevent.Doubt, Reason: leaseevent.Conflict, Source: v.SourceName(x.source), DUID: x.duid,
 			Prefix: netip.PrefixFrom(netip.AddrFrom4(x.address), 32), Time: x.noted, Valid: uint32(min((x.until-x.noted)/1000+1, binding.Time(binding.Infinity)))}) {
 			return
 		}

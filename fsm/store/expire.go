@@ -28,6 +28,9 @@ func (s *Store) Maintain(index uint64, clock binding.Time, limit int) (c Counts,
 			left -= s.endOverdue(src, left, &c)
 		}
 	}
+	if s.pairs && left > 0 {
+		s.patrolLeases(left, &c)
+	}
 	if s.level >= boundedLevel { // only the review moves bindings, so it gets a budget that sweeps cannot use up
 		left = min(limit, reviewLimit)
 	}
@@ -35,6 +38,7 @@ func (s *Store) Maintain(index uint64, clock binding.Time, limit int) (c Counts,
 	s.relinked = false
 	s.review(left)
 	_, more = s.links.Review()
+	more = more || s.patrol.underWay()
 	for _, src := range s.sources {
 		more = more || src.sweeping || s.retiring(src) || src.proof.overdue.walking
 	}

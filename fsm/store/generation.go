@@ -37,6 +37,11 @@ func (s *Store) makeRoom(src *source, spare int) bool {
 	for gen, n := range src.stated {
 		src.sentences[gen].merge = n > 0 && uint8(gen) != src.gen && src.of(uint8(gen)) == nil
 	}
+	if s.pairs && len(src.proof.agents) > 1 { // a merged generation does not show which server has a lease
+		for _, a := range src.proof.agents {
+			src.proof.edit(a.Agent).needsResync = true
+		}
+	}
 	src.sweeping = true
 	return src.spare() > spare // the spare one is for the method several
 }

@@ -32,7 +32,10 @@ func (src *source) doubt() proof.Doubt { return proof.Doubt{Source: src.name, Is
 
 // proven reports whether the looks prove that the cluster has the leases with the key that the server of agent a has. covers reports whether
 // the server of another agent has the same pools.
-func (src *source) proven(looks []proof.Look, a *agent, k proof.Key, covers func(other *agent) bool) bool {
+func (src *source) proven(looks []proof.Look, a *agent, k proof.Key, now binding.Time, covers func(other *agent) bool) bool {
+	if a.untracked.until > now || src.proof.partnerReturns(looks) {
+		return false
+	}
 	answered, all, apart := false, true, false
 	for i := range looks { // two servers may have one name by mistake
 		if l := &looks[i]; l.Agent == a.Agent {
@@ -43,7 +46,7 @@ func (src *source) proven(looks []proof.Look, a *agent, k proof.Key, covers func
 		return true
 	}
 	for i := range looks {
-		if l := &looks[i]; !apart && a.coverable() && l.Agent != a.Agent && l.Partner.Covers() && l.Proves(k) {
+		if l := &looks[i]; !apart && l.Agent != a.Agent && a.coveredBy(l.Partner, l.Database) && l.Proves(k) {
 			if other := src.proof.agent(l.Agent); other != nil && covers(other) {
 				return true
 			}
@@ -60,7 +63,7 @@ func (v *View) provenByAll(s *proof.Set, src *source, k proof.Key, now binding.T
 	for i := range src.proof.agents {
 		a := &src.proof.agents[i]
 		covers := func(other *agent) bool { return v.hasPoolsOf(src, other, a) }
-		if src.proof.awaited(a) && !src.proven(s.Looks[src.name], a, k, covers) {
+		if src.proof.awaited(a) && !src.proven(s.Looks[src.name], a, k, now, covers) {
 			return false
 		}
 	}
@@ -139,7 +142,7 @@ func (src *source) provesServers(looks []proof.Look, servers []link.Server, k pr
 		})
 	}
 	for i := range src.proof.agents {
-		if a := &src.proof.agents[i]; (a.linked || src.proof.awaited(a)) && serves(a) && !src.proven(looks, a, k, serves) {
+		if a := &src.proof.agents[i]; (a.linked && !a.inMaintenance() || src.proof.awaited(a)) && serves(a) && !src.proven(looks, a, k, now, serves) {
 			return false
 		}
 	}

@@ -8,6 +8,7 @@ const (
 	provenLevel  = 6
 	boundedLevel = 7
 	proofLevel   = 10
+	pairLevel    = 11
 )
 
 // SetLevel makes the store apply changes by the rules of a format level from now on. A level below the active one changes nothing.
@@ -29,4 +30,5 @@ func (s *Store) SetLevel(level uint32) {
 	if s.level >= proofLevel && !s.proves {
 		s.beginProofs()
 	}
+	s.pairs = s.pairs || s.level >= pairLevel
 }

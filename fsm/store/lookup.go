@@ -147,7 +147,7 @@ func (s *Store) knownOf(lh uint64, duid []byte, a *address, k *known, ok *bool) 
 // clone makes the entry independent of the client's record in the store that it came from.
 func (e entry) clone() entry {
 	e.chain, e.name, e.options = bytes.Clone(e.chain), bytes.Clone(e.name), bytes.Clone(e.options)
-	e.second.name = bytes.Clone(e.second.name)
+	e.second = e.second.clone()
 	return e
 }
 

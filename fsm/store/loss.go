@@ -51,9 +51,7 @@ func (src *source) noteFound(old, e *entry) {
 func (src *source) reviewLoss() {
 	if x := &src.proof.suspicion; x.until == 0 && x.kept.any && !x.older {
 		x.until, src.trust.lostUntil = src.trust.lostUntil, 0
-		if src.sweeping, src.swept = true, (position{}); src.sentences == nil {
-			src.sentences = new([256]sentence) // the sweep ends nothing
-		}
+		src.beginSweep()
 	}
 }
 
@@ -100,6 +98,7 @@ func (s *Store) judgeLoss(src *source, st *statement, end StatementEnd, judged b
 		if missing && (back || young && !repeated || !end.Dated && src.stated[st.gen] == 0) {
 			src.proof.lostAt = s.clock
 		}
+	case s.pairs && len(src.proof.agents) > 1 && !missing && !back: // in a pair, the partner may have been the last to send all that is old
 	case back, young && !t.recalled && (missing || !repeated), (missing || empty) && !repeated && !end.Dated:
 		t.lostUntil = until
 	case missing:
@@ -108,11 +107,11 @@ func (s *Store) judgeLoss(src *source, st *statement, end StatementEnd, judged b
 }
 
 // wasWatched reports whether the cluster has got every lease that the server of the resync st gave, whatever the server has lost since. That
-// is so if the same agent has read the same data all the time, or if a partner's agent has. A running agent is not enough: it may have
-// been frozen, or between two lists. But one without a Memory cannot tell a loss from releases.
+// is so if the same agent has read the same data all the time, if a partner's agent has, or if the server was in maintenance. A running
+// agent is not enough: it may have been frozen, or between two lists. But one without a Memory cannot tell a loss from releases.
 func (s *Store) wasWatched(src *source, st *statement, since binding.Time) bool {
 	for _, a := range src.proof.agents {
-		if a.Agent != st.Agent && a.Partner.Covers() && a.Complete.Add(VouchFor) > st.began {
+		if a.Agent != st.Agent && a.informed() && a.Complete.Add(VouchFor) > st.began || a.Agent == st.Agent && a.returning() {
 			return true
 		}
 	}
@@ -159,4 +158,5 @@ func (s *Store) judgeResync(src *source, st *statement, end StatementEnd) {
 		s.judgeLoss(src, st, end, judged)
 	}
 	src.proof.wentBack = false
+	s.settleClaims(src, st)
 }

@@ -49,13 +49,30 @@ func (src *source) waitsUntil() binding.Time {
 // leavesOut reports whether an agent of the source could not send a lease in the prefix.
 func (src *source) leavesOut(p netip.Prefix) bool {
 	return slices.ContainsFunc(src.proof.agents, func(a agent) bool {
-		return a.Runs && proof.Overlaps(a.LeftOut, p) && src.proof.provenFor(&a) <= a.Complete.Add(VouchFor) // else it is away, and its partner proves for it
+		return a.Runs && !a.inMaintenance() && proof.Overlaps(a.LeftOut, p) && src.proof.provenFor(&a) <= a.Complete.Add(VouchFor) // else it is away, and its partner proves for it
 	})
 }
 
-// mayHaveRenewed reports whether the source may have renewed a lease without the cluster knowing it.
-func (src *source) mayHaveRenewed(p netip.Prefix, expiry binding.Time) bool {
-	return src.waitsUntil() < expiry || src.leavesOut(p)
+// mayHaveRenewed reports whether a source may have renewed the lease e before the time t without the cluster knowing it.
+func (s *Store) mayHaveRenewed(src *source, e *entry, t binding.Time) bool {
+	a := e.address()
+	return src.waitsUntil() < t && !s.provenByPartner(src, e, t) || src.leavesOut(a.prefix())
+}
+
+// provenByPartner reports whether a server that gets its partners' updates was looked at after the time t, and has the IPv6 lease e. A server
+// that does not have the lease may not have its subnet either, like another branch of the same hub.
+func (s *Store) provenByPartner(src *source, e *entry, t binding.Time) bool {
+	c := &src.proof
+	if e.ipv4() || slices.ContainsFunc(c.agents, func(a agent) bool { return c.awaited(&a) && a.Complete < t && !a.coverable() }) {
+		return false
+	}
+	proves := func(a agent) bool { return a.Partner == proof.Updated && a.Complete >= t }
+	for x := range e.reporters {
+		if a := s.runningAgent(x.source, x.gen); x.source == src.number && a != nil && proves(*a) {
+			return true
+		}
+	}
+	return e.replaced && len(c.agents) == 2 && slices.ContainsFunc(c.agents, proves) // it had the lease, and has deleted it
 }
 
 // keepsLostUntil returns when a missing lease runs out if its client renewed it just before the server lost its data. It returns 0 for any
@@ -68,10 +85,13 @@ func (src *source) keepsLostUntil(gen uint8, valid uint32) binding.Time {
 }
 
 // isOverdue reports whether a lease that has run out must be kept.
-func (s *Store) isOverdue(e *entry) bool {
-	a, expiry, src := e.address(), e.expiry(), s.sourceAt(e.source)
-	return s.clock < expiry+s.grace && (src.mayHaveRenewed(a.prefix(), expiry) || s.clock < src.keepsLostUntil(e.gen, e.valid) ||
-		e.hasSecond() && s.sourceAt(e.second.source).mayHaveRenewed(a.prefix(), expiry))
+func (s *Store) isOverdue(e *entry) bool { return s.lacksProof(e, e.expiry()) }
+
+// lacksProof reports whether the lease must be kept past its expiry, unless agents prove that it was not renewed before the time t.
+func (s *Store) lacksProof(e *entry, t binding.Time) bool {
+	expiry, src := e.expiry(), s.sourceAt(e.source)
+	return s.clock < expiry+s.grace && (s.mayHaveRenewed(src, e, t) || max(s.clock, expiry) < src.keepsLostUntil(e.gen, e.valid) ||
+		e.hasSecond() && !s.clientHasLeft(&e.second, e) && s.mayHaveRenewed(s.sourceAt(e.second.source), e, t))
 }
 
 // horizon returns the time up to which Maintain handles the entries that are due.
@@ -80,6 +100,11 @@ func (s *Store) horizon() binding.Time {
 	for _, src := range s.sources {
 		if until := src.waitsUntil(); s.grace > 0 && until > s.clock-markAfter {
 			t = min(t, until)
+		}
+		for i := range src.proof.agents { // see provenByPartner
+			if a := &src.proof.agents[i]; s.grace > 0 && a.Partner == proof.Updated && a.Complete > s.clock-markAfter {
+				t = min(t, a.Complete)
+			}
 		}
 	}
 	return t
@@ -91,8 +116,9 @@ func (s *Store) expire(m move) bool {
 	if !ok || old.ended() {
 		return false
 	}
-	if !s.isOverdue(&old) {
+	if !s.isOverdue(&old) || s.isSuperseded(m.place, m.duid, &old) {
 		s.finish(m.place, m.duid, &old, binding.Expired)
+		s.keepClaims(m.duid, &old, nil)
 		s.follow(m.duid, &old)
 		return true
 	}
@@ -141,7 +167,7 @@ func (s *Store) endOverdue(src *source, limit int, c *Counts) int {
 	var due []move
 	looked := 0
 	o.walking = s.walk(&o.at, func(lh uint64, r record, p packed) bool {
-		if looked++; p.overdue() && p.source() == src.number {
+		if looked++; p.overdue() && p.until() > p.expiry() && p.source() == src.number {
 			if e := r.unpack(p); !s.isOverdue(&e) || e.until > e.expiry()+s.grace || !src.awaits(e.expiry()) && e.until > s.clock+recheckAfter {
 				due = append(due, move{lh, bytes.Clone(r.duid()), e.order()})
 			}

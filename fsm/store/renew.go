@@ -21,7 +21,7 @@ func (s *Store) renew(src *source, p *path, off int, duid []byte, e *entry) outc
 		old = old.clone()
 		if old.source == e.source && sameIA(&old, e) {
 			s.clients.own(p)
-			src.outdated(packed(p.record()[off:]), &old, e)
+			s.outdated(src, packed(p.record()[off:]), &old, e)
 		}
 		s.dispute(duid, e, duid, &old)
 		k := &known{lh, duid, old}
@@ -62,7 +62,7 @@ func (s *Store) renew(src *source, p *path, off int, duid []byte, e *entry) outc
 	e.mark = s.nextMark(lh)
 	s.reportChange(lh, duid, &old, e)
 	if !sameTexts || old.source != e.source || old.overdue {
-		e.second.name = bytes.Clone(e.second.name)
+		e.second = e.second.clone()
 		s.restate(lh, duid, old.clone(), e, sameChain)
 		return changed
 	}

@@ -281,7 +281,7 @@ func (r record) validateEntry(off, sources int, chain *uint8) (int, error) {
 		return 0, fmt.Errorf("%w: cut short", ErrSnapshot)
 	}
 	p := packed(r[off:])
-	if p.bits() > 128 || len(p) < p.size() {
+	if p.bits() > 128 || p.hasSecond() && len(p) < entryHead+addressOctets(p.bits())+secondOctets || len(p) < p.size() {
 		return 0, fmt.Errorf("%w: length %d, cut short", ErrSnapshot, p.bits())
 	}
 	prefix := netip.PrefixFrom(netip.AddrFrom16(p.octets()), int(p.bits()))
@@ -299,6 +299,12 @@ func (r record) validateEntry(off, sources int, chain *uint8) (int, error) {
 	if p.hasSecond() {
 		if source, name := binary.LittleEndian.Uint16(p.second()), p.second()[3]; source == 0 || int(source) > sources || name > r[5] {
 			return 0, fmt.Errorf("%w: second reporter with source %d of %d and octet string %d of %d", ErrSnapshot, source, sources, name, r[5])
+		}
+		reporters := r.second(p)
+		for x := range reporters.all {
+			if x.source == 0 || int(x.source) > sources {
+				return 0, fmt.Errorf("%w: further reporter with source %d of %d", ErrSnapshot, x.source, sources)
+			}
 		}
 	}
 	if p[2] != *chain {

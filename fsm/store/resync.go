@@ -16,6 +16,7 @@ type Statement struct {
 	Once   bool   // whether the resync comes from a command that runs once, so no running agent is expected; from format level 9 on
 	IPv4   bool   // whether the source is known to be a DHCPv4 server, even if the resync has no leases; from format level 9 on
 	Copy   bool   // whether the server goes on granting leases after a command has sent this list; from format level 10 on
+	Host   string // name of the agent's host, if Agent is the name of its server; from format level 11 on
 }
 
 // statement is a resync, together with all that its session has reported since. Each binding has a generation, which identifies the
@@ -202,14 +203,20 @@ func (src *source) repeat(old *entry, e *entry) {
 
 // outdated records that the running resync lists an older version of a binding: the client has talked to another server since. So the
 // binding is not missing. But this server does not have the current version, so its later resyncs must not end the binding either.
-func (src *source) outdated(p packed, old, e *entry) {
+func (s *Store) outdated(src *source, p packed, old, e *entry) {
 	if src.speaker == nil || src.speaker.seen == nil || src.speaker.All { // it was reported since a complete list began, so that does not end it
 		return
 	}
 	src.repeat(old, e)
+	paired := s.pairs && len(src.proof.agents) > 1
+	if owner := old.reporter(); paired && s.besides(&owner, e) {
+		return // the other server keeps its claim
+	}
 	src.stated[p.gen()]--
 	p.restate(src.several())
-	src.stated[p.gen()]++
+	if src.stated[p.gen()]++; paired {
+		old.gen = p.gen() // so noteLoser records the claim of this server
+	}
 }
 
 // restate moves the binding to the generation of the current session.
@@ -233,6 +240,9 @@ func (s *Store) BeginStatement(index uint64, clock binding.Time, name string, st
 	}
 	if s.proves {
 		s.reportInterruption(src, &st)
+		if s.pairs && ofAgent(st.Epoch) {
+			s.greetAgent(src, st.Agent, st.Host)
+		}
 		src.proof.expect(&st)
 		for _, old := range src.proof.agents {
 			if !slices.ContainsFunc(src.statements, func(x statement) bool { return x.Agent == old.Agent && src.stated[x.gen] > 0 }) {

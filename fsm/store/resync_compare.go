@@ -158,14 +158,25 @@ func (v *View) HasBegun(name string, epoch uint64) bool {
 	return slices.ContainsFunc(v.resyncs, func(x source) bool { return x.name == name && x.newest(epoch) != nil })
 }
 
-// Agents returns the agent name of each resync that the store remembers for the source. Resyncs with Statement.All are skipped. The list
-// may contain duplicates.
+// AgentOfSession returns the name under which the source's session with this epoch has begun a resync; "" if it has begun none.
+func (v *View) AgentOfSession(name string, epoch uint64) string {
+	if src := v.sourceNamed(name); src != nil && src.newest(epoch) != nil {
+		return src.newest(epoch).Agent
+	}
+	return ""
+}
+
+// Agents returns the agent name of each resync that the store remembers for the source. Resyncs with Statement.All are skipped and,
+// from format level 11 on, those of agents whose servers do not count. The list may contain duplicates.
 func (v *View) Agents(name string) (agents []string) {
 	i := slices.IndexFunc(v.resyncs, func(x source) bool { return x.name == name })
 	if i < 0 {
 		return nil
 	}
 	for _, st := range v.resyncs[i].statements {
+		if a := v.resyncs[i].proof.agent(st.Agent); v.pairs && ofAgent(st.Epoch) && (a == nil || a.inMaintenance()) {
+			continue
+		}
 		if st.Agent != "" && st.Agent != severalAgents && !st.All {
 			agents = append(agents, st.Agent)
 		}

@@ -9,21 +9,23 @@ import (
 
 // source is the store's state for one source of bindings.
 type source struct {
-	name       string
-	number     uint16
-	family     binding.Family // of its bindings and links: see adopt
-	trust      trust          // of an IPv4 source
-	proof      completeness   // from format level 10 on
-	linkless   bool           // only in a view: it is an IPv4 source that defines no link
-	retiring   bool           // only in a view: see link_retire.go
-	bindings   uint64
-	passed     Passed // in no snapshot
-	gen        uint8  // counts its resyncs
-	resyncing  bool
-	sweeping   bool
-	links      bool // whether the resync includes the links
-	lastResync binding.Time
-	swept      position
+	name             string
+	number           uint16
+	family           binding.Family // of its bindings and links: see adopt
+	trust            trust          // of an IPv4 source
+	proof            completeness   // from format level 10 on
+	linkless         bool           // only in a view: it is an IPv4 source that defines no link
+	retiring         bool           // only in a view: see link_retire.go
+	bindings         uint64
+	extended         uint64 // its leases that are extended, and have not run out: see patrol.go
+	overdueElsewhere uint64 // overdue leases of other sources that it is the second reporter of
+	passed           Passed // in no snapshot
+	gen              uint8  // counts its resyncs
+	resyncing        bool
+	sweeping         bool
+	links            bool // whether the resync includes the links
+	lastResync       binding.Time
+	swept            position
 
 	stated     *[256]uint32   // bindings in force, and those that it is the second reporter of, by generation
 	statements []statement    // in the order of their begins; replaced, never changed, while a view may have them

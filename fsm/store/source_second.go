@@ -16,6 +16,8 @@ type second struct {
 	gen     uint8  // the generation of that source in which it reported the lease; counted in source.stated like a binding
 	expires uint32 // when its version of the lease runs out, in seconds of cluster time
 	name    []byte // its name for the link
+
+	further []byte // the other reporters, as they are encoded; from format level 11 on
 }
 
 // The encoding of a second reporter, behind the address of an entry that has the bit packedSecond:
@@ -24,12 +26,35 @@ type second struct {
 //	2 generation
 //	3 name            number of the octet string in the record
 //	4 expires     4
-const secondOctets = 8
+//
+// If there are further reporters, they stand before it:
+//
+//	0 zero        2   no source has this number
+//	2 how many
+//	3 each: source 2, generation, expires 4
+const (
+	secondOctets  = 8
+	furtherHead   = 3
+	furtherOctets = 7
+)
+
+// furtherSize returns the size of the further reporters at the start of b, with their head.
+func furtherSize(b []byte) int {
+	if b[0]|b[1] != 0 {
+		return 0
+	}
+	return furtherHead + int(b[2])*furtherOctets
+}
 
 func (p packed) hasSecond() bool { return p[0]&packedSecond != 0 }
 
 // second is the octets of the entry's second reporter. It must have one.
-func (p packed) second() []byte { return p[entryHead+addressOctets(p[1]):][:secondOctets] }
+func (p packed) second() []byte {
+	b := p.reporters()
+	return b[furtherSize(b):][:secondOctets]
+}
+
+func (p packed) reporters() []byte { return p[entryHead+addressOctets(p[1]):] }
 
 func (p packed) secondSource() uint16 { return binary.LittleEndian.Uint16(p.second()) }
 
@@ -39,11 +64,48 @@ func (r record) second(p packed) second {
 		return second{}
 	}
 	b := p.second()
-	return second{source: binary.LittleEndian.Uint16(b), gen: b[2], name: r.text(b[3]), expires: binary.LittleEndian.Uint32(b[4:])}
+	x := second{source: binary.LittleEndian.Uint16(b), gen: b[2], name: r.text(b[3]), expires: binary.LittleEndian.Uint32(b[4:])}
+	if n := furtherSize(p.reporters()); n > 0 {
+		x.further = p.reporters()[furtherHead:n]
+	}
+	return x
 }
 
 func (x *second) append(dst []byte, name uint8) []byte {
+	if len(x.further) > 0 {
+		dst = append(append(dst, 0, 0, byte(len(x.further)/furtherOctets)), x.further...)
+	}
 	return binary.LittleEndian.AppendUint32(append(binary.LittleEndian.AppendUint16(dst, x.source), x.gen, name), x.expires)
+}
+
+// all yields the second reporter, if there is one, and then the further reporters. These have no link name of their own.
+func (x *second) all(yield func(second) bool) {
+	next := second{source: x.source, gen: x.gen, expires: x.expires, name: x.name}
+	for b := x.further; x.source != 0 && yield(next) && len(b) > 0; b = b[furtherOctets:] {
+		next.source, next.gen, next.expires = binary.LittleEndian.Uint16(b), b[2], binary.LittleEndian.Uint32(b[3:])
+	}
+}
+
+// add adds the reporter y to the reporters x of a lease. One of another source than the lease's owner comes first: only the first has a link
+// name, and readers wait only for its source.
+func (x *second) add(y second, owner uint16) {
+	further := x.further
+	if x.source == 0 || x.source == owner && y.source != owner {
+		*x, y = y, *x
+	}
+	if x.further = further; y.source != 0 && len(further) < maxAgents*furtherOctets {
+		x.further = binary.LittleEndian.AppendUint32(append(binary.LittleEndian.AppendUint16(further, y.source), y.gen), y.expires)
+	}
+}
+
+func (x second) clone() second {
+	x.name, x.further = bytes.Clone(x.name), bytes.Clone(x.further)
+	return x
+}
+
+// reporter returns the owner of the lease in the form of a second reporter.
+func (e *entry) reporter() second {
+	return second{source: e.source, gen: e.gen, name: e.name, expires: uint32(min(e.expiry()/1000+1, math.MaxUint32))}
 }
 
 func (x *second) expiry() binding.Time {
@@ -73,20 +135,40 @@ func (s *Store) besides(x *second, e *entry) bool {
 	return agent != "" && agent != s.agent(e.source, e.gen)
 }
 
-// secondOf chooses the second reporter of a lease from two reports: owner wins, and other loses. known is the previous second reporter. An
-// entry has room for only one. Another source is preferred to another agent, because it survives the removal of the owner's whole source.
+// secondOf chooses the second reporter of a lease from two reports: owner wins, and other loses. known is the previous second reporter. From
+// format level 11 on all reporters are kept, and the result is valid until the next call. Before, an entry has room for only one: another
+// source is preferred to another agent, because it survives the removal of the owner's whole source.
 func (s *Store) secondOf(owner, other *entry, known second) second {
 	if s.level < boundedLevel {
 		return second{}
 	}
+	x := other.reporter()
+	if s.pairs {
+		all := s.reportersBesides(&known, owner, other)
+		if s.besides(&x, owner) {
+			all.add(x, owner.source)
+		}
+		return all
+	}
 	if !s.besides(&known, owner) {
 		known = second{}
 	}
-	x := second{source: other.source, gen: other.gen, name: other.name, expires: uint32(min(other.expiry()/1000+1, math.MaxUint32))}
 	if !s.besides(&x, owner) || x.source == owner.source && s.besides(&known, other) {
 		return known
 	}
 	return x
+}
+
+// reportersBesides returns those of the known reporters that are neither the owner of a lease nor the reporter of other. The result is valid
+// until the next call.
+func (s *Store) reportersBesides(known *second, owner, other *entry) second {
+	left := second{further: s.further[:0]}
+	for x := range known.all {
+		if s.besides(&x, owner) && s.besides(&x, other) {
+			left.add(x, owner.source)
+		}
+	}
+	return left
 }
 
 // noteLoser updates the second reporter of the active lease k after the report e has lost against it. If e is the same lease, its reporter
@@ -96,6 +178,8 @@ func (s *Store) noteLoser(k *known, e *entry, sameLease bool) {
 	switch {
 	case sameLease:
 		x = s.secondOf(&k.entry, e, x)
+	case s.pairs:
+		x = s.reportersBesides(&x, &k.entry, e)
 	case !s.besides(&x, e):
 		x = second{}
 	}
@@ -113,29 +197,50 @@ func (s *Store) replaceSecond(p *path, off int, duid []byte, old *entry, x secon
 	e := packed(p.record()[off:])
 	switch {
 	case x.source == 0 && !e.hasSecond():
-	case x.source == 0 || !e.hasSecond() || !bytes.Equal(x.name, old.second.name):
+	case x.source == 0 || !e.hasSecond() || old.overdue || !bytes.Equal(x.name, old.second.name) || len(x.further) != len(old.second.further):
 		s.setSecond(move{p.place(), duid, old.order()}, x)
 	default:
-		s.sourceAt(old.second.source).stated[old.second.gen]--
-		s.sourceAt(x.source).stated[x.gen]++
-		x.append(e.second()[:0], e.second()[3])
+		s.countReporters(&old.second, -1)
+		s.countReporters(&x, 1)
+		x.append(e.reporters()[:0], e.second()[3])
 	}
 }
 
-// pass hands a lease that the sweep would end to its second reporter, and reports whether it did so. Another agent of the same source gets
-// the lease only after Forget, because both servers of a pair delete the same leases.
+// pass hands a lease that the sweep would end to another reporter, and reports whether it did so.
 func (s *Store) pass(src *source, m move) bool {
 	old, ok := s.entryAt(m)
-	x := &old.second
-	if !ok || !s.besides(x, &old) || x.source == old.source && !src.sentences[old.gen].forget {
+	if !ok {
 		return false
 	}
-	to := s.sourceAt(x.source)
-	if to.lacks(x.gen) || to.sweeping && to.over(x.gen, old.stamp, old.valid) {
-		return false
+	forget := src.sentences != nil && src.sentences[old.gen].forget
+	if !forget && s.withdrawClaim(m, &old, &old) {
+		return true
 	}
+	for x := range old.second.all {
+		if !s.besides(&x, &old) || x.source == old.source && !forget || s.hasDropped(&x, &old) {
+			continue
+		}
+		if s.changeOwner(m, old, &x, false); x.source == old.source {
+			src.passed.Agents++
+		} else {
+			src.passed.Sources++
+		}
+		return true
+	}
+	return false
+}
+
+// hasDropped reports whether a later resync of the reporter x lacks the lease e.
+func (s *Store) hasDropped(x *second, e *entry) bool {
+	src := s.sourceAt(x.source)
+	return src.lacks(x.gen) || src.sweeping && src.over(x.gen, e.stamp, e.valid)
+}
+
+// changeOwner makes the reporter x the owner of the lease old, in place of its present owner.
+func (s *Store) changeOwner(m move, old entry, x *second, replaced bool) {
 	e := old
-	e.source, e.gen, e.name, e.second, e.replaced = x.source, x.gen, x.name, second{}, false
+	e.source, e.gen, e.name, e.replaced = x.source, x.gen, x.name, replaced
+	e.second = s.reportersBesides(&old.second, &e, &old)
 	e.overdue, e.until = false, 0         // Maintain decides again, for the new owner
 	if x.expiry() < e.expiry()-ageSlack { // it knows only an earlier transaction
 		e.valid = uint32(max(x.expiry()-e.lt, 1000) / 1000)
@@ -146,12 +251,6 @@ func (s *Store) pass(src *source, m move) bool {
 	s.restate(m.place, m.duid, old, &e, true)
 	s.move(m) // the other source may have another link for it
 	s.follow(m.duid, &e)
-	if to == src {
-		src.passed.Agents++
-	} else {
-		src.passed.Sources++
-	}
-	return true
 }
 
 // Passed counts the bindings of a source that a sweep transferred instead of ending them. A binding is transferred if another source or

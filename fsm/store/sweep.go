@@ -41,7 +41,9 @@ func (s *Store) sweep(src *source, limit int, c *Counts) int {
 		}
 	}
 	for _, m := range replaced {
-		s.finishAt(m, binding.Expired)
+		if old, ok := s.entryAt(m); ok && !s.withdrawClaim(m, &old, &old) {
+			s.finishAt(m, binding.Expired)
+		}
 	}
 	for _, m := range relabelled {
 		s.edit(m, src.relabel)
@@ -60,9 +62,13 @@ func (src *source) relabels(r record, e packed) bool {
 	if src.sentences == nil {
 		return false
 	}
-	x := r.second(e)
-	return e.source() == src.number && src.sentences[e.gen()].merge ||
-		x.source == src.number && (src.sentences[x.gen].merge || src.over(x.gen, e.stamp(), e.valid()))
+	reporters := r.second(e)
+	for x := range reporters.all {
+		if x.source == src.number && (src.sentences[x.gen].merge || src.over(x.gen, e.stamp(), e.valid())) {
+			return true
+		}
+	}
+	return e.source() == src.number && src.sentences[e.gen()].merge
 }
 
 // relabel updates a binding that survives the sweep. It merges old generations, and removes the source as second reporter of a lease that
@@ -71,16 +77,29 @@ func (src *source) relabel(e *entry) {
 	if e.source == src.number && src.sentences[e.gen].merge {
 		e.gen = src.several()
 	}
-	switch x := &e.second; {
-	case x.source != src.number:
-	case src.over(x.gen, e.stamp, e.valid):
-		*x = second{}
-	case src.sentences[x.gen].merge:
-		x.gen = src.several()
+	var left second
+	for x := range e.second.all {
+		switch {
+		case x.source != src.number:
+		case src.over(x.gen, e.stamp, e.valid):
+			continue
+		case src.sentences[x.gen].merge:
+			x.gen = src.several()
+		}
+		left.add(x, e.source)
+	}
+	e.second = left
+}
+
+// beginSweep begins a sweep, or restarts the one that is under way. That alone ends no lease.
+func (src *source) beginSweep() {
+	if src.sweeping, src.swept = true, (position{}); src.sentences == nil {
+		src.sentences = new([256]sentence)
 	}
 }
 
-// stateAfterSweep returns the state that the running sweep gives an active binding: Swept, Expired (see replaceMissing), or Active.
+// stateAfterSweep returns the state that the running sweep gives an active binding: Swept, Expired, or Active. A lease that its server may only
+// have lost expires if something else shows that it has ended: see replaceMissing and withdrawClaim.
 func (src *source) stateAfterSweep(gen uint8, stamp, valid uint32, replaced bool) binding.State {
 	switch {
 	case src.over(gen, stamp, valid):

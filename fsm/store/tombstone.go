@@ -30,8 +30,13 @@ func (s *Store) end(src *source, c *binding.Change) outcome {
 	}
 	at := clamp48(b.LastTransaction)
 	expiry := s.silent && c.Reason == binding.Expired
-	if !s.wins(binding.News{Event: binding.End, Expiry: expiry}, src, &k.entry, at, false) {
+	// A server that has got the lease by withdrawClaim may know only an older transaction.
+	inherited := s.pairs && k.entry.replaced && !expiry && k.entry.source == src.number && k.entry.gen == src.speaks
+	if !inherited && !s.wins(binding.News{Event: binding.End, Expiry: expiry}, src, &k.entry, at, false) {
 		s.noteLoser(&k, &reported, false)
+		return ignored
+	}
+	if c.Reason == binding.Deleted && s.withdrawClaim(move{k.place, k.duid, k.entry.order()}, &k.entry, &reported) {
 		return ignored
 	}
 	if expiry {
@@ -39,6 +44,7 @@ func (s *Store) end(src *source, c *binding.Change) outcome {
 	} else {
 		s.finishBy(src.number, k.place, k.duid, &k.entry, c.Reason, at)
 	}
+	s.keepClaims(k.duid, &k.entry, &reported)
 	s.follow(k.duid, &k.entry)
 	return changed
 }
@@ -137,7 +143,11 @@ func (s *Store) supersede(lh uint64, duid []byte, e *entry) {
 type Forget struct {
 	Missing bool   // select only bindings that a DHCP server may have lost: the server once had them, but its newest resync omits them
 	Agent   string // select only bindings whose latest report came from this agent; empty means any agent
-	Keep    bool   // select no binding, and only stop waiting for Agent; from format level 10 on
+	Keep    bool   // select no binding, and only stop waiting for Agent; from format level 10 on, and without Agent from level 11 on
+
+	// Maintenance selects no binding. The server of Agent does not count until it returns; without Agent, the partner that has no agent. From
+	// format level 11 on.
+	Maintenance bool
 }
 
 // Forget ends bindings of a source at an operator's request. Maintain removes these bindings, a part at a time. Bindings that the source
@@ -148,6 +158,10 @@ func (s *Store) Forget(index uint64, clock binding.Time, name string, what Forge
 	defer s.mu.Unlock()
 	src := s.byName[name]
 	if src == nil {
+		return
+	}
+	if what.Maintenance {
+		s.beginMaintenance(src, what.Agent)
 		return
 	}
 	if src.sentences == nil {

@@ -73,6 +73,8 @@ func (s *Store) addCounts(part *Store) {
 	for i, src := range part.sources {
 		s.sources[i].bindings += src.bindings
 		s.sources[i].proof.overdue.count += src.proof.overdue.count
+		s.sources[i].extended += src.extended
+		s.sources[i].overdueElsewhere += src.overdueElsewhere
 		for gen, n := range src.stated {
 			s.sources[i].stated[gen] += n
 		}

@@ -19,6 +19,7 @@ const (
 	Shared                 // it has the leases that the other servers have granted in its pools
 	Apart                  // it has a partner, and may lack the partner's leases
 	Assumed                // the agent is of an older version, which does not say; it counts as Shared
+	Updated                // it gets them as updates from its partner, which may come late; from format level 11 on
 )
 
 // Covers reports whether an agent's proof also counts for the other agents of its source.
@@ -46,11 +47,12 @@ func (k Key) Equal(other Key) bool { return k.Kind == other.Kind && bytes.Equal(
 
 // Look is the answer of one agent to a request for a look.
 type Look struct {
-	Agent   string
-	Fresh   bool  // whether the agent has looked at all leases after the request
-	Checked []Key // the keys that it has looked up after the request
-	Partner Partner
-	LeftOut []netip.Prefix // from Summarize: the leases that the cluster lacks
+	Agent    string
+	Fresh    bool  // whether the agent has looked at all leases after the request
+	Checked  []Key // the keys that it has looked up after the request
+	Partner  Partner
+	Database uint64         // see Record
+	LeftOut  []netip.Prefix // from Summarize: the leases that the cluster lacks
 }
 
 // Proves reports whether the cluster has every lease with this key that the agent's server had when the request was made.
@@ -109,6 +111,20 @@ type Record struct {
 	Runs     bool // whether it runs as an agent. Other programs may end at any time, so leases do not wait for them
 	Sole     bool // whether no other agent of the source is connected
 	LeftOut  []netip.Prefix
+
+	// From format level 11 on:
+	Database uint64 // with Shared: identifies the database that the agent reads; 0 if there is none, or the agent does not say
+	Replaces string // an agent that is absent although all servers of this agent's pair have one that is connected
+}
+
+// Agent is the state of an agent that the cluster knows.
+type Agent struct {
+	Record
+	Host        string       // the name of its host, if the agent has the name of its server
+	Maintenance binding.Time // since when its server does not count, because an operator has said so; 0: it counts
+	Untracked   bool         // whether the cluster does not know which ended IPv4 leases its server still has
+	NeedsResync bool         // whether the leader should ask it for a resync
+	Stale       int          // IPv4 leases that have ended, and that its server still has
 }
 
 // Status is how complete the cluster's leases of one source are.
@@ -117,12 +133,13 @@ type Status struct {
 	Pushed   bool         // whether a command has pushed all leases of the source, so that it needs no proof
 	Listed   bool         // whether the source has begun a resync, or defines links: without that, it only has single pushed leases
 	Complete binding.Time // the source is complete up to this time; 0: it never was
-	Agents   []Record     // sorted by name; the caller must not change them
+	Agents   []Agent      // sorted by name
 	Waits    []string     // the agents for whose leases no other agent has a newer proof
 	Alone    bool         // whether Complete is held back because the only agent's server is apart from a partner without an agent
 
-	Overdue      uint64       // leases that have run out, and are kept because the source is not complete past that time
-	OverdueUntil binding.Time // the grace time of the oldest overdue lease ends at this time, or later
-	LostAt       binding.Time // when it was last found that a DHCPv6 server has lost data; 0: never
-	Contested    int          // IPv4 leases of this source whose address another source has given to another client
+	Overdue          uint64       // leases that have run out, and are kept because the source is not complete past that time
+	OverdueElsewhere uint64       // overdue leases of other sources that this source has, too
+	OverdueUntil     binding.Time // the grace time of the oldest overdue lease ends at this time, or later
+	LostAt           binding.Time // when it was last found that a DHCPv6 server has lost data; 0: never
+	Contested        int          // IPv4 leases of this source whose address another source has given to another client
 }

@@ -125,7 +125,7 @@ func (a *Answer) renew(newest binding.View, e *binding.Entry) bool {
 		return false
 	}
 	now := &o.Entries[i]
-	e.LastTransaction, e.Preferred, e.Valid, e.GraceUntil = now.LastTransaction, now.Preferred, now.Valid, now.GraceUntil
+	e.LastTransaction, e.Preferred, e.Valid, e.GraceUntil, e.Extended = now.LastTransaction, now.Preferred, now.Valid, now.GraceUntil, now.Extended
 	a.current.newest = max(a.current.newest, e.LastTransaction)
 	return true
 }

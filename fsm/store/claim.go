@@ -1,0 +1,172 @@
+package store
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/proof"
+)
+
+// No server speaks for another: an operator's command, or a late request from its partner, deletes a lease at one server only. So from format
+// level 11 on, each server that has a lease has a claim to it, which only its own reports withdraw. The claims to an active lease are its owner
+// and its other reporters (source_second.go). A claim to an IPv4 address that has no such lease is a contest (contest.go).
+
+// runningAgent returns the agent that has sent a generation of a source. It returns nil below format level 11, and for a feeder that is no
+// agent: that may never withdraw a claim.
+func (s *Store) runningAgent(source uint16, gen uint8) *agent {
+	if !s.pairs {
+		return nil
+	}
+	if a := s.sourceAt(source).proof.agent(s.agent(source, gen)); a != nil && a.Runs && a.Agent != "" {
+		return a
+	}
+	return nil
+}
+
+// reporters yields the owner of an active lease, and then its other reporters.
+func (e *entry) reporters(yield func(second) bool) {
+	if yield(e.reporter()) {
+		e.second.all(yield)
+	}
+}
+
+// claimant returns the agent of the reporter x, if its server counts and still has the lease e. It returns nil if that agent reads the same
+// data as the agent except, which may be nil.
+func (s *Store) claimant(x *second, e *entry, except *agent) *agent {
+	a := s.runningAgent(x.source, x.gen)
+	if a == nil || a.inMaintenance() || a.readsDataOf(except) || x.expiry() <= s.clock || s.hasDropped(x, e) || s.clientHasLeft(x, e) {
+		return nil
+	}
+	return a
+}
+
+// expiryRounding is by how many milliseconds the expiry of a reporter may differ from that of the owner, for the same transaction.
+const expiryRounding = 1000 + halfSecond
+
+// clientHasLeft reports whether x is of another source than the lease e, and the client has renewed e after the last look at that source.
+// That shows which server serves the client now.
+func (s *Store) clientHasLeft(x *second, e *entry) bool {
+	return s.pairs && x.source != e.source && e.lt > s.sourceAt(x.source).waitsUntil() && max(x.expiry()-e.expiry(), e.expiry()-x.expiry()) > expiryRounding
+}
+
+// withdrawClaim applies that the server of the report by has deleted the active lease old. It returns false, and changes nothing, if no other
+// server has the lease.
+func (s *Store) withdrawClaim(m move, old, by *entry) bool {
+	deleter := s.runningAgent(by.source, by.gen)
+	if deleter == nil {
+		return false
+	}
+	heir := s.unheardPartner(old, deleter)
+	for x := range old.reporters {
+		if s.claimant(&x, old, deleter) != nil {
+			heir = x
+			break
+		}
+	}
+	switch heir.source {
+	case 0:
+		return false
+	case old.source: // no change for relays: the client uses the lifetime of its newest transaction
+		s.edit(m, func(e *entry) {
+			e.gen, e.replaced = heir.gen, true
+			e.second = s.reportersBesides(&old.second, e, by)
+		})
+	default:
+		s.changeOwner(m, *old, &heir, true)
+	}
+	return true
+}
+
+// unheardPartner returns the partner of the deleter's server as a reporter of the IPv6 lease e, if its agent has been away since the lease's last
+// transaction. That server has probably got the lease. DHCPv4 needs no such guess: it is silent until the agent is back.
+func (s *Store) unheardPartner(e *entry, deleter *agent) (x second) {
+	src := s.sourceAt(e.source)
+	if e.ipv4() || e.replaced || len(src.proof.agents) != 2 || src.proof.agent(deleter.Agent) != deleter || deleter.Partner == proof.None {
+		return x
+	}
+	for i := range src.statements {
+		y := e.reporter()
+		y.gen = src.statements[i].gen
+		if a := s.claimant(&y, e, deleter); a != nil && a.Complete < min(e.lt+expiryRounding, s.clock-markAfter) {
+			x = y
+		}
+	}
+	return x
+}
+
+// outlivesEnd reports whether the reported lease e takes effect although the end k is newer. It does if another server has only deleted its
+// own copy, at a time when this server counted. It also does if contests become scarce: a stale lease costs less than doubt about all.
+func (s *Store) outlivesEnd(k *known, duid []byte, e *entry) bool {
+	end, a := &k.entry, s.runningAgent(e.source, e.gen)
+	switch {
+	case a == nil || !end.ended() || e.expiry() <= s.clock:
+		return false
+	case e.ipv4() && len(s.contests.list) >= maxContests/2:
+		return true
+	case end.state != binding.Deleted || !bytes.Equal(k.duid, duid) || markTime(end.mark) <= a.returned:
+		return false
+	}
+	return slices.ContainsFunc(s.sourceAt(end.source).statements, func(x statement) bool {
+		deleter := s.runningAgent(end.source, x.gen)
+		return sessionOf(x.Epoch) == end.ender() && deleter != nil && !a.readsDataOf(deleter)
+	})
+}
+
+// keepClaims turns the claims to an IPv4 lease that is not in the store, or no longer, into contests. by is the report that has ended the
+// lease, or nil; its server has no claim.
+func (s *Store) keepClaims(duid []byte, e, by *entry) {
+	if !s.pairs || !e.ipv4() {
+		return
+	}
+	for x := range e.reporters {
+		var ender *agent
+		if by != nil {
+			ender = s.runningAgent(by.source, by.gen) // each time, because addContest may replace the agents
+		}
+		a, until := s.claimant(&x, e, ender), x.expiry()
+		if until-expiryRounding <= e.expiry() {
+			until = min(until, e.expiry())
+		}
+		if a == nil || until <= s.clock || by != nil && ender == nil && by.source == x.source { // an operator speaks for the whole source
+			continue
+		}
+		claim := s.newContest(duid, e)
+		claim.source, claim.agent, claim.until, claim.stale = x.source, a.Agent, until, true
+		if i, found := s.findContest(claim.address, claim.source, claim.agent); !found || s.contests.list[i].stale || s.contests.list[i].until < until {
+			s.addContest(claim)
+		}
+	}
+}
+
+// untracked says that the store does not have all claims of a server. Its looks prove no negative answer meanwhile.
+type untracked struct {
+	since binding.Time // a resync that begins at this time or later brings them back
+	until binding.Time // when the last of them expires
+}
+
+// dropClaims stops tracking the claims of the server of x, because there is no room for that contest.
+func (s *Store) dropClaims(x contest) {
+	src := s.sourceAt(x.source)
+	a := src.proof.edit(x.agent)
+	a.untracked = untracked{s.clock + 1, max(a.untracked.until, x.until)}
+	s.contests.removeIf(func(y contest) bool {
+		its := y.stale && y.source == x.source && y.agent == x.agent
+		if its {
+			a.untracked.until, a.needsResync = max(a.untracked.until, y.until), true
+		}
+		return its
+	})
+}
+
+// settleClaims removes the contests that the resync st, which has just ended, did not repeat.
+func (s *Store) settleClaims(src *source, st *statement) {
+	a := s.runningAgent(src.number, st.gen)
+	if a == nil {
+		return
+	}
+	s.contests.removeIf(func(x contest) bool { return x.source == src.number && x.agent == st.Agent && x.noted < st.began })
+	if a.untracked.since <= st.began {
+		src.proof.edit(st.Agent).untracked = untracked{}
+	}
+}

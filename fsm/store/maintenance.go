@@ -1,0 +1,74 @@
+package store
+
+import (
+	"slices"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/proof"
+)
+
+// A server stops counting only when an operator says so: for maintenance, or for good. Nothing then waits for its agent, and it has no claims.
+// Any sign of life ends the maintenance: a resync or a lease from its agent, or new contact with its partner. From format level 11 on.
+
+func (a *agent) inMaintenance() bool { return a.maintenance != 0 }
+
+// returning reports whether the agent's server is back from maintenance, and no resync has ended since.
+func (a *agent) returning() bool { return a.untracked == untracked{a.returned, never} }
+
+// beginMaintenance applies Forget.Maintenance.
+func (s *Store) beginMaintenance(src *source, name string) {
+	switch c := &src.proof; {
+	case name == "":
+		c.partnerGone = true
+	case c.agent(name) != nil:
+		a := c.edit(name)
+		a.maintenance, a.needsResync = s.clock, false
+		s.contests.removeIf(func(x contest) bool { return x.stale && x.source == src.number && x.agent == name })
+	}
+	src.advance()
+}
+
+// endMaintenance makes the server of an agent count again, if it is in maintenance. It may still have leases that have ended meanwhile.
+func (s *Store) endMaintenance(src *source, name string) {
+	if a := src.proof.agent(name); a != nil && a.inMaintenance() {
+		a = src.proof.edit(name)
+		a.maintenance, a.returned, a.untracked, a.needsResync = 0, s.clock, untracked{s.clock, never}, true
+	}
+}
+
+// regainsContact reports whether a look shows that the server of an agent gets its partner's updates again. Only the change counts: a server
+// needs some seconds to notice that its partner has stopped.
+func (c *completeness) regainsContact(agent string, p proof.Partner) bool {
+	a := c.agent(agent)
+	return p == proof.Updated && a != nil && a.Partner != proof.Updated
+}
+
+// noteContact ends all maintenance in a source if the record shows that a partner is back, whose agent may still be away. It reports whether
+// the operator's word that a partner is gone no longer holds.
+func (s *Store) noteContact(src *source, r *proof.Record) bool {
+	c := &src.proof
+	if !c.regainsContact(r.Agent, r.Partner) {
+		return len(c.agents) > 1 || r.Partner == proof.Shared
+	}
+	for _, a := range c.agents {
+		s.endMaintenance(src, a.Agent)
+	}
+	return true
+}
+
+// partnerReturns reports whether the looks show that a server is back from maintenance, and the log does not have that yet.
+func (c *completeness) partnerReturns(looks []proof.Look) bool {
+	return slices.ContainsFunc(c.agents, func(a agent) bool { return a.inMaintenance() }) &&
+		slices.ContainsFunc(looks, func(l proof.Look) bool { return c.regainsContact(l.Agent, l.Partner) })
+}
+
+// retireSource stops counting all servers of a source. Its leases stay until they run out, and so do its IPv6 links: relays ask by them.
+func (s *Store) retireSource(src *source) {
+	src.proof, src.resyncing = completeness{overdue: src.proof.overdue}, false
+	src.trust.vouched, src.trust.lostUntil = 0, 0
+	s.contests.removeIf(func(x contest) bool { return x.stale && x.source == src.number })
+	if src.family == binding.IPv4 {
+		s.links.BeginSweep(src.name)
+		s.retireLinks(src, anyAgent)
+	}
+}
