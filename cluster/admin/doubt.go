@@ -37,7 +37,11 @@ func (s *Service) addDoubt(out *adminv1.SourcesResponse, states []fsm.SourceStat
 		var since binding.Time
 		if proves {
 			p.CompleteMs, p.Overdue, p.OverdueUntilMs, p.ProofLimit = int64(status.Complete), status.Overdue, int64(status.OverdueUntil), proofLimit(&status, p)
-			p.Incomplete, since = incomplete(&x, &status, p, now)
+			addServers(p, status.Agents, now)
+			if p.Incomplete, since = incomplete(&x, &status, p, now); since != 0 {
+				p.OverdueElsewhere = status.OverdueElsewhere
+			}
+			p.Unwatched = unwatched(status.Agents)
 		} else if p.Ipv4 {
 			p.Incomplete, since = unvouched(&x, now)
 		}
@@ -81,8 +85,8 @@ func incomplete(x *fsm.SourceState, status *proof.Status, p *adminv1.Source, now
 	case !status.Pushed && len(status.Agents) == 0:
 		return "its leases were imported once, and no agent looks at its server: start one, or run: " + shell.Command("leasehold sources forget %s --all", x.Name), 0
 	case status.Alone:
-		return fmt.Sprintf("the server of agent %s may lack the leases of its partner, which has no agent: start one there. If the partner gives no leases, run: %s",
-			status.Agents[0].Agent, forgetMissing(x.Name)), 0
+		return fmt.Sprintf("the server of agent %s may lack the leases of its partner, which has no agent: start one there. If the partner is down, run: %s",
+			status.Agents[0].Agent, shell.Command("leasehold sources maintenance %s --partner", x.Name)), 0
 	}
 	for _, a := range status.Agents {
 		since := cmp.Or(a.Complete, x.LastResync, x.LastBatch)
@@ -93,8 +97,14 @@ func incomplete(x *fsm.SourceState, status *proof.Status, p *adminv1.Source, now
 			continue
 		}
 		why = fmt.Sprintf("agent %s has not looked at its server since %s", a.Agent, instant(since))
-		if len(status.Agents) > 1 && !reports(p, a.Agent) {
-			why += ": start it. If its server gives no leases, run: " + shell.Command("leasehold sources forget %s --agent %s --keep-leases", x.Name, a.Agent)
+		if !reports(p, a.Agent) {
+			why += ": start it"
+		}
+		switch {
+		case len(status.Agents) > 1:
+			why += ". If its server is down, run: " + shell.Command("leasehold sources maintenance %s %s", x.Name, a.Agent)
+		case !reports(p, a.Agent):
+			why += ". If its server is gone for good, run: " + shell.Command("leasehold sources retire %s", x.Name)
 		}
 		return why, since
 	}
@@ -108,7 +118,7 @@ func incomplete(x *fsm.SourceState, status *proof.Status, p *adminv1.Source, now
 // partlyIncomplete returns why single addresses of a source are in doubt, or "".
 func partlyIncomplete(status *proof.Status) string {
 	for _, a := range status.Agents {
-		if len(a.LeftOut) == 0 {
+		if len(a.LeftOut) == 0 || a.Maintenance != 0 {
 			continue
 		}
 		var some []string
@@ -123,6 +133,20 @@ func partlyIncomplete(status *proof.Status) string {
 	if status.Contested > 0 {
 		return fmt.Sprintf("another server has given the addresses of %s to other clients: see leasehold bindings --conflicts",
 			binding.FormatCount(uint64(status.Contested), "lease", "leases"))
+	}
+	for i, a := range status.Agents {
+		switch {
+		case a.Maintenance != 0:
+		case a.Untracked:
+			return fmt.Sprintf("the server of agent %s may still have leases that have ended at another server: its next resync shows that", a.Agent)
+		case a.Stale > 0:
+			where := ""
+			if len(status.Agents) > 1 {
+				where = " at " + listAgents(slices.Delete(slices.Clone(status.Agents), i, i+1))
+			}
+			return fmt.Sprintf("the server of agent %s still has %s that ended%s: their addresses get no answer until they run out, or you delete them there",
+				a.Agent, binding.FormatCount(uint64(a.Stale), "lease", "leases"), where)
+		}
 	}
 	return ""
 }

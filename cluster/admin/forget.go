@@ -18,17 +18,19 @@ import (
 // forgetStep is how many bindings one tick ends while the caller waits.
 const forgetStep = 16384
 
-// Forget ends leases of a source at the operator's request (leasehold sources forget). The call is forwarded to the leader.
+// Forget ends leases of a source at the operator's request (leasehold sources forget), or stops counting one of its servers
+// (leasehold sources maintenance and retire). The call is forwarded to the leader.
 func (s *Service) Forget(ctx context.Context, r *adminv1.ForgetRequest) (*adminv1.ForgetResponse, error) {
 	return atLeader(ctx, s, r.GetForwarded(), func() (*adminv1.ForgetResponse, error) {
-		return s.forget(ctx, r.GetSource(), store.Forget{Missing: r.GetMissing(), Agent: r.GetInstance(), Keep: r.GetKeepLeases()})
+		return s.forget(ctx, r)
 	}, func(conn grpc.ClientConnInterface) (*adminv1.ForgetResponse, error) {
 		r.Forwarded = true
 		return adminv1.NewSourcesClient(conn).Forget(ctx, r)
 	})
 }
 
-func (s *Service) forget(ctx context.Context, name string, what store.Forget) (*adminv1.ForgetResponse, error) {
+func (s *Service) forget(ctx context.Context, r *adminv1.ForgetRequest) (*adminv1.ForgetResponse, error) {
+	name := r.GetSource()
 	before, known := s.source(name)
 	if !known {
 		return nil, status.Errorf(codes.NotFound, "no source called %q has sent anything. If `leasehold sources` shows it, it disappears ten minutes after its agent has stopped", name)
@@ -37,8 +39,12 @@ func (s *Service) forget(ctx context.Context, name string, what store.Forget) (*
 	if levels == nil || levels.Level() < fsm.StatementLevel {
 		return nil, status.Errorf(codes.FailedPrecondition, "the cluster's format level is below %d: not all nodes run this version yet", fsm.StatementLevel)
 	}
-	if what.Keep && levels.Level() < fsm.ProofLevel {
-		return nil, status.Errorf(codes.FailedPrecondition, "the cluster's format level is below %d, so it waits for no agent", fsm.ProofLevel)
+	what, err := s.selection(r, levels.Level())
+	if err != nil {
+		return nil, err
+	}
+	if r.GetKeepLeases() {
+		return &adminv1.ForgetResponse{}, s.stopCounting(ctx, name, what)
 	}
 	if agent := s.feeding(name, what); agent != "" {
 		return nil, status.Errorf(codes.FailedPrecondition, "agent %s feeds source %s: stop it first, or its leases come back", agent, name)
@@ -58,7 +64,7 @@ func (s *Service) forget(ctx context.Context, name string, what store.Forget) (*
 	if err != nil {
 		return nil, err
 	}
-	after, passedBefore := before, s.passed(name)
+	after, passedBefore, conflicts := before, s.passed(name), s.sources.Conflicts()
 	for {
 		if err := s.propose(ctx, entry); err != nil {
 			return nil, fmt.Errorf("forget leases of source %s: %w", name, err)
@@ -70,7 +76,7 @@ func (s *Service) forget(ctx context.Context, name string, what store.Forget) (*
 		ctx = context.WithoutCancel(ctx) // the leases end even if the caller has gone, so the agents must be asked as well
 	}
 	if r := s.optional.restarter; r != nil {
-		r.StartAgain()
+		r.RequestResync(losersAgainst(name, conflicts)...)
 	}
 	// Otherwise the problems of a removed agent would be shown for ten more minutes. With Missing, the agents still feed the source.
 	if r := s.optional.forgetter; r != nil && !what.Missing {
@@ -81,6 +87,17 @@ func (s *Service) forget(ctx context.Context, name string, what store.Forget) (*
 	ended := before.Bindings - min(before.Bindings, after.Bindings+all.Sources-passedBefore.Sources)
 	s.log.Info("forgot leases of a source, as requested", "source", name, "agent", what.Agent, "missing", what.Missing, "ended", ended, "passed", passed)
 	return &adminv1.ForgetResponse{Ended: ended, Passed: passed}, nil
+}
+
+// losersAgainst returns a source, and those whose leases are not stored because it had the same addresses. A resync brings these leases back.
+func losersAgainst(name string, conflicts store.Conflicts) []string {
+	names := []string{name}
+	for _, c := range conflicts.Rows {
+		if c.Won.Source == name && !slices.Contains(names, c.Lost.Source) {
+			names = append(names, c.Lost.Source)
+		}
+	}
+	return names
 }
 
 func (s *Service) propose(ctx context.Context, entry []byte) error {

@@ -24,7 +24,7 @@ type (
 	passCounter   interface {
 		Passed(source string) store.Passed
 	}
-	restarter interface{ StartAgain() }
+	restarter interface{ RequestResync(sources ...string) }
 	forgetter interface{ Forgot(source, instance string) }
 )
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/forward"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/shell"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -31,13 +32,13 @@ type absence struct {
 	told    bool      // whether the absence has lasted for agentGrace, and was logged
 }
 
-func (a *absence) text() string {
+func (a *absence) text(source string) string {
 	or := ""
 	if a.earlier {
 		or = " or earlier"
 	}
-	return fmt.Sprintf("no agent has fed this source since %s%s: start its agent. If its server is gone for good, do nothing: clients still use its leases, "+
-		"and this message goes when the last one has ended", instant(a.since), or)
+	return fmt.Sprintf("no agent has fed this source since %s%s: start its agent. If its server is gone for good, run: %s",
+		instant(a.since), or, shell.Command("leasehold sources retire %s", source))
 }
 
 func instant(t time.Time) string { return t.UTC().Format(time.RFC3339) }
@@ -106,7 +107,7 @@ func (r *reports) miss(abandoned map[string][]string) {
 		}
 		if a.agents = agents; !a.told && now.Sub(a.since) >= agentGrace {
 			a.told = true
-			r.log.Warn("a source needs attention", "source", source, "reason", NoAgent, "trouble", a.text())
+			r.log.Warn("a source needs attention", "source", source, "reason", NoAgent, "trouble", a.text(source))
 		}
 	}
 	r.leads = abandoned != nil
@@ -118,7 +119,7 @@ func (r *reports) addAbsent(list []Report) []Report {
 		if !a.told && (a.earlier || r.now().Sub(a.since) < agentRestart) {
 			continue
 		}
-		known, gone := false, trouble{NoAgent, a.text()}
+		known, gone := false, trouble{NoAgent, a.text(source)}
 		for i := range list {
 			if list[i].Source == source {
 				known = true

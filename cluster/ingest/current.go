@@ -131,13 +131,15 @@ func (s *localSessions) end(l *localSession) {
 	}
 }
 
-// startAgain asks the feeders of all sessions for a resync. Commands are left out, because they end soon anyway.
-func (s *localSessions) startAgain() {
+// startAgain asks the feeders of the selected sources for a resync. Commands are left out, because they end soon anyway.
+func (s *localSessions) startAgain(selected func(source string) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, sessions := range s.all {
 		for l := range sessions {
-			l.again.Store(!ingestv1.OfCommand(l.session.Epoch))
+			if selected(l.session.Source) && !ingestv1.OfCommand(l.session.Epoch) {
+				l.again.Store(true)
+			}
 		}
 	}
 }

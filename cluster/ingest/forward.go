@@ -45,7 +45,7 @@ func (s *Service) openLeaderSession(ctx context.Context, hello *ingestv1.Hello, 
 	up, err := ingestv1.NewIngestClient(conn).Feed(ctx, grpc.ForceCodecV2(forwardCodec{encoding.GetCodecV2(proto.Name)}))
 	if err == nil {
 		greeting := &ingestv1.Hello{Source: hello.GetSource(), Epoch: hello.GetEpoch(), Instance: hello.GetInstance(), Family: hello.GetFamily(), Forwarded: true,
-			Looks: hello.GetLooks()}
+			Looks: hello.GetLooks(), Server: hello.GetServer(), Servers: hello.GetServers()}
 		// If the stream is broken, Recv returns the reason.
 		_ = up.Send(&ingestv1.FeedRequest{Request: &ingestv1.FeedRequest_Hello{Hello: greeting}})
 		var welcome *ingestv1.FeedResponse

@@ -106,9 +106,10 @@ func (l *localSession) takeLooked(in *ingestv1.Looked) error {
 	}
 	look := lookFromWire(in, l.ipv4.Load())
 	if age := in.GetAgeMs(); in.AgeMs != nil && age < uint64(r.clock) {
-		k.newest = proof.Record{Complete: max(k.newest.Complete, r.clock-binding.Time(age)), Partner: look.Partner, Polls: age > 0, LeftOut: look.LeftOut}
+		k.newest = proof.Record{Complete: max(k.newest.Complete, r.clock-binding.Time(age)), Partner: look.Partner, Polls: age > 0, LeftOut: look.LeftOut,
+			Database: look.Database}
 	}
-	r.looked = &ingestv1.Looked{AgeMs: in.AgeMs, Checked: keysToWire(look.Checked), Partner: in.GetPartner()}
+	r.looked = &ingestv1.Looked{AgeMs: in.AgeMs, Checked: keysToWire(look.Checked), Partner: in.GetPartner(), ByUpdates: in.GetByUpdates(), Database: look.Database}
 	for _, p := range look.LeftOut {
 		r.looked.LeftOut = append(r.looked.LeftOut, p.String())
 	}
@@ -142,7 +143,9 @@ func lookFromWire(in *ingestv1.Looked, ipv4 bool) proof.Look {
 	case ingestv1.Partner_PARTNER_NONE:
 		out.Partner = proof.None
 	case ingestv1.Partner_PARTNER_SHARED:
-		out.Partner = proof.Shared
+		if out.Partner = proof.Updated; !in.GetByUpdates() {
+			out.Partner, out.Database = proof.Shared, in.GetDatabase()
+		}
 	}
 	checked := keysFromWire(in.GetChecked())
 	out.Checked = checked[:min(len(checked), maxKeys)]

@@ -163,6 +163,7 @@ func (s *Service) keepComplete(ctx context.Context) {
 		if len(sessions) == 0 || s.level() < fsm.ProofLevel || s.optional.viewer == nil {
 			continue
 		}
+		s.requestResyncs(sessions)
 		var asked []request
 		for _, l := range sessions {
 			asked = append(asked, l.ask(nil, lookEvery/2))
@@ -182,16 +183,32 @@ func (s *Service) keepComplete(ctx context.Context) {
 	}
 }
 
+// requestResyncs asks those agents for a resync whose name or claims the store lacks.
+func (s *Service) requestResyncs(sessions []*localSession) {
+	if s.level() < fsm.PairLevel {
+		return
+	}
+	v := s.optional.viewer.View()
+	defer v.Release()
+	for _, l := range sessions {
+		status, _ := v.Completeness(l.session.Source)
+		needed := slices.ContainsFunc(status.Agents, func(a proof.Agent) bool { return a.NeedsResync && a.Agent == l.agent() })
+		if l.awaitsName() || needed && v.HasBegun(l.session.Source, l.session.Epoch) {
+			l.again.Store(true)
+		}
+	}
+}
+
 // records returns the newest proof of each agent. If several sessions have one name, the oldest of their proofs counts.
 func (s *Service) records(sessions []*localSession) (records []proof.Record) {
 	v := s.optional.viewer.View()
 	defer v.Release()
-	numbers, connected := map[string]uint16{}, map[string]int{}
+	numbers, connected := map[string]uint16{}, map[string][]string{}
 	for _, x := range v.Sources() {
 		numbers[x.Name] = x.Number
 	}
 	for _, l := range sessions {
-		connected[l.session.Source]++
+		connected[l.session.Source] = append(connected[l.session.Source], l.agent())
 	}
 	type name struct {
 		source uint16
@@ -203,8 +220,14 @@ func (s *Service) records(sessions []*localSession) (records []proof.Record) {
 		if !l.looks.takes && l.seemsComplete(time.Now()) {
 			r = proof.Record{Complete: s.now(), Partner: proof.Assumed}
 		}
-		r.Source, r.Agent, r.Sole = numbers[l.session.Source], l.agent(), connected[l.session.Source] == 1
+		r.Source, r.Agent, r.Sole = numbers[l.session.Source], l.agent(), len(connected[l.session.Source]) == 1
 		r.Runs = ingestv1.OfAgent(l.session.Epoch)
+		if s.level() >= fsm.PairLevel {
+			status, _ := v.Completeness(l.session.Source)
+			r.Replaces = l.replacedAgent(status.Agents, connected[l.session.Source])
+		} else if r.Database = 0; r.Partner == proof.Updated {
+			r.Partner = proof.Shared
+		}
 		looking[r.Source] = l.looks.takes
 		if other, twice := oldest[name{r.Source, r.Agent}]; !twice || r.Complete < other.Complete {
 			oldest[name{r.Source, r.Agent}] = r

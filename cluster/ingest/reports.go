@@ -184,9 +184,13 @@ func (r *reports) list() []Report {
 // and instance.
 func (s *Service) Reports() []Report { return s.reports.list() }
 
-// StartAgain asks all connected agents for a resync. It is called after an operator has made the cluster forget the leases of a source.
-// Another source may have the same leases, although the cluster had stored them under the forgotten source. The resync restores these leases.
-func (s *Service) StartAgain() { s.local.startAgain() }
+// StartAgain asks all connected agents for a resync.
+func (s *Service) StartAgain() { s.local.startAgain(func(string) bool { return true }) }
+
+// RequestResync asks the connected agents of these sources for a resync.
+func (s *Service) RequestResync(sources ...string) {
+	s.local.startAgain(func(source string) bool { return slices.Contains(sources, source) })
+}
 
 // Forgot deletes the reports of a source's disconnected agents. If the argument instance is not empty, Forgot deletes only the report of the
 // agent with that instance name. Forgot is called after an operator has made the cluster forget the leases of that source or agent.

@@ -31,10 +31,11 @@ type localSession struct {
 	room     *semaphore.Weighted // how many of these octets are still free
 	convert  converter           // only the proposing goroutine uses it
 	refused  uint64              // bindings of a virtual network so far
-	hello    string              // the instance name from the Hello; if empty, the first report gives it
-	instance *string             // the instance name from the first report; reports.mu guards it
-	gone     bool                // whether the session has ended; reports.mu guards it
-	reported bool                // whether a report has come; reports.mu guards it
+	hello    string              // the agent's name from the Hello; if empty, the first report gives it
+	server   serverName
+	instance *string // the instance name from the first report; reports.mu guards it
+	gone     bool    // whether the session has ended; reports.mu guards it
+	reported bool    // whether a report has come; reports.mu guards it
 	progress progress
 
 	family    binding.Family // of the Hello or of the first change; binding.AnyFamily until then. Only the proposing goroutine uses it
@@ -81,6 +82,7 @@ func (s *Service) serve(ctx context.Context, stream ingestv1.Ingest_FeedServer, 
 		return notStartedError{fmt.Errorf("wait until leases missing from an earlier resync are removed: %w", err)}
 	}
 	l := newLocalSession(s, stream, session, hello.GetInstance())
+	l.chooseName(hello)
 	if err := l.greet(hello.GetFamily()); err != nil {
 		return err
 	}
@@ -141,7 +143,7 @@ func (l *localSession) take(ctx context.Context, r *ingestv1.RawRequest, receive
 		l.heard(report, received)
 		l.service.reports.take(l, report)
 		if l.again.Load() { // it may have no change to send for a long time
-			return status.Error(codes.FailedPrecondition, "an operator has removed leases that this source may also have: the source sends all its leases again")
+			return status.Error(codes.FailedPrecondition, "the cluster asks for a resync: the source sends all its leases again")
 		}
 		return nil
 	}
@@ -254,7 +256,7 @@ func (l *localSession) begin(s fsm.Session, b *ingestv1.ResyncBegin) ([]byte, er
 	if l.service.level() < fsm.StatementLevel {
 		return fsm.AppendResyncBegin(nil, s, b.GetLinks())
 	}
-	st := store.Statement{Agent: l.agent(), Memory: b.GetMemory(), Links: b.GetLinks(), All: b.GetAll()}
+	st := store.Statement{Agent: l.agent(), Memory: b.GetMemory(), Links: b.GetLinks(), All: b.GetAll(), Host: l.server.host}
 	if l.service.level() >= fsm.IPv4Level {
 		// A command's resync must not end the doubt about a source whose agent is connected but cannot keep up.
 		st.Once, st.IPv4 = ingestv1.OfCommand(s.Epoch) && !l.service.local.hasAgent(s.Source), l.family == binding.IPv4

@@ -23,6 +23,56 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Absence says why a DHCP server stops counting.
+type Absence int32
+
+const (
+	Absence_ABSENCE_UNSPECIFIED Absence = 0
+	Absence_ABSENCE_MAINTENANCE Absence = 1 // until it returns. Its agent may be connected. Without an instance: the partner that has no agent
+	Absence_ABSENCE_RETIRED     Absence = 2 // for good. Without an instance: all servers of the source
+)
+
+// Enum value maps for Absence.
+var (
+	Absence_name = map[int32]string{
+		0: "ABSENCE_UNSPECIFIED",
+		1: "ABSENCE_MAINTENANCE",
+		2: "ABSENCE_RETIRED",
+	}
+	Absence_value = map[string]int32{
+		"ABSENCE_UNSPECIFIED": 0,
+		"ABSENCE_MAINTENANCE": 1,
+		"ABSENCE_RETIRED":     2,
+	}
+)
+
+func (x Absence) Enum() *Absence {
+	p := new(Absence)
+	*p = x
+	return p
+}
+
+func (x Absence) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Absence) Descriptor() protoreflect.EnumDescriptor {
+	return file_admin_v1_admin_proto_enumTypes[0].Descriptor()
+}
+
+func (Absence) Type() protoreflect.EnumType {
+	return &file_admin_v1_admin_proto_enumTypes[0]
+}
+
+func (x Absence) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Absence.Descriptor instead.
+func (Absence) EnumDescriptor() ([]byte, []int) {
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{0}
+}
+
 type SetGraceRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	GraceMs       uint64                 `protobuf:"varint,1,opt,name=grace_ms,json=graceMs,proto3" json:"grace_ms,omitempty"` // 0: leases end by the clock
@@ -2001,15 +2051,17 @@ type Source struct {
 	// nodes do not report any of its addresses as free.
 	Doubt string `protobuf:"bytes,10,opt,name=doubt,proto3" json:"doubt,omitempty"`
 	// If the source is in doubt because none of its agents is up to date: the cluster time at which this began. Otherwise 0.
-	DoubtSinceMs   int64          `protobuf:"zigzag64,11,opt,name=doubt_since_ms,json=doubtSinceMs,proto3" json:"doubt_since_ms,omitempty"`
-	CompleteMs     int64          `protobuf:"zigzag64,12,opt,name=complete_ms,json=completeMs,proto3" json:"complete_ms,omitempty"`               // the cluster time up to which agents have proved that the cluster has all leases; 0: they have not
-	Incomplete     string         `protobuf:"bytes,13,opt,name=incomplete,proto3" json:"incomplete,omitempty"`                                    // as doubt, but for both families: why the server may have leases that the cluster lacks
-	Overdue        uint64         `protobuf:"varint,14,opt,name=overdue,proto3" json:"overdue,omitempty"`                                         // leases that have run out, and are kept because the source may have renewed them
-	OverdueUntilMs int64          `protobuf:"zigzag64,15,opt,name=overdue_until_ms,json=overdueUntilMs,proto3" json:"overdue_until_ms,omitempty"` // cluster time before which no overdue lease reaches the end of its grace time
-	ProofLimit     string         `protobuf:"bytes,16,opt,name=proof_limit,json=proofLimit,proto3" json:"proof_limit,omitempty"`                  // IPv4 only: what the way in which the source is fed cannot prove, as text for operators; may be empty
-	Overlaps       []*PoolOverlap `protobuf:"bytes,17,rep,name=overlaps,proto3" json:"overlaps,omitempty"`                                        // IPv4 only: other sources that have addresses of this source's pools in a pool
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	DoubtSinceMs     int64          `protobuf:"zigzag64,11,opt,name=doubt_since_ms,json=doubtSinceMs,proto3" json:"doubt_since_ms,omitempty"`
+	CompleteMs       int64          `protobuf:"zigzag64,12,opt,name=complete_ms,json=completeMs,proto3" json:"complete_ms,omitempty"`                 // the cluster time up to which agents have proved that the cluster has all leases; 0: they have not
+	Incomplete       string         `protobuf:"bytes,13,opt,name=incomplete,proto3" json:"incomplete,omitempty"`                                      // as doubt, but for both families: why the server may have leases that the cluster lacks
+	Overdue          uint64         `protobuf:"varint,14,opt,name=overdue,proto3" json:"overdue,omitempty"`                                           // leases that have run out, and are kept because the source may have renewed them
+	OverdueUntilMs   int64          `protobuf:"zigzag64,15,opt,name=overdue_until_ms,json=overdueUntilMs,proto3" json:"overdue_until_ms,omitempty"`   // cluster time before which no overdue lease reaches the end of its grace time
+	ProofLimit       string         `protobuf:"bytes,16,opt,name=proof_limit,json=proofLimit,proto3" json:"proof_limit,omitempty"`                    // IPv4 only: what the way in which the source is fed cannot prove, as text for operators; may be empty
+	Overlaps         []*PoolOverlap `protobuf:"bytes,17,rep,name=overlaps,proto3" json:"overlaps,omitempty"`                                          // IPv4 only: other sources that have addresses of this source's pools in a pool
+	OverdueElsewhere uint64         `protobuf:"varint,18,opt,name=overdue_elsewhere,json=overdueElsewhere,proto3" json:"overdue_elsewhere,omitempty"` // overdue leases of other sources that wait for this source, because it has them too
+	Unwatched        string         `protobuf:"bytes,19,opt,name=unwatched,proto3" json:"unwatched,omitempty"`                                        // which server of a pair may give leases that nothing waits for, as text for operators; may be empty
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Source) Reset() {
@@ -2161,6 +2213,20 @@ func (x *Source) GetOverlaps() []*PoolOverlap {
 	return nil
 }
 
+func (x *Source) GetOverdueElsewhere() uint64 {
+	if x != nil {
+		return x.OverdueElsewhere
+	}
+	return 0
+}
+
+func (x *Source) GetUnwatched() string {
+	if x != nil {
+		return x.Unwatched
+	}
+	return ""
+}
+
 // PoolOverlap names another source with overlapping pools.
 type PoolOverlap struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2234,6 +2300,8 @@ type Agent struct {
 	Certificate *CertificateEnd `protobuf:"bytes,13,opt,name=certificate,proto3" json:"certificate,omitempty"`
 	// Time since the agent's first resync, if its source has sent nothing new since. Absent once it has.
 	UnchangedMs   *uint64 `protobuf:"varint,14,opt,name=unchanged_ms,json=unchangedMs,proto3,oneof" json:"unchanged_ms,omitempty"`
+	MaintenanceMs int64   `protobuf:"zigzag64,15,opt,name=maintenance_ms,json=maintenanceMs,proto3" json:"maintenance_ms,omitempty"` // the cluster time since which its server is in maintenance; 0 if it is not
+	Host          string  `protobuf:"bytes,16,opt,name=host,proto3" json:"host,omitempty"`                                           // the name of its host, if instance is the name of its server
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2366,10 +2434,24 @@ func (x *Agent) GetUnchangedMs() uint64 {
 	return 0
 }
 
+func (x *Agent) GetMaintenanceMs() int64 {
+	if x != nil {
+		return x.MaintenanceMs
+	}
+	return 0
+}
+
+func (x *Agent) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
 // Problem is one problem of an agent, with a code for programs and a text for operators.
 type Problem struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The type of problem. An agent reports "unreadable", "no-relay-data" or "notice". The leader detects "no-agent", "lost-leases",
+	// The type of problem. An agent reports "unreadable", "no-relay-data", "unstored" or "notice". The leader detects "no-agent", "lost-leases",
 	// "shared-name", "same-agent", "slow-looks" and "pair-cut".
 	Code          string `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`
 	Text          string `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"` // description for operators
@@ -2492,7 +2574,10 @@ type ForgetRequest struct {
 	Forwarded bool   `protobuf:"varint,4,opt,name=forwarded,proto3" json:"forwarded,omitempty"`
 	// End no binding, and only stop waiting for the agent in instance, whose server is dead. Nodes of version 0.3.0 and older ignore this
 	// field, and end the bindings. So set it only if SourcesResponse has grace_ms.
-	KeepLeases    bool `protobuf:"varint,5,opt,name=keep_leases,json=keepLeases,proto3" json:"keep_leases,omitempty"`
+	KeepLeases bool `protobuf:"varint,5,opt,name=keep_leases,json=keepLeases,proto3" json:"keep_leases,omitempty"`
+	// With keep_leases: for how long the server is away. If this is set, an unknown instance is NOT_FOUND. Below format level 11 both values act
+	// like keep_leases alone, and need an instance.
+	Absence       Absence `protobuf:"varint,6,opt,name=absence,proto3,enum=leasehold.admin.v1.Absence" json:"absence,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2560,6 +2645,13 @@ func (x *ForgetRequest) GetKeepLeases() bool {
 		return x.KeepLeases
 	}
 	return false
+}
+
+func (x *ForgetRequest) GetAbsence() Absence {
+	if x != nil {
+		return x.Absence
+	}
+	return Absence_ABSENCE_UNSPECIFIED
 }
 
 type ForgetResponse struct {
@@ -3037,7 +3129,7 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"leading_ms\x18\x03 \x01(\x04R\tleadingMs\x12\x1e\n" +
 	"\bgrace_ms\x18\x04 \x01(\x04H\x00R\agraceMs\x88\x01\x01B\v\n" +
-	"\t_grace_ms\"\xb8\x04\n" +
+	"\t_grace_ms\"\x83\x05\n" +
 	"\x06Source\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bbindings\x18\x02 \x01(\x04R\bbindings\x12\x14\n" +
@@ -3060,10 +3152,12 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\x10overdue_until_ms\x18\x0f \x01(\x12R\x0eoverdueUntilMs\x12\x1f\n" +
 	"\vproof_limit\x18\x10 \x01(\tR\n" +
 	"proofLimit\x12;\n" +
-	"\boverlaps\x18\x11 \x03(\v2\x1f.leasehold.admin.v1.PoolOverlapR\boverlaps\"9\n" +
+	"\boverlaps\x18\x11 \x03(\v2\x1f.leasehold.admin.v1.PoolOverlapR\boverlaps\x12+\n" +
+	"\x11overdue_elsewhere\x18\x12 \x01(\x04R\x10overdueElsewhere\x12\x1c\n" +
+	"\tunwatched\x18\x13 \x01(\tR\tunwatched\"9\n" +
 	"\vPoolOverlap\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x12\n" +
-	"\x04pool\x18\x02 \x01(\tR\x04pool\"\xf8\x04\n" +
+	"\x04pool\x18\x02 \x01(\tR\x04pool\"\xb3\x05\n" +
 	"\x05Agent\x12\x1a\n" +
 	"\binstance\x18\x01 \x01(\tR\binstance\x12\x1c\n" +
 	"\tconnected\x18\x02 \x01(\bR\tconnected\x12\"\n" +
@@ -3079,7 +3173,9 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\atrouble\x18\v \x01(\tR\atrouble\x127\n" +
 	"\bproblems\x18\f \x03(\v2\x1b.leasehold.admin.v1.ProblemR\bproblems\x12D\n" +
 	"\vcertificate\x18\r \x01(\v2\".leasehold.admin.v1.CertificateEndR\vcertificate\x12&\n" +
-	"\funchanged_ms\x18\x0e \x01(\x04H\x03R\vunchangedMs\x88\x01\x01B\x10\n" +
+	"\funchanged_ms\x18\x0e \x01(\x04H\x03R\vunchangedMs\x88\x01\x01\x12%\n" +
+	"\x0emaintenance_ms\x18\x0f \x01(\x12R\rmaintenanceMs\x12\x12\n" +
+	"\x04host\x18\x10 \x01(\tR\x04hostB\x10\n" +
 	"\x0e_change_age_msB\x10\n" +
 	"\x0e_resync_age_msB\x11\n" +
 	"\x0f_server_skew_msB\x0f\n" +
@@ -3090,14 +3186,15 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\x0eCertificateEnd\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1b\n" +
 	"\tnot_after\x18\x02 \x01(\x12R\bnotAfter\x12\x1a\n" +
-	"\blifetime\x18\x03 \x01(\rR\blifetime\"\x9c\x01\n" +
+	"\blifetime\x18\x03 \x01(\rR\blifetime\"\xd3\x01\n" +
 	"\rForgetRequest\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x18\n" +
 	"\amissing\x18\x02 \x01(\bR\amissing\x12\x1a\n" +
 	"\binstance\x18\x03 \x01(\tR\binstance\x12\x1c\n" +
 	"\tforwarded\x18\x04 \x01(\bR\tforwarded\x12\x1f\n" +
 	"\vkeep_leases\x18\x05 \x01(\bR\n" +
-	"keepLeases\">\n" +
+	"keepLeases\x125\n" +
+	"\aabsence\x18\x06 \x01(\x0e2\x1b.leasehold.admin.v1.AbsenceR\aabsence\">\n" +
 	"\x0eForgetResponse\x12\x14\n" +
 	"\x05ended\x18\x01 \x01(\x04R\x05ended\x12\x16\n" +
 	"\x06passed\x18\x02 \x01(\x04R\x06passed\"\x0e\n" +
@@ -3116,7 +3213,11 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"consistent\x18\x01 \x01(\bR\n" +
 	"consistent\"*\n" +
 	"\x14SaveSnapshotResponse\x12\x12\n" +
-	"\x04data\x18\x01 \x01(\fR\x04data2\xdd\a\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data*P\n" +
+	"\aAbsence\x12\x17\n" +
+	"\x13ABSENCE_UNSPECIFIED\x10\x00\x12\x17\n" +
+	"\x13ABSENCE_MAINTENANCE\x10\x01\x12\x13\n" +
+	"\x0fABSENCE_RETIRED\x10\x022\xdd\a\n" +
 	"\x05Admin\x12O\n" +
 	"\x06Status\x12!.leasehold.admin.v1.StatusRequest\x1a\".leasehold.admin.v1.StatusResponse\x12R\n" +
 	"\aMembers\x12\".leasehold.admin.v1.MembersRequest\x1a#.leasehold.admin.v1.MembersResponse\x12I\n" +
@@ -3146,98 +3247,101 @@ func file_admin_v1_admin_proto_rawDescGZIP() []byte {
 	return file_admin_v1_admin_proto_rawDescData
 }
 
+var file_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_admin_v1_admin_proto_goTypes = []any{
-	(*SetGraceRequest)(nil),            // 0: leasehold.admin.v1.SetGraceRequest
-	(*SetGraceResponse)(nil),           // 1: leasehold.admin.v1.SetGraceResponse
-	(*StatusRequest)(nil),              // 2: leasehold.admin.v1.StatusRequest
-	(*StatusResponse)(nil),             // 3: leasehold.admin.v1.StatusResponse
-	(*Founding)(nil),                   // 4: leasehold.admin.v1.Founding
-	(*OtherCluster)(nil),               // 5: leasehold.admin.v1.OtherCluster
-	(*NodeStatus)(nil),                 // 6: leasehold.admin.v1.NodeStatus
-	(*MembersRequest)(nil),             // 7: leasehold.admin.v1.MembersRequest
-	(*MembersResponse)(nil),            // 8: leasehold.admin.v1.MembersResponse
-	(*Member)(nil),                     // 9: leasehold.admin.v1.Member
-	(*JoinRequest)(nil),                // 10: leasehold.admin.v1.JoinRequest
-	(*JoinResponse)(nil),               // 11: leasehold.admin.v1.JoinResponse
-	(*LeaveRequest)(nil),               // 12: leasehold.admin.v1.LeaveRequest
-	(*LeaveResponse)(nil),              // 13: leasehold.admin.v1.LeaveResponse
-	(*RemoveRequest)(nil),              // 14: leasehold.admin.v1.RemoveRequest
-	(*RemoveResponse)(nil),             // 15: leasehold.admin.v1.RemoveResponse
-	(*TransferLeadershipRequest)(nil),  // 16: leasehold.admin.v1.TransferLeadershipRequest
-	(*TransferLeadershipResponse)(nil), // 17: leasehold.admin.v1.TransferLeadershipResponse
-	(*ListBindingsRequest)(nil),        // 18: leasehold.admin.v1.ListBindingsRequest
-	(*ListBindingsResponse)(nil),       // 19: leasehold.admin.v1.ListBindingsResponse
-	(*Binding)(nil),                    // 20: leasehold.admin.v1.Binding
-	(*Lease4)(nil),                     // 21: leasehold.admin.v1.Lease4
-	(*ListConflictsRequest)(nil),       // 22: leasehold.admin.v1.ListConflictsRequest
-	(*ListConflictsResponse)(nil),      // 23: leasehold.admin.v1.ListConflictsResponse
-	(*Conflict)(nil),                   // 24: leasehold.admin.v1.Conflict
-	(*Claim)(nil),                      // 25: leasehold.admin.v1.Claim
-	(*SourcesRequest)(nil),             // 26: leasehold.admin.v1.SourcesRequest
-	(*SourcesResponse)(nil),            // 27: leasehold.admin.v1.SourcesResponse
-	(*Source)(nil),                     // 28: leasehold.admin.v1.Source
-	(*PoolOverlap)(nil),                // 29: leasehold.admin.v1.PoolOverlap
-	(*Agent)(nil),                      // 30: leasehold.admin.v1.Agent
-	(*Problem)(nil),                    // 31: leasehold.admin.v1.Problem
-	(*CertificateEnd)(nil),             // 32: leasehold.admin.v1.CertificateEnd
-	(*ForgetRequest)(nil),              // 33: leasehold.admin.v1.ForgetRequest
-	(*ForgetResponse)(nil),             // 34: leasehold.admin.v1.ForgetResponse
-	(*LinksRequest)(nil),               // 35: leasehold.admin.v1.LinksRequest
-	(*LinksResponse)(nil),              // 36: leasehold.admin.v1.LinksResponse
-	(*Link)(nil),                       // 37: leasehold.admin.v1.Link
-	(*SaveSnapshotRequest)(nil),        // 38: leasehold.admin.v1.SaveSnapshotRequest
-	(*SaveSnapshotResponse)(nil),       // 39: leasehold.admin.v1.SaveSnapshotResponse
+	(Absence)(0),                       // 0: leasehold.admin.v1.Absence
+	(*SetGraceRequest)(nil),            // 1: leasehold.admin.v1.SetGraceRequest
+	(*SetGraceResponse)(nil),           // 2: leasehold.admin.v1.SetGraceResponse
+	(*StatusRequest)(nil),              // 3: leasehold.admin.v1.StatusRequest
+	(*StatusResponse)(nil),             // 4: leasehold.admin.v1.StatusResponse
+	(*Founding)(nil),                   // 5: leasehold.admin.v1.Founding
+	(*OtherCluster)(nil),               // 6: leasehold.admin.v1.OtherCluster
+	(*NodeStatus)(nil),                 // 7: leasehold.admin.v1.NodeStatus
+	(*MembersRequest)(nil),             // 8: leasehold.admin.v1.MembersRequest
+	(*MembersResponse)(nil),            // 9: leasehold.admin.v1.MembersResponse
+	(*Member)(nil),                     // 10: leasehold.admin.v1.Member
+	(*JoinRequest)(nil),                // 11: leasehold.admin.v1.JoinRequest
+	(*JoinResponse)(nil),               // 12: leasehold.admin.v1.JoinResponse
+	(*LeaveRequest)(nil),               // 13: leasehold.admin.v1.LeaveRequest
+	(*LeaveResponse)(nil),              // 14: leasehold.admin.v1.LeaveResponse
+	(*RemoveRequest)(nil),              // 15: leasehold.admin.v1.RemoveRequest
+	(*RemoveResponse)(nil),             // 16: leasehold.admin.v1.RemoveResponse
+	(*TransferLeadershipRequest)(nil),  // 17: leasehold.admin.v1.TransferLeadershipRequest
+	(*TransferLeadershipResponse)(nil), // 18: leasehold.admin.v1.TransferLeadershipResponse
+	(*ListBindingsRequest)(nil),        // 19: leasehold.admin.v1.ListBindingsRequest
+	(*ListBindingsResponse)(nil),       // 20: leasehold.admin.v1.ListBindingsResponse
+	(*Binding)(nil),                    // 21: leasehold.admin.v1.Binding
+	(*Lease4)(nil),                     // 22: leasehold.admin.v1.Lease4
+	(*ListConflictsRequest)(nil),       // 23: leasehold.admin.v1.ListConflictsRequest
+	(*ListConflictsResponse)(nil),      // 24: leasehold.admin.v1.ListConflictsResponse
+	(*Conflict)(nil),                   // 25: leasehold.admin.v1.Conflict
+	(*Claim)(nil),                      // 26: leasehold.admin.v1.Claim
+	(*SourcesRequest)(nil),             // 27: leasehold.admin.v1.SourcesRequest
+	(*SourcesResponse)(nil),            // 28: leasehold.admin.v1.SourcesResponse
+	(*Source)(nil),                     // 29: leasehold.admin.v1.Source
+	(*PoolOverlap)(nil),                // 30: leasehold.admin.v1.PoolOverlap
+	(*Agent)(nil),                      // 31: leasehold.admin.v1.Agent
+	(*Problem)(nil),                    // 32: leasehold.admin.v1.Problem
+	(*CertificateEnd)(nil),             // 33: leasehold.admin.v1.CertificateEnd
+	(*ForgetRequest)(nil),              // 34: leasehold.admin.v1.ForgetRequest
+	(*ForgetResponse)(nil),             // 35: leasehold.admin.v1.ForgetResponse
+	(*LinksRequest)(nil),               // 36: leasehold.admin.v1.LinksRequest
+	(*LinksResponse)(nil),              // 37: leasehold.admin.v1.LinksResponse
+	(*Link)(nil),                       // 38: leasehold.admin.v1.Link
+	(*SaveSnapshotRequest)(nil),        // 39: leasehold.admin.v1.SaveSnapshotRequest
+	(*SaveSnapshotResponse)(nil),       // 40: leasehold.admin.v1.SaveSnapshotResponse
 }
 var file_admin_v1_admin_proto_depIdxs = []int32{
-	6,  // 0: leasehold.admin.v1.StatusResponse.nodes:type_name -> leasehold.admin.v1.NodeStatus
-	5,  // 1: leasehold.admin.v1.StatusResponse.other_clusters:type_name -> leasehold.admin.v1.OtherCluster
-	4,  // 2: leasehold.admin.v1.StatusResponse.founding:type_name -> leasehold.admin.v1.Founding
-	6,  // 3: leasehold.admin.v1.Founding.nodes:type_name -> leasehold.admin.v1.NodeStatus
-	9,  // 4: leasehold.admin.v1.OtherCluster.nodes:type_name -> leasehold.admin.v1.Member
-	9,  // 5: leasehold.admin.v1.MembersResponse.members:type_name -> leasehold.admin.v1.Member
-	20, // 6: leasehold.admin.v1.ListBindingsResponse.bindings:type_name -> leasehold.admin.v1.Binding
-	21, // 7: leasehold.admin.v1.Binding.ipv4:type_name -> leasehold.admin.v1.Lease4
-	24, // 8: leasehold.admin.v1.ListConflictsResponse.conflicts:type_name -> leasehold.admin.v1.Conflict
-	25, // 9: leasehold.admin.v1.Conflict.lost:type_name -> leasehold.admin.v1.Claim
-	25, // 10: leasehold.admin.v1.Conflict.won:type_name -> leasehold.admin.v1.Claim
-	28, // 11: leasehold.admin.v1.SourcesResponse.sources:type_name -> leasehold.admin.v1.Source
-	30, // 12: leasehold.admin.v1.Source.agents:type_name -> leasehold.admin.v1.Agent
-	29, // 13: leasehold.admin.v1.Source.overlaps:type_name -> leasehold.admin.v1.PoolOverlap
-	31, // 14: leasehold.admin.v1.Agent.problems:type_name -> leasehold.admin.v1.Problem
-	32, // 15: leasehold.admin.v1.Agent.certificate:type_name -> leasehold.admin.v1.CertificateEnd
-	37, // 16: leasehold.admin.v1.LinksResponse.links:type_name -> leasehold.admin.v1.Link
-	2,  // 17: leasehold.admin.v1.Admin.Status:input_type -> leasehold.admin.v1.StatusRequest
-	7,  // 18: leasehold.admin.v1.Admin.Members:input_type -> leasehold.admin.v1.MembersRequest
-	10, // 19: leasehold.admin.v1.Admin.Join:input_type -> leasehold.admin.v1.JoinRequest
-	12, // 20: leasehold.admin.v1.Admin.Leave:input_type -> leasehold.admin.v1.LeaveRequest
-	14, // 21: leasehold.admin.v1.Admin.Remove:input_type -> leasehold.admin.v1.RemoveRequest
-	16, // 22: leasehold.admin.v1.Admin.TransferLeadership:input_type -> leasehold.admin.v1.TransferLeadershipRequest
-	18, // 23: leasehold.admin.v1.Admin.ListBindings:input_type -> leasehold.admin.v1.ListBindingsRequest
-	22, // 24: leasehold.admin.v1.Admin.ListConflicts:input_type -> leasehold.admin.v1.ListConflictsRequest
-	26, // 25: leasehold.admin.v1.Admin.Sources:input_type -> leasehold.admin.v1.SourcesRequest
-	35, // 26: leasehold.admin.v1.Admin.Links:input_type -> leasehold.admin.v1.LinksRequest
-	38, // 27: leasehold.admin.v1.Admin.SaveSnapshot:input_type -> leasehold.admin.v1.SaveSnapshotRequest
-	33, // 28: leasehold.admin.v1.Sources.Forget:input_type -> leasehold.admin.v1.ForgetRequest
-	0,  // 29: leasehold.admin.v1.Grace.SetGrace:input_type -> leasehold.admin.v1.SetGraceRequest
-	3,  // 30: leasehold.admin.v1.Admin.Status:output_type -> leasehold.admin.v1.StatusResponse
-	8,  // 31: leasehold.admin.v1.Admin.Members:output_type -> leasehold.admin.v1.MembersResponse
-	11, // 32: leasehold.admin.v1.Admin.Join:output_type -> leasehold.admin.v1.JoinResponse
-	13, // 33: leasehold.admin.v1.Admin.Leave:output_type -> leasehold.admin.v1.LeaveResponse
-	15, // 34: leasehold.admin.v1.Admin.Remove:output_type -> leasehold.admin.v1.RemoveResponse
-	17, // 35: leasehold.admin.v1.Admin.TransferLeadership:output_type -> leasehold.admin.v1.TransferLeadershipResponse
-	19, // 36: leasehold.admin.v1.Admin.ListBindings:output_type -> leasehold.admin.v1.ListBindingsResponse
-	23, // 37: leasehold.admin.v1.Admin.ListConflicts:output_type -> leasehold.admin.v1.ListConflictsResponse
-	27, // 38: leasehold.admin.v1.Admin.Sources:output_type -> leasehold.admin.v1.SourcesResponse
-	36, // 39: leasehold.admin.v1.Admin.Links:output_type -> leasehold.admin.v1.LinksResponse
-	39, // 40: leasehold.admin.v1.Admin.SaveSnapshot:output_type -> leasehold.admin.v1.SaveSnapshotResponse
-	34, // 41: leasehold.admin.v1.Sources.Forget:output_type -> leasehold.admin.v1.ForgetResponse
-	1,  // 42: leasehold.admin.v1.Grace.SetGrace:output_type -> leasehold.admin.v1.SetGraceResponse
-	30, // [30:43] is the sub-list for method output_type
-	17, // [17:30] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	7,  // 0: leasehold.admin.v1.StatusResponse.nodes:type_name -> leasehold.admin.v1.NodeStatus
+	6,  // 1: leasehold.admin.v1.StatusResponse.other_clusters:type_name -> leasehold.admin.v1.OtherCluster
+	5,  // 2: leasehold.admin.v1.StatusResponse.founding:type_name -> leasehold.admin.v1.Founding
+	7,  // 3: leasehold.admin.v1.Founding.nodes:type_name -> leasehold.admin.v1.NodeStatus
+	10, // 4: leasehold.admin.v1.OtherCluster.nodes:type_name -> leasehold.admin.v1.Member
+	10, // 5: leasehold.admin.v1.MembersResponse.members:type_name -> leasehold.admin.v1.Member
+	21, // 6: leasehold.admin.v1.ListBindingsResponse.bindings:type_name -> leasehold.admin.v1.Binding
+	22, // 7: leasehold.admin.v1.Binding.ipv4:type_name -> leasehold.admin.v1.Lease4
+	25, // 8: leasehold.admin.v1.ListConflictsResponse.conflicts:type_name -> leasehold.admin.v1.Conflict
+	26, // 9: leasehold.admin.v1.Conflict.lost:type_name -> leasehold.admin.v1.Claim
+	26, // 10: leasehold.admin.v1.Conflict.won:type_name -> leasehold.admin.v1.Claim
+	29, // 11: leasehold.admin.v1.SourcesResponse.sources:type_name -> leasehold.admin.v1.Source
+	31, // 12: leasehold.admin.v1.Source.agents:type_name -> leasehold.admin.v1.Agent
+	30, // 13: leasehold.admin.v1.Source.overlaps:type_name -> leasehold.admin.v1.PoolOverlap
+	32, // 14: leasehold.admin.v1.Agent.problems:type_name -> leasehold.admin.v1.Problem
+	33, // 15: leasehold.admin.v1.Agent.certificate:type_name -> leasehold.admin.v1.CertificateEnd
+	0,  // 16: leasehold.admin.v1.ForgetRequest.absence:type_name -> leasehold.admin.v1.Absence
+	38, // 17: leasehold.admin.v1.LinksResponse.links:type_name -> leasehold.admin.v1.Link
+	3,  // 18: leasehold.admin.v1.Admin.Status:input_type -> leasehold.admin.v1.StatusRequest
+	8,  // 19: leasehold.admin.v1.Admin.Members:input_type -> leasehold.admin.v1.MembersRequest
+	11, // 20: leasehold.admin.v1.Admin.Join:input_type -> leasehold.admin.v1.JoinRequest
+	13, // 21: leasehold.admin.v1.Admin.Leave:input_type -> leasehold.admin.v1.LeaveRequest
+	15, // 22: leasehold.admin.v1.Admin.Remove:input_type -> leasehold.admin.v1.RemoveRequest
+	17, // 23: leasehold.admin.v1.Admin.TransferLeadership:input_type -> leasehold.admin.v1.TransferLeadershipRequest
+	19, // 24: leasehold.admin.v1.Admin.ListBindings:input_type -> leasehold.admin.v1.ListBindingsRequest
+	23, // 25: leasehold.admin.v1.Admin.ListConflicts:input_type -> leasehold.admin.v1.ListConflictsRequest
+	27, // 26: leasehold.admin.v1.Admin.Sources:input_type -> leasehold.admin.v1.SourcesRequest
+	36, // 27: leasehold.admin.v1.Admin.Links:input_type -> leasehold.admin.v1.LinksRequest
+	39, // 28: leasehold.admin.v1.Admin.SaveSnapshot:input_type -> leasehold.admin.v1.SaveSnapshotRequest
+	34, // 29: leasehold.admin.v1.Sources.Forget:input_type -> leasehold.admin.v1.ForgetRequest
+	1,  // 30: leasehold.admin.v1.Grace.SetGrace:input_type -> leasehold.admin.v1.SetGraceRequest
+	4,  // 31: leasehold.admin.v1.Admin.Status:output_type -> leasehold.admin.v1.StatusResponse
+	9,  // 32: leasehold.admin.v1.Admin.Members:output_type -> leasehold.admin.v1.MembersResponse
+	12, // 33: leasehold.admin.v1.Admin.Join:output_type -> leasehold.admin.v1.JoinResponse
+	14, // 34: leasehold.admin.v1.Admin.Leave:output_type -> leasehold.admin.v1.LeaveResponse
+	16, // 35: leasehold.admin.v1.Admin.Remove:output_type -> leasehold.admin.v1.RemoveResponse
+	18, // 36: leasehold.admin.v1.Admin.TransferLeadership:output_type -> leasehold.admin.v1.TransferLeadershipResponse
+	20, // 37: leasehold.admin.v1.Admin.ListBindings:output_type -> leasehold.admin.v1.ListBindingsResponse
+	24, // 38: leasehold.admin.v1.Admin.ListConflicts:output_type -> leasehold.admin.v1.ListConflictsResponse
+	28, // 39: leasehold.admin.v1.Admin.Sources:output_type -> leasehold.admin.v1.SourcesResponse
+	37, // 40: leasehold.admin.v1.Admin.Links:output_type -> leasehold.admin.v1.LinksResponse
+	40, // 41: leasehold.admin.v1.Admin.SaveSnapshot:output_type -> leasehold.admin.v1.SaveSnapshotResponse
+	35, // 42: leasehold.admin.v1.Sources.Forget:output_type -> leasehold.admin.v1.ForgetResponse
+	2,  // 43: leasehold.admin.v1.Grace.SetGrace:output_type -> leasehold.admin.v1.SetGraceResponse
+	31, // [31:44] is the sub-list for method output_type
+	18, // [18:31] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_admin_v1_admin_proto_init() }
@@ -3252,13 +3356,14 @@ func file_admin_v1_admin_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_v1_admin_proto_rawDesc), len(file_admin_v1_admin_proto_rawDesc)),
-			NumEnums:      0,
+			NumEnums:      1,
 			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   3,
 		},
 		GoTypes:           file_admin_v1_admin_proto_goTypes,
 		DependencyIndexes: file_admin_v1_admin_proto_depIdxs,
+		EnumInfos:         file_admin_v1_admin_proto_enumTypes,
 		MessageInfos:      file_admin_v1_admin_proto_msgTypes,
 	}.Build()
 	File_admin_v1_admin_proto = out.File

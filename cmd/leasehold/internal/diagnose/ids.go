@@ -14,6 +14,7 @@ const (
 	SourceSilent      = "source-silent"
 	SourceLagging     = "source-lagging"
 	SourceNoRelayData = "source-no-relay-data"
+	SourceUnstored    = "source-unstored"
 	LeasesOverdue     = "leases-overdue"
 	SourceLostLeases  = "source-lost-leases"
 	SourcesDisagree   = "sources-disagree"

@@ -3,10 +3,12 @@ package diagnose
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/ingest"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/shell"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -37,6 +39,10 @@ func sourceInDoubt(o *adminv1.Overview) (out []*Finding) {
 
 func leasesOverdue(o *adminv1.Overview) (out []*Finding) {
 	for _, s := range o.GetSources().GetSources() {
+		if n := s.GetOverdueElsewhere(); n > 0 && s.GetOverdue() == 0 && o.GetStatus().GetClockMs()-s.GetCompleteMs() >= doubtGrace.Milliseconds() {
+			out = append(out, &Finding{Subject: s.GetName(), Effect: effectOf(s), Evidence: s.GetIncomplete(), Customers: n,
+				Title: fmt.Sprintf("%s keeps %s of other sources overdue", s.GetName(), leases(n))})
+		}
 		if s.GetOverdue() == 0 || s.GetIncomplete() == "" { // the next list of an agent that polls ends them
 			continue
 		}
@@ -55,6 +61,30 @@ func sourceUnproven(o *adminv1.Overview) (out []*Finding) {
 	for _, s := range o.GetSources().GetSources() {
 		if s.GetIncomplete() != "" {
 			out = append(out, &Finding{Subject: s.GetName(), Title: "The newest leases of " + s.GetName() + " may be missing", Evidence: s.GetIncomplete()})
+		}
+	}
+	return out
+}
+
+func partnerUnwatched(o *adminv1.Overview) (out []*Finding) {
+	for _, s := range o.GetSources().GetSources() {
+		if s.GetUnwatched() != "" {
+			out = append(out, &Finding{Subject: s.GetName(), Title: "No agent looks at one server of the pair " + s.GetName(), Evidence: s.GetUnwatched()})
+		}
+	}
+	return out
+}
+
+func serverInMaintenance(o *adminv1.Overview) (out []*Finding) {
+	for _, s := range o.GetSources().GetSources() {
+		var down []string
+		for _, a := range s.GetAgents() {
+			if since := a.GetMaintenanceMs(); since != 0 {
+				down = append(down, a.GetInstance()+" since "+time.UnixMilli(since).UTC().Format(time.RFC3339))
+			}
+		}
+		if len(down) > 0 {
+			out = append(out, &Finding{Subject: s.GetName(), Title: "A server of " + s.GetName() + " is in maintenance", Evidence: strings.Join(down, ", ")})
 		}
 	}
 	return out
@@ -93,7 +123,7 @@ func sourceRules() []Rule {
 	return []Rule{{
 		ID: SourceUnfed, About: Source, Severity: Warning, Alert: 2 * time.Minute, Find: sourceUnfed, HiddenBy: []string{NoQuorum},
 		Means: "A source has leases, and none of its agents is connected.", Effect: missed,
-		Cure: "Start its agent, or open its way to port 5470 of the nodes. If the DHCP server is gone for good, its leases end after the grace time. For IPv4, run `leasehold sources forget SOURCE --all` when they have run out. On the agent's machine:", Commands: atAgent,
+		Cure: "Start its agent, or open its way to port 5470 of the nodes. On the agent's machine:", Commands: atAgent,
 	}, {
 		ID: SourceUnreadable, About: Source, Severity: Warning, Alert: 2 * time.Minute, Find: problem("The agent cannot read the DHCP server of %s", ingestv1.ProblemUnreadable),
 		Means: "An agent cannot read its DHCP server: the server has stopped, or its socket or lease file is not where the agent looks.", Effect: missed,
@@ -112,6 +142,21 @@ func sourceRules() []Rule {
 		ID: SourceUnproven, About: Source, Severity: Note, Find: sourceUnproven, HiddenBy: []string{NoQuorum, SourceUnfed, SourceUnreadable, SourceInDoubt, LeasesOverdue},
 		Means: "Nothing proves at the moment that the cluster has all leases of a source, as in the first seconds without its agent.", Effect: "Relays that ask now may miss its newest leases.",
 		Cure: "If this lasts, look at the agent, and at its way to the nodes.", Commands: []string{"leasehold sources"},
+	}, {
+		ID: "partner-unwatched", About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: partnerUnwatched, HiddenBy: []string{NoQuorum, SourceUnfed},
+		Means:  "One server of a pair runs, and the cluster waits for no agent there: it has never had one, or was declared to be down.",
+		Effect: "A new DHCPv4 lease of that server may be called free for some seconds. A lease that the other server deletes ends, although it may be in use.",
+		Cure:   "Run an agent at each server of the pair, with the same source name.",
+	}, {
+		ID: "server-in-maintenance", About: Source, Severity: Note, Find: serverInMaintenance,
+		Means:  "An operator has said that a DHCP server is down, with `leasehold sources maintenance`.",
+		Effect: "The cluster does not wait for its agent. If the server gives leases nevertheless, relays may miss them.",
+		Cure:   "When the server returns, start its agent first. If it is gone for good, run `leasehold sources retire SOURCE SERVER`.",
+	}, {
+		ID: SourceUnstored, About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: problem("The DHCP server of %s may grant leases that it does not store", ingestv1.ProblemUnstored),
+		Means:  "A setting lets a DHCP server give a client more time than it stores, such as `cache-threshold` in Kea 3.",
+		Effect: "The cluster may end a lease that is in use, and relays remove its route.",
+		Cure:   "Change the setting that the agent names, and reload the server.",
 	}, {
 		ID: "pools-overlap", About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: poolsOverlap,
 		Means:    "Two sources have the same IPv4 addresses in their pools. A cluster has one address space.",
@@ -165,7 +210,7 @@ func sourceRules() []Rule {
 func byAgent(o *adminv1.Overview, find func(*adminv1.Source, *adminv1.Agent) *Finding) (out []*Finding) {
 	for _, s := range o.GetSources().GetSources() {
 		for _, a := range s.GetAgents() {
-			if !a.GetConnected() {
+			if !a.GetConnected() || a.GetMaintenanceMs() != 0 {
 				continue
 			}
 			if f := find(s, a); f != nil {
@@ -200,7 +245,9 @@ func problem(title string, codes ...string) func(*adminv1.Overview) []*Finding {
 			}
 			f := &Finding{Title: fmt.Sprintf(title, s.GetName()), Evidence: "agent " + a.GetInstance() + ": " + p.GetText()}
 			if p.GetCode() == ingestv1.ProblemUnreadable {
-				f.Effect = effectOf(s)
+				if f.Effect = effectOf(s); len(s.GetAgents()) > 1 {
+					f.Evidence += ". If its server is down, run: " + shell.Command("leasehold sources maintenance %s %s", s.GetName(), a.GetInstance())
+				}
 			}
 			return f
 		})
@@ -213,7 +260,8 @@ func sourceUnfed(o *adminv1.Overview) (out []*Finding) {
 		if i >= 0 && !slices.ContainsFunc(s.GetAgents(), (*adminv1.Agent).GetConnected) {
 			a := s.GetAgents()[i]
 			out = append(out, &Finding{Subject: s.GetName(), Title: "No agent feeds " + s.GetName(), Effect: effectOf(s),
-				Evidence: fmt.Sprintf("agent %s has not been heard for %s; the source has %s", a.GetInstance(), Span(milliseconds(a.GetReportAgeMs())), leases(s.GetBindings()))})
+				Evidence: fmt.Sprintf("agent %s has not been heard for %s; the source has %s. If it is gone for good, run: %s",
+					a.GetInstance(), Span(milliseconds(a.GetReportAgeMs())), leases(s.GetBindings()), shell.Command("leasehold sources retire %s", s.GetName()))})
 		}
 	}
 	return out

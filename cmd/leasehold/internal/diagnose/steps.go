@@ -100,7 +100,8 @@ func ConcernsRelays(f *Finding) bool {
 const manyUnrenewed = 10
 
 func leasesStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Finding) Step {
-	if step, ok := failedBy(r, findings, SourceUnfed, SourceUnreadable, SourceInDoubt, SourceSilent, SourceLagging, LeasesFalling, LeasesOverdue, SourceLostLeases, SourcesDisagree); ok {
+	if step, ok := failedBy(r, findings, SourceUnfed, SourceUnreadable, SourceInDoubt, SourceSilent, SourceLagging, LeasesFalling, LeasesOverdue,
+		SourceUnstored, SourceLostLeases, SourcesDisagree); ok {
 		return step
 	}
 	for _, l := range r.GetLinks() {

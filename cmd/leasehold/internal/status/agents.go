@@ -22,6 +22,8 @@ type agentObject struct {
 	AgentSkewMS    int64   `json:"agent_skew_ms"`
 	ServerSkewMS   *int64  `json:"server_skew_ms"`
 	Trouble        string  `json:"trouble"`
+	Host           string  `json:"host,omitempty"`
+	MaintenanceMS  int64   `json:"maintenance_ms,omitempty"` // since 1970
 }
 
 func agentsJSON(s *adminv1.Source) []agentObject {
@@ -29,7 +31,8 @@ func agentsJSON(s *adminv1.Source) []agentObject {
 	for _, a := range s.GetAgents() {
 		out = append(out, agentObject{Instance: a.GetInstance(), Connected: a.GetConnected(), ReportAgeMS: a.GetReportAgeMs(), LagMS: a.GetLagMs(),
 			ChangeAgeMS: a.ChangeAgeMs, ResyncAgeMS: a.ResyncAgeMs, RefusedChanges: a.GetRefusedChanges(),
-			RefusedRecords: a.GetRefusedRecords(), AgentSkewMS: a.GetAgentSkewMs(), ServerSkewMS: a.ServerSkewMs, Trouble: a.GetTrouble()})
+			RefusedRecords: a.GetRefusedRecords(), AgentSkewMS: a.GetAgentSkewMs(), ServerSkewMS: a.ServerSkewMs, Trouble: a.GetTrouble(),
+			Host: a.GetHost(), MaintenanceMS: a.GetMaintenanceMs()})
 	}
 	return out
 }
@@ -72,7 +75,7 @@ const agentsReturn = 15_000
 // awaited reports whether an agent may still reconnect to the new leader, which has led for leading milliseconds. Such an agent may be
 // working normally.
 func awaited(a *adminv1.Agent, leading uint64) bool {
-	return !a.GetConnected() && leading > 0 && leading < agentsReturn && a.GetReportAgeMs() >= leading
+	return !a.GetConnected() && a.GetMaintenanceMs() == 0 && leading > 0 && leading < agentsReturn && a.GetReportAgeMs() >= leading
 }
 
 // agentSilent is how old a report may be of an agent that works, in milliseconds: several times what lies between two.
@@ -82,6 +85,8 @@ const agentSilent = 30_000
 // nothing was heard of it.
 func agentState(a *adminv1.Agent) string {
 	switch heard := formatDuration(a.GetReportAgeMs()); {
+	case a.GetMaintenanceMs() != 0:
+		return "in maintenance"
 	case !a.GetConnected():
 		return "gone for " + heard
 	case a.GetReportAgeMs() > agentSilent:

@@ -51,7 +51,7 @@ func SourcesCommand() *cobra.Command {
 				if err := cli.PrintTable(cmd.OutOrStdout(), head, rows); err != nil {
 					return err
 				}
-				printOverdue(cmd.OutOrStdout(), r)
+				printWarnings(cmd.OutOrStdout(), r)
 				switch { // on standard error, because scripts read the table
 				case len(rows) == 0 && r.GetAgentsMissing() != "":
 					fmt.Fprintln(cmd.ErrOrStderr(), "leasehold: this node knows no sources, and cannot ask a leader: it may still be joining. See `leasehold status`")
@@ -63,16 +63,22 @@ func SourcesCommand() *cobra.Command {
 		},
 	}
 	call.Flags(c)
-	c.AddCommand(forgetCommand(), graceCommand())
+	c.AddCommand(maintenanceCommand(), retireCommand(), forgetCommand(), graceCommand())
 	return c
 }
 
-// printOverdue writes a line for each source that has overdue leases.
-func printOverdue(w io.Writer, r *adminv1.SourcesResponse) {
+// printWarnings writes a line for each source with overdue leases, or with a server that nobody looks at.
+func printWarnings(w io.Writer, r *adminv1.SourcesResponse) {
 	for _, s := range r.GetSources() {
 		if s.GetOverdue() > 0 && s.GetIncomplete() != "" {
 			cli.Fprintf(w, "\n%s has %s, kept at least until %s: %s\n", s.GetName(), binding.FormatCount(s.GetOverdue(), "overdue lease", "overdue leases"),
 				formatTime(s.GetOverdueUntilMs()), s.GetIncomplete())
+		}
+		if n := s.GetOverdueElsewhere(); n > 0 {
+			cli.Fprintf(w, "\n%s keeps %s of other sources overdue: %s\n", s.GetName(), binding.FormatCount(n, "lease", "leases"), s.GetIncomplete())
+		}
+		if s.GetUnwatched() != "" {
+			cli.Fprintf(w, "\nWarning for %s: %s\n", s.GetName(), s.GetUnwatched())
 		}
 	}
 }
@@ -88,10 +94,12 @@ type sourceObject struct {
 	IPv4         bool   `json:"ipv4,omitempty"`
 	Doubt        string `json:"doubt,omitempty"`
 
-	CompleteMS     int64  `json:"complete_ms,omitempty"`
-	Incomplete     string `json:"incomplete,omitempty"`
-	Overdue        uint64 `json:"overdue,omitempty"`
-	OverdueUntilMS int64  `json:"overdue_until_ms,omitempty"`
+	CompleteMS       int64  `json:"complete_ms,omitempty"`
+	Incomplete       string `json:"incomplete,omitempty"`
+	Overdue          uint64 `json:"overdue,omitempty"`
+	OverdueUntilMS   int64  `json:"overdue_until_ms,omitempty"`
+	OverdueElsewhere uint64 `json:"overdue_elsewhere,omitempty"`
+	Unwatched        string `json:"unwatched,omitempty"`
 
 	Agents []agentObject `json:"agents"`
 }
@@ -107,7 +115,7 @@ func sourcesJSON(r *adminv1.SourcesResponse) sourcesObject {
 	for _, s := range r.GetSources() {
 		out = append(out, sourceObject{Name: s.GetName(), Bindings: s.GetBindings(), Epoch: fmt.Sprintf("%016x", s.GetEpoch()),
 			Sequence: s.GetSequence(), LastBatchMS: s.GetLastBatchMs(), LastResyncMS: s.GetLastResyncMs(), Resyncing: s.GetResyncing(),
-			IPv4: s.GetIpv4(), Doubt: s.GetDoubt(), Agents: agentsJSON(s),
+			IPv4: s.GetIpv4(), Doubt: s.GetDoubt(), Agents: agentsJSON(s), OverdueElsewhere: s.GetOverdueElsewhere(), Unwatched: s.GetUnwatched(),
 			CompleteMS: s.GetCompleteMs(), Incomplete: s.GetIncomplete(), Overdue: s.GetOverdue(), OverdueUntilMS: s.GetOverdueUntilMs()})
 	}
 	return sourcesObject{Sources: out, AgentsMissing: r.GetAgentsMissing(), LeadingMS: r.GetLeadingMs()}

@@ -28,15 +28,13 @@ func forgetCommand() *cobra.Command {
 		Use:   "forget SOURCE --missing|--agent NAME|--all",
 		Short: "Remove leases of a source, if you know that they have ended",
 		Long: "End leases that the cluster keeps because no source has reported their end. Relays that subscribe learn this, and withdraw\n" +
-			"the routes. If a DHCP server is gone for good, do not forget its leases: clients still use them, and they expire by\n" +
-			"themselves.\n\n" +
+			"the routes. If a DHCP server is down or gone for good, do not forget its leases: clients still use them. Use\n" +
+			"`leasehold sources maintenance` or `leasehold sources retire`.\n\n" +
 			"--missing ends leases that a DHCP server had and no longer lists. Check first: if the server lost its lease database, its\n" +
 			"clients still use them. TROUBLE in `leasehold sources` says how many there are. --agent ends the leases that this agent\n" +
 			"was the last to send. --all ends all leases and links of the source. Stop the agents first.\n\n" +
-			"If one server of a pair is dead, use --agent with --keep-leases. That ends no lease. The cluster only stops waiting for this\n" +
-			"agent, and takes its server for one that gives no leases.\n\n" +
 			"A lease that another source or agent has also sent does not end: it passes to that one. This needs format level 7. Afterwards\n" +
-			"all agents that still run send their leases again.",
+			"the agents of this source send their leases again, and so do those whose leases were in conflict with it.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if all == (missing || agent != "") {
@@ -77,7 +75,7 @@ func forgetCommand() *cobra.Command {
 	c.Flags().BoolVar(&missing, "missing", false, "the leases that a DHCP server had and no longer lists")
 	c.Flags().StringVar(&agent, "agent", "", "the leases that this agent was the last to send")
 	c.Flags().BoolVar(&all, "all", false, "all leases and links of the source")
-	c.Flags().BoolVar(&keep, "keep-leases", false, "with --agent: only stop waiting for that agent, because its server is dead")
+	c.Flags().BoolVar(&keep, "keep-leases", false, "with --agent: end no lease; the same as leasehold sources retire")
 	return c
 }
 
@@ -85,7 +83,7 @@ func forgetCommand() *cobra.Command {
 func checkKeepsLeases(ctx context.Context, conn grpc.ClientConnInterface) error {
 	r, err := adminv1.NewAdminClient(conn).Sources(ctx, &adminv1.SourcesRequest{})
 	if err == nil && r.GraceMs == nil {
-		return errors.New("--keep-leases needs format level 10: upgrade all nodes first")
+		return errors.New("this needs format level 10: upgrade all nodes first")
 	}
 	return err
 }

@@ -37,7 +37,14 @@ func (s *Server) sources(r *request) *page {
 		var agents []string
 		var lag uint64
 		for _, a := range x.GetAgents() {
-			agents, lag = append(agents, a.GetInstance()+map[bool]string{false: " (gone)"}[a.GetConnected()]), max(lag, a.GetLagMs())
+			name := a.GetInstance()
+			switch {
+			case a.GetMaintenanceMs() != 0:
+				name += " (in maintenance)"
+			case !a.GetConnected():
+				name += " (gone)"
+			}
+			agents, lag = append(agents, name), max(lag, a.GetLagMs())
 		}
 		is, how := sourceState(o, x)
 		if is == good {
