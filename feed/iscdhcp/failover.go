@@ -68,7 +68,7 @@ func (c *configReader) nameServer() feed.ServerName {
 	for _, p := range pairs {
 		partners[p.partner] = true
 	}
-	return feed.ServerName{Name: pairs[0].name + "-" + pairs[0].role, Servers: 1 + len(partners)}
+	return feed.ServerName{Name: strings.Trim(pairs[0].name, `"`) + "-" + pairs[0].role, Servers: 1 + len(partners)}
 }
 
 var _ feed.Namer = (*Source)(nil)

@@ -21,6 +21,9 @@ type grant struct {
 //
 // first says that the agent has just started, and may have missed a release whose lease dhcpd has since dropped from its file. A free address
 // is reported then. That ends no renewal, nor a lease that only ran out by a clock that was set forward: see endsAfter.
+//
+// A client's release sets the lease's end to the present, and an operator's change of the state (omshell) does not. If that state is free or
+// expired, it looks like an expiry by a wrong clock, so the lease is left to the next resync.
 func (g grants) judge(l *lease, first bool) {
 	v := l.v4
 	if l.status == active {
@@ -39,6 +42,9 @@ func (g grants) judge(l *lease, first bool) {
 	switch {
 	case l.status == abandoned && known: // it names no client. Without a lease, a ping has found the address in use, perhaps by the partner's client
 		v.Lease4, l.transaction = binding.ReadLease4(v.Address, []byte(before.client), nil), before.starts
+	case known && v.hasClient() && (l.status == deleted || l.ends == 0 || l.status == released && l.ends == before.ends || l.status == expired && l.ends < before.ends):
+		l.status, l.ends = deleted, until
+		return // the grant stays, because dhcpd writes such a block twice
 	case l.status == abandoned, l.status == expired, !v.hasClient(), v.starts == 0, v.starts > l.ends: // the last: it has gone to the other server's share
 		l.status = expired
 	case l.status == released:

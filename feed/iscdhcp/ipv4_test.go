@@ -141,7 +141,7 @@ func TestIPv4WhatEndsALease(t *testing.T) {
 		"to the partner's share":    {leaseBlock("12:29:59", "11:00:00", "backup", client4), ""},
 		"the end of an older lease": {leaseBlock("11:00:00", "11:30:00", "released", client4), ""},
 		"the partner knows nothing": {"lease 192.0.2.7 {\n  binding state free;\n}\n", ""},
-		"reset":                     {leaseBlock("12:00:00", "12:29:59", "reset", client4), "REASON_RELEASED"},
+		"reset":                     {leaseBlock("12:00:00", "12:29:59", "reset", client4), "REASON_DELETED"},
 	} {
 		f := follow4(t, head+leaseBlock("12:00:00", "13:00:00", "active", client4), "", now)
 		errtest.Must(t, f.write(tc.next, os.O_APPEND))

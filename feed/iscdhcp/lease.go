@@ -16,12 +16,13 @@ const (
 	expired
 	released
 	abandoned
-	free // or what else is no lease
+	deleted // by an operator
+	free    // or what else is no lease
 )
 
 // statuses are the words for them.
 var statuses = map[string]status{
-	"active": active, "expired": expired, "released": released, "abandoned": abandoned, "free": free, "backup": free, "reset": free,
+	"active": active, "expired": expired, "released": released, "abandoned": abandoned, "free": free, "backup": free, "reset": deleted,
 }
 
 // never is the end of what does not end.

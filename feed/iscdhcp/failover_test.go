@@ -1,0 +1,60 @@
+package iscdhcp
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/internal/errtest"
+)
+
+func TestNameServer(t *testing.T) {
+	const office = `failover peer "office" { secondary; peer address 192.0.2.1; } zone example. { primary 192.0.2.9; }`
+	for config, want := range map[string]feed.ServerName{
+		"":     {},
+		office: {Name: "office-secondary", Servers: 2},
+		office + `failover peer "b" { primary; peer address 192.0.2.1; }`: {Name: "office-secondary", Servers: 2},
+		office + `failover peer "b" { primary; peer address 192.0.2.2; }`: {Name: "office-secondary", Servers: 3},
+	} {
+		s, err := New(Config{Leases: "absent", Config: writeConfig(t, config+subnet4)})
+		errtest.Must(t, err)
+		got := feed.NameServer(t.Context(), feed.Once(s))
+		errtest.Must(t, os.Remove(s.config.Config))
+		if later := s.NameServer(t.Context()); got != want || later != want {
+			t.Errorf("%s: %+v, without the file %+v, want %+v", config, got, later, want)
+		}
+	}
+}
+
+func TestOnlyAWorkingPairSharesByUpdates(t *testing.T) {
+	config := writeConfig(t, `failover peer "pair" { primary; }`+subnet4)
+	for state, want := range map[string]bool{"normal": true, "partner-down": false, "communications-interrupted": false} {
+		if p := follow4(t, head+pairState(state, "normal"), config, at4("12:30:00")).prove(""); p.ByUpdates != want {
+			t.Errorf("%s: %+v", state, p)
+		}
+	}
+}
+
+// TestDeletionIsNoRelease has the blocks that dhcpd 4.4 writes for a release, and twice when omshell sets state or ends.
+func TestDeletionIsNoRelease(t *testing.T) {
+	const whole, cut = "ends 6 2026/12/26 13:00:00;", "ends 6 2026/12/26 12:29:59;"
+	block := func(ends, state string) string {
+		return "lease 192.0.2.8 {\n starts 6 2026/12/26 12:00:00; " + ends + " binding state " + state + "; hardware ethernet 02:00:5e:00:53:08;\n}\n"
+	}
+	for blocks, want := range map[string]string{
+		block(cut, "released") + block(cut, "free"): "RELEASED",
+		block(cut, "free"):                          "RELEASED",
+		strings.Repeat(block(whole, "released"), 2): "DELETED",
+		strings.Repeat(block(whole, "reset"), 2):    "DELETED",
+		strings.Repeat(block(cut, "expired"), 2):    "DELETED",
+		strings.Repeat(block("", "free"), 2):        "DELETED",
+	} {
+		f := follow4(t, head+block(whole, "active"), "", at4("12:30:00"))
+		errtest.Must(t, f.write(blocks, os.O_APPEND))
+		if got := strings.Join(slices.Compact(f.ends()), ", "); got != "REASON_"+want+" 192.0.2.8/32" {
+			t.Errorf("%s%s, want %s", blocks, got, want)
+		}
+	}
+}
