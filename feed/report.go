@@ -3,6 +3,7 @@ package feed
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -80,7 +81,7 @@ func (a *Agent) report() *ingestv1.Report {
 	away := s.Condition.Away || a.family.ipv4() && a.status.isBehind()
 	out := &ingestv1.Report{Instance: a.config.Instance, ClockMs: now.UnixMilli(), LagMs: milliseconds(s.Lag),
 		ChangeAgeMs: ageOf(s.LastChange, now), ResyncAgeMs: ageOf(s.LastResync, now), UnchangedMs: ageOf(a.status.unchangedSince(), now),
-		RefusedChanges: a.Totals().Refused, RefusedRecords: s.Condition.Refused, Trouble: clip(strings.Trim(s.Condition.Trouble+"; "+s.Condition.Notice, "; "), maxTrouble),
+		RefusedChanges: a.Totals().Refused, RefusedRecords: s.Condition.Refused, Trouble: clip(s.Condition.joinTexts(), maxTrouble),
 		Away:      &away,
 		PairState: clip(s.Condition.PairState, maxTrouble)}
 	out.Problems = s.Condition.problems()
@@ -95,7 +96,12 @@ func (a *Agent) report() *ingestv1.Report {
 	return out
 }
 
-// problems returns Trouble and Notice with their codes for the report.
+// joinTexts returns all that the operator should read, the gravest first.
+func (c Condition) joinTexts() string {
+	return strings.Join(slices.DeleteFunc([]string{c.Trouble, c.Unstored, c.Notice}, func(s string) bool { return s == "" }), "; ")
+}
+
+// problems returns Trouble, Unstored and Notice with their codes for the report.
 func (c Condition) problems() (out []*ingestv1.Problem) {
 	add := func(is bool, code, text string) {
 		if is {
@@ -104,6 +110,7 @@ func (c Condition) problems() (out []*ingestv1.Problem) {
 	}
 	add(c.Trouble != "", ingestv1.ProblemUnreadable, c.Trouble)
 	add(c.Stopped, ingestv1.ProblemUnreadable, c.Notice)
+	add(c.Unstored != "", ingestv1.ProblemUnstored, c.Unstored)
 	add(c.NoRelayData, ingestv1.ProblemNoRelayData, cmp.Or(c.RelayNotice, c.Notice))
 	other := c.Notice
 	if c.Stopped || c.NoRelayData {

@@ -375,3 +375,10 @@ func TestEachKindOfNoticeIsReported(t *testing.T) {
 		}
 	}
 }
+
+func TestUnstoredHasItsOwnCode(t *testing.T) {
+	c := Condition{Unstored: "a cache", Notice: "a remark"}
+	if p := c.problems(); len(p) != 2 || p[0].GetCode() != ingestv1.ProblemUnstored || p[0].GetText() != "a cache" || c.joinTexts() != "a cache; a remark" {
+		t.Errorf("%v, %q", p, c.joinTexts())
+	}
+}

@@ -55,6 +55,8 @@ type Condition struct {
 	RelayNotice string // the part of Notice that NoRelayData refers to; empty: all of Notice
 	OtherNotice string // the part of Notice that neither NoRelayData nor Stopped refers to; needed only if one of them is set
 
+	Unstored string // names a setting with which a client may hold more than the server has stored, and the cure; empty: none
+
 	PairState string // the server's state in its high-availability pair, in the server's own words; empty: no pair, or unknown
 }
 

@@ -178,11 +178,11 @@ func (s *agentStatus) hasResynced() bool {
 	return s.unlisted || s.complete && !s.behind
 }
 
-// look stores the source's condition. If Trouble, Notice or Away has changed, it wakes the watchers and requests a report.
+// look stores the source's condition. If a text or Away has changed, it wakes the watchers and requests a report.
 func (s *agentStatus) look(c Condition) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	changed := s.condition.Trouble != c.Trouble || s.condition.Notice != c.Notice || s.condition.Away != c.Away
+	changed := s.condition.Trouble != c.Trouble || s.condition.Notice != c.Notice || s.condition.Unstored != c.Unstored || s.condition.Away != c.Away
 	s.condition = c
 	if changed {
 		s.notify()

@@ -62,6 +62,7 @@ func (s *Server) newReaders() (ways []*readerRun) {
 			reader := pages.NewPageReader(pages.PageReaderConfig{Control: s.config.Control, KeaConfig: s.config.KeaConfig, Page: s.config.Page, Every: s.config.Resync, Sooner: s.sooner,
 				Glances: glances, Once: s.config.Leases != "", Memory: &s.listed, Ledger: &s.inForce, Pushes: pushes, Report: s.badRecord, Logger: s.log,
 				Hurry: hurry, Looks: s.getsLooks, Unread: func(u record.Unread) { s.leaveOut(u, "Kea lists them in a form that the agent does not know") }})
+			reader.Subnets.Leases = s.config.Leases
 			if len(ways) > 0 { // the page reader rarely asks Kea, and an unreachable Kea must be logged only once
 				file := ways[0].way.(*fileReader)
 				file.note, file.compare = reader.Note, func() { ways[1].want() }

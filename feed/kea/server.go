@@ -18,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
+	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
 
@@ -89,11 +90,11 @@ type Server struct {
 	unpushed                 atomic.Bool     // with pushes alone: Kea's configuration file turns them off
 	lostPushes, mendedPushes atomic.Uint64   // number of lost pushes, and its value when the last complete resync began
 	unread                   unreadLeases
-	heard                    pushSpan                        // only Run uses it
-	lastLook                 atomic.Pointer[time.Time]       // when the cluster last asked for a look; nil: never
-	name                     atomic.Pointer[feed.ServerName] // nil: not read yet
-	budget                   lookBudget                      // only Look uses it
-	pending                  []*pendingPush                  // pushes that were sent and are not acknowledged, in order; only Run uses it
+	heard                    pushSpan                     // only Run uses it
+	lastLook                 atomic.Pointer[time.Time]    // when the cluster last asked for a look; nil: never
+	setup                    atomic.Pointer[record.Setup] // as it was read last; nil: not tried yet
+	budget                   lookBudget                   // only Look uses it
+	pending                  []*pendingPush               // pushes that were sent and are not acknowledged, in order; only Run uses it
 
 	mu      sync.Mutex
 	readers []*readerRun // of the present run
@@ -123,15 +124,9 @@ func NewServer(config ServerConfig) (*Server, error) {
 		}
 	}
 	s := &Server{
-		config: config, sooner: sooner, log: config.Logger, queue: newQueue(), subnets: map[string]bool{},
+		config: config, family: newFamily(config), sooner: sooner, log: config.Logger, queue: newQueue(), subnets: map[string]bool{},
 		arbiter: newArbiter(config.Leases != "", config.Control != nil),
 		lookup:  newLeaseLookup(), large: make(chan struct{}, pushLarge), complaints: loglimit.New(),
-	}
-	if s.family = new(scan.SourceFamily); config.Control != nil {
-		s.family = &config.Control.Family
-	}
-	if config.IPv4 {
-		s.family.Set(scan.IPv4)
 	}
 	return s, nil
 }
@@ -172,6 +167,9 @@ func (s *Server) Condition() feed.Condition {
 		if state := s.config.Control.PairState.Load(); state != nil {
 			c.PairState = *state
 		}
+	}
+	if setup := s.setup.Load(); setup != nil {
+		c.Unstored = setup.Unstored
 	}
 	problems := s.problems()
 	c.Trouble, c.Notice, c.NoRelayData, c.Away = problems.Summary(s.IPv4())

@@ -13,6 +13,18 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
+// newFamily returns the family of a source, which it shares with its Control.
+func newFamily(config ServerConfig) *scan.SourceFamily {
+	family := new(scan.SourceFamily)
+	if config.Control != nil {
+		family = &config.Control.Family
+	}
+	if config.IPv4 {
+		family.Set(scan.IPv4)
+	}
+	return family
+}
+
 // IPv4 reports whether the source is known to follow Kea's DHCPv4 server. It is safe for concurrent use.
 func (s *Server) IPv4() bool { return s.family.Get() == scan.IPv4 }
 

@@ -42,7 +42,7 @@ type flushRequest struct {
 func (p *pump) noteBegin(w *readerRun, b *record.ResyncStart) {
 	if p.stated = true; b.Setup.Known {
 		p.progress.setup = b.Setup
-		p.name.Store(new(b.Setup.Name))
+		p.noteSetup(b.Setup)
 	}
 	if w.file {
 		p.progress.fileBegan = time.Now()

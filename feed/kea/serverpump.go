@@ -175,6 +175,7 @@ func (p *pump) readLinks(ctx context.Context) error {
 		return fmt.Errorf("read links: %w", err)
 	}
 	p.subnetAdded, p.stated, p.progress.setup = false, true, p.configured.Setup()
+	p.noteSetup(p.progress.setup)
 	p.unpushed.Store(p.configured.NoUpdates)
 	if err := p.writer.links(ctx, links); err != nil {
 		return err

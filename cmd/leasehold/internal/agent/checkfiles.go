@@ -53,7 +53,11 @@ func CheckFiles(ctx context.Context, cfg *config.Feeder) (refused, warnings []co
 				refused = append(refused, config.Problem{Key: fmt.Sprintf("sources[%d].%s", i, key), Text: err.Error()})
 			}
 		}
-		if err := checkPush(ctx, c.Kea); errors.Is(err, kea.ErrNoUpdates) {
+		unstored, err := checkKea(ctx, c.Kea)
+		if unstored != "" {
+			warnings = append(warnings, config.Problem{Key: fmt.Sprintf("sources[%d].kea", i), Text: unstored})
+		}
+		if errors.Is(err, kea.ErrNoUpdates) {
 			problem := config.Problem{Key: fmt.Sprintf("sources[%d].kea.push", i), Text: err.Error()}
 			if c.Kea.Leases == "" {
 				refused = append(refused, problem)
@@ -139,22 +143,26 @@ func checkLinks(c config.Source) (key string, err error) {
 	return "", nil
 }
 
-// checkPush is kea.CheckPush for a source with push. It asks Kea only if that runs on this machine: a check of files waits for no network.
-func checkPush(ctx context.Context, c *config.Kea) error {
-	if c == nil || c.Push.Listen == "" {
-		return nil
+// checkKea returns the result of kea.FindUnstored, and for a source with push that of kea.CheckPush. It asks Kea only if that runs on this
+// machine: a check of files waits for no network.
+func checkKea(ctx context.Context, c *config.Kea) (unstored string, err error) {
+	if c == nil {
+		return "", nil
 	}
 	var asked *kea.Control
 	if u, err := url.Parse(c.Control.URL); err == nil && c.Control.URL != "" && onThisMachine(u.Hostname()) {
-		if asked, err = newControl(&c.Control, nil); err != nil {
-			return err
+		if asked, err = newControl(&c.Control, nil); err == nil { // config.Feeder.Unreadable reports a password or key that cannot be read
+			defer asked.Close()
 		}
-		defer asked.Close()
 	}
 	const patience = 5 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	return kea.CheckPush(ctx, asked, c.Config)
+	unstored = kea.FindUnstored(ctx, kea.ServerConfig{Leases: c.Leases, KeaConfig: c.Config, Control: asked, IPv4: c.IPv4})
+	if c.Push.Listen == "" {
+		return unstored, nil
+	}
+	return unstored, kea.CheckPush(ctx, asked, c.Config)
 }
 
 // onThisMachine reports whether the host of a URL is an address of this machine. That of a unix socket is empty.

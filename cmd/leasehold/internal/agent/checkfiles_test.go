@@ -22,18 +22,20 @@ func TestCheckFilesSaysWhatTheAgentWould(t *testing.T) {
 	errtest.Must(t, err)
 	for name, text := range map[string]string{
 		"partly.csv": string(recorded) + "x,y\n", "words": "these are\nno leases\n", "empty": "", "dhcpd.leases": "authoring-byte-order little-endian;\n\n",
-		"broken.conf": "subnet6 nonsense {", "dhcpd.conf": "subnet6 2001:db8::/64 { }\n",
+		"uncached.conf": `{"Dhcp6": {"cache-max-age": 0, "subnet6": [{"id": 1, "subnet": "2001:db8::/64"}]}}`,
+		"broken.conf":   "subnet6 nonsense {", "dhcpd.conf": "subnet6 2001:db8::/64 { }\n",
 		"other.conf": `dhcpv6-lease-file-name "/var/other.leases"; subnet6 2001:db8::/64 { }`, "dnsmasq.conf": "dhcp-leasefile=/var/other.leases\ndhcp-range=192.0.2.8,192.0.2.9\n",
 		"dhcpd4.leases": "authoring-byte-order little-endian;\nlease 192.0.2.8 {\n binding state free;\n}\n", "dnsmasq.leases": "0 02:00:5e:00:53:01 192.0.2.8 * *\n",
 	} {
 		errtest.Must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
 	for source, want := range map[string]struct{ refused, warned string }{
-		"kea: {leases: kea-leases6.csv, config: kea.conf}":                                       {},
+		"kea: {leases: kea-leases6.csv, config: kea.conf}":                                       {warned: "if this is Kea 3"},
 		"kea: {leases: words}":                                                                   {refused: "sources[0].kea: " + dir + "/words:1: this is no lease file of Kea: its first line, \"these are\", has no column \"address\". Kea's configuration has the path of the right file: lease-database > name"},
 		"kea: {leases: kea-leases6.csv, config: words}":                                          {warned: "sources[0].kea.config: the agent will feed the leases without links: " + dir + "/words:1"},
 		"kea: {leases: kea-leases6.csv, config: words, control: {url: \"unix:/absent/socket\"}}": {},
 		"kea: {leases: partly.csv}":                                                              {warned: "records that cannot be used: 1"},
+		"kea: {leases: kea-leases6.csv, config: uncached.conf}":                                  {},
 		"kea: {leases: absent}":                                                                  {},
 		"isc_dhcp: {leases: dhcpd.leases, config: dhcpd.conf}":                                   {},
 		"isc_dhcp: {leases: dhcpd.leases, config: other.conf}":                                   {refused: "dhcpd.leases, but dhcpd's configuration names /var/other.leases"},

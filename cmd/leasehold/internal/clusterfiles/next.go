@@ -80,7 +80,7 @@ func (w *Written) install(say printer) {
 		return
 	}
 	if slices.ContainsFunc(w.New.Servers, func(s Server) bool { return s.Kind == Kea }) {
-		say("If you have not done so yet, set store-extended-info and the hook lease_cmds in Kea's configuration (docs/kea.md).")
+		say("If you have not done so yet, set store-extended-info, cache-max-age and the hook lease_cmds in Kea's configuration (docs/kea.md).")
 	}
 	if again, _ := w.Rewritten.machines(); again != "" {
 		say("If %s still has a configuration with changes of yours, make these changes in %s first: the copy replaces it.", again, w.Dir)

@@ -82,7 +82,7 @@ func (s *LinkReader) Read(ctx context.Context) (links []binding.Link, known bool
 			links, err = s.Take(text)
 		}
 		if err == nil {
-			s.said = ""
+			s.said, s.setup.Unstored = "", keaconfig.FindUnstored(text, s.Database, s.Leases, true)
 			return links, true, nil
 		}
 		var broken *keaconfig.ConfigError
@@ -108,6 +108,7 @@ func (s *LinkReader) Read(ctx context.Context) (links []binding.Link, known bool
 		s.logChanges(slog.LevelError, "cannot read Kea's configuration; keeping the links", "error", err)
 		return nil, false, nil
 	}
+	s.setup.Unstored = keaconfig.FindUnstored(text, s.Database, s.Leases, false)
 	if s.Database.Subnets {
 		s.Refusal = keaconfig.SubnetsElsewhere
 		s.logChanges(slog.LevelWarn, "cannot read all of Kea's subnets; keeping the links", "reason", s.Refusal)

@@ -72,8 +72,11 @@ type Setup struct {
 	Partner   bool // Kea's HA hook has a partner that serves clients too
 	NoUpdates bool // Kea's HA hook sends no lease updates
 
-	Name         feed.ServerName
-	Database     uint64 // see feed.Proof; 0: the leases are in no SQL database
+	Name     feed.ServerName
+	Database uint64 // see feed.Proof; 0: the leases are in no SQL database
+
+	Unstored string // see feed.Condition
+
 	LongestLease uint32 // see feed.Statement
 }
 

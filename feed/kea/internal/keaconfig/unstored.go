@@ -1,0 +1,117 @@
+package keaconfig
+
+import (
+	"bytes"
+	"cmp"
+	"io"
+	"os"
+	"strconv"
+
+	"github.com/leasehold/leasehold/feed/kea/internal/scan"
+)
+
+// The results of FindUnstored. Releases before 3.0 refuse a "cache-threshold" of 0, but all take a "cache-max-age" of 0.
+const (
+	cacheHarm = `grants renewals from its cache ("cache-threshold") after a restart or reload, and does not store them, so leases in use may end `
+	cacheSet  = "Kea " + cacheHarm + `(set "cache-max-age": 0 in its "Dhcp6", and remove that key from its subnets and shared networks)`
+	cacheOf3  = "if this is Kea 3, it " + cacheHarm + `(set "cache-max-age": 0 in its "Dhcp6"; that changes nothing in older releases)`
+	notKept   = `Kea forgets all leases at a restart or reload, while clients still use them (remove "persist": false from its "lease-database")`
+)
+
+// FindUnstored names a setting with which a client may hold more than Kea has stored, and the cure; empty: there is none. leases is the file
+// that the source follows, if any. asked says that the text is from Kea itself, and so has all defaults.
+//
+// The cache does harm only with the lease file of DHCPv6: Kea takes each lease that it loads from there for one that was just renewed.
+func FindUnstored(text *FlatConfig, d Database, leases string, asked bool) string {
+	switch {
+	case !d.Known || d.SQL():
+		return ""
+	case d.volatile:
+		return notKept
+	case d.family == scan.IPv4:
+		return ""
+	}
+	var server cacheScope
+	r := &scan.Reader{Src: text.Text, Trailing: true, Octets: true}
+	_ = readMembers(r, members{"Dhcp6": func() error { return server.read(r) }}) // Kea does not start with such an error
+	if d.Subnets && !asked {
+		server.inner = append(server.inner, cacheScope{subnet: true})
+	}
+	own, _ := d.file()
+	switch {
+	case server.caches(unset, unset):
+		return cacheSet
+	case !asked && server.caches(on, unset) && (bytes.Contains(text.Text, []byte(`"control-sockets"`)) || hasPoolID(cmp.Or(leases, own))):
+		return cacheOf3
+	}
+	return ""
+}
+
+// hasPoolID reports whether a lease file has the column that Kea 2.2 lacks. Kea 2.6, whose cache is off by default, and Kea 3 write the same
+// header.
+func hasPoolID(leases string) bool {
+	if info, err := os.Stat(leases); err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+	f, err := os.Open(leases)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	begin, _ := io.ReadAll(io.LimitReader(f, 1024)) // whoever follows the file reports the error
+	header, _, _ := bytes.Cut(begin, []byte("\n"))
+	return bytes.Contains(header, []byte("pool_id"))
+}
+
+// limit is what a scope says of one of the cache's two limits.
+type limit uint8
+
+const (
+	unset limit = iota
+	off
+	on
+)
+
+// cacheScope is the server, a shared network or a subnet.
+type cacheScope struct {
+	threshold, maxAge limit
+	subnet            bool
+	inner             []cacheScope
+}
+
+func (s *cacheScope) read(r *scan.Reader) error {
+	number := func(to *limit) func() error {
+		return func() error {
+			r.Next()
+			from := r.Pos
+			err := r.Skip()
+			if n, bad := strconv.ParseFloat(string(r.Src[from:r.Pos]), 64); bad == nil {
+				if *to = off; n > 0 {
+					*to = on
+				}
+			}
+			return err
+		}
+	}
+	scopes := func(subnet bool) func() error {
+		return func() error {
+			return r.Array(func() error {
+				s.inner = append(s.inner, cacheScope{subnet: subnet})
+				return s.inner[len(s.inner)-1].read(r)
+			})
+		}
+	}
+	return readMembers(r, members{"cache-threshold": number(&s.threshold), "cache-max-age": number(&s.maxAge), "subnet6": scopes(true), "shared-networks": scopes(false)})
+}
+
+// caches reports whether a subnet of the scope uses the cache, given the limits that the scope inherits. Either limit turns the cache on, and
+// either turns it off.
+func (s *cacheScope) caches(threshold, maxAge limit) bool {
+	threshold, maxAge = cmp.Or(s.threshold, threshold), cmp.Or(s.maxAge, maxAge)
+	for i := range s.inner {
+		if s.inner[i].caches(threshold, maxAge) {
+			return true
+		}
+	}
+	return s.subnet && threshold != off && maxAge != off && (threshold == on || maxAge == on)
+}

@@ -1,0 +1,52 @@
+package kea
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/feed/leasetest"
+	"github.com/leasehold/leasehold/internal/slowtest"
+)
+
+// TestOlderLeaseOverANewerOneIsSent: Kea has stored a late update of its partner, just after it has written and pushed a lease.
+func TestOlderLeaseOverANewerOneIsSent(t *testing.T) {
+	now, newer, older := time.Now(), numbered(1, someCLTT), numbered(1, someCLTT-5)
+	for way, sent := range map[string]func(*arbiter) bool{
+		"line": func(c *arbiter) bool { return c.event(&older).take },
+		"page": func(c *arbiter) bool { return c.look(&older, now.Add(time.Second), false).take },
+		"key":  func(c *arbiter) bool { return c.found(&older, now.Add(time.Second)) },
+	} {
+		c := newArbiter(true, true)
+		c.updated = true
+		c.advance(now)
+		c.event(&newer)
+		c.push(&newer, now, 1, false)
+		if c.look(&older, now.Add(-time.Second), false).take || !sent(c) {
+			t.Errorf("%s: left out, or a page from before the push was sent", way)
+		}
+	}
+}
+
+func TestCacheOfARealKeaIsReported(t *testing.T) {
+	slowtest.Skip(t)
+	t.Parallel()
+	for _, tc := range []struct {
+		members map[string]any
+		want    bool
+	}{
+		{nil, leasetest.FindKea(t).Release >= 300},
+		{map[string]any{"cache-threshold": 0.25}, true},
+		{map[string]any{"cache-threshold": 0.25, "cache-max-age": 0}, false},
+	} {
+		k := newKea(t, tc.members)
+		k.start()
+		sink := leasetest.NewSink(time.Time{})
+		s := follow4(t, ServerConfig{Control: k.asks()}, sink)
+		await4(t, sink, "a resync", func(s leasetest.Seen) bool { return s.Resyncs > 0 })
+		got, checked := s.Condition().Unstored, FindUnstored(t.Context(), ServerConfig{Control: k.asks()})
+		if strings.Contains(got, "cache-threshold") != tc.want || checked != got {
+			t.Errorf("%v: the agent says %q, the check %q", tc.members, got, checked)
+		}
+	}
+}
