@@ -69,3 +69,53 @@ func TestRecordsThatDoNotFitAreLeftForTheNextEntry(t *testing.T) {
 		t.Errorf("an entry of %d octets leaves %d of %d records", len(entry), len(rest), len(records))
 	}
 }
+
+// TestGoldenOfLevel11 goes on from the snapshot of level 10 with what came with level 11: servers' names, claims and maintenance.
+func TestGoldenOfLevel11(t *testing.T) {
+	old, err := os.ReadFile(filepath.Join("testdata", "v10", "snapshot"))
+	errtest.Must(t, err)
+	f, before := restore(t, old), restore(t, old)
+	b := newLog(t)
+	b.clock, b.logs = f.Clock()+1000, make([]*raft.Log, f.Applied())
+	apply(t, f, b.add(AppendLevel(nil, PairLevel), nil))
+	for i, name := range []string{"a", "b", "c"} {
+		epoch := uint64(i+9)<<16 | 0xfffe
+		apply(t, f, b.add(AppendStatementBegin(nil, Session{"kea4", epoch, 1}, store.Statement{Agent: name, IPv4: true})))
+		apply(t, f, b.changes(Session{"kea4", epoch, 2}, lease4(9, 1000, b.clock, b.clock)))
+	}
+	source := uint16(len(f.store.Load().Sources()))
+	complete, _ := AppendComplete(nil, 100, []proof.Record{{Source: source, Agent: "one", Complete: b.clock, Partner: proof.Updated, Runs: true, Replaces: "d"},
+		{Source: source, Agent: "c", Complete: b.clock, Partner: proof.Shared, Runs: true, Database: 7}})
+	for _, e := range []struct {
+		name string
+		log  *raft.Log
+	}{
+		{"begin.entry", b.add(AppendStatementBegin(nil, Session{"kea4", 0xffffe, 1}, store.Statement{Agent: "one", Host: "a", IPv4: true}))},
+		{"complete.entry", b.add(complete, nil)},
+		{"maintenance.entry", b.add(AppendForget(nil, "kea4", store.Forget{Agent: "b", Maintenance: true}))},
+	} {
+		if stored := golden(t, "v11", e.name, e.log.Data); !bytes.Equal(stored, e.log.Data) {
+			t.Errorf("%s is written differently now:\n%x\nlevel 11 is\n%x", e.name, e.log.Data, stored)
+		}
+		entry, err := open(e.log.Data, nil)
+		errtest.Must(t, err)
+		if err := before.applyEntry(entry, &Result{}); !errors.Is(err, ErrCorrupt) {
+			t.Errorf("%s at level 10: %v", e.name, err)
+		}
+		entry.payload = entry.payload[:len(entry.payload)-1]
+		if err := f.applyEntry(entry, &Result{}); !errors.Is(err, ErrCorrupt) {
+			t.Errorf("%s without its last octet: %v", e.name, err)
+		}
+		apply(t, f, e.log)
+	}
+	want := golden(t, "v11", "snapshot", snapshotOf(t, f))
+	if got := snapshotOf(t, f); !bytes.Equal(got, want) {
+		t.Errorf("the snapshot is written differently now, from octet %d on", firstDifference(got, want))
+	}
+	v := restore(t, want).View()
+	defer v.Release()
+	s, _ := v.Completeness("kea4")
+	if a := s.Agents; len(a) != 3 || a[0].Maintenance == 0 || a[1].Database != 7 || a[2].Host != "a" || a[2].Partner != proof.Updated {
+		t.Errorf("the restored state has the agents %+v", a)
+	}
+}

@@ -78,8 +78,8 @@ func (s *Store) withdrawClaim(m move, old, by *entry) bool {
 	return true
 }
 
-// unheardPartner returns the partner of the deleter's server as a reporter of the IPv6 lease e, if its agent has been away since the lease's last
-// transaction. That server has probably got the lease. DHCPv4 needs no such guess: it is silent until the agent is back.
+// unheardPartner returns the partner of the deleter's server as a reporter of the IPv6 lease e, if its agent is away. That server has probably
+// got the lease. DHCPv4 needs no such guess: it is silent until the agent is back.
 func (s *Store) unheardPartner(e *entry, deleter *agent) (x second) {
 	src := s.sourceAt(e.source)
 	if e.ipv4() || e.replaced || len(src.proof.agents) != 2 || src.proof.agent(deleter.Agent) != deleter || deleter.Partner == proof.None {
@@ -88,7 +88,7 @@ func (s *Store) unheardPartner(e *entry, deleter *agent) (x second) {
 	for i := range src.statements {
 		y := e.reporter()
 		y.gen = src.statements[i].gen
-		if a := s.claimant(&y, e, deleter); a != nil && a.Complete < min(e.lt+expiryRounding, s.clock-markAfter) {
+		if a := s.claimant(&y, e, deleter); a != nil && a.Complete < s.clock-markAfter {
 			x = y
 		}
 	}
@@ -133,9 +133,11 @@ func (s *Store) keepClaims(duid []byte, e, by *entry) {
 		}
 		claim := s.newContest(duid, e)
 		claim.source, claim.agent, claim.until, claim.stale = x.source, a.Agent, until, true
-		if i, found := s.findContest(claim.address, claim.source, claim.agent); !found || s.contests.list[i].stale || s.contests.list[i].until < until {
-			s.addContest(claim)
+		if i, found := s.findContest(claim.address, claim.source, claim.agent); found && !s.contests.list[i].stale && s.contests.list[i].until >= until {
+			claim = s.contests.list[i] // a conflict of two clients stays one
+			claim.noted = s.clock
 		}
+		s.addContest(claim)
 	}
 }
 

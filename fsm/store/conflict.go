@@ -86,7 +86,9 @@ func (s *Store) dispute(lostDUID []byte, lost *entry, wonDUID []byte, won *entry
 		s.report(leaseevent.Doubt, leaseevent.Conflict, 0, lostDUID, lost)
 	}
 	if !ok || x.expiry() <= s.clock || x.source == y.source && (x.agent == y.agent || kind != binding.ClientKind) {
-		s.settled(lost)
+		if s.removeDispute(lost); s.runningAgent(lost.source, lost.gen) == nil { // lost may be older than an agent's contest
+			s.settleContest(lost)
+		}
 		return
 	}
 	if s.proves && lost.ipv4() && !lost.ended() && !bytes.Equal(lostDUID, wonDUID) {
@@ -107,6 +109,10 @@ func (s *Store) agentOf(e *entry) string {
 // settled removes the conflict of e's agent for e's address, because the agent has sent a newer report.
 func (s *Store) settled(e *entry) {
 	s.settleContest(e)
+	s.removeDispute(e)
+}
+
+func (s *Store) removeDispute(e *entry) {
 	d := &s.disputes
 	if len(d.rows) == 0 {
 		return

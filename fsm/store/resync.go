@@ -204,17 +204,20 @@ func (src *source) repeat(old *entry, e *entry) {
 // outdated records that the running resync lists an older version of a binding: the client has talked to another server since. So the
 // binding is not missing. But this server does not have the current version, so its later resyncs must not end the binding either.
 func (s *Store) outdated(src *source, p packed, old, e *entry) {
-	if src.speaker == nil || src.speaker.seen == nil || src.speaker.All { // it was reported since a complete list began, so that does not end it
+	if src.speaker == nil || src.speaker.All { // it was reported since a complete list began, so that does not end it
+		return
+	}
+	owner, claims := old.reporter(), s.runningAgent(e.source, e.gen) != nil
+	if src.speaker.seen == nil && !(claims && s.hasDropped(&owner, old)) { // a missing lease may also come back between two resyncs
 		return
 	}
 	src.repeat(old, e)
-	paired := s.pairs && len(src.proof.agents) > 1
-	if owner := old.reporter(); paired && s.besides(&owner, e) {
+	if claims && s.besides(&owner, e) {
 		return // the other server keeps its claim
 	}
 	src.stated[p.gen()]--
 	p.restate(src.several())
-	if src.stated[p.gen()]++; paired {
+	if src.stated[p.gen()]++; claims {
 		old.gen = p.gen() // so noteLoser records the claim of this server
 	}
 }

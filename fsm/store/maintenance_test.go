@@ -1,0 +1,80 @@
+package store
+
+import (
+	"testing"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/proof"
+)
+
+func TestAServerInMaintenanceCountsAgainAtAnySignOfLife(t *testing.T) {
+	for name, sign := range map[string]func(s *store4, b Statement){
+		"resync":  func(s *store4, _ Statement) { s.BeginStatement(s.index+1, s.now, "x", run("b", 3)) },
+		"lease":   func(s *store4, b Statement) { s.apply("x", b.Epoch, host4("192.0.2.11", 2, s.now)) },
+		"contact": func(s *store4, _ Statement) { s.lookAfter(0, "a") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			lease := host4(pairAddress, 1, newProving().now-60_000)
+			s, a, b := newPair(pairPool(), lease)
+			s.Forget(s.index+1, s.now, "x", Forget{Agent: "b", Maintenance: true})
+			s.lookAfter(1000, "a", "b") // a has not noticed yet, and the agent of b still reads its file
+			s.looked("x", "a", proof.Apart)
+			s.apply("x", a.Epoch, s.endOf(lease, binding.Deleted))
+			s.wantLeases(t, "b is down", 0)
+			s.wantFree(t, "b is down", true, proof.Apart, "a")
+			s.wantFree(t, "a has contact at the moment of a query", false, proof.Updated, "a")
+			s.now += 1000
+			sign(s, b)
+			s.wantFree(t, "b is back", false, proof.Apart, "a", "b")
+			s.now += 1000
+			s.state("x", b, pairPool(), lease)
+			s.wantLeases(t, "b has missed the release", 0)
+			s.wantFree(t, "b has missed the release", false, proof.Apart, "a", "b")
+			s.apply("x", b.Epoch, s.endOf(lease, binding.Deleted))
+			s.wantFree(t, "b has deleted it", true, proof.Apart, "a", "b")
+		})
+	}
+}
+
+func TestARetiredSourceKeepsItsLeasesAndLeavesNoDoubt(t *testing.T) {
+	for _, agent := range []string{"", "old"} {
+		s, _, _ := newPair(pairPool())
+		s.state("y", run("old", 3), pairPool(), host4("192.0.2.11", 2, s.now))
+		s.wantFree(t, "y does not look", false, proof.Updated, "a", "b")
+		s.Forget(s.index+1, s.now, "y", Forget{Agent: agent, Keep: true})
+		s.settle()
+		s.wantLeases(t, "y is retired", 1)
+		if got := s.judged(looks{"x": {fresh("a", proof.Updated), fresh("b", proof.Updated)}}, pairAddress); got != "F u" {
+			t.Errorf("y is retired: %q", got)
+		}
+		s.lookAfter(1000_000)
+		s.wantLeases(t, "its lease has run out", 0)
+	}
+}
+
+func TestAgentsGetTheNamesOfTheirServers(t *testing.T) {
+	lease := host4(pairAddress, 1, newProving().now)
+	s, _, _ := newPair(pairPool(), lease)
+	for i, step := range []struct{ agent, host, replaces, want string }{
+		{"one", "a", "b", "b one "},     // on the same host; b is only away
+		{"two", "pod", "b", "one two "}, // on a new host
+		{"two", "pod2", "", "one two "},
+		{"a", "", "", "a two "}, // the pair is dissolved
+	} {
+		st := run(step.agent, uint64(10+i))
+		st.Host = step.host
+		s.now += 1000
+		s.state("x", st, pairPool(), s.endOf(lease, binding.Deleted))
+		s.Complete(s.index+1, s.now, []proof.Record{{Source: 1, Agent: step.agent, Complete: s.now, Partner: proof.Apart, Replaces: step.replaces}})
+		s.settle()
+		s.wantLeases(t, step.agent, uint64(max(1-i, 0)))
+		got := ""
+		for _, a := range s.status("x").Agents {
+			got += a.Agent + " "
+		}
+		if got != step.want {
+			t.Errorf("%+v: agents %q", step, got)
+		}
+	}
+	s.wantFree(t, "at the end", true, proof.Apart, "a", "two")
+}
